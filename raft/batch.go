@@ -21,7 +21,7 @@ func (r *raft) maybeSendProposal() {
 // The error wraps ErrProposalDropped if the node has no known leader.
 func (r *raft) forwardProposal(t EntryType, data []byte) error {
 	if r.lead == None {
-		return fmt.Errorf("%w: node %d is not the leader of term %d", ErrProposalDropped, r.id, r.term)
+		return fmt.Errorf("%w: node %d is not the leader in term %d", ErrProposalDropped, r.id, r.term)
 	}
 	e := Entry{Type: t, Data: data}
 	if out := r.outbox.immediate; len(out) > 0 {

@@ -41,7 +41,7 @@ func (r *raft) committedInTerm() bool { return r.log.committed >= r.leader.termS
 // beyond the end of the log breaks an invariant of this package: commitTo panics.
 func (l *raftLog) commitTo(index uint64) {
 	if index > l.last() {
-		panic(fmt.Sprintf("raft: commit %d beyond the end of the log %d", index, l.last()))
+		panic(fmt.Sprintf("raft: commit index %d is beyond the last log index %d", index, l.last()))
 	}
 	l.committed = max(l.committed, index)
 }

@@ -171,7 +171,7 @@ func (c *Config) check() error {
 	case c.MaxInflightMessages < 1:
 		return fmt.Errorf("%w: MaxInflightMessages is %d, but must be positive", ErrBadConfig, c.MaxInflightMessages)
 	case c.ReadMode == ReadLease && c.DisableCheckQuorum:
-		return fmt.Errorf("%w: ReadLease needs the quorum check", ErrBadConfig)
+		return fmt.Errorf("%w: ReadLease requires the quorum check", ErrBadConfig)
 	case c.LeaseTicks < 0 || c.LeaseTicks >= c.ElectionTicks:
 		return fmt.Errorf("%w: LeaseTicks %d must be less than ElectionTicks %d",
 			ErrBadConfig, c.LeaseTicks, c.ElectionTicks)

@@ -28,7 +28,7 @@ var (
 	ErrNotPromotable = errors.New("raft: this node may not campaign")
 
 	// ErrBadTransfer means that the target of the leadership transfer is not a voter.
-	ErrBadTransfer = errors.New("raft: transfer target is no voter")
+	ErrBadTransfer = errors.New("raft: transfer target is not a voter")
 
 	// ErrBadMessage means that no correct node sends this message. It had no effect.
 	ErrBadMessage = errors.New("raft: invalid message")
@@ -42,7 +42,7 @@ var (
 
 	// ErrCompacted means that Storage no longer has the entry, because it is before FirstIndex. A
 	// leader then sends a snapshot.
-	ErrCompacted = errors.New("raft: entry is compacted")
+	ErrCompacted = errors.New("raft: entry has been compacted")
 
 	// ErrUnavailable means that Storage doesn't have the entry, because it is after LastIndex.
 	ErrUnavailable = errors.New("raft: entry is not in the log yet")
@@ -66,9 +66,9 @@ var (
 
 	// ErrAckOutOfRange means that Persisted or Applied acknowledged more than the node had
 	// returned.
-	ErrAckOutOfRange = errors.New("raft: Persisted or Applied acknowledges more than Ready has returned")
+	ErrAckOutOfRange = errors.New("raft: Persisted or Applied acknowledged more than Ready returned")
 
 	// ErrAckInSyncMode means that Persisted or Applied was called without Config.AsyncStorage.
 	// Without that option, Advance implies both.
-	ErrAckInSyncMode = errors.New("raft: Persisted and Applied need AsyncStorage")
+	ErrAckInSyncMode = errors.New("raft: Persisted and Applied require AsyncStorage")
 )

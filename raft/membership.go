@@ -61,9 +61,9 @@ func (c *membership) check() error {
 	case !c.joint() && (len(c.learnersNext) > 0 || c.autoLeave):
 		return fmt.Errorf("%w: LearnersNext or AutoLeave without VotersOutgoing", ErrBadConfChange)
 	case slices.ContainsFunc(c.learners, c.isVoter):
-		return fmt.Errorf("%w: a node is voter and learner", ErrBadConfChange)
+		return fmt.Errorf("%w: a node is both a voter and a learner", ErrBadConfChange)
 	case slices.ContainsFunc(c.learnersNext, notLeaving):
-		return fmt.Errorf("%w: LearnersNext has a node that is no outgoing voter", ErrBadConfChange)
+		return fmt.Errorf("%w: a node in LearnersNext is not an outgoing voter", ErrBadConfChange)
 	}
 	return nil
 }

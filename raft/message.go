@@ -128,7 +128,7 @@ func (m *Message) check() error {
 	case m.Type.isTermless() != (m.Term == 0): // the termless types must have the term 0, and no other type may
 		return fmt.Errorf("%w: %v of term %d", ErrBadMessage, m.Type, m.Term)
 	case (m.Type == MsgVote || m.Type == MsgPreVote) && m.LogTerm > m.Term:
-		return fmt.Errorf("%w: %v of term %d, but the log ends in term %d", ErrBadMessage, m.Type, m.Term, m.LogTerm)
+		return fmt.Errorf("%w: %v in term %d, but the log ends in term %d", ErrBadMessage, m.Type, m.Term, m.LogTerm)
 	case m.Type == MsgApp:
 		return m.checkEntries()
 	case m.Type == MsgSnap:
@@ -157,7 +157,7 @@ func (m *Message) checkEntries() error {
 		index, term = e.Index, e.Term
 	}
 	if term > m.Term {
-		return fmt.Errorf("%w: entry of term %d in an append of term %d", ErrBadMessage, term, m.Term)
+		return fmt.Errorf("%w: entry from term %d in an append from term %d", ErrBadMessage, term, m.Term)
 	}
 	return nil
 }

@@ -232,7 +232,7 @@ func (r *raft) validate(m *Message) error {
 	case m.From == r.id:
 		return fmt.Errorf("%w: %v from the node itself", ErrBadMessage, m.Type)
 	case isFarAhead(m.Term, r.term, maxTermJump):
-		return fmt.Errorf("%w: %v of term %d, but the current term is %d", ErrBadMessage, m.Type, m.Term, r.term)
+		return fmt.Errorf("%w: %v from term %d, but the current term is %d", ErrBadMessage, m.Type, m.Term, r.term)
 	case m.Type == MsgSnap && isFarAhead(m.Snapshot.Metadata.Index, r.log.last(), maxIndexJump):
 		return fmt.Errorf("%w: snapshot at %d, but the log ends at %d",
 			ErrBadMessage, m.Snapshot.Metadata.Index, r.log.last())

@@ -62,7 +62,7 @@ func (r *raft) sendAppends() error {
 			send = r.sendRequestedSnapshot
 		}
 		if err := send(p); err != nil {
-			return fmt.Errorf("raft: append for node %d: %w", p.id, err)
+			return fmt.Errorf("raft: send append to node %d: %w", p.id, err)
 		}
 		p.sendIfEmpty, p.sendCommit = false, false
 	}

@@ -21,7 +21,7 @@ func (l *raftLog) commitEarlierChanges(maxBytes uint64) error {
 	for next := l.committed + 1; next < end; {
 		entries, err := l.slice(next, end, maxBytes)
 		if err != nil {
-			return fmt.Errorf("raft: uncommitted entries from %d on: %w", next, err)
+			return fmt.Errorf("raft: uncommitted entries starting at %d: %w", next, err)
 		}
 		for i := range entries {
 			if entries[i].Type == EntryConfChange {

@@ -33,7 +33,8 @@ func (r *raft) sendSnapshot(p *progress) error {
 		return err
 	}
 	if snap.Metadata.Index < p.next {
-		return fmt.Errorf("storage returned a snapshot at %d, and entry %d is compacted", snap.Metadata.Index, p.next)
+		return fmt.Errorf("storage returned a snapshot at %d, but entry %d has been compacted",
+			snap.Metadata.Index, p.next)
 	}
 	r.send(Message{Type: MsgSnap, To: p.id, Snapshot: &snap})
 	p.become(ProgressSnapshot)

@@ -75,7 +75,7 @@ func translate(err error) *commandError {
 	case errors.Is(err, client.ErrUndetermined):
 		// A driver repeats a commit whose error has labelUnknown, unless the code is
 		// maxTimeExpired. So use that code: a repeated commit would only get the same answer.
-		return maxTimeExpired.errorf("read before you repeat this: %v", err).withLabel(labelUnknown)
+		return maxTimeExpired.errorf("read the data before retrying: %v", err).withLabel(labelUnknown)
 	case client.IsConflict(err):
 		return writeConflict.errorf("%v", err).withLabel(labelTransient)
 	case errors.Is(err, client.ErrRefused), errors.Is(err, client.ErrTxnTooLarge):

@@ -92,7 +92,7 @@ func sortKey(value any) string {
 	case bson.Regex:
 		return key(rankRegex, terminated(v.Pattern), terminated(v.Options))
 	}
-	panic(fmt.Sprintf("checkDocument has let a %T pass", value))
+	panic(fmt.Sprintf("checkDocument let a %T through", value))
 }
 
 // orderedInt returns 8 bytes that are ordered as the numbers are. It flips the sign bit, so that
@@ -142,7 +142,7 @@ func (c collection) encode(doc bson.D) (client.Pair, error) {
 	case err != nil:
 		return client.Pair{}, invalidBSON.errorf("%v", err)
 	case len(value) > maxDocumentBytes || len(key)-len(c) > maxIDBytes:
-		return client.Pair{}, objectTooLarge.errorf("the document has more than %d bytes, or its _id more than %d",
+		return client.Pair{}, objectTooLarge.errorf("the document exceeds %d bytes, or its _id exceeds %d",
 			maxDocumentBytes, maxIDBytes)
 	}
 	return client.Pair{Key: key, Value: value}, checkDocument(value, maxDepth)

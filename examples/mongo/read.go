@@ -192,7 +192,7 @@ func (r *request) order() (order bson.D) {
 		n, whole := wholeNumber(e.Value)
 		isDirection := whole && (n == 1 || n == -1)
 		if !isDirection || slices.ContainsFunc(strings.Split(e.Key, "."), isSpecial) {
-			r.fail(badValue.errorf("sort takes names of fields with 1 or -1: %.100s", e.Key))
+			r.fail(badValue.errorf("sort takes field names with 1 or -1: %.100s", e.Key))
 		}
 		order = append(order, bson.E{Key: e.Key, Value: int(n)})
 	}
@@ -242,7 +242,7 @@ func readKeyed(source iter.Seq2[stored, error], order bson.D) (all []keyed, _ er
 		bytes += found.bytes
 		if bytes > maxSortBytes {
 			return nil, exceededMemoryLimit.errorf(
-				"a sort takes at most %d bytes of documents: narrow the filter", maxSortBytes)
+				"a sort is limited to %d bytes of documents: narrow the filter", maxSortBytes)
 		}
 		keys, err := orderKeys(found.doc, order)
 		if err != nil {
@@ -396,7 +396,7 @@ func aggregate(r *request) (bson.D, error) {
 	}
 	countAll := document("_id", 1.0, "n", document("$sum", 1.0))
 	if len(stages) > 0 || sortKey(r.take("group")) != sortKey(countAll) {
-		return nil, notImplemented.errorf("aggregate supports only the pipeline of countDocuments")
+		return nil, notImplemented.errorf("aggregate supports only the countDocuments pipeline")
 	}
 	n, err := r.countMatches(c, optional(r.arguments, "match", bson.D{}))
 	batch := bson.A{}

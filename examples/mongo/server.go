@@ -104,7 +104,7 @@ func checkGeneralFields(command bson.D) error {
 	case level == "snapshot" && !inTransaction:
 		read.fail(notImplemented.errorf("snapshot reads outside of a transaction are not supported: start one"))
 	case !slices.Contains([]string{"local", "available", "majority", "linearizable", "snapshot"}, level):
-		read.fail(failedToParse.errorf("unknown level of readConcern: %.100s", level))
+		read.fail(failedToParse.errorf("unknown readConcern level: %.100s", level))
 	}
 
 	write := newArguments(optional(args, "writeConcern", bson.D{}))
@@ -113,7 +113,7 @@ func checkGeneralFields(command bson.D) error {
 		copies, whole := wholeNumber(w)
 		zeroOrOne := copies == 0 || copies == 1
 		if !whole || !zeroOrOne {
-			write.fail(notImplemented.errorf("the w of a writeConcern must be 0, 1 or \"majority\""))
+			write.fail(notImplemented.errorf("writeConcern.w must be 0, 1 or \"majority\""))
 		}
 	}
 	return cmp.Or(args.err, read.check(), write.check())
@@ -175,7 +175,7 @@ func (s *server) run(ctx context.Context, txn *client.Txn, command bson.D) (bson
 		return nil, commandNotFound.errorf("no such command: '%.100s'", r.name)
 	}
 	if !isName(r.db) || strings.Contains(r.db, ".") {
-		return nil, invalidNamespace.errorf("invalid name of a database: %.100q", r.db)
+		return nil, invalidNamespace.errorf("invalid database name: %.100q", r.db)
 	}
 	r.ignore(generalFields...)
 	return run(r)
@@ -254,7 +254,7 @@ func optional[T any](a *arguments, name string, fallback T) T {
 func required[T any](a *arguments, name string) T {
 	value, valid := a.take(name).(T)
 	if !valid {
-		a.fail(typeMismatch.errorf("the field '%s' is missing, or has a wrong or unsupported type", name))
+		a.fail(typeMismatch.errorf("the field '%s' is missing or has an incorrect or unsupported type", name))
 	}
 	return value
 }
@@ -267,7 +267,7 @@ func (a *arguments) count(name string, fallback int64) int64 {
 	}
 	n, whole := wholeNumber(value)
 	if !whole || n < 0 {
-		a.fail(badValue.errorf("the field '%s' must be a whole number, and not negative", name))
+		a.fail(badValue.errorf("the field '%s' must be a non-negative integer", name))
 	}
 	return n
 }
@@ -282,7 +282,7 @@ func (a *arguments) filter(spec bson.D) filter {
 func (r *request) collection(fieldName string) collection {
 	name := required[string](r.arguments, fieldName)
 	if !isName(name) {
-		r.fail(invalidNamespace.errorf("invalid name of a collection: %.100q", name))
+		r.fail(invalidNamespace.errorf("invalid collection name: %.100q", name))
 	}
 	return collection(keyPrefix + r.db + "\x00" + name + "\x00")
 }

@@ -45,7 +45,7 @@ var (
 	// transaction and then restarted. So the error has no labelTransient, which would make the
 	// driver run the transaction again.
 	errForgotten = noSuchTransaction.errorf(
-		"this front end doesn't know the transaction; if this commit is a retry, its outcome is unknown")
+		"the transaction is unknown to this front end; if this commit is a retry, its outcome is unknown")
 )
 
 // inSession runs a command that has a txnNumber in the transaction of its session, and starts that
@@ -85,7 +85,7 @@ func (s *server) inSession(ctx context.Context, command bson.D, run func(*client
 	// startTransaction belongs to a transaction whose start this front end doesn't know.
 	switch {
 	case number < ses.number, number == ses.number && start:
-		return transactionTooOld.errorf("the session has started transaction %d already", ses.number)
+		return transactionTooOld.errorf("the session has already started transaction %d", ses.number)
 	case start:
 		ses.abort()
 		ses.number = number

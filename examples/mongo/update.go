@@ -71,10 +71,10 @@ func compileChange(op, path string, operand any) (change, error) {
 	c := change{op, strings.Split(path, "."), operand}
 	switch {
 	case slices.Contains(c.path, ""):
-		return c, emptyFieldName.errorf("the path %q has an empty part", path)
+		return c, emptyFieldName.errorf("the path %q has an empty component", path)
 	case strings.Contains("."+path, ".$") || len(c.path) > maxDepth: // a positional part begins with $
 		return c, notImplemented.errorf(
-			"positional operators and paths of more than %d parts are not supported: %.100s", maxDepth, path)
+			"positional operators and paths with more than %d components are not supported: %.100s", maxDepth, path)
 	case op == "$inc" && sortKey(operand)[0] != rankNumber: // the first byte of a sort key is the type
 		return c, typeMismatch.errorf("$inc needs a number for %s", path)
 	}
@@ -198,7 +198,7 @@ func (c change) apply(value any, path []string) (any, error) {
 	case c.op == "$unset" && (!isIndex || index >= len(array)):
 		return value, nil // there is nothing to remove
 	case !isArray || !isIndex:
-		return nil, pathNotViable.errorf("can't create field %s of %s", path[0], strings.Join(c.path, "."))
+		return nil, pathNotViable.errorf("can't create field %s in path %s", path[0], strings.Join(c.path, "."))
 	case index > max(len(array), maxPadding):
 		return nil, badValue.errorf("can't extend an array to index %d", index)
 	}

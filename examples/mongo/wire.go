@@ -116,7 +116,7 @@ func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
 	flags, rest := little.Uint32(body), body[4:]
 	switch {
 	case len(body) > maxMessageBytes:
-		return nil, objectTooLarge.errorf("the message has more than %d bytes", maxMessageBytes)
+		return nil, objectTooLarge.errorf("the message exceeds %d bytes", maxMessageBytes)
 	case opcode == opQuery:
 		_, rest, _ = bytes.Cut(rest, []byte{0}) // the collection; 8 bytes for skip and limit follow
 		command, _, err = cutDocument(rest[min(8, len(rest)):])

@@ -20,7 +20,7 @@ func (r *request) statements(name string) (docs []bson.D, ordered bool, _ error)
 	for _, item := range required[bson.A](r.arguments, name) {
 		doc, isDoc := item.(bson.D)
 		if !isDoc {
-			r.fail(typeMismatch.errorf("the field '%s' must have documents", name))
+			r.fail(typeMismatch.errorf("the field '%s' must contain documents", name))
 		}
 		docs = append(docs, doc)
 	}
@@ -200,7 +200,7 @@ func updateCommand(r *request) (bson.D, error) {
 		upsert := optional(args, "upsert", false)
 		multi := optional(args, "multi", false)
 		if multi && u.replacement != nil {
-			args.fail(failedToParse.errorf("a replacement is for one document"))
+			args.fail(failedToParse.errorf("a replacement can't be used with multi"))
 		}
 		if err := args.check(); err != nil {
 			return err

@@ -134,7 +134,7 @@ func clusterDesign(db database) design {
 		case p == hang || p == crash:
 			region, found, err := db.client.Scheduler().Region(ctx, nil) // the empty key is in the first region
 			if !found {
-				return nil, errors.Join(errors.New("the scheduler doesn't name a leader"), err)
+				return nil, errors.Join(errors.New("the scheduler reports no leader"), err)
 			}
 			return db.disturb(ctx, p, region.Leader.StoreID)
 		}

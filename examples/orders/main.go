@@ -47,9 +47,9 @@ func main() {
 	log.SetFlags(0)
 	log.SetPrefix("orders: ")
 	var cfg config
-	flag.StringVar(&cfg.program, "kv", "bin/tinykv", "`path` of the server, which make orders builds")
+	flag.StringVar(&cfg.program, "kv", "bin/tinykv", "`path` to the server binary, built by make orders")
 	flag.StringVar(&cfg.scheduler, "scheduler", "",
-		"`address` of a cluster to use instead of a new one; its faults are then yours to make")
+		"`address` of a cluster to use instead of a new one; you must then inject faults yourself")
 	flag.IntVar(&cfg.rate, "rate", 40, "buyers per second")
 	flag.DurationVar(&cfg.timeout, "timeout", 900*time.Millisecond,
 		"how long a caller waits; a unit gets a third of it")
@@ -57,7 +57,7 @@ func main() {
 	validRate := 1 <= cfg.rate && cfg.rate <= 10_000
 	validFlags := validRate && cfg.timeout > 0
 	if flag.NArg() > 0 || !validFlags {
-		log.Fatal("there are no arguments, -rate is from 1 to 10000, and -timeout is positive: see -help")
+		log.Fatal("expected no arguments, a -rate from 1 to 10000, and a positive -timeout: see -help")
 	}
 
 	front.SurviveBrokenPipe()
@@ -99,7 +99,7 @@ func run(ctx context.Context, cfg config, progress io.Writer) (none [2]outcome, 
 			return none, err
 		}
 		defer db.client.Close()
-		fmt.Fprintln(progress, "no machine of the given cluster is stopped: pause and kill its leader yourself")
+		fmt.Fprintln(progress, "no faults are injected into your cluster: pause and kill its leader yourself")
 	}
 
 	units, err := m.startUnits(ctx, cfg.timeout)

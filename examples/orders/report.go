@@ -62,9 +62,9 @@ func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 	row("duplicate orders", units.duplicates, cluster.duplicates)
 	row("double payments", units.doublePayments, cluster.doublePayments)
 	row("audits that saw a wrong sum", units.failed.wrongSums, cluster.failed.wrongSums)
-	row(fmt.Sprint("sum of money, at first ", accountCount*openingBalance), units.cents, cluster.cents)
+	row(fmt.Sprint("total money, initially ", accountCount*openingBalance), units.cents, cluster.cents)
 	shared := linesOfCode("service.go")
-	row(fmt.Sprintf("lines of code, beside %d shared", shared), linesOfCode("units*.go"), linesOfCode("cluster.go"))
+	row(fmt.Sprintf("lines of code, plus %d shared", shared), linesOfCode("units*.go"), linesOfCode("cluster.go"))
 
 	const width = 10 // the width of a bar at which all calls of a second fail
 	bar := func(failed int) string {
@@ -88,8 +88,8 @@ func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 	for second := 0; schedule[second] == calm; second++ {
 		if units.seconds[second].creations+cluster.seconds[second].creations > 0 {
 			fmt.Fprintln(w,
-				"\nCalls failed before the first fault, so this machine is too busy for these figures. "+
-					"Run bin/orders with a lower -rate.")
+				"\nCalls failed before the first fault, so this machine is too busy for reliable results. Run "+
+					"bin/orders with a lower -rate.")
 			return
 		}
 	}

@@ -34,7 +34,7 @@ type Service interface {
 
 // Errors after which nothing has changed.
 var (
-	ErrNotFound = errors.New("there is no such order or account")
+	ErrNotFound = errors.New("no such order or account")
 	ErrState    = errors.New("the order's state doesn't allow that")
 	ErrAmount   = errors.New("the amount isn't positive, or exceeds the balance")
 )
@@ -156,7 +156,7 @@ func (r records) change(number string, to State) error {
 		return nil // the call is a retry
 	}
 	if order.State != stateBefore[to] {
-		return fmt.Errorf("%w: order %s is %s, and can't become %s", ErrState, number, order.State, to)
+		return fmt.Errorf("%w: order %s is %s and can't become %s", ErrState, number, order.State, to)
 	}
 	order.State = to
 	var paid int64 // 0 after a closing or a refund

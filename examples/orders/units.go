@@ -42,7 +42,7 @@ const numberFormat = "1-%d-"
 // Create implements Service. After a failure it tries another unit. The failed attempt may have
 // taken effect, and then the cart has two orders.
 func (u *Units) Create(ctx context.Context, cart Cart) (number string, err error) {
-	err = fmt.Errorf("no unit takes new orders of merchant %q", cart.Merchant) // returned if no attempt is made
+	err = fmt.Errorf("no unit accepts new orders for merchant %q", cart.Merchant) // returned if no attempt is made
 	tried := map[int]bool{}
 	for range createAttempts {
 		unit, found := u.choose(cart.Merchant, tried)

@@ -26,7 +26,7 @@ const (
 	copyBatch = 1000
 )
 
-var errMoved = errors.New("the unit is moving to cold storage, or has moved: try again with the newest route table")
+var errMoved = errors.New("the unit is moving or has moved to cold storage: retry with the latest route table")
 
 func unitPrefix(unit int) string { return fmt.Sprintf("orders/unit/%d/", unit) }
 func fenceKey(unit int, n uint64) []byte {

@@ -89,7 +89,7 @@ func (t *transaction) decodeMeta(b []byte) meta {
 		return meta{}
 	}
 	if len(b) < metaHeaderBytes || kind(b[0]) > kindSortedSet {
-		t.abort(fmt.Errorf("another program has written a pair below %q", metaPrefix))
+		t.abort(fmt.Errorf("another program has written a pair under prefix %q", metaPrefix))
 		return meta{}
 	}
 	return meta{

@@ -35,7 +35,7 @@ const (
 )
 
 // errTooLarge means that a command was skipped. The connection can go on.
-var errTooLarge = fmt.Errorf("ERR an argument has more than %d bytes, or the command more than %d",
+var errTooLarge = fmt.Errorf("ERR an argument exceeds %d bytes, or the command exceeds %d",
 	maxValueBytes, maxCommandBytes)
 
 // protocolError means that the start of the next command is unknown, so the connection must be

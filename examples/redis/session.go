@@ -140,7 +140,7 @@ func (s *session) enqueue(req request) reply {
 	}
 	s.queueBytes += argumentBytes // for the name
 	if s.queueBytes > maxCommandBytes {
-		return s.refuse(fmt.Sprintf("ERR the commands of a MULTI block have more than %d bytes", maxCommandBytes))
+		return s.refuse(fmt.Sprintf("ERR the commands in a MULTI block exceed %d bytes", maxCommandBytes))
 	}
 	s.queue = append(s.queue, req)
 	return status("QUEUED")

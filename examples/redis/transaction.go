@@ -122,7 +122,7 @@ func (s *server) transact(ctx context.Context, keys []string, f func(*transactio
 // failure returns the reply for an error of transact.
 func failure(err error) reply {
 	if errors.Is(err, client.ErrUndetermined) {
-		return errorReply("UNDETERMINED the command may or may not have taken effect; read before you repeat it: " +
+		return errorReply("UNDETERMINED the command may or may not have taken effect; read the data before retrying: " +
 			err.Error())
 	}
 	return errorReply("ERR nothing was written: " + err.Error())

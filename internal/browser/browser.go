@@ -47,7 +47,7 @@ func Start(t testing.TB) *Browser {
 	}
 	program, err := exec.LookPath("chromium")
 	if err != nil {
-		prerequisite.Missing(t, "needs Chromium: install the package chromium")
+		prerequisite.Missing(t, "needs Chromium: install the chromium package")
 	}
 	failOnError := func(event any) {
 		if t.Context().Err() != nil {

@@ -40,7 +40,7 @@ func init() {
 	inEditor := os.Getenv(editorEnv) != ""
 	if !graded && !inEditor {
 		// The student's own test may pass without the other stages, so let it run as it is.
-		fmt.Fprintf(os.Stderr, "note: if a test stops at a stub of another stage, run make unit PKG=./%s\n", pkg)
+		fmt.Fprintf(os.Stderr, "note: if a test stops at a stub from another stage, run make unit PKG=./%s\n", pkg)
 		return
 	}
 	if !graded {
@@ -52,8 +52,8 @@ func init() {
 		return // this program already has all the code that the test needs
 	}
 	if !inEditor {
-		exit(fmt.Errorf("go test alone lacks the reference's code for the other stages: "+
-			"run %s in the root of the workspace", command))
+		exit(fmt.Errorf("plain go test doesn't include the reference code for the other stages: run %s in the "+
+			"workspace root", command))
 	}
 	if err != nil {
 		exit(err)
@@ -95,7 +95,7 @@ func overlayFor(root, stage string) (file string, needed bool, err error) {
 	cmd.Stderr = &messages
 	out, err := cmd.Output()
 	if err != nil {
-		return "", false, fmt.Errorf("complete your code with the reference: %v\n%s", err, &messages)
+		return "", false, fmt.Errorf("combine your code with the reference: %v\n%s", err, &messages)
 	}
 	file = strings.TrimSpace(string(out))
 	text, err := os.ReadFile(file)

@@ -25,7 +25,7 @@ func (h *History) Unchanged(what string, v any) (check func()) {
 	return func() {
 		h.T.Helper()
 		if after := Dump(v); after != before {
-			h.Check(false, what+" belongs to the caller, and stays "+before, "%s", after)
+			h.Check(false, what+" belongs to the caller and remains "+before, "%s", after)
 		}
 	}
 }

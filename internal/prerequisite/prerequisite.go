@@ -21,7 +21,7 @@ func Missing(t testing.TB, format string, args ...any) {
 	if os.Getenv(variable) == "" {
 		t.Skip(message)
 	} else {
-		t.Fatal(message, "(a failure, because "+variable+" is set)")
+		t.Fatal(message, "(failing because "+variable+" is set)")
 	}
 }
 
@@ -40,7 +40,7 @@ func HasTime() bool {
 func Long(t testing.TB, command string) {
 	t.Helper()
 	if !HasTime() {
-		t.Skip("takes long: run " + command)
+		t.Skip("slow test: run " + command)
 	}
 }
 

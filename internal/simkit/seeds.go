@@ -8,8 +8,8 @@ import (
 )
 
 var (
-	seedFlag   = flag.Uint64("seed", 0, "run this seed only (with -seeds: begin with it)")
-	seedsFlag  = flag.Uint64("seeds", 0, "number of seeds; 0: the test's default")
+	seedFlag   = flag.Uint64("seed", 0, "run only this seed (with -seeds, start from it)")
+	seedsFlag  = flag.Uint64("seeds", 0, "number of seeds; 0 means the test's default")
 	replayFlag = flag.String("replay", "", "replay this trace")
 )
 

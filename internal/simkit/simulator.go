@@ -161,8 +161,8 @@ func (s *seededTest[O]) runSeeds() {
 }
 
 // Nondeterminism lists the usual reasons why equal inputs give different runs.
-const Nondeterminism = "Look for a range over a map (sort its keys first), a function of math/rand " +
-	"(in Raft, use Config.Rand), time.Now, a goroutine, or a global variable."
+const Nondeterminism = "Look for a range over a map (sort its keys first), a math/rand function (in Raft, use " +
+	"Config.Rand), time.Now, a goroutine, or a global variable."
 
 // requireSame fails the test if two runs of one seed differ.
 func (s *seededTest[O]) requireSame(first, second Outcome) {
@@ -173,7 +173,7 @@ func (s *seededTest[O]) requireSame(first, second Outcome) {
 	report := fmt.Sprintf("The code is not deterministic: seed %d gave two different runs.\n%s",
 		first.Seed, Nondeterminism)
 	if err := cmp.Or(first.Err, second.Err); err != nil {
-		report += fmt.Sprintf("\nA run has also failed: %v", err)
+		report += fmt.Sprintf("\nA run also failed: %v", err)
 	}
 	s.t.Fatal(report)
 }

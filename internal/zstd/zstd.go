@@ -77,7 +77,7 @@ func (Ctx) DecompressInto(dst, src []byte) (int, error) {
 		return 0, err
 	}
 	if len(plain) > len(dst) {
-		return 0, fmt.Errorf("zstd: the data has %d bytes, but the buffer only %d", len(plain), len(dst))
+		return 0, fmt.Errorf("zstd: the data is %d bytes, but the buffer holds only %d", len(plain), len(dst))
 	}
 	return copy(dst, plain), nil
 }

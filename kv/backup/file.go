@@ -143,10 +143,10 @@ func (w *Writer) Add(p Pair) error {
 		p.Value = nil
 	}
 	if size := len(p.Key) + len(p.Value); size > maxPairBytes {
-		return fmt.Errorf("key %.60q: a pair of %d bytes, at most %d", p.Key, size, maxPairBytes)
+		return fmt.Errorf("key %.60q: the pair is %d bytes, the limit is %d", p.Key, size, maxPairBytes)
 	}
 	if !w.tally.add(p) {
-		return fmt.Errorf("key %.60q is not above the previous one, %.60q", p.Key, w.tally.lastKey)
+		return fmt.Errorf("key %.60q is not greater than the previous key, %.60q", p.Key, w.tally.lastKey)
 	}
 	w.record = appendRecord(w.record[:0], p)
 	w.record = binary.BigEndian.AppendUint32(w.record, crc32.Checksum(w.record, castagnoli))
@@ -240,7 +240,7 @@ func (r *Reader) next() (Pair, error) {
 		return Pair{}, r.damaged("a record has the wrong CRC")
 	}
 	if !r.tally.add(p) {
-		return Pair{}, r.damaged("the keys don't ascend")
+		return Pair{}, r.damaged("the keys are out of order")
 	}
 	return p, nil
 }
@@ -268,12 +268,12 @@ func (r *Reader) end() error {
 		return r.cut(err)
 	}
 	if want != r.tally.sum {
-		return r.damaged("the checksum of all pairs is wrong")
+		return r.damaged("the checksum over all pairs is wrong")
 	}
 	if _, err := r.in.ReadByte(); err != nil {
 		return err // io.EOF if the file ends here, as it should
 	}
-	return r.damaged("the file goes on after its end")
+	return r.damaged("the file has trailing data")
 }
 
 func (r *Reader) read(b []byte) error {
@@ -284,7 +284,7 @@ func (r *Reader) read(b []byte) error {
 // cut turns an early end of the file into ErrDamaged.
 func (r *Reader) cut(err error) error {
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
-		return r.damaged("the file ends early")
+		return r.damaged("the file is truncated")
 	}
 	return err
 }

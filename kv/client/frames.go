@@ -211,7 +211,7 @@ func (f *frames) read(s *frameStream) {
 	for {
 		frame, err := s.Recv()
 		if err == nil && len(frame.GetResponses()) != len(frame.GetRequestIds()) {
-			err = status.Error(codes.Internal, "a frame with different numbers of responses and ids")
+			err = status.Error(codes.Internal, "a frame has different numbers of responses and ids")
 		}
 		if err != nil {
 			f.streamFailed(s, err)
@@ -238,7 +238,7 @@ func (f *frames) deliver(id uint64, res *frameResponse) {
 	}
 	r, ok := p.req.unwrap(res)
 	if !ok {
-		err := status.Errorf(codes.Unimplemented, "the store answered %s with %T", p.req.name, res.GetCmd())
+		err := status.Errorf(codes.Unimplemented, "the store responded to %s with %T", p.req.name, res.GetCmd())
 		p.result <- result{err: err}
 		return
 	}

@@ -29,7 +29,7 @@ import (
 // probes. It is also the timeout of a probe.
 const probeInterval = 500 * time.Millisecond
 
-var errReplaced = errors.New("the store has not answered, and the region has another leader or epoch now")
+var errReplaced = errors.New("the store has not responded, and the region now has a different leader or epoch")
 
 // sendToLeader sends a request with transport.send. It gives up after the request's timeout, or
 // when another peer has replaced at.Peer as the leader.

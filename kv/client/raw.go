@@ -177,7 +177,7 @@ func textError(text string) error {
 	case text == "":
 		return nil
 	case regionpb.IsUndetermined(text):
-		return fmt.Errorf("%w: the store says %s", ErrUndetermined, text)
+		return fmt.Errorf("%w: the store reported: %s", ErrUndetermined, text)
 	}
 	return fmt.Errorf("%w: %s", ErrRefused, text)
 }
@@ -185,7 +185,7 @@ func textError(text string) error {
 // ttlSeconds rounds a time to live up to seconds, so that a positive one never becomes 0.
 func ttlSeconds(ttl time.Duration) (uint64, error) {
 	if ttl < 0 {
-		return 0, fmt.Errorf("%w: a time to live of %v", ErrRefused, ttl)
+		return 0, fmt.Errorf("%w: invalid time to live %v", ErrRefused, ttl)
 	}
 	return uint64((ttl + time.Second - 1) / time.Second), nil
 }

@@ -47,7 +47,7 @@ func (r Raw) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, err
 func firstPairs(scan iter.Seq2[Pair, error], limit int) (pairs []Pair, _ error) {
 	switch {
 	case limit < 0:
-		return nil, fmt.Errorf("scan: %w: a limit of %d", ErrRefused, limit)
+		return nil, fmt.Errorf("scan: %w: invalid limit %d", ErrRefused, limit)
 	case limit == 0:
 		return nil, nil
 	}

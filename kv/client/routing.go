@@ -211,7 +211,7 @@ func (c *Client) call(
 	}
 }
 
-var errNoRegion = errors.New("the scheduler knows no region for the key at present (is a store running?)")
+var errNoRegion = errors.New("the scheduler has no region for the key right now (is a store running?)")
 
 // locateAndSend makes one attempt of call.
 func (c *Client) locateAndSend(

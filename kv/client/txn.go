@@ -259,7 +259,7 @@ func (t *Txn) Commit(ctx context.Context) error {
 	err := t.commit(ctx)
 	conflict, isConflict := errors.AsType[*txn.WriteConflictError](err)
 	if isConflict && conflict.Reason != txn.SelfRolledBack {
-		return fmt.Errorf("%w; a hot key needs Run or LockKeys", err)
+		return fmt.Errorf("%w; for a hot key, use Run or LockKeys", err)
 	}
 	return err
 }

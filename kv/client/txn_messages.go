@@ -45,7 +45,7 @@ func toTxnError(startTS uint64, errs ...*kvrpcpb.KeyError) error {
 		return &txn.PrimaryMismatchError{Key: l.GetKey(), Lock: toLock(l)}
 	case e.GetDeadlock() != nil:
 		d := e.GetDeadlock()
-		return fmt.Errorf("%w: transaction %d has locked key %s and waits for this one",
+		return fmt.Errorf("%w: transaction %d has locked key %s and is waiting for this one",
 			ErrDeadlock, d.GetLockTs(), quoteKey(d.GetLockKey()))
 	// The protocol reports the remaining errors only as text. The next three all mean that the
 	// transaction has lost a lock.

@@ -178,7 +178,7 @@ func userBound(bound []byte) ([]byte, error) {
 	}
 	key, rest, err := memcomparable.Decode(bound)
 	if err != nil || len(rest) > 0 {
-		return nil, fmt.Errorf("%w: a scan of transactions can't pass the region that begins at the raw key %s",
+		return nil, fmt.Errorf("%w: a transactional scan can't cross the region boundary at raw key %s",
 			ErrRefused, quoteKey(bound))
 	}
 	return key, nil
@@ -279,7 +279,7 @@ func (s txnStores) Rollback(ctx context.Context, keys [][]byte, startTS uint64) 
 
 // Heartbeat implements percolator.Cluster.
 func (s txnStores) Heartbeat(ctx context.Context, primary []byte, startTS, ttl uint64) error {
-	what := "keep the lock of " + quoteKey(primary)
+	what := "extend the lock on " + quoteKey(primary)
 	build := func(_ [][]byte, kv *kvrpcpb.Context) request {
 		return kvTxnHeartBeat(&kvrpcpb.TxnHeartBeatRequest{
 			Context: kv, PrimaryLock: primary, StartVersion: startTS, AdviseLockTtl: ttl,

@@ -30,7 +30,7 @@ func runChecksum(c *cursor, req Request) (*tipb.ChecksumResponse, error) {
 		// The key counts as if it had oldPrefix in place of newPrefix.
 		suffix, ok := bytes.CutPrefix(key, newPrefix)
 		if !ok {
-			return fmt.Errorf("%w: the key %x lacks the prefix %x of the rewrite rule", expr.ErrInvalid, key, newPrefix)
+			return fmt.Errorf("%w: key %x doesn't have the rewrite rule's prefix %x", expr.ErrInvalid, key, newPrefix)
 		}
 		keyCRC := crc64.Update(prefixCRC, ecma, suffix)
 		sum.Checksum ^= crc64.Update(keyCRC, ecma, value)

@@ -70,7 +70,7 @@ func columnsOf(infos []*tipb.ColumnInfo) (columns []table.Column, err error) {
 		}}
 		if len(info.GetDefaultVal()) > 0 {
 			if c.Default, _, err = table.Decode(info.GetDefaultVal()); err != nil {
-				return nil, fmt.Errorf("the default of column %d: %w", c.ID, err)
+				return nil, fmt.Errorf("default value of column %d: %w", c.ID, err)
 			}
 		}
 		columns = append(columns, c)

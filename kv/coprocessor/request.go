@@ -43,8 +43,8 @@ const (
 )
 
 // ErrTooLarge refuses a request that accepts no pages, and needs more than one response may take.
-var ErrTooLarge = errors.New("the result of a region takes too much memory or work for one response: " +
-	"turn tidb_enable_paging on and use no LIMIT below its size, or split the table")
+var ErrTooLarge = errors.New("a region's result needs too much memory or work for one response: turn on " +
+	"tidb_enable_paging and don't use a LIMIT below the page size, or split the table")
 
 // Request is a computation over the pairs that a read sees in some ranges.
 type Request struct {

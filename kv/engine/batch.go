@@ -71,7 +71,7 @@ func (b *Batch) Check() error {
 	}
 	for i, op := range b.ops {
 		if err := op.check(); err != nil {
-			return fmt.Errorf("operation %d of the batch: %w", i, err)
+			return fmt.Errorf("operation %d in the batch: %w", i, err)
 		}
 	}
 	return nil
@@ -115,7 +115,7 @@ func (op Op) check() error {
 	}
 	if op.Kind == OpDeleteRange {
 		if len(op.Value) > MaxKeySize {
-			return fmt.Errorf("%w: end of range of %d bytes, the limit is %d", ErrTooLarge, len(op.Value), MaxKeySize)
+			return fmt.Errorf("%w: range end key of %d bytes, the limit is %d", ErrTooLarge, len(op.Value), MaxKeySize)
 		}
 		return nil
 	}

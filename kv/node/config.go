@@ -156,19 +156,19 @@ func (c *Config) check() error {
 	}
 	switch {
 	case c.Engine != open.Default && !c.standalone():
-		return fmt.Errorf("--engine %s: only a standalone store can use it; stores of a cluster use %s",
+		return fmt.Errorf("--engine %s: only a standalone store can use it; stores in a cluster use %s",
 			c.Engine, open.Default)
 	case c.SweepInterval < 0:
-		return fmt.Errorf("--sweep-interval %v: use a time such as 10m, or 0 for none", c.SweepInterval)
+		return fmt.Errorf("--sweep-interval %v: use a duration such as 10m, or 0 for never", c.SweepInterval)
 	case c.GCLifeTime < time.Second:
-		return fmt.Errorf("--gc-life-time %v: use at least 1s, and more than the longest transaction takes",
+		return fmt.Errorf("--gc-life-time %v: must be at least 1s, and longer than the longest transaction",
 			c.GCLifeTime)
 	case c.TickInterval < minTick || c.TickInterval > maxTick:
 		return fmt.Errorf("--tick %v: use %v to %v", c.TickInterval, minTick, maxTick)
 	case !slices.Contains([]string{"", "none", gzip.Name}, c.Compression):
 		return fmt.Errorf("--grpc-compression-type %s: use none or gzip", c.Compression)
 	case c.RegionSplitSize > c.RegionMaxSize:
-		return fmt.Errorf("--region-split-size %d: use at most --region-max-size, %d",
+		return fmt.Errorf("--region-split-size %d: must not exceed --region-max-size (%d)",
 			c.RegionSplitSize, c.RegionMaxSize)
 	}
 	return cmp.Or(c.checkDelays(), c.checkAddresses())
@@ -181,8 +181,8 @@ func (c *Config) checkDelays() error {
 	limit := 2 * c.TickInterval
 	switch {
 	case shorter < 0 || longer > limit:
-		return fmt.Errorf("--network-delay %v, --sync-delay %v: use 0 to %v, or a longer --tick, "+
-			"so that an election ends before its timeout", c.NetworkDelay, c.SyncDelay, limit)
+		return fmt.Errorf("--network-delay %v, --sync-delay %v: use 0 to %v, or a longer --tick, so that elections "+
+			"finish before they time out", c.NetworkDelay, c.SyncDelay, limit)
 	case longer > 0 && !c.Faults:
 		return errors.New("--network-delay and --sync-delay slow the store down on purpose: set --faults too")
 	}
@@ -203,7 +203,7 @@ func (c *Config) checkAddresses() error {
 	}
 	for _, l := range listens {
 		if _, _, err := net.SplitHostPort(l.addr); err != nil {
-			return fmt.Errorf("--%s %q: use HOST:PORT, such as 127.0.0.1:20160; port 0 is any free port",
+			return fmt.Errorf("--%s %q: use HOST:PORT, such as 127.0.0.1:20160; port 0 means any free port",
 				l.flag, l.addr)
 		}
 	}

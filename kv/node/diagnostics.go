@@ -46,7 +46,7 @@ func withID(name string, handle func(ctx context.Context, id uint64) error) http
 	return func(w http.ResponseWriter, r *http.Request) {
 		id, err := strconv.ParseUint(r.FormValue(name), 10, 64)
 		if err != nil {
-			http.Error(w, fmt.Sprintf("name a %[1]s: ?%[1]s=ID", name), http.StatusBadRequest)
+			http.Error(w, fmt.Sprintf("specify a %[1]s: ?%[1]s=ID", name), http.StatusBadRequest)
 			return
 		}
 		if err := handle(r.Context(), id); err != nil {

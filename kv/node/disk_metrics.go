@@ -14,15 +14,16 @@ import (
 
 var (
 	storeSizeDesc = prometheus.NewDesc("tikv_store_size_bytes",
-		"The disk: its capacity, what is available, and what the engines have used.", []string{"type"}, nil)
-	engineSizeDesc     = engineDesc("size_bytes", "Size of the files of an engine.")
-	tablesDesc         = engineDesc("num_files_at_level", "Tables in a level of an engine.", "level")
-	engineEventsDesc   = engineDesc("event_total", "Finished background work: flush, compaction.", "type")
+		"Disk space: capacity, available, and used by the engines.", []string{"type"}, nil)
+	engineSizeDesc     = engineDesc("size_bytes", "Size of an engine's files.")
+	tablesDesc         = engineDesc("num_files_at_level", "Tables per level of an engine.", "level")
+	engineEventsDesc   = engineDesc("event_total", "Completed background jobs: flush, compaction.", "type")
 	compactionFlowDesc = engineDesc("compaction_flow_bytes",
-		"What compactions have done: bytes_read, bytes_written.", "type")
-	pendingCompactionDesc = engineDesc("pending_compaction_bytes", "Estimate of what compactions have yet to write.")
-	syncsDesc             = prometheus.NewDesc("tinykv_engine_syncs_total",
-		"Syncs of the files of an engine.", []string{"db"}, nil)
+		"Compaction I/O: bytes_read, bytes_written.", "type")
+	pendingCompactionDesc = engineDesc("pending_compaction_bytes", "Estimated bytes that compactions have yet "+
+		"to write.")
+	syncsDesc = prometheus.NewDesc("tinykv_engine_syncs_total",
+		"Syncs of an engine's files.", []string{"db"}, nil)
 	stallDesc = engineDesc("stall_micro_seconds", "How long writes have waited for flushes and compactions.")
 )
 

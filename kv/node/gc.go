@@ -40,7 +40,7 @@ func (n *Node) advanceSafePoint(ctx context.Context, s storage) {
 	for every(ctx, min(n.cfg.GCLifeTime, maxGCInterval)) {
 		if s.LeadsFirstRegion() {
 			err := n.advanceSafePointOnce(ctx)
-			warnings.warn(ctx, "cannot advance the GC safe point, will try again", err)
+			warnings.warn(ctx, "cannot advance the GC safe point, will retry", err)
 		}
 	}
 }
@@ -82,7 +82,7 @@ func (n *Node) updateSafePoint(ctx context.Context, service *server.Server, late
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	for every(ctx, safePointInterval) {
 		at, err := n.registration.scheduler.SafePoint(ctx)
-		warnings.warn(ctx, "cannot get the GC safe point, will try again", err)
+		warnings.warn(ctx, "cannot get the GC safe point, will retry", err)
 		if err == nil {
 			service.SetSafePoint(at)
 			latest.Store(at)
@@ -110,7 +110,7 @@ func (n *Node) collectGarbage(ctx context.Context, service *server.Server, regio
 		}
 		for _, rc := range regions() {
 			_, err := service.KvGC(ctx, &kvrpcpb.GCRequest{Context: rc, SafePoint: safePoint})
-			warnings.warn(ctx, "cannot delete the old versions of a region, will try again at the next safe point", err,
+			warnings.warn(ctx, "cannot delete old versions in a region, will retry at the next safe point", err,
 				"region", rc.GetRegionId())
 		}
 		collected = safePoint

@@ -115,13 +115,13 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	n.addCheck(checkWaitingRegions(s))
 	n.addCheck(whileCounting(n.limit.Refused, client.Problem{
 		Kind:   cluster.TooManyConnections,
-		What:   "it refuses connections, to keep file descriptors for its files",
+		What:   "it is refusing connections to reserve file descriptors for its files",
 		Remedy: "close connections, or raise the limit (ulimit -n)",
 	}))
 	n.addCheck(whileCounting(requests.Overloads, client.Problem{
 		Kind:   cluster.Overloaded,
-		What:   "it refuses requests: too many are in progress, or their responses are too large",
-		Remedy: "clients retry; add stores if it lasts",
+		What:   "it is rejecting requests: too many are in flight, or their responses are too large",
+		Remedy: "clients will retry; add stores if this persists",
 	}))
 	n.addCheck(n.self.certificate.Load)
 
@@ -241,20 +241,20 @@ func (n *Node) checkDisk(s storage) *client.Problem {
 		return &client.Problem{
 			Kind:     cluster.StuckDisk,
 			Critical: true,
-			What:     fmt.Sprintf("it has waited %s for its disk", cluster.FormatDuration(waited)),
-			Remedy:   "repair the disk; until then it leads no region that another store can lead",
+			What:     fmt.Sprintf("it has been waiting %s for its disk", cluster.FormatDuration(waited)),
+			Remedy:   "repair the disk; until then it won't lead any region that another store can lead",
 		}
 	case disk.err != nil:
 		return &client.Problem{
 			Kind:     cluster.DiskError,
 			Critical: true,
 			What:     fmt.Sprint("it can't write a file: ", disk.err),
-			Remedy:   "make room on the disk, raise the limit of open files (ulimit -n), or repair the disk",
+			Remedy:   "free up disk space, raise the open file limit (ulimit -n), or repair the disk",
 		}
 	case disk.slowSync > 0:
 		return &client.Problem{
 			Kind: cluster.SlowDisk,
-			What: fmt.Sprintf("its disk takes %v for a sync", disk.slowSync.Round(time.Millisecond)),
+			What: fmt.Sprintf("its disk takes %v to sync", disk.slowSync.Round(time.Millisecond)),
 			Remedy: "repair the disk, or stop other programs that use it; " +
 				"until then stores with better disks lead its regions",
 		}
@@ -270,9 +270,9 @@ func (s *replicatedStore) checkBacklog() *client.Problem {
 	}
 	return &client.Problem{
 		Kind: cluster.Overloaded,
-		What: fmt.Sprintf("too many regions need work at once: %d are awake, and %d wait",
+		What: fmt.Sprintf("too many regions need work at once: %d are awake and %d are waiting",
 			stats.AwakePeers, stats.BacklogPeers),
-		Remedy: "wait: regions with requests go first; if it lasts while all stores run, add CPUs or stores",
+		Remedy: "wait: regions with requests go first; if this persists with all stores up, add CPUs or stores",
 	}
 }
 
@@ -328,10 +328,10 @@ func checkRetired(views iter.Seq[*replica.View]) *client.Problem {
 	return &client.Problem{
 		Kind:     cluster.RetiredPeer,
 		Critical: true,
-		What: fmt.Sprintf("its replica of region %d contradicts the leader, and has retired: %v",
+		What: fmt.Sprintf("its replica of region %d contradicts the leader and has retired: %v",
 			retired[0].Region.ID, retired[0].Retired),
-		Remedy: "the scheduler replaces such replicas if their region has a majority without them. " +
-			"A disk has lost a synced write, or a directory is an old copy: check the disks of the region",
+		Remedy: "the scheduler replaces such replicas if their region has a majority without them. A disk has lost a " +
+			"synced write, or a directory is an old copy: check the region's disks",
 	}
 }
 

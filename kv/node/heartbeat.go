@@ -137,7 +137,7 @@ func (m *registration) heartbeatFailed(err, lastErr error) client.Health {
 		Kind:   cluster.NoScheduler,
 		Store:  m.dir.Identity().StoreID,
 		What:   advised.Error(),
-		Remedy: "start the schedulers, or check the network; the store goes on serving clients that know it",
+		Remedy: "start the schedulers, or check the network; the store keeps serving clients that know about it",
 	}}
 }
 
@@ -216,7 +216,7 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage, tick
 		err := s.execute(ctx, o)
 		if err != nil && time.Since(time.Unix(logged.Load(), 0)) >= waitingInterval {
 			logged.Store(time.Now().Unix())
-			m.log.Info("cannot execute an order now, the scheduler will repeat it", "region", o.RegionID, "err", err)
+			m.log.Info("cannot execute an order now, the scheduler will resend it", "region", o.RegionID, "err", err)
 		}
 	}
 	onOrder := func(o client.Order) {

@@ -103,7 +103,7 @@ func (h *highestSearch) start(ctx context.Context, m *registration, s storage) {
 	go func() {
 		millis, err := m.highestMillis(ctx, s)
 		if err != nil && ctx.Err() == nil {
-			m.log.Warn("cannot find the highest timestamp for the scheduler, will try again", "err", err)
+			m.log.Warn("cannot find the highest timestamp for the scheduler, will retry", "err", err)
 		}
 		result <- millis
 	}()

@@ -36,7 +36,7 @@ func (n *Node) updateLeasePromise(ctx context.Context) error {
 	}
 	// After a restart, Raft itself grants no vote for the time of the new promise.
 	if promise < old {
-		n.cfg.Logger.Info("--tick or --reads has changed, waiting until older leases have expired", "wait", old)
+		n.cfg.Logger.Info("--tick or --reads has changed, waiting for older leases to expire", "wait", old)
 		if !every(ctx, old) {
 			return ctx.Err()
 		}

@@ -212,7 +212,7 @@ func (n *Node) Close(ctx context.Context) error {
 		select {
 		case n.closed = <-done:
 		case <-time.After(hangTimeout):
-			n.closed = fmt.Errorf("the store did not stop within %v: its disk probably hangs", hangTimeout)
+			n.closed = fmt.Errorf("the store did not stop within %v: its disk is probably hung", hangTimeout)
 		}
 	})
 	return n.closed
@@ -266,7 +266,7 @@ var ErrListen = errors.New("cannot listen")
 func (n *Node) listenOn(flag, addr string, roundTrip time.Duration) (net.Listener, string, error) {
 	lis, err := n.cfg.system.listen("tcp", addr)
 	if err != nil {
-		return nil, "", fmt.Errorf("%w (%w): set --%s to a free port, or to port 0 for any", ErrListen, err, flag)
+		return nil, "", fmt.Errorf("%w (%w): set --%s to a free port, or to port 0 to pick one", ErrListen, err, flag)
 	}
 	lis = n.limit.Wrap(delay.Listener(lis, roundTrip))
 	n.onClose(func(context.Context) error {
@@ -292,8 +292,8 @@ func (n *Node) listenOn(flag, addr string, roundTrip time.Duration) (net.Listene
 func checkReachable(store string, schedulers []string) error {
 	remote := slices.IndexFunc(schedulers, func(addr string) bool { return !listener.IsLoopback(addr) })
 	if remote >= 0 && listener.IsLoopback(store) {
-		return fmt.Errorf("the scheduler is at %s, and other machines can't reach this store at %s: "+
-			"set --addr to an address of this machine",
+		return fmt.Errorf("the scheduler is at %s, but other machines can't reach this store at %s: set --addr to "+
+			"one of this machine's addresses",
 			schedulers[remote], store)
 	}
 	return nil
@@ -476,7 +476,7 @@ func (n *Node) serveGRPC(lis net.Listener, g *grpc.Server, s storage, service *s
 		select {
 		case <-stopped:
 		case <-ctx.Done():
-			n.cfg.Logger.Warn("requests in flight took too long and were cut off")
+			n.cfg.Logger.Warn("in-flight requests took too long and were aborted")
 			g.Stop()
 			<-stopped
 		}
@@ -500,5 +500,5 @@ func adviseFullDisk(err error) error {
 	if !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
-	return fmt.Errorf("%w: make room on the disk, and start again", err)
+	return fmt.Errorf("%w: free up disk space and restart", err)
 }

@@ -36,9 +36,9 @@ import (
 
 // ErrRestart is the error of Start, or of Node.Err, when a recovery needs the node to start again.
 // Close it, and call Start.
-var ErrRestart = errors.New("the store must start again, for the removal of failed stores")
+var ErrRestart = errors.New("the store must restart so that failed stores can be removed")
 
-const stoppedAdvice = "the store is stopped until the removal of failed stores ends: if that was interrupted, run " +
+const stoppedAdvice = "the store is stopped until the failed stores have been removed: if that was interrupted, run " +
 	"tinykv remove-failed-stores again"
 
 // registerRecovery adds the requests that a running store answers.
@@ -133,7 +133,7 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 	closeErr := f.Close()
 	decodeErr := json.Unmarshal(data, &s.state)
 	if err := errors.Join(readErr, closeErr, decodeErr); err != nil {
-		return fmt.Errorf("%s is corrupt (%w): name this store in tinykv remove-failed-stores, too",
+		return fmt.Errorf("%s is corrupt (%w): pass this store to tinykv remove-failed-stores too",
 			n.dir.Recovery(), err)
 	}
 	if s.state.Plan != nil {
@@ -142,7 +142,7 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 
 	p.store.Close() // so that clients are refused at once, and try other stores
 	if s.state.Replicas, err = raftstore.Inspect(disks); err != nil {
-		return fmt.Errorf("cannot read the replicas: %w; name this store in tinykv remove-failed-stores, too", err)
+		return fmt.Errorf("cannot read the replicas: %w; pass this store to tinykv remove-failed-stores too", err)
 	}
 	return n.serveStopped(ctx, s, p)
 }

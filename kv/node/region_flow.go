@@ -122,7 +122,7 @@ func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, 
 			// A region that has just become busy has no sample yet, so it doesn't split in this
 			// round.
 			err := s.splitByLoad(ctx, v, samples[id])
-			warnings.warn(ctx, "cannot split a busy region, will try again", err, "region", id)
+			warnings.warn(ctx, "cannot split a busy region, will retry", err, "region", id)
 			sampling[id] = s.SampleKeys(id)
 		}
 	}

@@ -155,7 +155,7 @@ func (m *registration) checkUnique(ctx context.Context) error {
 	other, err := statusapi.GetVia(ctx, m.system.httpTransport(m.tls), m.tls.Scheme(), old.Store.StatusAddress)
 	sameIDs := other.StoreID == self.ID && other.ClusterID == m.dir.Identity().ClusterID
 	if err == nil && sameIDs {
-		return fmt.Errorf("store %d already runs at %s, and this directory is a copy: use an empty --data-dir",
+		return fmt.Errorf("store %d is already running at %s, and this directory is a copy: use an empty --data-dir",
 			self.ID, other.Store)
 	}
 	return nil

@@ -34,7 +34,7 @@ const (
 	respondTicks = 6
 )
 
-var errSilentTarget = errors.New("the store doesn't respond")
+var errSilentTarget = errors.New("the store isn't responding")
 
 // execute implements storage. Nothing else in this package changes members or leaders, or merges
 // regions. The scheduler repeats an order until it sees the result.
@@ -88,9 +88,9 @@ func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error
 // would cost the leader its lease for the rest of the term.
 func (s *replicatedStore) transferLeader(ctx context.Context, v *replica.View, to region.Peer) error {
 	if !s.transport.Responds(to.StoreID, respondTicks*s.tickInterval) {
-		return fmt.Errorf("transfer the leadership to store %d: %w", to.StoreID, errSilentTarget)
+		return fmt.Errorf("transfer leadership to store %d: %w", to.StoreID, errSilentTarget)
 	}
-	s.registration.log.Info("transferring the leadership",
+	s.registration.log.Info("transferring leadership",
 		"region", v.Region.ID, "term", v.Term, "to_store", to.StoreID)
 	return s.TransferLeader(ctx, v.Region.ID, to.ID)
 }

@@ -281,7 +281,7 @@ func (n *Node) logLeaders(ctx context.Context, s *raftstore.RaftStore) {
 			}
 		}
 		if changes > maxLeadersLogged {
-			n.cfg.Logger.Info("the leaders of more regions changed", "regions", changes-maxLeadersLogged)
+			n.cfg.Logger.Info("more regions changed leaders", "regions", changes-maxLeadersLogged)
 		}
 
 		// Pause, so that a busy store can't flood the log. Then wait for the next change.

@@ -35,8 +35,8 @@ func checkSplitKeys(api client.API, keys [][]byte) error {
 	for _, key := range keys {
 		if first := memcomparable.Ceil(key); !bytes.Equal(first, key) {
 			return fmt.Errorf(
-				"no region can begin at key %q in a cluster for transactions, whose regions begin at encoded keys: "+
-					"the next one is %q", key, first)
+				"a region can't start at key %q in a transactional cluster, where regions start at encoded keys: the "+
+					"next such key is %q", key, first)
 		}
 	}
 	return nil

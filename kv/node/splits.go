@@ -59,7 +59,8 @@ func (s *replicatedStore) SplitRegion(
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 	if err := s.registration.scheduler.ReportBatchSplit(ctx, parts); err != nil {
-		s.registration.log.Warn("cannot report a split to the scheduler, heartbeats will", "region", old.ID, "err", err)
+		s.registration.log.Warn("cannot report a split to the scheduler, heartbeats will report it",
+			"region", old.ID, "err", err)
 	}
 	return parts, nil
 }
@@ -74,7 +75,7 @@ func (s *replicatedStore) splitLargeRegions(ctx context.Context, limits splitLim
 		s.sizes.forgetOthers(s.View)
 		if checks%reviseChecks == 0 {
 			err := s.sizes.reviseEstimates(s.EachView)
-			warnings.warn(ctx, "cannot estimate the sizes of regions, will try again", err)
+			warnings.warn(ctx, "cannot estimate region sizes, will retry", err)
 		}
 		for v := range s.EachView {
 			// The split of a region that waits would delay the splits of all others.
@@ -82,7 +83,7 @@ func (s *replicatedStore) splitLargeRegions(ctx context.Context, limits splitLim
 				continue
 			}
 			err := s.splitIfLarge(ctx, v, limits)
-			warnings.warn(ctx, "cannot split a large region, will try again", err, "region", v.Region.ID)
+			warnings.warn(ctx, "cannot split a large region, will retry", err, "region", v.Region.ID)
 		}
 		select {
 		case <-ctx.Done():

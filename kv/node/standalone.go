@@ -58,8 +58,8 @@ func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, e
 	}
 	if !created {
 		return nil, errors.New(
-			"another store has joined the scheduler of this standalone store: start a scheduler for the cluster " +
-				"(tinykv scheduler), and this store with another --data-dir")
+			"another store has joined this standalone store's scheduler: start a scheduler for the cluster (tinykv " +
+				"scheduler), and start this store with a different --data-dir")
 	}
 
 	first := n.registration.firstRegion()
@@ -177,11 +177,11 @@ func newWriteMetrics() *writeMetrics {
 	return &writeMetrics{
 		bytes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "tinykv_engine_written_bytes_total",
-			Help: "Bytes in the batches that were written to the engine.",
+			Help: "Bytes in batches written to the engine.",
 		}),
 		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "tinykv_engine_write_duration_seconds",
-			Help:    "Duration of a write to the engine with its sync.",
+			Help:    "Duration of an engine write, including its sync.",
 			Buckets: prometheus.ExponentialBuckets(20e-6, 2, 18), // 20 microseconds to 2.6 seconds
 		}),
 	}

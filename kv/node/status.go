@@ -143,7 +143,7 @@ func newRegistry(l *listener.Limit) *prometheus.Registry {
 	}
 	refused := prometheus.CounterOpts{
 		Name: "tinykv_refused_connections_total",
-		Help: "Connections that were refused to save file descriptors for the engines.",
+		Help: "Connections refused in order to reserve file descriptors for the engines.",
 	}
 	r.MustRegister(
 		collectors.NewGoCollector(),

@@ -19,14 +19,14 @@ var (
 	framesDesc = prometheus.NewDesc("tinykv_transport_frames_total",
 		"Frames to and from other stores. A frame carries one or more raft messages.", []string{"type"}, nil)
 	streamsDesc = prometheus.NewDesc("tinykv_transport_streams_total",
-		"Streams to other stores: opened, lost, refused_by_peers. Streams from other stores: refused, by reason, "+
-			"and superseded by another stream of the same store.", []string{"type"}, nil)
+		"Streams to other stores: opened, lost, refused_by_peers. Streams from other stores: refused, by reason, and "+
+			"superseded by another stream from the same store.", []string{"type"}, nil)
 	transfersDesc = prometheus.NewDesc("tinykv_transport_snapshots_total",
 		"Snapshots to and from other stores, by direction and outcome: done, failed, busy (too many at a time).",
 		[]string{"direction", "outcome"}, nil)
 	openDesc    = prometheus.NewDesc("tinykv_transport_open_streams", "Open streams from other stores.", nil, nil)
 	waitingDesc = prometheus.NewDesc("tinykv_transport_waiting_messages",
-		"Messages in the queues to other stores.", nil, nil)
+		"Messages queued for other stores.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

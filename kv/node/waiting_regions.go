@@ -36,9 +36,9 @@ func checkWaitingRegions(s storage) check {
 			if problem == nil && time.Since(begun) >= longWait {
 				problem = &client.Problem{
 					Kind: cluster.WaitingRegion,
-					What: fmt.Sprintf("region %d can't split, merge or change its members until this store has "+
-						"a committed entry of region %d, which was split from it", v.Region.ID, created),
-					Remedy: "start the stores of the new region, make room on their disks, and wait for its snapshot",
+					What: fmt.Sprintf("region %d can't split, merge or change its members until this store has a "+
+						"committed entry for region %d, which was split from it", v.Region.ID, created),
+					Remedy: "start the new region's stores, free up space on their disks, and wait for its snapshot",
 				}
 			}
 		}

@@ -206,7 +206,7 @@ func acceptAll(receiver *snapshot.Receiver, next func() (snapshot.Chunk, error))
 
 func (s *RaftStore) removeSnapshot(file string) {
 	if err := s.opts.Snapshots.Remove(file); err != nil {
-		s.log.Warn("cannot remove a snapshot, the next start tries again", "file", file, "err", err)
+		s.log.Warn("cannot remove a snapshot, will retry at the next startup", "file", file, "err", err)
 	}
 }
 

@@ -183,7 +183,7 @@ func (l *loop) carryOut(e store.Effect) error {
 	case store.Stopped:
 		l.ended = true
 		if e.Err != nil {
-			l.log.Error("the store has failed and acknowledges nothing more", "err", e.Err)
+			l.log.Error("the store has failed and won't acknowledge anything more", "err", e.Err)
 			l.opts.Failed(e.Err)
 		}
 	default:
@@ -265,7 +265,7 @@ func (l *loop) refuseRest() {
 		}
 	}
 	if len(l.callers) > 0 {
-		panic(fmt.Sprintf("raftstore: the core has stopped without %d answers", len(l.callers)))
+		panic(fmt.Sprintf("raftstore: the core stopped with %d requests unanswered", len(l.callers)))
 	}
 }
 

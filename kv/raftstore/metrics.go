@@ -36,21 +36,21 @@ type Metrics struct {
 func NewMetrics() *Metrics {
 	duration := prometheus.ExponentialBuckets(20e-6, 2, 18) // 20 microseconds to 2.6 seconds
 	m := &Metrics{
-		turns:      counter("turns_total", "Turns of the loop that had effects."),
-		logSyncs:   counter("log_syncs_total", "Syncs of the raft log, one for all regions of a turn."),
-		dataWrites: counter("data_writes_total", "Batches written to the data, without a sync."),
-		dataBytes:  counter("data_written_bytes_total", "Bytes of the batches written to the data."),
-		dataSyncs:  counter("data_syncs_total", "Syncs of the data. After them, the raft log can be compacted."),
+		turns:      counter("turns_total", "Loop turns that had effects."),
+		logSyncs:   counter("log_syncs_total", "Raft log syncs, each shared by all regions in a turn."),
+		dataWrites: counter("data_writes_total", "Batches written to the data engine, without a sync."),
+		dataBytes:  counter("data_written_bytes_total", "Bytes in batches written to the data engine."),
+		dataSyncs:  counter("data_syncs_total", "Data engine syncs, after which the raft log can be compacted."),
 		sent:       counter("messages_sent_total", "Messages sent to other stores."),
 		received:   counter("messages_received_total", "Messages received from other stores."),
 		taken: histogram(prefix+"events_per_turn",
-			"Events that share a turn of the loop.", prometheus.ExponentialBuckets(1, 2, 14)),
+			"Events per loop turn.", prometheus.ExponentialBuckets(1, 2, 14)),
 		logDuration: histogram("tikv_raftstore_append_log_duration_seconds",
-			"Duration of a write to the raft log with its sync.", duration),
-		dataDuration: histogram(prefix+"data_write_duration_seconds", "Duration of a write to the data.", duration),
+			"Duration of a raft log write, including its sync.", duration),
+		dataDuration: histogram(prefix+"data_write_duration_seconds", "Duration of a data engine write.", duration),
 		reads:        vector("reads_total", "Reads, by how the leader confirmed its leadership: lease, index.", "type"),
 		answers: vector("answers_total",
-			"Answers of the loop, by outcome: ok, not_leader, stale, undetermined, busy, epoch_not_match, "+
+			"Answers from the loop, by outcome: ok, not_leader, stale, undetermined, busy, epoch_not_match, "+
 				"bad_split, bad_merge, bad_change, no_quorum, other.", "outcome"),
 		snapshots: vector("snapshots_total", "Snapshots: sent, send_failed, received, installed.", "type"),
 	}
@@ -79,11 +79,11 @@ var (
 	regionsDesc = prometheus.NewDesc("tikv_raftstore_region_count",
 		"Peers on this store: region (all), leader.", []string{"type"}, nil)
 	wakingDesc = prometheus.NewDesc(prefix+"active_peers",
-		"Peers that don't hibernate: awake, or in the backlog of an overloaded store.", []string{"type"}, nil)
+		"Peers that aren't hibernating: awake, or in an overloaded store's backlog.", []string{"type"}, nil)
 	termDesc    = prometheus.NewDesc(prefix+"region_term", "Raft term of a peer.", []string{"region"}, nil)
 	appliedDesc = prometheus.NewDesc(prefix+"region_applied_index",
-		"Index of the last applied log entry of a peer.", []string{"region"}, nil)
-	lastDesc = prometheus.NewDesc(prefix+"region_last_index", "Index of the last log entry of a peer.",
+		"Index of a peer's last applied log entry.", []string{"region"}, nil)
+	lastDesc = prometheus.NewDesc(prefix+"region_last_index", "Index of a peer's last log entry.",
 		[]string{"region"}, nil)
 	leadsDesc = prometheus.NewDesc(prefix+"region_leader", "1 if this store leads the region.",
 		[]string{"region"}, nil)
@@ -91,7 +91,7 @@ var (
 		"Refused messages and snapshots from other stores, by reason.",
 		[]string{"reason"}, nil)
 	coreDesc = prometheus.NewDesc(prefix+"core_total",
-		"Work of the store: events, proposals, reads, peer_ticks, snapshots_begun, snapshots_taken.",
+		"Work done by the store: events, proposals, reads, peer_ticks, snapshots_begun, snapshots_taken.",
 		[]string{"type"}, nil)
 )
 

@@ -59,10 +59,10 @@ var (
 // checkKey returns an error for a key that no pair can have.
 func checkKey(key []byte) error {
 	if len(key) == 0 {
-		return fmt.Errorf("%w: give it at least one byte", ErrEmptyKey)
+		return fmt.Errorf("%w: use at least one byte", ErrEmptyKey)
 	}
 	if len(key) > MaxKeySize {
-		return fmt.Errorf("%w: %d bytes, at most %d", ErrKeyTooLarge, len(key), MaxKeySize)
+		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrKeyTooLarge, len(key), MaxKeySize)
 	}
 	return nil
 }
@@ -73,7 +73,8 @@ func checkPair(key, value []byte) error {
 		return err
 	}
 	if len(value) > MaxValueSize {
-		return fmt.Errorf("%w: %d bytes, at most %d, of key %s", ErrValueTooLarge, len(value), MaxValueSize, quote(key))
+		return fmt.Errorf("%w: %d bytes, the limit is %d, for key %s",
+			ErrValueTooLarge, len(value), MaxValueSize, quote(key))
 	}
 	return nil
 }
@@ -83,7 +84,7 @@ func checkPair(key, value []byte) error {
 func checkRange(lower, upper []byte) error {
 	for _, bound := range [][]byte{lower, upper} {
 		if len(bound) > MaxBoundSize {
-			return fmt.Errorf("%w: a bound of %d bytes, at most %d", ErrKeyTooLarge, len(bound), MaxBoundSize)
+			return fmt.Errorf("%w: a bound is %d bytes, the limit is %d", ErrKeyTooLarge, len(bound), MaxBoundSize)
 		}
 	}
 	if len(upper) > 0 && bytes.Compare(lower, upper) > 0 {

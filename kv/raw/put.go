@@ -25,7 +25,7 @@ func Put(cf engine.CF, key, value []byte, ttl, now uint64) (*engine.Batch, error
 // Errors, which leave no batch: ErrBadTTL for any other number of ttls; the errors of [Put].
 func BatchPut(cf engine.CF, pairs []Pair, ttls []uint64, now uint64) (*engine.Batch, error) {
 	if len(ttls) > 1 && len(ttls) != len(pairs) {
-		return nil, fmt.Errorf("%w: %d of them for %d pairs, give none, one, or one for each",
+		return nil, fmt.Errorf("%w: %d TTLs for %d pairs; give none, one, or one per pair",
 			ErrBadTTL, len(ttls), len(pairs))
 	}
 	batch := &engine.Batch{}

@@ -46,7 +46,7 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 		return nil, err
 	}
 	if options.Limit > MaxScanLimit {
-		return nil, fmt.Errorf("%w: %d pairs (as a signed number %d), at most %d", ErrBadLimit, options.Limit,
+		return nil, fmt.Errorf("%w: %d pairs (%d if signed), the maximum is %d", ErrBadLimit, options.Limit,
 			int32(options.Limit), MaxScanLimit)
 	}
 	var found result

@@ -33,7 +33,7 @@ func expiry(ttl, now uint64) (uint64, error) {
 		return noExpiry, nil
 	}
 	if ttl > MaxTTL {
-		return 0, fmt.Errorf("%w: %d seconds (as a signed number %d), at most %d",
+		return 0, fmt.Errorf("%w: %d seconds (%d if signed), the maximum is %d",
 			ErrBadTTL, ttl, int64(ttl), uint64(MaxTTL))
 	}
 	return now + ttl, nil

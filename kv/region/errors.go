@@ -19,7 +19,7 @@ func (e *NotFoundError) Error() string {
 	if e.RegionID == 0 {
 		return "the request names no region: set region_id in its context"
 	}
-	return fmt.Sprintf("this store has no peer of region %d", e.RegionID)
+	return fmt.Sprintf("this store has no peer for region %d", e.RegionID)
 }
 
 // NotLeaderError means that the peer on this store is not the leader. Send the request to Leader,
@@ -45,7 +45,7 @@ type EpochNotMatchError struct {
 }
 
 func (e *EpochNotMatchError) Error() string {
-	return fmt.Sprintf("the region has another epoch; current regions: %v", e.Current)
+	return fmt.Sprintf("the region has a different epoch; current regions: %v", e.Current)
 }
 
 // MissingEpochError means that the request has no epoch, so the store can't tell whether the client
@@ -75,7 +75,7 @@ type StoreNotMatchError struct {
 }
 
 func (e *StoreNotMatchError) Error() string {
-	return fmt.Sprintf("the request is for store %d, this is store %d", e.Requested, e.Actual)
+	return fmt.Sprintf("the request is for store %d, but this is store %d", e.Requested, e.Actual)
 }
 
 // PeerNotMatchError means that the store's peer of the region is not the peer that the request
@@ -85,7 +85,7 @@ type PeerNotMatchError struct {
 }
 
 func (e *PeerNotMatchError) Error() string {
-	return fmt.Sprintf("the request is for peer %d, the region's peer on this store is %d", e.Requested, e.Actual)
+	return fmt.Sprintf("the request is for peer %d, but the region's peer on this store is %d", e.Requested, e.Actual)
 }
 
 // KeyNotInRegionError means that the region does not contain the key. Route the request again by
@@ -115,7 +115,7 @@ type DiskFullError struct {
 }
 
 func (e *DiskFullError) Error() string {
-	return fmt.Sprintf("the disk is full on stores %v: make room there, delete data, or add stores", e.StoreIDs)
+	return fmt.Sprintf("the disk is full on stores %v: free up space, delete data, or add stores", e.StoreIDs)
 }
 
 // StaleCommandError means that leadership changed before the command was committed. The command

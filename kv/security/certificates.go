@@ -41,7 +41,7 @@ func (f Files) read() (*certificates, error) {
 	chain, err := c.verify(x509.ExtKeyUsageClientAuth, "" /* any host */)
 	if err != nil {
 		return nil, fmt.Errorf(
-			"servers would refuse %s (%w): use a certificate for clientAuth that the CA in %s has signed",
+			"servers would refuse %s (%w): use a clientAuth certificate signed by the CA in %s",
 			f.CertPath, err, f.CAPath)
 	}
 	for _, link := range chain {
@@ -99,16 +99,16 @@ func (t *TLS) Check() (what, remedy string, critical bool) {
 	if t == nil {
 		return "", "", false
 	}
-	const renew = "renew the files of --cert-path and --ca-path; no restart is needed"
+	const renew = "renew the --cert-path and --ca-path files; no restart is needed"
 	c, err := t.reload()
 	name := c.first.Subject.CommonName
 	end := c.first.NotAfter
 	lifetime := end.Sub(c.first.NotBefore)
 	switch left := time.Until(end); {
 	case left <= 0:
-		return fmt.Sprintf("the certificate %q has expired, and new connections fail", name), renew, true
+		return fmt.Sprintf("the certificate %q has expired, so new connections fail", name), renew, true
 	case err != nil:
-		return "it keeps its old certificate, because the files can't be used: " + err.Error(), renew, false
+		return "it is keeping its old certificate because the files can't be used: " + err.Error(), renew, false
 	case left < min(warningTime, lifetime/5):
 		return fmt.Sprintf("the certificate %q expires on %s", name, end.Format(time.RFC3339)), renew, false
 	}
@@ -122,7 +122,7 @@ func (t *TLS) Metrics() []prometheus.Collector {
 	}
 	opts := prometheus.GaugeOpts{
 		Name: "tinykv_certificate_expiry_timestamp_seconds",
-		Help: "When the certificate of this process or of its CA expires.",
+		Help: "When this process's certificate or its CA's certificate expires.",
 	}
 	expiry := func() float64 { return float64(t.last.Load().first.NotAfter.Unix()) }
 	return []prometheus.Collector{prometheus.NewGaugeFunc(opts, expiry)}

@@ -61,7 +61,7 @@ func Generate(dir string, hosts ...string) (Files, error) {
 
 	// Write the files.
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		return Files{}, fmt.Errorf("%w: name a new directory inside an existing one", err)
+		return Files{}, fmt.Errorf("%w: specify a new directory inside an existing one", err)
 	}
 	f := Files{
 		CAPath:   filepath.Join(dir, "ca.pem"),

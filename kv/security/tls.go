@@ -31,9 +31,9 @@ type Files struct{ CAPath, CertPath, KeyPath string }
 // AddFlags defines the flags that set f. They have TiKV's names.
 func (f *Files) AddFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.CAPath, "ca-path", "",
-		"`FILE` with the certificate of the cluster's CA; all connections then use TLS")
-	flags.StringVar(&f.CertPath, "cert-path", "", "`FILE` with the certificate of this process")
-	flags.StringVar(&f.KeyPath, "key-path", "", "`FILE` with the private key of that certificate")
+		"`FILE` with the cluster's CA certificate; all connections then use TLS")
+	flags.StringVar(&f.CertPath, "cert-path", "", "`FILE` with this process's certificate")
+	flags.StringVar(&f.KeyPath, "key-path", "", "`FILE` with that certificate's private key")
 }
 
 // TLS secures connections. Its methods may be called from any goroutine, and on nil.
@@ -82,7 +82,7 @@ func (t *TLS) CheckHost(host string) error {
 
 func (t *TLS) checkHost(c *certificates, host string) error {
 	if _, err := c.verify(x509.ExtKeyUsageServerAuth, host); err != nil {
-		return fmt.Errorf("clients would refuse %s (%w): use a certificate for serverAuth that names %s",
+		return fmt.Errorf("clients would refuse %s (%w): use a serverAuth certificate that names %s",
 			t.files.CertPath, err, host)
 	}
 	return nil

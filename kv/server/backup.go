@@ -28,7 +28,7 @@ import (
 // in BR's own package backup).
 const brErrorLimit = 10
 
-var errRateLimit = errors.New("rate limits are not supported: leave out --ratelimit")
+var errRateLimit = errors.New("rate limits are not supported: omit --ratelimit")
 
 // backupService serves brpb.Backup.
 type backupService struct {
@@ -86,7 +86,7 @@ func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreami
 // reports more than brErrorLimit errors in one round. So fail sends the error brErrorLimit+1 times.
 // BR doesn't show the text of the error, so fail also logs it.
 func (b backupService) fail(stream grpc.ServerStreamingServer[brpb.BackupResponse], e *brpb.Error) error {
-	b.server.log.Warn("a backup of BR has failed", "err", e.GetMsg())
+	b.server.log.Warn("a BR backup failed", "err", e.GetMsg())
 	for range brErrorLimit + 1 {
 		if err := stream.Send(&brpb.BackupResponse{Error: e}); err != nil {
 			return err
@@ -99,8 +99,8 @@ func (b backupService) fail(stream grpc.ServerStreamingServer[brpb.BackupRespons
 func backupDir(backend *brpb.StorageBackend) (string, error) {
 	dir := backend.GetLocal().GetPath()
 	if !filepath.IsAbs(dir) {
-		return "", errors.New("only a directory that BR and all stores share is supported: " +
-			"use --storage local:///an/absolute/path")
+		return "", errors.New("only a directory shared by BR and all stores is supported: use --storage " +
+			"local:///an/absolute/path")
 	}
 	return dir, nil
 }
@@ -109,11 +109,11 @@ func backupDir(backend *brpb.StorageBackend) (string, error) {
 func checkBackup(req *brpb.BackupRequest) error {
 	switch {
 	case req.GetIsRawKv():
-		return errors.New("BR's backups of raw pairs are not supported: use tinykv backup")
+		return errors.New("BR backups of raw pairs are not supported: use tinykv backup")
 	case req.GetStartVersion() != 0 && req.GetStartVersion() != req.GetEndVersion():
-		return errors.New("incremental backups are not supported: leave out --lastbackupts")
+		return errors.New("incremental backups are not supported: omit --lastbackupts")
 	case len(req.GetCipherInfo().GetCipherKey()) > 0:
-		return errors.New("encrypted backups are not supported: leave out --crypter.method")
+		return errors.New("encrypted backups are not supported: omit --crypter.method")
 	case req.GetRateLimit() != 0:
 		return errRateLimit
 	}

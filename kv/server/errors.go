@@ -48,7 +48,7 @@ var (
 		`this cluster has no transactions: it was created with "--api raw", and its regions begin at keys that ` +
 			"transactional clients can't decode; create a cluster without that flag")
 	// errUnimplemented is the error of a command that this server doesn't implement.
-	errUnimplemented = status.Error(codes.Unimplemented, "this store does not know this call yet: Unimplemented")
+	errUnimplemented = status.Error(codes.Unimplemented, "this store does not support this call yet: Unimplemented")
 )
 
 // toStatus returns the gRPC status for an error that has one, or nil.

@@ -97,7 +97,7 @@ func (im *importer) Write(
 	}
 	meta := first.GetMeta()
 	if meta == nil {
-		return status.Error(codes.InvalidArgument, "the first message of a Write must have the meta")
+		return status.Error(codes.InvalidArgument, "the first message of a Write must include meta")
 	}
 	isTarget := func(rc *kvrpcpb.Context) bool { return rc.GetRegionId() == meta.GetRegionId() }
 	if !slices.ContainsFunc(im.server.ledRegions(), isTarget) {
@@ -127,7 +127,7 @@ func (im *importer) createFile() (_ *os.File, release func(), _ error) {
 	case im.files <- struct{}{}:
 	default:
 		return nil, nil, status.Errorf(codes.ResourceExhausted,
-			"%d imports wait for MultiIngest: try again", maxStagedFiles)
+			"%d imports are waiting for MultiIngest: try again", maxStagedFiles)
 	}
 	file, err := os.CreateTemp(im.server.importDir, "import-")
 	release = func() {
@@ -169,7 +169,7 @@ func receivePairs(
 		for _, p := range req.GetBatch().GetPairs() {
 			if bytes.Compare(p.GetKey(), last) <= 0 {
 				return backup.Summary{}, status.Errorf(codes.InvalidArgument,
-					"key %.60q is empty, or not above the previous one", p.GetKey())
+					"key %.60q is empty or not greater than the previous one", p.GetKey())
 			}
 			last = p.GetKey()
 			err := w.Add(backup.Pair{
@@ -262,7 +262,7 @@ func restoredVersions(req *importpb.DownloadRequest) iter.Seq2[txn.Version, erro
 // outside the backup's directory.
 func openBackupFile(req *importpb.DownloadRequest) (*os.File, error) {
 	if req.GetRequestType() != importpb.DownloadRequestType_Keyspace {
-		return nil, errors.New("requests of the type Legacy are not supported: use BR 7 or later")
+		return nil, errors.New("requests of type Legacy are not supported: use BR 7 or later")
 	}
 	dir, err := backupDir(req.GetStorageBackend())
 	if err != nil {

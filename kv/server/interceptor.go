@@ -59,7 +59,7 @@ func (s *Server) serve(
 	// The handler limits only the bytes of keys and values. The encoding adds some bytes to each
 	// pair, so millions of tiny pairs can still be too large. The coprocessor has its own limit.
 	if size > maxResponseBytes && method != "Coprocessor" {
-		err = fmt.Errorf("%w: a response of %d bytes, ask for fewer pairs", raw.ErrResultTooLarge, size)
+		err = fmt.Errorf("%w: the response is %d bytes, ask for fewer pairs", raw.ErrResultTooLarge, size)
 	}
 	if err != nil {
 		held.release()
@@ -76,7 +76,7 @@ func (s *Server) serve(
 // can last and that the client may not get to see.
 func (s *Server) failed(ctx context.Context, method string, req any, err error) error {
 	if errors.Is(err, engine.ErrFailed) || errors.Is(err, engine.ErrCorrupt) {
-		s.log.Error("a request failed because of the disk", "method", method, "err", err)
+		s.log.Error("a request failed because of a disk error", "method", method, "err", err)
 	} else if withholdsResponse(req, err) && !isTransient(ctx, err) {
 		s.log.Warn("a commit failed, and its client can't know the outcome", "method", method, "err", err)
 	}
@@ -117,7 +117,7 @@ func (s *Server) logPanic(method string) {
 		const allGoroutines = false
 		length := runtime.Stack(stack, allGoroutines)
 		stack = stack[:length]
-		s.log.Error("a request broke an invariant, the process ends", "method", method, "panic", cause,
+		s.log.Error("a request violated an invariant, exiting", "method", method, "panic", cause,
 			"stack", string(stack))
 		panic(cause)
 	}

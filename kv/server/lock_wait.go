@@ -58,7 +58,7 @@ const (
 )
 
 // errQueueFull refuses a request for locks. Its client sends it again.
-var errQueueFull = &region.BusyError{Reason: "too many requests wait for locks"}
+var errQueueFull = &region.BusyError{Reason: "too many requests are waiting for locks"}
 
 // lockWaits holds the requests that wait for locks. It is safe for concurrent use.
 type lockWaits struct {

@@ -63,17 +63,17 @@ func NewMetrics() *Metrics {
 		}),
 		frame: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "tinykv_batch_commands_responses",
-			Help:    "Responses in each frame of a BatchCommands stream.",
+			Help:    "Responses per frame of a BatchCommands stream.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 8), // 1 to 128
 		}),
 		waits: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "tinykv_lock_waits_total",
-			Help: "Waits in the store for the lock of another transaction, by request (read, prewrite, " +
-				"lock) and outcome (released, region_changed, deadlock, timeout).",
+			Help: "Waits in the store for another transaction's lock, by request (read, prewrite, lock) and outcome " +
+				"(released, region_changed, deadlock, timeout).",
 		}, []string{"request", "outcome"}),
 		results: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "tikv_coprocessor_response_bytes",
-			Help: "Bytes in the results of the coprocessor.",
+			Help: "Bytes in coprocessor results.",
 		}),
 	}
 }

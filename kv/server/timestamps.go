@@ -14,7 +14,7 @@ import (
 // schedulerTimeout is how long a fast commit waits for the scheduler before it uses two phases.
 const schedulerTimeout = 250 * time.Millisecond
 
-var errSchedulerIsSlow = errors.New("the scheduler has not answered in time")
+var errSchedulerIsSlow = errors.New("the scheduler did not respond in time")
 
 // schedulerLink gets timestamps from the scheduler. It is safe for concurrent use.
 type schedulerLink struct {

@@ -103,7 +103,7 @@ func recordsOf(snap engine.Snapshot, key mvcc.Key) (*kvrpcpb.MvccInfo, error) {
 	err = mvcc.WalkVersions(snap, key, end, func(_ mvcc.Key, v mvcc.Version) (bool, error) {
 		size += len(v.ShortValue)
 		if size > txn.MaxResultSize {
-			return false, fmt.Errorf("%w: the versions of the key have more than %d MiB",
+			return false, fmt.Errorf("%w: the key's versions total more than %d MiB",
 				txn.ErrResultTooLarge, txn.MaxResultSize>>20)
 		}
 		info.Writes = append(info.Writes, &kvrpcpb.MvccWrite{

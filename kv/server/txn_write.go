@@ -111,8 +111,8 @@ func (s *Server) prewrite(
 }
 
 // errNoFallback refuses a prewrite for which surprisesClient is true.
-var errNoFallback = errors.New("this async commit needs two phases, which a request without max_commit_ts " +
-	"doesn't allow: roll back, then repeat the transaction without async commit")
+var errNoFallback = errors.New("this async commit needs two phases, which a request without max_commit_ts doesn't " +
+	"allow: roll back, then retry the transaction without async commit")
 
 // surprisesClient reports whether result makes an async commit fall back to two phases, although
 // its client may not expect that. TiKV falls back only because of max_commit_ts. So a client that

@@ -30,7 +30,7 @@ func (p *process) StartJob(j *simstore.Job) {
 	case store.Discard:
 		p.startDiscard(j)
 	default:
-		panic("sim: no timing for the job " + simstore.Name(e))
+		panic("sim: no timing for job " + simstore.Name(e))
 	}
 }
 
@@ -121,7 +121,7 @@ func (p *process) startInstall(work *simstore.Job, e *store.Install) {
 	p.c.logf(p, "installs %s at %v", e.File, e.Header.Position)
 	r := p.replica(e.RegionID)
 	if strings.HasPrefix(e.File, forgedName) {
-		r.fail("snapshot", "installs the forged snapshot %s", e.File)
+		r.fail("snapshot", "installs forged snapshot %s", e.File)
 	}
 	hasCompleteData := r.exists && !r.installing
 	if at := e.Header.Position.Index; hasCompleteData && r.applied >= at {
@@ -181,7 +181,7 @@ func (j *installJob) checkInstalled() {
 	p.loadData()
 	r := p.replica(j.header.RegionID)
 	if at := j.header.Position.Index; r.applied != at {
-		r.fail("snapshot", "the data is at %d after the installation of a snapshot at %d", r.applied, at)
+		r.fail("snapshot", "the data is at %d after installing a snapshot at %d", r.applied, at)
 	}
 	p.synced(p.written())
 	p.c.hashEvent(p, "installed", r.id, r.applied)

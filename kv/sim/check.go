@@ -27,7 +27,7 @@ func (c *Cluster) fail(invariant, format string, args ...any) {
 func (c *Cluster) checkTimePasses() {
 	const limit = 100_000 // a busy cluster has a few hundred steps at once
 	if c.stepsAtOnce > limit {
-		c.fail("rest", "%d steps without any progress of time", c.stepsAtOnce)
+		c.fail("rest", "%d steps without time advancing", c.stepsAtOnce)
 	}
 }
 
@@ -59,7 +59,7 @@ func (p *process) checkSent(m *replica.Message) {
 		return
 	}
 	if p.c.model.Region(m.RegionID) == nil {
-		p.c.fail("address", "store %d sends a message of the unknown region %d", p.id, m.RegionID)
+		p.c.fail("address", "store %d sends a message for unknown region %d", p.id, m.RegionID)
 	}
 	if m.Kind == replica.KindSplitNotice {
 		p.checkSplitNotice(m)
@@ -113,7 +113,7 @@ func (p *process) checkAnswer(a *attempt, ans *replica.Answer) {
 		return
 	}
 	if ans.Read != a.reads {
-		c.fail("answers", "store %d answers request %d as another kind of request", p.id, ans.ID)
+		c.fail("answers", "store %d answers request %d as the wrong kind of request", p.id, ans.ID)
 	}
 	if ans.Err == nil && p.Failed() {
 		c.fail("fail-stop", "store %d acknowledges %s after its disk has failed", p.id, c.describeCall(a))
@@ -167,7 +167,7 @@ func (p *process) checkIdle() {
 		view := &p.replica(a.region).view
 		mayLead := view.Leads() || view.Removed // a removed peer may lead until a successor is elected
 		if a.reads || !mayLead {
-			p.c.fail("one-answer", "store %d has nothing to do, but the cancelled request %d still waits", p.id, id)
+			p.c.fail("one-answer", "store %d has nothing to do, but cancelled request %d is still waiting", p.id, id)
 		}
 	}
 	p.cancelled = slices.DeleteFunc(p.cancelled, func(id uint64) bool { return p.waiting[id] == nil })
@@ -197,7 +197,7 @@ func (r *replicaState) checkWaiting() {
 		}
 	}
 	if reads > limits.MaxReads || writes > limits.MaxWrites {
-		r.fail("bounded", "%d reads and %d writes wait", reads, writes)
+		r.fail("bounded", "%d reads and %d writes are waiting", reads, writes)
 	}
 }
 

@@ -44,7 +44,7 @@ func (c *Cluster) checkCopies() {
 func (c *Cluster) lacks(peer region.Peer, state *regionmodel.State) string {
 	r := c.process(peer.StoreID).replica(state.ID)
 	if _, hasBase := r.base(); hasBase && r.peer < peer.ID {
-		return fmt.Sprintf("has only the data of a removed peer of region %d", r.id)
+		return fmt.Sprintf("has only a removed peer's data for region %d", r.id)
 	}
 	return r.lacks(state.Entry.Index)
 }
@@ -67,7 +67,7 @@ func (r *replicaState) lacks(index uint64) string {
 	// The store must apply the entries after base, and each merge among them needs its source.
 	h := r.history()
 	if base < index && !r.hasDurably(&h.At(index).Entry) {
-		return fmt.Sprintf("lacks entry %d of region %d", index, r.id)
+		return fmt.Sprintf("is missing entry %d of region %d", index, r.id)
 	}
 	for i := base + 1; i <= index; i++ {
 		state := h.At(i)
@@ -76,7 +76,7 @@ func (r *replicaState) lacks(index uint64) string {
 			continue
 		}
 		if reason := r.p.replica(merge.Source).lacks(merge.Index - 1); reason != "" {
-			return fmt.Sprintf("can't apply the merge in entry %d of region %d, because it %s", i, r.id, reason)
+			return fmt.Sprintf("can't apply the merge in entry %d of region %d because it %s", i, r.id, reason)
 		}
 	}
 	return ""
@@ -102,11 +102,11 @@ func (r *replicaState) lacksSplit() string {
 	}
 	split := r.history().SplitBy
 	if split == nil {
-		return fmt.Sprintf("has no data of region %d", r.id)
+		return fmt.Sprintf("has no data for region %d", r.id)
 	}
 	parent := r.p.replica(split.ID)
 	if base, hasBase := parent.base(); hasBase && base >= split.Entry.Index {
-		return fmt.Sprintf("is past the split in entry %d of region %d, but has no data of region %d",
+		return fmt.Sprintf("is past the split in entry %d of region %d, but has no data for region %d",
 			split.Entry.Index, split.ID, r.id)
 	}
 	return parent.lacks(split.Entry.Index)

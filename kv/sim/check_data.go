@@ -129,7 +129,7 @@ func (r *replicaState) checkRecordsWritten(s engine.Snapshot) {
 		r.durable.applied = 0
 	case !existed:
 		c.cover("region created")
-		c.logf(r.p, "creates region %d by a split", r.id)
+		c.logf(r.p, "creates region %d in a split", r.id)
 		r.checkAppliedAfter(replica.InitialPosition.Index)
 	default:
 		r.checkAppliedAfter(appliedBefore)
@@ -147,7 +147,7 @@ func (r *replicaState) checkAppliedAfter(index uint64) {
 			return
 		}
 		if err != nil {
-			r.fail("log-kept", "applied the entries %d to %d, which are not in the log: %v", next, r.applied, err)
+			r.fail("log-kept", "applied entries %d to %d, which are not in the log: %v", next, r.applied, err)
 		}
 		for i := range entries {
 			r.applyToModel(&entries[i])
@@ -189,7 +189,7 @@ func (p *process) checkData(changed []*replicaState) {
 // compareWithModel compares the record and the pairs of the region with the model.
 func (r *replicaState) compareWithModel() {
 	if o := r.p.overlapping(r, r.dataRange); o != nil {
-		r.fail("coverage", "has the keys %v, but region %d on the same store has %v", r.dataRange, o.id, o.dataRange)
+		r.fail("coverage", "has keys %v, but region %d on the same store has %v", r.dataRange, o.id, o.dataRange)
 	}
 	if r.accepted() {
 		return // a snapshot is about to replace the data
@@ -215,9 +215,9 @@ func (p *process) findPairWithoutRegion() {
 			continue
 		}
 		if slices.ContainsFunc(p.replicas, had) {
-			p.c.fail("data-removed", "store %d still has the key %q of a destroyed peer", p.id, pair.Key)
+			p.c.fail("data-removed", "store %d still has key %q from a destroyed peer", p.id, pair.Key)
 		}
-		p.c.fail("range", "store %d has the key %q, but no peer of its region", p.id, pair.Key)
+		p.c.fail("range", "store %d has key %q, but no peer for its region", p.id, pair.Key)
 	}
 }
 

@@ -44,7 +44,7 @@ func (r *replicaState) lastRemoved() uint64 {
 // the peer's action, for the failure message.
 func (r *replicaState) checkNotRemoved(peerID uint64, does string) {
 	if peerID <= r.lastRemoved() {
-		r.fail("removed-peer", "peer %d %s, but the log of peer %d was removed", peerID, does, r.lastRemoved())
+		r.fail("removed-peer", "peer %d %s, but peer %d's log was removed", peerID, does, r.lastRemoved())
 	}
 }
 
@@ -62,12 +62,12 @@ type released struct {
 //     installed region are exempt, because the store destroys them again after a restart.
 func (r *replicaState) checkInstallsAlone(installed *region.Region) {
 	if o := r.p.overlapping(r, installed.Range); o != nil {
-		r.fail("install-alone", "installs the keys %v, but region %d has %v", installed.Range, o.id, o.dataRange)
+		r.fail("install-alone", "installs keys %v, but region %d has %v", installed.Range, o.id, o.dataRange)
 	}
 	for _, k := range r.p.released {
 		exempt := k.by == r || slices.Contains(installed.Merged, k.by.id)
 		if !exempt && k.keys.Overlaps(installed.Range) {
-			r.fail("install-alone", "installs the keys %v, but after a crash region %d may have %v again",
+			r.fail("install-alone", "installs keys %v, but after a crash region %d may have %v again",
 				installed.Range, k.by.id, k.keys)
 		}
 	}
@@ -86,7 +86,7 @@ func (r *replicaState) checkViewWithdrawn() {
 		name := keyspace.name(key)
 		hasKey := func(o *replicaState) bool { return o.exists && !o.installing && o.dataRange.Contains(name) }
 		if !slices.ContainsFunc(r.p.replicas, hasKey) {
-			r.fail("view-withdrawn", "the key %q is gone, but a reader with the lease of term %d would not notice",
+			r.fail("view-withdrawn", "key %q is gone, but a reader with the lease from term %d would not notice",
 				name, r.leased.Term)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 func (p *process) findNewLogs() {
 	regions, err := p.Log.Regions()
 	if err != nil && !p.corrupted {
-		p.c.fail("disk", "store %d: regions of the log: %v", p.id, err)
+		p.c.fail("disk", "store %d: regions in the log: %v", p.id, err)
 	}
 	for _, id := range regions {
 		if !slices.ContainsFunc(p.replicas, func(r *replicaState) bool { return r.id == id }) {
@@ -30,7 +30,7 @@ func (r *replicaState) checkStart() {
 	wasWritten := slices.Contains(r.written, found)
 	predictable := r.written != nil && !r.p.corrupted // no write has failed, and no bit has flipped
 	if predictable && !wasWritten {
-		r.fail("durable", "the log is %+v after a restart; the last written one was %+v",
+		r.fail("durable", "the log is %+v after a restart; the last one written was %+v",
 			found, r.written[len(r.written)-1])
 	}
 	// The write that removes the log of a destroyed peer may fail, and still reach the disk.
@@ -52,13 +52,13 @@ func (r *replicaState) checkNothingForgotten(found logState) {
 	was := r.durable
 	voteLost := found.hard.Term == was.hard.Term && was.hard.Vote != raft.None && found.hard.Vote != was.hard.Vote
 	if found.hard.Term < was.hard.Term || voteLost || found.hard.Commit < was.hard.Commit {
-		r.fail("durable", "the hard state is %+v after a restart, durable was %+v", found.hard, was.hard)
+		r.fail("durable", "the hard state is %+v after a restart, but %+v was durable", found.hard, was.hard)
 	}
 	if found.last.Term == was.last.Term && found.last.Index < was.last.Index {
-		r.fail("durable", "the log ends at %v after a restart, durable was %v", found.last, was.last)
+		r.fail("durable", "the log ends at %v after a restart, but %v was durable", found.last, was.last)
 	}
 	if r.applied < was.applied {
-		r.fail("durable", "the data is at %d after a restart, durable was %d", r.applied, was.applied)
+		r.fail("durable", "the data is at %d after a restart, but %d was durable", r.applied, was.applied)
 	}
 }
 
@@ -66,7 +66,7 @@ func (r *replicaState) checkNothingForgotten(found logState) {
 func (p *process) checkLogs(how engine.Durability) {
 	regions, err := p.Log.Regions()
 	if err != nil {
-		p.c.fail("disk", "store %d: regions of the log: %v", p.id, err)
+		p.c.fail("disk", "store %d: regions in the log: %v", p.id, err)
 	}
 	for _, id := range regions {
 		p.replica(id) // adds the region if it is new
@@ -148,6 +148,6 @@ func (p *process) checkLogEngine() {
 		limit += int(r.logLength()) + 2
 	}
 	if records > limit && it.Err() == nil {
-		p.c.fail("bounded", "store %d has %d records in its log engine, its logs need %d", p.id, records, limit)
+		p.c.fail("bounded", "store %d has %d records in its log engine, but its logs need %d", p.id, records, limit)
 	}
 }

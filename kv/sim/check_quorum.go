@@ -59,7 +59,7 @@ func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionmodel.Stat
 		return term == e.Term
 	}
 	if !r.hasQuorum(state, hasEntry) {
-		r.fail("durable-quorum", "applied entry %d of term %d, which no majority of %v has",
+		r.fail("durable-quorum", "applied entry %d from term %d, which is not on a majority of %v",
 			e.Index, e.Term, state.Peers)
 	}
 }
@@ -80,7 +80,7 @@ func (r *replicaState) checkVotes(term uint64) {
 		return votedForLeader || hard.Term > term
 	}
 	if !r.hasQuorum(state, hasVoted) {
-		r.fail("election-quorum", "peer %d leads term %d without the votes of a majority of %v", r.view.Peer.ID, term,
+		r.fail("election-quorum", "peer %d leads term %d without votes from a majority of %v", r.view.Peer.ID, term,
 			state.Peers)
 	}
 }

@@ -19,7 +19,7 @@ func (p *process) Publish(views []replica.View) {
 			continue // a later view of the same region replaces this one before any reader sees it
 		}
 		if p.c.model.Region(v.Region.ID) == nil {
-			p.c.fail("address", "store %d publishes a view of the unknown region %d", p.id, v.Region.ID)
+			p.c.fail("address", "store %d publishes a view of unknown region %d", p.id, v.Region.ID)
 		}
 		r := p.replica(v.Region.ID)
 		r.checkView(v)
@@ -50,7 +50,7 @@ func (r *replicaState) checkView(v *replica.View) {
 	}
 	wasDestroyed := v.Peer.ID != 0 && v.Peer.ID <= r.tombstone
 	if wasDestroyed && !v.Removed {
-		r.fail("data-removed", "has peer %d, but has destroyed peer %d before", v.Peer.ID, r.tombstone)
+		r.fail("data-removed", "has peer %d, but has already destroyed peer %d", v.Peer.ID, r.tombstone)
 	}
 }
 
@@ -114,7 +114,7 @@ func (r *replicaState) checkOnlyLease() {
 	}
 	for _, other := range r.p.c.replicas[r.id] {
 		if other != r && other.holdsLease() {
-			r.fail("one-lease", "its lease of term %d overlaps the lease of store %d in term %d",
+			r.fail("one-lease", "its lease in term %d overlaps store %d's lease in term %d",
 				r.view.Term, other.p.id, other.view.Term)
 		}
 	}
@@ -141,7 +141,7 @@ func (r *replicaState) checkLeaseFresh() {
 		r.fail("fresh", "holds a lease in term %d and has applied %d, but %d is acknowledged", term, r.applied, acked)
 	}
 	if now := r.history().Last(); now.Merging != nil || !now.Range.Intersect(keys).Equal(keys) {
-		r.fail("fresh", "holds a lease in term %d for the keys %v, but there is now %v", term, keys, now)
+		r.fail("fresh", "holds a lease in term %d for keys %v, but the state is now %v", term, keys, now)
 	}
 }
 
@@ -150,7 +150,7 @@ func (r *replicaState) checkLeaseFresh() {
 func (p *process) checkFresh(a *attempt) {
 	for _, acked := range a.ackedBefore {
 		if r := p.replica(acked.region); !r.hasApplied(acked.index) || r.installing {
-			r.fail("fresh", "serves %s at %d, but %d was acknowledged before",
+			r.fail("fresh", "serves %s at %d, but %d was already acknowledged",
 				p.c.describeCall(a), r.applied, acked.index)
 		}
 	}

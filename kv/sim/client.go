@@ -128,10 +128,10 @@ type reply struct {
 
 // Errors of calls that no store has answered.
 var (
-	errNotServed = errors.New("no store has served the request in time")
+	errNotServed = errors.New("no store served the request in time")
 	errTimeout   = errors.New("no response in time")
 	errRefused   = errors.New("connection refused")
-	errSplit     = errors.New("the keys are in different regions now")
+	errSplit     = errors.New("the keys are now in different regions")
 )
 
 func (c *Cluster) startClients() {

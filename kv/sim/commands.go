@@ -35,7 +35,7 @@ type commandResult struct {
 }
 
 // errNoAnswer means that the client has given up.
-var errNoAnswer = errors.New("no answer to a command in time")
+var errNoAnswer = errors.New("no response to a command in time")
 
 // Timestamp implements txncluster.Network.
 func (t *transactor) Timestamp(context.Context) (uint64, error) {

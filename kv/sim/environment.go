@@ -29,7 +29,7 @@ func (p *process) WroteLog(w store.WriteLog, err error) {
 	p.c.counts.LogWrites++
 	if w.Durability == engine.Synced {
 		p.c.counts.LogSyncs++
-		p.c.logDetail(p, "ends a sync of its raft log")
+		p.c.logDetail(p, "finishes syncing its raft log")
 	}
 	if err != nil {
 		p.logFailed = true
@@ -82,7 +82,7 @@ func (p *process) Checksum(e store.Checksum, sum uint64) {
 func (p *process) Answer(ans *replica.Answer, data engine.Snapshot) {
 	a := p.waiting[ans.ID]
 	if a == nil {
-		p.c.fail("one-answer", "store %d answers request %d (%v), which doesn't wait", p.id, ans.ID, ans.Err)
+		p.c.fail("one-answer", "store %d answers request %d (%v), which isn't waiting", p.id, ans.ID, ans.Err)
 	}
 	delete(p.waiting, ans.ID)
 	p.checkAnswer(a, ans)
@@ -111,12 +111,12 @@ func (p *process) Stopped(err error) {
 	c := p.c
 	for id, a := range p.waiting {
 		if !a.atServer && !p.inInbox(id) {
-			c.fail("one-answer", "store %d stops without an answer to %s", p.id, c.describeCall(a))
+			c.fail("one-answer", "store %d stops without answering %s", p.id, c.describeCall(a))
 		}
 	}
 	hasReason := p.Failed() || p.installFailed || p.corrupted
 	if err != nil && !hasReason {
-		c.fail("stop", "store %d stops by itself: %v", p.id, err)
+		c.fail("stop", "store %d stops on its own: %v", p.id, err)
 	}
 	p.checkSnapshotsClosed()
 	if err == nil {

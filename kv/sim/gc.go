@@ -95,7 +95,7 @@ func (r *replicaState) checkSafePoint(s *regionmodel.State) {
 	snap := r.p.dataSnapshot()
 	defer snap.Close()
 	if got, err := engine.SafePoint(snap); err != nil || got < want {
-		r.fail("safe-point", "its data is collected up to %d, but the store has the safe point %d (error: %v)",
+		r.fail("safe-point", "its data is garbage-collected up to %d, but the store's safe point is %d (error: %v)",
 			want, got, err)
 	}
 }

@@ -134,7 +134,7 @@ func (r *replicaState) checkSwap(n uint32, op *engine.Op, before *regionmodel.St
 	}
 	value, _ := before.Pairs.Get(op.CF, op.Key)
 	if replaced, _ := valueOf(value); replaced != a.old {
-		r.fail("swap-atomic", "%s: it has read %s, but at %d it replaces %s",
+		r.fail("swap-atomic", "%s: it read %s, but at %d it replaces %s",
 			c.describeCall(a), valueName(a.old), before.Entry.Index+1, valueName(replaced))
 	}
 }

@@ -131,7 +131,7 @@ func (c *Cluster) unavailable() string {
 	}
 	for _, h := range c.model.Live {
 		if !c.serves(h.Last()) {
-			return fmt.Sprintf("region %d has not served", h.ID)
+			return fmt.Sprintf("region %d is not serving", h.ID)
 		}
 	}
 	return ""
@@ -204,7 +204,7 @@ func (c *Cluster) unconverged() string {
 		for call := range c.openCalls {
 			lowest = min(lowest, call.id)
 		}
-		return fmt.Sprintf("call %d has not ended", lowest)
+		return fmt.Sprintf("call %d has not completed", lowest)
 	}
 	for _, p := range c.processes {
 		if missing := p.unconverged(); missing != "" {
@@ -213,7 +213,7 @@ func (c *Cluster) unconverged() string {
 	}
 	for _, h := range c.model.Live {
 		if m := h.Last().Merging; m != nil {
-			return fmt.Sprintf("region %d is neither merged into region %d nor serves again", h.ID, m.Target)
+			return fmt.Sprintf("region %d is neither merged into region %d nor serving again", h.ID, m.Target)
 		}
 		if h.Last().IsJoint() {
 			return fmt.Sprintf("region %d has not left its joint configuration", h.ID)
@@ -242,7 +242,7 @@ func (p *process) unconverged() string {
 		oldest := slices.Min(slices.Collect(maps.Keys(p.waiting)))
 		return "has not answered " + p.c.describeCall(p.waiting[oldest])
 	case len(p.streams) > 0:
-		return "transfers a snapshot"
+		return "is transferring a snapshot"
 	case p.InTurn() || len(p.Inbox) > 0 || p.openJobs > 0:
 		return "is busy"
 	}
@@ -268,11 +268,11 @@ func (r *replicaState) unconverged(leader *replicaState) string {
 	log := r.logState()
 	switch _, member := leader.view.Region.PeerOn(r.p.id); {
 	case log.installing:
-		return "has not finished the installation of a snapshot"
+		return "has not finished installing a snapshot"
 	case !member && r.exists:
-		return "still has the data of a removed peer"
+		return "still has a removed peer's data"
 	case !member && log.last != (raftlog.Position{}): // an empty log only keeps the vote of a peer that never had data
-		return "still has the log of a removed peer"
+		return "still has a removed peer's log"
 	case !member:
 		return ""
 	case !r.caughtUp(leader):
@@ -322,10 +322,10 @@ func (c *Cluster) finalRead(key int) {
 		if call.done {
 			return ""
 		}
-		return "the final read of a key has not ended"
+		return "the final read of a key has not completed"
 	})
 	if call.err != nil {
-		c.fail("converge", "the final read of key %d has failed: %v", key, call.err)
+		c.fail("converge", "the final read of key %d failed: %v", key, call.err)
 	}
 }
 
@@ -338,7 +338,7 @@ func (c *Cluster) checkEnd() {
 		p.loadData()
 		p.checkLogEngine()
 		if names, _ := p.Snapshots.List(); c.finishing && len(names) > 0 {
-			c.fail("bounded", "store %d has the unneeded snapshot files %v", p.id, names)
+			c.fail("bounded", "store %d has unneeded snapshot files %v", p.id, names)
 		}
 		if !p.InTurn() {
 			p.checkSnapshotsClosed()
@@ -356,7 +356,7 @@ func (c *Cluster) checkLinearizable() {
 		c.historyPage = c.history.page(key)
 	}
 	if result == porcupine.Unknown {
-		c.fail("history-undecided", "the checker could not decide in %v whether the history of %s is linearizable",
+		c.fail("history-undecided", "the checker could not decide within %v whether the history of %s is linearizable",
 			checkTimeout, c.keyName(key))
 	}
 	c.fail("linearizable",

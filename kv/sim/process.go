@@ -218,9 +218,9 @@ func (p *process) startFailed(err error) {
 	case errors.Is(err, mem.ErrDiskFull) || errors.Is(err, errSync):
 		p.c.restartLater(p)
 	default:
-		p.c.fail("restart", "store %d does not start: %v", p.id, err)
+		p.c.fail("restart", "store %d fails to start: %v", p.id, err)
 	}
-	p.c.logf(p, "does not start: %v", err)
+	p.c.logf(p, "fails to start: %v", err)
 	p.Crash()
 }
 
@@ -337,7 +337,7 @@ func (p *process) crash() {
 		p.TearWrite()
 	}
 	c.cover("crash")
-	c.logf(p, "crashes, and may lose what it has not synced")
+	c.logf(p, "crashes and may lose unsynced writes")
 	c.hashEvent(p, "crash", uint64(p.incarnation))
 	p.end()
 	if !c.livenessPhase {

@@ -21,7 +21,7 @@ func (c *Cluster) describeMessage(m *replica.Message) string {
 	r := m.Raft
 	r.From, r.To = m.From.StoreID, m.To.StoreID
 	if m.Kind == replica.KindSplitNotice {
-		return fmt.Sprintf("region %d: %d->%d the split %d/%d is committed",
+		return fmt.Sprintf("region %d: %d->%d split %d/%d is committed",
 			m.RegionID, r.From, r.To, m.Split.Index, m.Split.Term)
 	}
 	if m.Kind != replica.KindRaft {

@@ -23,7 +23,7 @@ func (c *Cluster) sentence(d *Decision) string {
 		if d.Count == 0 {
 			return store + " is killed"
 		}
-		return fmt.Sprintf("%s will crash %s effect %d of the kind %s from now on",
+		return fmt.Sprintf("%s will crash %s effect %d of kind %s, counting from now",
 			store, d.Where, d.Count, cmp.Or(d.What, "any"))
 	case VerbStop:
 		return asks + "stop"
@@ -31,35 +31,35 @@ func (c *Cluster) sentence(d *Decision) string {
 		return store + " is paused for " + duration
 	case VerbStall:
 		if d.What != "" {
-			return fmt.Sprintf("the loop of %s will stall for %s before its next %s", store, duration, d.What)
+			return fmt.Sprintf("%s's loop will stall for %s before its next %s", store, duration, d.What)
 		}
-		return fmt.Sprintf("the loop of %s stalls for %s", store, duration)
+		return fmt.Sprintf("%s's loop stalls for %s", store, duration)
 	case VerbJump:
-		return fmt.Sprintf("the clock of %s jumps ahead by %s", store, duration)
+		return fmt.Sprintf("%s's clock jumps ahead by %s", store, duration)
 	case VerbDrift:
-		return fmt.Sprintf("the clock of %s runs %s", store, d.What)
+		return fmt.Sprintf("%s's clock runs %s", store, d.What)
 	case VerbCall:
 		return fmt.Sprintf("client %d asks %s to %s %s (call %d)", d.Client, store, d.What, c.keyNames(d.Keys), d.Value)
 	case VerbCut:
-		return fmt.Sprintf("the network loses all messages from %s to store %d", store, d.To)
+		return fmt.Sprintf("the network drops all messages from %s to store %d", store, d.To)
 	case VerbDelay:
 		return fmt.Sprintf("the network delays messages from %s to store %d by %s", store, d.To, duration)
 	case VerbHeal:
 		return "the network restores all links"
 	case VerbNetwork:
-		return fmt.Sprintf("the network loses %d, duplicates %d and delays %d of 1000 messages",
+		return fmt.Sprintf("the network drops %d, duplicates %d and delays %d per 1000 messages",
 			d.Keys[0], d.Keys[1], d.Keys[2])
 	case VerbDisk:
-		return fmt.Sprintf("the %s disk of %s is %s", d.What, store, d.Where)
+		return fmt.Sprintf("the %s disk on %s is %s", d.What, store, d.Where)
 	case VerbFlip:
 		return fmt.Sprintf("a bit flips on the %s disk of %s", d.What, store)
 	case VerbTransferLeader:
-		return fmt.Sprintf("%shand region %d to store %d", asks, d.Region, d.To)
+		return fmt.Sprintf("%shand region %d over to store %d", asks, d.Region, d.To)
 	case VerbChangePeer:
 		what := changeWords[d.What]
 		return fmt.Sprintf("%s%s %d of region %d on store %d", asks, what, d.Value, d.Region, d.To)
 	case VerbReplaceVoter:
-		return fmt.Sprintf("%sreplace region %d's voter on store %d by the learner on store %d",
+		return fmt.Sprintf("%sreplace region %d's voter on store %d with the learner on store %d",
 			asks, d.Region, d.Value, d.To)
 	case VerbCheck:
 		return fmt.Sprintf("%scompare the replicas of region %d", asks, d.Region)
@@ -68,12 +68,12 @@ func (c *Cluster) sentence(d *Decision) string {
 	case VerbMerge:
 		return fmt.Sprintf("%smerge region %d into region %d", asks, d.Region, d.Value)
 	case VerbForge:
-		return fmt.Sprintf("%s gets its last message again, with a wrong %s", store, d.What)
+		return fmt.Sprintf("%s receives its last message again, with the wrong %s", store, d.What)
 	case VerbHold:
 		if d.Region != 0 {
-			return fmt.Sprintf("the %s of region %d to %s wait for %s", d.What, d.Region, store, duration)
+			return fmt.Sprintf("the %s of region %d to %s are held for %s", d.What, d.Region, store, duration)
 		}
-		return fmt.Sprintf("the %s of %s wait for %s", d.What, store, duration)
+		return fmt.Sprintf("the %s on %s are held for %s", d.What, store, duration)
 	case VerbLiveness:
 		if len(d.Keys) > 0 {
 			return "the faults end, but these stores stay down: " + joinKeys(d.Keys)

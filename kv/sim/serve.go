@@ -316,7 +316,7 @@ func (p *process) getAt(snap engine.Snapshot, at place) (uint32, error) {
 	}
 	n, ok := valueOf(b)
 	if !ok {
-		p.c.fail("disk", "store %d has the value %q for key %s, which no client has put", p.id, b, at.key)
+		p.c.fail("disk", "store %d has value %q for key %s, which no client wrote", p.id, b, at.key)
 	}
 	return n, nil
 }

@@ -270,7 +270,7 @@ func (c *Cluster) endTransactions() {
 	}
 	c.await("converge", func() string {
 		if i := slices.IndexFunc(c.transactors, func(t *transactor) bool { return !t.stopped }); i >= 0 {
-			return fmt.Sprintf("client %d has not ended its transaction", c.transactors[i].number)
+			return fmt.Sprintf("client %d has not finished its transaction", c.transactors[i].number)
 		}
 		return ""
 	})
@@ -291,7 +291,7 @@ func (c *Cluster) endTransactions() {
 		if last.stopped {
 			return ""
 		}
-		return "a client can't end the locks that others have left, and read all keys"
+		return "a client can't resolve the locks left by others and read all keys"
 	})
 
 	for _, a := range isolation.Check(c.transactions) {

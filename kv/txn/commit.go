@@ -99,7 +99,7 @@ func extendCommit(reader *mvcc.Reader, key mvcc.Key, lock *mvcc.Lock, commitTS u
 	}
 	if other.Kind != mvcc.KindRollback {
 		return fmt.Errorf(
-			"%w: transaction %d can't commit at %d, where transaction %d has committed: get a new timestamp",
+			"%w: transaction %d can't commit at %d, the commit timestamp of transaction %d: get a new timestamp",
 			ErrBadTimestamp, lock.StartTS, commitTS, other.StartTS)
 	}
 	write.OverlappedRollback = true

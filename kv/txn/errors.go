@@ -54,7 +54,7 @@ func (e *WriteConflictError) Error() string {
 		return fmt.Sprintf("transaction %d was rolled back on key %s", e.StartTS, quote(e.Key))
 	}
 	if e.ConflictCommitTS == 0 {
-		return fmt.Sprintf("write conflict on key %s: transaction %d has met the lock of transaction %d",
+		return fmt.Sprintf("write conflict on key %s: transaction %d found a lock held by transaction %d",
 			quote(e.Key), e.StartTS, e.ConflictStartTS)
 	}
 	return fmt.Sprintf("write conflict on key %s: transaction %d began before transaction %d committed at %d",
@@ -97,7 +97,7 @@ type CommitTSExpiredError struct {
 }
 
 func (e *CommitTSExpiredError) Error() string {
-	return fmt.Sprintf("transaction %d can't commit key %s at %d: its minimum is %d",
+	return fmt.Sprintf("transaction %d can't commit key %s at %d: its minimum commit timestamp is %d",
 		e.StartTS, quote(e.Key), e.CommitTS, e.MinCommitTS)
 }
 
@@ -115,7 +115,7 @@ func (e *AssertionFailedError) Error() string {
 	if e.Assertion == AssertExists {
 		actual = "doesn't exist"
 	}
-	return fmt.Sprintf("assertion of transaction %d failed: key %s %s", e.StartTS, quote(e.Key), actual)
+	return fmt.Sprintf("assertion failed in transaction %d: key %s %s", e.StartTS, quote(e.Key), actual)
 }
 
 // CommittedError means that the transaction can't be rolled back, because it is committed.
@@ -174,7 +174,7 @@ type PrimaryMismatchError struct {
 }
 
 func (e *PrimaryMismatchError) Error() string {
-	return fmt.Sprintf("key %s is not the primary of transaction %d: that is %s",
+	return fmt.Sprintf("key %s is not the primary of transaction %d: the primary is %s",
 		quote(e.Key), e.Lock.StartTS, quote(e.Lock.Primary))
 }
 

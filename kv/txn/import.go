@@ -43,7 +43,7 @@ func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 		case v.Deleted:
 			w.Kind = mvcc.KindDelete
 		case len(v.Value) > MaxValueSize:
-			return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrValueTooLarge, len(v.Value), MaxValueSize)
+			return nil, fmt.Errorf("%w: %d bytes, the limit is %d", ErrValueTooLarge, len(v.Value), MaxValueSize)
 		case len(v.Value) > mvcc.MaxShortValue:
 			mvcc.PutValue(batch, key, v.CommitTS, v.Value)
 		default:

@@ -38,7 +38,7 @@ type resultSize int
 func (s *resultSize) add(n int) error {
 	*s += resultSize(n)
 	if *s > MaxResultSize {
-		return fmt.Errorf("%w: more than %d MiB, ask for fewer keys", ErrResultTooLarge, MaxResultSize>>20)
+		return fmt.Errorf("%w: more than %d MiB; ask for fewer keys", ErrResultTooLarge, MaxResultSize>>20)
 	}
 	return nil
 }
@@ -73,10 +73,10 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 // checkKey returns an error for a key that no pair can have.
 func checkKey(key []byte) error {
 	if len(key) == 0 {
-		return fmt.Errorf("%w: give it at least one byte", ErrEmptyKey)
+		return fmt.Errorf("%w: use at least one byte", ErrEmptyKey)
 	}
 	if len(key) > MaxKeySize {
-		return fmt.Errorf("%w: %d bytes, at most %d", ErrKeyTooLarge, len(key), MaxKeySize)
+		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrKeyTooLarge, len(key), MaxKeySize)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (req *PrewriteRequest) check() error {
 		return err
 	}
 	if req.MinCommitTS > MaxTimestamp || req.ForUpdateTS > MaxTimestamp {
-		return fmt.Errorf("%w: transaction %d has %d or %d",
+		return fmt.Errorf("%w: transaction %d has MinCommitTS %d and ForUpdateTS %d",
 			ErrBadTimestamp, req.StartTS, req.MinCommitTS, req.ForUpdateTS)
 	}
 	if err := checkKey(req.Primary); err != nil {
@@ -119,7 +119,7 @@ func (req *PrewriteRequest) check() error {
 			return err
 		}
 		if len(m.Value) > MaxValueSize {
-			return fmt.Errorf("%w: %d bytes, at most %d, of key %s",
+			return fmt.Errorf("%w: %d bytes, the limit is %d, for key %s",
 				ErrValueTooLarge, len(m.Value), MaxValueSize, quote(m.Key))
 		}
 		if m.Assertion > AssertNotExists {

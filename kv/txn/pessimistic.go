@@ -116,7 +116,7 @@ func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey
 	case held.StartTS != req.StartTS:
 		err = &KeyIsLockedError{Key: userKey, Lock: *held}
 	case held.Kind != mvcc.KindPessimistic:
-		err = fmt.Errorf("%w: transaction %d can't lock key %s: it has prewritten it",
+		err = fmt.Errorf("%w: transaction %d can't lock key %s after prewriting it",
 			ErrBadMutation, req.StartTS, quote(userKey))
 	}
 	if err != nil {

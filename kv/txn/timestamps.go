@@ -121,7 +121,7 @@ func (t *Timestamps) Admit(a Access, expected uint64, allocate func() (uint64, e
 			return fmt.Errorf("ask the scheduler whether timestamp %d is in the future: %w", ts, err)
 		}
 		if ts > now+margin {
-			return fmt.Errorf("%w: %d is in the future, the scheduler is at %d", ErrBadTimestamp, ts, now)
+			return fmt.Errorf("%w: %d is in the future; the scheduler is at %d", ErrBadTimestamp, ts, now)
 		}
 		raise(&t.allocated, now)
 	}
@@ -302,7 +302,7 @@ func (t *Timestamps) CheckAllocated(ts uint64, allocate func() (uint64, error)) 
 	}
 	raise(&t.allocated, now)
 	if ts > now {
-		return fmt.Errorf("%w: %d is in the future, the scheduler is at %d", ErrBadTimestamp, ts, now)
+		return fmt.Errorf("%w: %d is in the future; the scheduler is at %d", ErrBadTimestamp, ts, now)
 	}
 	return nil
 }

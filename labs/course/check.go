@@ -25,9 +25,9 @@ func Check(table []Stage) []string {
 	last := "" // the id of the previous stage
 	for _, s := range table {
 		if !stageID.MatchString(s.ID) {
-			report(s, "id %q is not a digit and lower-case letters", s.ID)
+			report(s, "id %q is not a digit followed by lowercase letters", s.ID)
 		} else if s.ID[:1] != strconv.Itoa(s.Project) {
-			report(s, "the id does not begin with the number of the project, %d", s.Project)
+			report(s, "the id does not begin with the project number, %d", s.Project)
 		}
 		if seen[s.ID] {
 			report(s, "is in the table twice")
@@ -37,12 +37,12 @@ func Check(table []Stage) []string {
 		seen[s.ID] = true
 		last = s.ID
 		if s.Title == "" || s.Handout == "" || s.TestDir == "" {
-			report(s, "lacks a title, a handout or a directory of tests")
+			report(s, "is missing a title, a handout or a test directory")
 		}
 		checkFunctions(s, report)
 		for _, file := range s.Files() {
 			if other, taken := stageOfFile[file]; taken {
-				report(s, "%s has functions of stage %s, too: a file belongs to one stage", file, other)
+				report(s, "%s also has functions from stage %s: a file must belong to one stage", file, other)
 			}
 			stageOfFile[file] = s.ID
 		}
@@ -69,7 +69,7 @@ func checkOptimization(s Stage, earlier []Stage, report func(Stage, string, ...a
 		}
 		_, repeatsEarlier := t.Repeated(earlier)
 		if t.Repeats != "" && !repeatsEarlier {
-			report(s, "test %s repeats %s, which is no earlier stage", t.Name, t.Repeats)
+			report(s, "test %s repeats %s, which is not an earlier stage", t.Name, t.Repeats)
 		}
 	}
 	if 2*budgets != s.Points() {
@@ -104,10 +104,10 @@ func checkTests(s Stage, report func(Stage, string, ...any)) {
 		}
 		names[t.Name] = true
 		if !testName.MatchString(t.Name) {
-			report(s, "%q is not the name of a test", t.Name)
+			report(s, "%q is not a valid test name", t.Name)
 		}
 		if t.Points < 1 {
-			report(s, "test %s is worth %d points: a test is worth at least 1", t.Name, t.Points)
+			report(s, "test %s is worth %d points: the minimum is 1", t.Name, t.Points)
 		}
 		if t.TimeoutSeconds < 0 {
 			report(s, "test %s has a negative timeout", t.Name)

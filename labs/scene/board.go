@@ -199,7 +199,7 @@ func (b board) addWin(c *canvas, v Violation) {
 func (b board) addProblems(c *canvas) {
 	suffix := ""
 	if b.challenge.Goal != "" {
-		suffix = " That is not yet the goal."
+		suffix = " You haven't reached the goal yet."
 	}
 	for _, v := range b.Violations {
 		c.add(`<p class="problem">%v%v</p>`, v.String(), suffix)

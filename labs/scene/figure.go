@@ -167,7 +167,7 @@ func (f Figure) Compare(run []Step) (Figure, string) {
 
 		// The figure ends with both versions of this step, and each is compared with the other.
 		got.Program = "Your code. The marks show what differs from the reference"
-		got.Sentence = "What was expected: " + want.Sentence // it describes the reference's picture
+		got.Sentence = "Expected: " + want.Sentence // it describes the reference's picture
 		got.Wrong = true
 		got.against = &want.State
 		want.Program = "The reference. The marks show what differs from your code"

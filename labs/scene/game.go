@@ -52,7 +52,7 @@ func (v Violation) String() string {
 	if v.Allowed {
 		return fmt.Sprintf("An anomaly (%s): %s.", v.Invariant, v.Text)
 	}
-	return fmt.Sprintf("An invariant is broken (%s): %s.", v.Invariant, v.Text)
+	return fmt.Sprintf("An invariant is violated (%s): %s.", v.Invariant, v.Text)
 }
 
 // Run is a scene up to some step, and the moves after it.
@@ -118,7 +118,7 @@ func (r *Run) try(command string) (possible bool) {
 	if possible {
 		r.Make(m)
 	} else {
-		r.addStep(fmt.Sprintf("The move %q is not possible on this code, and is skipped.", command))
+		r.addStep(fmt.Sprintf("The move %q is not possible with this code, so it is skipped.", command))
 	}
 	return possible
 }

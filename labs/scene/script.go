@@ -103,14 +103,14 @@ func Parse(text string) (Script, error) {
 		case "lesson:":
 			s.Challenge.Lesson = rest
 		default:
-			err = fmt.Errorf("%q begins no line of a scene: see go doc ./labs/scene", word)
+			err = fmt.Errorf("a scene line can't begin with %q: see go doc ./labs/scene", word)
 		}
 		if err != nil {
 			return s, fmt.Errorf("line %d: %w", i+1, err)
 		}
 	}
 	if len(s.steps) == 1 {
-		return s, errors.New("the scene has no step: write # and a sentence, and below it > and a command")
+		return s, errors.New("the scene has no steps: write # and a sentence, then > and a command on the next line")
 	}
 	if s.IsChallenge() {
 		s.Challenge.Mistake = s.Mistake

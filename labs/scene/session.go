@@ -87,7 +87,7 @@ func (s *Session) Answer(req Request) Response {
 // play brings s.run to the end of a request.
 func (s *Session) play(req Request) error {
 	if len(req.Moves) > MaxMoves {
-		return fmt.Errorf("a run has at most %d moves", MaxMoves)
+		return fmt.Errorf("a run can have at most %d moves", MaxMoves)
 	}
 	if !s.leadsTo(req) {
 		if err := s.begin(req); err != nil {

@@ -40,8 +40,8 @@ func ReadTranslation(tree fs.FS, picture, language string) (Translation, error) 
 		case 2:
 			t[paragraph[0]] = paragraph[1]
 		default:
-			return nil, fmt.Errorf("%s: the paragraph that begins with %q must have two lines: "+
-				"the English text, and its translation", file, paragraph[0])
+			return nil, fmt.Errorf("%s: the paragraph that begins with %q must have two lines: the English text and "+
+				"its translation", file, paragraph[0])
 		}
 		paragraph = nil
 	}

@@ -139,18 +139,18 @@ func (e *Experiment) check(r *request.Request) error {
 func (e *Experiment) checkSides(isReal bool) error {
 	switch {
 	case isReal && len(e.Workload.Faults) > 0:
-		return errors.New("only the simulator can inject its faults: leave out --real")
+		return errors.New("only the simulator can inject its faults: omit --real")
 	case e.Off == nil:
 		return checkSwitch(e.switchName(), isReal)
 	case isReal && !slices.Contains(RealOnly, e.Name):
-		return fmt.Errorf("real stores need a switch instead of Off: leave out --real, or declare one in %s",
+		return fmt.Errorf("real stores need a switch instead of Off: omit --real, or declare one in %s",
 			tuningFile)
 	}
 	return nil
 }
 
 func errOwnSwitch(name string) error {
-	return fmt.Errorf("the experiment switches %s itself: name others in --with and --without", name)
+	return fmt.Errorf("the experiment toggles %s itself: name other switches in --with and --without", name)
 }
 
 // setting describes how the experiment runs.

@@ -66,7 +66,7 @@ func (e *Experiment) draw(s request.Setting) (*chart.Picture, error) {
 	if err != nil {
 		return nil, err
 	}
-	caption := fmt.Sprintf("simulated; network %v, disk %v%s. There are three stores, and store 1 leads at first.",
+	caption := fmt.Sprintf("simulated; network %v, disk %v%s. There are three stores; store 1 is the initial leader.",
 		d.workload.RoundTrip, d.workload.Sync, describeSwitches(s))
 	if !d.differs() {
 		caption += " With this code and these flags, the optimization changes nothing in a small run."
@@ -201,7 +201,7 @@ func faultLabel(d sim.Decision) string {
 	case sim.VerbCut:
 		return fmt.Sprintf("link %d → %d fails", d.Store, d.To)
 	case sim.VerbHeal:
-		return "all links work again"
+		return "all links recover"
 	case sim.VerbTransferLeader:
 		return fmt.Sprint("transfer to store ", d.To)
 	case sim.VerbStart:

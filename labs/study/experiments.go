@@ -152,7 +152,7 @@ var Experiments = []Experiment{
 		Sweep:    byClients,
 	},
 	{
-		Name: "async-apply", What: "puts", Assumes: "the engine takes 1ms for a batch, 200 times as long as elsewhere",
+		Name: "async-apply", What: "puts", Assumes: "the engine takes 1ms per batch, 200 times as long as elsewhere",
 		AlsoCalled: []string{"asynchronous apply"},
 		Workload: workload(sim.OpPut, 64, zones, func(w *sim.Workload) {
 			w.Apply = time.Millisecond
@@ -209,7 +209,7 @@ var Experiments = []Experiment{
 		Sweep:  byClients,
 	},
 	{
-		Name: "pre-vote", What: "puts, while a follower is partitioned for 4s and returns",
+		Name: "pre-vote", What: "puts, while a follower is partitioned for 4s and rejoins",
 		AlsoCalled: []string{"prevote"},
 		Workload:   workload(sim.OpPut, 1, zones, faults(cut(1, 3), cut(3, 1), cut(2, 3), cut(3, 2), heal)),
 		Better:     []Metric{LongestStall},
@@ -230,7 +230,7 @@ var Experiments = []Experiment{
 		},
 	},
 	{
-		Name: "rejection-hints", What: "puts, while a new leader needs a follower that has missed 4s",
+		Name: "rejection-hints", What: "puts, while a new leader needs a follower that is 4s behind",
 		AlsoCalled: []string{"fast backup"},
 		Workload:   workload(sim.OpPut, 1, cities, faults(cut(1, 3), cut(2, 3), transfer, heal, stopLeader)),
 		Better:     []Metric{LongestStall, Messages},
@@ -252,14 +252,14 @@ var Experiments = []Experiment{
 		},
 	},
 	{
-		Name: "hibernation", What: "ten puts per second, and 50 regions",
+		Name: "hibernation", What: "ten puts per second, with 50 regions",
 		AlsoCalled: []string{"hibernate region", "quiescence"},
 		Workload:   workload(sim.OpPut, 1, zones, quiet),
 		Better:     []Metric{Messages, Bytes},
 		Sketch:     heartbeats(400 * time.Millisecond), // the interval of the stores' heartbeats
 	},
 	{
-		Name: "coalesced-heartbeats", What: "ten puts per second, and 50 regions that stay awake",
+		Name: "coalesced-heartbeats", What: "ten puts per second, with 50 regions that stay awake",
 		Workload: workload(sim.OpPut, 1, zones, quiet),
 		Better:   []Metric{Frames},
 		Sketch:   heartbeats(200 * time.Millisecond), // the interval of Raft's heartbeats

@@ -170,8 +170,8 @@ func (l *lab) measureLayout(ctx context.Context, y layout) (table, error) {
 	w.Think = zones
 	t := table{
 		Name: "geo, replicas in " + strings.Join(y, " "),
-		Setting: fmt.Sprintf("%s; p50 ms of one client; a letter is a city, and a digit a data centre; "+
-			"the leader is in %s unless a row moves it; network %v between cities and %v within, disk %v%s; %s",
+		Setting: fmt.Sprintf("%s; p50 ms for one client; letters are cities, digits are data centres; the leader is "+
+			"in %s unless a row moves it; network %v between cities and %v within a city, disk %v%s; %s",
 			l.kind(), y[0], w.RoundTrip, zones, w.Sync, describeSwitches(l.Setting), l.medians()),
 	}
 	for _, city := range y.cities() {

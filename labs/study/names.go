@@ -105,11 +105,11 @@ func switchesOf(name string, isReal bool) (found []string, err error) {
 		switchErr := checkSwitch(e.switchName(), isReal)
 		switch {
 		case e.Off != nil:
-			return nil, fmt.Errorf("%s is an event and has no switch: see make study NAME=%s", name, e.Name)
+			return nil, fmt.Errorf("%s is an event and has no switch: run make study NAME=%s", name, e.Name)
 		case switchErr != nil:
 			return nil, switchErr
 		case among(name, e.Name) != nil:
-			return nil, fmt.Errorf("the switch %s covers %s, together with other optimizations: name that switch",
+			return nil, fmt.Errorf("the switch %s covers %s along with other optimizations: use that switch",
 				e.switchName(), name)
 		}
 		found = append(found, e.switchName())
@@ -118,7 +118,7 @@ func switchesOf(name string, isReal bool) (found []string, err error) {
 	case found != nil:
 		return found, nil
 	case among(name, RealOnly...) != nil:
-		return nil, fmt.Errorf("only its own experiment switches %s: see make study NAME=%[1]s FLAGS=--real", name)
+		return nil, fmt.Errorf("only its own experiment toggles %s: run make study NAME=%[1]s FLAGS=--real", name)
 	}
-	return nil, fmt.Errorf("there is no switch %q: use some of %s", name, strings.Join(known, ", "))
+	return nil, fmt.Errorf("there is no switch %q: choose from %s", name, strings.Join(known, ", "))
 }

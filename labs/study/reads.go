@@ -58,8 +58,8 @@ func (l *lab) reads(ctx context.Context) (report, error) {
 		}
 		diagrams = append(diagrams, sketch.diagram(way.name, events))
 	}
-	caption := fmt.Sprintf("Simulated. Client A puts, and client B gets while the leader syncs that put. "+
-		"Network %v, disk %v. Store 1 leads.", w.RoundTrip, w.Sync)
+	caption := fmt.Sprintf("Simulated. Client A sends a put; client B sends a get while the leader is syncing that "+
+		"put. Network %v, disk %v. Store 1 leads.", w.RoundTrip, w.Sync)
 	all := report{tables: []table{t}, pictures: []*chart.Picture{chart.Sequences(title, caption, diagrams...)}}
 	three, err := l.besideThreeStores(ctx, namedWorkload{"local read", w})
 	all.append(three)

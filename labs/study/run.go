@@ -172,9 +172,9 @@ func (l *lab) find(name string) (runner, error) {
 	isLarge := slices.ContainsFunc(largeStudies, func(s largeStudy) bool { return s.name == name })
 	switch {
 	case slices.Contains(RealOnly, name):
-		return nil, errors.New("the simulator has no model of it: add FLAGS=--real")
+		return nil, errors.New("the simulator doesn't model it: add FLAGS=--real")
 	case isLarge:
-		return nil, errors.New("it runs only in the simulator: leave out --real")
+		return nil, errors.New("it runs only in the simulator: omit --real")
 	case switches[name] != nil:
 		return nil, errors.New("this switch has no experiment: add one to Experiments in labs/study/experiments.go")
 	}
@@ -201,8 +201,8 @@ func (e *Experiment) run(l *lab, ctx context.Context) (report, error) {
 		return one, err
 	}
 	if changesNothing(either(l.Real, c.predicted, c.measured)) {
-		fmt.Fprintf(l.progress, "%s: all figures are equal in the simulator. Either this workload has no use for "+
-			"the optimization, or its code is in a file of an unfinished stage.\n", e.Name)
+		fmt.Fprintf(l.progress, "%s: all figures are identical in the simulator. Either this workload doesn't use "+
+			"the optimization, or its code is in a file from an unfinished stage.\n", e.Name)
 	}
 	_, on := e.Variants(l.Setting)
 	three, err := l.besideThreeStores(ctx, namedWorkload{e.Name + " on", on.Workload})

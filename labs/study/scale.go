@@ -139,9 +139,9 @@ func (l *lab) checkSaturated(ctx context.Context) error {
 			return err
 		}
 		if gain := samples[1].median(Throughput) / samples[0].median(Throughput); gain > clearly {
-			return fmt.Errorf("network %v and disk %v don't saturate the stores: twice the clients alone raise "+
-				"%q by %.0f%%, which would look like a gain of more stores: use times closer to "+
-				"--network %v --disk %v", usual.RoundTrip, usual.Sync, g.name, 100*(gain-1), rack, fastDisk)
+			return fmt.Errorf("network %v and disk %v don't saturate the stores: just doubling the clients raises %q "+
+				"by %.0f%%, which would look like a gain from more stores: use delays closer to --network %v "+
+				"--disk %v", usual.RoundTrip, usual.Sync, g.name, 100*(gain-1), rack, fastDisk)
 		}
 	}
 	return nil
@@ -151,7 +151,7 @@ func (l *lab) checkSaturated(ctx context.Context) error {
 func (l *lab) scaleOut(ctx context.Context) (report, error) {
 	largest := cmp.Or(l.Stores, defaultLargest)
 	if largest == clusterSizes[0] {
-		return report{}, fmt.Errorf("the study begins with %d stores: give --stores a larger number", largest)
+		return report{}, fmt.Errorf("the study starts at %d stores: pass a larger number to --stores", largest)
 	}
 	sizes := sizesUpTo(largest)
 	own := *l
@@ -170,8 +170,8 @@ func (l *lab) scaleOut(ctx context.Context) (report, error) {
 	}
 
 	w := randomPuts.variant(largest, l.Setting)
-	setting := fmt.Sprintf("Each store adds %d leaders and %d clients, or %d clients for transactions of two keys; "+
-		"value %d, network %v, disk %v; %s",
+	setting := fmt.Sprintf("Each store adds %d leaders and %d clients, or %d clients for two-key transactions; value "+
+		"%d, network %v, disk %v; %s",
 		leadersPerStore, clientsPerStore, transactorsPerStore, w.ValueBytes, w.RoundTrip, w.Sync, own.medians())
 	t := growthTable(results, sizes)
 	t.Setting = l.kind() + "; thousands of operations per second. The stores form one Raft group, " +

@@ -55,7 +55,7 @@ func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error
 		}
 	}
 	if len(leftOut) > 0 {
-		text := "Left out, because the flags don't suit them (NAME= says why): " + strings.Join(leftOut, ", ") + "."
+		text := "Skipped because the flags don't suit them (use NAME= to see why): " + strings.Join(leftOut, ", ") + "."
 		fmt.Fprintln(l.progress, screen.Fit(text, screen.DefaultColumns))
 	}
 	for _, e := range chosen {

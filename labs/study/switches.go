@@ -114,12 +114,12 @@ func checkSwitch(name string, isReal bool) error {
 	turn(&off, false, name)
 	switch {
 	case reflect.DeepEqual(off, on):
-		return fmt.Errorf("the switch %s changes nothing in a workload, so off and on would be the same cluster: "+
-			"let it set a field of Options.Raft by its argument, or copy its field in storeOptions and "+
+		return fmt.Errorf("the switch %s has no effect on a workload, so off and on would be the same cluster: make "+
+			"it set a field of Options.Raft from its argument, or copy its field in storeOptions and "+
 			"setStoreOptions in %s", name, switchesFile)
 	case isReal && sameOnRealStores(&off, &on):
-		return fmt.Errorf("real stores have no switch for %s, so off and on would be the same cluster: "+
-			"leave out --real, or declare the switch in %s", name, tuningFile)
+		return fmt.Errorf("real stores have no switch for %s, so off and on would be the same cluster: omit --real, "+
+			"or declare the switch in %s", name, tuningFile)
 	}
 	return nil
 }

@@ -75,8 +75,8 @@ func (l *lab) measureTimeouts(ctx context.Context, title string, timeouts []time
 	s := election.Setting{RoundTrip: cmp.Or(l.Network, paperNetwork), Sync: cmp.Or(l.Disk, paperDisk)}
 	t := table{
 		Name: title,
-		Setting: fmt.Sprintf("%s; ms without a leader, with the timer of the paper's figure 2, with ours, and with "+
-			"ours and pre-vote; 5 nodes, network %v, disk %v; trials end after %v",
+		Setting: fmt.Sprintf("%s; ms without a leader, with the timer from figure 2 of the paper, with ours, and "+
+			"with ours plus pre-vote; 5 nodes, network %v, disk %v; trials end after %v",
 			l.kind(), s.RoundTrip, s.Sync, election.Timeout),
 		Heading: "timeout",
 	}

@@ -129,8 +129,8 @@ func checkWorkload(w *sim.Workload, isReal bool) error {
 	case transacts && w.Clients > maxTransactors:
 		return fmt.Errorf("use at most %d clients for transactions", maxTransactors)
 	case w.OneEventPerTurn && syncs && time.Duration(w.Clients)*w.Sync > backlog:
-		return fmt.Errorf("without batching, the queue would outlast the election timeout and no leader would stay: "+
-			"use at most %d clients with a disk of %v", backlog/w.Sync, w.Sync)
+		return fmt.Errorf("without batching, queueing would exceed the election timeout and no leader would last: "+
+			"use at most %d clients with a %v disk", backlog/w.Sync, w.Sync)
 	case w.Clients*w.ValueBytes > maxBytesInFlight:
 		return fmt.Errorf("use at most %d clients for values of %d bytes", maxBytesInFlight/w.ValueBytes, w.ValueBytes)
 	}

@@ -42,7 +42,7 @@ func generate(ctx context.Context, root string) ([]generatedFile, error) {
 	}
 	goMod, err := os.ReadFile(filepath.Join(root, "go.mod"))
 	if err != nil {
-		return nil, fmt.Errorf("read the module's path: %w", err)
+		return nil, fmt.Errorf("read the module path: %w", err)
 	}
 	// Every go_package option begins with the module's path. The plugins cut it off, so that files
 	// are named from the module's root.
@@ -71,7 +71,7 @@ func compile(ctx context.Context, dir string) (*pluginpb.CodeGeneratorRequest, e
 		return nil, fmt.Errorf("list the sources: %w", err)
 	}
 	if len(paths) == 0 {
-		return nil, fmt.Errorf("no .proto files in %s; run this from the root of the module or say -root", dir)
+		return nil, fmt.Errorf("no .proto files in %s; run this from the module root or pass -root", dir)
 	}
 	var names []string
 	for _, path := range paths {
@@ -130,7 +130,7 @@ func runPlugin(
 	}
 	response := &pluginpb.CodeGeneratorResponse{}
 	if err := proto.Unmarshal(output, response); err != nil {
-		return nil, fmt.Errorf("decode the answer of %s: %w", plugin, err)
+		return nil, fmt.Errorf("decode the response from %s: %w", plugin, err)
 	}
 	if response.Error != nil {
 		return nil, fmt.Errorf("%s: %s", plugin, response.GetError())

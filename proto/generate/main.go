@@ -18,7 +18,7 @@ import (
 )
 
 func main() {
-	root := flag.String("root", ".", "directory of the module, the one with go.mod")
+	root := flag.String("root", ".", "the module's root directory, with go.mod")
 	flag.Parse()
 	if err := run(context.Background(), *root); err != nil {
 		fmt.Fprintln(os.Stderr, "generate:", err)
@@ -36,7 +36,7 @@ func run(ctx context.Context, root string) error {
 	for _, f := range files {
 		path := filepath.Join(root, filepath.FromSlash(f.path))
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			return fmt.Errorf("make room for generated code: %w", err)
+			return fmt.Errorf("create a directory for generated code: %w", err)
 		}
 		if err := os.WriteFile(path, []byte(f.content), 0o644); err != nil {
 			return fmt.Errorf("write generated code: %w", err)

@@ -37,7 +37,7 @@ func packagePages(request *pluginpb.CodeGeneratorRequest, module string) ([]gene
 		fmt.Fprintf(&page, "package %s\n", name)
 		content, err := format.Source([]byte(page.String()))
 		if err != nil {
-			return nil, fmt.Errorf("format the page of %s: %w", name, err)
+			return nil, fmt.Errorf("format the page for %s: %w", name, err)
 		}
 		dir := strings.TrimPrefix(file.GetOptions().GetGoPackage(), module+"/")
 		files = append(files, generatedFile{path: dir + "/doc.go", content: string(content)})

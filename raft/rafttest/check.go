@@ -81,7 +81,7 @@ func (c *checker) checkChain(id, index, chain uint64) {
 		c.chain[index] = chain
 	}
 	if c.chain[index] != chain {
-		c.fail("state-machine-safety", "node %d applied another entry at %d than an earlier node", id, index)
+		c.fail("state-machine-safety", "node %d and an earlier node applied different entries at index %d", id, index)
 	}
 }
 
@@ -114,7 +114,7 @@ func (c *Cluster) checkNode(n *node) {
 // registerLeader checks election-safety for a node that leads a term.
 func (c *checker) registerLeader(id, term uint64) {
 	if other, ok := c.leaders[term]; ok && other != id {
-		c.fail("election-safety", "nodes %d and %d are leaders of term %d", other, id, term)
+		c.fail("election-safety", "nodes %d and %d are both leaders in term %d", other, id, term)
 	}
 	c.leaders[term] = id
 }
@@ -170,7 +170,7 @@ func (c *checker) checkHas(id uint64, leader *raft.RawNode, last uint64) {
 		return
 	}
 	if err != nil || term != c.terms[last] {
-		c.fail("leader-completeness", "node %d leads term %d, but its log lacks the committed entry %d/%d",
+		c.fail("leader-completeness", "node %d leads term %d, but its log is missing committed entry %d/%d",
 			id, leader.Term(), last, c.terms[last])
 	}
 }
@@ -216,7 +216,7 @@ func (c *Cluster) checkOneChangeBehind(n *node) {
 	commit := n.rn.HardState().Commit
 	changes := n.disk.changesAfter(commit)
 	if len(changes) > 1 {
-		c.fail("one-change-behind", "node %d restarts with the commit index %d, and with configuration changes at %v",
+		c.fail("one-change-behind", "node %d restarts with commit index %d and configuration changes at %v",
 			n.id, commit, changes)
 	}
 	if stored, _, _ := n.disk.InitialState(); len(n.disk.changesAfter(max(stored.Commit, n.app.applied))) > 1 {
@@ -252,7 +252,7 @@ func (c *Cluster) checkSent(n *node, m *raft.Message) {
 		return
 	}
 	if hard, _, _ := n.disk.durable.InitialState(); hard.Term < m.Term {
-		c.fail("persist-before-send", "node %d sends %v of term %d, but its durable hard state is %+v",
+		c.fail("persist-before-send", "node %d sends %v in term %d, but its durable hard state is %+v",
 			n.id, m.Type, m.Term, hard)
 	}
 }

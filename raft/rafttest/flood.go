@@ -61,6 +61,6 @@ func (f *Flood) Count(tick int64, region uint64, m *raft.Message) (exceeded bool
 
 // Failure returns the failure of a run in which this message has exceeded the budget.
 func (f *Flood) Failure(message string) simkit.Failure {
-	text := fmt.Sprintf("this message is sent more than %d times in %d ticks: %s", floodLimit, floodTicks, message)
+	text := fmt.Sprintf("this message was sent more than %d times in %d ticks: %s", floodLimit, floodTicks, message)
 	return simkit.Failure{Invariant: "flood", Text: text}
 }

@@ -67,7 +67,7 @@ func (n *node) start(seed uint64) {
 	cfg.Rand = rand.New(rand.NewPCG(seed, n.id))
 	rn, err := raft.NewRawNode(cfg)
 	if err != nil {
-		n.c.fail("restart", "node %d does not start: %v", n.id, err)
+		n.c.fail("restart", "node %d fails to start: %v", n.id, err)
 	}
 
 	// The node forgets everything that it had only in memory.
@@ -164,7 +164,7 @@ func (n *node) countReady() {
 	}
 	n.readies++
 	if n.readies > limit {
-		n.c.fail("rest", "node %d is never idle: it has more than %d Readies at one time", n.id, limit)
+		n.c.fail("rest", "node %d is never idle: it produces more than %d Readies in one instant", n.id, limit)
 	}
 }
 

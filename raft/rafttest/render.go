@@ -197,7 +197,7 @@ func (c *Cluster) describe() string {
 func (n *node) describe() (s string) {
 	defer func() {
 		if p := recover(); p != nil { // the code under test may panic
-			s = fmt.Sprintf("n%d does not say: %v", n.id, p)
+			s = fmt.Sprintf("n%d state unavailable: %v", n.id, p)
 		}
 	}()
 	if !n.running() {

@@ -197,7 +197,7 @@ func (s *Script) startNode(n *scriptNode) {
 	cfg.Rand = rand.New(rand.NewPCG(n.id, 42)) // a fixed seed keeps the output the same in each run
 	rn, err := raft.NewRawNode(cfg)
 	if err != nil {
-		s.printf("n%d does not start: %v", n.id, err)
+		s.printf("n%d fails to start: %v", n.id, err)
 	}
 	n.rn = rn
 }
@@ -344,7 +344,7 @@ func (s *Script) handleReadies() {
 	for _, n := range s.nodes {
 		for i := 0; n.rn != nil && n.rn.HasReady(); i++ {
 			if i == maxReadies {
-				panic(fmt.Sprintf("node %d has one Ready after the other, without any input", n.id))
+				panic(fmt.Sprintf("node %d keeps producing Readies without any input", n.id))
 			}
 			s.handleReady(n)
 		}

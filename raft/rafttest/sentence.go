@@ -28,27 +28,27 @@ func (d *Decision) sentence() string {
 			during = fmt.Sprintf(" in the middle of %q", d.withoutCrash())
 		}
 		if d.Crash.Torn {
-			torn = ", and a part of the next"
+			torn = ", and part of the next"
 		}
 		return fmt.Sprintf("%s is killed%s; its disk keeps %d unsynced writes%s", node, during, d.Crash.Keep, torn)
 	}
 	switch d.Verb {
 	case VerbDrop:
-		return fmt.Sprintf("the network loses a message %v from %s to node %d", d.Type, node, d.To)
+		return fmt.Sprintf("the network loses a message (%v) from %s to node %d", d.Type, node, d.To)
 	case VerbDuplicate:
-		return fmt.Sprintf("the network duplicates a message %v from %s to node %d", d.Type, node, d.To)
+		return fmt.Sprintf("the network duplicates a message (%v) from %s to node %d", d.Type, node, d.To)
 	case VerbCut:
 		return fmt.Sprintf("the network cuts the link from %s to node %d", node, d.To)
 	case VerbPropose:
 		return fmt.Sprintf("a client proposes %d commands at %s", d.Count, node)
 	case VerbRead:
-		return "a client reads at " + node
+		return "a client reads from " + node
 	case VerbTransfer:
-		return fmt.Sprintf("an operator asks %s to hand leadership to node %d", node, d.To)
+		return fmt.Sprintf("an operator asks %s to transfer leadership to node %d", node, d.To)
 	case VerbChange:
-		return fmt.Sprintf("an operator asks %s for the membership change %s", node, formatChange(d.Change))
+		return fmt.Sprintf("an operator asks %s to make the membership change %s", node, formatChange(d.Change))
 	case VerbFlush:
-		return fmt.Sprintf("%s compacts its log, and keeps %d entries", node, d.Count)
+		return fmt.Sprintf("%s compacts its log, keeping %d entries", node, d.Count)
 	case VerbUnreachable:
 		return fmt.Sprintf("%s learns that node %d is unreachable", node, d.To)
 	}

@@ -112,7 +112,7 @@ func (d *Decision) parseArguments(words *simkit.Words) {
 		name := words.Next()
 		d.Type = messageType(name)
 		if d.Type == 0 {
-			words.Reject("the type of a message", name)
+			words.Reject("a message type", name)
 		}
 		if strings.HasPrefix(words.Peek(), "~") {
 			digits := strings.TrimPrefix(words.Next(), "~")

@@ -44,8 +44,8 @@ func (b *Balancer) Health(c *cluster.Cluster, now int64) cluster.Health {
 		v.add(0, cluster.Problem{
 			Kind:     cluster.NoRegion,
 			Critical: true,
-			What:     "the scheduler knows no region for some keys",
-			Remedy:   "start all stores: the leaders report their regions",
+			What:     "some keys have no region known to the scheduler",
+			Remedy:   "start all stores so that the leaders report their regions",
 		})
 	}
 	return v.found
@@ -122,14 +122,15 @@ func (v *healthView) checkStore(s *cluster.StoreInfo) {
 
 	needed := 2 * stats.Reserve() // with fewer free bytes, the store is low on space
 	// The store has subtracted what it has yet to write, so df shows more.
-	free := fmt.Sprintf("its disk has %d MiB left after the room for flushes, compactions and snapshots, "+
-		"and it needs %d", stats.Available>>20, needed>>20)
+	free := fmt.Sprintf("its disk has %d MiB left after reserving space for flushes, compactions and snapshots, but "+
+		"it needs %d", stats.Available>>20, needed>>20)
 	switch {
 	case stats.IsOutOfSpace():
-		outlook := v.obstacleOnStore(id).or("its leaders and replicas move to stores that have room")
-		add(cluster.OutOfSpace, critical, free, "make room, delete data, or add a store; it refuses puts; "+outlook)
+		outlook := v.obstacleOnStore(id).or("its leaders and replicas will move to stores with free space")
+		add(cluster.OutOfSpace, critical, free, "free up space, delete data, or add a store; it is "+
+			"rejecting puts; "+outlook)
 	case stats.IsLowOnSpace():
-		add(cluster.LowSpace, warning, free, "make room, or add a store; it gets no more replicas")
+		add(cluster.LowSpace, warning, free, "free up space or add a store; it will get no more replicas")
 	}
 
 	// ClockMillis is the store's time in its last heartbeat. LastMillis is the scheduler's time
@@ -138,7 +139,7 @@ func (v *healthView) checkStore(s *cluster.StoreInfo) {
 	if stats.ClockMillis != 0 && offset.Abs() > maxClockOffset {
 		add(cluster.ClockOffset, warning,
 			"its clock differs from the scheduler's by "+cluster.FormatDuration(offset),
-			"set both clocks: times to live depend on them")
+			"set both clocks: TTLs depend on them")
 	}
 }
 
@@ -146,7 +147,7 @@ func (v *healthView) checkStore(s *cluster.StoreInfo) {
 func (v *healthView) remedyForSilence(s *cluster.StoreInfo) string {
 	id := s.Store.ID
 	blocked := v.obstacleOnStore(id)
-	advice := []string{"start it, or look at its log and its network"}
+	advice := []string{"start it, or check its log and network"}
 	if blocked == noMajority { // a drain would wait for ever
 		return advice[0] + "; " + blocked.String()
 	}
@@ -156,10 +157,11 @@ func (v *healthView) remedyForSilence(s *cluster.StoreInfo) string {
 	case blocked != noObstacle:
 		advice = append(advice, blocked.String())
 	case !isLost && s.Load.Replicas > 0:
-		advice = append(advice, fmt.Sprintf("after %s its replicas move", cluster.FormatDuration(v.opts.DownAfter)))
+		advice = append(advice, fmt.Sprintf("its replicas will move after %s",
+			cluster.FormatDuration(v.opts.DownAfter)))
 	}
 	if isLost {
-		advice = append(advice, fmt.Sprintf("when its replicas have moved, run tinykv shell remove-store %d", id))
+		advice = append(advice, fmt.Sprintf("once its replicas have moved, run tinykv shell remove-store %d", id))
 	}
 	return strings.Join(advice, "; ")
 }
@@ -177,7 +179,7 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 	switch {
 	case 2*len(failing) >= voters:
 		add(cluster.NoMajority, critical, "no majority without store "+strings.Join(failing, ", store "),
-			"start these stores; if they are lost for good, the last resort is tinykv remove-failed-stores "+
+			"start these stores; if they are permanently lost, the last resort is tinykv remove-failed-stores "+
 				strings.Join(failing, ","))
 		return
 	case !v.IsLed(v.c, r, v.now):
@@ -202,15 +204,15 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 	what := fmt.Sprintf("%d of %d replicas", voters, v.opts.Replicas)
 	switch {
 	case voters > v.opts.Replicas && v.running[r.Region.ID] == nil:
-		remedy := "the scheduler removes one; after an election or a change by hand it waits a minute"
+		remedy := "the scheduler will remove one; it waits a minute after an election or a manual change"
 		if v.IsPaused(v.now) {
-			remedy = "balancing is paused; when it resumes, the scheduler removes one"
+			remedy = "balancing is paused; when it resumes, the scheduler will remove one"
 		}
 		add(cluster.ExtraPeer, warning, what, remedy)
 	case voters < v.opts.Replicas && v.lacksMajority(r):
 		add(cluster.MissPeer, warning, what, noMajority.String())
 	case voters < v.opts.Replicas && (len(r.Learners) > 0 || v.all.lacksReplica(v.all.peersOf(r))):
-		add(cluster.MissPeer, warning, what, "the scheduler adds one")
+		add(cluster.MissPeer, warning, what, "the scheduler will add one")
 	case voters < v.opts.Replicas:
 		add(cluster.MissPeer, warning, what,
 			"too few stores can take a replica: add stores, repair them, or lower max-replicas with "+
@@ -226,7 +228,7 @@ func (v *healthView) remedyForNoLeader(r *cluster.RegionInfo) string {
 	if slices.ContainsFunc(r.Region.Peers, v.isOverloaded) {
 		return awaitOverload
 	}
-	return "a majority of the replicas must reach each other, and their leader must reach the scheduler: " +
+	return "a majority of the replicas must be able to reach each other, and their leader must reach the scheduler: " +
 		"check the network"
 }
 
@@ -274,7 +276,8 @@ func (v *healthView) checkPeer(r *cluster.RegionInfo, p region.Peer) {
 	case slices.Contains(r.Down, p.ID) && v.isOverloaded(p):
 		add(cluster.DownPeer, critical, "doesn't respond to the leader", awaitOverload)
 	case slices.Contains(r.Down, p.ID):
-		promise := fmt.Sprintf("after %s the scheduler replaces the replica", cluster.FormatDuration(v.opts.DownAfter))
+		promise := fmt.Sprintf("the scheduler will replace the replica after %s",
+			cluster.FormatDuration(v.opts.DownAfter))
 		add(cluster.DownPeer, critical, "doesn't respond to the leader",
 			"check that store and its network; "+v.obstacleTo(r, p).or(promise))
 	case slices.Contains(r.Pending, p.ID):
@@ -286,7 +289,7 @@ func (v *healthView) checkPeer(r *cluster.RegionInfo, p region.Peer) {
 func (v *healthView) remedyForLeaving(r *cluster.RegionInfo, p region.Peer) string {
 	blocked := v.obstacleTo(r, p)
 	if blocked != noRoom {
-		return blocked.or("the scheduler moves it")
+		return blocked.or("the scheduler will move it")
 	}
 	remedy := "no other store can take it: add a store"
 	if info, err := v.c.Store(p.StoreID); err == nil && info.Store.State == cluster.Offline {
@@ -309,10 +312,10 @@ func (v *healthView) checkOperator(regionID uint64) {
 	t, timedOut := v.timeouts[regionID]
 	switch {
 	case v.now-stepBegan >= slowStep.Milliseconds():
-		add(fmt.Sprintf("the step %q takes longer than %s", o.Steps[0], cluster.FormatDuration(slowStep)),
-			"the scheduler repeats it; the log of the leader may say why")
+		add(fmt.Sprintf("step %q is taking longer than %s", o.Steps[0], cluster.FormatDuration(slowStep)),
+			"the scheduler is retrying it; the leader's log may say why")
 	case timedOut:
-		add(fmt.Sprintf("the step %q has timed out", t.step),
-			"the scheduler tries again; the log of the leader may say why")
+		add(fmt.Sprintf("step %q timed out", t.step),
+			"the scheduler will retry; the leader's log may say why")
 	}
 }

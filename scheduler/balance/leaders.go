@@ -59,7 +59,7 @@ func (all *stores) followPolicy(r *cluster.RegionInfo) *Operator {
 	case to == leader:
 		return nil
 	case leader.policy < cluster.EvictLeaders:
-		return transfer(r, "leave a disk that is in trouble", to)
+		return transfer(r, "leave an unhealthy disk", to)
 	case leader.policy == cluster.EvictLeaders:
 		return transfer(r, "evict a leader", to)
 	default:

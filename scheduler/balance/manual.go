@@ -19,7 +19,7 @@ const manualReason = "ordered by an administrator"
 
 // ErrNotNow means that the region is changing, or a replica or store is not healthy. The same
 // request may succeed later.
-var ErrNotNow = errors.New("not possible now")
+var ErrNotNow = errors.New("not possible right now")
 
 // MoveLeader transfers the leadership of a region to a store. It starts no operator if that store
 // leads already.
@@ -37,10 +37,10 @@ func (b *Balancer) MoveLeader(c *cluster.Cluster, regionID, to uint64, now int64
 	case !slices.Contains(all.peersOf(r), target):
 		return nil, noReplica(regionID, to)
 	case target.lost || target.policy < all.get(r.Leader.StoreID).policy:
-		return nil, invalid("store %d can't lead region %d: use a store that is up, and that no leader policy excludes",
+		return nil, invalid("store %d can't lead region %d: use a store that is up and not excluded by a leader policy",
 			to, regionID)
 	case !slices.Contains(all.successors(r), target):
-		return nil, notNow("store %d can't lead region %d: it needs a healthy voter, and a leader that responds",
+		return nil, notNow("store %d can't lead region %d: it needs a healthy voter and a responsive leader",
 			to, regionID)
 	}
 	return b.startManual(c, all, r, transfer(r, manualReason, target), now)
@@ -55,7 +55,7 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 		return nil, err
 	}
 	if from == to {
-		return nil, invalid("name a store, or two different ones")
+		return nil, invalid("name one store or two different stores")
 	}
 	if to == 0 && from == r.Leader.StoreID && len(r.Region.Peers) == 1 {
 		return nil, invalid("region %d has only one replica: add another one first", regionID)
@@ -77,7 +77,8 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 		hasVoter := onTarget && isVoter(r, existing)
 		switch {
 		case err != nil || target.lost || hasVoter:
-			return nil, invalid("store %d can't take a replica of region %d: use a store that is up, and has none yet",
+			return nil, invalid("store %d can't take a replica of region %d: use a store that is up and doesn't "+
+				"have one yet",
 				to, regionID)
 		case !target.accepts:
 			return nil, notNow("store %d can't take a replica: it is disconnected, stuck or low on space, "+
@@ -90,7 +91,7 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 	// first. If the target has no peer, existing.ID is 0, and every learner counts.
 	hasOtherLearner := slices.ContainsFunc(r.Learners, func(id uint64) bool { return id != existing.ID })
 	if from == r.Leader.StoreID && hasOtherLearner {
-		return nil, notNow("region %d has a learner, which can't be the next leader: transfer the leadership first",
+		return nil, notNow("region %d has a learner, which can't be the next leader: transfer leadership first",
 			regionID)
 	}
 	return b.startManual(c, all, r, all.operator(r, manualReason, source, target), now)
@@ -111,7 +112,7 @@ func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now 
 			targetID, sourceID)
 	}
 	if !precedes(target, r) {
-		return nil, invalid("regions %d and %d are not neighbours: use regions with a common boundary",
+		return nil, invalid("regions %d and %d are not neighbours: use regions that share a boundary",
 			sourceID, targetID)
 	}
 	all := b.survey(c, now)
@@ -119,7 +120,7 @@ func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now 
 	canMove := steps != nil && !b.isBusy(targetID)
 	if !canMove || !all.isHealthy(r) || !all.isHealthy(target) {
 		return nil, notNow(
-			"regions %d and %d each need %d healthy replicas, and the stores of the second must accept more",
+			"regions %d and %d each need %d healthy replicas, and the second region's stores must accept more",
 			sourceID, targetID, all.replicas)
 	}
 	merge := &Operator{RegionID: sourceID, Reason: manualReason, Steps: steps, Target: target.Region}
@@ -162,7 +163,7 @@ func (b *Balancer) idleRegion(c *cluster.Cluster, id uint64) (*cluster.RegionInf
 	waitsForLearner := o != nil && o.Steps[0].Kind == AddLearner && o.Steps[0].changed(&r)
 	switch {
 	case !known:
-		return nil, invalid("region %d is unknown: correct the id", id)
+		return nil, invalid("region %d is unknown: check the id", id)
 	case r.Term == 0:
 		return nil, notNow("no leader has reported region %d yet", id)
 	case b.targets[id] != 0 || (o != nil && !waitsForLearner):
@@ -177,7 +178,7 @@ func (b *Balancer) startManual(
 	c *cluster.Cluster, all *stores, r *cluster.RegionInfo, o *Operator, now int64,
 ) ([]Operator, error) {
 	if o == nil || !b.isSafeToStart(c, r, o, now) {
-		return nil, notNow("region %d would have no majority of healthy replicas: repair it first", r.Region.ID)
+		return nil, notNow("region %d would not have a majority of healthy replicas: repair it first", r.Region.ID)
 	}
 	if replaced := b.running[r.Region.ID]; replaced != nil {
 		delete(b.targets, replaced.Target.ID)

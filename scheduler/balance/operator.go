@@ -38,7 +38,7 @@ func (s Step) String() string {
 	case Promote:
 		return fmt.Sprintf("promote the learner on store %d", s.Store)
 	case TransferLeader:
-		return fmt.Sprintf("transfer the leadership to store %d", s.Store)
+		return fmt.Sprintf("transfer leadership to store %d", s.Store)
 	case Remove:
 		return fmt.Sprintf("remove the replica on store %d", s.Store)
 	default:

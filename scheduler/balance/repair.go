@@ -100,7 +100,7 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	// the region would survive one failure less.
 	hasExtraVoter := len(r.Region.Peers) > all.replicas && len(r.Learners) == 0
 	if worst := ranked[0]; hasExtraVoter && settled && worst.damage != intact {
-		return all.operator(r, "remove an extra replica that doesn't work", all.get(worst.StoreID), nil)
+		return all.operator(r, "remove a broken extra replica", all.get(worst.StoreID), nil)
 	}
 	for _, next := range ranked {
 		p := next.Peer
@@ -136,7 +136,7 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 		// needs it as soon as this leader fails. So another leader tries to reach it first.
 		if others := all.successors(r); len(others) > 0 {
 			b.doubts[p.ID] = doubt{r.Leader.StoreID, now}
-			return transfer(r, "try a replica that doesn't respond with another leader", others[0])
+			return transfer(r, "try an unresponsive replica with another leader", others[0])
 		}
 	}
 	return nil
@@ -177,12 +177,12 @@ func (b *Balancer) whyLeave(c *cluster.Cluster, all *stores, r *cluster.RegionIn
 		t, ok := b.timeouts[r.Region.ID]
 		timedOut := ok && t.step == Step{AddLearner, p.StoreID}
 		if b.isHopeless(c, r, p.StoreID, now) || (timedOut && all.hasRoomFor(r)) {
-			return "remove a learner that doesn't catch up"
+			return "remove a learner that isn't catching up"
 		}
 	case isRetired(c, p):
 		return "replace a replica that contradicts its leader"
 	case downFor(r, p, now) >= b.opts.DownAfter || b.failsSecondLeader(r, p):
-		return "replace a replica that doesn't respond"
+		return "replace an unresponsive replica"
 	case all.get(p.StoreID).outOfSpace:
 		return "leave a full store"
 	}

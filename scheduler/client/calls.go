@@ -46,7 +46,7 @@ func toMember(m *pdpb.Member) Member {
 
 // API returns which clients the cluster is for: TxnAPI or RawAPI. A cluster's API never changes.
 func (c *Client) API(ctx context.Context) (API, error) {
-	api, err := c.setting(ctx, "ask for the API of the cluster", "api")
+	api, err := c.setting(ctx, "ask for the cluster's API", "api")
 	return API(api), err
 }
 
@@ -210,7 +210,7 @@ func (c *Client) stores(ctx context.Context, noTombstones bool) (stores []StoreI
 // region, as after a restart of the scheduler. The caller should then retry later. Error:
 // ErrNotBootstrapped.
 func (c *Client) Region(ctx context.Context, key []byte) (RegionInfo, bool, error) {
-	return c.lookup(ctx, fmt.Sprintf("look up the region of key %s", quoteKey(key)),
+	return c.lookup(ctx, fmt.Sprintf("look up the region for key %s", quoteKey(key)),
 		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) (*pdpb.GetRegionResponse, error) {
 			return pd.GetRegion(ctx, &pdpb.GetRegionRequest{Header: h, RegionKey: key})
 		})
@@ -219,7 +219,7 @@ func (c *Client) Region(ctx context.Context, key []byte) (RegionInfo, bool, erro
 // PrevRegion returns the region before the one that contains key. It returns false if the scheduler
 // doesn't know that region, or if key is in the first region.
 func (c *Client) PrevRegion(ctx context.Context, key []byte) (RegionInfo, bool, error) {
-	return c.lookup(ctx, fmt.Sprintf("look up the region before the region of key %s", quoteKey(key)),
+	return c.lookup(ctx, fmt.Sprintf("look up the region before the one with key %s", quoteKey(key)),
 		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) (*pdpb.GetRegionResponse, error) {
 			return pd.GetPrevRegion(ctx, &pdpb.GetRegionRequest{Header: h, RegionKey: key})
 		})
@@ -261,7 +261,7 @@ func toRegionInfo(r *metapb.Region, leader *metapb.Peer) RegionInfo {
 // ScanRegions returns at most limit regions that overlap keys, in key order. If limit is not
 // positive, the scheduler chooses the limit.
 func (c *Client) ScanRegions(ctx context.Context, keys region.Range, limit int) (infos []RegionInfo, err error) {
-	what := fmt.Sprintf("list the regions of %v", keys)
+	what := fmt.Sprintf("list the regions in %v", keys)
 	wireLimit := int32(max(0, min(limit, 1<<20))) // clamped, so that the conversion can't overflow
 	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.ScanRegions(ctx, &pdpb.ScanRegionsRequest{
@@ -280,7 +280,7 @@ func (c *Client) ScanRegions(ctx context.Context, keys region.Range, limit int) 
 // leader knows it. Errors: ErrNotBootstrapped, ErrInvalid. The call also fails if the scheduler
 // knows a newer epoch of the region.
 func (c *Client) AskBatchSplit(ctx context.Context, r region.Region, count int) (ids []SplitIDs, err error) {
-	what := fmt.Sprintf("get ids for a split of region %d", r.ID)
+	what := fmt.Sprintf("get ids for splitting region %d", r.ID)
 	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		req := &pdpb.AskBatchSplitRequest{Header: h, Region: regionpb.FromRegion(r), SplitCount: uint32(count)}
 		res, err := pd.AskBatchSplit(ctx, req)
@@ -345,13 +345,14 @@ func (c *Client) AdvanceSafePoint(ctx context.Context, to uint64) error {
 func (c *Client) HoldSafePoint(
 	ctx context.Context, service string, at uint64, seconds int64,
 ) (least uint64, err error) {
-	err = c.call(ctx, "hold the safe point", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
-		res, err := pd.UpdateServiceGCSafePoint(ctx, &pdpb.UpdateServiceGCSafePointRequest{
-			Header: h, ServiceId: []byte(service), SafePoint: at, TTL: seconds,
+	err = c.call(ctx, "hold back the safe point",
+		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
+			res, err := pd.UpdateServiceGCSafePoint(ctx, &pdpb.UpdateServiceGCSafePointRequest{
+				Header: h, ServiceId: []byte(service), SafePoint: at, TTL: seconds,
+			})
+			least = res.GetMinSafePoint()
+			return callError(err, res.GetHeader())
 		})
-		least = res.GetMinSafePoint()
-		return callError(err, res.GetHeader())
-	})
 	return least, err
 }
 

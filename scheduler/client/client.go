@@ -182,7 +182,7 @@ func (c *Client) tryOnce(ctx context.Context, try attempt) error {
 	// An attempt cancelled by watch must fail with a retryable error.
 	gaveUp := watchedCtx.Err() != nil && ctx.Err() == nil
 	if err != nil && gaveUp {
-		return status.Errorf(codes.Unavailable, "the scheduler at %s doesn't respond", leader)
+		return status.Errorf(codes.Unavailable, "the scheduler at %s isn't responding", leader)
 	}
 	return err
 }
@@ -273,7 +273,7 @@ func (c *Client) membersAt(ctx context.Context, addr string) (*pdpb.GetMembersRe
 		return nil, err
 	}
 	if len(res.GetLeader().GetClientUrls()) == 0 {
-		return nil, status.Errorf(codes.Unavailable, "%v: the scheduler at %s knows no leader: try again",
+		return nil, status.Errorf(codes.Unavailable, "%v: the scheduler at %s knows of no leader: try again",
 			cluster.ErrNoScheduler, addr)
 	}
 	return res, nil

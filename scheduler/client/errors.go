@@ -145,9 +145,9 @@ func (c *Client) timeoutError(what string, ctx context.Context, begun time.Time,
 
 	// Go's TLS errors contain "tls: ". gRPC mentions the "server preface" if the other side doesn't
 	// begin as a gRPC server does, for example because it expects TLS.
-	advice := "is it running, and is the address right?"
+	advice := "is it running, and is the address correct?"
 	if strings.Contains(text, "tls: ") || strings.Contains(text, "server preface") {
-		advice += " If one side uses TLS, both need --ca-path, --cert-path and --key-path of the same CA"
+		advice += " If one side uses TLS, both need --ca-path, --cert-path and --key-path from the same CA"
 	}
 	return serverError{
 		fmt.Sprintf("%s: no response from a scheduler at %s (%s): %s", what, addrs, text, advice),

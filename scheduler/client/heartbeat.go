@@ -48,7 +48,7 @@ func (h *Heartbeats) Send(ctx context.Context, report RegionInfo) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.stream == nil {
-		if err := h.client.call(ctx, "open the stream of region heartbeats", h.open); err != nil {
+		if err := h.client.call(ctx, "open the region heartbeat stream", h.open); err != nil {
 			return err
 		}
 	}

@@ -191,7 +191,7 @@ func (s *tsoStream) request(c *Client, count uint32) (Timestamp, error) {
 	// The response has the last of count timestamps. They differ only in their logical parts, and
 	// the first logical part must not be negative.
 	if res.GetCount() != count || res.GetTimestamp().GetLogical() < int64(count)-1 {
-		err := status.Errorf(codes.Internal, "requested %d timestamps, the scheduler returned %v", count, res)
+		err := status.Errorf(codes.Internal, "requested %d timestamps, but the scheduler returned %v", count, res)
 		return Timestamp{}, err
 	}
 	last := res.GetTimestamp()
@@ -233,7 +233,7 @@ func (s *tsoStream) close() {
 func streamError(err error) error {
 	s, ok := status.FromError(err)
 	if !ok || s.Code() == codes.Canceled {
-		return status.Errorf(codes.Unavailable, "the stream of timestamps ended: %v", err)
+		return status.Errorf(codes.Unavailable, "the timestamp stream ended: %v", err)
 	}
 	return err
 }

@@ -60,7 +60,7 @@ func (a *IDs) Take(count uint64) (first uint64) {
 // saved. Error: ErrInvalid for an id so large that too few ids would remain.
 func (a *IDs) NeedSkip(last uint64) (bound uint64, save bool, err error) {
 	if last >= math.MaxUint64/2 {
-		return 0, false, fmt.Errorf("%w: id %d is too large, choose a smaller one", ErrInvalid, last)
+		return 0, false, fmt.Errorf("%w: id %d is too large: choose a smaller one", ErrInvalid, last)
 	}
 	if last < a.bound {
 		return a.bound, false, nil

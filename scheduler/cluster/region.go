@@ -98,7 +98,7 @@ func (c *Cluster) Regions() []region.Region {
 // checkSize returns ErrInvalid if a region exceeds maxKeyBytes or MaxPeers.
 func checkSize(r region.Region) error {
 	if n := max(len(r.Range.Start), len(r.Range.End)); n > maxKeyBytes {
-		return fmt.Errorf("%w: region %d has a key of %d bytes: use at most %d", ErrInvalid, r.ID, n, maxKeyBytes)
+		return fmt.Errorf("%w: region %d has a %d-byte key: use at most %d bytes", ErrInvalid, r.ID, n, maxKeyBytes)
 	}
 	if len(r.Peers) > MaxPeers {
 		return fmt.Errorf("%w: region %d has %d peers: use at most %d", ErrInvalid, r.ID, len(r.Peers), MaxPeers)

@@ -62,15 +62,16 @@ func checkStale(info, old RegionInfo) error {
 	r, o := info.Region, old.Region
 	switch {
 	case r.Epoch.OlderThan(o.Epoch):
-		return fmt.Errorf("heartbeat of region %d: %w: its epoch is %v, %v is known", r.ID, ErrStale, r.Epoch, o.Epoch)
+		return fmt.Errorf("heartbeat from region %d: %w: its epoch is %v, but %v is known",
+			r.ID, ErrStale, r.Epoch, o.Epoch)
 	case r.Epoch == o.Epoch && info.Term < old.Term:
-		return fmt.Errorf("heartbeat of region %d: %w: its term is %d, %d is known", r.ID, ErrStale, info.Term,
+		return fmt.Errorf("heartbeat from region %d: %w: its term is %d, but %d is known", r.ID, ErrStale, info.Term,
 			old.Term)
 	case r.Epoch.Version == o.Epoch.Version && !r.Range.Equal(o.Range):
-		return fmt.Errorf("%w: heartbeat of region %d has range %v, but version %d has range %v",
+		return fmt.Errorf("%w: heartbeat from region %d has range %v, but version %d has range %v",
 			ErrInvalid, r.ID, r.Range, r.Epoch.Version, o.Range)
 	case r.Epoch.ConfVer == o.Epoch.ConfVer && !samePeers(r.Peers, o.Peers):
-		return fmt.Errorf("%w: heartbeat of region %d has peers %v, but conf version %d has peers %v",
+		return fmt.Errorf("%w: heartbeat from region %d has peers %v, but conf version %d has peers %v",
 			ErrInvalid, r.ID, r.Peers, r.Epoch.ConfVer, o.Peers)
 	}
 	return nil
@@ -91,7 +92,7 @@ func (rs *regions) overlaps(r region.Region) (ids []uint64, err error) {
 		case o.ID == r.ID:
 		case o.Epoch.Version >= r.Epoch.Version:
 			return nil, fmt.Errorf(
-				"heartbeat of region %d %v with epoch %v: %w: it overlaps region %d %v with epoch %v",
+				"heartbeat from region %d %v with epoch %v: %w: it overlaps region %d %v with epoch %v",
 				r.ID, r.Range, r.Epoch, ErrStale, o.ID, o.Range, o.Epoch)
 		default:
 			ids = append(ids, o.ID)

@@ -33,7 +33,7 @@ func (c *Cluster) CheckSplit(r region.Region, count int) error {
 			ErrInvalid, r.ID, count, MaxNewRegions)
 	}
 	if known := c.regions.byID[r.ID]; known != nil && r.Epoch.OlderThan(known.Region.Epoch) {
-		return fmt.Errorf("split of region %d: %w: its epoch is %v, %v is known",
+		return fmt.Errorf("split of region %d: %w: its epoch is %v, but %v is known",
 			r.ID, ErrStale, r.Epoch, known.Region.Epoch)
 	}
 	return nil

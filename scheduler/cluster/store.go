@@ -99,8 +99,8 @@ func (c *Cluster) RemoveStore(id uint64) (Change, error) {
 	}
 	if !c.regions.coverAllKeys() {
 		return Change{}, fmt.Errorf(
-			"%w: not all regions are known, and one may have a replica on the store: start all stores, and "+
-				"try again", ErrInvalid)
+			"%w: not all regions are known, and one may have a replica on the store: start all stores and try again",
+			ErrInvalid)
 	}
 	if n := info.Load.Replicas; n > 0 {
 		return Change{}, fmt.Errorf("%w: replicas on the store: %d: move them first", ErrInvalid, n)
@@ -183,7 +183,7 @@ func (c *Cluster) StoreHeartbeat(stats StoreStats, now int64) error {
 	case !ok:
 		return unknownStore(stats.StoreID)
 	case info.Store.State == Tombstone:
-		return fmt.Errorf("heartbeat of store %d: %w", stats.StoreID, ErrTombstone)
+		return fmt.Errorf("heartbeat from store %d: %w", stats.StoreID, ErrTombstone)
 	}
 	info.Stats = stats
 	info.LastMillis = now
@@ -243,8 +243,8 @@ func (c *Cluster) checkStore(s Store) error {
 		case isSameStore && known.Store.State == Tombstone:
 			return fmt.Errorf("store %d: %w", s.ID, ErrTombstone)
 		case !isSameStore && holdsAddress:
-			return fmt.Errorf("%w: store %d has address %s: check --data-dir and --addr; "+
-				"to replace that store, run tinykv shell drain %[2]d, and start this one again",
+			return fmt.Errorf("%w: store %d has address %s: check --data-dir and --addr; to replace that store, run "+
+				"tinykv shell drain %[2]d and restart this one",
 				ErrInvalid, known.Store.ID, s.Address)
 		}
 	}

@@ -60,7 +60,7 @@ func (a *api) configure(r *http.Request) (any, error) {
 	}
 	if r.URL.Query().Has("ttlSecond") {
 		err := a.server.ConfigureFor(changes, time.Duration(ttl)*time.Second)
-		return fmt.Sprintf("the settings hold for %d seconds", ttl), err
+		return fmt.Sprintf("the settings apply for %d seconds", ttl), err
 	}
 	return "the settings are saved", a.server.Configure(changes)
 }

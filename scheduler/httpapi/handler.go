@@ -112,7 +112,7 @@ func (a *api) routes() map[string]endpoint {
 }
 
 func unknownRoute(r *http.Request) (any, error) {
-	return nil, fmt.Errorf("%s %s: %w: TinyKV has a part of PD's API, see doc/operations/pd-api.md",
+	return nil, fmt.Errorf("%s %s: %w: TinyKV supports only part of PD's API; see doc/operations/pd-api.md",
 		r.Method, r.URL.EscapedPath(), errNotFound)
 }
 
@@ -183,7 +183,7 @@ func decode[T any](r *http.Request) (body T, err error) {
 	in := json.NewDecoder(r.Body)
 	in.UseNumber()
 	if err := in.Decode(&body); err != nil {
-		return body, invalid("%v: send a JSON object, see doc/operations/pd-api.md", err)
+		return body, invalid("%v: send a JSON object; see doc/operations/pd-api.md", err)
 	}
 	return body, nil
 }

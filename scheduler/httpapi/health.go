@@ -35,7 +35,7 @@ func (a *api) view(r *http.Request) (cluster.Health, error) {
 		return nil, err
 	}
 
-	remedy := "start a majority of the schedulers, and look at their logs"
+	remedy := "start a majority of the schedulers and check their logs"
 	if _, err := a.getMembers(r); err != nil {
 		// The error's text ends with better advice, for example about an alarm of etcd.
 		remedy = strings.TrimPrefix(err.Error(), cluster.ErrNoScheduler.Error()+": ")
@@ -123,7 +123,7 @@ func askScheduler(ctx context.Context, client *http.Client, name string, urls []
 			Kind:      cluster.SchedulerDown,
 			Critical:  true,
 			Scheduler: name,
-			What:      "it doesn't respond: " + err.Error(),
+			What:      "it isn't responding: " + err.Error(),
 			Remedy:    "start it; if its data is lost, start it with an empty --data-dir",
 		}}
 	}

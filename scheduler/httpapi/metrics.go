@@ -17,11 +17,12 @@ import (
 )
 
 var (
-	roleDesc    = prometheus.NewDesc("service_member_role", "1 if this scheduler leads.", []string{"service"}, nil)
+	roleDesc = prometheus.NewDesc("service_member_role", "1 if this scheduler is the leader.",
+		[]string{"service"}, nil)
 	clusterDesc = prometheus.NewDesc("pd_cluster_status",
-		"Stores by state, replicas (region_count), leaders, and bytes of all disks.", []string{"type"}, nil)
+		"Stores by state, replicas (region_count), leaders, and bytes across all disks.", []string{"type"}, nil)
 	storeDesc = prometheus.NewDesc("pd_scheduler_store_status",
-		"Replicas of a store, their size in MiB, its leaders, and bytes of its disk.",
+		"A store's replicas, their size in MiB, its leaders, and its disk space in bytes.",
 		[]string{"address", "store", "type"}, nil)
 	regionsDesc  = prometheus.NewDesc("pd_regions_status", "Regions with a problem.", []string{"type"}, nil)
 	problemsDesc = prometheus.NewDesc("tinykv_problems",

@@ -15,7 +15,7 @@ import (
 
 func operators(s server.State, r *http.Request) (any, error) {
 	if r.URL.Query().Has("kind") {
-		return nil, invalid("operators have no kind: ask for all")
+		return nil, invalid("operators have no kind: request all of them")
 	}
 	return describe(s.Balancer.Operators()), nil
 }
@@ -57,7 +57,7 @@ func operatorOfRegion(s server.State, r *http.Request) (any, error) {
 }
 
 func noOperator(regionID uint64) error {
-	return fmt.Errorf("operator of region %d: %w: %s/operators/records lists earlier ones",
+	return fmt.Errorf("operator for region %d: %w: %s/operators/records lists earlier ones",
 		regionID, errNotFound, prefix)
 }
 
@@ -121,7 +121,8 @@ func (req *operatorRequest) start(s server.State) ([]balance.Operator, error) {
 		started, left := s.Balancer.Scatter(s.Cluster, req.Group, []uint64{req.Region}, s.Now)
 		if len(left) > 0 {
 			return nil, invalid(
-				"region %d is unknown, lacks a leader or replicas, or is changing: check it, and try again", req.Region)
+				"region %d is unknown, is missing a leader or replicas, or is changing: check it and try again",
+				req.Region)
 		}
 		return started, nil
 	}
@@ -134,7 +135,7 @@ func (req *operatorRequest) start(s server.State) ([]balance.Operator, error) {
 // scheduler makes one call to the region's leader.
 func (a *api) split(r *http.Request, req *operatorRequest) (any, error) {
 	if len(req.Keys) == 0 {
-		return nil, invalid("the scheduler doesn't know the keys of a region: use the policy usekey, and name keys")
+		return nil, invalid("the scheduler doesn't know a region's keys: use the usekey policy and specify keys")
 	}
 	call := &pdpb.SplitRegionsRequest{Header: &pdpb.RequestHeader{ClusterId: a.server.ClusterID()}}
 	err := a.server.Inspect(func(s server.State) error {

@@ -117,7 +117,7 @@ func regionByID(s server.State, r *http.Request) (any, error) {
 	}
 	info, known := s.Cluster.RegionByID(id)
 	if !known {
-		return nil, fmt.Errorf("region %d: %w: %s/regions lists all", id, errNotFound, prefix)
+		return nil, fmt.Errorf("region %d: %w: %s/regions lists them all", id, errNotFound, prefix)
 	}
 	return fromRegion(s, &info), nil
 }
@@ -132,7 +132,7 @@ func regionByKey(s server.State, r *http.Request) (any, error) {
 	}
 	info, known := s.Cluster.RegionByKey(key)
 	if !known {
-		return nil, fmt.Errorf("the region of key %q is unknown at present: try again", key)
+		return nil, fmt.Errorf("the region for key %q is currently unknown: try again", key)
 	}
 	return fromRegion(s, &info), nil
 }

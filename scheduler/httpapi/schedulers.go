@@ -41,7 +41,7 @@ func storesOf(s server.State, name string) (ids []uint64, err error) {
 		}
 	}
 	if len(ids) == 0 {
-		return nil, fmt.Errorf("scheduler %q: %w: %s/schedulers lists all", name, errNotFound, prefix)
+		return nil, fmt.Errorf("scheduler %q: %w: %s/schedulers lists them all", name, errNotFound, prefix)
 	}
 	return ids, nil
 }
@@ -97,7 +97,7 @@ func (a *api) addScheduler(r *http.Request) (any, error) {
 	case isPolicy && req.Store == 0:
 		return nil, invalid("name one store in store_id")
 	case isPolicy:
-		return "the scheduler runs", a.server.SetLeaderPolicy(req.Store, policy)
+		return "the scheduler is running", a.server.SetLeaderPolicy(req.Store, policy)
 	case name == "scatter-range-scheduler", name == "scatter-range":
 		return a.scatterLeaders(&req)
 	}
@@ -110,7 +110,7 @@ func (a *api) scatterLeaders(req *schedulerRequest) (any, error) {
 	start, startErr := url.QueryUnescape(req.StartKey)
 	end, endErr := url.QueryUnescape(req.EndKey)
 	if err := cmp.Or(startErr, endErr); err != nil {
-		return nil, invalid("%v: escape keys as in the query of a URL", err)
+		return nil, invalid("%v: escape keys as in a URL query", err)
 	}
 	started, err := a.server.ScatterLeaders(region.Range{Start: []byte(start), End: []byte(end)})
 	return describe(started), err
@@ -142,7 +142,7 @@ func (a *api) removeScheduler(r *http.Request) (any, error) {
 			return nil, err
 		}
 	}
-	return fmt.Sprintf("stores %v get their share of leaders again", ids), nil
+	return fmt.Sprintf("stores %v will get their share of leaders again", ids), nil
 }
 
 type pauseRequest struct {
@@ -158,10 +158,10 @@ func (a *api) pause(r *http.Request) (any, error) {
 	name := r.PathValue("name")
 	canPause := name == "all" || slices.Contains(builtIn, name)
 	if !canPause || req.Seconds == nil {
-		return nil, invalid("schedulers pause together: use the name all, and a delay in seconds")
+		return nil, invalid("schedulers are paused together: use the name all and a delay in seconds")
 	}
 	err = a.pauseFor(name, time.Duration(*req.Seconds)*time.Second)
-	return fmt.Sprintf("this pause of all balancing ends in %d seconds", *req.Seconds), err
+	return fmt.Sprintf("this pause on all balancing ends in %d seconds", *req.Seconds), err
 }
 
 // pauses are the requests to pause the balancer. The balancer stays paused until the last of them

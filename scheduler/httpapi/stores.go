@@ -119,7 +119,7 @@ func (a *api) drain(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return "the store is offline: its replicas move to other stores", a.server.DrainStore(id)
+	return "the store is offline: its replicas will move to other stores", a.server.DrainStore(id)
 }
 
 // setState gives a store the state that the query names. "Tombstone" removes the store even if it

@@ -96,7 +96,7 @@ func (a *api) resetTimestamps(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, invalid("tso %q: use a timestamp, as a string", req.TSO)
 	}
-	return "all later timestamps are greater", a.server.AdvanceTimestamps(r.Context(), ts)
+	return "all later timestamps will be greater", a.server.AdvanceTimestamps(r.Context(), ts)
 }
 
 type labelRule struct {
@@ -104,7 +104,7 @@ type labelRule struct {
 	Labels []struct{ Key, Value, TTL string }
 }
 
-const noLabels = "TinyKV has no attributes of tables or labels on regions, except schedule=deny with a ttl"
+const noLabels = "TinyKV has no table attributes or region labels, except schedule=deny with a ttl"
 
 // addLabelRule accepts only the label schedule=deny with a time to live. By this label, a tool that
 // imports data asks that its regions stay where they are. addLabelRule pauses all balancing for

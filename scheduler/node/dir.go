@@ -43,8 +43,8 @@ func CheckDir(dir string) (hasData bool, err error) {
 	hasFormat := err == nil
 	if hasFormat && string(found) != format {
 		return false, fmt.Errorf(
-			"the scheduler's directory %s has another format: run the version of TinyKV that wrote it, "+
-				"or start a new cluster in empty directories; tinykv backup and restore can move the data", dir)
+			"the scheduler's directory %s has a different format: run the version of TinyKV that wrote it, or start "+
+				"a new cluster in empty directories; tinykv backup and restore can move the data", dir)
 	}
 	for _, name := range entries {
 		switch {
@@ -56,7 +56,7 @@ func CheckDir(dir string) (hasData bool, err error) {
 			// A first start was interrupted before it had written the FORMAT file.
 		default:
 			return false, fmt.Errorf(
-				"%s is not a scheduler's directory, it contains %s: choose another one, or an empty one", dir, name)
+				"%s is not a scheduler's directory (it contains %s): choose another one, or an empty one", dir, name)
 		}
 	}
 	return hasData, nil

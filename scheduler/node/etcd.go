@@ -43,11 +43,11 @@ const (
 	history = "1h"
 	// damagedAdvice is the default of Config.Advice.
 	damagedAdvice = "start with an empty --data-dir, and add --recover-cluster unless a majority of the schedulers " +
-		"runs: see doc/operations/recovery.md"
+		"is running: see doc/operations/recovery.md"
 )
 
-var errStopped = errors.New("etcd has stopped: this scheduler was removed from its group, or its disk has failed; " +
-	"to join the group again, start with an empty --data-dir")
+var errStopped = errors.New("etcd has stopped: this scheduler was removed from its group, or its disk has failed; to " +
+	"rejoin the group, start with an empty --data-dir")
 
 // init makes the files of etcd's write-ahead log smaller. With etcd's default, even a new directory
 // takes 64 MB, although a scheduler writes little.
@@ -78,7 +78,7 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 	// The scheduler was started without peers. If etcd's data directory lists other members, the
 	// scheduler could never reach a majority. The exception is a recovery: then etcd forgets them.
 	if others := e.others(); len(others) > 0 && !c.ForceNewCluster {
-		err = fmt.Errorf("%s belongs to a group with the schedulers %s: set --peers%s",
+		err = fmt.Errorf("%s belongs to a group with schedulers %s: set --peers%s",
 			cfg.DataDir, strings.Join(others, ", "), recoveryAdvice(e.Server))
 	} else {
 		err = e.awaitReady(ctx)
@@ -297,8 +297,8 @@ func (l *etcdLog) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 		}
 	}
 	l.to.Error(
-		"the disk failed, the scheduler stops: repair the disk or make room on it, then start again; "+
-			"if files are corrupt, "+l.advice,
+		"the disk failed, so the scheduler is stopping: repair the disk or free up space, then restart; if files are "+
+			"corrupt, "+l.advice,
 		"dir", l.dir, "err", cause)
 	os.Exit(1)
 }

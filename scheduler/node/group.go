@@ -98,7 +98,8 @@ func (c *Config) askPeer(ctx context.Context, addr string) (members []groupMembe
 // returns the addresses of all members, or nil if there is no group yet.
 func (c *Config) join(ctx context.Context) (members []string, err error) {
 	if _, err := c.askPeer(ctx, c.AdvertisePeerAddr); err == nil {
-		return nil, fmt.Errorf("another scheduler runs at %s: correct --addr or --advertise-host", c.AdvertisePeerAddr)
+		return nil, fmt.Errorf("another scheduler is running at %s: fix --addr or --advertise-host",
+			c.AdvertisePeerAddr)
 	}
 	stop, err := c.answerAsEmpty()
 	if err != nil {
@@ -132,8 +133,8 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 
 		if time.Since(warned) >= joinWarningInterval {
 			warned = time.Now()
-			c.Logger.Warn("cannot join the other schedulers yet: a majority of them must run; "+
-				"tinykv shell status says what to do", "err", joinErr)
+			c.Logger.Warn("cannot join the other schedulers yet: a majority of them must be running; run tinykv "+
+				"shell status for advice", "err", joinErr)
 		}
 		select {
 		case <-ctx.Done():
@@ -148,7 +149,7 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 func (c *Config) answerAsEmpty() (stop func(), err error) {
 	lis, err := net.Listen("tcp", c.PeerAddr)
 	if err != nil {
-		return nil, fmt.Errorf("cannot listen on %s: %w; stop the process that has the port, or change --peer-addr",
+		return nil, fmt.Errorf("cannot listen on %s: %w; stop the process using the port, or change --peer-addr",
 			c.PeerAddr, err)
 	}
 	answer := func(w http.ResponseWriter, req *http.Request) {
@@ -179,7 +180,7 @@ func (c *Config) joinThrough(ctx context.Context, addr string, known []groupMemb
 	at := slices.IndexFunc(known, func(m groupMember) bool { return m.addr() == addr && m.hasServed() })
 	if at < 0 {
 		return nil, fmt.Errorf(
-			"the scheduler at %s doesn't serve under that address: give all schedulers the same --peers", addr)
+			"the scheduler at %s isn't serving at that address: give all schedulers the same --peers", addr)
 	}
 	conn, err := dial.GRPC(hostOf(known[at].ClientURLs[0]), c.TLS.DialOptions()...)
 	if err != nil {
@@ -233,7 +234,7 @@ func (c *Config) checkLost(ctx context.Context, others []string) error {
 	for _, addr := range others {
 		if _, runs := answers[addr]; runs {
 			return fmt.Errorf(
-				"the scheduler at %s runs: leave out --recover-cluster, or stop all other schedulers first", addr)
+				"the scheduler at %s is running: omit --recover-cluster, or stop all other schedulers first", addr)
 		}
 	}
 	return nil

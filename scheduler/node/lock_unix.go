@@ -21,7 +21,8 @@ func lockFile(path string) (*os.File, error) {
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		_ = f.Close()
-		return nil, fmt.Errorf("the scheduler's directory %s is in use by another process: stop that or choose another",
+		return nil, fmt.Errorf("the scheduler's directory %s is in use by another process: stop it or choose another "+
+			"directory",
 			filepath.Dir(path))
 	}
 	return f, nil

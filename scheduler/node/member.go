@@ -96,7 +96,7 @@ func (m *member) noMajority() error {
 		all = append(all, hostOf(e.PeerURLs[0]))
 	}
 	slices.Sort(all)
-	return fmt.Errorf("scheduler %s reaches no majority of %s: start the others, or check the network%s",
+	return fmt.Errorf("scheduler %s can't reach a majority of %s: start the others, or check the network%s",
 		m.etcd.Cfg.Name, strings.Join(all, ", "), recoveryAdvice(m.etcd))
 }
 
@@ -107,7 +107,7 @@ func recoveryAdvice(etcd *etcdserver.EtcdServer) string {
 	if id == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; if they are lost for good, restart this scheduler with --recover-cluster %d", id)
+	return fmt.Sprintf("; if they are permanently lost, restart this scheduler with --recover-cluster %d", id)
 }
 
 // localMeta returns this member's copy of the cluster's record, or the zero Meta if there is none.
@@ -142,14 +142,14 @@ func (m *member) hasTiDB(ctx context.Context) (bool, error) {
 
 // etcdError adds the remedy to an error of etcd.
 func etcdError(what string, err error) error {
-	remedy := "check that a majority of its members runs"
+	remedy := "check that a majority of its members is running"
 	switch {
 	case errors.Is(err, rpctypes.ErrNoSpace):
-		remedy = "delete the keys that fill it, then run etcdctl compact, " +
-			"etcdctl defrag and etcdctl alarm disarm at this scheduler's address"
+		remedy = "delete the keys that are filling it, then run etcdctl compact, etcdctl defrag and etcdctl alarm " +
+			"disarm against this scheduler's address"
 	case errors.Is(err, rpctypes.ErrCorrupt):
-		remedy = "replace the member that etcdctl alarm list names, " +
-			"then run etcdctl alarm disarm at this scheduler's address"
+		remedy = "replace the member shown by etcdctl alarm list, then run etcdctl alarm disarm against this " +
+			"scheduler's address"
 	}
 	return fmt.Errorf("%s (%w): %s", what, err, remedy)
 }

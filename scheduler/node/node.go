@@ -81,16 +81,16 @@ func (c *Config) checkAddresses() error {
 		case err != nil:
 			return fmt.Errorf("--peers %q: %w; use HOST:PORT, such as 10.0.0.1:2380", addr, err)
 		case slices.Contains(c.Peers[:i], addr):
-			return fmt.Errorf("--peers has %s twice: name each scheduler once", addr)
+			return fmt.Errorf("--peers lists %s twice: name each scheduler once", addr)
 		case listener.IsLoopback(addr) != listener.IsLoopback(c.AdvertiseClientURLs[0].Host):
 			return fmt.Errorf(
-				"other machines can reach only one of %s and %s: use no loopback address in --addr and --peers",
+				"other machines can reach only one of %s and %s: don't use loopback addresses in --addr or --peers",
 				c.AdvertiseClientURLs[0].Host, addr)
 		}
 	}
 	if !c.alone() && !slices.Contains(c.Peers, c.AdvertisePeerAddr) {
-		return fmt.Errorf("--peers lacks this scheduler, %s: add it, or correct --addr, "+
-			"--peer-addr or --advertise-host", c.AdvertisePeerAddr)
+		return fmt.Errorf("--peers is missing this scheduler, %s: add it, or fix --addr, --peer-addr or "+
+			"--advertise-host", c.AdvertisePeerAddr)
 	}
 	return nil
 }

@@ -49,8 +49,8 @@ func (s *Server) LoadGlobalConfig(
 func checkAPI(meta cluster.Meta, wanted cluster.API) error {
 	if wanted != "" && wanted != meta.API {
 		return invalidRecords{
-			fmt.Errorf("the cluster has the API %s, which was chosen when it was created: remove --api %s, or create "+
-				"another cluster in an empty directory", meta.API, wanted),
+			fmt.Errorf("the cluster uses the %s API, which was chosen when it was created: remove --api %s, or "+
+				"create another cluster in an empty directory", meta.API, wanted),
 		}
 	}
 	return nil

@@ -46,8 +46,8 @@ func (s *Server) logOtherCluster(id uint64) {
 		return
 	}
 	s.log.Warn(fmt.Sprintf(
-		"a store or client of cluster %d has called the scheduler of cluster %d: correct its address; or, if "+
-			"the scheduler of cluster %d has lost its data, restart it with --recover-cluster %d",
+		"a store or client from cluster %d called the scheduler of cluster %d: correct its address; or, if the "+
+			"scheduler of cluster %d has lost its data, restart it with --recover-cluster %d",
 		id, s.ClusterID(), id, id))
 }
 

@@ -70,8 +70,8 @@ func (s *Server) Health() (cluster.Health, error) {
 // restoreProblem is what the health report shows from the first write of a restore until its end.
 var restoreProblem = cluster.Problem{
 	Kind: cluster.UnfinishedRestore, Critical: true,
-	What:   "a restore has not finished, so the cluster has only a part of the backup",
-	Remedy: "keep clients away; if tinykv restore has ended, do what its last line says, or run it again",
+	What:   "a restore has not finished, so the cluster has only part of the backup",
+	Remedy: "keep clients away; if tinykv restore has exited, do what its last line says, or run it again",
 }
 
 // Name returns Options.Name.

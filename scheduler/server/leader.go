@@ -92,11 +92,11 @@ func newLeader(ctx context.Context, leadership Leadership, opts *Options, m *met
 	balancing, err := found.settings.apply(flags)
 	if err != nil {
 		return nil, invalidRecords{
-			fmt.Errorf("another version has written the scheduler's record %q: %w", recordSettings, err),
+			fmt.Errorf("a different version wrote the scheduler's record %q: %w", recordSettings, err),
 		}
 	}
 	if len(found.settings) > 0 {
-		opts.Logger.Info("saved settings have priority over flags", "settings", found.settings)
+		opts.Logger.Info("saved settings take precedence over flags", "settings", found.settings)
 	}
 	found.placement.warnOfSurprises(opts.Logger, opts.Balance, balancing)
 

@@ -93,11 +93,11 @@ func (l *leader) maybeEndRecovery() {
 		return
 	}
 	if err := save(l, map[string]any{recordRecovering: false}); err != nil {
-		l.log.Error("could not save the end of the recovery", "err", err)
+		l.log.Error("could not record that recovery is complete", "err", err)
 		return
 	}
 	l.recovering.Store(false)
-	l.log.Info("the stores have reported, the recovery has ended")
+	l.log.Info("the stores have reported; recovery is complete")
 }
 
 // majoritiesHaveReported reports whether the known regions cover all keys, and a majority of the
@@ -130,6 +130,6 @@ func (l *leader) majoritiesHaveReported() bool {
 // recoveryProblem is what the health report shows during a recovery.
 var recoveryProblem = cluster.Problem{
 	Kind: cluster.Recovering, Critical: true,
-	What:   "the scheduler has lost its records, and grants no timestamps until the stores have reported theirs",
-	Remedy: "start a majority of the stores of each region; they read all their versions once, which may take minutes",
+	What:   "the scheduler has lost its records and won't grant timestamps until the stores have reported theirs",
+	Remedy: "start a majority of each region's stores; they will read all their versions once, which may take minutes",
 }

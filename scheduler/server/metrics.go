@@ -20,7 +20,7 @@ func newMetrics() *metrics {
 			ConstLabels: prometheus.Labels{"type": "report"},
 		}, []string{"status"}),
 		operators: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "pd_schedule_operators_count", Help: "Started operators, by their reason.",
+			Name: "pd_schedule_operators_count", Help: "Operators started, by reason.",
 			ConstLabels: prometheus.Labels{"event": "create"},
 		}, []string{"type"}),
 	}

@@ -174,8 +174,8 @@ func (s *Server) ScatterRegion(
 	if len(left) == len(ids) {
 		res.Header.Error = &pdpb.Error{
 			Type: pdpb.ErrorType_UNKNOWN,
-			Message: fmt.Sprintf("can't scatter regions %v at present: they are "+
-				"unknown, or lack a leader or replicas, or are changing", left),
+			Message: fmt.Sprintf("can't scatter regions %v right now: they are unknown, are missing a leader or "+
+				"replicas, or are changing", left),
 		}
 	}
 	return res, nil

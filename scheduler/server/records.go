@@ -106,7 +106,8 @@ func save(l Leadership, values map[string]any) error {
 	}
 	if size > MaxSaveBytes {
 		return fmt.Errorf(
-			"%w: the scheduler would have to save %d bytes in one step, the limit is %d: use fewer or shorter values",
+			"%w: the scheduler would have to save %d bytes in one step, but the limit is %d: use fewer or "+
+				"shorter values",
 			cluster.ErrInvalid, size, MaxSaveBytes)
 	}
 	return l.Save(encoded)

@@ -177,7 +177,7 @@ func (l *leader) flushRegions() {
 			return
 		}
 		if err := l.saveRegions(); err != nil {
-			l.log.Error("could not save the regions; after a restart the stores report them again", "err", err)
+			l.log.Error("could not save the regions; the stores will report them again after a restart", "err", err)
 		}
 		select {
 		case <-time.After(regionSaveInterval):

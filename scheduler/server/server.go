@@ -232,7 +232,7 @@ func (s *Server) campaign() {
 		markLed()
 		select {
 		case <-l.Done():
-			s.log.Warn("scheduler no longer leads")
+			s.log.Warn("scheduler is no longer the leader")
 		case <-s.ctx.Done():
 		}
 		s.leader.Store(nil)
@@ -260,7 +260,7 @@ func CheckURL(text string) error {
 	}
 	if ip := net.ParseIP(u.Hostname()); ip != nil && ip.IsUnspecified() {
 		return fmt.Errorf(
-			"%q cannot be advertised to clients, they can't connect to %s: use an address of this machine",
+			"%q cannot be advertised because clients can't connect to %s: use one of this machine's addresses",
 			text, ip)
 	}
 	return nil

@@ -40,17 +40,17 @@ func DefaultBalance() balance.Options {
 // default of its flag.
 func BalanceFlags(o *balance.Options) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("balance", pflag.ContinueOnError)
-	flags.IntVar(&o.Replicas, "max-replicas", o.Replicas, "replicas of each region, an odd number")
+	flags.IntVar(&o.Replicas, "max-replicas", o.Replicas, "replicas per region, an odd number")
 	flags.StringSliceVar(&o.LocationLabels, "location-labels", o.LocationLabels,
-		"`KEYS` of the labels that say where a store is, such as zone,host: replicas are kept apart")
+		"`KEYS` of the labels that give a store's location, such as zone,host: replicas are kept apart")
 	flags.DurationVar(&o.DownAfter, "max-store-down-time", o.DownAfter,
 		"how long a store may be silent before its replicas are replaced")
 	flags.IntVar(&o.AddLimit, "max-snapshot-count", o.AddLimit,
-		"replicas that a store receives at a time; more move faster, and slow clients down")
+		"replicas a store receives at a time; higher is faster but slows clients down")
 	flags.Uint64Var(&o.MaxMergeMiB, "max-merge-region-size", o.MaxMergeMiB,
-		"neighbours that both have fewer `MiB` merge; 0: none do")
+		"merge neighbours if both are under this many `MiB`; 0 means never")
 	flags.DurationVar(&o.SplitMergeInterval, "split-merge-interval", o.SplitMergeInterval,
-		"how long after its split a region does not merge")
+		"how long after a split a region can't be merged")
 	return flags
 }
 
@@ -58,16 +58,18 @@ func BalanceFlags(o *balance.Options) *pflag.FlagSet {
 func CheckBalance(o balance.Options) error {
 	switch {
 	case o.Replicas < 1 || o.Replicas%2 == 0:
-		return fmt.Errorf("--max-replicas %d: use an odd number; one more replica than that survives no more failures",
+		return fmt.Errorf("--max-replicas %d: use an odd number; one replica beyond that tolerates no additional "+
+			"failures",
 			o.Replicas)
 	case o.DownAfter < minStoreDownTime:
 		return fmt.Errorf("--max-store-down-time %v: use at least %v", o.DownAfter, minStoreDownTime)
 	case o.AddLimit < 1:
-		return fmt.Errorf("--max-snapshot-count %d: use at least 1, or no lost replica is ever replaced", o.AddLimit)
+		return fmt.Errorf("--max-snapshot-count %d: use at least 1, or lost replicas will never be replaced",
+			o.AddLimit)
 	case o.SplitMergeInterval <= 0:
-		return fmt.Errorf("--split-merge-interval %v: use a time such as 1h", o.SplitMergeInterval)
+		return fmt.Errorf("--split-merge-interval %v: use a duration such as 1h", o.SplitMergeInterval)
 	case slices.ContainsFunc(o.LocationLabels, func(key string) bool { return !labelKey.MatchString(key) }):
-		return fmt.Errorf("--location-labels %q: use words between commas, such as zone,host", o.LocationLabels)
+		return fmt.Errorf("--location-labels %q: use comma-separated words, such as zone,host", o.LocationLabels)
 	}
 	return nil
 }
@@ -103,7 +105,7 @@ func (p placement) warnOfSurprises(log *slog.Logger, flags, used balance.Options
 		log.Warn("a saved setting overrides --location-labels: change it with POST /pd/api/v1/config",
 			"flag", flags.LocationLabels, "labels", used.LocationLabels)
 	case len(p.LocationLabels) > 0 && !slices.Equal(flags.LocationLabels, p.LocationLabels):
-		log.Warn("--location-labels differs from that of the previous leader: give all schedulers the same",
+		log.Warn("--location-labels differs from the previous leader's: give all schedulers the same value",
 			"flag", flags.LocationLabels, "previous", p.LocationLabels)
 	}
 }
@@ -117,7 +119,7 @@ func (s Settings) apply(o balance.Options) (balance.Options, error) {
 	flags := BalanceFlags(&o)
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		if flags.Lookup(name) == nil {
-			return o, fmt.Errorf("there is no setting %q: use one that the configuration shows", name)
+			return o, fmt.Errorf("there is no setting %q: use one listed in the configuration", name)
 		}
 		if err := flags.Set(name, s[name]); err != nil {
 			return o, fmt.Errorf("%s %q: use a value of type %s", name, s[name], flags.Lookup(name).Value.Type())

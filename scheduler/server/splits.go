@@ -159,7 +159,7 @@ func (l *leader) splitAt(ctx context.Context, keys [][]byte) (created []uint64, 
 	splits, left := l.cluster.SplitsAt(keys)
 	l.mu.RUnlock()
 	if len(left) > 0 {
-		lastErr = fmt.Errorf("the region of key %q is unknown at present", left[0])
+		lastErr = fmt.Errorf("the region for key %q is currently unknown", left[0])
 	}
 	for _, split := range splits {
 		ids, err := l.splitRegion(ctx, split)
@@ -199,7 +199,7 @@ func (l *leader) askToSplit(ctx context.Context, split cluster.Split, peer regio
 	leaderStore, err := l.cluster.Store(peer.StoreID)
 	l.mu.RUnlock()
 	if err != nil {
-		return nil, fmt.Errorf("the leader of region %d is unknown at present", r.ID)
+		return nil, fmt.Errorf("the leader of region %d is currently unknown", r.ID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()

@@ -175,7 +175,7 @@ func checkSize(s cluster.Store) error {
 	data, err := json.Marshal(s)
 	if len(data) > maxStoreBytes {
 		return fmt.Errorf(
-			"%w: the addresses, version and labels of store %d take %d bytes, the limit is %d: use shorter ones",
+			"%w: the addresses, version and labels of store %d take %d bytes, but the limit is %d: use shorter ones",
 			cluster.ErrInvalid, s.ID, len(data), maxStoreBytes)
 	}
 	return err

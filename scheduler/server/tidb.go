@@ -101,7 +101,7 @@ func (g *resourceGroups) Watch(
 func checkGroupKey(key []byte) error {
 	if !bytes.HasPrefix(key, []byte("resource_group/")) {
 		return status.Errorf(codes.Unimplemented,
-			"MetaStorage has only the settings of resource groups: ask etcd, at this address, for %q", key)
+			"MetaStorage has only resource group settings: ask etcd at this address for %q", key)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func (s *Server) AdvanceTimestamps(ctx context.Context, ts uint64) error {
 	millis := int64(ts / tso.MaxCount) // the physical part of ts
 	if millis > l.now().Add(cluster.MaxAdvance).UnixMilli() {
 		return fmt.Errorf(
-			"%w: timestamp %d is of %s, more than ten years ahead: correct it, or the clock of the scheduler",
+			"%w: timestamp %d is dated %s, more than ten years ahead: correct it or the scheduler's clock",
 			cluster.ErrInvalid, ts, time.UnixMilli(millis).UTC().Format(time.DateTime))
 	}
 	return l.timestamps.skip(ctx, millis)

@@ -72,8 +72,8 @@ func (t *timestamps) health() cluster.Health {
 	return cluster.Health{{
 		Kind: cluster.TimestampsAhead,
 		What: fmt.Sprintf("timestamps are %s ahead of the scheduler's clock", cluster.FormatDuration(lead)),
-		Remedy: "set that clock if it is behind. Timestamps can't go back: transactions work as usual, " +
-			"but programs that read the date from a timestamp are wrong by that much",
+		Remedy: "set that clock if it is behind. Timestamps can't go backwards: transactions work as usual, but " +
+			"programs that read the date from a timestamp are off by that much",
 	}}
 }
 

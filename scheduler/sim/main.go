@@ -15,9 +15,9 @@ import (
 )
 
 func main() {
-	isFull := flag.Bool("full", false, "simulate 1,000 stores and 100,000 regions for two days; it takes minutes")
-	seed := flag.Uint64("seed", 1, "of all random choices")
-	svg := flag.String("svg", "", "draw the curves into this `file`")
+	isFull := flag.Bool("full", false, "simulate 1,000 stores and 100,000 regions for two days; takes minutes")
+	seed := flag.Uint64("seed", 1, "seed for all random choices")
+	svg := flag.String("svg", "", "write the charts to this `file`")
 	flag.Parse()
 	size := small
 	if *isFull {
@@ -33,7 +33,7 @@ func main() {
 	if *svg != "" {
 		err = errors.Join(err, os.WriteFile(*svg, r.draw(), 0o644))
 	}
-	r.Must("the simulation has failed", err)
+	r.Must("the simulation failed", err)
 }
 
 // exitOnFailure implements balancetest.Test for the command. It drops the log, and ends the process

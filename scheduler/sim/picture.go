@@ -36,7 +36,7 @@ var charts = []chart{
 		{"emptiest", func(s sample) float64 { return s.emptiest }},
 	}},
 	{"Replicas on dead or drained stores", []curve{{"", func(s sample) float64 { return s.stranded }}}},
-	{"MiB/s of the hottest store", []curve{
+	{"MiB/s on the hottest store", []curve{
 		{"reads", func(s sample) float64 { return s.reads }}, {"writes", func(s sample) float64 { return s.writes }},
 	}},
 	{"Work so far", []curve{

@@ -98,18 +98,18 @@ func (r *run) play(out io.Writer) (violations error) {
 		late := r.Moves + r.Transfers - workBeforeLastTenth
 		misplaced := r.misplaced()
 		// A few late moves are normal, because sizes keep changing.
-		check(late <= 2+r.stores/100, "%d moves and transfers in the last tenth of the time (S2)", late)
+		check(late <= 2+r.stores/100, "%d moves and transfers in the last tenth of the phase (S2)", late)
 		check(misplaced == 0 && s.stranded == 0,
 			"%d regions are not in three zones, and %v replicas are on lost stores (S2)", misplaced, s.stranded)
 		deviation := max(s.fullest-s.average, s.average-s.emptiest)
 		check(deviation <= maxDeviation*s.average, "the stores are not equally full (S3)")
 		if minimal != 0 && r.size == full {
-			check(float64(moves) <= maxMoves*float64(minimal), "%s times the minimal number of moves (S4)", ratio)
+			check(float64(moves) <= maxMoves*float64(minimal), "%s times the minimum number of moves (S4)", ratio)
 		}
 	}
 	if float64(made) > maxMoves*float64(needed) {
 		return errors.Join(violations,
-			fmt.Errorf("the changes of the stores took %d moves, and need %d (S4)", made, needed))
+			fmt.Errorf("the store changes took %d moves but need only %d (S4)", made, needed))
 	}
 	return violations
 }

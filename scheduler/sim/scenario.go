@@ -40,7 +40,7 @@ type event struct {
 var events = []event{
 	{"regions get hot", (*run).heatStore},
 	{"a store dies", func(r *run) int { return r.kill(2) }},
-	{"a tenth more join", (*run).grow},
+	{"1/10 more stores", (*run).grow},
 	{"a rack fails", (*run).failRack},
 	{"a store is drained", func(r *run) int { return r.drain(4) }},
 	{"a table is deleted", (*run).deleteTable},

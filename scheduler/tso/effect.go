@@ -39,9 +39,9 @@ func (Reject) effect()  {}
 // Why a request is rejected. Test with errors.Is.
 var (
 	// ErrCount: the count is 0 or greater than MaxCount. Use several requests.
-	ErrCount = errors.New("the count of timestamps must be 1 to 262144")
+	ErrCount = errors.New("the timestamp count must be from 1 to 262144")
 	// ErrBusy: too many requests wait for the disk. Retry later.
-	ErrBusy = errors.New("too many requests wait for timestamps, retry later")
+	ErrBusy = errors.New("too many requests are waiting for timestamps; retry later")
 	// ErrStorage: the bound could not be made durable. Retry; if the error persists, check the
 	// scheduler's disk.
 	ErrStorage = errors.New("the timestamp bound could not be saved")

@@ -61,12 +61,12 @@ func Main(name, port, try string, newServer func(*client.Client) Server) {
 	defer c.Close()
 	listener, err := net.Listen("tcp", *addr)
 	if err != nil {
-		log.Fatalf("%v: choose another address with -addr, or with ADDR= for make", err)
+		log.Fatalf("%v: choose another address with -addr (or ADDR= with make)", err)
 	}
 
 	_, actualPort, _ := net.SplitHostPort(listener.Addr().String())
 	fmt.Printf("ready addr=%s scheduler=%s\n", listener.Addr(), *scheduler)
-	fmt.Printf("There is no authentication: every program that reaches this address can read and change the data.\n")
+	fmt.Printf("There is no authentication: any program that can reach this address can read and change the data.\n")
 	fmt.Printf("Try:  "+try+"\nctrl-C stops this front end. The data stays in the cluster.\n", actualPort)
 	Serve(ctx, listener, newServer(c))
 }
@@ -88,8 +88,8 @@ func Connect(ctx context.Context, scheduler string) (*client.Client, error) {
 	if err != nil {
 		_ = c.Close()
 		return nil, fmt.Errorf(
-			"no cluster answers at %s: run `make play` in another terminal, or name a scheduler with "+
-				"-scheduler, or with SCHEDULER= for make (%w)", scheduler, err)
+			"no cluster is responding at %s: run `make play` in another terminal, or specify a scheduler with "+
+				"-scheduler or make's SCHEDULER= (%w)", scheduler, err)
 	}
 	txn.Rollback()
 	return c, nil
@@ -121,7 +121,7 @@ func sweep(ctx context.Context, s Server) {
 	for ctx.Err() == nil {
 		more, err := s.Sweep(ctx)
 		if err != nil && ctx.Err() == nil {
-			log.Printf("sweep, will try again: %v", err)
+			log.Printf("sweep failed, will retry: %v", err)
 		}
 		if !more || err != nil {
 			pause(ctx)

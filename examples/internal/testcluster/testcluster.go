@@ -87,7 +87,7 @@ func (c Cluster) LosingClient(t testing.TB, lost func()) *client.Client {
 			return res, err
 		}
 		lost()
-		return nil, status.Error(codes.Unavailable, "the test has lost the reply")
+		return nil, status.Error(codes.Unavailable, "the test dropped the reply")
 	}
 	losing, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}, Interceptor: lose})
 	require.NoError(t, err)
@@ -123,6 +123,6 @@ func StartOriginal(t testing.TB, program, dirFlag string, args ...string) string
 	require.Eventually(t, func() bool {
 		conn, err := net.Dial("tcp", addr.String())
 		return err == nil && conn.Close() == nil
-	}, Timeout, 20*time.Millisecond, "%s doesn't listen on %s", program, addr)
+	}, Timeout, 20*time.Millisecond, "%s isn't listening on %s", program, addr)
 	return addr.String()
 }

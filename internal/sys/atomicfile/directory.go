@@ -33,7 +33,7 @@ func CheckLocal(path string) error {
 	first, _, hasMore := strings.Cut(withoutDrive, "/")
 	if hasMore && strings.Contains(first, ":") {
 		return fmt.Errorf(
-			"%s is not a directory of this machine: mount that storage, or use a local directory and copy it", path)
+			"%s is not a directory on this machine: mount that storage, or use a local directory and copy it", path)
 	}
 	return tilde.Check(path)
 }

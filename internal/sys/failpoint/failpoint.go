@@ -62,8 +62,8 @@ func parse(text string) (*action, error) {
 	groups := syntax.FindStringSubmatch(text)
 	if groups == nil {
 		return nil, fmt.Errorf(
-			"%.40q is no action: use crash, pause, fail, sleep(MS) or off; 20%%fail fails at 20%% of the hits, "+
-				"and 3*fail three times", text)
+			"%.40q is not an action: use crash, pause, fail, sleep(MS) or off; 20%%fail fails 20%% of the time, and "+
+				"3*fail fails three times", text)
 	}
 	percent, limit := groups[1], groups[2]
 	task, millis := groups[3], groups[4]
@@ -156,7 +156,7 @@ func (s *Set) hit(name string) error {
 	case "crash":
 		s.crash()
 	case "fail":
-		return fmt.Errorf("%w at the fail point %s", ErrInjected, name)
+		return fmt.Errorf("%w at fail point %s", ErrInjected, name)
 	case "pause":
 		<-a.replaced
 	default: // sleep

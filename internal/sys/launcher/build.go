@@ -47,5 +47,5 @@ func findRoot() (string, error) {
 		}
 		dir = filepath.Dir(dir)
 	}
-	return "", errors.New("cannot find the source of tinykv: run this inside TinyKV's tree")
+	return "", errors.New("cannot find the tinykv source: run this inside the TinyKV tree")
 }

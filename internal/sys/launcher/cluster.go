@@ -74,7 +74,7 @@ func (c *Cluster) start(ctx context.Context) error {
 // StartSchedulers, or runs a scheduler of its own at SchedulerAddr.
 func NewCluster(cfg ClusterConfig) (*Cluster, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("the directory of the cluster: %w", err)
+		return nil, fmt.Errorf("create the cluster directory: %w", err)
 	}
 	// Keep-alives are off, so that no request reuses a connection to a process that was killed.
 	transport := &http.Transport{TLSClientConfig: cfg.TLS.Config(), DisableKeepAlives: true}

@@ -21,7 +21,7 @@ func (p *Process) Pause() error {
 	// serving requests.
 	for deadline := time.Now().Add(waitTimeout); p.hasActiveThread(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the process has not paused after %v", waitTimeout)
+			return fmt.Errorf("the process did not pause within %v", waitTimeout)
 		}
 	}
 	return nil

@@ -144,7 +144,7 @@ func (p *Process) limitLog(log *os.File, limit int64) {
 		// After an error, the next round tries again.
 		if info, err := log.Stat(); err == nil && info.Size() > limit && log.Truncate(limit/2) == nil {
 			p.begin.Store(min(p.begin.Load(), limit/2))
-			fmt.Fprintf(log, "\n(output is left out here, because the log had exceeded %d KiB)\n", limit>>10)
+			fmt.Fprintf(log, "\n(output omitted here because the log exceeded %d KiB)\n", limit>>10)
 		}
 		time.Sleep(interval)
 	}
@@ -191,7 +191,7 @@ func (p *Process) wait(out io.Reader, log io.WriteCloser) {
 // If the process has exited, the error is its LastLine.
 func (p *Process) AwaitReady(ctx context.Context) (map[string]string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, waitTimeout,
-		fmt.Errorf("the process does not serve after %v", waitTimeout))
+		fmt.Errorf("the process is not serving after %v", waitTimeout))
 	defer cancel()
 	select {
 	case line := <-p.ready:
@@ -231,7 +231,7 @@ func (p *Process) Kill() {
 // 0, or if the process had to be killed because it did not end in time.
 func (p *Process) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, waitTimeout,
-		fmt.Errorf("the process has not stopped after %v", waitTimeout))
+		fmt.Errorf("the process did not stop within %v", waitTimeout))
 	defer cancel()
 	defer p.Kill()
 	p.Signal(syscall.SIGTERM)

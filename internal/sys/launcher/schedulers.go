@@ -105,5 +105,5 @@ func (c *Cluster) KillScheduler(addr string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("no scheduler of this cluster runs at %s", addr)
+	return fmt.Errorf("this cluster has no scheduler running at %s", addr)
 }

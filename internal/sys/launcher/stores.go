@@ -87,7 +87,7 @@ func (c *Cluster) startStore(ctx context.Context, s *store) error {
 	s.id, err = strconv.ParseUint(fields["id"], 10, 64)
 	if err != nil {
 		s.process.Kill()
-		return fmt.Errorf("%s does not say its id: %w", s.name, err)
+		return fmt.Errorf("%s did not report its id: %w", s.name, err)
 	}
 	return c.applyCuts(ctx, s)
 }
@@ -117,7 +117,7 @@ func (c *Cluster) Crashes() (lines []string) {
 	defer c.mu.Unlock()
 	for _, s := range c.sortedStores() {
 		if !s.stopped && !s.process.Running() {
-			lines = append(lines, fmt.Sprintf("store %d has ended: %s", s.id, s.process.LastLine()))
+			lines = append(lines, fmt.Sprintf("store %d exited: %s", s.id, s.process.LastLine()))
 		}
 	}
 	return lines
@@ -164,7 +164,7 @@ func (c *Cluster) withStore(id uint64, f func(s *store) error) error {
 func (c *Cluster) whileRunning(id uint64, f func(s *store) error) error {
 	return c.withStore(id, func(s *store) error {
 		if !s.process.Running() {
-			return fmt.Errorf("store %d does not run: restart %d starts it", id, id)
+			return fmt.Errorf("store %d isn't running: use restart %d", id, id)
 		}
 		return f(s)
 	})
@@ -217,7 +217,7 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, p Program) error {
 func (c *Cluster) Pause(id uint64) error {
 	return c.whileRunning(id, func(s *store) error {
 		if s.paused {
-			return fmt.Errorf("store %d is paused already: resume %d lets it continue", id, id)
+			return fmt.Errorf("store %d is already paused: use resume %d to continue", id, id)
 		}
 		err := s.process.Pause()
 		s.paused = err == nil

@@ -31,8 +31,8 @@ func NewHTTPServer(handler http.Handler, log *slog.Logger, hosts ...string) *htt
 		target := url.URL{Host: r.Host}
 		host := strings.TrimSuffix(target.Hostname(), ".")
 		if !isAllowed(host, hosts) {
-			reason := fmt.Sprintf("this server doesn't know the name %q: use its IP address; "+
-				"a store or scheduler accepts the names in --allowed-hosts", host)
+			reason := fmt.Sprintf("this server doesn't recognize the name %q: use its IP address; a store or "+
+				"scheduler accepts the names in --allowed-hosts", host)
 			http.Error(w, reason, http.StatusForbidden)
 			return
 		}

@@ -78,7 +78,7 @@ func (l *Limit) acquire(from net.Addr) bool {
 	l.refused++
 	if now := time.Now(); now.Sub(l.warnedAt) >= warningInterval {
 		l.warnedAt = now
-		l.log.Warn("connection refused: the process has as many as its file descriptors allow; "+
+		l.log.Warn("connection refused: the process has as many connections as its file descriptor limit allows; "+
 			"raise the limit (ulimit -n) or close idle clients",
 			"from", from, "limit", l.max, "refused_so_far", l.refused)
 	}

@@ -60,7 +60,7 @@ func Enforce(limitMiB int, cleanUp func()) {
 		for heapBytes() <= limit {
 			time.Sleep(pollInterval)
 		}
-		exit("out of memory: more than %d MiB%s: look for an endless loop, or raise %s", limitMiB, origin(), Variable)
+		exit("out of memory: more than %d MiB%s: look for an infinite loop, or raise %s", limitMiB, origin(), Variable)
 	}()
 }
 

@@ -23,7 +23,7 @@ var variable = regexp.MustCompile(`(?:^|/)(\$\{?[A-Za-z_]\w*\}?)`)
 // its elements begins with a variable.
 func Check(path string) error {
 	if match := variable.FindStringSubmatch(path); match != nil {
-		return fmt.Errorf("no shell has expanded %s in %s: write its value instead", match[1], path)
+		return fmt.Errorf("%s in %s was not expanded by a shell: write its value instead", match[1], path)
 	}
 	if !strings.HasPrefix(path, "~") {
 		return nil
@@ -33,7 +33,7 @@ func Check(path string) error {
 	if home, err := os.UserHomeDir(); err == nil && inHome {
 		instead = home + path[1:]
 	}
-	return fmt.Errorf("the ~ in %s is not your home directory, but part of a name: write %s", path, instead)
+	return fmt.Errorf("the ~ in %s is treated as part of a name, not as your home directory: write %s", path, instead)
 }
 
 // CheckFlags calls Check for the value of each flag that is set.

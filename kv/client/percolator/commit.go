@@ -358,7 +358,8 @@ func (c *commit) commitTimestamp(ctx context.Context) (uint64, error) {
 			return ts, nil
 		}
 		if err := c.Cluster.Wait(ctx, attempt); err != nil {
-			return 0, fmt.Errorf("wait for timestamp %d, which a read of the future demands: %w", c.minCommitTS, err)
+			return 0, fmt.Errorf("wait for timestamp %d, required by a read at a future timestamp: %w",
+				c.minCommitTS, err)
 		}
 	}
 }

@@ -136,7 +136,7 @@ func (t *Transaction) LockAtCommit(keys ...[]byte) error {
 
 func checkSize(size int) error {
 	if size > MaxBytes {
-		return fmt.Errorf("%w: more than %d MiB: divide it", ErrTooLarge, MaxBytes>>20)
+		return fmt.Errorf("%w: more than %d MiB: split it up", ErrTooLarge, MaxBytes>>20)
 	}
 	return nil
 }

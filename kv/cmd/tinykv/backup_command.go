@@ -72,7 +72,7 @@ func withJob(
 		return atomicfile.CheckLocal(args[0])
 	})
 	cmd.Flags().IntVar(&job.Concurrency, "concurrency", backup.DefaultConcurrency,
-		"number of regions in progress at a time")
+		"number of regions to process at a time")
 	return withCluster(cmd, func(ctx context.Context, c *client.Client, tls *security.TLS, args []string) error {
 		if job.Concurrency < 1 || job.Concurrency > 1024 {
 			return fmt.Errorf("--concurrency %d: use 1 to 1024", job.Concurrency)

@@ -22,7 +22,7 @@ shell need.`,
 		Example: "  tinykv certs tls 127.0.0.1 localhost",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return errors.New("name a new directory and the hosts of the cluster, such as: certs tls 127.0.0.1")
+				return errors.New("specify a new directory and the cluster's hosts, as in: certs tls 127.0.0.1")
 			}
 			if err := tilde.Check(args[0]); err != nil {
 				return err

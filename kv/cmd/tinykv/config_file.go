@@ -45,7 +45,7 @@ func applyConfig(cmd *cobra.Command, path string) error {
 		flag := cmd.Flags().Lookup(name)
 		onlyForCommandLine := name == configFlag || name == "help"
 		if flag == nil || onlyForCommandLine {
-			return fmt.Errorf("%s: there is no setting %q: settings have the names of the flags, see %s --help",
+			return fmt.Errorf("%s: unknown setting %q: settings are named after the flags; see %s --help",
 				path, name, cmd.CommandPath())
 		}
 		if flag.Changed {

@@ -69,7 +69,7 @@ const (
 	playLogEntries = "100"
 )
 
-const logDirUsage = "keep the logs and prints of the stores in this `directory`, in place of the last run's"
+const logDirUsage = "keep the stores' logs and output in this `directory`, replacing the last run's"
 
 // playFlags are the flags of play.
 type playFlags struct {
@@ -93,7 +93,7 @@ func newPlayCommand() *cobra.Command {
 	var f playFlags
 	cmd := &cobra.Command{
 		Use:   "play",
-		Short: "Try it out: a cluster on a temporary directory, and the shell to talk to it",
+		Short: "Try it out: a cluster in a temporary directory, and a shell to talk to it",
 		Long: `Try it out: start a scheduler and three stores on a temporary directory, and the shell to talk to
 them. Each store is a process, which the shell can kill, pause and cut off. With --stores 1 it is a
 standalone store, which has no replicas.
@@ -119,11 +119,11 @@ The shell takes commands from a pipe, too; then the exit status is 1 if one of t
 	cmd.Flags().IntVar(&f.stores, "stores", 3,
 		"number of stores; 1 means a standalone store, the only one that can use badger")
 	cmd.Flags().StringVar(&f.with, "with", "",
-		"optimizations that stores with replicas turn on: "+tuning.Extras.String())
+		"optimizations to turn on in replicated stores: "+tuning.Extras.String())
 	cmd.Flags().StringVar(&f.without, "without", "",
-		"optimizations that stores with replicas turn off: "+tuning.Defaults.String())
+		"optimizations to turn off in replicated stores: "+tuning.Defaults.String())
 	cmd.Flags().StringVar(&f.addr, "prefer-addr", "",
-		"address for the scheduler; if it is empty or in use, any free one")
+		"address for the scheduler; if empty or in use, any free address")
 	cmd.Flags().StringVar(&f.logDir, "log-dir", "", logDirUsage)
 	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print each result as a line of JSON")
 	return cmd
@@ -165,7 +165,7 @@ func withPlayground(
 	defer stop()
 	dir, err := os.MkdirTemp("", "tinykv-play-")
 	if err != nil {
-		return fmt.Errorf("cannot make a temporary directory (%w): set TMPDIR to a directory with write permission",
+		return fmt.Errorf("cannot create a temporary directory (%w): set TMPDIR to a writable directory",
 			err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
@@ -175,7 +175,7 @@ func withPlayground(
 		if err := clearLogs(f.logDir); err != nil {
 			return fmt.Errorf("--log-dir: %w", err)
 		}
-		fmt.Fprintf(t.err, "The stores log and print to %s. These files stay when you leave.\n",
+		fmt.Fprintf(t.err, "Store logs and output go to %s. These files are kept after you quit.\n",
 			filepath.Join(f.logDir, "store*.log"))
 	}
 
@@ -287,7 +287,7 @@ func launchCluster(ctx context.Context, cfg play.Config, t terminal) (*play.Clus
 func servePage(ctx context.Context, cluster *play.Cluster, c *client.Client) (url string, err error) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return "", fmt.Errorf("cannot serve the page of the cluster: %w", err)
+		return "", fmt.Errorf("cannot serve the cluster page: %w", err)
 	}
 	// The page's buttons send lines of shell commands. This function runs them, and returns their
 	// output.

@@ -26,14 +26,15 @@ type processFlags struct {
 // add defines the flags on cmd. defaultAddr is the default of --addr.
 func (f *processFlags) add(cmd *cobra.Command, defaultAddr string) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.configFile, configFlag, "", "file with flags, in TOML")
-	flags.StringVar(&f.dataDir, "data-dir", "", "directory for the data; is made if it does not exist")
+	flags.StringVar(&f.configFile, configFlag, "", "TOML file of flags")
+	flags.StringVar(&f.dataDir, "data-dir", "", "data directory; created if it does not exist")
 	flags.StringVar(&f.addr, "addr", defaultAddr, "address to listen on; port 0 means any free port")
-	flags.StringVar(&f.advertiseHost, "advertise-host", "", "host that others dial, if it is not the host of --addr")
+	flags.StringVar(&f.advertiseHost, "advertise-host", "", "host that others dial, if different from the host "+
+		"in --addr")
 	flags.StringSliceVar(&f.allowedHosts, "allowed-hosts", nil,
-		"names by which HTTP clients reach this process, beside the advertised one")
-	flags.StringVar(&f.logLevel, "log-level", "info", "lowest level that is logged: debug, info, warn, error")
-	flags.StringVar(&f.logFormat, "log-format", "text", "format of the log on the standard error: text, json")
+		"names by which HTTP clients reach this process, besides the advertised one")
+	flags.StringVar(&f.logLevel, "log-level", "info", "lowest level to log: debug, info, warn, error")
+	flags.StringVar(&f.logFormat, "log-format", "text", "format of the log on standard error: text, json")
 	f.certificates.AddFlags(flags)
 }
 

@@ -23,7 +23,7 @@ func newRemoveFailedStoresCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "remove-failed-stores ID,ID...",
-		Short: "The last resort after quorum loss: rebuild regions from the replicas that are left",
+		Short: "Last resort after quorum loss: rebuild regions from the surviving replicas",
 		Long: `Remove stores that are lost for good, and rebuild the regions that have no majority without them.
 
 This may lose acknowledged writes, and the stores can never return. If one of them can be started
@@ -56,7 +56,7 @@ func parseStoreIDs(args []string) ([]uint64, error) {
 	for text := range strings.SplitSeq(strings.Join(args, ","), ",") {
 		id, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			return nil, fmt.Errorf("%q is not the id of a store: write 2,3", text)
+			return nil, fmt.Errorf("%q is not a store id: use a list such as 2,3", text)
 		}
 		ids = append(ids, id)
 	}
@@ -66,7 +66,7 @@ func parseStoreIDs(args []string) ([]uint64, error) {
 
 // confirm returns an error unless the user types "yes".
 func confirm(ctx context.Context, in *bufio.Reader, out io.Writer) error {
-	fmt.Fprint(out, "Type yes to go on: ")
+	fmt.Fprint(out, "Type yes to continue: ")
 	// A read can't be cancelled. It runs in a goroutine, so that a signal can end the wait.
 	answer := make(chan string, 1)
 	go func() {

@@ -40,7 +40,7 @@ func newSchedulerCommand() *cobra.Command {
 	f := &schedulerFlags{Config: node.Config{Balance: server.DefaultBalance()}}
 	cmd := &cobra.Command{
 		Use:   "scheduler",
-		Short: "Run the scheduler of a cluster: timestamps, ids, and where regions live",
+		Short: "Run a cluster's scheduler: timestamps, ids, and region placement",
 		Long: `Run the scheduler of a cluster. Stores and clients need its address. A scheduler that serves prints
 one line:
 
@@ -67,15 +67,15 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 	}
 	f.process.add(cmd, "127.0.0.1:2379")
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.Peers, "peers", nil, "peer addresses of all schedulers of the group, this one included")
+	flags.StringSliceVar(&f.Peers, "peers", nil, "peer addresses of all schedulers in the group, including this one")
 	flags.StringVar(&f.PeerAddr, "peer-addr", "",
 		"address to listen on for the other schedulers (default: port "+defaultPeerPort+" on the host of --addr)")
 	flags.Var(&f.API, apiFlag,
-		"which clients a new cluster is for: txn (transactions and raw pairs, the default) or raw "+
-			"(raw pairs only, whose regions split at any key); it can't be changed later")
+		"API of a new cluster: txn (transactions and raw pairs, the default) or raw (raw pairs only; regions can "+
+			"split at any key); can't be changed later")
 	flags.AddFlagSet(server.BalanceFlags(&f.Balance))
 	flags.Uint64Var(&f.recoverCluster, "recover-cluster", 0,
-		"`ID` of a cluster that has lost the majority of its schedulers, or their data; this one continues it")
+		"`ID` of a cluster that has lost a majority of its schedulers, or their data; this scheduler takes it over")
 	return cmd
 }
 
@@ -89,7 +89,8 @@ func (f *schedulerFlags) complete(cmd *cobra.Command) (err error) {
 	case f.process.dataDir == "":
 		return errors.New("no data directory: set --data-dir")
 	case err != nil:
-		return fmt.Errorf("--addr %q: use HOST:PORT, such as 127.0.0.1:2379; port 0 is any free port", f.process.addr)
+		return fmt.Errorf("--addr %q: use HOST:PORT, such as 127.0.0.1:2379; port 0 means any free port",
+			f.process.addr)
 	case len(f.Peers) == 0 && f.PeerAddr != "":
 		return errors.New("--peer-addr is for a group of schedulers: set --peers too")
 	}
@@ -111,7 +112,7 @@ func (f *schedulerFlags) listen() (err error) {
 		// must not join a group, because the group may then need it for a majority.
 		trial, err := net.Listen("tcp", f.PeerAddr)
 		if err != nil {
-			return fmt.Errorf("cannot listen (%w): set --peer-addr to a free port of this machine", err)
+			return fmt.Errorf("cannot listen (%w): set --peer-addr to a free port on this machine", err)
 		}
 		trial.Close()
 		f.AdvertisePeerAddr, err = listener.Advertised("peer-addr", f.PeerAddr, f.process.advertiseHost, trial.Addr())
@@ -123,7 +124,8 @@ func (f *schedulerFlags) listen() (err error) {
 
 	limit := listener.NewLimit(listener.MaxConnections(), f.Logger)
 	if f.Listener, err = limit.Listen(f.process.addr); err != nil {
-		return fmt.Errorf("cannot listen (%w): set --addr to a free port of this machine, or to port 0 for any", err)
+		return fmt.Errorf("cannot listen (%w): set --addr to a free port on this machine, or to port 0 to "+
+			"pick one", err)
 	}
 	advertised, err := listener.Advertised("addr", f.process.addr, f.process.advertiseHost, f.Listener.Addr())
 	if err != nil {

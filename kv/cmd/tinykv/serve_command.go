@@ -102,48 +102,48 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 	f.process.add(cmd, "127.0.0.1:20160")
 	flags := cmd.Flags()
 	flags.StringVar(&f.Engine, "engine", open.Default, "storage engine: "+strings.Join(open.Names, ", "))
-	flags.Var((*byteSize)(&f.BlockCacheSize), blockCacheFlag, "memory for the data that pebble has read from the disk")
+	flags.Var((*byteSize)(&f.BlockCacheSize), blockCacheFlag, "memory for caching data that pebble has read from disk")
 	flags.StringVar(&f.StatusAddr, "status-addr", "",
 		"address for metrics, profiles and status (default: port 20180 on the host of --addr)")
 	flags.StringVar(&f.SchedulerAddr, schedulerAddrFlag, "",
-		"address for the scheduler of a standalone store (default: port 2379 on the host of --addr)")
-	flags.Var(&f.API, apiFlag, "which clients a new standalone store is for: txn (transactions and raw pairs, the "+
-		"default) or raw (raw pairs only); for a cluster it is a flag of the scheduler")
+		"address for a standalone store's scheduler (default: port 2379 on the host of --addr)")
+	flags.Var(&f.API, apiFlag, "API of a new standalone store: txn (transactions and raw pairs, the default) or raw "+
+		"(raw pairs only); for a cluster, set this flag on the scheduler")
 	flags.DurationVar(&f.SweepInterval, "sweep-interval", 10*time.Minute,
-		"time between two removals of expired pairs from the disk")
+		"how often expired pairs are removed from disk")
 	flags.DurationVar(&f.GCLifeTime, "gc-life-time", node.DefaultGCLifeTime,
-		"how long old versions of transactions are kept; use the same on "+
-			"all stores. With TiDB, tidb_gc_life_time decides instead")
+		"how long old MVCC versions are kept; use the same value on all stores. With TiDB, tidb_gc_life_time "+
+			"applies instead")
 
 	flags.StringSliceVar(&f.Schedulers, schedulerFlag, nil, "addresses of the cluster's scheduler")
 	flags.StringToStringVar(&f.Labels, "labels", nil,
-		"where the store is, such as zone=eu1,host=h7: see --location-labels of the scheduler")
+		"the store's location, such as zone=eu1,host=h7: see the scheduler's --location-labels")
 	flags.StringVar(&f.reads, "reads", "lease",
-		"how a leader makes sure that it still leads before it answers a read: "+
-			"lease (by the clock), index (by asking the other replicas)")
+		"how a leader confirms its leadership before serving a read: lease (by the clock), index (by asking the "+
+			"other replicas)")
 	flags.DurationVar(&f.TickInterval, "tick", 100*time.Millisecond,
-		"Raft's unit of time: heartbeats come every second tick, elections "+
-			"after 10 to 19 ticks without a leader")
-	flags.Var((*byteSize)(&f.RegionMaxSize), "region-max-size", "a larger region splits")
-	flags.Uint64Var(&f.RegionMaxKeys, "region-max-keys", node.DefaultRegionMaxKeys, "a region with more keys splits")
+		"Raft's unit of time: heartbeats are sent every 2 ticks, and elections start after 10 to 19 ticks without "+
+			"a leader")
+	flags.Var((*byteSize)(&f.RegionMaxSize), "region-max-size", "split regions larger than this")
+	flags.Uint64Var(&f.RegionMaxKeys, "region-max-keys", node.DefaultRegionMaxKeys, "split regions with more keys "+
+		"than this")
 	flags.Var((*byteSize)(&f.RegionSplitSize), "region-split-size",
-		"size of the parts (default 2/3 of --region-max-size)")
+		"size of split parts (default 2/3 of --region-max-size)")
 	flags.Uint64Var(&f.RegionSplitQPS, "region-split-qps", node.DefaultRegionSplitQPS,
-		"a region with this many requests per second, and "+
-			"many more than the others, splits; 0: never")
+		"split a region that gets this many requests per second, and far more than the others; 0 means never")
 	flags.Uint64Var(&f.LogEntries, "log-entries", 0,
-		"entries that the log of a region may have before it is compacted (65536); a "+
-			"store that lacks four times as many gets a snapshot")
+		"entries a region's log may hold before it is compacted (65536); a store that is behind by four times as "+
+			"many gets a snapshot")
 	flags.StringSliceVar(&f.With, "with", nil, "optimizations to turn on: "+tuning.Extras.String())
 	flags.StringSliceVar(&f.Without, "without", nil,
 		"optimizations to turn off, for measurements: "+tuning.Defaults.String())
 	flags.StringVar(&f.Compression, "grpc-compression-type", "none",
-		"compression of messages and snapshots to other stores: none, gzip")
+		"compression for messages and snapshots sent to other stores: none, gzip")
 	flags.BoolVar(&f.Faults, "faults", false,
-		"let the status address cut the connections to other stores, and set fail points")
+		"allow cutting connections to other stores and setting fail points via the status address")
 	flags.DurationVar(&f.NetworkDelay, "network-delay", 0,
-		"with --faults: time that is added to each round trip to this store")
-	flags.DurationVar(&f.SyncDelay, "sync-delay", 0, "with --faults: mean time that a sync of the raft log takes")
+		"with --faults: delay added to each round trip to this store")
+	flags.DurationVar(&f.SyncDelay, "sync-delay", 0, "with --faults: mean duration of a raft log sync")
 	return cmd, f
 }
 
@@ -165,19 +165,19 @@ func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 
 	// Refuse the flags that would have no effect on this kind of store.
 	if f.Engine != open.Default && cmd.Flags().Changed(blockCacheFlag) {
-		return fmt.Errorf("--%s is for %s: use either it or --engine %s", blockCacheFlag, open.Default, f.Engine)
+		return fmt.Errorf("--%s is for %s and can't be used with --engine %s", blockCacheFlag, open.Default, f.Engine)
 	}
 	if len(f.Schedulers) > 0 {
 		for _, name := range []string{schedulerAddrFlag, apiFlag} {
 			if cmd.Flags().Changed(name) {
-				return fmt.Errorf("--%s is for a standalone store: use either it or --%s", name, schedulerFlag)
+				return fmt.Errorf("--%s is for a standalone store and can't be used with --%s", name, schedulerFlag)
 			}
 		}
 		return nil
 	}
 	for _, name := range clusterFlags {
 		if cmd.Flags().Changed(name) {
-			return fmt.Errorf("--%s is for a store of a cluster: set --%s too", name, schedulerFlag)
+			return fmt.Errorf("--%s is for a store in a cluster: set --%s too", name, schedulerFlag)
 		}
 	}
 	return nil

@@ -72,7 +72,7 @@ status 1. A failure in a transaction rolls it back, and skips the rest of it.`,
 	}
 	cmd.Flags().StringSliceVar(&schedulers, schedulerFlag, []string{"127.0.0.1:2379"}, "addresses of the scheduler")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print each result as a line of JSON")
-	cmd.Flags().DurationVar(&timeout, "timeout", defaultCommandTimeout, "time limit of one command")
+	cmd.Flags().DurationVar(&timeout, "timeout", defaultCommandTimeout, "time limit per command")
 	certificates.AddFlags(cmd.Flags())
 	cmd.Flags().SetInterspersed(false) // flags after the command belong to the command
 	return cmd

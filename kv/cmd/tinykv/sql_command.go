@@ -33,7 +33,7 @@ func newSQLCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "sql --tidb-server PATH [-- FLAGS OF SERVE]",
-		Short: "Try SQL: the cluster of play with TiDB on top, and a prompt",
+		Short: "Try SQL: the play cluster with TiDB on top, and a prompt",
 		Long: `Try SQL: start the cluster of play, TiDB on top of it, and a prompt. "make sql" builds TiDB first.
 At the end all data is deleted.
 
@@ -45,8 +45,8 @@ transaction, and exits with status 1.`,
   tinykv sql --tidb-server bin/tidb-server --servers 2 -- --region-max-size 1MiB`,
 		RunE: func(cmd *cobra.Command, serveFlags []string) error {
 			if _, err := exec.LookPath(program); err != nil {
-				return fmt.Errorf("--tidb-server %q is not a program: give the path of TiDB's server, "+
-					"or let make sql build it", program)
+				return fmt.Errorf("--tidb-server %q is not an executable: give the path to the TiDB server, or run "+
+					"make sql to build it", program)
 			}
 			if servers < 1 || servers > maxPlayStores {
 				return fmt.Errorf("--servers %d: use 1 to %d", servers, maxPlayStores)
@@ -63,15 +63,15 @@ transaction, and exits with status 1.`,
 			return withPlayground(cmd.Context(), f, t, storeFlags, run)
 		},
 	}
-	cmd.Flags().StringVar(&program, "tidb-server", "", "path of TiDB's server")
-	cmd.Flags().IntVar(&servers, "servers", 1, "number of TiDB servers; the sessions of the prompt take turns on them")
-	cmd.Flags().BoolVar(&force, "force", false, "continue after a statement from a pipe has failed")
+	cmd.Flags().StringVar(&program, "tidb-server", "", "path to the TiDB server")
+	cmd.Flags().IntVar(&servers, "servers", 1, "number of TiDB servers; the prompt's sessions use them in turn")
+	cmd.Flags().BoolVar(&force, "force", false, "continue after a piped statement fails")
 	cmd.Flags().IntVar(&f.stores, "stores", 3, "number of stores")
-	cmd.Flags().StringVar(&f.with, "with", "", "optimizations that the stores turn on: "+tuning.Extras.String())
+	cmd.Flags().StringVar(&f.with, "with", "", "optimizations to turn on in the stores: "+tuning.Extras.String())
 	cmd.Flags().StringVar(&f.without, "without", "",
-		"optimizations that the stores turn off: "+tuning.Defaults.String())
+		"optimizations to turn off in the stores: "+tuning.Defaults.String())
 	cmd.Flags().StringVar(&f.addr, "prefer-addr", "",
-		"address for the scheduler; if it is empty or in use, any free one")
+		"address for the scheduler; if empty or in use, any free address")
 	cmd.Flags().StringVar(&f.logDir, "log-dir", "", logDirUsage)
 	return cmd
 }
@@ -83,9 +83,10 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(t.err, "TinyKV runs until you leave, with its scheduler at %s. Then all data is deleted.\n",
+	fmt.Fprintf(t.err, "TinyKV runs until you quit, with its scheduler at %s. Then all data is deleted.\n",
 		p.cluster.SchedulerAddr())
-	fmt.Fprintf(t.err, "See it in a browser:  %s\nLogs:  %s\nTiDB creates its own tables, which takes some seconds.\n",
+	fmt.Fprintf(t.err, "See it in a browser:  %s\nLogs:  %s\nTiDB is creating its own tables; this takes a few "+
+		"seconds.\n",
 		url, p.dir)
 
 	// The end of any TiDB server cancels ctx. While the servers start, ctrl-C cancels the context
@@ -108,7 +109,7 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 		defer s.Close()
 		go func() {
 			state := s.State() // waits for the end of the server
-			fail(fmt.Errorf("TiDB has ended (%v); its log ends with: %.500s", state, s.LastLine()))
+			fail(fmt.Errorf("TiDB has exited (%v); its log ends with: %.500s", state, s.LastLine()))
 		}()
 		host, port := s.Addr()
 		fmt.Fprintf(t.err, "Another client:  mysql -h %s -P %s -u root test\n", host, port)

@@ -33,7 +33,7 @@ func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) 
 	countsSeveral := a.kind == tipb.ExprType_Count && len(node.GetChildren()) > 1 // COUNT(a, b)
 	switch {
 	case !known:
-		return a, notEvaluated(fmt.Sprintf("the aggregate function number %d", a.kind))
+		return a, notEvaluated(fmt.Sprintf("aggregate function number %d", a.kind))
 	case !f.evaluated:
 		return a, notEvaluated("the aggregate function " + f.name)
 	case countsSeveral && !node.GetHasDistinct():

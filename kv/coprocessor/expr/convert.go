@@ -112,7 +112,7 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 		}
 		return table.NewString(b), nil
 	}
-	return null, fmt.Errorf("%w: a value of type %d is an argument of a function for another type",
+	return null, fmt.Errorf("%w: a value of type %d was passed to a function that expects another type",
 		ErrInvalid, e.typ.Code)
 }
 

@@ -148,7 +148,7 @@ func (e Expr) function(node *tipb.Expr, width int) (evaluator, error) {
 		return nil, fmt.Errorf("%w: %s with %d arguments", ErrInvalid, s.name, len(args))
 	}
 	if s.collates && !e.typ.Collation.Known() {
-		return nil, fmt.Errorf("%w the collation with the id %d", ErrUnsupported, -e.typ.Collation)
+		return nil, fmt.Errorf("%w the collation with id %d", ErrUnsupported, -e.typ.Collation)
 	}
 
 	// Convert the arguments. A comparison of strings gets their sort keys. LIKE collates too, but

@@ -320,7 +320,7 @@ func nameOf(number int32) string {
 		}
 	}
 	if names == nil {
-		return fmt.Sprintf("the function with the signature number %d", number)
+		return fmt.Sprintf("the function with signature number %d", number)
 	}
 	return "the function " + strings.Join(names, " or ")
 }

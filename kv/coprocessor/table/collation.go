@@ -172,7 +172,7 @@ func lazyWeights(name string) func() *weights {
 // program, so an error in them is a bug.
 func must[T any](value T, err error) T {
 	if err != nil {
-		panic(fmt.Sprint("a file of weights is corrupt: ", err))
+		panic(fmt.Sprint("a weights file is corrupt: ", err))
 	}
 	return value
 }

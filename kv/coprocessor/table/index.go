@@ -44,7 +44,7 @@ type IndexDecoder struct {
 func (x *IndexDecoder) Decode(key, value []byte) (Row, error) {
 	const afterTableID = 1 + 8 // "t" and the table id
 	if len(key) < IndexPrefixSize || key[0] != 't' || string(key[afterTableID:RowPrefixSize]) != "_i" {
-		return nil, malformed("key of an index entry", key)
+		return nil, malformed("index entry key", key)
 	}
 	v, err := parseIndexValue(value)
 	if err != nil {
@@ -105,7 +105,7 @@ func parseIndexValue(value []byte) (v indexValue, err error) {
 	}
 	tail := len(value) - int(value[0]) // where the tail begins
 	if tail < 1 {
-		return v, malformed("value of an index entry", value)
+		return v, malformed("index entry value", value)
 	}
 	b := value[1:tail]
 	v.intHandle = value[tail:]
@@ -128,7 +128,7 @@ func parseIndexValue(value []byte) (v indexValue, err error) {
 	case b[0] == format2:
 		v.restored, err = parseRow(b)
 	default:
-		err = malformed("value of an index entry", value)
+		err = malformed("index entry value", value)
 	}
 	return v, err
 }

@@ -35,7 +35,7 @@ type RowDecoder struct {
 func (r *RowDecoder) Decode(key, value []byte) (Row, error) {
 	const afterTableID = 1 + 8 // "t" and the table id
 	if len(key) <= RowPrefixSize || key[0] != 't' || string(key[afterTableID:RowPrefixSize]) != "_r" {
-		return nil, malformed("key of a row", key)
+		return nil, malformed("row key", key)
 	}
 	var stored storedRow
 	var err error
@@ -146,7 +146,7 @@ func (r *storedRow) find(id int64, kind Kind) (d Datum, found bool, err error) {
 			start = element(r.offsets, i-1, r.offsetSize)
 		}
 		if start > end || end > uint64(len(r.data)) {
-			return Datum{}, false, malformed("offsets of a row", r.offsets)
+			return Datum{}, false, malformed("row offsets", r.offsets)
 		}
 		d, err = decodeValue(r.data[start:end], kind)
 		return d, true, err

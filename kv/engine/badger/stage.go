@@ -49,7 +49,7 @@ func stageRangeDelete(txn *transaction, cf engine.CF, start, end []byte) error {
 		// commit.
 		size += len(key) + engine.OpOverhead
 		if size > engine.MaxBatchSize {
-			return fmt.Errorf("%w: the range [%q, %q) of %v holds too many keys for one batch, delete it in parts",
+			return fmt.Errorf("%w: the range [%q, %q) in %v has too many keys for one batch; delete it in parts",
 				engine.ErrTooLarge, start, end, cf)
 		}
 		if err := txn.delete(key); err != nil {

@@ -34,7 +34,7 @@ func (suite Suite) TestUseAfterCloseIsErrClosed(t *testing.T) {
 	w.Close()
 	w.Step("Close() a second time")
 	if err := w.Raw.Close(); err != nil {
-		h.Fail("nil: the second Close of an iterator does nothing", explain.Error(err))
+		h.Fail("nil: closing an iterator a second time does nothing", explain.Error(err))
 	}
 	// A closed iterator is on no pair.
 	w.WantNoPair(w.First())
@@ -120,7 +120,7 @@ func (h *Harness) awaitRefusal(e engine.Engine) {
 			return
 		}
 		if err != nil || time.Now().After(deadline) {
-			h.Fail("Snapshot returns engine.ErrClosed once Close was called", explain.Error(err))
+			h.Fail("Snapshot returns engine.ErrClosed once Close has been called", explain.Error(err))
 		}
 		s.Close()
 	}

@@ -37,7 +37,7 @@ func (h *Harness) awaitAll(results []<-chan error, want string) {
 				h.Fail(want, err.Error())
 			}
 		case <-time.After(longWait):
-			h.Fail("the goroutines end", fmt.Sprintf("one still runs after %v", longWait))
+			h.Fail("the goroutines exit", fmt.Sprintf("one is still running after %v", longWait))
 		}
 	}
 }
@@ -85,9 +85,9 @@ func (suite Suite) TestReadersSeeWholeBatches(t *testing.T) {
 	stopped.Store(true)
 
 	h.steps = nil // a failure shows this summary instead of every write
-	h.Step("one goroutine: Write batches that each set %d keys to one number, 0, 1, 2, …", keys)
+	h.Step("one goroutine: Write batches that each set %d keys to the same number: 0, 1, 2, …", keys)
 	h.Step("others: take a snapshot, read all keys, close it, repeatedly")
-	h.awaitAll(results, "the same number in all keys of one snapshot")
+	h.awaitAll(results, "all keys in a snapshot hold the same number")
 }
 
 // readEqualValues reads all keys in one snapshot, and returns an error if two values differ.
@@ -116,7 +116,7 @@ func readEqualValues(e engine.Engine, keys int) error {
 func (suite Suite) TestConcurrentWritesAreNotLost(t *testing.T) {
 	h := suite.Begin(t, ReadsNewest)
 	const writers, rounds = 16, 12
-	h.Step("%d goroutines write %d batches each, every third Synced, and read back what they wrote", writers, rounds)
+	h.Step("%d goroutines write %d batches each (every third Synced) and read back what they wrote", writers, rounds)
 	e := h.Engine
 	results := startAll(writers, func(writer int) error {
 		for round := range rounds {
@@ -155,7 +155,7 @@ func writeAndReadBack(e engine.Engine, writer, round int) error {
 	}
 	defer s.Close()
 	if got, err := s.Get(engine.Lock, []byte(own)); err != nil || string(got) != value {
-		return fmt.Errorf("it wrote %q, and a later snapshot returned %s", value, explain.Value(got, err))
+		return fmt.Errorf("it wrote %q, but a later snapshot returned %s", value, explain.Value(got, err))
 	}
 	return nil
 }
@@ -174,15 +174,15 @@ func (suite Suite) TestSnapshotIsSharedByGoroutines(t *testing.T) {
 	h.Write(ops...)
 	s := h.Snapshot()
 
-	h.Step("four goroutines read %s at the same time, a fifth one writes", s.name)
+	h.Step("four goroutines read %s concurrently while a fifth writes", s.name)
 	results := startAll(readers, func(int) error { return readAll(s.Raw, keys) })
 	for range 20 {
 		h.Write(Delete(engine.Default, "30"), Put(engine.Default, "00", "new"))
 	}
-	h.awaitAll(results, "each goroutine sees the 60 pairs of the snapshot")
+	h.awaitAll(results, "each goroutine sees the snapshot's 60 pairs")
 
 	iterators := explain.Cases(200_000)
-	h.Step("four goroutines open iterators of %s and close them, %d each", s.name, iterators)
+	h.Step("four goroutines open and close iterators on %s, %d each", s.name, iterators)
 	results = startAll(readers, func(int) error { return openIterators(s.Raw, iterators) })
 	for _, result := range results { // no time limit fits this much work on every machine
 		if err := <-result; err != nil {

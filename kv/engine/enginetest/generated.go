@@ -153,7 +153,7 @@ func (g *generator) deleteAll() {
 		}
 	}
 	g.Write(ops...)
-	g.steps = []string{"Write{delete all keys of the test}"}
+	g.steps = []string{"Write{delete all of the test's keys}"}
 }
 
 func (g *generator) cf() engine.CF { return explain.Pick(g.c, g.cfs...) }
@@ -261,7 +261,7 @@ func (g *generator) get() {
 		case exists && !correct:
 			g.Fail("the value "+quote(want), explain.Value(got, err))
 		case !exists && !errors.Is(err, engine.ErrNotFound):
-			g.Fail("an error that is engine.ErrNotFound", explain.Value(got, err))
+			g.Fail("an error matching engine.ErrNotFound", explain.Value(got, err))
 		}
 		clear(got) // the value belongs to the caller
 	})
@@ -276,7 +276,7 @@ func (g *generator) lend(key string, use func([]byte)) {
 	use(lent)
 	if string(buffer) != before {
 		g.Rule = BytesOwned
-		g.Fail(fmt.Sprintf("the buffer with the key stays %q", before), fmt.Sprintf("%q", buffer))
+		g.Fail(fmt.Sprintf("the key's buffer still holds %q", before), fmt.Sprintf("%q", buffer))
 	}
 	clear(buffer)
 }

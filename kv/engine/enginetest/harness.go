@@ -71,7 +71,7 @@ func (h *Harness) Close() {
 func (h *Harness) Restart() {
 	h.t.Helper()
 	h.Close()
-	h.Step("open the directory again")
+	h.Step("reopen the directory")
 	h.Reopen()
 }
 
@@ -91,7 +91,7 @@ func (h *Harness) awaitClose(result <-chan error) {
 	case <-time.After(h.suite.waitTimeout()):
 		h.Rule = SnapshotHoldsEngine
 		h.Fail("Close returns: every snapshot is closed",
-			fmt.Sprintf("Close still waits after %v", h.suite.waitTimeout()))
+			fmt.Sprintf("Close is still blocked after %v", h.suite.waitTimeout()))
 	}
 }
 
@@ -107,7 +107,7 @@ func (h *Harness) closeAtEnd(step string, closeIt func() error) {
 			h.t.Error(h.Rule.Message(h.lastSteps(), "no error", explain.Error(err)))
 		}
 	case <-time.After(h.suite.waitTimeout()):
-		got := fmt.Sprintf("it still waits after %v", h.suite.waitTimeout())
+		got := fmt.Sprintf("it is still blocked after %v", h.suite.waitTimeout())
 		h.t.Error(SnapshotHoldsEngine.Message(h.lastSteps(), "it returns", got))
 	}
 }
@@ -142,7 +142,7 @@ func (h *Harness) lastSteps() string {
 	if hidden <= 0 {
 		return strings.Join(h.steps, "\n")
 	}
-	return fmt.Sprintf("(%d steps before these)\n%s", hidden, strings.Join(h.steps[hidden:], "\n"))
+	return fmt.Sprintf("(%d earlier steps)\n%s", hidden, strings.Join(h.steps[hidden:], "\n"))
 }
 
 // errorNames has the names of the errors that a test may demand.
@@ -157,7 +157,7 @@ var errorNames = map[error]string{
 func (h *Harness) WantError(got, want error) {
 	h.t.Helper()
 	if !errors.Is(got, want) {
-		h.Fail("an error that is "+errorNames[want], explain.Error(got))
+		h.Fail("an error matching "+errorNames[want], explain.Error(got))
 	}
 }
 

@@ -134,7 +134,7 @@ func (suite Suite) TestBatchMayHaveManyOperations(t *testing.T) {
 }
 
 // sizeEstimated is not a rule of stage 1a, in which ApproximateSize is given.
-var sizeEstimated = explain.Rule{ID: "Engine.ApproximateSize", Says: "it estimates the bytes of a range"}
+var sizeEstimated = explain.Rule{ID: "Engine.ApproximateSize", Says: "it estimates a range's size in bytes"}
 
 // TestApproximateSize writes 1 MiB under keys that begin with a, and 1 MiB under keys that begin
 // with m. The bounds for the estimates are wide, because engines estimate in different ways.

@@ -183,7 +183,7 @@ func (suite Suite) TestEngineCopiesBytes(t *testing.T) {
 	b.Put(engine.Write, key, value)
 	h.Step(`Write{put default "key"="value", put write "key"="value"}`)
 	h.wantNoError(h.Engine.Write(&b, engine.Buffered))
-	h.Step("overwrite the slices that were passed, Reset the batch, fill it anew without writing it")
+	h.Step("overwrite the slices passed in, Reset the batch, and refill it without writing it")
 	copy(key, "xxx")
 	copy(value, "xxxxx")
 	b.Reset()

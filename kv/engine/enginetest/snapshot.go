@@ -68,7 +68,7 @@ func (s *Snapshot) WantMissing(cf engine.CF, key string) {
 	s.h.t.Helper()
 	got, err := s.Get(cf, key)
 	if !errors.Is(err, engine.ErrNotFound) {
-		s.h.Fail("an error that is engine.ErrNotFound", explain.Value(got, err))
+		s.h.Fail("an error matching engine.ErrNotFound", explain.Value(got, err))
 	}
 }
 
@@ -112,7 +112,7 @@ func (h *Harness) wantEqual(want, got []Pair) {
 	for at < len(want) && at < len(got) && want[at] == got[at] {
 		at++
 	}
-	note := fmt.Sprintf("the lists differ first at pair number %d", at+1)
+	note := fmt.Sprintf("the lists first differ at pair %d", at+1)
 	h.Fail(formatPairs(want, at), formatPairs(got, at), note)
 }
 

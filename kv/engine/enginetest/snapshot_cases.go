@@ -137,7 +137,7 @@ func (suite Suite) TestReadsDoNotLeakMemory(t *testing.T) {
 	read()
 	read()
 	before := heapBytes()
-	h.Step("walk over %d pairs %d times forward and backward, and Get %d times", keys, rounds, gets*rounds)
+	h.Step("scan %d pairs %d times forward and backward, and call Get %d times", keys, rounds, gets*rounds)
 	for range rounds {
 		read()
 	}

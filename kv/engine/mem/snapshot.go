@@ -92,7 +92,7 @@ func (s *snapshot) usable() error {
 // value is in a record on the disk.
 func (v *version) read() ([]byte, error) {
 	if !v.intact() {
-		return nil, fmt.Errorf("read key %q of %v: %w: its value fails the checksum", v.key, v.cf, engine.ErrCorrupt)
+		return nil, fmt.Errorf("read key %q in %v: %w: its value fails the checksum", v.key, v.cf, engine.ErrCorrupt)
 	}
 	return append([]byte{}, v.value...), nil
 }

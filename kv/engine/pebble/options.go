@@ -140,7 +140,7 @@ func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls, dead *deadEn
 			},
 			WriteStallBegin: func(i pebble.WriteStallBeginInfo) {
 				stalls.begin()
-				log.Warn("pebble: writes wait", "reason", i.Reason)
+				log.Warn("pebble: writes are stalled", "reason", i.Reason)
 			},
 			WriteStallEnd: stalls.end,
 			FlushBegin:    func(pebble.FlushInfo) { dead.reset() },

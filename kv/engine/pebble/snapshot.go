@@ -57,7 +57,7 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 		err = closer.Close()               // only Close reports a damaged blob file
 	}
 	if err != nil {
-		return nil, fmt.Errorf("get key %q of %v: %w", key, cf, s.e.readError(err))
+		return nil, fmt.Errorf("get key %q in %v: %w", key, cf, s.e.readError(err))
 	}
 	return value, nil
 }

@@ -69,7 +69,7 @@ func (id Identity) check(want Wanted) error {
 	case id.Replicated && !want.Replicated:
 		return fmt.Errorf("belongs to store %d of a cluster: start it with --scheduler", id.StoreID)
 	case id.Engine != want.Engine:
-		return fmt.Errorf("was written by the engine %s: start with --engine %s", id.Engine, id.Engine)
+		return fmt.Errorf("was written by the %s engine: start with --engine %s", id.Engine, id.Engine)
 	case id.LogInEngine && !want.LogInEngine:
 		return errors.New("has its raft log in an engine: start with --without segmented-log")
 	case !id.LogInEngine && want.LogInEngine:
@@ -89,12 +89,12 @@ func (d *Dir) create(want Wanted) (*Dir, error) {
 		// allowed.
 		if name != identityName+atomicfile.TempSuffix {
 			return nil, fmt.Errorf(
-				"%s is not a data directory: it has no %s, but holds %s; choose another one, or an empty one",
+				"%s is not a data directory: it has no %s, but contains %s; choose another one, or an empty one",
 				d.path, identityName, name)
 		}
 	}
 	if err := atomicfile.MakeDir(d.fs, d.path, 0o755); err != nil {
-		return nil, fmt.Errorf("cannot make the data directory: %w; choose another one", err)
+		return nil, fmt.Errorf("cannot create the data directory: %w; choose another one", err)
 	}
 	identity := Identity{Replicated: want.Replicated, Engine: want.Engine, LogInEngine: want.LogInEngine}
 	if err := d.save(identity); err != nil {
@@ -149,10 +149,10 @@ func (d *Dir) SetLeasePromise(promise time.Duration) error {
 func (d *Dir) save(id Identity) error {
 	err := atomicfile.Write(d.fs, d.file(identityName), id.encode())
 	if errors.Is(err, syscall.ENOSPC) { // node.Start adds the advice about a full disk
-		return fmt.Errorf("cannot write the data directory: %w", err)
+		return fmt.Errorf("cannot write to the data directory: %w", err)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot write the data directory: %w; repair the disk, or choose another directory", err)
+		return fmt.Errorf("cannot write to the data directory: %w; repair the disk, or choose another directory", err)
 	}
 	d.identity = id
 	return nil

@@ -75,8 +75,8 @@ func decodeIdentity(data []byte) (Identity, error) {
 	}
 	if version.Format != format {
 		return Identity{}, fmt.Errorf(
-			"has format %d, this version of TinyKV reads format %d: run the version that wrote it, or "+
-				"start a new cluster in empty directories; tinykv backup and restore can move the data",
+			"has format %d, but this version of TinyKV reads format %d: run the version that wrote it, or start a "+
+				"new cluster in empty directories; tinykv backup and restore can move the data",
 			version.Format, format)
 	}
 

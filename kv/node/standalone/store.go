@@ -97,7 +97,7 @@ type ClusterError struct {
 }
 
 func (e *ClusterError) Error() string {
-	return fmt.Sprintf("the request is for cluster %d, this store belongs to cluster %d", e.Requested, e.Actual)
+	return fmt.Sprintf("the request is for cluster %d, but this store belongs to cluster %d", e.Requested, e.Actual)
 }
 
 // check compares the context of a request with the region. A cluster, store or peer id of 0 is not

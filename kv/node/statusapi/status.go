@@ -79,7 +79,7 @@ func GetVia(ctx context.Context, transport http.RoundTripper, scheme, addr strin
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		reason, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10))
-		return Status{}, fmt.Errorf("%s has no status: %s", addr, bytes.TrimSpace(reason))
+		return Status{}, fmt.Errorf("%s returned no status: %s", addr, bytes.TrimSpace(reason))
 	}
 	var status Status
 	err = json.NewDecoder(response.Body).Decode(&status)

@@ -86,14 +86,14 @@ func New(with, without []string) (Options, error) {
 	for _, name := range with {
 		turn, known := Extras[name]
 		if !known {
-			return o, fmt.Errorf("--with %s: use some of %s", name, Extras)
+			return o, fmt.Errorf("--with %s: choose from %s", name, Extras)
 		}
 		turn(&o, true)
 	}
 	for _, name := range without {
 		turn, known := Defaults[name]
 		if !known {
-			return o, fmt.Errorf("--without %s: use some of %s", name, Defaults)
+			return o, fmt.Errorf("--without %s: choose from %s", name, Defaults)
 		}
 		turn(&o, false)
 	}

@@ -254,7 +254,7 @@ func (d *decoder) fail(what string) {
 // end returns the first error. It is an error if bytes are left.
 func (d *decoder) end() error {
 	if len(d.rest) > 0 {
-		d.fail("bytes after its end")
+		d.fail("trailing bytes")
 	}
 	return d.err
 }

@@ -19,7 +19,7 @@ func (l *engineLog) stageCompact(r *regionLog, upTo Position) {
 		return
 	}
 	if upTo.Index > r.staged.Last.Index {
-		panic(fmt.Sprintf("raftlog: compaction of region %d up to %d, after its last entry %d", r.id, upTo.Index,
+		panic(fmt.Sprintf("raftlog: compaction of region %d up to %d, past its last entry %d", r.id, upTo.Index,
 			r.staged.Last.Index))
 	}
 	l.deleteEntries(r.id, r.staged.Truncated.Index+1, upTo.Index)

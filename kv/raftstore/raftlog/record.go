@@ -82,7 +82,7 @@ func decodeState(key, value []byte) (s State, err error) {
 		return s, fmt.Errorf("%w: the state of region %d", ErrCorrupt, regionOf(key))
 	}
 	if body[0] > recordVersion {
-		return s, fmt.Errorf("the state of region %d has format %d of a newer version: start that version",
+		return s, fmt.Errorf("the state of region %d has format %d, from a newer version: run that version",
 			regionOf(key), body[0])
 	}
 	body = body[1:]

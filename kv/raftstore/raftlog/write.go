@@ -119,7 +119,7 @@ func (l *engineLog) stageAppend(r *regionLog, entries []raft.Entry) {
 	first := entries[0].Index
 	last := &entries[len(entries)-1]
 	if first <= r.staged.Truncated.Index || first > r.staged.Last.Index+1 {
-		panic(fmt.Sprintf("raftlog: append of entry %d to the log of region %d, which goes from %d to %d", first, r.id,
+		panic(fmt.Sprintf("raftlog: append of entry %d to the log of region %d, which spans %d to %d", first, r.id,
 			r.staged.Truncated.Index+1, r.staged.Last.Index))
 	}
 	for i := range entries {

@@ -204,7 +204,7 @@ func (t *ApplyTask) decodeNext(e *raft.Entry) (command.Write, error) {
 	}
 	write, ok := c.(command.Write)
 	if !ok {
-		return command.Write{}, fmt.Errorf("%w: a task has a %T", ErrCorrupt, c)
+		return command.Write{}, fmt.Errorf("%w: a task contains a %T", ErrCorrupt, c)
 	}
 	return write, nil
 }

@@ -66,7 +66,7 @@ func (r *Replica) appliedOrInstalling() uint64 {
 func (r *Replica) ReceiveSnapshot(header *snapshot.Header, file string) error {
 	switch {
 	case header.To.ID != r.peer.ID || r.removed != nil:
-		return refuse(StalePeer, fmt.Errorf("it is for peer %v, this is peer %v", header.To, r.peer))
+		return refuse(StalePeer, fmt.Errorf("it is for peer %v, but this is peer %v", header.To, r.peer))
 	case r.retired != nil:
 		return refuse(Retired, r.retired)
 	case r.installing():
@@ -122,7 +122,7 @@ func checkHeader(header *snapshot.Header) error {
 	reg, conf := &header.Region, &header.ConfState
 	switch {
 	case reg.ID != header.RegionID:
-		return fmt.Errorf("the header describes region %d, the snapshot is of region %d", reg.ID, header.RegionID)
+		return fmt.Errorf("the header describes region %d, but the snapshot is for region %d", reg.ID, header.RegionID)
 	case !slices.Contains(reg.Peers, header.To):
 		return fmt.Errorf("peer %v is not among the peers %v", header.To, reg.Peers)
 	case reg.Range.IsEmpty():

@@ -33,7 +33,7 @@ import (
 // ErrNoQuorum means that after the membership change, the voters that respond would not be a
 // majority. Try again when their stores are back. A leader that has hibernated needs a round of
 // heartbeats to find out which voters respond.
-var ErrNoQuorum = errors.New("the change would leave no majority of voters that respond")
+var ErrNoQuorum = errors.New("the change would not leave a majority of responsive voters")
 
 // Role says in which majorities a peer counts.
 type Role uint8

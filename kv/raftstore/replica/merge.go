@@ -101,7 +101,7 @@ func (r *Replica) Merge(id uint64, target *region.Region) error {
 	// After the merge, the source has no leader that could send entries. So each store must already
 	// have all entries before the PrepareMerge.
 	if !r.allHaveLog() {
-		return &region.BusyError{Reason: "a peer of the region lacks entries of the log"}
+		return &region.BusyError{Reason: "a peer of the region is missing log entries"}
 	}
 	data, err := command.Encode(command.PrepareMerge{
 		Epoch:       r.region.Epoch,
@@ -133,7 +133,7 @@ func (r *Replica) admitMerge(target *region.Region) error {
 	}
 	targetPeer := r.cfg.Peer(target.ID)
 	if targetPeer == nil {
-		return fmt.Errorf("%w: this store has no peer of region %d", ErrBadMerge, target.ID)
+		return fmt.Errorf("%w: this store has no peer for region %d", ErrBadMerge, target.ID)
 	}
 	if err := targetPeer.CheckMerging(); err != nil { // if that merge is committed, this one could never end
 		return err
@@ -148,7 +148,7 @@ func (r *Replica) admitMerge(target *region.Region) error {
 // on the same stores, in any order.
 func checkMerge(source, target *region.Region) error {
 	if len(target.Range.End) == 0 || !bytes.Equal(target.Range.End, source.Range.Start) {
-		return fmt.Errorf("%w: the target must be the left neighbour of region %d %v, but region %d has %v",
+		return fmt.Errorf("%w: the target must be the left neighbour of region %d %v, but region %d covers %v",
 			ErrBadMerge, source.ID, source.Range, target.ID, target.Range)
 	}
 

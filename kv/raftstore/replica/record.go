@@ -133,7 +133,7 @@ func RecordedRegions(s engine.Snapshot) ([]uint64, error) {
 	var ids []uint64
 	for ok := it.First(); ok; ok = it.Next() {
 		if len(it.Key()) != recordKeyBytes {
-			return nil, fmt.Errorf("%w: key %q among the records of regions", ErrCorrupt, it.Key())
+			return nil, fmt.Errorf("%w: key %q among the region records", ErrCorrupt, it.Key())
 		}
 		ids = append(ids, binary.BigEndian.Uint64(it.Key()[1:]))
 	}

@@ -174,8 +174,8 @@ func (r *Replica) checkOpened(state *raftlog.State) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("%w: region %d: the log has the entries after %d up to %d, the data is applied up to %d: "+
-		"the %s directory is older than the other",
+	return fmt.Errorf("%w: region %d: the log has entries after %d up to %d, but the data is applied up to %d: the "+
+		"%s directory is older than the other",
 		ErrCorrupt, r.id, state.Truncated.Index, state.Last.Index, applied, older)
 }
 

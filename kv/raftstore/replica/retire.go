@@ -26,7 +26,7 @@ import (
 )
 
 // ErrSpare is why a spare copy has retired.
-var ErrSpare = errors.New("it is a spare copy, from the removal of failed stores")
+var ErrSpare = errors.New("it is a spare copy left by the removal of failed stores")
 
 // safeReplicas is how many peers a region must have before its spare copies are deleted. The
 // scheduler adds one replica at a time, so only the newest peer may still lack the data, and at

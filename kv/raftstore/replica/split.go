@@ -92,7 +92,7 @@ func (r *Replica) splitPending() bool {
 // arguments, so it is the same on every replica.
 func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	if len(regions) == 0 || len(regions) > maxNewRegions {
-		return fmt.Errorf("%w: %d new regions, 1 to %d are possible", ErrBadSplit, len(regions), maxNewRegions)
+		return fmt.Errorf("%w: %d new regions, must be 1 to %d", ErrBadSplit, len(regions), maxNewRegions)
 	}
 
 	size := 0
@@ -100,7 +100,7 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 		size += len(regions[i].Start)
 	}
 	if size > maxSplitBytes {
-		return fmt.Errorf("%w: keys of %d bytes, the limit is %d: split at fewer keys at a time",
+		return fmt.Errorf("%w: keys total %d bytes, the limit is %d: split at fewer keys at a time",
 			ErrBadSplit, size, maxSplitBytes)
 	}
 
@@ -117,13 +117,13 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 		n := &regions[i]
 		switch {
 		case !reg.Range.Contains(n.Start):
-			return fmt.Errorf("%w: key %q is not in the region %v", ErrBadSplit, n.Start, reg.Range)
+			return fmt.Errorf("%w: key %q is not in region %v", ErrBadSplit, n.Start, reg.Range)
 		case bytes.Compare(n.Start, previous) <= 0:
 			return fmt.Errorf("%w: key %q is not after %q", ErrBadSplit, n.Start, previous)
 		case len(n.Start) > engine.MaxKeySize:
-			return fmt.Errorf("%w: a key of %d bytes, the limit is %d", ErrBadSplit, len(n.Start), engine.MaxKeySize)
+			return fmt.Errorf("%w: key is %d bytes, the limit is %d", ErrBadSplit, len(n.Start), engine.MaxKeySize)
 		case regionIDs[n.ID]:
-			return fmt.Errorf("%w: region id %d is 0 or used already", ErrBadSplit, n.ID)
+			return fmt.Errorf("%w: region id %d is 0 or already used", ErrBadSplit, n.ID)
 		case len(n.PeerIDs) != len(reg.Peers):
 			return fmt.Errorf("%w: %d peers for region %d, but region %d has %d",
 				ErrBadSplit, len(n.PeerIDs), n.ID, reg.ID, len(reg.Peers))
@@ -132,7 +132,7 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 		regionIDs[n.ID] = true
 		for _, id := range n.PeerIDs {
 			if peerIDs[id] {
-				return fmt.Errorf("%w: peer id %d of region %d is 0 or used already", ErrBadSplit, id, n.ID)
+				return fmt.Errorf("%w: peer id %d of region %d is 0 or already used", ErrBadSplit, id, n.ID)
 			}
 			peerIDs[id] = true
 		}

@@ -53,13 +53,13 @@ func (r *Replica) stepRaft(m *Message) error {
 func (r *Replica) CheckPeers(m *Message) error {
 	switch {
 	case m.To.ID != r.peer.ID:
-		return refuse(StalePeer, fmt.Errorf("it is for peer %v, this is peer %v", m.To, r.peer))
+		return refuse(StalePeer, fmt.Errorf("it is for peer %v, but this is peer %v", m.To, r.peer))
 	case r.retired != nil:
 		return refuse(Retired, r.retired)
 	case !r.comesFromItsStore(m.From):
 		return refuse(BadMessage, fmt.Errorf("peer %d is not on store %d", m.From.ID, m.From.StoreID))
 	case m.Epoch.ConfVer < r.region.Epoch.ConfVer && !slices.Contains(r.region.Peers, m.From):
-		return refuse(StaleEpoch, fmt.Errorf("peer %v is no member since epoch %v", m.From, r.region.Epoch))
+		return refuse(StaleEpoch, fmt.Errorf("peer %v is not a member as of epoch %v", m.From, r.region.Epoch))
 	}
 	return nil
 }
@@ -72,9 +72,9 @@ func (r *Replica) checkMessage(m *Message) error {
 	}
 	switch {
 	case m.Raft.From != m.From.ID || m.Raft.To != m.To.ID || m.RegionID != r.id:
-		return refuse(BadMessage, errors.New("region, sender or receiver differ from the raft message"))
+		return refuse(BadMessage, errors.New("region, sender or receiver doesn't match the raft message"))
 	case !isPeerMessage(m.Raft.Type):
-		return refuse(BadMessage, fmt.Errorf("%v is not a message between peers", m.Raft.Type))
+		return refuse(BadMessage, fmt.Errorf("%v is not a peer-to-peer message", m.Raft.Type))
 	case m.Raft.Type != raft.MsgApp:
 		return nil
 	case !r.Initialized() && m.Raft.Index == 0:

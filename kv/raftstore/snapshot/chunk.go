@@ -114,10 +114,10 @@ func finishChunk(b []byte) []byte {
 // ErrCorrupt, ErrVersion, ErrTooLarge.
 func (c Chunk) open() (k kind, number uint32, body []byte, err error) {
 	if len(c) > MaxChunkBytes {
-		return 0, 0, nil, fmt.Errorf("%w: a chunk of %d bytes, the limit is %d", ErrTooLarge, len(c), MaxChunkBytes)
+		return 0, 0, nil, fmt.Errorf("%w: chunk is %d bytes, the limit is %d", ErrTooLarge, len(c), MaxChunkBytes)
 	}
 	if len(c) < prefixBytes+sumBytes {
-		return 0, 0, nil, fmt.Errorf("%w: a chunk of %d bytes", ErrCorrupt, len(c))
+		return 0, 0, nil, fmt.Errorf("%w: chunk is only %d bytes", ErrCorrupt, len(c))
 	}
 	checked, err := verifyChecksum(c)
 	if err != nil {
@@ -128,7 +128,7 @@ func (c Chunk) open() (k kind, number uint32, body []byte, err error) {
 	}
 	body = checked[prefixBytes:]
 	if c[0] != streamVersion || c.length() != len(body) {
-		return 0, 0, nil, fmt.Errorf("%w: version %d, %d bytes, says %d", ErrCorrupt, c[0], len(body), c.length())
+		return 0, 0, nil, fmt.Errorf("%w: version %d, %d bytes, declares %d", ErrCorrupt, c[0], len(body), c.length())
 	}
 	return kind(c[1]), binary.LittleEndian.Uint32(c[numberAt:]), body, nil
 }
@@ -156,7 +156,7 @@ func readChunk(r io.Reader) (Chunk, error) {
 	}
 	length := Chunk(header[:]).length()
 	if length > MaxChunkBytes-prefixBytes-sumBytes {
-		return nil, fmt.Errorf("%w: a chunk of %d bytes", ErrCorrupt, length)
+		return nil, fmt.Errorf("%w: chunk is only %d bytes", ErrCorrupt, length)
 	}
 	c := make(Chunk, prefixBytes+length+sumBytes)
 	copy(c, header[:])
@@ -188,7 +188,7 @@ type pairs struct {
 // the column family. Error: ErrCorrupt if no byte follows it.
 func openPairs(body []byte) (pairs, error) {
 	if len(body) < 2 {
-		return pairs{}, fmt.Errorf("%w: a chunk without pairs", ErrCorrupt)
+		return pairs{}, fmt.Errorf("%w: chunk has no pairs", ErrCorrupt)
 	}
 	return pairs{cf: engine.CF(body[0]), d: *regionbin.NewDecoder(body[1:])}, nil
 }
@@ -201,7 +201,7 @@ func (p *pairs) next() (key, value []byte, err error) {
 	keyBytes, valueBytes := p.d.Number(), p.d.Number()
 	key, value = p.d.Bytes(keyBytes), p.d.Bytes(valueBytes)
 	if p.d.Failed() {
-		return nil, nil, fmt.Errorf("%w: a pair does not decode", ErrCorrupt)
+		return nil, nil, fmt.Errorf("%w: a pair can't be decoded", ErrCorrupt)
 	}
 	return key, value, nil
 }

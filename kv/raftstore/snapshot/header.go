@@ -109,7 +109,7 @@ func EncodeHeader(h Header) ([]byte, error) {
 		b = h.LastSplit.Append(b)
 	}
 	if len(b)+sumBytes > maxHeaderBytes {
-		return nil, fmt.Errorf("%w: a header of %d bytes, the limit is %d",
+		return nil, fmt.Errorf("%w: header is %d bytes, the limit is %d",
 			ErrTooLarge, len(b)+sumBytes, maxHeaderBytes)
 	}
 	return appendChecksum(b), nil
@@ -165,7 +165,7 @@ func (h *Header) check() error {
 	case h.Region.ID != h.RegionID:
 		return fmt.Errorf("%w: the header names region %d and region %d", ErrCorrupt, h.Region.ID, h.RegionID)
 	case h.Region.Range.IsEmpty():
-		return fmt.Errorf("%w: region %d has the empty range %v", ErrCorrupt, h.RegionID, h.Region.Range)
+		return fmt.Errorf("%w: region %d has an empty range %v", ErrCorrupt, h.RegionID, h.Region.Range)
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func (in *Installer) begin() error {
 	}
 	if !bytes.Equal(body, want) {
 		found := &in.verifier.header
-		return fmt.Errorf("%w: the file is of region %d for peer %d at index %d",
+		return fmt.Errorf("%w: the file is for region %d, peer %d, at index %d",
 			ErrMismatch, found.RegionID, found.To.ID, found.Position.Index)
 	}
 	return nil
@@ -138,7 +138,7 @@ func (in *Installer) expectEOF() error {
 	case io.EOF:
 		return nil
 	case nil:
-		return fmt.Errorf("%w: bytes after the end", ErrCorrupt)
+		return fmt.Errorf("%w: trailing bytes", ErrCorrupt)
 	default:
 		return err
 	}

@@ -122,9 +122,9 @@ func (r *Receiver) begin() error {
 func (w *Expected) check(h *Header) error {
 	switch {
 	case h.ClusterID != w.ClusterID:
-		return fmt.Errorf("%w: it is of cluster %d, this is cluster %d", ErrMismatch, h.ClusterID, w.ClusterID)
+		return fmt.Errorf("%w: it is from cluster %d, but this is cluster %d", ErrMismatch, h.ClusterID, w.ClusterID)
 	case h.To.StoreID != w.StoreID:
-		return fmt.Errorf("%w: it is for store %d, this is store %d", ErrMismatch, h.To.StoreID, w.StoreID)
+		return fmt.Errorf("%w: it is for store %d, but this is store %d", ErrMismatch, h.To.StoreID, w.StoreID)
 	}
 	return nil
 }

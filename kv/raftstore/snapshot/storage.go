@@ -43,7 +43,7 @@ type Writer interface {
 }
 
 // ErrInvalidName reports a name that can't be used for a snapshot file.
-var ErrInvalidName = errors.New("snapshot: invalid file name: use up to 128 of the characters a-z, 0-9 and -")
+var ErrInvalidName = errors.New("snapshot: invalid file name: use up to 128 characters from a-z, 0-9 and -")
 
 // maxNameBytes limits the length of a name. Even with tempSuffix, a name stays below the limit of
 // file systems.

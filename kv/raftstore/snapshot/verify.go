@@ -70,7 +70,7 @@ func (v *verifier) inOrder(k kind, number uint32) error {
 	case v.complete:
 		return fmt.Errorf("%w: chunk %d after the end", ErrOutOfOrder, number)
 	case number != v.totals.chunks:
-		return fmt.Errorf("%w: chunk %d is not the next", ErrOutOfOrder, number)
+		return fmt.Errorf("%w: chunk %d is not the next one", ErrOutOfOrder, number)
 	case (k == kindHeader) != (number == 0): // the first chunk must be a header, and no other chunk may be one
 		return fmt.Errorf("%w: kind %d", ErrOutOfOrder, k)
 	}
@@ -101,7 +101,7 @@ func (v *verifier) pairs(body []byte) (count int, err error) {
 			return 0, err
 		}
 		if err := v.pair(last, key, value); err != nil {
-			return 0, fmt.Errorf("key %q of column family %v: %w", truncateKey(key), p.cf, err)
+			return 0, fmt.Errorf("key %q in column family %v: %w", truncateKey(key), p.cf, err)
 		}
 		last = key
 		count++
@@ -130,7 +130,7 @@ func (v *verifier) nextCF(cf engine.CF) error {
 func (v *verifier) pair(last, key, value []byte) error {
 	switch {
 	case len(key) > engine.MaxKeySize || len(value) > engine.MaxValueSize:
-		return fmt.Errorf("%w: key of %d bytes, value of %d", ErrTooLarge, len(key), len(value))
+		return fmt.Errorf("%w: key is %d bytes, value is %d", ErrTooLarge, len(key), len(value))
 	case bytes.Compare(key, last) <= 0: // also refuses an empty key
 		return fmt.Errorf("%w: it follows %q", ErrOutOfOrder, truncateKey(last))
 	case !v.header.Region.Range.Contains(key):

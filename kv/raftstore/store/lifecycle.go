@@ -110,7 +110,8 @@ func (s *Store) checkRoom(msg *replica.Message) error {
 	case len(s.peers) >= s.shared.Limits.MaxPeers:
 		return refusal(replica.TooMany, fmt.Errorf("%d peers", len(s.peers)))
 	case s.count(uninitialized) >= s.shared.Limits.MaxUninitialized && !s.endsReplaced(*msg.Range):
-		return refusal(replica.TooMany, fmt.Errorf("%d peers wait for their first snapshot", s.count(uninitialized)))
+		return refusal(replica.TooMany, fmt.Errorf("%d peers are waiting for their first snapshot",
+			s.count(uninitialized)))
 	}
 	return s.checkSplitPending(msg)
 }

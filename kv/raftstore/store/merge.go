@@ -43,7 +43,7 @@ func (s *Store) merge(p *peer, e *MergeRegion) error {
 	}
 	target := s.peer(e.Target)
 	if target == nil || !target.Initialized() {
-		return fmt.Errorf("%w: this store has no peer of region %d", ErrBadMerge, e.Target)
+		return fmt.Errorf("%w: this store has no peer for region %d", ErrBadMerge, e.Target)
 	}
 	into := target.Region()
 	return p.Merge(e.ID, &into)

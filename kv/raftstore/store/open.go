@@ -174,7 +174,7 @@ func (s *Store) opened(r *replica.Replica, err error) error {
 		return err
 	}
 	if r.Peer().StoreID != s.cfg.StoreID {
-		return fmt.Errorf("%w: region %d belongs to store %d, this is store %d: start it with the id it had before",
+		return fmt.Errorf("%w: region %d belongs to store %d, but this is store %d: start it with its previous id",
 			ErrCorrupt, r.RegionID(), r.Peer().StoreID, s.cfg.StoreID)
 	}
 	overloaded := s.isOverloaded()

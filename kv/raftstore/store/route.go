@@ -282,7 +282,7 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	if other, found := s.overlappingRegion(header.RegionID, header.Region.Range, replaced...); found {
 		s.removeReplaced(&header.Region) // the next snapshot may find the keys free
 		s.wakeOverlapping(&header.Region.Range)
-		return refusal(replica.Overlap, fmt.Errorf("region %d has keys of %v", other, header.Region.Range))
+		return refusal(replica.Overlap, fmt.Errorf("region %d has keys in %v", other, header.Region.Range))
 	}
 	if err := s.checkDurable(header); err != nil {
 		return err
@@ -313,12 +313,12 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 // later snapshot will be accepted.
 func (s *Store) checkDurable(header *snapshot.Header) error {
 	if s.count(waiting) > 0 {
-		return refusal(replica.SplitPending, errors.New("splits must be applied again first"))
+		return refusal(replica.SplitPending, errors.New("splits must be reapplied first"))
 	}
 	p := s.peer(header.RegionID)
 	oldKeysDurable := p == nil || !p.Initialized() || s.isDurable(p.Region().Range)
 	if !oldKeysDurable || !s.isDurable(header.Region.Range) {
-		return refusal(replica.SplitPending, errors.New("the last change of its keys' owner is not durable"))
+		return refusal(replica.SplitPending, errors.New("its keys' last change of owner is not durable"))
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func (s *Store) split(p *peer, e *SplitRegion) error {
 	for i := range e.Regions {
 		id := e.Regions[i].ID
 		if sl := s.slot(id); sl.state != absent || sl.removed != 0 {
-			return fmt.Errorf("%w: region %d exists already", ErrBadSplit, id)
+			return fmt.Errorf("%w: region %d already exists", ErrBadSplit, id)
 		}
 	}
 	return p.Split(e.ID, e.Regions)
@@ -75,7 +75,7 @@ func (s *Store) addCreated(w *replica.Work) error {
 		c := &w.Created[i]
 		sl := s.slot(c.Record.Region.ID)
 		if !slices.Contains(transitions[sl.state], creating) {
-			return fmt.Errorf("%w: a split creates region %d, which exists", ErrCorrupt, sl.regionID)
+			return fmt.Errorf("%w: a split creates region %d, which already exists", ErrCorrupt, sl.regionID)
 		}
 		term, err := s.createLog(sl.regionID, w)
 		if err != nil {
@@ -232,14 +232,14 @@ func (s *Store) stepEarlyVotes(p *peer) {
 // region may need the vote of this store to elect that leader.
 func (s *Store) checkSplitPending(msg *replica.Message) error {
 	if s.slot(msg.RegionID).pending() {
-		return refusal(replica.SplitPending, fmt.Errorf("region %d does not run yet", msg.RegionID))
+		return refusal(replica.SplitPending, fmt.Errorf("region %d isn't running yet", msg.RegionID))
 	}
 	other, found := s.overlappingRegion(msg.RegionID, *msg.Range)
 	if found && !s.peer(other).maybeStale() {
-		return refusal(replica.SplitPending, fmt.Errorf("region %d has keys of %v", other, *msg.Range))
+		return refusal(replica.SplitPending, fmt.Errorf("region %d has keys in %v", other, *msg.Range))
 	}
 	if !s.isDurable(*msg.Range) {
-		return refusal(replica.SplitPending, fmt.Errorf("the deletion of keys of %v is not durable", *msg.Range))
+		return refusal(replica.SplitPending, fmt.Errorf("the deletion of keys in %v is not durable", *msg.Range))
 	}
 	return nil
 }

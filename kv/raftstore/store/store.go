@@ -76,7 +76,7 @@ type ClusterError struct {
 }
 
 func (e *ClusterError) Error() string {
-	return fmt.Sprintf("the request is for cluster %d, this store belongs to cluster %d", e.Requested, e.Actual)
+	return fmt.Sprintf("the request is for cluster %d, but this store belongs to cluster %d", e.Requested, e.Actual)
 }
 
 // Store is all peers of one process. Its methods must be called from one goroutine, in the loop

@@ -57,7 +57,7 @@ func (s *Store) Turn(now time.Duration) []Effect {
 		}
 		s.finishAndResetTurn() // the Ready of the peers had no effects
 	}
-	panic("store: the turn never ends: a peer has no effects, and is queued again and again")
+	panic("store: the turn never ends: a peer has no effects but keeps being requeued")
 }
 
 // maxRoundsWithoutEffects bounds the loop in Turn. The bound is far more than a correct store

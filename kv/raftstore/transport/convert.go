@@ -140,7 +140,7 @@ func (w *frameArena) addEntries(entries []raft.Entry) []*storepb.Entry {
 // error names the invalid field, and the frame must not be used.
 func toMessages(frame *storepb.Frame, from, to uint64) ([]replica.Message, error) {
 	if n := len(frame.GetMessages()); n > maxFrameMessages {
-		return nil, fmt.Errorf("messages: %d in a frame, at most %d", n, maxFrameMessages)
+		return nil, fmt.Errorf("messages: %d in a frame, the limit is %d", n, maxFrameMessages)
 	}
 	entries := 0
 	for i, m := range frame.GetMessages() {
@@ -210,7 +210,7 @@ func toChunk(wire *storepb.SnapshotChunk) (snapshot.Chunk, error) {
 	case n == 0:
 		return nil, fmt.Errorf("data: missing")
 	case n > snapshot.MaxChunkBytes:
-		return nil, fmt.Errorf("data: %d bytes, at most %d", n, snapshot.MaxChunkBytes)
+		return nil, fmt.Errorf("data: %d bytes, the limit is %d", n, snapshot.MaxChunkBytes)
 	}
 	return wire.Data, nil
 }
@@ -233,7 +233,7 @@ func checkMessage(m *storepb.Message) error {
 	case m.Type <= 0 || int(m.Type) >= len(fromWireType) || fromWireType[m.Type] == 0:
 		return fmt.Errorf("type: unknown, %d", m.Type)
 	case len(m.Entries) > maxEntries:
-		return fmt.Errorf("entries: %d of them, at most %d", len(m.Entries), maxEntries)
+		return fmt.Errorf("entries: %d, the limit is %d", len(m.Entries), maxEntries)
 	}
 	for i, e := range m.Entries {
 		switch {

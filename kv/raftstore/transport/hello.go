@@ -55,16 +55,16 @@ var (
 func (h hello) check(cluster, store uint64) error {
 	switch {
 	case h.version != protocolVersion:
-		return fmt.Errorf("%w: store %d uses version %d of the protocol between stores, and you use %d; "+
-			"run the same release on all stores", errOtherVersion, store, protocolVersion, h.version)
+		return fmt.Errorf("%w: store %d uses version %d of the inter-store protocol, but you use %d; run the same "+
+			"release on all stores", errOtherVersion, store, protocolVersion, h.version)
 	case h.cluster != cluster:
-		return fmt.Errorf("%w: this is store %d of cluster %d, and you belong to cluster %d; "+
-			"correct the address of store %d", errOtherCluster, store, cluster, h.cluster, h.to)
+		return fmt.Errorf("%w: this is store %d in cluster %d, but you belong to cluster %d; correct the address of "+
+			"store %d", errOtherCluster, store, cluster, h.cluster, h.to)
 	case h.to != store:
-		return fmt.Errorf("%w: this is store %d, and you want store %d; correct the address of store %d",
+		return fmt.Errorf("%w: this is store %d, but you want store %d; correct the address of store %d",
 			errOtherStore, store, h.to, h.to)
 	case h.from == 0 || h.from == store:
-		return fmt.Errorf("%w: this is store %d, and you say that you are store %d; give each store an id of its own",
+		return fmt.Errorf("%w: this is store %d, and you claim to be store %d; give each store its own id",
 			errOtherStore, store, h.from)
 	}
 	return nil

@@ -47,7 +47,7 @@ func (m *Memory) find(store uint64) (*Transport, error) {
 	if t := m.stores[store]; t != nil {
 		return t, nil
 	}
-	return nil, fmt.Errorf("connect to store %d: it does not run", store)
+	return nil, fmt.Errorf("connect to store %d: it isn't running", store)
 }
 
 // memoryStream is a stream within the process. The sender calls the receiver's session directly.

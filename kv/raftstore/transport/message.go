@@ -56,11 +56,11 @@ func checkSendable(m *replica.Message, from uint64) error {
 	case m.RegionID == 0 || m.From.ID == 0 || m.To.ID == 0:
 		return fmt.Errorf("region %d, from peer %d, to peer %d: none may be 0", m.RegionID, m.From.ID, m.To.ID)
 	case m.Raft.Type == raft.MsgSnap || m.Raft.Snapshot != nil:
-		return fmt.Errorf("raft snapshot: snapshots travel by SendSnapshot")
+		return fmt.Errorf("raft snapshot: send snapshots with SendSnapshot")
 	case int(m.Raft.Type) >= len(toWireType) || toWireType[m.Raft.Type] == 0:
 		return fmt.Errorf("raft type: unknown, %d", m.Raft.Type)
 	case len(m.Raft.Entries) > maxEntries:
-		return fmt.Errorf("raft entries: %d of them, at most %d", len(m.Raft.Entries), maxEntries)
+		return fmt.Errorf("raft entries: %d, the limit is %d", len(m.Raft.Entries), maxEntries)
 	}
 	for i := range m.Raft.Entries {
 		if t := m.Raft.Entries[i].Type; t > raft.EntryConfChange {

@@ -172,13 +172,13 @@ func (p *peer) connect() error {
 		if inTime {
 			return err
 		}
-		return fmt.Errorf("connect to store %d: no answer within %v: %w", p.store, p.t.options.ConnectTimeout, err)
+		return fmt.Errorf("connect to store %d: no response within %v: %w", p.store, p.t.options.ConnectTimeout, err)
 	}
 	p.stream = stream
 	p.opened = time.Now()
 	p.warned = false
 	if !inTime { // the timer has cancelled the new stream; fail closes it
-		return fmt.Errorf("connect to store %d: no answer within %v", p.store, p.t.options.ConnectTimeout)
+		return fmt.Errorf("connect to store %d: no response within %v", p.store, p.t.options.ConnectTimeout)
 	}
 	p.t.count(func(s *Stats) { s.Connected++ })
 	p.t.log.Info("connected", "to_store", p.store)

@@ -38,7 +38,7 @@ var (
 	// errHelloTimeout ends a stream that didn't begin with a hello in time.
 	errHelloTimeout = errors.New("no hello within the timeout")
 	// errTooMany refuses a stream because of maxInbound.
-	errTooMany = errors.New("this store has too many streams from other stores: are these stores of its cluster?")
+	errTooMany = errors.New("this store has too many streams from other stores: do they belong to its cluster?")
 )
 
 type (
@@ -106,7 +106,7 @@ func (t *Transport) receiveFrames(
 		return 0, t.receiveError(err)
 	}
 	if err == io.EOF || frame.Hello == nil {
-		return 0, t.malformed("hello: missing in the first frame")
+		return 0, t.malformed("hello: missing from the first frame")
 	}
 	s, err := t.acceptSession(ctx, cancel, toHello(frame.Hello))
 	if err != nil {
@@ -144,7 +144,7 @@ func (t *Transport) startHelloTimeout(cancel context.CancelCauseFunc, timeout ti
 // receiveFrame checks a frame and passes its messages to the session. An error ends the stream.
 func (t *Transport) receiveFrame(s *session, frame *storepb.Frame) error {
 	if frame.Hello != nil {
-		return t.malformed("hello: in a frame that is not the first")
+		return t.malformed("hello: in a frame other than the first")
 	}
 	messages, err := toMessages(frame, s.from, t.options.StoreID)
 	if err != nil {
@@ -167,7 +167,7 @@ func (t *Transport) receiveChunks(
 		return t.receiveError(err)
 	}
 	if err == io.EOF || first.Hello == nil {
-		return t.malformed("hello: missing in the first chunk")
+		return t.malformed("hello: missing from the first chunk")
 	}
 	h := toHello(first.Hello)
 	if err := t.checkHello(h); err != nil {
@@ -193,7 +193,7 @@ func (t *Transport) receiveChunks(
 // readChunk checks a received chunk and returns its data.
 func (t *Transport) readChunk(wire *storepb.SnapshotChunk) (snapshot.Chunk, error) {
 	if wire.Hello != nil {
-		return nil, t.malformed("hello: in a chunk that is not the first")
+		return nil, t.malformed("hello: in a chunk other than the first")
 	}
 	chunk, err := toChunk(wire)
 	if err != nil {

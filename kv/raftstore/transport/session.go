@@ -14,7 +14,7 @@ import (
 
 // errSuperseded ends a stream whose store has opened a new one, because it has restarted or the old
 // stream is broken.
-var errSuperseded = errors.New("a newer stream of the same store takes the place of this one")
+var errSuperseded = errors.New("a newer stream from the same store has replaced this one")
 
 // session passes the messages of one stream to the handler. There is at most one current session
 // for each sending store.
@@ -42,8 +42,8 @@ func (t *Transport) acceptSession(ctx context.Context, cancel context.CancelCaus
 		return nil, err
 	}
 	if before != nil {
-		const warning = "a store has opened a second stream, so the first one was closed; " +
-			"if this repeats, two processes run as this store: stop one of them"
+		const warning = "a store opened a second stream, so the first one was closed; if this recurs, two processes " +
+			"are running as that store: stop one of them"
 		t.warnings.warn(warning, s.from, nil)
 		<-before.done
 	}

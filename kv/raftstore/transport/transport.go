@@ -204,7 +204,7 @@ func (t *Transport) enqueue(m *replica.Message) {
 	}
 	if sizeOf(m) > maxMessageBytes {
 		t.stats.Dropped.TooLarge++
-		t.log.Error("a raft message is too large to be sent", "to_store", to, "region", m.RegionID, "bytes", sizeOf(m))
+		t.log.Error("a raft message is too large to send", "to_store", to, "region", m.RegionID, "bytes", sizeOf(m))
 		return
 	}
 	p := t.peer(to)

@@ -125,24 +125,23 @@ func (c *checker) name(cycle []link) (name, explanation string) {
 	}
 	switch {
 	case hasTwoRWInARow(cycle):
-		return "write skew", "each read what another one then changed, and all were committed; " +
-			"snapshot isolation allows it"
+		return "write skew", "each read what another then changed, and all committed; snapshot isolation allows this"
 	case count[rt] > 0 && count[rw] == 0:
-		return "reversed order", "a transaction comes before another one that had been committed when it began"
+		return "reversed order", "a transaction is ordered before one that had already committed when it began"
 	case count[rt] > 0 && c.isLost(cycle):
-		return "lost write", "a committed write is missing in a transaction that began later, and in all others"
+		return "lost write", "a committed write is invisible to a transaction that began later, and to all others"
 	case count[rt] > 0:
 		return "stale read", "a transaction misses a write that had been committed when it began"
 	case count[rw] > 1:
 		return "long fork", "transactions see independent writes in different orders"
 	case count[rw] == 1 && count[wr] == 1 && len(cycle) == 2:
-		return "fractured read", "a transaction sees one write of another transaction, and misses another one"
+		return "fractured read", "a transaction sees one of another transaction's writes but misses another"
 	case count[rw] == 1:
 		return "read skew", "a transaction sees the effect of a write that it misses"
 	case count[wr] > 0:
 		return "circular information flow", "transactions have read or overwritten what the others wrote, in a cycle"
 	default:
-		return "dirty write", "transactions have overwritten each other"
+		return "dirty write", "transactions overwrote each other's writes"
 	}
 }
 

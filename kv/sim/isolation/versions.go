@@ -66,7 +66,7 @@ func (c *checker) indexWrites() {
 			}
 			value := o.Values[0]
 			if _, twice := k.writes[value]; twice || value == 0 {
-				panic(fmt.Sprintf("isolation: %v by %s: the values of a key must be different, and not 0", o, t.Name))
+				panic(fmt.Sprintf("isolation: %v by %s: a key's values must be distinct and not 0", o, t.Name))
 			}
 			k.list = o.Kind == Append
 			k.writes[value] = write{txn: i, last: true}
@@ -141,7 +141,7 @@ func (c *checker) readsOf(txn int) map[string]read {
 			before, again := reads[o.Key]
 			differs := again && seesOthers && !slices.Equal(before.values, others)
 			if !seesOwn || differs {
-				text := fmt.Sprintf("%v doesn't fit what the transaction has read and written before", o)
+				text := fmt.Sprintf("%v is inconsistent with the transaction's earlier reads and writes", o)
 				c.report("unrepeatable read", text, txn)
 			}
 			if !again && seesOthers {
@@ -244,7 +244,7 @@ func (c *checker) nextInList(key string, k *keyVersions, writes []int) func(vers
 	// Every read must be a prefix of the longest read.
 	for _, r := range k.reads {
 		if !slices.Equal(r.values, longest.values[:len(r.values)]) {
-			c.report("forked list", fmt.Sprintf("the two reads of %s disagree about its beginning", key),
+			c.report("forked list", fmt.Sprintf("the two reads of %s disagree about its prefix", key),
 				r.txn, longest.txn)
 			break
 		}

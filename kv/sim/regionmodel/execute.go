@@ -78,7 +78,7 @@ func (m *Model) write(s *State, b *engine.Batch) error {
 			continue
 		}
 		if keys := KeysOf(&op); !s.Range.Intersect(keys).Equal(keys) {
-			return fmt.Errorf("it writes the keys %v, outside the region", keys)
+			return fmt.Errorf("it writes keys %v, outside the region", keys)
 		}
 		s.Pairs.Apply(&op)
 	}
@@ -135,7 +135,7 @@ func (m *Model) checkPeer(s *State, peer region.Peer) error {
 	case storeHasPeer:
 		return fmt.Errorf("it changes peer %v, but that store has peer %d", peer, existing.ID)
 	case m.peerIDs[peer.ID]:
-		return fmt.Errorf("it changes peer %v, whose id was used before", peer)
+		return fmt.Errorf("it changes peer %v, whose id was already used", peer)
 	}
 	return nil
 }
@@ -211,13 +211,13 @@ func (m *Model) split(h *History, s *State, regions []command.NewRegion) error {
 func (m *Model) checkNewRegion(parent *State, r *command.NewRegion, keys region.Range) error {
 	switch {
 	case m.byID[r.ID] != nil:
-		return fmt.Errorf("it creates region %d, whose id was used before", r.ID)
+		return fmt.Errorf("it creates region %d, whose id was already used", r.ID)
 	case keys.IsEmpty() || bytes.Compare(keys.Start, parent.Range.Start) <= 0:
-		return fmt.Errorf("it creates region %d with the keys %v", r.ID, keys)
+		return fmt.Errorf("it creates region %d with keys %v", r.ID, keys)
 	case len(r.PeerIDs) != len(parent.Peers):
 		return fmt.Errorf("it creates region %d with %d peers", r.ID, len(r.PeerIDs))
 	case slices.ContainsFunc(r.PeerIDs, func(id uint64) bool { return m.peerIDs[id] }):
-		return fmt.Errorf("it creates region %d with the peers %v, but an id was used before", r.ID, r.PeerIDs)
+		return fmt.Errorf("it creates region %d with peers %v, but an id was already used", r.ID, r.PeerIDs)
 	}
 	return nil
 }
@@ -280,7 +280,7 @@ func (m *Model) commitMerge(s *State, c *command.CommitMerge) error {
 		Prepared:    raftlog.Position{Index: c.Index, Term: c.Term},
 	}
 	if !from.hasMerging(&prepared) || !CanMerge(&from.Region, &s.Region) {
-		return fmt.Errorf("it takes over %v, which is not prepared for that", from)
+		return fmt.Errorf("it takes over %v, which is not prepared for this merge", from)
 	}
 
 	s.Range.End = from.Range.End

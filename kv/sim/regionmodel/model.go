@@ -106,7 +106,7 @@ func checkSameEntry(known, e *raft.Entry) *Violation {
 		return nil
 	}
 	return violation("state-machine-safety", fmt.Sprintf("all stores apply the same entry at index %d", e.Index),
-		"this store applies one of term %d, and another store has applied a different one of term %d",
+		"this store applies one from term %d, but another store has applied a different one from term %d",
 		e.Term, known.Term)
 }
 

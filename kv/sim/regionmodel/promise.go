@@ -13,7 +13,7 @@ import (
 func (h *History) RecordLeader(term uint64, leader region.Peer) *Violation {
 	if other, known := h.leaders[term]; known && other != leader {
 		return violation("election-safety", fmt.Sprintf("term %d of region %d has one leader", term, h.ID),
-			"the peers %v and %v lead", other, leader)
+			"peers %v and %v both lead", other, leader)
 	}
 	h.leaders[term] = leader
 	return nil
@@ -69,13 +69,13 @@ func (h *History) RecordMessage(m *raft.Message, hard raft.HardState, last uint6
 		vote := ballot{voter: m.From, term: m.Term}
 		if other, voted := h.votes[vote]; voted && other != promise.Vote {
 			return violation("election-safety", fmt.Sprintf("peer %d votes once in term %d", m.From, m.Term),
-				"it votes for the peers %d and %d", other, promise.Vote)
+				"it votes for peers %d and %d", other, promise.Vote)
 		}
 		h.votes[vote] = promise.Vote
 	}
 	if !promise.KeptBy(hard, last) {
-		return violation("persist-before-send", "a message leaves when its term, vote and entries are durable",
-			"durable are term %d, vote %d, and the entries up to %d", hard.Term, hard.Vote, last)
+		return violation("persist-before-send", "a message is sent only after its term, vote and entries are durable",
+			"term %d, vote %d and entries up to %d are durable", hard.Term, hard.Vote, last)
 	}
 	return nil
 }
@@ -108,5 +108,5 @@ func (o *Outcome) checkNotBoth(name string) *Violation {
 		return nil
 	}
 	return violation("refused-applied", name+" is refused only if it never takes effect",
-		"it takes effect at entry %d of region %d, and fails with: %v", o.Applied.Entry.Index, o.Applied.ID, o.Refused)
+		"it takes effect at entry %d of region %d but fails with: %v", o.Applied.Entry.Index, o.Applied.ID, o.Refused)
 }

@@ -110,7 +110,7 @@ func (h *History) checkPeerOrder(s *State, peers []region.Peer) *Violation {
 		s.recordedPeers = slices.Clone(peers)
 	}
 	if !slices.Equal(s.recordedPeers, peers) {
-		want := fmt.Sprintf("after entry %d/%d, all replicas of region %d list the peers in one order: %v",
+		want := fmt.Sprintf("after entry %d/%d, all replicas of region %d list the peers in the same order: %v",
 			s.Entry.Index, s.Entry.Term, s.ID, s.recordedPeers)
 		return violation("replicas-equal", want, "%v", peers)
 	}
@@ -130,7 +130,7 @@ func (s *State) CheckPairs(store Pairs, except ...region.Range) *Violation {
 		return nil
 	}
 	cf, key := differing.CF, differing.Key
-	expected := fmt.Sprintf("after entry %d/%d of region %d, the key %q in %v has %s",
+	expected := fmt.Sprintf("after entry %d/%d of region %d, key %q in %v has %s",
 		s.Entry.Index, s.Entry.Term, s.ID, key, cf, want.describeValue(cf, key))
 	return violation("replicas-equal", expected, "%s", got.describeValue(cf, key))
 }

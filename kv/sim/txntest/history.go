@@ -231,18 +231,18 @@ func (h *history) checkOutcome(t *transaction) {
 		commitTS := committedAt[string(w.key)]
 		firstKey := string(t.writes[0].key)
 		if commitTS != committedAt[firstKey] {
-			h.fail("atomic", "transaction %d is committed at %d on %s and at %d on %s (0: not at all)",
+			h.fail("atomic", "transaction %d is committed at %d on %s and at %d on %s (0 means not committed)",
 				t.startTS, commitTS, w.key, committedAt[firstKey], firstKey)
 		}
 		if t.acknowledged == committed && commitTS != t.commitTS {
 			h.fail("acknowledged",
-				"the client was told that transaction %d is committed at %d; "+
-					"on %s it is committed at %d (0: not at all)",
+				"the client was told that transaction %d committed at %d; on %s it committed at %d (0 means not "+
+					"committed)",
 				t.startTS, t.commitTS, w.key, commitTS)
 		}
 		if t.acknowledged == rolledBack && commitTS > 0 {
 			h.fail("acknowledged",
-				"the client was told that transaction %d is rolled back, but it is committed at %d on %s", t.startTS,
+				"the client was told that transaction %d was rolled back, but it committed at %d on %s", t.startTS,
 				commitTS, w.key)
 		}
 	}
@@ -256,7 +256,7 @@ func (h *history) checkLostUpdates(versions []version) {
 		before, after := versions[i-1], versions[i]
 		if after.readTS < before.commitTS {
 			h.fail("lost update",
-				"transaction %d has committed %s at %d; transaction %d has read it at %d and committed it at %d",
+				"transaction %d committed %s at %d; transaction %d read it at %d and committed it at %d",
 				before.by.startTS, before.key, before.commitTS, after.by.startTS, after.readTS, after.commitTS)
 		}
 	}
@@ -273,7 +273,7 @@ func (h *history) checkRead(o observation, versions []version) {
 		}
 		want.found = v.op != txn.OpDelete
 		want.value = ""
-		wanted = fmt.Sprintf("no value: transaction %d has deleted it at %d", v.by.startTS, v.commitTS)
+		wanted = fmt.Sprintf("no value: transaction %d deleted it at %d", v.by.startTS, v.commitTS)
 		if want.found {
 			want.value = string(v.by.value())
 			wanted = fmt.Sprintf("the value of transaction %d, committed at %d", v.by.startTS, v.commitTS)
@@ -294,5 +294,5 @@ func (h *history) describeValue(o observation) string {
 			return fmt.Sprint("the value of transaction ", t.startTS)
 		}
 	}
-	return fmt.Sprintf("%d bytes that no transaction has written", len(o.value))
+	return fmt.Sprintf("%d bytes that no transaction wrote", len(o.value))
 }

@@ -194,7 +194,7 @@ func (s *simulation) finish() {
 		s.step()
 	}
 	if !last.stopped {
-		s.history.fail("locks", "a client can't end the locks that others have left, and read all keys")
+		s.history.fail("locks", "a client can't resolve the locks left by others and read all keys")
 	}
 	last.stop()
 

@@ -28,7 +28,7 @@ func runSeed(seed uint64, options Options, withLog bool) simkit.Outcome {
 // replayTrace runs the seed of a trace again. The seed decides everything in this simulator.
 func replayTrace(trace simkit.Trace, options Options) (simkit.Outcome, error) {
 	if len(trace.Steps) > 0 {
-		return simkit.Outcome{}, errors.New("a trace of transactions has only a seed: remove the lines without a #")
+		return simkit.Outcome{}, errors.New("a transaction trace has only a seed: remove the lines without a #")
 	}
 	return runSeed(trace.Seed, options, true /* withLog */), nil
 }

@@ -21,7 +21,7 @@ type arrival struct {
 }
 
 // errWaits means that a request has no response yet, because it waits for a lock.
-var errWaits = errors.New("the request waits for a lock")
+var errWaits = errors.New("the request is waiting for a lock")
 
 // serve executes a copy of a request, and responds. If the request meets a lock, it may wait, and
 // is executed again whenever the store wakes it. A request waits for a random time, and sometimes

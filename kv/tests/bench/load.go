@@ -83,7 +83,7 @@ func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsec
 func ownCPU() time.Duration {
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
-		panic(fmt.Sprintf("getrusage of this process can't fail: %v", err))
+		panic(fmt.Sprintf("getrusage for this process can't fail: %v", err))
 	}
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }

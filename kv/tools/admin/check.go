@@ -115,7 +115,7 @@ func (r Regions) replicas(
 		}
 		status, err := statusapi.Get(ctx, r.TLS, store.Store.StatusAddress)
 		if err != nil {
-			return nil, nil, fmt.Errorf("%w: the check needs all replicas, and store %d does not respond: %w",
+			return nil, nil, fmt.Errorf("%w: the check needs all replicas, but store %d isn't responding: %w",
 				ErrRetry, id, err)
 		}
 		at := slices.IndexFunc(status.Regions, func(r statusapi.RegionStatus) bool { return r.ID == regionID })

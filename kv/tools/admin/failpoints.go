@@ -47,10 +47,10 @@ func (f FailPoints) call(
 	err = call(ctx, f.TLS, method, info.Store.StatusAddress+path, body, read)
 	switch {
 	case errors.Is(err, errNotFound):
-		return fmt.Errorf("store %d has no fail points: only a store of a cluster that runs with --faults has them",
+		return fmt.Errorf("store %d has no fail points: they exist only in a cluster started with --faults",
 			storeID)
 	case errors.Is(err, ErrRetry):
-		return fmt.Errorf("store %d does not answer; if it has crashed, start it again (%w)", storeID, err)
+		return fmt.Errorf("store %d isn't responding; if it has crashed, restart it (%w)", storeID, err)
 	default:
 		return err
 	}

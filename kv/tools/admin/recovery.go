@@ -40,7 +40,7 @@ const recoveryStepTimeout = 10 * time.Minute
 // between heartbeats.
 const silentAfter = 20 * time.Second
 
-var errNoStore = errors.New("no store is left: start a new cluster, and use tinykv restore")
+var errNoStore = errors.New("no stores are left: start a new cluster and use tinykv restore")
 
 // Recovery removes failed stores from a cluster.
 type Recovery struct {
@@ -65,13 +65,13 @@ func (r Recovery) RemoveFailedStores(ctx context.Context, failed []uint64) error
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Out, "Stores %v can never return. Stores %v restart, and serve nothing meanwhile.\n",
+	fmt.Fprintf(r.Out, "Stores %v can never rejoin. Stores %v will be offline while they restart.\n",
 		failed, slices.Sorted(maps.Keys(states)))
 	if err := r.Confirm(); err != nil {
 		return err
 	}
 	if err := r.run(ctx, failed, preview); err != nil {
-		return fmt.Errorf("%w; stores may be stopped until you run this command again", err)
+		return fmt.Errorf("%w; stores may remain stopped until you run this command again", err)
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func (r Recovery) RemoveFailedStores(ctx context.Context, failed []uint64) error
 // run carries out the steps 2 to 6. The argument confirmed is the preview that the user has seen.
 func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.Plan) error {
 	for _, id := range failed {
-		fmt.Fprintf(r.Out, "removing store %d, once it has been silent for 20 s\n", id)
+		fmt.Fprintf(r.Out, "removing store %d once it has been silent for 20 s\n", id)
 		err := retryStep(ctx, func(ctx context.Context) error {
 			return r.callScheduler(ctx, fmt.Sprintf("/store/%d/state?state=Tombstone&force", id))
 		})
@@ -104,7 +104,7 @@ func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.P
 		return err
 	}
 	if plan.LosesMoreThan(confirmed) {
-		fmt.Fprintln(r.Out, "This plan loses more than the one that you have confirmed.")
+		fmt.Fprintln(r.Out, "This plan loses more data than the one you confirmed.")
 		if err := r.Confirm(); err != nil {
 			return err
 		}
@@ -114,7 +114,7 @@ func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.P
 		return err
 	}
 	for _, id := range slices.Sorted(maps.Keys(states)) {
-		fmt.Fprintf(r.Out, "rebuilding the regions of store %d\n", id)
+		fmt.Fprintf(r.Out, "rebuilding the regions on store %d\n", id)
 		const running = 0 // the Stop of a store that has resumed
 		request := statusapi.RecoveryState{Stop: runID, Plan: &plan}
 		if _, err := r.drive(ctx, id, "resume", request, running); err != nil {
@@ -214,7 +214,7 @@ func (r Recovery) checkFailed(ctx context.Context, id uint64) error {
 	}
 	if err == nil {
 		return fmt.Errorf(
-			"store %d has not failed: it answers. To remove a store that runs, use tinykv shell drain %[1]d", id)
+			"store %d has not failed: it is responding. To remove a running store, use tinykv shell drain %[1]d", id)
 	}
 	return nil
 }
@@ -243,13 +243,13 @@ func (r Recovery) survivorState(ctx context.Context, store scheduler.Store) (sta
 	age, known := r.heartbeatAge(ctx, id)
 	switch {
 	case !known:
-		return state, fmt.Errorf("store %d does not answer: %s (%w)", id, remedy, err)
+		return state, fmt.Errorf("store %d isn't responding: %s (%w)", id, remedy, err)
 	case age >= silentAfter:
-		return state, fmt.Errorf("store %d does not answer, and its last heartbeat was %v ago: %s (%w)",
+		return state, fmt.Errorf("store %d isn't responding, and its last heartbeat was %v ago: %s (%w)",
 			id, age, remedy, err)
 	}
-	return state, fmt.Errorf("store %d still sends heartbeats, the last one %v ago, but its status address %s "+
-		"does not answer: open that port to this machine (%w)", id, age, store.StatusAddress, err)
+	return state, fmt.Errorf("store %d is still sending heartbeats (the last one %v ago), but its status address %s "+
+		"isn't responding: open that port to this machine (%w)", id, age, store.StatusAddress, err)
 }
 
 // checkStoresKnown returns an error if a store has replicas but is neither listed by the scheduler
@@ -266,8 +266,8 @@ func checkStoresKnown(states map[uint64]statusapi.RecoveryState, listed map[uint
 	}
 	for _, id := range slices.Sorted(maps.Keys(hasReplicas)) {
 		if !listed[id] && !slices.Contains(failed, id) {
-			return fmt.Errorf("store %d has replicas, but the scheduler doesn't know it: start it, "+
-				"or add it to the failed stores", id)
+			return fmt.Errorf("store %d has replicas but is unknown to the scheduler: start it, or add it to the "+
+				"failed stores", id)
 		}
 	}
 	for _, id := range failed {
@@ -317,14 +317,14 @@ func (r Recovery) show(plan recovery.Plan) {
 			fmt.Fprintf(r.Out, "  %v: from region %d on store %d, which is behind: later writes are lost\n",
 				n.Range, n.From, n.StoreID)
 		default:
-			fmt.Fprintf(r.Out, "  %v: from region %d on store %d: writes that had not reached it are lost\n",
+			fmt.Fprintf(r.Out, "  %v: from region %d on store %d: writes that never reached it are lost\n",
 				n.Range, n.From, n.StoreID)
 		}
 	}
-	fmt.Fprintf(r.Out, "Regions that stay: %d. Rebuilt from one replica: %d. Created empty: %d.\n",
+	fmt.Fprintf(r.Out, "Regions kept: %d. Rebuilt from one replica: %d. Created empty: %d.\n",
 		len(plan.Keep), len(plan.Rebuild)-empty, empty)
 	if len(plan.Rebuild) > 0 {
-		fmt.Fprintln(r.Out, "A transaction with keys in these ranges may be left in part.")
+		fmt.Fprintln(r.Out, "A transaction with keys in these ranges may be partly lost.")
 	}
 }
 
@@ -381,7 +381,7 @@ func (r Recovery) awaitLeaders(ctx context.Context, failed []uint64) error {
 			next = info.Region.Range.End
 			if len(next) == 0 { // the end of the key space
 				fmt.Fprintln(r.Out,
-					"Done: all regions have a leader. The scheduler now adds their replicas: give it enough stores.")
+					"Done: all regions have a leader. The scheduler will now add replicas: give it enough stores.")
 				return nil
 			}
 		}
@@ -404,7 +404,8 @@ func (r Recovery) state(ctx context.Context, id uint64) (state statusapi.Recover
 			return fmt.Errorf("%w: %w", ErrRetry, err)
 		}
 		if state.ClusterID != r.Scheduler.ClusterID() || state.StoreID != id {
-			return fmt.Errorf("%w: store %d of cluster %d has its address", ErrRetry, state.StoreID, state.ClusterID)
+			return fmt.Errorf("%w: its address is in use by store %d of cluster %d",
+				ErrRetry, state.StoreID, state.ClusterID)
 		}
 		return nil
 	})

@@ -157,10 +157,10 @@ func (r Regions) run(ctx context.Context, regionID uint64, request operator, rea
 		case isReached():
 			return nil
 		case err == nil:
-			return fmt.Errorf("%w: the scheduler's operator for region %d has not finished, and continues",
+			return fmt.Errorf("%w: the scheduler's operator for region %d is still running",
 				ErrRetry, regionID)
 		case started && !errors.Is(err, ErrRetry):
-			return fmt.Errorf("the operator has ended early, and can't start again: %w", err)
+			return fmt.Errorf("the operator ended early and can't be restarted: %w", err)
 		}
 		return err
 	})
@@ -236,7 +236,7 @@ func schedulerAPI(ctx context.Context, c Scheduler) (string, error) {
 func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInfo, error) {
 	info, known, err := r.Scheduler.RegionByID(ctx, regionID)
 	if err == nil && !known {
-		err = fmt.Errorf("the scheduler knows no region %d: see regions", regionID)
+		err = fmt.Errorf("the scheduler doesn't know of region %d: see regions", regionID)
 	}
 	return info, err
 }

@@ -44,7 +44,7 @@ const (
 )
 
 // errCollected means that garbage collection has passed the timestamp of a backup.
-var errCollected = errors.New("may be deleted by now")
+var errCollected = errors.New("may already have been deleted")
 
 // Backup saves the cluster to the directory, which must be missing, empty, or hold an interrupted
 // backup of this cluster.
@@ -140,9 +140,9 @@ func (j Job) adviseBackup(ctx context.Context, m *Manifest, err error) error {
 	}
 	advice := adviseRetry(err)
 	if errors.As(err, new(*fs.PathError)) {
-		advice = "repair that directory or make room in it, then run the command again to continue"
+		advice = "fix that directory or free up space in it, then run the command again to continue"
 	}
-	return fmt.Errorf("%w; %s, within an hour", err, advice)
+	return fmt.Errorf("%w; %s (within an hour)", err, advice)
 }
 
 // interrupted returns the manifest of the backup to continue, or nil if the directory is empty.
@@ -173,7 +173,7 @@ func (j Job) begin(ctx context.Context) (*Manifest, error) {
 		return nil, err
 	}
 	if m != nil {
-		fmt.Fprintf(j.Out, "continuing the backup at timestamp %d\n", m.TS)
+		fmt.Fprintf(j.Out, "resuming the backup at timestamp %d\n", m.TS)
 		return m, j.hold(ctx, m, holdTime)
 	}
 
@@ -211,7 +211,7 @@ func (j Job) hold(ctx context.Context, m *Manifest, d time.Duration) error {
 		return err
 	}
 	if max(earliestHold, safePoint) >= m.TS {
-		return fmt.Errorf("the versions at timestamp %d %w: remove %s, and begin again", m.TS, errCollected, j.Dir)
+		return fmt.Errorf("the versions at timestamp %d %w: remove %s and start again", m.TS, errCollected, j.Dir)
 	}
 	return nil
 }

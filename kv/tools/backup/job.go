@@ -112,7 +112,7 @@ func adviseRetry(err error) string {
 	if errors.Is(err, context.Canceled) {
 		return "run the command again to continue"
 	}
-	return "repair what tinykv shell status names, then run the command again to continue"
+	return "fix what tinykv shell status reports, then run the command again to continue"
 }
 
 // parallel calls do for each i from 0 to n-1, several calls at once, and stops at the first error.

@@ -88,7 +88,7 @@ func loadManifest(dir string) (*Manifest, error) {
 		return nil, damaged
 	}
 	if m.Format != manifestFormat {
-		return nil, fmt.Errorf("%s has format %d, and this version reads format %d: use the version that wrote it",
+		return nil, fmt.Errorf("%s has format %d, but this version reads format %d: use the version that wrote it",
 			path, m.Format, manifestFormat)
 	}
 	return m, nil

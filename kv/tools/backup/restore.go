@@ -61,7 +61,7 @@ func (j Job) Restore(ctx context.Context) (*Manifest, error) {
 		return nil, fmt.Errorf("%w; nothing was written", err)
 	}
 	if err := j.load(ctx, m, mark, resumed); err != nil {
-		return nil, fmt.Errorf("%w; the cluster has a part of the backup: %s", err, adviseRestore(err))
+		return nil, fmt.Errorf("%w; the cluster holds part of the backup: %s", err, adviseRestore(err))
 	}
 	return m, nil
 }
@@ -112,7 +112,7 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 	}
 	hasUnsupportedKind := func(f File) bool { return !slices.Contains(kinds, f.Kind) }
 	if slices.ContainsFunc(m.Files, hasUnsupportedKind) {
-		return false, errors.New("the backup has pairs of transactions, and the cluster has only the raw API: " +
+		return false, errors.New("the backup contains transactional data, but the cluster has only the raw API: " +
 			"create one with --api txn")
 	}
 
@@ -124,8 +124,8 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 		return true, nil
 	}
 	if marked {
-		return false, fmt.Errorf("the cluster is not empty: it has a part of another backup, of %s. Finish that, "+
-			"or use a new cluster", found)
+		return false, fmt.Errorf("the cluster is not empty: it holds part of another backup (%s). Finish that "+
+			"restore, or use a new cluster", found)
 	}
 
 	// A cluster without a mark must be empty.
@@ -149,7 +149,7 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 // load marks the cluster, writes all files to it, and removes the mark.
 func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) error {
 	if resumed {
-		fmt.Fprintln(j.Out, "continuing an interrupted restore")
+		fmt.Fprintln(j.Out, "resuming an interrupted restore")
 	} else {
 		putMark := func() error { return j.raw(RawLock).Put(ctx, markKey, mark) }
 		if err := j.retry(ctx, putMark); err != nil {
@@ -163,7 +163,7 @@ func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) e
 	if err := j.split(ctx, m); err != nil {
 		// Go on: a standalone store can't split, and other stores split their regions when they
 		// grow.
-		fmt.Fprintln(j.Out, "not all regions are split and scattered in advance:", err)
+		fmt.Fprintln(j.Out, "not all regions were split and scattered in advance:", err)
 	}
 
 	restore := func(ctx context.Context, i int, written *atomic.Uint64) error {
@@ -317,7 +317,7 @@ func (j Job) compare(ctx context.Context, f File) error {
 		return err
 	}
 	differs := func(key []byte) error {
-		return fmt.Errorf("%w at the key %.60q (%s): does another client write to it?", errDiffers, key, f.Kind)
+		return fmt.Errorf("%w at key %.60q (%s): is another client writing to it?", errDiffers, key, f.Kind)
 	}
 
 	// Walk through the file and the cluster side by side. Both are in key order.

@@ -122,8 +122,8 @@ func (j Job) checkRoom(ctx context.Context, m *Manifest, bytes uint64) error {
 	}
 	if room < bytes*replicas {
 		return fmt.Errorf(
-			"%d replicas of the backup need %d MiB, and the stores have room for %d beside their reserves, "+
-				"logs and compactions: make room, or add stores",
+			"%d replicas of the backup need %d MiB, but the stores have room for %d after allowing for reserves, "+
+				"logs and compactions: free up space or add stores",
 			replicas, bytes*replicas>>20, room>>20)
 	}
 	return nil

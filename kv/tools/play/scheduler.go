@@ -77,7 +77,7 @@ func (c *Cluster) reportFailure(s *runningScheduler) {
 	select {
 	case err := <-s.Err():
 		select {
-		case c.failed <- fmt.Errorf("the scheduler has ended: %w", err):
+		case c.failed <- fmt.Errorf("the scheduler has exited: %w", err):
 		default: // an earlier failure has not been read
 		}
 	case <-s.stopped:

@@ -24,7 +24,7 @@ func clusterCommands() []command {
 	return []command{
 		{
 			name:  "status",
-			short: "summarize the cluster, and list its problems",
+			short: "summarize the cluster and list its problems",
 			long:  "It fails if a problem is critical.",
 			run:   runStatus,
 		},
@@ -32,7 +32,7 @@ func clusterCommands() []command {
 		{
 			name:  "stores",
 			short: "list the stores",
-			long:  "On a nearly full disk, FREE leaves out the room for flushes, compactions and snapshots.",
+			long:  "On a nearly full disk, FREE excludes the space needed for flushes, compactions and snapshots.",
 			run:   runStores,
 		},
 		{
@@ -41,8 +41,8 @@ func clusterCommands() []command {
 			min:   1,
 			max:   1,
 			short: "move all replicas to other stores",
-			long: "It happens in the background, as soon as there are enough other stores. " +
-				"stores shows how many are left.",
+			long: "Replicas move in the background as soon as there are enough other stores. Run stores to see how " +
+				"many are left.",
 			example: []string{"drain 3"},
 			run:     runDrain,
 		},
@@ -51,7 +51,7 @@ func clusterCommands() []command {
 			args:  "ID",
 			min:   1,
 			max:   1,
-			short: "end a drain: the store gets replicas again",
+			short: "stop draining, so the store gets replicas again",
 			run:   runUndrain,
 		},
 		{
@@ -59,8 +59,8 @@ func clusterCommands() []command {
 			args:    "ID",
 			min:     1,
 			max:     1,
-			short:   "remove a store that has no replicas, permanently",
-			long:    "It can't join again. Another store may have its address.",
+			short:   "permanently remove a store that has no replicas",
+			long:    "The store can't rejoin. Another store may reuse its address.",
 			example: []string{"remove-store 3"},
 			run:     runRemoveStore,
 		},
@@ -69,7 +69,7 @@ func clusterCommands() []command {
 			args:    "[TIMESTAMP]",
 			max:     1,
 			short:   "get a timestamp, or decode one",
-			long:    "A timestamp is the milliseconds since 1970, shifted left by 18 bits, plus a counter.",
+			long:    "A timestamp is the number of milliseconds since 1970, shifted left by 18 bits, plus a counter.",
 			example: []string{"tso", "tso 445644800000000000"},
 			run:     runTSO,
 		},
@@ -317,7 +317,7 @@ func runUndrain(ctx context.Context, s *Shell, in input) (result, error) {
 
 func parseStoreID(arg []byte) (id uint64, err error) {
 	if id, err = strconv.ParseUint(string(arg), 10, 64); err != nil {
-		err = fmt.Errorf("%s is not the id of a store: stores lists them", truncate(arg))
+		err = fmt.Errorf("%s is not a store id: run stores to list them", truncate(arg))
 	}
 	return id, err
 }

@@ -64,7 +64,7 @@ func newTable(processes Processes) table {
 	cluster := under("The cluster", append(clusterCommands(), failPointCommand()))
 	var faults table
 	if processes != nil {
-		faults = under("The stores' processes", processCommands(processes))
+		faults = under("Store processes", processCommands(processes))
 		// processCommands has a status command that shows more.
 		cluster = slices.DeleteFunc(cluster, func(c command) bool { return c.name == "status" })
 	}
@@ -128,10 +128,10 @@ func (all table) find(name string) (command, error) {
 		}
 	}
 	if near, ok := all.nearest(name); ok {
-		return command{}, fmt.Errorf("unknown command %s: did you mean %s? (help lists all)",
+		return command{}, fmt.Errorf("unknown command %s: did you mean %s? (see help)",
 			truncate([]byte(name)), near)
 	}
-	return command{}, fmt.Errorf("unknown command %s: help lists all", truncate([]byte(name)))
+	return command{}, fmt.Errorf("unknown command %s: type help for a list", truncate([]byte(name)))
 }
 
 // parse splits the words after the name into arguments and flags.

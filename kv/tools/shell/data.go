@@ -63,7 +63,7 @@ func dataCommands() []command {
 			max:     2,
 			flags:   scanFlag,
 			short:   "list pairs in ascending order: START <= key < END",
-			long:    "Without START it begins at the first key, without END it ends at the last.",
+			long:    "By default, the scan starts at the first key and ends at the last.",
 			example: []string{"scan", "scan a c", "scan --prefix user: --keys --limit 10"},
 			run:     runScan(ascending),
 		},
@@ -104,7 +104,7 @@ func dataCommands() []command {
 			args:    "KEY (EXPECTED | --absent) VALUE",
 			min:     2,
 			max:     3,
-			flags:   []flag{{name: "absent", short: "expect that the key has no value", shown: true}, ttlFlag},
+			flags:   []flag{{name: "absent", short: "expect the key to have no value", shown: true}, ttlFlag},
 			short:   "set VALUE if the key has the value EXPECTED",
 			long:    "Compare-and-swap is atomic: no other write comes between the comparison and the write.",
 			example: []string{"cas a 1 2", "cas lock --absent mine"},
@@ -299,7 +299,7 @@ func runCAS(ctx context.Context, s *Shell, in input) (result, error) {
 	swap := client.Swap{Key: in.args[0], Value: in.args[len(in.args)-1], ExpectAbsent: in.has("absent"), TTL: ttl}
 	switch {
 	case swap.ExpectAbsent && len(in.args) == 3:
-		return nil, errors.New("--absent and EXPECTED exclude each other; usage: cas KEY --absent VALUE")
+		return nil, errors.New("--absent can't be combined with EXPECTED; usage: cas KEY --absent VALUE")
 	case !swap.ExpectAbsent && len(in.args) == 2:
 		return nil, errors.New("EXPECTED is missing; usage: cas KEY EXPECTED VALUE, or cas KEY --absent VALUE")
 	}
@@ -386,10 +386,10 @@ func (in input) ttl() (time.Duration, error) {
 	ttl, err := parseTTL(text)
 	switch {
 	case err != nil || ttl < time.Second:
-		return 0, fmt.Errorf("invalid --ttl %s: use at least one second, as 60, 90s, 5m or 2h", text)
+		return 0, fmt.Errorf("invalid --ttl %s: use at least one second, such as 60, 90s, 5m or 2h", text)
 	case ttl > maxTTL*time.Second:
 		return 0, fmt.Errorf(
-			"--ttl %s is too long: the maximum is %d seconds, 136 years; without --ttl the pair never expires",
+			"--ttl %s is too long: the maximum is %d seconds (136 years); without --ttl the pair never expires",
 			text, maxTTL)
 	}
 	return ttl, nil

@@ -23,8 +23,8 @@ func failPointCommand() command {
 		min:   1,
 		max:   3,
 		short: "make a store crash, pause or fail at a named point",
-		long: "With only a store, it lists the points. ACTION is crash, pause, fail, sleep(MS) or off.\n" +
-			"  20%fail fails at 20% of the hits, and 3*fail three times. The store must run with --faults.",
+		long: "Given only a store, it lists the fail points. ACTION is crash, pause, fail, sleep(MS) or off.\n" +
+			"  20%fail fails 20% of the time, and 3*fail fails three times. The store must be running with --faults.",
 		example: []string{"failpoint 2", "failpoint 2 after-write-log crash"},
 		run:     runFailPoint,
 	}
@@ -38,7 +38,7 @@ func runFailPoint(ctx context.Context, s *Shell, in input) (result, error) {
 	store := ids[0]
 	switch len(in.args) {
 	case 2:
-		return nil, errors.New("name an action, too: crash, pause, fail, sleep(MS) or off")
+		return nil, errors.New("missing action: use crash, pause, fail, sleep(MS) or off")
 	case 3:
 		name, action := string(in.args[1]), string(in.args[2])
 		return okResult{true}, s.opts.FailPoints.Set(ctx, store, name, action)

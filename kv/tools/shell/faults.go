@@ -71,7 +71,7 @@ type fault struct {
 func faultsOf(s Process) (faults []fault) {
 	switch {
 	case s.PID == 0:
-		faults = append(faults, fault{cluster.Disconnected, "its process doesn't run", "restart"})
+		faults = append(faults, fault{cluster.Disconnected, "its process isn't running", "restart"})
 	case s.State == "paused":
 		faults = append(faults, fault{cluster.Disconnected, "its process is paused", "resume"})
 	}

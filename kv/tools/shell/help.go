@@ -55,7 +55,7 @@ func (all table) overview() string {
 		lines := screen.Wrap(names, screen.DefaultColumns, "  ")
 		b.WriteString(group[0].heading + ":\n" + joinLines(lines...) + "\n")
 	}
-	return b.String() + "\nhelp put describes one command, and help all has a line for each.\n" +
+	return b.String() + "\nType help put for details of one command, or help all for a line on each.\n" +
 		"Keys and values may be \"quoted\"; \\xNN is the byte NN."
 }
 

@@ -37,7 +37,7 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 	defer signal.Stop(interrupts)
 	defer func() {
 		if s.endSession() != nil {
-			fmt.Fprintln(s.opts.Err, "the open transaction is rolled back: nothing of it is written")
+			fmt.Fprintln(s.opts.Err, "the open transaction was rolled back: nothing was written")
 		}
 	}()
 	if !screen.IsTerminal(os.Stdout) {
@@ -162,10 +162,10 @@ func (s *Shell) runTyped(session context.Context, line string) (quit bool) {
 	case errors.Is(err, errQuit), session.Err() != nil: // the caller reports why the session ended
 		return true
 	case errors.Is(err, client.ErrUndetermined) && ctx.Err() != nil:
-		fmt.Fprintln(s.opts.Err, "stopped, but the write is undetermined: it may still take effect")
+		fmt.Fprintln(s.opts.Err, "stopped, but the outcome is undetermined: the write may still take effect")
 	case err != nil && errors.Is(ctx.Err(), context.Canceled):
 		// An order to the scheduler, or an SQL statement, can outlive the command too.
-		fmt.Fprintln(s.opts.Err, "stopped waiting; the cluster may still finish what it has begun")
+		fmt.Fprintln(s.opts.Err, "stopped waiting; the cluster may still finish what it started")
 	case err != nil:
 		fmt.Fprintln(s.opts.Err, "error:", err)
 	case time.Since(start) > time.Second:

@@ -75,10 +75,10 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 		skipping = inTransaction && !endsTransaction
 		switch {
 		case skipping:
-			fmt.Fprintf(s.opts.Err, "line %d: the transaction is rolled back; skipping to its commit or rollback\n",
+			fmt.Fprintf(s.opts.Err, "line %d: the transaction was rolled back; skipping to its commit or rollback\n",
 				lineNumber)
 		case s.txn != nil: // the line was a commit or a rollback with wrong arguments
-			fmt.Fprintf(s.opts.Err, "line %d: the transaction is rolled back\n", lineNumber)
+			fmt.Fprintf(s.opts.Err, "line %d: the transaction was rolled back\n", lineNumber)
 		}
 		s.rollback()
 	}

@@ -99,7 +99,7 @@ func processCommands(p Processes) []command {
 	commands := []command{
 		{
 			name:  "status",
-			short: "show the stores, who leads, and all problems",
+			short: "show the stores, leaders and all problems",
 			run: func(ctx context.Context, s *Shell, _ input) (result, error) {
 				stores := p.List(ctx)
 				t := processTable(stores)
@@ -112,14 +112,14 @@ func processCommands(p Processes) []command {
 			name:    "kill",
 			short:   "kill a store, as kill -9 does",
 			example: []string{"kill 2"},
-			long:    "Acknowledged writes are on the disks of a majority of the stores, so nothing is lost.",
+			long:    "Acknowledged writes are on disk on a majority of the stores, so nothing is lost.",
 			run:     withoutContext(kill),
 		}),
 		withStoreArg(command{name: "restart", short: "start a store again", run: onStore(p.Restart)}),
 		withStoreArg(command{
 			name:  "pause",
 			short: "pause a store, as SIGSTOP does",
-			long:  "A leader that is resumed still believes that it leads, until it hears from the others.",
+			long:  "A resumed leader still believes it is the leader until it hears from the others.",
 			run:   withoutContext(p.Pause),
 		}),
 		withStoreArg(command{name: "resume", short: "resume a paused store", run: withoutContext(p.Resume)}),
@@ -128,7 +128,7 @@ func processCommands(p Processes) []command {
 			args:      "N",
 			min:       1,
 			max:       1,
-			short:     "write the key fill N times, to fill the log",
+			short:     "write the key \"fill\" N times to fill the log",
 			example:   []string{"fill 500"},
 			unlimited: true,
 			run:       runFill,
@@ -159,7 +159,7 @@ func processCommands(p Processes) []command {
 		withStoreArg(command{
 			name:  "partition",
 			short: "partition a store from the others",
-			long:  "Messages between it and the other stores are lost. Clients still reach it.",
+			long:  "Messages between it and the other stores are dropped. Clients can still reach it.",
 			run:   onStore(p.Cut),
 		}),
 		command{
@@ -167,7 +167,7 @@ func processCommands(p Processes) []command {
 			args:    "[STORE]",
 			max:     1,
 			choices: ids,
-			short:   "end the partition of a store, or of all",
+			short:   "reconnect one partitioned store, or all",
 			run:     runHeal(p),
 		},
 		withStoreArg(command{name: "leader", short: "transfer leadership to a store", run: onStore(p.TransferLeader)}),
@@ -186,7 +186,7 @@ func HealthOf(ctx context.Context, ask func(context.Context) (scheduler.Health, 
 	health, err := ask(ctx)
 	if err != nil {
 		return scheduler.Health{
-			{Kind: cluster.NoScheduler, Critical: true, What: "the scheduler doesn't respond", Remedy: "start it"},
+			{Kind: cluster.NoScheduler, Critical: true, What: "the scheduler isn't responding", Remedy: "start it"},
 		}
 	}
 	return health
@@ -322,7 +322,7 @@ func leaderNote(leaders map[uint64]ProcessRegion) string {
 	}
 	slices.Sort(ids)
 	if len(ids) > few {
-		return fmt.Sprintf("(%d regions: regions lists them)", len(ids))
+		return fmt.Sprintf("(%d regions: run regions for a list)", len(ids))
 	}
 	var notes []string
 	for _, id := range ids {
@@ -333,7 +333,7 @@ func leaderNote(leaders map[uint64]ProcessRegion) string {
 		}
 	}
 	if len(notes) == 0 {
-		return "(no store responds)"
+		return "(no store is responding)"
 	}
 	return "(" + strings.Join(notes, "; ") + ")"
 }

@@ -32,29 +32,30 @@ func regionCommands() []command {
 			short: "list regions: keys, size, stores, leader",
 			run:   runRegions,
 		},
-		{name: "region", args: "KEY", min: 1, max: 1, short: "show the region of a key", run: runRegion},
+		{name: "region", args: "KEY", min: 1, max: 1, short: "show the region containing a key", run: runRegion},
 		{
 			name:    "split",
 			args:    "KEY...",
 			min:     1,
 			max:     -1,
-			short:   "split regions, so that each key begins one",
+			short:   "split regions so that each key starts one",
 			example: []string{"split g p"},
 			run:     runSplit,
 		},
 		{
-			name:    "merge",
-			args:    "[REGION] TARGET",
-			min:     1,
-			max:     2,
-			short:   "merge a region into its left neighbour, the target",
-			long:    "First its replicas move to the stores of the target.\nA target alone takes over the next region.",
+			name:  "merge",
+			args:  "[REGION] TARGET",
+			min:   1,
+			max:   2,
+			short: "merge a region into its left neighbour, the target",
+			long: "Its replicas first move to the target's stores.\n" +
+				"Without REGION, the target takes over the next region.",
 			example: []string{"merge 7 1"},
 			run:     runMerge,
 		},
-		onRegion("transfer", "transfer the leadership of a region to a store", Regions.TransferLeader),
+		onRegion("transfer", "transfer a region's leadership to a store", Regions.TransferLeader),
 		onRegion("add-peer", "add a replica of a region on a store", Regions.AddPeer),
-		onRegion("remove-peer", "remove the replica of a region from a store", Regions.RemovePeer),
+		onRegion("remove-peer", "remove a region's replica from a store", Regions.RemovePeer),
 		{
 			name:    "move",
 			args:    "REGION FROM TO",
@@ -70,7 +71,7 @@ func regionCommands() []command {
 			min:     1,
 			max:     1,
 			short:   "compare the data of a region's replicas",
-			long:    "Each replica computes a checksum at the same index of the log.",
+			long:    "Each replica computes a checksum at the same log index.",
 			example: []string{"check 1"},
 			run:     runCheck,
 		},
@@ -107,7 +108,7 @@ func runMerge(ctx context.Context, s *Shell, in input) (result, error) {
 		}
 		i := slices.IndexFunc(all, func(r scheduler.RegionInfo) bool { return r.Region.ID == ids[0] })
 		if i < 0 || i == len(all)-1 {
-			return nil, fmt.Errorf("regions lists no region after region %d: name both regions", ids[0])
+			return nil, fmt.Errorf("no region is listed after region %d: specify both regions", ids[0])
 		}
 		ids = []uint64{all[i+1].Region.ID, ids[0]}
 	}
@@ -128,7 +129,7 @@ func runCheck(ctx context.Context, s *Shell, in input) (result, error) {
 		return nil, err
 	}
 	agreed, err := s.opts.Regions.Check(ctx, ids[0])
-	text := fmt.Sprintf("all replicas have the checksum %s at index %d", agreed.Sum, agreed.Index)
+	text := fmt.Sprintf("all replicas have checksum %s at index %d", agreed.Sum, agreed.Index)
 	return report{text, object{"checksum": agreed.Sum, "index": agreed.Index}}, err
 }
 
@@ -136,7 +137,7 @@ func parseIDs(words [][]byte) (ids []uint64, err error) {
 	for _, word := range words {
 		id, err := strconv.ParseUint(string(word), 10, 64)
 		if err != nil {
-			return nil, fmt.Errorf("%s is not the id of a region or a store: see regions and stores", truncate(word))
+			return nil, fmt.Errorf("%s is not a region id or store id: see regions and stores", truncate(word))
 		}
 		ids = append(ids, id)
 	}
@@ -181,9 +182,9 @@ func runSplit(ctx context.Context, s *Shell, in input) (result, error) {
 	case err != nil:
 		return nil, err
 	case percentDone < 100:
-		return nil, fmt.Errorf("only %d %% of the keys begin a region now: try again", percentDone)
+		return nil, fmt.Errorf("only %d%% of the keys start a region so far: try again", percentDone)
 	case len(created) == 0:
-		return report{"(each key begins a region already)", object{"new_regions": list(created)}}, nil
+		return report{"(each key already starts a region)", object{"new_regions": list(created)}}, nil
 	}
 	return report{"new regions: " + strings.Trim(fmt.Sprint(created), "[]"), object{"new_regions": created}}, nil
 }
@@ -220,7 +221,7 @@ func runRegion(ctx context.Context, s *Shell, in input) (result, error) {
 		return nil, err
 	}
 	if !ok {
-		return nil, errors.New("the scheduler knows no region for this key at present")
+		return nil, errors.New("the scheduler currently has no region for this key")
 	}
 	return s.regionTable(ctx, api, []scheduler.RegionInfo{info})
 }

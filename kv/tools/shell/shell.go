@@ -126,7 +126,7 @@ func (s *Shell) Run(ctx context.Context, words []Word) error {
 		return err
 	}
 	if s.txn != nil && c.raw {
-		return fmt.Errorf("%s works on raw pairs: end the transaction first, with commit or rollback", c.name)
+		return fmt.Errorf("%s works on raw pairs: commit or roll back the transaction first", c.name)
 	}
 	if !c.unlimited {
 		var cancel context.CancelFunc

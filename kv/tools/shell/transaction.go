@@ -26,37 +26,37 @@ type Transactions interface {
 var errNoTransaction = errors.New("there is no transaction: type begin first")
 
 // errUnfinished is the error of a script that ends before its transaction does.
-var errUnfinished = errors.New("the input ends inside a transaction, so nothing of it is written: " +
-	"give begin and commit in one script, or type them at the prompt")
+var errUnfinished = errors.New("the input ended inside a transaction, so none of it was written: put begin and " +
+	"commit in the same script, or type them at the prompt")
 
 func transactionCommands() []command {
 	return []command{
 		{
 			name:  "begin",
 			short: "start a transaction",
-			long: "get, put, delete, scan and lock then belong to it, until commit or rollback. " +
-				"It reads the keys as they were at begin.\n" +
-				"  Transactions have data of their own: outside of one, get and put use raw pairs.",
+			long: "get, put, delete, scan and lock are then part of it until commit or rollback. It reads keys as " +
+				"they were at begin.\n  Transactional data is separate: outside a transaction, get and put use " +
+				"raw pairs.",
 			run: runBegin,
 		},
 		{
 			name:  "commit",
-			short: "make all writes of the transaction visible",
+			short: "make all the transaction's writes visible",
 			flags: []flag{{
 				name:  "die-after",
 				value: "PHASE",
-				short: "stop as a killed client does: after prewrite, or after primary",
+				short: "stop like a killed client: after prewrite or after primary",
 			}},
 			run: runCommit,
 		},
-		{name: "rollback", short: "end the transaction without a change", run: runRollback},
+		{name: "rollback", short: "end the transaction and discard its changes", run: runRollback},
 		{
 			name:  "lock",
 			args:  "KEY...",
 			min:   1,
 			max:   -1,
 			short: "lock keys until the transaction ends",
-			long:  "Other transactions that lock or write them wait. get then returns the newest value.",
+			long:  "Other transactions must wait to lock or write them. get then returns the newest value.",
 			run:   runLock,
 		},
 		{
@@ -74,7 +74,7 @@ func transactionCommands() []command {
 
 func runBegin(ctx context.Context, s *Shell, _ input) (result, error) {
 	if s.txn != nil {
-		return nil, fmt.Errorf("transaction %s has not ended: type commit or rollback", formatTS(s.txn.StartTS()))
+		return nil, fmt.Errorf("transaction %s is still open: type commit or rollback", formatTS(s.txn.StartTS()))
 	}
 	var err error
 	if s.txn, err = s.opts.Transactions.Begin(ctx); err != nil {
@@ -104,7 +104,7 @@ func (s *Shell) commitAndDie(ctx context.Context, phase string) (result, error) 
 	case "prewrite": // as set above
 	case "primary":
 		after = client.AfterPrimary
-		text = "died after the commit of the primary: other keys stay locked until another client commits them"
+		text = "died after committing the primary: other keys stay locked until another client commits them"
 	default:
 		return nil, fmt.Errorf("--die-after %s: use prewrite or primary", truncate([]byte(phase)))
 	}
@@ -145,7 +145,7 @@ func runLock(ctx context.Context, s *Shell, in input) (result, error) {
 	}
 	if err := s.txn.LockKeys(ctx, in.args...); err != nil {
 		s.rollback()
-		return nil, fmt.Errorf("the transaction is rolled back: %w", explain(err))
+		return nil, fmt.Errorf("the transaction was rolled back: %w", explain(err))
 	}
 	return okResult{true}, nil
 }
@@ -160,16 +160,16 @@ func explain(err error) error {
 		// The transaction may have committed, so don't explain the wrapped cause as a failure.
 		return err
 	case errors.As(err, &gone), errors.As(err, &conflict) && conflict.Reason == txn.SelfRolledBack:
-		return errors.New("the transaction took too long, and another client has rolled it back: begin again")
+		return errors.New("the transaction took too long, and another client rolled it back: begin again")
 	case errors.As(err, &conflict) && conflict.ConflictCommitTS == 0:
 		return fmt.Errorf("conflict: transaction %s has locked %s; nothing was written: begin again",
 			formatTS(conflict.ConflictStartTS), truncate(conflict.Key))
 	case errors.As(err, &conflict):
-		return fmt.Errorf("conflict: another transaction has committed %s at %s, after this one began; "+
-			"nothing was written: begin again",
+		return fmt.Errorf("conflict: another transaction committed %s at %s, after this one began; nothing was "+
+			"written: begin again",
 			truncate(conflict.Key), formatTS(conflict.ConflictCommitTS))
 	case errors.As(err, &locked):
-		return fmt.Errorf("transaction %s has locked %s and didn't end in time",
+		return fmt.Errorf("transaction %s locked %s and didn't finish in time",
 			formatTS(locked.Lock.StartTS), truncate(locked.Key))
 	case errors.Is(err, client.ErrDeadlock):
 		return fmt.Errorf("%w: begin again", err)
@@ -191,7 +191,7 @@ func (t transactional) Get(ctx context.Context, key []byte) (value []byte, found
 
 func (t transactional) PutTTL(_ context.Context, key, value []byte, ttl time.Duration) error {
 	if ttl > 0 {
-		return errors.New("a transaction has no --ttl")
+		return errors.New("transactions don't support --ttl")
 	}
 	return t.txn.Set(key, value)
 }

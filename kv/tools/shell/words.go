@@ -78,7 +78,7 @@ func parseWord(line string, start int) (word Word, next int, err error) {
 		i++
 	}
 	if quote != 0 {
-		return Word{}, 0, fmt.Errorf("column %d: the quote %c is not closed", opened+1, quote)
+		return Word{}, 0, fmt.Errorf("column %d: unclosed quote %c", opened+1, quote)
 	}
 	word.Text = text.String()
 	return word, i, nil

@@ -51,7 +51,7 @@ func (s *session) start(st statement) {
 		if connectionBroke && s.conn != nil {
 			_ = s.conn.Close()
 			s.conn = nil
-			err = fmt.Errorf("%w: this session and its transaction have ended, the next statement begins a new one",
+			err = fmt.Errorf("%w: this session and its transaction have ended; the next statement starts a new one",
 				err)
 		}
 		running <- outcome{text, err}

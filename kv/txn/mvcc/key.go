@@ -38,7 +38,7 @@ func NewBound(user []byte) Key {
 func (k Key) User() ([]byte, error) {
 	user, rest, err := memcomparable.Decode(k)
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%d bytes too many", len(rest))
+		err = fmt.Errorf("%d trailing bytes", len(rest))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: stored key %x: %v", engine.ErrCorrupt, []byte(k), err)

@@ -101,7 +101,7 @@ func (r *Reader) Value(key Key, v Version) ([]byte, error) {
 func (r *Reader) LongValue(key Key, startTS uint64) ([]byte, error) {
 	value, err := r.snapshot.Get(engine.Default, key.At(startTS))
 	if errors.Is(err, engine.ErrNotFound) {
-		return nil, fmt.Errorf("%w: key %x has no value of transaction %d", engine.ErrCorrupt, []byte(key), startTS)
+		return nil, fmt.Errorf("%w: key %x has no value from transaction %d", engine.ErrCorrupt, []byte(key), startTS)
 	}
 	return value, err
 }

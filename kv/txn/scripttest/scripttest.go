@@ -207,7 +207,7 @@ func (s *Store) Do(line string) string {
 }
 
 // NotIdempotent ends the result of a command that changes the store when it is repeated.
-const NotIdempotent = ", but it changes something when it arrives again"
+const NotIdempotent = ", but repeating it changes the store"
 
 // evaluate runs a command on a snapshot. It returns the batch without writing it.
 func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err error) {

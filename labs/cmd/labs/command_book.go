@@ -34,7 +34,7 @@ With --export, write it as static files instead: they need no server and no netw
 			if err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.ErrOrStderr(), "Building the book, which takes a few seconds.")
+			fmt.Fprintln(cmd.ErrOrStderr(), "Building the book. This takes a few seconds.")
 			files, err := here.Pages()
 			if err != nil {
 				return err
@@ -57,13 +57,13 @@ With --export, write it as static files instead: they need no server and no netw
 			return serveBook(cmd, here, pages, address)
 		},
 	}
-	command.Flags().StringVar(&address, "addr", "127.0.0.1:8080", "address to serve at; port 0 takes a free one")
+	command.Flags().StringVar(&address, "addr", "127.0.0.1:8080", "address to listen on; port 0 picks a free port")
 	command.Flags().StringVar(&export, "export", "", "write static files to this directory")
 	register(command)
 }
 
 // compilingModule explains the wait for a module of package wasm.
-const compilingModule = "Compiling the scenes for the browser, for “Take over”. The first time takes a minute."
+const compilingModule = "Compiling the scenes so you can “Take over” in the browser. The first time takes a minute."
 
 // bookModule builds the module of the book. The book's scenes run on the reference, also in a
 // workspace.

@@ -75,7 +75,7 @@ func searchBugs(
 			fmt.Fprintf(out, "NOT FOUND in %.0f s\n", result.CPU.Seconds())
 			missed = errSilent
 		default:
-			fmt.Fprintf(out, "found by seed %s in %.1f s\n", cmp.Or(result.Seed, "?"), result.CPU.Seconds())
+			fmt.Fprintf(out, "found with seed %s in %.1f s\n", cmp.Or(result.Seed, "?"), result.CPU.Seconds())
 			if verbose {
 				fmt.Fprintln(out, result.Message)
 			}

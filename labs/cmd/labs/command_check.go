@@ -21,7 +21,7 @@ import (
 func init() {
 	register(&cobra.Command{
 		Use: "check", Args: cobra.NoArgs,
-		Short: "Check that the course and the guide fit the code",
+		Short: "Check that the course and guide match the code",
 		Long: `Check everything that refers to the code, without running it: each mutant, variant, known bug and
 starter compiles, the table of stages fits the tests, and the names and files in pages and comments
 exist.
@@ -50,11 +50,11 @@ func runCheck(cmd *cobra.Command, _ []string) error {
 		fmt.Fprintln(out, problem)
 	}
 	if len(problems) > 0 {
-		fmt.Fprintf(out, "\n%d problem(s). A name that belongs to another project goes into %s.\n",
+		fmt.Fprintf(out, "\n%d problem(s). If a name belongs to another project, add it to %s.\n",
 			len(problems), xref.ForeignFile)
 		return errSilent
 	}
-	fmt.Fprintln(out, "The course and the guide fit the code.")
+	fmt.Fprintln(out, "The course and guide match the code.")
 	return nil
 }
 
@@ -66,7 +66,7 @@ func readClone() (xref.Tree, error) {
 		return xref.Tree{}, err
 	}
 	if here.Student {
-		return xref.Tree{}, errors.New("this command is for the authors of the course: run it in a clone of TinyKV")
+		return xref.Tree{}, errors.New("this command is for course authors: run it in a clone of TinyKV")
 	}
 	files, err := overlay.ReadWithModules(here.Root)
 	return xref.Tree{Root: here.Root, Files: files, Stages: course.Stages()}, err

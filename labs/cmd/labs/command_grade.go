@@ -80,7 +80,7 @@ doc/reference/grading.md says what the grader prevents, and when you need a cont
 	command.Flags().StringSliceVar(&words, "stages", nil, "stages or projects to grade (default all)")
 	command.Flags().StringSliceVar(&packs, "hidden", nil, "directory of a hidden `pack`")
 	command.Flags().DurationVar(&limit, "time-limit", defaultTimeout,
-		"end the run after this `time`, and write the results so far; 0: no limit")
+		"stop after this `time` and write the results so far; 0 means no limit")
 	register(command)
 }
 
@@ -156,8 +156,8 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	}
 	progress.Finish(r)
 	if r.Interrupted && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		notices = append(notices, fmt.Sprintf("the run reached its time limit of %v, and the tests that did not run "+
-			"earned nothing: raise --time-limit if the machine was slow", job.limit))
+		notices = append(notices, fmt.Sprintf("the run reached its time limit of %v, and tests that did not run "+
+			"earned no points: raise --time-limit if the machine was slow", job.limit))
 	}
 	r.Notices = append(r.Notices, notices...)
 	return r, cmp.Or(progress.Summary(r), job.flags.writeReports(r))

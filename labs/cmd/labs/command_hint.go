@@ -53,7 +53,7 @@ func showHint(w io.Writer, here *workspace.Tree, word string, tier int) error {
 		if _, err := course.Select(id); err != nil {
 			return err
 		}
-		return fmt.Errorf("%q selects several stages: name one, as in make hint STAGE=1a", id)
+		return fmt.Errorf("%q matches several stages: choose one, as in make hint STAGE=1a", id)
 	}
 	if tier < 0 || tier > hint.MaxTiers {
 		return fmt.Errorf("TIER=%d: use 1 for the nudge, 2 for the idea, 3 for the approach", tier)
@@ -78,9 +78,9 @@ func showHint(w io.Writer, here *workspace.Tree, word string, tier int) error {
 		}
 	}
 	if found, ok := findWalkthrough(all.walkthroughs, name); ok {
-		return printMarkdown(w, fmt.Sprintf("## The walkthrough of `%s`\n\n%s\n", found.Function.Name, found.Text))
+		return printMarkdown(w, fmt.Sprintf("## Walkthrough of `%s`\n\n%s\n", found.Function.Name, found.Text))
 	}
-	return fmt.Errorf("stage %s has no hint %s: make hint STAGE=%s lists all", stage.ID, word, stage.ID)
+	return fmt.Errorf("stage %s has no hint %s: run make hint STAGE=%s for a list", stage.ID, word, stage.ID)
 }
 
 // findWalkthrough returns the walkthrough of the named function. A method may be named without its
@@ -164,7 +164,7 @@ func seenTiers(h hint.Hint, seen int) string {
 // prints all tiers that the student has seen, or else the first.
 func showTiers(w io.Writer, root string, words hint.Language, h hint.Hint, seen hint.Seen, tier int) error {
 	if tier > len(h.Tiers) {
-		return fmt.Errorf("hint %s has %d tiers: make hint STAGE=%s lists the walkthroughs, which have the steps",
+		return fmt.Errorf("hint %s has %d tiers: make hint STAGE=%s lists the walkthroughs, which give the steps",
 			h.ID(), len(h.Tiers), h.Stage)
 	}
 	first, last := tier, tier

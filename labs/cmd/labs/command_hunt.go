@@ -55,7 +55,7 @@ func huntCommand() *cobra.Command {
 	var seed uint64
 	command := &cobra.Command{
 		Use:   "hunt [STAGE]",
-		Short: "Find and fix a bug in the reference, from a failing run",
+		Short: "Find and fix a bug in the reference, given a failing run",
 		Long: `Plant a bug in the reference's code of a stage that you have finished, and show one run that
 fails. The code is in a scratch copy, ` + workspace.ScratchDir + `, where all commands work; yours is not touched.
 A new hunt replaces that copy, and asks first if you have changed it. A project (2) selects one of
@@ -77,14 +77,14 @@ none. The exit status is 1 while a test fails after your fix.`,
 			out := cmd.OutOrStdout()
 			switch {
 			case answer && (h == nil || len(args) > 0):
-				return errors.New("only a hunt that has begun has an answer: run make hunt STAGE=... first, " +
-					"and then make hunt ANSWER=1")
+				return errors.New("there is an answer only once a hunt has started: run make hunt STAGE=... first, " +
+					"then make hunt ANSWER=1")
 			case answer:
 				return h.printAnswer(out)
 			case h != nil && len(args) == 0:
 				return h.check(cmd.Context(), out)
 			case h != nil && h.scratch.Root == here.Root:
-				return errors.New("a new hunt replaces this copy: run cd ../.. and begin it in your workspace")
+				return errors.New("a new hunt would replace this copy: run cd ../.. and start it from your workspace")
 			}
 			const question = "A new hunt removes your changes in " + workspace.ScratchDir + ". Begin it?"
 			if here.ScratchHasWork(cmd.Context()) && !yes && !confirmed(cmd, question) {
@@ -96,8 +96,8 @@ none. The exit status is 1 while a test fails after your fix.`,
 			return beginHunt(cmd.Context(), cmd.OutOrStdout(), here, stages, seed)
 		},
 	}
-	command.Flags().BoolVar(&answer, "answer", false, "give up, and show the bug")
-	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	command.Flags().BoolVar(&answer, "answer", false, "give up and show the bug")
+	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	command.Flags().Uint64Var(&seed, "seed", 0, "the same seed and stage give the same bug")
 	return command
 }
@@ -109,7 +109,7 @@ func findHunt(here *workspace.Tree) (*hunt, error) {
 		var h hunt
 		found, err := jsonfile.Read(filepath.Join(root, huntFile), &h)
 		if err != nil {
-			return nil, fmt.Errorf("%w: remove %s, and begin a new hunt", err, root)
+			return nil, fmt.Errorf("%w: remove %s and start a new hunt", err, root)
 		}
 		if found {
 			h.stage, _ = course.ByID(h.Stage)
@@ -133,7 +133,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 		return here.Student && !solved
 	})
 	if len(finished) == 0 {
-		return fmt.Errorf("a hunt shows the reference's solution, so finish the stage first: make project%s",
+		return fmt.Errorf("a hunt reveals the reference solution, so finish the stage first: make project%s",
 			stages[0].ID)
 	}
 
@@ -150,7 +150,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 	}
 	random.Shuffle(len(mistakes), func(i, j int) { mistakes[i], mistakes[j] = mistakes[j], mistakes[i] })
 	mistakes = mistakes[:min(len(mistakes), huntTries)]
-	fmt.Fprintf(out, "Planting a bug in stage %s (seed %d), and looking for a run that fails ...\n",
+	fmt.Fprintf(out, "Planting a bug in stage %s (seed %d) and looking for a failing run ...\n",
 		h.stage.ID, seed)
 	if h.scratch, err = here.Scratch(h.stage); err != nil {
 		return err
@@ -179,7 +179,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 		h.printRun(out, failed)
 		return nil
 	}
-	return fmt.Errorf("no test of stage %s fails for its planted bugs: try another stage", h.stage.ID)
+	return fmt.Errorf("no test in stage %s fails on the planted bugs: try another stage", h.stage.ID)
 }
 
 // save records the planted mistake and the test that fails for it, and commits the scratch copy.
@@ -258,13 +258,13 @@ func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 	}
 	message := report.Shorten(strings.TrimSpace(failed.Message), report.ScreenLines-huntLines)
 	var steps strings.Builder
-	fmt.Fprintf(&steps, "\nThe bug is in %s of a scratch copy, which has the reference's code, not yours.\n",
+	fmt.Fprintf(&steps, "\nThe bug is in %s in a scratch copy, which has the reference code, not yours.\n",
 		strings.Join(h.stage.Files(), " or "))
-	fmt.Fprintf(&steps, "It can be in any function there, including the given ones.\n")
+	fmt.Fprintf(&steps, "It may be in any function there, including the given ones.\n")
 	fmt.Fprintf(&steps, "  go there first     cd %s\n", h.scratch.Root)
 	fmt.Fprintf(&steps, "  replay the run     %s\n", replay)
 	fmt.Fprintf(&steps, "  check your fix     make hunt\n")
-	fmt.Fprintf(&steps, "  a hint             make project%s    (names other tests that fail)\n", h.Stage)
+	fmt.Fprintf(&steps, "  get a hint         make project%s    (lists other failing tests)\n", h.Stage)
 	fmt.Fprintf(&steps, "  give up            make hunt ANSWER=1\n")
 	message = report.OnScreen(out, message, report.Rows(out, steps.String())+report.PromptLines)
 	fmt.Fprintf(out, "\n%s %s: %s\n\n%s\n%s", h.Stage, failed.Test, failed.Outcome, message, steps.String())
@@ -285,7 +285,7 @@ func (h *hunt) check(ctx context.Context, out io.Writer) error {
 	}
 	if failed == nil {
 		fmt.Fprintf(out,
-			"Fixed: all tests of stage %s pass. For another hunt, run make hunt STAGE=%s in your workspace.\n\n",
+			"Fixed: all tests in stage %s pass. For another hunt, run make hunt STAGE=%s in your workspace.\n\n",
 			h.Stage, h.Stage)
 		return h.printAnswer(out)
 	}
@@ -307,7 +307,7 @@ func (h *hunt) printAnswer(out io.Writer) error {
 	}
 	i := slices.IndexFunc(mistakes, func(e mutant.Entry) bool { return hashOf(e) == h.Mistake })
 	if i < 0 {
-		return fmt.Errorf("%s names no bug of this stage: begin a new hunt", huntFile)
+		return fmt.Errorf("%s doesn't match any bug in this stage: start a new hunt", huntFile)
 	}
 	fmt.Fprintf(out, "The bug: %s.\nIts consequence: %s.\n", mistakes[i].Bug, mistakes[i].Consequence)
 	for _, edit := range mistakes[i].Edits {

@@ -89,8 +89,8 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 	command.Flags().StringVar(&tests, "run", "",
 		"run only the tests whose names begin with this `prefix`, such as TestGenerated")
 	command.Flags().BoolVar(&allTests, "all", false,
-		"run all tests against each entry, and list those that fail for none")
-	command.Flags().IntVar(&jobs, "jobs", 2, "programs to build and test at a time")
+		"run all tests against each entry, and list tests that never fail")
+	command.Flags().IntVar(&jobs, "jobs", 2, "number of programs to build and test at a time")
 	command.Flags().StringVar(&jsonFile, "json", "", "write the results to this `file`")
 	return command
 }
@@ -131,7 +131,7 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 		ranEverything := c.allTests && c.only == "" && len(entries) > 0
 		unused := mutant.UnusedTests(s, results)
 		if ranEverything && len(unused) > 0 {
-			fmt.Fprintf(c.cmd.OutOrStdout(), "tests of %s that fail for none: %s\n", s.ID, strings.Join(unused, ", "))
+			fmt.Fprintf(c.cmd.OutOrStdout(), "tests in %s that never failed: %s\n", s.ID, strings.Join(unused, ", "))
 		}
 	}
 	if !found && c.only != "" {

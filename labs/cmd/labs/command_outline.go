@@ -39,7 +39,7 @@ gets, or without one the sizes of all stages.`,
 				return printSizes(cmd.OutOrStdout(), reference, stages, len(args) > 0)
 			}
 			if len(stages) != 1 {
-				return fmt.Errorf("name one stage, as in make outline STAGE=%s", stages[0].ID)
+				return fmt.Errorf("specify one stage, as in make outline STAGE=%s", stages[0].ID)
 			}
 			return addOutline(cmd.OutOrStdout(), here.Root, reference, stages[0])
 		},
@@ -63,14 +63,14 @@ func addOutline(out io.Writer, root string, reference overlay.Files, s course.St
 		fmt.Fprintln(out, "added", f)
 	}
 	for _, f := range outline.Skipped {
-		fmt.Fprintf(out, "left out %s: your code has a name that it needs\n", f.Name)
+		fmt.Fprintf(out, "skipped %s: your code already uses a name it needs\n", f.Name)
 	}
 	if len(outline.Added) == 0 {
-		fmt.Fprintf(out, "Nothing to add: you have the outline of stage %s.\n", s.ID)
+		fmt.Fprintf(out, "Nothing to add: you already have stage %s's outline.\n", s.ID)
 	} else {
 		fmt.Fprintln(out,
-			"Your code is unchanged, and no test needs these helpers: write and call those that you want, "+
-				"and delete the others.")
+			"Your code is unchanged, and no test needs these helpers: implement and call the ones you want, and "+
+				"delete the rest.")
 	}
 	return nil
 }
@@ -132,7 +132,7 @@ func printNamesByRole(out io.Writer, names map[starter.Role][]string) {
 	titles := []string{
 		starter.Given:    "given",
 		starter.Entry:    "entry points",
-		starter.Uncalled: "stubs that only the stage calls",
+		starter.Uncalled: "stubs called only by the stage",
 		starter.Helper:   "helpers",
 	}
 	for role, title := range titles {

@@ -37,7 +37,7 @@ The file describes your code as it is now. Run the command again after changes.
 				return fmt.Errorf("there is no stage %q", id)
 			}
 			if current && id != "" {
-				return fmt.Errorf("name the stage %s or use --current, but not both", id)
+				return fmt.Errorf("specify either stage %s or --current, not both", id)
 			}
 			here, err := workspace.Find(".")
 			if err != nil {
@@ -60,9 +60,9 @@ The file describes your code as it is now. Run the command again after changes.
 		},
 	}
 	command.Flags().BoolVar(&current, "current", false,
-		"use your finished stages, and the last one that is begun and not finished")
+		"use your finished stages, plus the last one that is started but unfinished")
 	command.Flags().StringVar(&idle, "idle", "",
-		"the `stages` or projects that the program doesn't run, as in '1a 6': they aren't named as yours")
+		"the `stages` or projects that the program doesn't run, as in '1a 6'; they aren't listed as yours")
 	return command
 }
 
@@ -70,7 +70,7 @@ The file describes your code as it is now. Run the command again after changes.
 // doesn't run the stages whose ids begin with one of the words in idle.
 func whose(own []course.Stage, idle ...string) string {
 	if len(own) == 0 {
-		return "All code is the reference's: a stage is yours when all its functions are written."
+		return "Only reference code is used: a stage is yours once you write all its functions."
 	}
 	var running []string
 	for _, s := range own {
@@ -79,7 +79,7 @@ func whose(own []course.Stage, idle ...string) string {
 		}
 	}
 	if len(running) == 0 {
-		return "This command runs none of your stages. All code that runs is the reference's."
+		return "This command doesn't run any of your stages, only reference code."
 	}
-	return fmt.Sprintf("Your code: %s. The rest is the reference's.", strings.Join(running, ", "))
+	return fmt.Sprintf("Your code: %s. The rest is reference code.", strings.Join(running, ", "))
 }

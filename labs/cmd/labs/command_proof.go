@@ -34,7 +34,7 @@ the commands in the handouts work. go doc ./labs/internal/proof lists the checks
 			}
 			for _, s := range stages {
 				if !reference.Has(s.Handout) {
-					return fmt.Errorf("git doesn't track %s: write the stage's files, and git add them", s.Handout)
+					return fmt.Errorf("git isn't tracking %s: write the stage's files and git add them", s.Handout)
 				}
 			}
 			out := cmd.OutOrStdout()
@@ -65,7 +65,8 @@ the commands in the handouts work. go doc ./labs/internal/proof lists the checks
 		},
 	}
 	command.Flags().StringSliceVar(&only, "only", nil, "run only these checks")
-	command.Flags().BoolVar(&guided, "guided", false, "check guided workspaces, as make start GUIDED=1 creates them")
-	command.Flags().DurationVar(&pause, "pause", 0, "type each session of make play also with such pauses, as in 3s")
+	command.Flags().BoolVar(&guided, "guided", false, "check guided workspaces, as created by make start GUIDED=1")
+	command.Flags().DurationVar(&pause, "pause", 0, "also type each make play session with pauses of this length, "+
+		"such as 3s")
 	return command
 }

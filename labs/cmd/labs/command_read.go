@@ -27,7 +27,7 @@ func init() {
 	answers := false
 	command := &cobra.Command{
 		Use:   "read STAGE[.code] | CHAPTER",
-		Short: "Read a handout in the terminal, without answers and hints",
+		Short: "Read a handout in the terminal, without answers or hints",
 		Long: `Read a handout in the terminal. Answers and hints stay hidden until you ask for them.
 With .code, read the given declarations that the stage needs.
 The chapters put, split and transaction prepare you for the stages 2ba, 3bb and 4b.
@@ -65,7 +65,7 @@ otherwise in English. On a terminal the text opens in $PAGER, or in less.`,
 			return page(cmd, text)
 		},
 	}
-	command.Flags().BoolVar(&answers, "answers", false, "show the answers and all hints, too")
+	command.Flags().BoolVar(&answers, "answers", false, "also show the answers and all hints")
 	register(command)
 }
 

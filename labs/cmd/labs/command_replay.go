@@ -30,7 +30,7 @@ func init() { register(replayCommand()) }
 func replayCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "replay [FILE]",
-		Short: "Replay a failed run: a trace, or a failure of make soak",
+		Short: "Replay a failed run: a trace or a make soak failure",
 		Long: `Replay a failed run with the current code, and explain what happened.
 
 A trace is a list of decisions: which node ticks, which message arrives, which node crashes. The
@@ -60,7 +60,7 @@ Without a FILE the command lists the stored runs.`,
 			}
 			err = kept.replay(cmd.Context(), cmd.OutOrStdout(), here)
 			if kept.visualization != "" {
-				fmt.Fprintf(cmd.OutOrStdout(), "visualization of the original run, for a browser: %s\n",
+				fmt.Fprintf(cmd.OutOrStdout(), "visualization of the original run (open in a browser): %s\n",
 					kept.visualization)
 			}
 			return err
@@ -89,7 +89,7 @@ func listRuns(w io.Writer, root string) error {
 		}
 	}
 	if len(all) == 0 {
-		fmt.Fprintln(w, "There are no failed runs. Seeded tests store them in .labs/traces, make soak in .labs/soak.")
+		fmt.Fprintln(w, "No failed runs. Seeded tests save them in .labs/traces; make soak uses .labs/soak.")
 		return nil
 	}
 	slices.SortStableFunc(all, func(a, b file) int { return b.written.Compare(a.written) })
@@ -131,7 +131,7 @@ func readRun(root, file string) (*failedRun, error) {
 		return readFailure(root, file, fields)
 	}
 	if !traceHeader.MatchString(header) {
-		return nil, fmt.Errorf("%s is neither a trace nor a failure of make soak", file)
+		return nil, fmt.Errorf("%s is neither a trace nor a make soak failure file", file)
 	}
 	m := testOfRun.FindStringSubmatch(fields["test"])
 	if m == nil {

@@ -21,7 +21,7 @@ func init() {
 	var f runFlags
 	command := &cobra.Command{
 		Use:   "test [STAGE...]",
-		Short: "Run the graded tests of stages, and show the points",
+		Short: "Run the stages' graded tests and show the points",
 		Long: `Run the graded tests of stages (1a), of all stages that begin with a prefix (2a, or 1 for project
 1), or of the whole course, and show the points.
 
@@ -64,10 +64,10 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 	}
 	f.add(command)
 	command.Flags().StringVar(&f.run, "run", "",
-		"run only these `tests`, with commas between them, or those that match a regular expression")
+		"run only these `tests` (comma-separated), or those matching a regular expression")
 	command.Flags().BoolVar(&f.race, "race", false, "build with the race detector (slower, needs a C compiler)")
 	command.Flags().Uint64Var(&f.seed, "seed", 0, "run seeded tests with this seed")
-	command.Flags().Uint64Var(&f.seeds, "seeds", 0, "run seeded tests with this number of seeds, from --seed on")
+	command.Flags().Uint64Var(&f.seeds, "seeds", 0, "run seeded tests with this many seeds, starting at --seed")
 	register(command)
 }
 
@@ -103,7 +103,7 @@ func printEnding(out io.Writer, here *workspace.Tree, project int) error {
 	fmt.Fprintf(out, "  try to break it    make soak STAGE=%s MINUTES=1    (one cluster, all faults)\n",
 		course.Together.ID)
 	if project == 2 {
-		fmt.Fprintln(out, "\nWe then recommend Raft once more, with your own design: make read STAGE=6a")
+		fmt.Fprintln(out, "\nNext, we suggest redoing Raft with your own design: make read STAGE=6a")
 	}
 	if project == 4 {
 		fmt.Fprintln(out, "  read TiKV's code   make book    (doc/reference/tikv.md)")
@@ -124,7 +124,7 @@ func printNextStage(out io.Writer, here *workspace.Tree, done course.Stage) erro
 	fmt.Fprintf(out, "\n  see it run         %s\n", command)
 	fmt.Fprintf(out, "                     (%q in %s)\n", h.words.SeeItRun, h.file)
 	if done.OffersHunt() {
-		fmt.Fprintf(out, "  hunt a bug         make hunt STAGE=%s    (you get only a run that fails)\n", done.ID)
+		fmt.Fprintf(out, "  hunt a bug         make hunt STAGE=%s    (you get only a failing run)\n", done.ID)
 	}
 
 	later := course.After(course.Stages(), done.ID)

@@ -23,7 +23,7 @@ func init() {
 	short := false
 	command := &cobra.Command{
 		Use:   "scenes STAGE|FILE",
-		Short: "Run the figures of a handout on your code",
+		Short: "Run a handout's figures on your code",
 		Long: `Run the scenes of a stage on your code, and show the first step at which each differs from the
 reference. The command also writes a page on which you can step through them. It compares states and
 answers, not messages. The exit status is 1 if a step differs.
@@ -49,7 +49,7 @@ A FILE is a saved run, a scene of your own, or a script of raft/rafttest/testdat
 			return silentIfExited(err)
 		},
 	}
-	command.Flags().BoolVar(&short, "short", false, "don't compile for the browser, so you can't take over")
+	command.Flags().BoolVar(&short, "short", false, "don't compile for the browser (you won't be able to take over)")
 	register(command)
 }
 

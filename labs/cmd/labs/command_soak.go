@@ -48,7 +48,7 @@ func soakCommand() *cobra.Command {
 	var f soakFlags
 	command := &cobra.Command{
 		Use:   "soak STAGE...",
-		Short: "Run the seeded tests of stages with thousands of seeds",
+		Short: "Run the stages' seeded tests with thousands of seeds",
 		Long: `Run the seeded tests of stages with thousands of seeds. Several stages run one after the other and
 share the time. Each soak begins with seeds that neither the graded tests nor an earlier soak have
 used. The STAGE "all" runs all of your stages together in one cluster, and says what they survived.
@@ -83,13 +83,13 @@ status is 0 if all seeds have run and none failed.`,
 		},
 	}
 	flags := command.Flags()
-	flags.Uint64Var(&f.seeds, "seeds", 1000, "number of seeds for each test")
-	flags.Uint64Var(&f.first, "first", 0, "the first seed (default: the first that has not run yet)")
-	flags.Float64Var(&f.minutes, "minutes", 0, "time for all stages together; then --seeds is unlimited unless set")
-	flags.IntVar(&f.jobs, "jobs", grade.DefaultJobs, "processes at a time")
-	flags.IntVar(&f.failures, "failures", 5, "give up a test after this number of failures")
+	flags.Uint64Var(&f.seeds, "seeds", 1000, "number of seeds per test")
+	flags.Uint64Var(&f.first, "first", 0, "the first seed (default: the first one not yet run)")
+	flags.Float64Var(&f.minutes, "minutes", 0, "total time for all stages; makes --seeds unlimited unless it is set")
+	flags.IntVar(&f.jobs, "jobs", grade.DefaultJobs, "processes to run at once")
+	flags.IntVar(&f.failures, "failures", 5, "give up on a test after this many failures")
 	flags.StringVar(&f.run, "run", "",
-		"run only these `tests`, with commas between them, or those that match a regular expression")
+		"run only these `tests` (comma-separated), or those matching a regular expression")
 	flags.BoolVar(&f.race, "race", false, "build with the race detector (slower, needs a C compiler)")
 	return command
 }
@@ -165,7 +165,7 @@ func buildStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course
 	}
 	if buildErr != "" {
 		fmt.Fprintln(w, buildErr)
-		return nil, fmt.Errorf("the tests of stage %s do not compile", s.ID)
+		return nil, fmt.Errorf("the tests for stage %s do not compile", s.ID)
 	}
 	if tests.Note != "" {
 		report.Note(w, tests.Note)
@@ -234,12 +234,12 @@ func printOwnStages(w io.Writer, here *workspace.Tree) error {
 
 // printStageAtFault says so if a failure comes from another stage than the one that is soaked.
 func printStageAtFault(ctx context.Context, w io.Writer, tests *grade.Tests, f soak.Failure) {
-	fmt.Fprintf(w, "Running seed %d with parts of the reference, to find the stage at fault ...\n", f.Seed)
+	fmt.Fprintf(w, "Running seed %d with parts of the reference to find the stage at fault ...\n", f.Seed)
 	f.Result.Blame = tests.Blame(ctx, f.Test, fmt.Sprintf("-seed=%d", f.Seed))
 	if f.Result.Blame.Stage != "" {
 		fmt.Fprintln(w, report.BlameText(f.Result))
 	} else if ctx.Err() == nil {
-		fmt.Fprintln(w, "No other stage of yours explains the failure.")
+		fmt.Fprintln(w, "None of your other stages explains the failure.")
 	}
 }
 
@@ -323,7 +323,7 @@ func (s *soakScreen) end(r soak.Result) {
 	s.line("%s  %d seeds run in %v (%.0f/s), %d failures",
 		s.stage, r.Done, r.Took.Round(time.Second/10), rate, r.Failures)
 	if r.Good() && len(r.Survived) > 0 {
-		s.line("\nNo acknowledged write was lost, no read was stale, and no transaction was torn, through:")
+		s.line("\nNo acknowledged write was lost, no read was stale, and no transaction was torn, despite:")
 		for _, count := range r.Survived {
 			s.line("%9d %s", count.Times, count.What)
 		}

@@ -43,13 +43,13 @@ With --show it prints the functions of the stage, or the named one, and changes 
 				function := strings.Join(args[1:], "") // the second argument, or ""
 				return showSolution(screen.Unwrap(cmd.OutOrStdout()), here, stages, function)
 			case len(args) > 1:
-				return errors.New("a single function can only be shown: add --show")
+				return errors.New("a single function can be shown but not replaced: add --show")
 			}
 			return writeSolution(cmd, here, stages, yes)
 		},
 	}
-	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	command.Flags().BoolVar(&show, "show", false, "print the functions and change nothing")
+	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	command.Flags().BoolVar(&show, "show", false, "print the functions without changing anything")
 	return command
 }
 
@@ -57,7 +57,7 @@ func catchupCommand() *cobra.Command {
 	var yes, all bool
 	command := &cobra.Command{
 		Use:   "catchup STAGE",
-		Short: "Replace earlier stages that are not complete with the reference's",
+		Short: "Replace incomplete earlier stages with the reference's",
 		Long: `Replace the files of the stages before STAGE with the reference's, as labs solution does. A stage
 stays yours if all its tests passed in their last run, or if it has no stubs and has not run here.`,
 		Args: cobra.ExactArgs(1),
@@ -82,8 +82,8 @@ stays yours if all its tests passed in their last run, or if it has no stubs and
 			return writeSolution(cmd, here, slices.DeleteFunc(earlier, keepsOwnCode), yes)
 		},
 	}
-	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	command.Flags().BoolVar(&all, "all", false, "replace completed stages, too")
+	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	command.Flags().BoolVar(&all, "all", false, "also replace completed stages")
 	return command
 }
 
@@ -125,14 +125,14 @@ func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Sta
 		return err
 	}
 	if len(solution.Changes) == 0 {
-		fmt.Fprintln(out, "Nothing to do: the files are the reference's.")
+		fmt.Fprintln(out, "Nothing to do: the files match the reference.")
 		return nil
 	}
-	fmt.Fprintln(out, "These files will get the reference's code:")
+	fmt.Fprintln(out, "These files will be replaced with reference code:")
 	for _, name := range solution.Changes.Paths() {
 		fmt.Fprintln(out, "  "+name)
 	}
-	if !yes && !confirmed(cmd, "A hint teaches more (make hint, make outline). Replace the files?") {
+	if !yes && !confirmed(cmd, "Hints teach you more (make hint, make outline). Replace the files?") {
 		return errors.New("nothing was changed")
 	}
 	backup, err := solution.Write()

@@ -56,10 +56,10 @@ contains its walkthrough: the steps of a solution. Project 1 is always guided.`,
 			return nil
 		},
 	}
-	command.Flags().StringVar(&dir, "dir", "", "the new directory, outside of this tree")
+	command.Flags().StringVar(&dir, "dir", "", "the new directory, outside this tree")
 	command.Flags().StringVar(&from, "from", "",
-		"the first stage (2ab) or project (2); the reference implements those before")
-	command.Flags().BoolVar(&guided, "guided", false, "write the steps of a solution into each stub")
+		"the first stage (2ab) or project (2); earlier ones come from the reference")
+	command.Flags().BoolVar(&guided, "guided", false, "write the solution steps into each stub")
 	_ = command.MarkFlagRequired("dir")
 	return command
 }

@@ -21,7 +21,7 @@ func init() { register(statusCommand()) }
 func statusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status [STAGE...]",
-		Short: "Show the points of all stages, from the last run of each test",
+		Short: "Show the points for all stages, from each test's last run",
 		Long: `Show the points of all stages, from the last run of each test. Nothing is built or run.
 
 A project whose stages are all in the same state gets one row, unless you are working on it. If you
@@ -64,7 +64,7 @@ afterwards. Run the stage again to see whether that bug is gone.`,
 				return err
 			}
 			if slices.ContainsFunc(lines, func(l report.Line) bool { return l.Written }) {
-				fmt.Fprintln(out, "for the points of the stages that have not run here: make test")
+				fmt.Fprintln(out, "to score the stages that haven't been run here: make test")
 			}
 			for _, notice := range redeclaredNotices(here) {
 				if err := report.Note(out, notice); err != nil {
@@ -89,7 +89,7 @@ func printOverview(out io.Writer, lines []report.Line) error {
 	if next, ok := report.Next(lines); ok {
 		example = next
 	}
-	_, err := fmt.Fprintf(out, "for the details of a project or a stage: make status STAGE=%s\n", example.Stage)
+	_, err := fmt.Fprintf(out, "for details on a project or stage: make status STAGE=%s\n", example.Stage)
 	return err
 }
 

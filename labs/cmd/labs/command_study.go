@@ -35,7 +35,7 @@ func studyCommand() *cobra.Command {
 	var r request.Request
 	command := &cobra.Command{
 		Use:   "study [NAME...]",
-		Short: "Compare a cluster without and with each optimization",
+		Short: "Compare a cluster with and without each optimization",
 		Long: `Run a workload without and with an optimization, and print both results. Without a NAME, print one
 line for each optimization: what it gains and what it costs. doc/optimizations has a page for each.
 Five more names are larger studies:
@@ -81,7 +81,7 @@ project 5 while it is slow. doc/optimizations/your-own.md shows how to add an op
 			if run.ProcessState.ExitCode() == 2 { // a panic, a fatal error of Go, or the memory limit
 				fmt.Fprintln(cmd.ErrOrStderr(), describeCrash(r.Prints))
 			} else if prints, _ := os.Stat(r.Prints); prints != nil && prints.Size() > 0 {
-				fmt.Fprintln(cmd.ErrOrStderr(), "What the code has printed is in bin/study.log.")
+				fmt.Fprintln(cmd.ErrOrStderr(), "The code's output is in bin/study.log.")
 			}
 			return silentIfExited(err)
 		},
@@ -91,17 +91,17 @@ project 5 while it is slow. doc/optimizations/your-own.md shows how to add an op
 	for _, p := range request.Parameters {
 		flags.Func(p.Name, p.Usage, func(text string) error { return p.Set(&r.Setting, text) })
 	}
-	flags.Func("sweep", "draw curves over one of these six flags: `name=values`, such as clients=1,4,16", r.Sweep.Set)
+	flags.Func("sweep", "plot curves over one of these six flags: `name=values`, such as clients=1,4,16", r.Sweep.Set)
 	flags.StringSliceVar(&r.With, "with", nil, "turn these `optimizations` on in all runs")
 	flags.StringSliceVar(&r.Without, "without", nil, "turn these `optimizations` off in all runs")
 	flags.StringSliceVar(&r.Replicas, "replicas", nil,
-		"for geo: the `places` of the replicas, such as a1,a2,b1; a letter is a city, and a digit a data centre")
-	flags.Func("runs", "the `number` of seeds, or of pairs of real runs, behind each median", r.SetRuns)
-	flags.BoolVar(&r.Real, "real", false, "run three real stores on this machine, beside the simulator")
+		"for geo: the replicas' `places`, such as a1,a2,b1; the letter is a city and the digit a data centre")
+	flags.Func("runs", "the `number` of seeds, or pairs of real runs, used for each median", r.SetRuns)
+	flags.BoolVar(&r.Real, "real", false, "run three real stores on this machine, as well as the simulator")
 	flags.BoolVar(&r.JSON, "json", false, "print JSON")
 	flags.BoolVar(&r.CSV, "csv", false, "print CSV")
-	flags.StringVar(&r.SVG, "svg", "", "also write the pictures to this `file`")
-	flags.StringVar(&r.HTML, "html", "", "also write the pictures and tables as a page to this `file`")
+	flags.StringVar(&r.SVG, "svg", "", "also write the charts to this `file`")
+	flags.StringVar(&r.HTML, "html", "", "also write a page with the charts and tables to this `file`")
 	command.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if !errors.As(err, new(*pflag.NotExistError)) {
 			return err
@@ -121,9 +121,9 @@ func describeCrash(log string) string {
 	text, _ := os.ReadFile(log) // without the log, the cause stays unknown
 	cause := crashCause.Find(text)
 	if cause == nil {
-		return "The code has crashed. See the end of bin/study.log."
+		return "The code crashed. See the end of bin/study.log."
 	}
-	return fmt.Sprintf("The code has crashed. Search bin/study.log for this line:\n  %s", cause)
+	return fmt.Sprintf("The code crashed. Search bin/study.log for this line:\n  %s", cause)
 }
 
 // buildStudy builds the program that runs the study r, and returns its path. It completes r with
@@ -155,7 +155,7 @@ func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err err
 	fmt.Fprintln(stderr, "The first build takes a few minutes. Then a comparison takes about half a minute, "+
 		"and the ladder up to three minutes.")
 	if flags := r.Flags(); !slices.Contains(flags, "network") && !slices.Contains(flags, "disk") {
-		fmt.Fprintf(stderr, "One machine has few waits to save. To inject some, use\n  FLAGS='%s'\n", realDelays)
+		fmt.Fprintf(stderr, "A single machine has few delays to avoid. To add some, use\n  FLAGS='%s'\n", realDelays)
 	}
 	if r.Server, err = buildWith(ctx, stderr, here.Root, changes, "./kv/cmd/tinykv", "tinykv"); err != nil {
 		return "", err
@@ -183,7 +183,7 @@ func sayWhoseCode(w io.Writer, here *workspace.Tree) error {
 	for _, stage := range own {
 		ids = append(ids, stage.ID)
 	}
-	fmt.Fprintf(w, "This is built with your code of %s. The other stages are the reference's.\n",
+	fmt.Fprintf(w, "This build uses your code for %s. The other stages use reference code.\n",
 		strings.Join(ids, ", "))
 	fmt.Fprintln(w, "An experiment runs only the stages that its workload needs.")
 	return nil
@@ -229,7 +229,7 @@ func referenceLadder(ctx context.Context, stderr io.Writer, here *workspace.Tree
 	}
 
 	// An overlay would not hide the files that the student has added, so build in a copy.
-	fmt.Fprintln(stderr, "The reference is measured first, once for these flags.")
+	fmt.Fprintln(stderr, "Measuring the reference first (once for these flags).")
 	dir, err := os.MkdirTemp("", "tinykv-study-")
 	if err != nil {
 		return "", err

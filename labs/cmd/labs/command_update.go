@@ -40,7 +40,7 @@ asks. The update is one ordinary commit, and works after any amend, squash or re
 		},
 	}
 	command.Flags().StringVar(&dir, "dir", "", "the workspace")
-	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	_ = command.MarkFlagRequired("dir")
 	return command
 }

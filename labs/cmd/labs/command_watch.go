@@ -22,7 +22,7 @@ func init() {
 	var f runFlags
 	command := &cobra.Command{
 		Use:   "watch STAGE...",
-		Short: "Run the graded tests of stages again on every save",
+		Short: "Rerun the stages' graded tests on every save",
 		Long: `Run the graded tests of stages, and again whenever you save a file on which they depend. Tests that
 failed in the last run run first. A save stops the current run. Press ctrl-C to end.`,
 		Args: cobra.MinimumNArgs(1),
@@ -39,7 +39,7 @@ failed in the last run run first. A save stops the current run. Press ctrl-C to 
 	}
 	f.add(command)
 	command.Flags().StringVar(&f.run, "run", "",
-		"run only these `tests`, with commas between them, or those that match a regular expression")
+		"run only these `tests` (comma-separated), or those matching a regular expression")
 	register(command)
 }
 
@@ -76,7 +76,7 @@ func (w watcher) run(ctx context.Context, changed []string) {
 	if err != nil {
 		fmt.Fprintln(w.out, "labs:", err)
 	}
-	fmt.Fprintln(w.out, "waiting for changes; press ctrl-C to end")
+	fmt.Fprintln(w.out, "waiting for changes; press ctrl-C to quit")
 }
 
 // dirs returns the directories of the packages that the stages' tests import.

@@ -46,10 +46,10 @@ type runFlags struct {
 func (f *runFlags) add(c *cobra.Command) {
 	flags := c.Flags()
 	flags.IntVar(&f.jobs, "jobs", grade.DefaultJobs, "tests to run at a time")
-	flags.BoolVarP(&f.verbose, "verbose", "v", false, "show all that a failing test printed")
+	flags.BoolVarP(&f.verbose, "verbose", "v", false, "show a failing test's full output")
 	flags.StringVar(&f.json, "json", "",
-		"write the report to this `file`, as labs/internal/report/schema/report.schema.json describes it")
-	flags.StringVar(&f.junit, "junit", "", "write the report to this `file` as JUnit's XML")
+		"write the report to this `file`, as described in labs/internal/report/schema/report.schema.json")
+	flags.StringVar(&f.junit, "junit", "", "write the report to this `file` as JUnit XML")
 	flags.StringVar(&f.gradescope, "gradescope", "", "write the report to this `file` as Gradescope's results.json")
 }
 
@@ -82,10 +82,10 @@ func selectTests(run string, tests []course.Test, noun string) (*regexp.Regexp, 
 	}
 	re, err := regexp.Compile(run)
 	if err != nil {
-		return nil, fmt.Errorf("RUN=%q is not a regular expression: %w", run, err)
+		return nil, fmt.Errorf("RUN=%q is not a valid regular expression: %w", run, err)
 	}
 	if !slices.ContainsFunc(tests, func(t course.Test) bool { return re.MatchString(t.Name) }) {
-		return nil, fmt.Errorf("RUN=%q matches no %s of these stages", run, noun)
+		return nil, fmt.Errorf("RUN=%q matches no %s in these stages", run, noun)
 	}
 	return re, nil
 }
@@ -227,8 +227,8 @@ func redeclaredNotices(here *workspace.Tree) []string {
 	if len(redeclared) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("you have changed what a given name means: %s. The reference relies on it, so "+
-		"finished stages can lose their points. Undo that change.", redeclared[0])}
+	return []string{fmt.Sprintf("you changed the meaning of a name in the given code: %s. The reference relies on "+
+		"it, so finished stages may lose their points. Undo the change.", redeclared[0])}
 }
 
 // staleNotices warns a student who has edited code of passed stages that come before a stage.
@@ -245,7 +245,7 @@ func staleNotices(here *workspace.Tree, last *report.Last, s course.Stage) []str
 	if len(targets) == 0 {
 		return nil
 	}
-	return []string{"code of an earlier stage has changed. To check its points: make " + strings.Join(targets, " ")}
+	return []string{"an earlier stage's code has changed. To check its points: make " + strings.Join(targets, " ")}
 }
 
 // fingerprint returns a hash of the files and the tests of a stage.

@@ -42,7 +42,7 @@ var english = language{
 	Search:   "Search",
 	Menu:     "Contents",
 	Sections: "On this page",
-	Skip:     "Skip to the text",
+	Skip:     "Skip to content",
 	Copy:     "Copy",
 	Copied:   "Copied",
 

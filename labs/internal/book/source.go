@@ -154,11 +154,11 @@ var answerDirs = []string{"labs/walkthroughs", "labs/mutants", "labs/variants", 
 // returns "" for any other file.
 func spoilerWarning(source string) string {
 	if slices.Contains(answerDirs, path.Dir(source)) {
-		return "Spoiler: this file gives solutions of the course away. Show it anyway."
+		return "Spoiler: this file reveals course solutions. Show it anyway."
 	}
 	for _, s := range course.Stages() {
 		if slices.Contains(s.Files(), source) {
-			return fmt.Sprintf("Spoiler: this file can contain the solution of stage %s. Show it anyway.", s.ID)
+			return fmt.Sprintf("Spoiler: this file may contain the solution to stage %s. Show it anyway.", s.ID)
 		}
 	}
 	return ""

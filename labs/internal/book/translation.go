@@ -34,7 +34,7 @@ func CheckTranslations(tree fs.FS) (warnings, problems []string) {
 			case source == page:
 				current[page] = text
 			case err != nil:
-				problems = append(problems, fmt.Sprintf("%s translates no page: %v", page, err))
+				problems = append(problems, fmt.Sprintf("%s has no English original: %v", page, err))
 			case translation.IsOutdated(tree, source, text):
 				warnings = append(warnings, howToUpdate(page, translation.Followed(text), translation.Version(english)))
 			default:
@@ -69,7 +69,7 @@ func checkScenes(tree fs.FS) (warnings, problems []string) {
 			translated := slices.Sorted(maps.Keys(captions))
 			todo := ""
 			for _, caption := range without(figure.Captions(), translated) {
-				todo += "\n  Add this line, and its translation below it: " + caption
+				todo += "\n  Add this line, with its translation below it: " + caption
 			}
 			for _, caption := range without(translated, figure.Captions()) {
 				todo += "\n  Delete this line and its translation: " + caption
@@ -100,11 +100,11 @@ var kept = []struct {
 }{
 	{"links and pictures", matches(`\]\([^)]*\)|\b(?:src|srcset)="[^"]*"`)},
 	{"commands", matches(`\bmake \w+(?: [A-Z]+=[\w./]*\w)+`)},
-	{"blocks of code", blocksOfCode},
+	{"code blocks", blocksOfCode},
 	{"generated tables", matches(`(?ms)^<!-- generated.*?^<!-- end -->`)},
 	{"rules", matches(`\bINV-\w+\.\d+`)},
 	{"figures in the last column of a table", matches(`(?m)\| [\d,–]+ \|$`)},
-	{"headings and folded parts", matches(`(?m)^##+ |<details>|<!-- /book -->`)},
+	{"headings and collapsed sections", matches(`(?m)^##+ |<details>|<!-- /book -->`)},
 	{"hints", hintsAndTiers},
 }
 
@@ -139,7 +139,7 @@ func hintsAndTiers(page []byte) (found []string) {
 		found = append(found, fmt.Sprintf("%s with %d tiers", h.ID(), len(h.Tiers)))
 	}
 	if hint.CommonBugs(string(page)) != "" {
-		found = append(found, "folded common bugs")
+		found = append(found, "collapsed common bugs")
 	}
 	return found
 }
@@ -155,7 +155,7 @@ func compare(page string, text, english []byte) (problems []string) {
 	for _, k := range kept {
 		want, got := k.find(english), k.find(text)
 		if missing, extra := without(want, got), without(got, want); len(missing)+len(extra) > 0 {
-			const format = "%s and %s differ in their %s: the translation lacks %q and adds %q"
+			const format = "%s and %s differ in their %s: the translation omits %q and adds %q"
 			problems = append(problems, fmt.Sprintf(format, original(page), page, k.what, missing, extra))
 		}
 	}

@@ -81,7 +81,7 @@ func errorNote(name string, method *ast.FuncDecl) string {
 	if _, isPointer := method.Recv.List[0].Type.(*ast.StarExpr); isPointer {
 		return fmt.Sprintf("// The error is a pointer: *%s.", name)
 	}
-	return fmt.Sprintf("// The error is a value: %s, without a pointer.", name)
+	return fmt.Sprintf("// The error is a value, not a pointer: %s.", name)
 }
 
 // shortened returns a struct or an interface without what invariants 2 and 6 leave out. whole is
@@ -125,9 +125,9 @@ func (s selection) shortened(spec *ast.TypeSpec, fields *ast.FieldList, whole st
 	case shownIn != "":
 		lines = append(lines, restNote(shownIn))
 	case len(lines) < len(usable):
-		lines = append(lines, "// Other fields are left out.")
+		lines = append(lines, "// Other fields are omitted.")
 	case isStruct:
-		lines = append(lines, "// Private fields are left out.")
+		lines = append(lines, "// Private fields are omitted.")
 	}
 	head := "type " + s.source(nil, spec.Pos(), fields.Opening+1)
 	return head + "\n" + strings.Join(append(lines, "}"), "\n")
@@ -152,7 +152,7 @@ func (s selection) neededValues(d *ast.GenDecl) Declaration {
 	if len(lines) == len(d.Specs) {
 		return result
 	}
-	note := "// Other names are left out."
+	note := "// Other names are omitted."
 	if earlier := s.earlierStage(typeOfConstants(d), ""); earlier != "" && len(d.Specs) <= fewMembers {
 		note = restNote(earlier)
 	}
@@ -238,9 +238,9 @@ func (s selection) firstToCite(rule string) int {
 func (p Page) Markdown(tree overlay.Files) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# %s. The given code\n\n", p.Stage.ID)
-	b.WriteString("Read a section when you begin its function. It has the declarations that\n" +
-		"this function is the first to need, without their bodies. The fields of a\n" +
-		"type appear in the first section that has the type.\n")
+	b.WriteString("Read each section when you start its function. It lists the declarations\n" +
+		"that this function is the first to need, without their bodies. A type's\n" +
+		"fields appear in the first section that includes the type.\n")
 	for _, section := range p.Sections {
 		var files []string
 		for _, f := range section.Functions {
@@ -248,7 +248,7 @@ func (p Page) Markdown(tree overlay.Files) string {
 				files = append(files, link)
 			}
 		}
-		fmt.Fprintf(&b, "\n## For %s\n\nYou write in %s.\n", section.names(), strings.Join(files, ", "))
+		fmt.Fprintf(&b, "\n## For %s\n\nYour code goes in %s.\n", section.names(), strings.Join(files, ", "))
 		for _, g := range section.Groups {
 			p.writeGroup(&b, tree, g, path.Dir(section.Functions[0].File))
 		}

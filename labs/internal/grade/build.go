@@ -35,7 +35,7 @@ const (
 	buildWaitDelay    = 10 * time.Second // for output after the go command has ended
 	// Without debug information linking takes half the time, and stack traces do not need it.
 	ldflags            = "-ldflags=-w"
-	missingGoExplained = "run the go command: %w: put the go command into PATH (https://go.dev/doc/install)"
+	missingGoExplained = "run the go command: %w: add go to your PATH (https://go.dev/doc/install)"
 )
 
 // binary is the compiled tests of a stage.
@@ -106,7 +106,7 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 	}
 	sum, err := sumFile(out)
 	if err != nil {
-		return nil, "", fmt.Errorf("read the test binary just built: %w", err)
+		return nil, "", fmt.Errorf("read the newly built test binary: %w", err)
 	}
 	return &binary{
 		path: out, dir: dir, sum: sum, tests: sources.tests,
@@ -126,14 +126,14 @@ func missingC(ctx context.Context, opts Options) string {
 	}
 	enabled, compiler, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
 	if enabled != "1" {
-		return "cgo, which is switched off or has no C compiler: install gcc or clang, and unset CGO_ENABLED"
+		return "cgo, which is disabled or has no C compiler: install gcc or clang, and unset CGO_ENABLED"
 	}
 	words := strings.Fields(compiler) // CC may have arguments after the name of the compiler
 	if len(words) == 0 {
 		return ""
 	}
 	if _, err := exec.LookPath(words[0]); err != nil {
-		return fmt.Sprintf("a C compiler, and %s is not there: install gcc or clang", words[0])
+		return fmt.Sprintf("a C compiler, but %s was not found: install gcc or clang", words[0])
 	}
 	return ""
 }
@@ -165,7 +165,7 @@ func goCommand(ctx context.Context, opts Options, args []string) (message string
 
 	switch {
 	case context.Cause(ctx) == errBuildTimeout:
-		return "", fmt.Errorf("the build took longer than %v: run it again, and it continues where it stopped",
+		return "", fmt.Errorf("the build took longer than %v: run it again to continue where it stopped",
 			buildTimeout)
 	case ctx.Err() != nil:
 		return "interrupted", nil
@@ -178,7 +178,7 @@ func goCommand(ctx context.Context, opts Options, args []string) (message string
 		return "", fmt.Errorf(missingGoExplained, err)
 	}
 	if output.Len() == 0 {
-		return "", fmt.Errorf("the go command ended without a message: %w", Explain(err))
+		return "", fmt.Errorf("the go command exited without a message: %w", Explain(err))
 	}
 	if err := buildFault(output.String(), modulePath(opts.Root)); err != nil {
 		return "", err
@@ -198,7 +198,7 @@ func trimBuildMessage(text, root string) string {
 		if cut < 0 {
 			cut = buildMessageBytes
 		}
-		text = strings.ToValidUTF8(text[:cut], "") + "\n(more left out)"
+		text = strings.ToValidUTF8(text[:cut], "") + "\n(rest omitted)"
 	}
 	return text
 }

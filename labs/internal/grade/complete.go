@@ -91,7 +91,7 @@ func (s *stageRun) adopt(own *stageRun, trouble string) {
 		return !other.IsOptimization() && len(starter.Unimplemented(s.student, other)) < len(other.Functions)
 	})
 	s.note = fmt.Sprintf("stage %s was tested with your own code for the later stages, because it %s with the "+
-		"reference's. So a bug in a later stage can cost its points.", s.ID, trouble)
+		"reference's. A bug in a later stage may therefore cost it points.", s.ID, trouble)
 }
 
 // hasCrashed reports whether a test has crashed, or its simulator has caught a panic.
@@ -150,8 +150,8 @@ func explainBuild(messages string, s *stageRun) string {
 				return err.Error() + "\n" + messages
 			}
 			if s.changes.Has(file) && strings.Contains(messages, file+":") {
-				return fmt.Sprintf("%s comes from the reference while stage %s is tested, except for what your "+
-					"other code uses: keep the given declarations as they were\n%s", file, s.ID, messages)
+				return fmt.Sprintf("%s comes from the reference while stage %s is being tested, except for the parts "+
+					"your other code uses: keep the given declarations unchanged\n%s", file, s.ID, messages)
 			}
 		}
 	}

@@ -44,7 +44,7 @@ func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notic
 		}
 		if 2*equal > all {
 			notices = append(notices,
-				fmt.Sprintf("stage %s equals the reference in %d of its %d functions, apart from comments and names",
+				fmt.Sprintf("stage %s matches the reference in %d of its %d functions, apart from comments and names",
 					s.ID, equal, all))
 		}
 	}

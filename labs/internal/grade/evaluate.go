@@ -60,12 +60,12 @@ func evaluate(e execution, p place) evaluation {
 		return evaluation{outcome: NotImplemented, message: message, stubs: stubs}
 	}
 	if report, ok := unshrunkFailure(e); ok {
-		return evaluation{outcome: Failed, message: report + "\n" +
-			"This failure is not shrunk: in a shorter run, the code hangs or crashes." + whereItEnded(e, p)}
+		return evaluation{outcome: Failed, message: report + "\nThis failure was not shrunk: the code hangs or " +
+			"crashes in a shorter run." + whereItEnded(e, p)}
 	}
 	switch {
 	case e.memory > 0:
-		message := fmt.Sprintf("killed because it held %d MiB of memory; the limit is %d MiB",
+		message := fmt.Sprintf("killed because it used %d MiB of memory; the limit is %d MiB",
 			e.memory>>20, e.memoryMax>>20)
 		// The runtime can't show the stack of a goroutine that is in the middle of a long copy.
 		if where := p.whereItWas(e); strings.HasPrefix(where, wasIn) {
@@ -139,7 +139,7 @@ func findStubs(output string, p place) []string {
 		// A stub that Stage.Functions doesn't list comes from the stage's outline: a hint that adds
 		// the solution's helper functions to the student's files, as stubs.
 		if _, known := course.ByID(stage); known && stub == "" {
-			stub = function + " of the outline of " + stage
+			stub = function + " from the outline of " + stage
 		}
 		if stub != "" && !slices.Contains(stubs, stub) {
 			stubs = append(stubs, stub)
@@ -205,10 +205,11 @@ func timeoutMessage(e execution, p place) string {
 
 // starvedMessage says that the test was stopped before it had used up its time limit.
 func starvedMessage(e execution, p place) string {
-	what := fmt.Sprintf("%s was stopped after %v, most of which it waited for a CPU or the disk",
+	what := fmt.Sprintf("%s was stopped after %v, mostly spent waiting for a CPU or the disk",
 		e.test, e.duration.Round(time.Second))
 	return what + p.whereItWas(e) +
-		"\nThe machine is too busy: end other programs, and try again. If it is idle, look for a loop that syncs files."
+		"\nThe machine is too busy: close other programs and try again. If it is idle, look for a loop that " +
+		"syncs files."
 }
 
 func neverBeganMessage(e execution, p place) string {
@@ -216,7 +217,7 @@ func neverBeganMessage(e execution, p place) string {
 	if _, dump, found := strings.Cut(e.output, quitHeader); found {
 		message += p.wasAt(dump)
 	}
-	return message + "\nlook for an init function or the initial value of a package variable that loops or waits"
+	return message + "\nlook for an init function or a package variable initializer that loops or blocks"
 }
 
 // crashMessage explains a crash by what the runtime printed. It returns false if the process did
@@ -240,7 +241,7 @@ func crashMessage(e execution, p place) (string, bool) {
 		}
 	}
 	if e.signal != "" {
-		return "the process was ended by a signal: " + e.signal, true
+		return "the process was killed by a signal: " + e.signal, true
 	}
 	return "", false
 }
@@ -266,18 +267,18 @@ func failureMessage(e execution, p place) string {
 		return "it was skipped, and a skipped test earns nothing" + reasonSuffix(e)
 	case e.fails == 0 && !e.proved && e.passes > 0:
 		return fmt.Sprintf(
-			"the process printed that the test passed, but ended (exit status %d) before the test was over",
+			"the process printed that the test passed, but exited (status %d) before the test finished",
 			e.exit)
 	case e.fails == 0 && !e.proved:
-		return fmt.Sprintf("the process ended (exit status %d) in the middle of the test: "+
-			"does the code call os.Exit or log.Fatal?", e.exit)
+		return fmt.Sprintf("the process exited (status %d) in the middle of the test: does the code call os.Exit or "+
+			"log.Fatal?", e.exit)
 	case e.fails == 0 && (e.passes != 1 || e.proofCode == 0):
 		return "the test did not report a result of its own"
 	}
 
 	reason, others := pickReason(e, p)
 	if reason == nil {
-		return "it failed and gave no reason"
+		return "it failed without giving a reason"
 	}
 	message := reason.text
 	if sub, ok := strings.CutPrefix(reason.test, e.test+"/"); ok {

@@ -21,11 +21,11 @@ import (
 // forbiddenImports maps packages that the code under test must not import to the reason. The
 // packages below them are forbidden too.
 var forbiddenImports = map[string]string{
-	"flag":          "flags choose the tests and their seeds",
+	"flag":          "flags select the tests and their seeds",
 	"testing":       "it controls the tests",
 	"C":             "the C compiler can read any file",
-	"unsafe":        "it can read and change the memory of the tests",
-	"runtime/debug": "it can dump the memory of the tests",
+	"unsafe":        "it can read and modify the tests' memory",
+	"runtime/debug": "it can dump the tests' memory",
 	"plugin":        "it loads code that the grader hasn't seen",
 }
 
@@ -73,7 +73,7 @@ func (p *program) checkCode(stages []course.Stage) error {
 // check returns an error if the package could change what the tests do.
 func (pkg *sourcePackage) check() error {
 	if len(pkg.foreign) > 0 {
-		return fmt.Errorf("%s is not Go, and the code under test must be: a grader can't check other files",
+		return fmt.Errorf("%s is not Go, but the code under test must be: a grader can't check other files",
 			pkg.foreign[0])
 	}
 	for _, name := range slices.DeleteFunc(pkg.files.Paths(), func(name string) bool { return !isSource(name) }) {
@@ -92,8 +92,8 @@ func (pkg *sourcePackage) check() error {
 			}
 		}
 		if slices.Contains(directives(file), "go:linkname") {
-			return fmt.Errorf("%s has a go:linkname directive, which the code under test must not use: "+
-				"it reaches into the tests", name)
+			return fmt.Errorf("%s has a go:linkname directive, which the code under test must not use: it gives "+
+				"access to the tests", name)
 		}
 	}
 	return nil
@@ -113,12 +113,12 @@ func (p *program) checkOwnWork(exercise string, hasExercises map[string]bool) er
 			isOtherStage := ours && hasExercises[target]
 			switch {
 			case within(exercise, textbookDir) && (isDependency || isOtherStage):
-				return fmt.Errorf("%s imports %s, but %s may use no library and no code of another stage, "+
+				return fmt.Errorf("%s imports %s, but %s must not use third-party libraries or another stage's code, "+
 					"directly or through other packages: use the standard library",
 					imports[imported], imported, exercise)
 			case withinAny(target, finishedSolutions[exercise]):
-				return fmt.Errorf("%s imports %s, which %s must not use, directly or through other packages: "+
-					"it does the job of the exercise", imports[imported], imported, exercise)
+				return fmt.Errorf("%s imports %s, which %s must not use, directly or through other packages: it "+
+					"already solves the exercise", imports[imported], imported, exercise)
 			}
 		}
 	}

@@ -15,22 +15,22 @@ import (
 // faults lists the known faults of a machine. sign is a regular expression for the text of a system
 // error or of the go command's output. The first sign that matches selects the remedy.
 var faults = []struct{ sign, remedy string }{
-	{`fork/exec .*: permission denied`, "set TMPDIR to a directory in which programs may run"},
+	{`fork/exec .*: permission denied`, "set TMPDIR to a directory where programs can run"},
 	{`build cache is (?:required|disabled)|initialize build cache|module cache not found|beneath GOMODCACHE|` +
-		`could not create module cache`, "set HOME, or GOCACHE and GOMODCACHE, to a directory that you may write to"},
+		`could not create module cache`, "set HOME, or GOCACHE and GOMODCACHE, to a writable directory"},
 	{`no space left on device|disk quota exceeded|file too large`,
-		"free disk space, or set TMPDIR and GOCACHE to directories on another disk"},
-	{`mkdir \S*labs-`, "set TMPDIR to a directory that you may write to"},
+		"free up disk space, or set TMPDIR and GOCACHE to directories on another disk"},
+	{`mkdir \S*labs-`, "set TMPDIR to a writable directory"},
 	{`read-only file system|permission denied`,
 		"give yourself access to it, or set TMPDIR and GOCACHE to other directories"},
-	{`too many open files`, "raise the limit of open files: ulimit -n 1024"},
+	{`too many open files`, "raise the open file limit: ulimit -n 1024"},
 	{`resource temporarily unavailable|failed to create new OS thread`,
-		"end other processes, or raise their limit: ulimit -u"},
+		"stop other processes, or raise the process limit: ulimit -u"},
 	{`cannot allocate memory|out of memory|signal: killed|killed signal`,
-		"the compiler needs about 1 GiB of memory: end other processes, or add memory"},
+		"the compiler needs about 1 GiB of memory: stop other processes or add memory"},
 	{`requires go >= |toolchain not available`,
 		"install that version of Go (https://go.dev/doc/install), and unset GOTOOLCHAIN"},
-	{`dial tcp|module lookup disabled`, "download the modules once, with a network: go mod download"},
+	{`dial tcp|module lookup disabled`, "download the modules once while online: go mod download"},
 	{`requires cgo|C compiler .* not found`, "install gcc or clang, and unset CGO_ENABLED"},
 }
 

@@ -71,10 +71,10 @@ func LoadPack(dir string, table []course.Stage) (*Pack, error) {
 		return fmt.Errorf("hidden pack %s: %s", dir, fmt.Sprintf(format, args...))
 	}
 	if unknown := meta.Undecoded(); len(unknown) > 0 {
-		return nil, fail("%s has the unknown key %s", PackFile, unknown[0])
+		return nil, fail("%s has an unknown key: %s", PackFile, unknown[0])
 	}
 	if !packName.MatchString(l.Name) {
-		return nil, fail("name %q: use small letters, digits, - and _", l.Name)
+		return nil, fail("name %q: use lowercase letters, digits, - and _", l.Name)
 	}
 	if len(l.Tests) == 0 {
 		return nil, fail("%s lists no tests", PackFile)
@@ -99,7 +99,7 @@ func checkPackTest(t packTest, table []course.Stage) error {
 	hasInvalidCharacter := strings.ContainsFunc(t.Name, func(r rune) bool { return !isWord(r) })
 	switch {
 	case !isTestName(t.Name) || hasInvalidCharacter:
-		return fmt.Errorf("%q is not the name of a test function", t.Name)
+		return fmt.Errorf("%q is not a valid test function name", t.Name)
 	case t.Points < 1:
 		return fmt.Errorf("%s is worth %d points: give it at least 1", t.Name, t.Points)
 	case t.TimeoutSeconds < 0:
@@ -177,7 +177,7 @@ func makePack(l packList, files overlay.Files) *Pack {
 		i := slices.IndexFunc(p.Stages, func(s course.Stage) bool { return s.ID == id && s.TestDir == dir })
 		if i < 0 {
 			i = len(p.Stages)
-			p.Stages = append(p.Stages, course.Stage{ID: id, Title: "hidden tests of " + t.Stage, TestDir: dir})
+			p.Stages = append(p.Stages, course.Stage{ID: id, Title: "hidden tests for " + t.Stage, TestDir: dir})
 		}
 		p.Stages[i].Tests = append(p.Stages[i].Tests, course.Test{Name: t.Name, Points: t.Points,
 			TimeoutSeconds: t.TimeoutSeconds})

@@ -182,7 +182,7 @@ func (a assembly) notices() []string {
 			notices = append(notices, "check before you trust the grade: "+p+" "+strings.Join(found, ", "))
 		}
 	}
-	return append(notices, notice("not used (the course has its own)", a.unused())...)
+	return append(notices, notice("ignored (the course uses its own)", a.unused())...)
 }
 
 // unused returns the files that the student has changed or added, but may not supply.

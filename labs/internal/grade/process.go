@@ -323,7 +323,7 @@ type observer struct {
 // forbids ps.
 func observerNotices() []string {
 	if _, err := system.group(os.Getpid()); err != nil {
-		return []string{fmt.Sprintf("tests have no memory limit here, and a busy machine can time them out: %v", err)}
+		return []string{fmt.Sprintf("tests have no memory limit here, and may time out on a busy machine: %v", err)}
 	}
 	return nil
 }

@@ -42,11 +42,11 @@ func parsePS(table string, group int) (groupState, error) {
 		var kib int64
 		var clock, state string
 		if _, err := fmt.Sscan(line, new(int), &kib, &clock, &state); err != nil {
-			return groupState{}, fmt.Errorf("read the line %q of ps: %w", line, err)
+			return groupState{}, fmt.Errorf("parse ps output line %q: %w", line, err)
 		}
 		used, err := parseCPUTime(clock)
 		if err != nil {
-			return groupState{}, fmt.Errorf("read the line %q of ps: %w", line, err)
+			return groupState{}, fmt.Errorf("parse ps output line %q: %w", line, err)
 		}
 		all.processes++
 		all.memory += kib << 10

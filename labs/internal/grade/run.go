@@ -445,8 +445,8 @@ func (r *runner) report() *Report {
 	report := &Report{}
 	if r.opts.Untrusted && !CanConfine() {
 		report.Notices = append(report.Notices,
-			"this system can't confine tests, which needs Linux 5.19 with Landlock: "+
-				"the student's code could read and write your files, hidden tests included")
+			"this system can't confine tests (that requires Linux 5.19 with Landlock): the student's code could read "+
+				"and write your files, including hidden tests")
 	}
 	for _, s := range r.stages {
 		if len(s.tests) == 0 && r.opts.Only != nil {
@@ -469,7 +469,7 @@ func (r *runner) report() *Report {
 		}
 		if s.unexplained {
 			report.Notices = append(report.Notices,
-				fmt.Sprintf("there was no time to check whether an earlier stage causes the failures of %s", s.ID))
+				fmt.Sprintf("there was no time to check whether an earlier stage caused the failures in %s", s.ID))
 		}
 		report.Stages = append(report.Stages, sr)
 	}

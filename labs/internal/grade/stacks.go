@@ -51,8 +51,8 @@ func (p place) whereItWas(e execution) string {
 		}
 	}
 	return p.wasAt(strings.Join(goroutines, "\n\n")) +
-		"\nyour code was not running at that moment: the test may wait for something that it never does, " +
-		"or get too much work from it"
+		"\nyour code was not running at the time: the test may be waiting for something your code never does, or " +
+		"getting too much work from it"
 }
 
 // shownFrames returns the innermost frames of a goroutine that the function selects, and the

@@ -83,8 +83,8 @@ func portable(name string) string {
 var archiveExtensions = []string{".zip", ".rar", ".7z", ".tar", ".gz", ".tgz", ".bz2", ".xz", ".bundle", ".patch"}
 
 // nestedRepository explains the usual reason for a submission that has only an empty folder.
-const nestedRepository = "; git leaves out the files of a workspace that is inside another repository, " +
-	"so push the workspace's own repository"
+const nestedRepository = "; git omits the files in a workspace that is inside another repository, so push the " +
+	"workspace's own repository"
 
 // readTree reads the Go files and build files of a tree. It follows no symbolic link.
 func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
@@ -112,7 +112,7 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 			}
 			return nil
 		case d.Type()&fs.ModeSymlink != 0 && mayBeDir(tree, p):
-			ignored = append(ignored, p+" (a symbolic link, which is not followed: put the files themselves there)")
+			ignored = append(ignored, p+" (a symbolic link, which is not followed: put the actual files there)")
 			return nil
 		case slices.ContainsFunc(strings.Split(portable(p), "/"), skippedByGo):
 			return nil
@@ -223,7 +223,7 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 		}
 		dir, ok := packageDir(name, files, given)
 		if !ok {
-			return nil, unreadable(fmt.Errorf("it isn't clear to which package %s belongs", files.Paths()[0]))
+			return nil, unreadable(fmt.Errorf("it isn't clear which package %s belongs to", files.Paths()[0]))
 		}
 		for _, p := range files.Paths() {
 			located[path.Join(dir, path.Base(p))] = files[p]

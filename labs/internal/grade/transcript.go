@@ -248,7 +248,7 @@ func (t *transcript) text() string {
 	var b strings.Builder
 	b.Write(t.head)
 	if t.dropped > 0 {
-		fmt.Fprintf(&b, "\n… %d bytes left out …\n", t.dropped)
+		fmt.Fprintf(&b, "\n… %d bytes omitted …\n", t.dropped)
 	}
 	b.Write(t.tail)
 	text := strings.ToValidUTF8(b.String(), "\uFFFD")

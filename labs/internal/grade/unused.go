@@ -23,7 +23,7 @@ func Unused(root string, reference overlay.Files, table, tested []course.Stage) 
 	a := newAssembly(reference, table)
 	var err error
 	if a.student, _, err = readSubmission(root); err != nil {
-		return []string{"a grader would refuse this workspace: " + err.Error()}
+		return []string{"a grader would reject this workspace: " + err.Error()}
 	}
 
 	var modules, given []string
@@ -45,15 +45,16 @@ func Unused(root string, reference overlay.Files, table, tested []course.Stage) 
 	var notices []string
 	add := func(what string, files []string, remedy string) {
 		for _, text := range notice("a grader won't use "+what, files) {
-			notices = append(notices, fmt.Sprintf("%s. Your points there can be lower. %s", text, remedy))
+			notices = append(notices, fmt.Sprintf("%s. It may give you fewer points. %s", text, remedy))
 		}
 	}
-	add("your changes to", modules, "Restore these files, and import only libraries that the course has.")
+	add("your changes to", modules, "Restore these files, and import only libraries the course already uses.")
 	add("your changes to", given,
 		"Move your code to a package with exercises, or to a new package outside labs and proto.")
 	add("these files", a.unseen(root, tested),
-		"Make each a regular file below 1 MiB, in no folder named testdata or vendor, or that begins with _ or a dot.")
-	add("the files that are embedded by", embedding, "Put their content into Go files.")
+		"Make each a regular file under 1 MiB, outside any folder named testdata or vendor or starting with _ "+
+			"or a dot.")
+	add("the files embedded by", embedding, "Move their contents into Go files.")
 	return notices
 }
 

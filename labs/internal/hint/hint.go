@@ -124,9 +124,9 @@ func (p *parser) begin(line string) error {
 func (p *parser) open(name, rest string) error {
 	switch {
 	case len(p.hints) == 0:
-		return fmt.Errorf("%s is before the first hint", name)
+		return fmt.Errorf("%s comes before the first hint", name)
 	case p.body != nil:
-		return fmt.Errorf("%s begins before the tier above it ends with </details>", name)
+		return fmt.Errorf("%s begins before the previous tier is closed with </details>", name)
 	case p.tiers == MaxTiers || name != p.words.Tiers[p.tiers]:
 		return fmt.Errorf("%q: the tiers are %s, in this order", name, strings.Join(p.words.Tiers[:], ", "))
 	}
@@ -169,7 +169,7 @@ func (p *parser) complete() error {
 
 func (p *parser) end() error {
 	if p.fenced {
-		return fmt.Errorf("a block of code is not closed")
+		return fmt.Errorf("a code block is not closed")
 	}
 	return p.complete()
 }

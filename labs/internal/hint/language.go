@@ -45,7 +45,7 @@ var English = Language{
 	Walkthroughs:  "Walkthroughs",
 	LastHints:     "The last hints are the walkthroughs. Each gives away the steps of a function.",
 	NextTier:      "Still stuck? The %s",
-	NoMoreTiers:   "Still stuck? %s lists what gives away more.",
+	NoMoreTiers:   "Still stuck? %s lists help that gives away more.",
 	Scene:         "Scene: **%s.** `make book` draws each step, and `make scenes STAGE=%s` runs them on your code.",
 	Challenges:    "`make book` has the challenges.",
 	OtherLanguage: "中文：`LANG=zh_CN.UTF-8 make read STAGE=%s`",

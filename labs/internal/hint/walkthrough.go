@@ -49,11 +49,11 @@ func ParseWalkthroughs(s course.Stage, text string) (all []Walkthrough, err erro
 		i := slices.IndexFunc(s.Functions, func(f course.Function) bool { return f.Name == name })
 		switch {
 		case i < 0:
-			return nil, fmt.Errorf("%s: %s is no entry point of stage %s", s.Walkthroughs(), name, s.ID)
+			return nil, fmt.Errorf("%s: %s is not an entry point of stage %s", s.Walkthroughs(), name, s.ID)
 		case slices.ContainsFunc(all, func(w Walkthrough) bool { return w.Function.Name == name }):
 			return nil, fmt.Errorf("%s: %s has two walkthroughs", s.Walkthroughs(), name)
 		case strings.TrimSpace(body) == "":
-			return nil, fmt.Errorf("%s: the walkthrough of %s is empty", s.Walkthroughs(), name)
+			return nil, fmt.Errorf("%s: the walkthrough for %s is empty", s.Walkthroughs(), name)
 		}
 		all = append(all, Walkthrough{Stage: s.ID, Function: s.Functions[i], Text: strings.Trim(body, "\r\n")})
 	}

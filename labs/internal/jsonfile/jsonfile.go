@@ -86,5 +86,5 @@ func Locked(path string, change func() error) error {
 		}
 		time.Sleep(lockPoll)
 	}
-	return fmt.Errorf("another command has locked %s for %v: end that command, and try again", path, lockTimeout)
+	return fmt.Errorf("another command has held the lock on %s for %v: stop it and try again", path, lockTimeout)
 }

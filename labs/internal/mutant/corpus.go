@@ -83,7 +83,7 @@ func parseCorpus(tree overlay.Files, kind Kind, stage course.Stage) ([]Entry, er
 			return nil, fmt.Errorf("%s: %s %d, %q: %s", name, kind.noun, i+1, e.Name, problem)
 		}
 		if seen[e.Name] {
-			return nil, fmt.Errorf("%s: two entries have the name %q", name, e.Name)
+			return nil, fmt.Errorf("%s: two entries are named %q", name, e.Name)
 		}
 		seen[e.Name] = true
 	}

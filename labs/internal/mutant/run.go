@@ -176,7 +176,7 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 
 		found := culprits(compilerMessages)
 		if len(found) == 0 {
-			return fmt.Errorf("the tests of stage %s do not compile on the reference: %s",
+			return fmt.Errorf("the tests for stage %s do not compile against the reference: %s",
 				r.Stage.ID, compilerMessages)
 		}
 		for number := range found {
@@ -198,7 +198,7 @@ func (r *run) checkReference(ctx context.Context) error {
 		group.Go(func() error {
 			result := r.common.Run(ctx, t)
 			if result.Outcome != grade.Passed && ctx.Err() == nil {
-				return fmt.Errorf("the reference fails %s of stage %s (%s), so mutants can't be tested",
+				return fmt.Errorf("the reference fails %s in stage %s (%s), so mutants can't be tested",
 					t.Name, r.Stage.ID, result.Message)
 			}
 			return nil

@@ -32,7 +32,7 @@ func Combine(tree overlay.Files, entries []Entry) (overlay.Files, error) {
 			return nil, fmt.Errorf("%s: %w", e.Name, err)
 		}
 		if !s.add(i+1, changed) {
-			return nil, fmt.Errorf("%s changes more than the bodies of functions", e.Name)
+			return nil, fmt.Errorf("%s changes more than function bodies", e.Name)
 		}
 	}
 	return s.files(), nil

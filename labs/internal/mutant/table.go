@@ -75,15 +75,15 @@ func explain(r Result) string {
 	case r.Status == Survived && r.Entry.Survives == "":
 		return fmt.Sprintf("✗ %s survives: %s\n  consequence: %s\n", name, r.Entry.Bug, r.Entry.Consequence)
 	case r.Status == Killed && r.Entry.Survives != "":
-		return fmt.Sprintf("! %s is killed by %s, although the corpus says that it survives (%s): remove the reason\n",
+		return fmt.Sprintf("! %s is killed by %s, although the corpus says it survives (%s): remove the reason\n",
 			name, r.Test, r.Entry.Survives)
 	case r.Status == Rejected:
 		return fmt.Sprintf("✗ %s is rejected by %s, but it is correct: %s\n%s",
 			name, r.Test, r.Entry.Why, indent(r.Message))
 	case r.Status == NotRun && r.Message != "":
-		return fmt.Sprintf("✗ %s was not run to its end:\n%s", name, indent(r.Message))
+		return fmt.Sprintf("✗ %s did not finish running:\n%s", name, indent(r.Message))
 	case r.Status == Broken:
-		return fmt.Sprintf("✗ %s is broken: correct its edits:\n%s", name, indent(r.Message))
+		return fmt.Sprintf("✗ %s is broken: fix its edits:\n%s", name, indent(r.Message))
 	}
 	return ""
 }

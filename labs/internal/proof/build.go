@@ -46,7 +46,7 @@ func checkStarter(ctx context.Context, p *prover, s course.Stage) ([]string, err
 			return []string{err.Error()}, nil
 		}
 		if len(outline.Skipped) > 0 {
-			return []string{fmt.Sprintf("the outline lacks %v", outline.Skipped)}, nil
+			return []string{fmt.Sprintf("the outline is missing %v", outline.Skipped)}, nil
 		}
 		outlines = outline.Changes.Over(outlines)
 		for _, file := range stage.Files() {
@@ -114,7 +114,7 @@ func checkEmpty(ctx context.Context, p *prover, s course.Stage) ([]string, error
 	}
 	return p.runTests(ctx, empty, s, func(t grade.TestResult) string {
 		if t.Points > 0 {
-			return t.Test + " passes with empty functions: let it check that its scenario was reached"
+			return t.Test + " passes with empty functions: make it check that its scenario was reached"
 		}
 		// An empty function has no loop, so the student would wait for a hang in our code.
 		if t.Outcome == grade.TimedOut {
@@ -240,7 +240,7 @@ func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []stri
 		problems = append(problems, found...)
 	}
 	if hasTable && len(rest.Functions) > 0 {
-		problems = append(problems, fmt.Sprintf("the table of steps lacks %v", rest.Functions))
+		problems = append(problems, fmt.Sprintf("the table of steps is missing %v", rest.Functions))
 	}
 	return problems, nil
 }
@@ -267,7 +267,7 @@ func checkGreen(ctx context.Context, p *prover, s course.Stage) ([]string, error
 			differs := math.Abs(f.Measured-f.Reference) > figureTolerance*f.Reference
 			beatsTheLimit := f.Measured < f.Limit // then the stated limit is wrong
 			if differs || beatsTheLimit {
-				return fmt.Sprintf("%s: %s: the reference has %v, but the test says %v, with a limit of %v",
+				return fmt.Sprintf("%s: %s: the reference measures %v, but the test says %v, with a limit of %v",
 					t.Test, f.What, f.Measured, f.Reference, f.Limit)
 			}
 		}

@@ -86,9 +86,9 @@ func runBlock(ctx context.Context, dir, script string, succeeds bool) string {
 	case err != nil && !errors.As(err, &failed):
 		return fmt.Sprintf("%v:\n%s", err, tail(output))
 	case succeeds && err != nil:
-		return fmt.Sprintf("it ended with %v:\n%s", err, tail(output))
+		return fmt.Sprintf("it failed with %v:\n%s", err, tail(output))
 	case !succeeds && err == nil:
-		return "it was to fail and succeeded:\n" + tail(output)
+		return "it succeeded but should have failed:\n" + tail(output)
 	}
 	return ""
 }
@@ -108,7 +108,7 @@ func runScript(ctx context.Context, dir, script, input string) (output []byte, e
 	output, err = cmd.CombinedOutput()
 	endGroup(cmd)
 	if ctx.Err() != nil {
-		err = fmt.Errorf("it did not end within %v", commandTimeout)
+		err = fmt.Errorf("it did not finish within %v", commandTimeout)
 	}
 	return output, err
 }

@@ -148,7 +148,7 @@ func (f *follower) gradeSeededTests(ctx context.Context, s course.Stage) error {
 		timedOut := last.Tests[s.ID][t.Name].Outcome == grade.TimedOut
 		switch {
 		case timedOut && !generated: // only a generated test may time out: its goroutines can deadlock
-			f.problems = append(f.problems, t.Name+" runs to its time limit: give it a budget of events")
+			f.problems = append(f.problems, t.Name+" reaches its time limit: give it an event budget")
 		case !timedOut && !f.done[kind]:
 			f.done[kind] = true
 			f.grade(ctx, fmt.Sprintf("make project%s RUN=%s", s.ID, t.Name))

@@ -90,7 +90,7 @@ func sectionsOf(handout string) (headings []string) {
 func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	text := string(p.Reference[s.Handout])
 	if text == "" {
-		return []string{s.Handout + " is not there"}, nil
+		return []string{s.Handout + " is missing"}, nil
 	}
 	names, err := p.starterNames()
 	if err != nil {
@@ -110,7 +110,7 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 	for _, b := range blocks {
 		kind, word, _ := strings.Cut(b.info, " ")
 		if kind == "sh" && !slices.Contains([]string{"", "fails", "done", "shown"}, word) {
-			report(b.line-1, "a block of commands is marked %q: use fails, done, shown or nothing", word)
+			report(b.line-1, "a command block is marked %q: use fails, done, shown or nothing", word)
 		}
 	}
 	if hints, err := hint.Parse(s.ID, text); err != nil {

@@ -123,8 +123,8 @@ func (t *nameTable) checkFile(file string, absent []string, textOf func(line str
 	return problems
 }
 
-const namesAHelper = "names the helper %s, which the starter leaves out: describe the behaviour, " +
-	"or give the helper by a link to it in a contract"
+const namesAHelper = "names the helper %s, which the starter omits: describe the behaviour, or provide the helper by " +
+	"linking to it from a contract"
 
 // checkText checks the names in one line of text. A sentence may have begun in the previous line.
 func (t *nameTable) checkText(previous, text string, absent []string) (problems []string) {

@@ -38,7 +38,7 @@ func checkContract(s course.Stage, d starter.Declaration) string {
 	case words > maxContractWords:
 		return fmt.Sprintf("the contract of %s has %d words: move its steps to the walkthrough", d.Name, words)
 	case s.InDatabase() && dictation.MatchString(d.Doc): // project 6 has no readers but its students
-		return fmt.Sprintf("the contract of %s has %q: say what holds, and move steps to the walkthrough",
+		return fmt.Sprintf("the contract of %s contains %q: state what holds, and move steps to the walkthrough",
 			d.Name, dictation.FindString(d.Doc))
 	}
 	return ""
@@ -104,7 +104,7 @@ func (p *prover) strayTests() (problems []string) {
 		looksLikeStage := '0' <= id[0] && id[0] <= '9'
 		if looksLikeStage && !dirs[dir] {
 			dirs[dir] = true // report each directory once
-			problems = append(problems, fmt.Sprintf("%s holds tests but no stage of the table has them", dir))
+			problems = append(problems, fmt.Sprintf("%s contains tests, but no stage in the table uses them", dir))
 		}
 	}
 	return problems
@@ -154,7 +154,7 @@ func checkGuided(_ context.Context, p *prover, s course.Stage) (problems []strin
 		plainTokens, _ := tokensOf(plain[file])
 		guidedTokens, _ := tokensOf(guided[file])
 		if !bytes.Equal(plainTokens, guidedTokens) {
-			problems = append(problems, "the walkthroughs change the code of "+file)
+			problems = append(problems, "the walkthroughs change the code in "+file)
 		}
 	}
 	if !slices.Equal(starter.Unimplemented(guided, s), s.Functions) {

@@ -15,15 +15,15 @@ func isBlamed(t grade.TestResult) bool { return t.Blame.Stage != "" }
 // BlameText returns a sentence about the stage that makes a test fail.
 func BlameText(t grade.TestResult) string {
 	if t.Blame.Shared {
-		return fmt.Sprintf("The bug is in your %s or in your %s: each passes with the reference's other one.",
+		return fmt.Sprintf("The bug is in your %s or %s: each passes if the other comes from the reference.",
 			t.Stage, t.Blame.Stage)
 	}
 	text := "The bug is in your stage " + t.Blame.Stage
 	if t.Blame.OrEarlier {
-		text += ", or in an earlier one that fails only with it"
+		text += ", or in an earlier one that fails only together with it"
 	}
 	if t.Points > 0 {
-		text += fmt.Sprintf(". Your %s passes without it, and keeps these points", t.Stage)
+		text += fmt.Sprintf(". Your %s passes without it and keeps these points", t.Stage)
 	}
 	return text + "."
 }
@@ -54,9 +54,9 @@ func Blames(s grade.StageResult) string {
 			tests += " and " + plural(others, "more test")
 		}
 		fmt.Fprintf(&b, "\n%s, %s:\n  %s\n", s.Stage.ID, tests, BlameText(first))
-		fmt.Fprintf(&b, "  look for it there  make project%s    (its own tests may miss it)\n",
+		fmt.Fprintf(&b, "  look for it there   make project%s    (its own tests may miss it)\n",
 			first.Blame.Stage)
-		fmt.Fprintf(&b, "  or go on without   make solution STAGE=%s\n", first.Blame.Stage)
+		fmt.Fprintf(&b, "  or skip that stage  make solution STAGE=%s\n", first.Blame.Stage)
 	}
 	return b.String()
 }

@@ -295,7 +295,7 @@ func (s style) total(r *grade.Report) string {
 		line += ", interrupted"
 	}
 	if !r.Passed() && r.Points() > 0 && r.Points() == r.MaxPoints() {
-		return s.todo.Bold(true).Render("! " + line + ": another stage fails the rest")
+		return s.todo.Bold(true).Render("! " + line + ": another stage causes the failures")
 	}
 	if r.Passed() {
 		return s.good.Bold(true).Render("✓ " + line)
@@ -331,7 +331,7 @@ func leftoverPanic(s grade.StageResult) string {
 	if !passesAll || !hasStubs(s) {
 		return ""
 	}
-	return fmt.Sprintf("  All tests of %s pass, but your code still has a stub's panic. Remove or\n"+
+	return fmt.Sprintf("  All %s tests pass, but your code still has a stub's panic. Remove or\n"+
 		"  reword it: until then, make play and later stages use the reference's %[1]s.\n", s.Stage.ID)
 }
 

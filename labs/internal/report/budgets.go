@@ -64,7 +64,7 @@ func budgetBoard(w io.Writer, r *grade.Report, columns int) error {
 
 func (s style) budgetTable(rows [][]string) string {
 	return table.New().Border(lipgloss.RoundedBorder()).BorderColumn(false).
-		Headers("less is better", "yours", "budget", "over", "reference", "limit").Rows(rows...).
+		Headers("lower is better", "yours", "budget", "over", "reference", "limit").Rows(rows...).
 		StyleFunc(func(row, col int) lipgloss.Style {
 			cell := s.renderer.NewStyle().PaddingRight(1).Bold(row == table.HeaderRow)
 			if col == 0 {

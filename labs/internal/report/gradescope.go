@@ -93,7 +93,7 @@ func gradescopeOutput(r *grade.Report) string {
 		fmt.Fprintf(&b, "No test could run: %s.\n", r.Refusal)
 	}
 	if r.Interrupted {
-		b.WriteString("The run was interrupted, or reached its time limit; tests that did not run earned nothing.\n")
+		b.WriteString("The run was interrupted or reached its time limit; tests that did not run earned nothing.\n")
 	}
 	for _, s := range r.Stages {
 		if s.BuildError != "" && !s.Hidden {

@@ -133,7 +133,7 @@ func (p *Progress) Observe(e grade.Event) {
 	defer p.mu.Unlock()
 	switch {
 	case e.Building:
-		p.status = "building the tests of " + e.Stage
+		p.status = "building the tests for " + e.Stage
 	case e.Built:
 		p.status = ""
 		if e.Err != "" {
@@ -147,7 +147,7 @@ func (p *Progress) Observe(e grade.Event) {
 	case e.Done != nil:
 		p.done(e.Done, e.Open)
 	case e.Blaming:
-		p.status = "checking whether another stage fails the tests of " + e.Stage
+		p.status = "checking if another stage causes the failures in " + e.Stage
 	}
 	p.live()
 }
@@ -181,7 +181,7 @@ func (p *Progress) printTimeout(r *grade.TestResult) {
 	if p.opts.Live {
 		io.WriteString(p.w, clearLine)
 	}
-	p.timeout = fmt.Sprintf("%s, %s:\n%s\nThe other tests go on; ctrl-C stops them.\n",
+	p.timeout = fmt.Sprintf("%s, %s:\n%s\nOther tests continue; ctrl-C stops them.\n",
 		r.Stage, r.Test, indent(r.Message, margin))
 	io.WriteString(p.w, p.timeout)
 }
@@ -394,7 +394,7 @@ func Prints(printed, file string) string {
 	shown := fold(printed, head, tail)
 	heading := "your code printed:"
 	if shown != printed && file != "" {
-		heading = fmt.Sprintf("your code printed (more is in %s):", file)
+		heading = fmt.Sprintf("your code printed (more in %s):", file)
 	}
 	return heading + "\n" + indent(shown, "| ")
 }

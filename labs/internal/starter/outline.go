@@ -43,7 +43,7 @@ func Outline(tree, reference overlay.Files, s course.Stage) (Outlined, error) {
 	for _, p := range packages {
 		taken, err := takenNames(tree, path.Dir(p.own[0]))
 		if err != nil {
-			return result, fmt.Errorf("%w: correct this first", err)
+			return result, fmt.Errorf("%w: fix this first", err)
 		}
 		for _, file := range p.own {
 			if err := p.outline(file, string(tree[file]), taken, &result); err != nil {

@@ -102,7 +102,7 @@ func build(ctx context.Context, root string, changes overlay.Files, scripts map[
 	}
 	glue, err := os.ReadFile(filepath.Join(goRoot, "lib", "wasm", "wasm_exec.js"))
 	if err != nil {
-		return nil, fmt.Errorf("%w: install a complete Go from https://go.dev/doc/install", err)
+		return nil, fmt.Errorf("%w: install a full Go distribution from https://go.dev/doc/install", err)
 	}
 	value, err := json.Marshal(module{Wasm: compressed.Bytes(), Worker: string(glue) + worker, Scenes: scripts})
 	return fmt.Appendf(nil, "globalThis.sceneModule = %s;\n", value), err

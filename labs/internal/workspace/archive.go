@@ -97,7 +97,7 @@ func unpack(root, name string) (overlay.Files, error) {
 			return nil, damaged(err)
 		}
 		if !fs.ValidPath(header.Name) {
-			return nil, damaged(fmt.Errorf("it has the path %q", header.Name))
+			return nil, damaged(fmt.Errorf("it contains the path %q", header.Name))
 		}
 		content, err := io.ReadAll(archive)
 		if err != nil {

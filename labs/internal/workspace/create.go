@@ -174,7 +174,7 @@ func (t *Tree) Create(ctx context.Context, dir string, setup Setup, logf func(fo
 	}()
 	logf("writing %d files to %s", len(files), dir)
 	if err := files.WriteTo(dir); err != nil {
-		return fmt.Errorf("create a workspace: %w: choose a directory that you may write to", err)
+		return fmt.Errorf("create a workspace: %w: choose a writable directory", err)
 	}
 	if err := download(ctx, dir, logf); err != nil {
 		return err
@@ -185,7 +185,7 @@ func (t *Tree) Create(ctx context.Context, dir string, setup Setup, logf func(fo
 // checkTarget reports whether the directory exists. It is an error if it can't become a workspace.
 func (t *Tree) checkTarget(dir string) (existed bool, err error) {
 	if inside(dir, t.Root) {
-		return false, fmt.Errorf("%s is inside %s: choose a directory beside it, such as ../my-tinykv", dir, t.Root)
+		return false, fmt.Errorf("%s is inside %s: choose a directory next to it, such as ../my-tinykv", dir, t.Root)
 	}
 	entries, err := os.ReadDir(dir)
 	switch {
@@ -227,12 +227,12 @@ func download(ctx context.Context, dir string, logf func(string, ...any)) error 
 	}
 	const readOnly = "GOFLAGS=-mod=readonly -buildvcs=false" // git may refuse a folder above dir
 	if _, err := list("GOPROXY=off", readOnly); err == nil {
-		logf("all modules are on this machine: the workspace needs no network")
+		logf("all modules are on this machine: the workspace works offline")
 		return nil
 	}
-	logf("downloading modules: afterwards the workspace needs no network")
+	logf("downloading modules: after this, the workspace works offline")
 	if message, err := list(readOnly); err != nil {
-		return fmt.Errorf("download the modules of the workspace: %w: connect to a network and try again\n%s", err,
+		return fmt.Errorf("download the workspace's modules: %w: connect to a network and try again\n%s", err,
 			strings.TrimSpace(string(message)))
 	}
 	return nil
@@ -247,7 +247,7 @@ func commit(ctx context.Context, dir, from string, logf func(string, ...any)) er
 	repo := repository{ctx: ctx, root: dir}
 	if outer, err := repo.git("rev-parse", "--show-toplevel"); err == nil {
 		logf("warning: the workspace is inside the git repository %s.", outer)
-		logf("A push of that repository won't contain your work, because the workspace is a repository of its own.")
+		logf("Pushing that repository won't include your work, because the workspace is a separate repository.")
 		logf(`Move the workspace out, and push it as "Handing in" in its README.md describes.`)
 	}
 	for _, args := range [][]string{

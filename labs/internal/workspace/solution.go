@@ -156,7 +156,7 @@ func (t *Tree) Solution(stages ...course.Stage) (*Solution, error) {
 	}
 	for name, text := range changes {
 		if changes[name], err = starter.Tidy(text); err != nil {
-			return nil, fmt.Errorf("%s:%w: correct this first", name, err)
+			return nil, fmt.Errorf("%s:%w: fix this first", name, err)
 		}
 		if bytes.Equal(changes[name], student[name]) {
 			delete(changes, name)

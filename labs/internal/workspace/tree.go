@@ -57,7 +57,7 @@ func FindFor(dir string, stages []course.Stage) (*Tree, error) {
 		}
 		if filepath.Dir(root) == root {
 			return nil, fmt.Errorf(
-				"%s is not in a TinyKV workspace: change to the one that make start created, or to the clone",
+				"%s is not in a TinyKV workspace: cd to the one that make start created, or to the clone",
 				start)
 		}
 	}
@@ -82,13 +82,13 @@ func open(root string, stages []course.Stage) (*Tree, error) {
 		return nil, fmt.Errorf("read the workspace: %s is corrupt (%w): restore it with git checkout %s",
 			recordFile, err, recordFile)
 	case !found && hasEditorFile(root, stages):
-		return nil, fmt.Errorf("this is a workspace, but %s is missing. A copy with * leaves out hidden folders: "+
-			"copy %s from the original workspace too, or run git checkout %[2]s", recordFile, Dir)
+		return nil, fmt.Errorf("this is a workspace, but %s is missing. Copying with * skips hidden folders: copy %s "+
+			"from the original workspace too, or run git checkout %[2]s", recordFile, Dir)
 	case !found:
 		return &Tree{Root: root, stages: stages}, nil
 	case r.Format != format:
-		return nil, fmt.Errorf("read the workspace: %s has format %d, but this version of labs reads format %d: "+
-			"use the labs of the workspace", recordFile, r.Format, format)
+		return nil, fmt.Errorf("read the workspace: %s has format %d, but this version of labs reads format %d: use "+
+			"the workspace's own labs", recordFile, r.Format, format)
 	case len(course.From(stages, r.From)) == 0:
 		return nil, fmt.Errorf("read the workspace: %s names stage %q, which the course does not have",
 			recordFile, r.From)

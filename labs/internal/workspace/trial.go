@@ -79,7 +79,7 @@ func (t *Tree) lostWork(merged *Tree, previous overlay.Files, edited []string) (
 		written := withoutLines(trimmedLines(before[file]), trimmedLines(previous[file]))
 		if lost := withoutLines(written, trimmedLines(after[file])); len(lost) > 0 {
 			shown := strings.Join(lost[:min(len(lost), shownLines)], "\n  ")
-			problems = append(problems, fmt.Sprintf("%s would no longer have these lines of yours:\n  %s", file, shown))
+			problems = append(problems, fmt.Sprintf("%s would lose these lines that you wrote:\n  %s", file, shown))
 		}
 	}
 	return problems, nil
@@ -161,7 +161,7 @@ func (t *Tree) tryStage(ctx context.Context, merged *Tree, s course.Stage,
 	if err != nil || len(before) > 0 || len(after) == 0 {
 		return "", err
 	}
-	problem = fmt.Sprintf("Stage %s would have more for you to write:", s.ID)
+	problem = fmt.Sprintf("Stage %s would need more code from you:", s.ID)
 	for _, f := range after {
 		problem += "\n  " + f.String()
 	}

@@ -59,18 +59,18 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(string, ...any)
 	// Without this check, git would use a repository that contains the workspace.
 	if _, err := os.Stat(filepath.Join(w.Root, ".git")); errors.Is(err, fs.ErrNotExist) {
 		return errors.New(
-			"the workspace has no .git folder, and an update needs a repository of its own: move the workspace " +
-				"out of any other repository, and run git init -b main && git add -A && git commit -m 'my work' there")
+			"the workspace has no .git folder, and must be its own repository to be updated: move it out of any " +
+				"other repository, and run git init -b main && git add -A && git commit -m 'my work' there")
 	}
 	repo := repository{ctx: ctx, root: w.Root}
 	changed, err := repo.git("status", "--porcelain", "--untracked-files=no")
 	if err != nil {
-		return fmt.Errorf("update the workspace: it needs git, which merges your work with the new version: %w", err)
+		return fmt.Errorf("update the workspace: git is needed to merge your work with the new version: %w", err)
 	}
 	if changed != "" {
 		return errors.New(
-			"the workspace has changes that are not committed: run git add -A && git commit -m 'my work' there " +
-				"first, so that nothing can get lost")
+			"the workspace has uncommitted changes: run git add -A && git commit -m 'my work' there first, so that " +
+				"nothing is lost")
 	}
 
 	previous, err := w.starter()
@@ -82,7 +82,7 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(string, ...any)
 		return nil
 	}
 	if removed := withoutLines(stagesIn(previous), stagesIn(next)); len(removed) > 0 {
-		logf("The clone lacks these stages, so the update would remove them: %s.", strings.Join(removed, ", "))
+		logf("These stages aren't in the clone, so the update would remove them: %s.", strings.Join(removed, ", "))
 		logf("The clone is probably older than your workspace. Run git pull there first.")
 		if !proceed() {
 			return errors.New("nothing was changed")
@@ -105,8 +105,8 @@ func stagesIn(starter overlay.Files) (ids []string) {
 func (t *Tree) starter() (overlay.Files, error) {
 	files, err := unpack(t.Root, starterFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w\nWithout that file, your changes can't be told from the course's. If git doesn't "+
-			"have it, create a new workspace in the clone, and copy the files that you have changed into it:\n"+
+		return nil, fmt.Errorf("%w\nWithout that file, your changes can't be distinguished from the course's. If git "+
+			"doesn't have it, create a new workspace from the clone and copy the files you changed into it:\n"+
 			"  make start DIR=../my-new-tinykv FROM=%s", err, t.From)
 	}
 	if err != nil {
@@ -136,7 +136,7 @@ func (t *Tree) merge(r repository, previous, next overlay.Files, logf func(strin
 		return err
 	}
 	if len(problems) > 0 {
-		logf("\nThe course has changed what your code relies on. After the update:")
+		logf("\nThe course changed something your code relies on. After the update:")
 		logf("\n%s\n", strings.Join(problems, "\n\n"))
 		logf("You may lose points until you adapt your code. CHANGELOG.md in the clone says what has changed.")
 		if !proceed() {
@@ -151,7 +151,7 @@ func (t *Tree) merge(r repository, previous, next overlay.Files, logf func(strin
 	logf("%d files are new or changed.", len(changed))
 	both := slices.DeleteFunc(changed, func(file string) bool { return !slices.Contains(edited, file) })
 	if len(both) > 0 {
-		logf("You have changed these, too. Where both changed the same lines, yours were kept:")
+		logf("You also changed these files. Where changes conflicted, your lines were kept:")
 	}
 	for _, file := range both {
 		logf("  git diff %s -- %s", starterRef, file)
@@ -228,6 +228,6 @@ func (r repository) fastForward(dir string) error {
 
 func cannotMerge(err error) error {
 	return fmt.Errorf(
-		"git can't merge the new version, and nothing was changed: rename your files, or restore those that you "+
+		"git can't merge the new version, so nothing was changed: rename your files, or restore the ones you "+
 			"removed: %w", err)
 }

@@ -217,7 +217,7 @@ func qualifiedName(w word, text []byte) string {
 }
 
 func noSuchName(name string) string {
-	return fmt.Sprintf("names %s, which the code does not have", name)
+	return fmt.Sprintf("names %s, which is not in the code", name)
 }
 
 // knows reports whether a camel-case word of text stands for something that exists.
@@ -281,7 +281,7 @@ func (v *vocabulary) checkPrivateNames(s course.Stage, parts map[string][]passag
 			}
 			rest, _, _ := bytes.Cut(v.tree[page][w.offset:], []byte("\n"))
 			if !goFile.Match(rest) {
-				report(w.offset, fmt.Sprintf("names %s, which the packages of stage %s do not have", w.text, s.ID))
+				report(w.offset, fmt.Sprintf("names %s, which is not in stage %s's packages", w.text, s.ID))
 			}
 		}
 	}

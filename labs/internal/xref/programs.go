@@ -57,7 +57,7 @@ func (t Tree) programs() (programs []program, problems []string) {
 	}
 	for _, s := range t.Stages {
 		stubs, err := starter.Stubs(t.Files, s)
-		add("the starter of "+s.ID, stubs, err)
+		add("the starter for "+s.ID, stubs, err)
 		for _, kind := range []mutant.Kind{mutant.Mutants, mutant.Variants} {
 			entries, err := mutant.Load(t.Root, kind, s)
 			if err != nil {

@@ -59,7 +59,7 @@ func statusChanges(old, now scene.Row) (phrases []string) {
 	case old.Fault == "down":
 		return []string{"is up again"}
 	case now.Fault == "":
-		phrases = append(phrases, "is connected again")
+		phrases = append(phrases, "is reconnected")
 	default:
 		return []string{"is " + now.Fault}
 	}
@@ -71,7 +71,7 @@ func statusChanges(old, now scene.Row) (phrases []string) {
 	case isNew:
 		return append(phrases, fmt.Sprint("moves on to term ", now.Term))
 	case now.Role == "candidate" && len(now.Votes) > len(old.Votes):
-		return append(phrases, fmt.Sprintf("has %d of the %d votes that it needs", len(now.Votes), now.Quorum))
+		return append(phrases, fmt.Sprintf("has %d of the %d votes it needs", len(now.Votes), now.Quorum))
 	}
 	return phrases
 }
@@ -166,7 +166,7 @@ func dataChanges(old, now scene.Row) []string {
 
 // regionRoles has the role of a peer for each look of a region's box.
 var regionRoles = map[scene.Look]string{
-	scene.Filled: "leads", scene.Outlined: "follows in", scene.Dashed: "is a learner of", scene.Faint: "knows",
+	scene.Filled: "leads", scene.Outlined: "follows in", scene.Dashed: "is a learner in", scene.Faint: "knows",
 }
 
 // regionChanges describes the regions of a store, or those that the scheduler knows.
@@ -210,7 +210,7 @@ func keysInWords(place string) string {
 	case end == "end":
 		return "the keys from " + start + " on"
 	}
-	return fmt.Sprintf("the keys from %s to before %s", start, end)
+	return fmt.Sprintf("the keys from %s up to but excluding %s", start, end)
 }
 
 // keyChanges describes the versions and the lock of a key.
@@ -244,7 +244,7 @@ func answers(old, now scene.Row) (phrases []string) {
 		switch {
 		case result == "" || slices.Contains(known, result):
 		case answer == "waits":
-			phrases = append(phrases, fmt.Sprintf("waits for the answer to “%s”", request))
+			phrases = append(phrases, fmt.Sprintf("waits for a response to “%s”", request))
 		case strings.HasPrefix(request, "reads "):
 			phrases = append(phrases, request+" = "+answer)
 		case isAnswer:
@@ -252,7 +252,7 @@ func answers(old, now scene.Row) (phrases []string) {
 		case strings.HasPrefix(result, "began at"):
 			phrases = append(phrases, strings.Replace(result, "began at", "begins at timestamp", 1))
 		case result == inCommit:
-			phrases = append(phrases, "begins to commit")
+			phrases = append(phrases, "starts committing")
 		case strings.HasPrefix(result, "the read"):
 			phrases = append(phrases, "reports that "+result)
 		default:

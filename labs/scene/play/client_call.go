@@ -111,7 +111,7 @@ func (c *call) run(verb string, args []string) {
 			c.commit(t)
 		}
 	default:
-		panic("there is no command " + verb)
+		panic("unknown command " + verb)
 	}
 }
 
@@ -147,7 +147,7 @@ func (c *call) read(get batchGet, startTS uint64, names []string) (values map[st
 	}
 	if err != nil {
 		c.Tell(c.name, "the read fails")
-		c.violate("ends", "a read of %s fails: %v", c.name, err)
+		c.violate("ends", "a read by %s fails: %v", c.name, err)
 		return nil, false
 	}
 	t := c.transactionAt(startTS, c.name)
@@ -185,7 +185,7 @@ func (c *call) Wait() error {
 		return smallworld.ErrTimeout
 	}
 	c.waited = true
-	c.event(c.name, "waits, and will try again")
+	c.event(c.name, "waits and will retry")
 	return nil
 }
 

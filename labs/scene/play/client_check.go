@@ -140,7 +140,7 @@ func (p *clientPlayer) Violations() []scene.Violation {
 		slices.Sort(names)
 		p.record(scene.Violation{
 			Invariant: strings.ReplaceAll(a.Name, " ", "-"),
-			Text:      "no serial order of " + strings.Join(names, " and ") + " gives these reads and writes",
+			Text:      "no serial order of " + strings.Join(names, " and ") + " produces these reads and writes",
 			Allowed:   a.Allowed,
 		})
 	}
@@ -176,9 +176,9 @@ func (p *clientPlayer) checkOutcome(t *transaction) isolation.Transaction {
 
 	switch isCommitted := committedKey != ""; {
 	case isCommitted && rolledBackKey != "":
-		p.violate("atomic", "%s is committed on %s, and rolled back on %s", t.client, committedKey, rolledBackKey)
+		p.violate("atomic", "%s is committed on %s but rolled back on %s", t.client, committedKey, rolledBackKey)
 	case isCommitted && t.result == failed, !isCommitted && t.result == committed:
-		p.violate("acknowledged", "%s was told that it has %s, but the keys say otherwise", t.client, t.result)
+		p.violate("acknowledged", "%s was told that it had %s, but the keys say otherwise", t.client, t.result)
 	}
 	return h
 }

@@ -30,7 +30,7 @@ func (p *clientPlayer) Moves() []scene.Move {
 		if p.calls[name] == nil && !p.IsWaiting(name) && !isScripted {
 			continue
 		}
-		m.offer("Kill", name+": dies", "%s dies. Its locks stay.", name)
+		m.offer("Kill", name+": dies", "%s dies. Its locks remain.", name)
 		switch {
 		case p.calls[name] != nil:
 			offerCall(&m, p.calls[name])
@@ -41,7 +41,7 @@ func (p *clientPlayer) Moves() []scene.Move {
 
 	m.about("")
 	if len(p.runnable())+len(p.copies) > 0 {
-		m.offer("Let everything settle", "settle", "The clients run to their ends, one after the other.")
+		m.offer("Let everything settle", "settle", "The clients run to completion, one after another.")
 	}
 	if slices.ContainsFunc(p.Keys(), p.hasLiveLock) {
 		m.offer("Let locks expire", "expire", "An hour passes, so all locks outlive their time to live.")
@@ -64,12 +64,12 @@ func (p *clientPlayer) hasLiveLock(key string) bool {
 func offerCall(m *menu, c *call) {
 	step := c.name + ": Step"
 	if c.next == nil {
-		m.offer("Begin", step, "%s begins, and gets its start timestamp.", c.name)
+		m.offer("Begin", step, "%s begins and gets its start timestamp.", c.name)
 		return
 	}
 	m.aboutMessage(flightOf(c.name, *c.next))
 	request := m.message()
-	m.offer("Deliver", step, "The network delivers %s, and the reply.", request)
+	m.offer("Deliver", step, "The network delivers %s and the reply.", request)
 	m.offer("Drop", step+" --lose=request", "The network loses %s.", request)
 	m.offer("Drop reply", step+" --lose=reply", "The network delivers %s, but loses the reply.", request)
 	m.offer("Duplicate", c.name+": Duplicate", "The network duplicates %s.", request)
@@ -131,7 +131,7 @@ func (p *clientPlayer) offerCommands(m *menu, t *transaction) {
 	if !t.ended && len(t.prewritten) == len(t.wanted) {
 		primary := t.locked[0]
 		m.offer("Commit "+primary, line(name+": commit", start, scripttest.FormatTS(p.nextTimestamp()), primary),
-			"%s gets a commit timestamp, and commits its primary key %s.", name, primary)
+			"%s gets a commit timestamp and commits its primary key %s.", name, primary)
 	}
 	m.offer("Roll back", line(name+": rollback", start, strings.Join(t.locked, " ")), "%s rolls back.", name)
 }
@@ -157,6 +157,6 @@ func (p *clientPlayer) offerKey(m *menu, t *transaction, key string) {
 	case len(t.prewritten) == 0:
 		forUpdate := scripttest.FormatTS(p.nextTimestamp())
 		m.offer("Lock "+key, line(name+": lock", start, forUpdate, key, "--values", primary),
-			"%s asks for a pessimistic lock on %s.", name, key)
+			"%s requests a pessimistic lock on %s.", name, key)
 	}
 }

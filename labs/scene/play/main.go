@@ -49,7 +49,7 @@ func main() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		timer := time.AfterFunc(sceneTimeout, func() { log.Fatalf("%s does not end: your code seems to loop", file) })
+		timer := time.AfterFunc(sceneTimeout, func() { log.Fatalf("%s hangs: your code seems to be looping", file) })
 		// Only figures_test.go passes -wrong. It has built this program with mutants, and reads the
 		// steps of the wrong branch as JSON.
 		if page == "-wrong" {
@@ -75,7 +75,7 @@ func main() {
 		log.Fatal(err)
 	}
 	if differs {
-		fmt.Println("\nA correct program of another design can differ too. Only the graded tests decide.")
+		fmt.Println("\nA correct solution with another design may also differ. Only graded tests count.")
 	}
 	fmt.Println("\nOpen this page in a browser:", page)
 	os.Exit(status)
@@ -103,9 +103,9 @@ func replay(script scene.Script) (figure scene.Figure, ok bool) {
 		fmt.Printf("✗ %s fails at step %d: %s\n", figure.Title, last.Number, indent(last.Sentence+"\n"+last.Failure))
 		return figure, false
 	}
-	fmt.Printf("✓ %s: %d moves break no invariant\n", figure.Title, len(script.Moves)-skipped)
+	fmt.Printf("✓ %s: %d moves, no invariant violated\n", figure.Title, len(script.Moves)-skipped)
 	if skipped > 0 {
-		fmt.Printf("    Skipped, because they are not possible on this code: %d more.\n", skipped)
+		fmt.Printf("    Skipped %d more that are not possible with this code.\n", skipped)
 	}
 	return figure, true
 }
@@ -124,7 +124,7 @@ func load(file string) (script scene.Script, text string, err error) {
 	if players[script.Player] == nil {
 		err = fmt.Errorf("%s: there is no player %q: see go doc ./labs/scene/play", file, script.Player)
 	} else if len(script.Moves) > 0 && newGame(script.Player) == nil {
-		err = fmt.Errorf("%s: the player %s has no moves: use commands instead", file, script.Player)
+		err = fmt.Errorf("%s: player %s has no moves: use commands instead", file, script.Player)
 	}
 	return script, string(content), err
 }
@@ -187,7 +187,7 @@ func must(err error) {
 func number(word string) uint64 {
 	n, err := strconv.ParseUint(word, 10, 64)
 	if err != nil {
-		panic(fmt.Sprintf("the script has %q in place of a number", word))
+		panic(fmt.Sprintf("the script has %q where a number is expected", word))
 	}
 	return n
 }

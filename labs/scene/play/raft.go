@@ -212,6 +212,6 @@ func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*ra
 func (*raftPlayer) Legend() []scene.Box {
 	return []scene.Box{
 		sample(scene.Filled, "committed"), sample(scene.Dashed, "not known to be committed"),
-		{Lines: []string{"3/2 is index 3, term 2; a colour per term"}},
+		{Lines: []string{"3/2 is index 3, term 2; one colour per term"}},
 	}
 }

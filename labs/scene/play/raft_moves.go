@@ -25,9 +25,9 @@ func (p *raftPlayer) Moves() []scene.Move {
 			m.offer("Crash", line("crash", n.ID), "Node %d crashes. Only its disk remains.", n.ID)
 		}
 		if n.Cut {
-			m.offer("Reconnect", line("heal", n.ID), "Node %d is connected again.", n.ID)
+			m.offer("Reconnect", line("heal", n.ID), "Node %d is reconnected.", n.ID)
 		} else {
-			m.offer("Cut off", line("cut", n.ID), "A partition cuts node %d off from all others.", n.ID)
+			m.offer("Cut off", line("cut", n.ID), "A partition cuts node %d off from all the others.", n.ID)
 		}
 		if n.Node != nil { // these moves come and go, so they are the last
 			offerRole(&m, n.Node.Status())
@@ -63,7 +63,7 @@ func offerRole(m *menu, status raft.Status) {
 	id := status.ID
 	if status.SoftState.State != raft.StateLeader {
 		if slices.Contains(slices.Concat(status.ConfState.Voters, status.ConfState.VotersOutgoing), id) {
-			m.offer("Time out", line("campaign", id), "The election timeout of node %d ends, and it campaigns.", id)
+			m.offer("Time out", line("campaign", id), "Node %d's election timeout expires, and it campaigns.", id)
 		}
 		return
 	}
@@ -73,7 +73,7 @@ func offerRole(m *menu, status raft.Status) {
 	for _, follower := range status.Progress {
 		if follower.State == raft.ProgressSnapshot { // without this report, a lost snapshot is never sent again
 			m.offer(fmt.Sprint("Fail snapshot to ", follower.ID), line("report", id, follower.ID, "failed"),
-				"Node %d is told that its snapshot for node %d has failed.", id, follower.ID)
+				"Node %d is told that its snapshot to node %d has failed.", id, follower.ID)
 		}
 	}
 }
@@ -91,7 +91,7 @@ type packet struct {
 func obstacle(down, cut bool) string {
 	switch {
 	case down:
-		return "its receiver is down"
+		return "its recipient is down"
 	case cut:
 		return "blocked by the partition"
 	}

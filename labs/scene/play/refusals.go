@@ -30,7 +30,7 @@ func (v voter) whyRefuses(reply raft.MessageType, candidate voter, name string) 
 	case isAhead:
 		return "has a more up-to-date log"
 	case v.knowsLeader:
-		return "knows a leader"
+		return "knows of a leader"
 	}
 	return ""
 }

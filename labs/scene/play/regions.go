@@ -104,7 +104,7 @@ func (p *storePlayer) addRegions(row *scene.Row, s *storetest.Store) {
 			continue
 		}
 		if len(v.Region.Peers) == 0 {
-			row.Note += fmt.Sprintf("a peer of region %d without data ", id)
+			row.Note += fmt.Sprintf("a peer of region %d with no data ", id)
 			continue
 		}
 		look := scene.Outlined
@@ -118,7 +118,7 @@ func (p *storePlayer) addRegions(row *scene.Row, s *storetest.Store) {
 	}
 	slices.SortStableFunc(row.Boxes, func(a, b scene.Box) int { return a.From - b.From })
 	if p.options["syncs"] != "" {
-		row.Note = fmt.Sprint("syncs of the log: ", p.syncs[s.ID])
+		row.Note = fmt.Sprint("log syncs: ", p.syncs[s.ID])
 	}
 }
 

@@ -190,7 +190,7 @@ func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, op
 		p.request(s, "put", args[0]+"="+p.newValue(args[0]))
 	case "split":
 		p.options["splits"] = cmp.Or(p.options["splits"], args[1]) // the key begins a column
-		p.event(name, "proposes the split at "+args[1])
+		p.event(name, "proposes a split at "+args[1])
 		p.showRefusal(s.Split(number(args[0]), args[1]))
 	case "merge":
 		p.showRefusal(s.Merge(number(args[0]), number(args[1])))
@@ -200,7 +200,7 @@ func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, op
 	case "report":
 		p.report(s, options)
 	default:
-		panic("there is no command " + verb)
+		panic("unknown command " + verb)
 	}
 }
 

@@ -121,9 +121,9 @@ func (p *storePlayer) checkAnswer(r *request) {
 	}
 	switch writer, isApplied := p.writers[r.key+"="+r.value]; {
 	case !isApplied:
-		p.violate("acknowledged", "store %d has answered ok to %s, which no store has applied", r.Store.ID, r.text)
+		p.violate("acknowledged", "store %d responded ok to %s, which no store has applied", r.Store.ID, r.text)
 	case !writer.Range.Contains([]byte(r.key)):
-		p.violate("range", "region %d has applied and acknowledged %s, although it no longer owned %s",
+		p.violate("range", "region %d applied and acknowledged %s, although it no longer owned %s",
 			writer.ID, r.text, r.key)
 	}
 }
@@ -145,7 +145,7 @@ func (p *storePlayer) checkRead(get *request) {
 	}
 	for _, r := range succeeded {
 		if r.value != get.value && inPlace < r.began && r.ended < get.began {
-			p.violate("linearizable-read", "store %d answers %s with %s, although %s=%s was acknowledged before",
+			p.violate("linearizable-read", "store %d answers %s with %s, although %s=%s was acknowledged earlier",
 				get.Store.ID, get.text, get.value, r.key, r.value)
 		}
 	}

@@ -48,7 +48,7 @@ func (p *storePlayer) Moves() []scene.Move {
 	offerPackets(&m, p.inFlight)
 	if len(p.delayed)+len(p.late) > 0 {
 		m.about("")
-		m.offer("Deliver the delayed messages", "late", "The delayed messages arrive, after all others.")
+		m.offer("Deliver the delayed messages", "late", "The delayed messages arrive after all the others.")
 	}
 	return m.moves
 }
@@ -69,7 +69,7 @@ func peersOf(s *storetest.Store) (views []replica.View) {
 func (p *storePlayer) offerStore(m *menu, s *storetest.Store) {
 	m.about(storeName(s.ID))
 	if s.Running() {
-		m.offer("Crash", line("crash", s.ID), "The power of store %d fails. It loses all unsynced writes.", s.ID)
+		m.offer("Crash", line("crash", s.ID), "Store %d loses power. All its unsynced writes are lost.", s.ID)
 	} else {
 		m.offer("Restart", line("restart", s.ID), "Store %d restarts from its disks.", s.ID)
 	}
@@ -77,7 +77,7 @@ func (p *storePlayer) offerStore(m *menu, s *storetest.Store) {
 	case 0:
 		m.offer("Cut off", line("cut", s.ID), "A partition cuts store %d off from the other stores.", s.ID)
 	case s.ID:
-		m.offer("Reconnect", "heal", "Store %d is connected again.", s.ID)
+		m.offer("Reconnect", "heal", "Store %d is reconnected.", s.ID)
 	}
 
 	// The other moves come and go, so they are the last.
@@ -95,10 +95,10 @@ func (p *storePlayer) offerStore(m *menu, s *storetest.Store) {
 			"A tick passes on store %d, so its heartbeats are due.", s.ID)
 	}
 	if follows {
-		m.offer("Time out", line("timeout", s.ID), "Time passes on store %d until its election timeout ends.", s.ID)
+		m.offer("Time out", line("timeout", s.ID), "Time passes on store %d until its election timeout expires.", s.ID)
 	}
 	if len(s.Jobs) > 0 {
-		m.offer("Disk step", line("job", s.ID, 1), "The slow disk of store %d does one more step.", s.ID)
+		m.offer("Disk step", line("job", s.ID, 1), "Store %d's slow disk performs one more step.", s.ID)
 	}
 }
 
@@ -114,8 +114,8 @@ func (p *storePlayer) offerRequests(m *menu, v *replica.View) {
 	at := v.Peer.StoreID
 	for _, key := range keys {
 		if v.Region.Range.Contains([]byte(key)) {
-			m.offer("Write "+key, line("write", at, key), "The client sends a put of %s to store %d.", key, at)
-			m.offer("Read "+key, line("get", at, key), "The client sends a get of %s to store %d.", key, at)
+			m.offer("Write "+key, line("write", at, key), "The client sends a put for %s to store %d.", key, at)
+			m.offer("Read "+key, line("get", at, key), "The client sends a get for %s to store %d.", key, at)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func (p *storePlayer) offerRegion(m *menu, v *replica.View) {
 	key := cmp.Or(p.options["splits"], splitKey)
 	if r.Range.Contains([]byte(key)) && string(r.Range.Start) != key {
 		m.offer(fmt.Sprintf("Split region %d at %s", r.ID, key), line("split", at, r.ID, key),
-			"Store %d is asked to split region %d at the key %s.", at, r.ID, key)
+			"Store %d is asked to split region %d at key %s.", at, r.ID, key)
 	}
 	for _, target := range p.Regions() {
 		if target.ID != r.ID && regionmodel.CanMerge(&r, &target) {
@@ -160,7 +160,7 @@ func offerPlacement(m *menu, v *replica.View, other uint64) {
 		change("promote", "+", "promote the learner")
 	default:
 		m.offer(fmt.Sprintf("Region %d: let store %d lead", id, other), line("transfer", at, id, other),
-			"Store %d is asked to transfer the leadership of region %d to store %d.", at, id, other)
+			"Store %d is asked to transfer leadership of region %d to store %d.", at, id, other)
 	}
 	change("remove from", "-", "remove the peer")
 }
@@ -180,6 +180,6 @@ func (p *storePlayer) offerScheduler(m *menu) {
 		m.offer(fmt.Sprint("Hear store ", s.ID), line("report", s.ID), "Store %d reports to the scheduler.", s.ID)
 	}
 	if reachesAll {
-		m.offer("Balance", "balance 1", "All stores report, and carry out the scheduler's next orders.")
+		m.offer("Balance", "balance 1", "All stores report and carry out the scheduler's next orders.")
 	}
 }

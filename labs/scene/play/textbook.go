@@ -62,7 +62,7 @@ func (p *textbookRaft) Do(command string) []scene.Message {
 	case "restart":
 		h.start()
 	default:
-		panic("there is no command " + words[0])
+		panic("unknown command " + words[0])
 	}
 	return slices.Compact(p.sent) // equal messages in a row are shown once
 }
@@ -122,7 +122,7 @@ func (h *host) Apply(command string) {
 	h.event(h.name(), "Apply "+command)
 }
 
-func (*host) Restore(string) { panic("Restore is called, but no node has called Compact") }
+func (*host) Restore(string) { panic("Restore was called, but no node has called Compact") }
 
 // State implements scene.Player.
 func (p *textbookRaft) State() (s scene.State) {
@@ -204,7 +204,7 @@ func (p *textbookPercolator) Do(line string) []scene.Message {
 			result = "fails"
 		}
 	default:
-		panic("there is no command " + words[0])
+		panic("unknown command " + words[0])
 	}
 	p.clock = max(p.clock, first) // a command without a timestamp also uses up its ten
 
@@ -260,5 +260,5 @@ func (p *textbookPercolator) State() scene.State {
 
 // Legend implements scene.Player.
 func (*textbookPercolator) Legend() []scene.Box {
-	return []scene.Box{sample(scene.Filled, "a value that reads find")}
+	return []scene.Box{sample(scene.Filled, "a value visible to reads")}
 }

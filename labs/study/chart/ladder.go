@@ -30,7 +30,7 @@ const outlier = 3
 func Ladder(title, caption string, parts []string, rungs []Rung) *Picture {
 	pixelsPerMilli, breaks := scaleOf(rungs)
 	if breaks {
-		caption += "; a bar with // is too long for the scale"
+		caption += "; a bar marked // is too long for the scale"
 	}
 	p := newPicture(title, caption)
 	p.legend(partsLeft, parts...)

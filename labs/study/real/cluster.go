@@ -180,7 +180,7 @@ func (l *load) placeLeader(ctx context.Context, key []byte, store uint64) error 
 	case err != nil:
 		return err
 	case !found:
-		return fmt.Errorf("the scheduler knows no region for the key %s", key)
+		return fmt.Errorf("the scheduler knows of no region for key %s", key)
 	case info.Leader.StoreID == store:
 		return nil
 	}

@@ -32,7 +32,7 @@ func (l *load) counters(ctx context.Context) (map[uint64]study.Figures, error) {
 	all := map[uint64]study.Figures{}
 	for _, info := range stores {
 		if all[info.Store.ID], err = scrape(ctx, info.Store.StatusAddress); err != nil {
-			return nil, fmt.Errorf("read the metrics of store %d: %w", info.Store.ID, err)
+			return nil, fmt.Errorf("read metrics from store %d: %w", info.Store.ID, err)
 		}
 	}
 	return all, nil

@@ -28,7 +28,7 @@ const (
 
 var separation = study.Experiment{
 	Name: "key-value-separation",
-	What: fmt.Sprintf("%d MiB of puts to %d random keys, values of %d KiB; pebble alone",
+	What: fmt.Sprintf("%d MiB of puts to %d random keys, %d KiB values; pebble alone",
 		totalBytes>>20, keyCount, valueBytes>>10),
 	Off:    switchedByMeasure,
 	Better: []study.Metric{written}, Worse: []study.Metric{stored},

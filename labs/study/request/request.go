@@ -79,8 +79,8 @@ func (r *Request) Check() error {
 	case r.Real && slices.Contains(flags, "stores"):
 		return errors.New("a real region has three replicas: use either --real or another number of stores")
 	case r.Real && r.SVG != "" && r.Sweep.Name == "" && !r.HasLadder():
-		return errors.New("with --real, only the ladder and a sweep have a picture: " +
-			"add --sweep clients=1,16,64, or leave out --svg")
+		return errors.New("with --real, only the ladder and sweeps have a picture: add --sweep clients=1,16,64, or " +
+			"omit --svg")
 	case r.JSON && r.CSV:
 		return errors.New("use either --json or --csv")
 	case r.SVG != "" && r.SVG == r.HTML:
@@ -94,8 +94,8 @@ func (r *Request) checkInjected() error {
 	if !r.Real {
 		return nil
 	}
-	const tooShort = "--%s %v: a real timer fires up to a millisecond late, which would distort this delay: " +
-		"with --real, use at least %v, or leave out --%[1]s"
+	const tooShort = "--%s %v: a real timer fires up to a millisecond late, which would distort this delay: with " +
+		"--real, use at least %v, or omit --%[1]s"
 	for _, s := range r.Sweep.Settings(r.Setting) {
 		switch {
 		case s.Network != 0 && s.Network < 2*minTimer: // each direction has its own timer
@@ -110,7 +110,7 @@ func (r *Request) checkInjected() error {
 // checkOutput finds a wrong path before the measurements, which may take minutes.
 func checkOutput(file string) error {
 	if info, err := os.Stat(filepath.Dir(file)); err != nil || !info.IsDir() {
-		return fmt.Errorf("%s: name a file in a directory that exists", file)
+		return fmt.Errorf("%s: name a file in an existing directory", file)
 	}
 	if info, err := os.Stat(file); err == nil && info.IsDir() {
 		return fmt.Errorf("%s is a directory: name a file", file)

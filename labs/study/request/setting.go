@@ -52,13 +52,13 @@ type Parameter struct {
 var Parameters = []Parameter{
 	{
 		Name:  "network",
-		Usage: "the `time` of a round trip: 200us in a rack, 1ms between zones, 10ms or more between cities",
+		Usage: "the round-trip `time`: 200us in a rack, 1ms between zones, 10ms or more between cities",
 		parse: func(text string) (int, error) { return parseDelay(text, maxNetwork) },
 		store: func(s *Setting, n int) { s.Network = time.Duration(n) },
 	},
 	{
 		Name:  "disk",
-		Usage: "the `time` of a sync: 100us on a local SSD, 1ms in a cloud, 10ms on a hard disk",
+		Usage: "the `time` per sync: 100us on a local SSD, 1ms in the cloud, 10ms on a hard disk",
 		parse: func(text string) (int, error) { return parseDelay(text, maxDisk) },
 		store: func(s *Setting, n int) { s.Disk = time.Duration(n) },
 	},
@@ -100,10 +100,10 @@ func (p Parameter) Set(s *Setting, text string) error {
 func parseDelay(text string, most time.Duration) (int, error) {
 	d, err := time.ParseDuration(text)
 	if err != nil {
-		return 0, errors.New("use a time with a unit, such as 2ms or 200us")
+		return 0, errors.New("use a duration with a unit, such as 2ms or 200us")
 	}
 	if d < time.Microsecond || d > most {
-		return 0, fmt.Errorf("use a time from 1us to %v; longer delays would need a longer election timeout", most)
+		return 0, fmt.Errorf("use a duration from 1us to %v; longer delays would need a longer election timeout", most)
 	}
 	return int(d), nil
 }
@@ -120,7 +120,7 @@ func parsePercent(text string) (int, error) {
 	digits, hasSign := strings.CutSuffix(text, "%")
 	n, err := parseCount(digits, 99)
 	if err != nil || !hasSign {
-		return 0, errors.New("use a share from 1% to 99%")
+		return 0, errors.New("use a percentage from 1% to 99%")
 	}
 	return n, nil
 }
@@ -178,7 +178,7 @@ func (w *Sweep) Set(text string) error {
 	slices.SortStableFunc(points, func(a, b Point) int { return cmp.Compare(a.Value, b.Value) })
 	points = slices.CompactFunc(points, func(a, b Point) bool { return a.Value == b.Value })
 	if len(points) < 2 || len(points) > maxPoints {
-		return fmt.Errorf("use 2 to %d different values, with commas between them", maxPoints)
+		return fmt.Errorf("use 2 to %d distinct values, separated by commas", maxPoints)
 	}
 	*w = Sweep{Name: name, Points: points}
 	return nil

@@ -47,7 +47,7 @@ func TestSyncedWritesSurviveACrash(t *testing.T) {
 		for _, cf := range engine.CFs {
 			want[cf] = model.Pairs(cf, "", "")
 		}
-		restarted := h.Copy(copyFiles(t, h.Dir), "kill the process", "open the directory again")
+		restarted := h.Copy(copyFiles(t, h.Dir), "kill the process", "reopen the directory")
 		crashes = append(crashes, crash{restarted, want})
 	}
 
@@ -69,7 +69,7 @@ func TestSyncedWritesSurviveACrash(t *testing.T) {
 	h.Write(buffered)
 	model.Apply(buffered)
 	if err := h.TryWrite(engine.Synced); err != nil {
-		h.Fail("no error: an empty batch with Synced is a sync", explain.Error(err))
+		h.Fail("no error: an empty Synced batch acts as a sync", explain.Error(err))
 	}
 	crashNow()
 	h.Close()
@@ -108,7 +108,7 @@ func TestTornBatchIsDropped(t *testing.T) {
 		}
 	}
 	if log == "" {
-		t.Skip("the engine's log does not grow with a batch")
+		t.Skip("writing a batch does not grow the engine's log")
 	}
 
 	// The copies keep 0/6, 1/6, ..., 6/6 of these bytes.
@@ -119,7 +119,7 @@ func TestTornBatchIsDropped(t *testing.T) {
 		dir := copyFiles(t, h.Dir)
 		zeroRange(t, filepath.Join(dir, log), from+kept, to)
 		torn := h.Copy(dir,
-			"copy the files of the engine as a crash would leave them",
+			"copy the engine's files as a crash would leave them",
 			fmt.Sprintf("keep %d of the %d bytes that the last batch added to the log, "+
 				"as if the rest had not been written", kept, to-from),
 			"open the copy")
@@ -136,7 +136,7 @@ func TestTornBatchIsDropped(t *testing.T) {
 		torn.Close()
 	}
 	if dropped == 0 {
-		t.Fatal("the test tore no batch")
+		t.Fatal("the test did not tear any batch")
 	}
 }
 
@@ -167,7 +167,7 @@ func hasLastBatch(t *testing.T, h *enginetest.Harness, puts []engine.Op) bool {
 	nothing := found == 0 && !deleted
 	if !all && !nothing {
 		h.Fail("all 12 puts and the delete of the last batch, or none of them",
-			fmt.Sprintf("%d of the 12 puts, the delete done: %v", found, deleted))
+			fmt.Sprintf("%d of the 12 puts, delete applied: %v", found, deleted))
 	}
 
 	h.Rule = enginetest.Durable

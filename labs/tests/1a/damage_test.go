@@ -71,7 +71,7 @@ func eachDamage(t *testing.T, check func(d *damagedEngine) bool) {
 		}
 		h.Write(ops...)
 		h.Restart()
-		h.Step("in the files of the engine: %s in the value of %v", c.what, c.at)
+		h.Step("in the engine's files: %s in the value of %v", c.what, c.at)
 		changeFiles(t, h.Dir, []byte(c.at.value()), c.do)
 		s := h.Snapshot()
 		metDamage := check(&damagedEngine{t: t, h: h, snapshot: s, damage: c.at})
@@ -82,7 +82,7 @@ func eachDamage(t *testing.T, check func(d *damagedEngine) bool) {
 		h.Close()
 	}
 	if found == 0 {
-		t.Fatal("the test corrupted nothing that the engine reads")
+		t.Fatal("the test did not corrupt anything the engine reads")
 	}
 }
 
@@ -117,7 +117,7 @@ func changeFiles(t *testing.T, dir string, value []byte, change func(value []byt
 		return errors.Join(err, f.Close())
 	})
 	if err != nil || !changed {
-		t.Fatalf("no file of the engine contains the value (%v)", err)
+		t.Fatalf("no engine file contains the value (%v)", err)
 	}
 }
 
@@ -136,7 +136,7 @@ func TestDamagedValueIsErrCorrupt(t *testing.T) {
 				}
 				found = true
 				if !errors.Is(err, engine.ErrCorrupt) {
-					d.h.Fail("an error that is engine.ErrCorrupt", explain.Value(got, err))
+					d.h.Fail("an error matching engine.ErrCorrupt", explain.Value(got, err))
 				}
 			}
 		}
@@ -200,7 +200,7 @@ func (d *damagedEngine) wantStopped(w *enginetest.Iterator) {
 		d.t.Helper()
 		onPair := moved || w.Raw.Valid() || w.Raw.Key() != nil
 		if onPair || !errors.Is(w.Raw.Err(), engine.ErrCorrupt) {
-			d.h.Fail("false, on no pair, and Err() is engine.ErrCorrupt", w.Describe(w.Raw.Valid()))
+			d.h.Fail("false, no current pair, and Err() is engine.ErrCorrupt", w.Describe(w.Raw.Valid()))
 		}
 	}
 	wantCorrupt(false) // the result of the move that has met the damage

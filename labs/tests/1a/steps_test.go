@@ -34,7 +34,7 @@ func TestEncodeKey(t *testing.T) {
 
 			// The result is a prefix, followed by the key.
 			if len(encoded) <= len(key) || !bytes.HasSuffix(encoded, []byte(key)) {
-				enginetest.FamiliesIndependent.Failed(t, call, fmt.Sprintf("the prefix of %v, then %q", cf, key),
+				enginetest.FamiliesIndependent.Failed(t, call, fmt.Sprintf("the prefix for %v, then %q", cf, key),
 					explain.Bytes(encoded))
 			}
 
@@ -48,7 +48,7 @@ func TestEncodeKey(t *testing.T) {
 			// Within a column family, the results have the order of the keys.
 			if bytes.Compare(previous, encoded) >= 0 {
 				enginetest.EncodingOrdered.Broken(t, calls[string(previous)]+"\n"+call,
-					"the second result is greater, as its key is",
+					"the second result is greater, like its key",
 					explain.Bytes(previous)+", then "+explain.Bytes(encoded))
 			}
 			previous = bytes.Clone(encoded)

@@ -40,7 +40,7 @@ func TestLargeDeleteRange(t *testing.T) {
 	)
 	if !errors.Is(err, engine.ErrTooLarge) {
 		h.Rule = enginetest.ErrorsNamed
-		h.Fail("an error that is engine.ErrTooLarge: 1024 keys of nearly 16 KiB, with engine.OpOverhead for each, "+
+		h.Fail("an error matching engine.ErrTooLarge: 1024 keys of nearly 16 KiB, plus engine.OpOverhead each, "+
 			"exceed engine.MaxBatchSize", explain.Error(err))
 	}
 
@@ -48,7 +48,7 @@ func TestLargeDeleteRange(t *testing.T) {
 	first, _ := s.Raw.Get(engine.Lock, []byte(key(0)))
 	last, _ := s.Raw.Get(engine.Lock, []byte(key(batches*keysPerBatch-1)))
 	if first == nil || last == nil {
-		h.Fail("the range is unchanged, because Write returned "+err.Error(), "some of its keys are deleted")
+		h.Fail("the range is unchanged, because Write returned "+err.Error(), "some of its keys were deleted")
 	}
 	// The puts of "a" and "b" were not applied either.
 	s.WantPairs(engine.Write, "", "")

@@ -30,26 +30,26 @@ func invalidRequests() []call {
 		return rawSwap(swap{key: key, absent: true, value: value}.request())
 	}
 	return []call{
-		{"RawGet of the empty key", get("", "")},
-		{"RawGet of a key that is too long", get("", longKey)},
+		{"RawGet with an empty key", get("", "")},
+		{"RawGet with a key that is too long", get("", longKey)},
 		{`RawGet in the column family "nosuch"`, get("nosuch", "a")},
 
-		{"RawPut of the empty key", put("", "", "x")},
-		{"RawPut of a key that is too long", put("", longKey, "x")},
-		{"RawPut of a value that is too long", put("", "b", longValue)},
+		{"RawPut with an empty key", put("", "", "x")},
+		{"RawPut with a key that is too long", put("", longKey, "x")},
+		{"RawPut with a value that is too long", put("", "b", longValue)},
 		{`RawPut in the column family "nosuch"`, put("nosuch", "b", "x")},
 
-		{"RawDelete of the empty key", rawDelete("", "")},
+		{"RawDelete with an empty key", rawDelete("", "")},
 		{`RawDelete in the column family "Default"`, rawDelete("Default", "a")},
 
-		{"RawBatchGet with the empty key among others", rawBatchGet("a", "")},
-		{"RawBatchPut with the empty key at the end", rawBatchPut(pair{"b", "2"}, pair{"c", "3"}, pair{"", "4"})},
+		{"RawBatchGet with an empty key among others", rawBatchGet("a", "")},
+		{"RawBatchPut with an empty key at the end", rawBatchPut(pair{"b", "2"}, pair{"c", "3"}, pair{"", "4"})},
 		{"RawBatchPut with a long key at the end", rawBatchPut(pair{"b", "2"}, pair{longKey, "4"})},
 		{"RawBatchPut with a long value at the end", rawBatchPut(pair{"b", "2"}, pair{"c", longValue})},
-		{"RawBatchPut of 3 pairs with 2 ttls",
+		{"RawBatchPut with 3 pairs and 2 ttls",
 			rawBatchPutWithTTLs([]uint64{1, 2}, pair{"x", ""}, pair{"y", ""}, pair{"z", ""})},
 		{"RawPut with a ttl of -1", rawPut(&kvrpcpb.RawPutRequest{Key: []byte("b"), Ttl: minusOne})},
-		{"RawBatchDelete with the empty key at the end", rawBatchDelete("a", "")},
+		{"RawBatchDelete with an empty key at the end", rawBatchDelete("a", "")},
 		{"RawDeleteRange from z to a", rawDeleteRange("z", "a")},
 
 		{"RawScan from z up to a", rawScan(query{start: "z", end: "a", limit: 5})},
@@ -57,9 +57,9 @@ func invalidRequests() []call {
 		{`RawScan in the column family "nosuch"`, rawScan(query{cf: "nosuch", limit: 5})},
 		{"RawScan with a bound that is too long", rawScan(query{start: longBound, limit: 5})},
 
-		{"RawCompareAndSwap of the empty key", putIfMissing("", "x")},
-		{"RawCompareAndSwap to a value that is too long", putIfMissing("b", longValue)},
-		{"RawCompareAndSwap to a value that is too long, where the condition does not hold",
+		{"RawCompareAndSwap with an empty key", putIfMissing("", "x")},
+		{"RawCompareAndSwap with a new value that is too long", putIfMissing("b", longValue)},
+		{"RawCompareAndSwap with a new value that is too long, where the condition does not hold",
 			putIfMissing("a", longValue)},
 		{"RawCompareAndSwap with a negative time to live, where the condition does not hold",
 			rawSwap(swap{key: "a", absent: true, value: "x", ttl: minusOne}.request())},
@@ -82,7 +82,7 @@ func TestInvalidRequestsReturnErrors(t *testing.T) {
 			h.fail("an error in the response", "no error")
 		}
 		if !failed.final() {
-			h.fail("an error at which the client gives up, and no region_error: the client retries after those",
+			h.fail("an error that makes the client give up, not a region_error, which the client would retry",
 				failed.String())
 		}
 		if n, _ := h.store.counted(); n.writes > 0 {
@@ -143,13 +143,13 @@ func TestReadErrorsAreReported(t *testing.T) {
 		getErr, itErr error // returned by the snapshot's Get and Iterator
 		breakAt       int   // the move at which an iterator fails; 0 means never
 	}{
-		{name: "every read of a snapshot fails", getErr: errDisk, itErr: errDisk},
+		{name: "every snapshot read fails", getErr: errDisk, itErr: errDisk},
 		{
-			name:    "Get finds corrupt data, and iterators fail at their second move",
+			name:    "Get finds corrupt data, and iterators fail on their second move",
 			getErr:  fmt.Errorf("block 7: %w", engine.ErrCorrupt),
 			breakAt: 2,
 		},
-		{name: "iterators fail at their first move", getErr: errDisk, breakAt: 1},
+		{name: "iterators fail on their first move", getErr: errDisk, breakAt: 1},
 	} {
 		for _, c := range reads {
 			h.batchPut(pair{"a", "1"}, pair{"b", "2"})
@@ -211,7 +211,7 @@ func TestFailedWritesAreNotAcknowledged(t *testing.T) {
 	for _, c := range writes {
 		h.store.reset()
 		h.store.writeErr = errDisk
-		h.step("%s, while writes to the storage fail", c.name)
+		h.step("%s, while storage writes are failing", c.name)
 		r, err := c.do(h)
 		h.store.writeErr = nil
 		if failed := failureOf(r, err); !failed.any() {
@@ -245,7 +245,7 @@ func TestRegionErrorsAreReported(t *testing.T) {
 		h.store.snapErr, h.store.writeErr = nil, nil
 		failed := failureOf(r, err)
 		if failed.region.GetRegionNotFound().GetRegionId() != 9 {
-			h.fail("region_error{region_not_found{region_id 9}}: the client then looks for the region in another store",
+			h.fail("region_error{region_not_found{region_id 9}}: the client then looks for the region on another store",
 				failed.String())
 		}
 		if failed.text != "" {
@@ -336,8 +336,8 @@ func TestRegionErrorsAreReported(t *testing.T) {
 func TestReadErrorIsNotReplaced(t *testing.T) {
 	h := newHarness(t, reported)
 	h.store.getErr, h.store.itErr = errDisk, errDisk
-	h.step("every read of a snapshot fails")
+	h.step("every snapshot read fails")
 	if _, _, failed := h.get("", "a"); !strings.Contains(failed.String(), errDisk.Error()) {
-		h.fail("the error of the snapshot: "+errDisk.Error(), failed.String())
+		h.fail("the snapshot's error: "+errDisk.Error(), failed.String())
 	}
 }

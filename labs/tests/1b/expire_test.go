@@ -102,14 +102,14 @@ func checkLiveKeys(h *harness, snap engine.Snapshot, second uint64, live string)
 			foundKeys += string(key)
 		}
 	}
-	check("raw.Get of each key", live, foundKeys)
+	check("raw.Get for each key", live, foundKeys)
 
 	pairs, err := raw.BatchGet(snap, engine.Default, keys, now)
 	check("raw.BatchGet", live, names(h, pairs, err))
 	pairs, err = raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: 100}, now)
 	check("raw.Scan", live, names(h, pairs, err))
 	pairs, err = raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: 100, Reverse: true}, now)
-	check("raw.Scan in reverse (its result in ascending order)", live, reversed(names(h, pairs, err)))
+	check("raw.Scan in reverse (result shown in ascending order)", live, reversed(names(h, pairs, err)))
 
 	// Expired pairs don't count toward the limit.
 	pairs, err = raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: 2}, now)
@@ -165,7 +165,7 @@ func checkSwapsOfExpiredPairs(h *harness, snap engine.Snapshot) {
 		if err != nil || r.Succeeded != c.succeed || hasBatch != c.succeed {
 			h.step("raw.CompareAndSwap(%s, expect absent %v) at second %d", c.swap.Key, c.swap.ExpectAbsent, c.second)
 			h.fail(fmt.Sprintf("succeed %v", c.succeed),
-				fmt.Sprintf("succeed %v, a batch %v, error %v", r.Succeeded, hasBatch, err))
+				fmt.Sprintf("succeed %v, has batch %v, error %v", r.Succeeded, hasBatch, err))
 		}
 		existed := c.second < 10 // a expires at second 10, and d is only tried after it has expired
 		if r.Existed != existed {
@@ -225,7 +225,7 @@ func TestTTL(t *testing.T) {
 		h.requireOK(failureOf(r, err))
 		nearlyAllLeft := r.GetTtl() <= most && r.GetTtl()+60 >= most
 		if r.GetNotFound() || !nearlyAllLeft {
-			h.fail(fmt.Sprintf("%d seconds, or a few fewer", most),
+			h.fail(fmt.Sprintf("%d seconds or slightly less", most),
 				fmt.Sprintf("%d seconds, not_found %v", r.GetTtl(), r.GetNotFound()))
 		}
 	}
@@ -244,12 +244,12 @@ func TestTTL(t *testing.T) {
 	o := pair{"o", "v"}
 	p := pair{"p", "v"}
 	h.requireScan(query{limit: 10}, k, l, m, n, o, p)
-	h.step("set the store's clock 600 seconds ahead")
+	h.step("advance the store's clock by 600 seconds")
 	h.clockOffset.Store(600)
 	h.requireScan(query{limit: 10}, k, l, m, p)
 	h.requireScan(query{limit: 2, reverse: true}, p, m)
 	h.requireNotFound("", "n")
-	h.step("set the store's clock 600 more seconds ahead")
+	h.step("advance the store's clock by another 600 seconds")
 	h.clockOffset.Store(1200)
 	h.requireScan(query{limit: 10}, l, m)
 	h.requireNotFound("", "k")
@@ -270,7 +270,7 @@ func checkSwapsWithTTL(h *harness) {
 	rt, err := h.kv.RawGetKeyTTL(h.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Key: []byte("l")})
 	h.requireOK(failureOf(rt, err))
 	if !renewed.GetSucceed() || rt.GetTtl() > 9000 || rt.GetTtl() < 8000 {
-		h.fail("succeed true, then 9000 seconds, or a few fewer: a swap to the same value renews its time to live",
+		h.fail("succeed true, then 9000 seconds or slightly less: swapping in the same value renews its time to live",
 			fmt.Sprintf("succeed %v, %d seconds", renewed.GetSucceed(), rt.GetTtl()))
 	}
 

@@ -175,10 +175,10 @@ func (g *generator) injectFault() {
 	switch g.c.IntN(4) {
 	case 0:
 		g.store.getErr, g.store.itErr = errDisk, errDisk
-		g.step("all reads of the next request fail")
+		g.step("all reads in the next request fail")
 	case 1:
 		g.store.writeErr = errDisk
-		g.step("the write of the next request fails")
+		g.step("the next request's write fails")
 	default:
 		g.store.breakAt = 1 + g.c.IntN(3)
 		g.step("move %d of the next request's iterator fails", g.store.breakAt)
@@ -393,7 +393,7 @@ func (g *generator) scan() {
 	g.requirePairs(want, got)
 	if count, _ := g.store.counted(); count.moves > visited {
 		g.rule = cheap
-		g.fail(fmt.Sprintf("at most %d moves of the iterator", visited), fmt.Sprint(count.moves))
+		g.fail(fmt.Sprintf("at most %d iterator moves", visited), fmt.Sprint(count.moves))
 	}
 }
 

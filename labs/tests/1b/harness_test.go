@@ -116,12 +116,12 @@ func (h *harness) fail(want, got string, notes ...string) {
 	const shown = 14 // the message has only the last steps
 	steps := h.steps
 	if omitted := len(steps) - shown; omitted > 0 {
-		steps = append([]string{fmt.Sprintf("(%d steps before these)", omitted)}, steps[omitted:]...)
+		steps = append([]string{fmt.Sprintf("(%d earlier steps)", omitted)}, steps[omitted:]...)
 	}
 	// When an iterator of the spy moves, it overwrites its previous key and value with "?".
 	if strings.Contains(got, `"?`) && !strings.Contains(want, `"?`) {
 		notes = append(notes,
-			"? stands for memory that an iterator has used again: results must be copies ("+copies.ID+")")
+			"? marks memory that an iterator has reused: results must be copies ("+copies.ID+")")
 	}
 	h.rule.Failed(h.t, strings.Join(steps, "\n"), want, got, notes...)
 }

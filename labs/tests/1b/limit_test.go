@@ -69,8 +69,8 @@ func (h *harness) requireTimeout(c call, meanwhile string) {
 	r, err := c.do(h)
 	took := time.Since(start)
 	if failed := failureOf(r, err); !failed.any() || took > stall {
-		h.fail("an error soon after 20 ms: the context that the service passes to the storage, "+
-			"the latches and the iterators ends then",
+		h.fail("an error soon after 20 ms, when the context that the service passes to the storage, latches and "+
+			"iterators expires",
 			fmt.Sprintf("%v, after %v", failed, took.Round(time.Millisecond)))
 	}
 	if cas, ok := r.(*kvrpcpb.RawCASResponse); ok && cas.GetSucceed() {
@@ -115,11 +115,11 @@ func checkSlowIterator(h *harness, scan call) {
 			_ = untilDone(scanContext)
 		}
 	}
-	h.requireTimeout(scan, fmt.Sprintf("the storage takes longer for pair %d of %d", slowAt, many))
+	h.requireTimeout(scan, fmt.Sprintf("the storage takes longer on pair %d of %d", slowAt, many))
 	h.store.onContext, h.store.onRead = nil, nil
 	if c, _ := h.store.counted(); c.moves > many/2 {
-		h.fail("the scan ends soon after its request, at most some hundred pairs later: see limited",
-			fmt.Sprintf("%d more moves of the iterator", c.moves-slowAt))
+		h.fail("the scan stops within a few hundred pairs after its request ends: see limited",
+			fmt.Sprintf("%d more iterator moves", c.moves-slowAt))
 	}
 	h.requireAllClosed()
 }
@@ -153,11 +153,11 @@ func checkCancellation(h *harness) {
 		select {
 		case err := <-ended:
 			if err == nil {
-				h.fail("the context that the storage got ends with the request",
-					fmt.Sprintf("it has not ended after %v", stall))
+				h.fail("the context passed to the storage ends with the request",
+					fmt.Sprintf("it is still not done after %v", stall))
 			}
 		case <-time.After(testTimeout):
-			h.fail("the request ends", fmt.Sprintf("it still runs after %v", testTimeout))
+			h.fail("the request finishes", fmt.Sprintf("it is still running after %v", testTimeout))
 		}
 	}
 }
@@ -183,7 +183,7 @@ func checkWaitForLatch(h *harness, first, second call) {
 	}()
 	select {
 	case <-reached:
-		h.requireTimeout(second, first.name+" holds the latch of the key")
+		h.requireTimeout(second, first.name+" holds the key's latch")
 		close(release)
 	case <-done:
 		close(release)
@@ -219,7 +219,7 @@ func TestResultSizeLimit(t *testing.T) {
 			h.fail(fmt.Sprintf("%d pairs: their size is below raw.MaxResultSize", n), got)
 		}
 		if n > most && (!errors.Is(err, raw.ErrResultTooLarge) || pairs != nil) {
-			h.fail("no pairs, and an error that is raw.ErrResultTooLarge: their size exceeds raw.MaxResultSize", got)
+			h.fail("no pairs, and an error matching raw.ErrResultTooLarge: their size exceeds raw.MaxResultSize", got)
 		}
 	}
 	h.withSnapshot(func(snap engine.Snapshot) {
@@ -233,7 +233,7 @@ func TestResultSizeLimit(t *testing.T) {
 			pairs, err = raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: uint32(n)}, now)
 			check("raw.Scan", n, pairs, err)
 		}
-		h.step("raw.Scan of the keys only")
+		h.step("raw.Scan, keys only")
 		pairs, err := raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: most + 1, KeyOnly: true}, now)
 		if err != nil || len(pairs) != most+1 {
 			h.fail(fmt.Sprintf("%d pairs: values that are not returned don't count toward the size", most+1),

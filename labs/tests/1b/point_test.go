@@ -93,7 +93,7 @@ func TestColumnFamilies(t *testing.T) {
 	cas, err := h.kv.RawCompareAndSwap(h.ctx(), casRequest)
 	h.requireOK(failureOf(cas, err))
 	if !cas.GetSucceed() {
-		h.fail("succeed true: the key is missing in lock", "succeed false")
+		h.fail("succeed true: the key is missing from lock", "succeed false")
 	}
 	h.requireValue("lock", "k", "swapped")
 	h.requireValue("", "k", "in ")
@@ -174,7 +174,7 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 				if !complete || p.v != got[0].v {
 					h.fail("the same number in all "+fmt.Sprint(n)+" keys: each batch sets all of them to one number",
 						list(got),
-						"while the request ran, another client wrote a new number to all keys before each "+hook)
+						"during the request, another client wrote a new number to all keys before each "+hook)
 				}
 			}
 			if !complete { // the loop doesn't notice an empty result

@@ -96,7 +96,7 @@ func TestScanLimit(t *testing.T) {
 	// response may have one pair, which carries the error.
 	for _, limit := range []uint32{raw.MaxScanLimit + 1, 1<<31 - 1, 1 << 31, 1<<32 - 1} {
 		if got, failed := h.scan(query{limit: limit}); !failed.any() || len(got) > 1 {
-			h.fail(fmt.Sprintf("an error: the largest limit is %d", raw.MaxScanLimit),
+			h.fail(fmt.Sprintf("an error: the maximum limit is %d", raw.MaxScanLimit),
 				fmt.Sprintf("%v, %s", failed, list(got)))
 		}
 		h.requireAllClosed()
@@ -191,8 +191,8 @@ func TestRequestsReadNoMoreThanNeeded(t *testing.T) {
 		if s.limit == 100 { // the range has only two pairs
 			n = 2
 		}
-		within("moves of iterators: one for each pair, and one to find the end", n+1, moves)
-		within("calls of Get: the iterator has the values", 0, gets)
+		within("iterator moves: one per pair, and one to find the end", n+1, moves)
+		within("calls to Get: the iterator has the values", 0, gets)
 		within("snapshots", 1, func(c counts) int { return c.snapshots })
 	}
 
@@ -203,7 +203,7 @@ func TestRequestsReadNoMoreThanNeeded(t *testing.T) {
 	h.store.reset()
 	_, failed := h.batchGet("", "000", "050", "100", "150")
 	h.requireOK(failed)
-	within("reads for four distant keys", 8, reads)
+	within("reads for four keys far apart", 8, reads)
 
 	h.store.reset()
 	h.put("new", "1")

@@ -41,15 +41,15 @@ func (h *harness) frame(stream tikvpb.Tikv_BatchCommandsClient, ids []uint64, re
 	for len(waiting) > 0 {
 		r, err := stream.Recv()
 		if err != nil {
-			h.fail(fmt.Sprintf("responses to the requests %v", ids), "the stream ended: "+err.Error())
+			h.fail(fmt.Sprintf("responses to requests %v", ids), "the stream ended: "+err.Error())
 		}
 		if len(r.GetRequestIds()) != len(r.GetResponses()) {
-			h.fail("one id for each response of a frame",
+			h.fail("one id per response in a frame",
 				fmt.Sprintf("%d ids, %d responses", len(r.GetRequestIds()), len(r.GetResponses())))
 		}
 		for i, id := range r.GetRequestIds() {
 			if !waiting[id] {
-				h.fail("one response for each request id",
+				h.fail("one response per request id",
 					fmt.Sprintf("a second response for id %d, or a response without a request", id))
 			}
 			delete(waiting, id)
@@ -68,7 +68,7 @@ func TestBatchCommandsAnswersEachRequest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.step("BatchCommands: one frame with each kind of raw request, and ids that are not consecutive")
+	h.step("BatchCommands: one frame with every kind of raw request, and non-consecutive ids")
 	ids := []uint64{900, 3, 77, 1 << 60, 5, 42, 6, 8, 1000, 11, 12, 13}
 	got := h.frame(stream, ids, []*request{
 		{Cmd: &inRawGet{RawGet: &kvrpcpb.RawGetRequest{Key: []byte("a")}}},
@@ -118,7 +118,7 @@ func TestBatchCommandsAnswersEachRequest(t *testing.T) {
 	want(12, `RawBatchScan: "a"="1"`, same(batchScan.GetKvs(), pair{"a", "1"}))
 	want(13, "Empty: test_id 21", got[13].GetEmpty().GetTestId() == 21)
 	invalidPut := got[11].GetRawPut()
-	want(11, "RawPut: an error, the key is empty", invalidPut != nil && !ok(invalidPut))
+	want(11, "RawPut: an error for the empty key", invalidPut != nil && !ok(invalidPut))
 
 	h.rule = roundTrip
 	h.requireScan(query{limit: 10}, pair{"a", "1"}, pair{"b", ""}, pair{"p", "put"}, pair{"q", "bp"})
@@ -155,7 +155,7 @@ func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 		r, err := stream.Recv()
 		if err != nil {
 			close(release)
-			h.fail("responses to the 20 RawGets while the write blocks",
+			h.fail("responses to the 20 RawGets while the write is blocked",
 				fmt.Sprintf("%d responses, then: %v", len(seen), err))
 		}
 		for i, id := range r.GetRequestIds() {

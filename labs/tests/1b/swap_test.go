@@ -148,8 +148,8 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 		select {
 		case <-secondDone:
 		case <-time.After(testTimeout):
-			h.fail("the second request continues after the first one has ended",
-				fmt.Sprintf("it still waits after %v", testTimeout))
+			h.fail("the second request proceeds once the first has finished",
+				fmt.Sprintf("it is still blocked after %v", testTimeout))
 		}
 		h.requireOK(failureOf(secondResponse, secondErr))
 
@@ -168,8 +168,8 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 		}
 		secondIsLost := found && final == "first"
 		if firstResponse.GetSucceed() && secondIsLost {
-			h.fail("the second request takes effect before the comparison, which then fails, or after the swap, "+
-				"and then its result remains",
+			h.fail("the second request takes effect either before the comparison, which then fails, or after the "+
+				"swap, in which case its result remains",
 				`the swap succeeded, and "first" has overwritten the result of the second request`)
 		}
 		h.requireAllClosed()
@@ -219,7 +219,7 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 			case failed := <-done:
 				h.requireOK(failed)
 			case <-time.After(testTimeout):
-				h.fail(want, fmt.Sprintf("it still waits after %v", testTimeout))
+				h.fail(want, fmt.Sprintf("it is still blocked after %v", testTimeout))
 			}
 		}
 		select {
@@ -242,7 +242,7 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 		h.step("the storage has written the first batch")
 		wait("the write is acknowledged", written)
 		close(letSwap)
-		wait("the compare-and-swap continues after the write has ended", swapped)
+		wait("the compare-and-swap proceeds once the write has completed", swapped)
 
 		final, found, failed := h.get("", "k")
 		h.requireOK(failed)
@@ -255,7 +255,7 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 			}
 			h.fail(left+": the write takes effect after the swap, or the swap reads its result and fails",
 				describe(final, found, failed),
-				"an acknowledged write is lost: a write must hold its latches until the storage has finished")
+				"an acknowledged write was lost: a write must hold its latches until the storage has finished")
 		}
 		h.requireAllClosed()
 	}
@@ -279,7 +279,7 @@ func withExpiredPairs(t *testing.T) *harness {
 		r, err := h.kv.RawPut(h.ctx(), &kvrpcpb.RawPutRequest{Key: []byte(k), Value: []byte("old"), Ttl: 10})
 		h.requireOK(failureOf(r, err))
 	}
-	h.step("set the store's clock 100 seconds ahead")
+	h.step("advance the store's clock by 100 seconds")
 	h.clockOffset.Store(100)
 	h.store.reset()
 	return h
@@ -326,7 +326,7 @@ func checkPutDuringSweep(h *harness, key string) {
 				h.fail("3 pairs deleted, no error", fmt.Sprintf("%d pairs, error %v", e.removed, e.err))
 			}
 		case <-time.After(testTimeout):
-			h.fail("both requests end", fmt.Sprintf("one still waits after %v", testTimeout))
+			h.fail("both requests finish", fmt.Sprintf("one is still waiting after %v", testTimeout))
 		}
 	}
 	h.requireValue("", key, "new") // the sweep latches all of its keys, not only the first
@@ -363,7 +363,7 @@ func checkSweepAfterRewrite(h *harness) {
 	}
 	if n, _ := h.store.counted(); n.writes > 0 {
 		h.fail("an empty batch is not written: each Write costs a disk sync",
-			fmt.Sprintf("%d calls of Write", n.writes))
+			fmt.Sprintf("%d calls to Write", n.writes))
 	}
 	h.store.onSnap = nil
 	h.requireValue("", "a", "new")
@@ -374,7 +374,7 @@ func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 	h := newHarness(t, atomicSwap)
 	h.put("n", "0")
 	const clients, times = 6, 15
-	h.step("%d clients increment a number by RawCompareAndSwap, %d times each", clients, times)
+	h.step("%d clients increment a number with RawCompareAndSwap, %d times each", clients, times)
 	ctx := h.ctx()
 	var wg sync.WaitGroup
 	failures := make(chan string, clients)
@@ -430,7 +430,7 @@ func TestCompareAndSwapReleasesItsLatch(t *testing.T) {
 		t.Helper()
 		h.step("for the next request, %s", why)
 		if _, failed := h.swap(s); failed.status != nil {
-			h.fail("a response, although "+why+": no request waits for the latch", failed.String())
+			h.fail("a response, even though "+why+": no request is waiting for the latch", failed.String())
 		}
 	}
 	try("the condition does not hold", swap{key: "k", previous: "0", value: "x"})

@@ -17,7 +17,7 @@ func (h *harness) requireOneBatch(operations int) {
 	h.t.Helper()
 	_, batches := h.store.counted()
 	if len(batches) != 1 {
-		h.fail("one call of the storage's Write", fmt.Sprintf("%d calls", len(batches)))
+		h.fail("one call to the storage's Write", fmt.Sprintf("%d calls", len(batches)))
 	}
 	if len(batches[0]) != operations {
 		h.fail(fmt.Sprintf("a batch of %d operations", operations), fmt.Sprintf("a batch of %d", len(batches[0])))
@@ -77,7 +77,7 @@ func TestDeleteRangeExcludesEndKey(t *testing.T) {
 		h.requireOK(h.tryDeleteRange("", c.start, c.end))
 		if n, _ := h.store.counted(); n.writes > 1 {
 			h.rule = oneBatch
-			h.fail("one call of the storage's Write", fmt.Sprintf("%d calls", n.writes))
+			h.fail("one call to the storage's Write", fmt.Sprintf("%d calls", n.writes))
 		}
 		h.requireScan(query{limit: 10}, c.left...)
 		h.requireScan(query{cf: "lock", limit: 10}, all...)
@@ -184,7 +184,7 @@ func TestRequestContextReachesStorage(t *testing.T) {
 		}
 		for _, rc := range h.store.contexts { // compare-and-swap calls the storage twice: for a snapshot, and to write
 			if rc.GetRegionId() != 7 {
-				h.fail("the storage gets the context of the request, by which it checks the region",
+				h.fail("the storage receives the request's context, which it uses to check the region",
 					fmt.Sprintf("region_id %d", rc.GetRegionId()))
 			}
 		}

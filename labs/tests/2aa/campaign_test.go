@@ -39,7 +39,7 @@ func TestCandidateRequestsVotesFromAllVoters(t *testing.T) {
 			c.Broken(fmt.Sprintf("a MsgVote to voter %d", to), format(ms))
 		}
 		if !isRequestOfTerm4(got[0]) {
-			c.Broken("a vote request for term 4 by a node whose log ends at 3/3, without Force", format(got))
+			c.Broken("a vote request for term 4 from a node whose log ends at 3/3, without Force", format(got))
 		}
 	}
 	if got := find(ms, raft.MsgVote, 1, 4); len(got) > 0 {
@@ -64,7 +64,7 @@ func TestPreCandidateKeepsTermAndVote(t *testing.T) {
 	}
 	n.TickN(60)
 	if now := n.Status().HardState; now != before {
-		c.Broken("without responses, however many attempts: "+formatHardState(before), n.Describe())
+		c.Broken("no change without responses, even after many tries: "+formatHardState(before), n.Describe())
 	}
 
 	// A quorum grants the pre-vote: the election begins.
@@ -84,7 +84,7 @@ func TestCandidateKnowsNoLeader(t *testing.T) {
 		n.Receive(heartbeat(2, 1))
 		ticks := ticksUntilCampaign(n, 20)
 		if ticks > 20 || n.Lead() != raft.None {
-			c.Broken("after its timeout a node campaigns, and no longer names a leader", n.Describe())
+			c.Broken("after its timeout, a node campaigns and no longer reports a leader", n.Describe())
 		}
 	}
 }
@@ -104,7 +104,7 @@ func TestGrantedPreVoteLeavesVoteFree(t *testing.T) {
 		c.Broken("the hard state doesn't change: "+formatHardState(before), n.Describe())
 	}
 	if !grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 1}) {
-		c.Broken("node 2 still gets the vote of term 1", "refused")
+		c.Broken("node 2 still gets the vote in term 1", "refused")
 	}
 }
 
@@ -120,8 +120,8 @@ func TestRejectedPreVoteCarriesTerm(t *testing.T) {
 	for _, asked := range []uint64{5, 6} { // these terms are not after the node's term
 		ms := n.Receive(raft.Message{Type: raft.MsgPreVote, From: 2, Term: asked, Index: 9, LogTerm: 1})
 		if len(find(ms, raft.MsgPreVoteResp, 2)) == 0 {
-			c.Broken("a rejection with term 6. Node 2 has the better log, and asks for this term for ever "+
-				"unless it learns that the term has begun", format(ms))
+			c.Broken("a rejection with term 6. Node 2 has the better log, and will request this term forever unless "+
+				"it learns that the term has begun", format(ms))
 		}
 		for _, m := range find(ms, raft.MsgPreVoteResp, 2) {
 			if !m.Reject || m.Term != 6 {
@@ -160,7 +160,7 @@ func TestPreVotesForOtherTermsAreIgnored(t *testing.T) {
 	n.Receive(raft.Message{Type: raft.MsgPreVoteResp, From: 2, Term: 1},
 		raft.Message{Type: raft.MsgPreVoteResp, From: 2, Term: 1})
 	if n.Role() != raft.StatePreCandidate {
-		c.Broken("still a pre-candidate: 2 of 5 pre-votes are no quorum", n.Describe())
+		c.Broken("still a pre-candidate: 2 of 5 pre-votes are not a quorum", n.Describe())
 	}
 	n.Receive(raft.Message{Type: raft.MsgPreVoteResp, From: 3, Term: 1})
 	n.MustBe(raft.StateCandidate, 1)
@@ -267,7 +267,7 @@ func TestJointElectionNeedsBothMajorities(t *testing.T) {
 	n.MustCampaign()
 	n.Receive(voteResp(2, 1, yes), voteResp(3, 1, yes))
 	if n.Role() != raft.StateCandidate {
-		c.Broken("still a candidate: the outgoing voters alone are no quorum", n.Describe())
+		c.Broken("still a candidate: the outgoing voters alone are not a quorum", n.Describe())
 	}
 	n.Receive(voteResp(4, 1, yes))
 	n.MustBe(raft.StateLeader, 1)
@@ -293,7 +293,7 @@ func TestCandidateFollowsLeaderOfItsTerm(t *testing.T) {
 		}
 		n.Receive(voteResp(2, 1, yes), voteResp(3, 1, yes))
 		if n.Role() != raft.StateFollower {
-			c.Broken("still a follower: votes that arrive later don't count", n.Describe())
+			c.Broken("still a follower: late votes don't count", n.Describe())
 		}
 	}
 }
@@ -326,9 +326,10 @@ func TestRejectedRemovedNodeStopsCampaigning(t *testing.T) {
 	n := c.Start(1, logOf(raft.ConfState{Voters: []uint64{2, 3}}, 1, 1), noPreVote)
 	n.MustCampaign()
 	if n.Role() != raft.StateCandidate {
-		stepDown.Interrupted(t, "No campaign begins", c.LastSteps(), "a candidate, which can then lose", n.Describe())
+		stepDown.Interrupted(t, "The node doesn't campaign",
+			c.LastSteps(), "a candidate, which can then lose", n.Describe())
 	}
 	n.Receive(voteResp(2, 2, no), voteResp(3, 2, no))
 	ms := voteRequests(n.TickN(20))
-	c.Check(len(ms) == 0, "no further campaign: a lost election resets removed", "%s", format(ms))
+	c.Check(len(ms) == 0, "no more campaigns: losing an election resets the removed field", "%s", format(ms))
 }

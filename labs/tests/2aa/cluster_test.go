@@ -24,7 +24,7 @@ func TestNewLeaderAppendsEmptyEntry(t *testing.T) {
 	ms := n.Receive(voteResp(3, 2, yes))
 	n.MustBe(raft.StateLeader, 2)
 	if n.Lead() != 1 {
-		c.Broken("a leader that knows itself as the leader", n.Describe())
+		c.Broken("a leader that reports itself as the leader", n.Describe())
 	}
 
 	const maxBytes = 1 << 20
@@ -32,7 +32,7 @@ func TestNewLeaderAppendsEmptyEntry(t *testing.T) {
 	hasEntry := err == nil && len(ents) == 1 && ents[0].Term == 2
 	isEmpty := hasEntry && ents[0].Type == raft.EntryNormal && len(ents[0].Data) == 0
 	if !isEmpty {
-		c.Broken("the leader appends an empty entry 3 of term 2", fmt.Sprintf("entries %v, %v", ents, err))
+		c.Broken("the leader appends empty entry 3 in term 2", fmt.Sprintf("entries %v, %v", ents, err))
 	}
 	if last := n.Status().LastIndex; last != 3 {
 		c.Broken("one new entry", n.Describe())
@@ -41,8 +41,8 @@ func TestNewLeaderAppendsEmptyEntry(t *testing.T) {
 		apps := find(ms, raft.MsgApp, to)
 		hasOnlyEntry3 := len(apps) > 0 && apps[0].Index == 2 && len(apps[0].Entries) == 1
 		if !hasOnlyEntry3 {
-			c.Broken(fmt.Sprintf("the first MsgApp to member %d has exactly the entry 3/2", to),
-				format(ms), "a new progress starts after the last entry that the log has at that moment")
+			c.Broken(fmt.Sprintf("the first MsgApp to member %d contains exactly entry 3/2", to),
+				format(ms), "a new progress starts after the log's last entry at that moment")
 		}
 	}
 }
@@ -115,12 +115,12 @@ func TestFailedLeaderIsReplaced(t *testing.T) {
 		c.Tick(200)
 		got := c.Leaders()
 		if len(got) != 1 || got[0].Term() < 2 {
-			c.Broken("node 1 is isolated: one of the others is the leader of a higher term", c.Describe())
+			c.Broken("node 1 is isolated: one of the others is the leader in a higher term", c.Describe())
 		}
 		c.Heal()
 		c.Tick(50)
 		if got := c.Leaders(); len(got) != 1 || c.Nodes[0].Lead() != got[0].ID {
-			c.Broken("node 1 is connected again: all nodes follow one leader", c.Describe())
+			c.Broken("node 1 has reconnected: all nodes follow one leader", c.Describe())
 		}
 	}
 }
@@ -140,7 +140,7 @@ func TestSplitVoteIsResolved(t *testing.T) {
 		}
 		c.Tick(300)
 		if got := c.Leaders(); len(got) != 1 {
-			c.Broken("one leader within 300 ticks after a split vote", c.Describe())
+			c.Broken("one leader within 300 ticks of a split vote", c.Describe())
 		}
 	}
 }
@@ -230,6 +230,6 @@ func TestNewLeaderServesItsForwardedReads(t *testing.T) {
 	n.Receive(voteResp(3, 2, yes))
 	ms := n.Receive(raft.Message{Type: raft.MsgAppResp, From: 3, Term: 2, Index: 1})
 	c.Check(len(find(ms, raft.MsgHeartbeat, 3)) > 0,
-		"heartbeats that confirm the read: the new leader has taken it (takeForwardedReads)",
+		"heartbeats to confirm the read: the new leader has taken it over (takeForwardedReads)",
 		"%s", format(ms))
 }

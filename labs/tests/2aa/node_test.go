@@ -49,10 +49,10 @@ func checkHardState(n *node, next raft.HardState) {
 		// The hard state has not changed.
 	case next.Term < before.Term:
 		terms.Broken(n.Cluster.T, n.Cluster.LastSteps(),
-			"a term that isn't lower than in "+formatHardState(before), formatHardState(next))
+			"a term no lower than in "+formatHardState(before), formatHardState(next))
 	case next.Term == before.Term && voteChanges:
 		oneVote.Broken(n.Cluster.T, n.Cluster.LastSteps(),
-			"in this term the vote stays: "+formatHardState(before), formatHardState(next))
+			"the same vote throughout the term: "+formatHardState(before), formatHardState(next))
 	}
 }
 
@@ -76,7 +76,7 @@ func checkVotesAreDurable(n *node, ms []raft.Message) {
 		voteIsDurable := hard.Term == m.Term && hard.Vote == candidate
 		if !termIsOver && !voteIsDurable {
 			oneVote.Broken(n.Cluster.T, n.Cluster.LastSteps()+"\n     would send "+rafttest.FormatMessage(m),
-				"the vote in this message is durable first", "the durable hard state is "+formatHardState(hard))
+				"the vote is durable before it is sent", "the durable hard state is "+formatHardState(hard))
 		}
 	}
 }
@@ -117,7 +117,7 @@ func response(n *node, ms []raft.Message, t raft.MessageType, to uint64) raft.Me
 	}
 	for _, m := range got {
 		if m.Reject != got[0].Reject {
-			n.Cluster.Broken("one response to one request", format(got))
+			n.Cluster.Broken("one response per request", format(got))
 		}
 	}
 	return got[len(got)-1]

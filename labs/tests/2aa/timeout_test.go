@@ -31,7 +31,7 @@ func TestElectionTimeoutIsInRange(t *testing.T) {
 	}
 	if len(seen) < 6 {
 		timeouts.Broken(t, "80 nodes with different seeds wait for their first election",
-			"most timeouts from 10 to 19 occur", fmt.Sprintf("only these: %v", seen),
+			"most timeout values from 10 to 19 occur", fmt.Sprintf("only these: %v", seen),
 			"note: nodes with equal timeouts split the vote again and again")
 	}
 }
@@ -49,11 +49,11 @@ func TestElectionTimeoutIsRandomizedEachTime(t *testing.T) {
 			}
 			short, long = min(short, ticks), max(long, ticks)
 		}
-		c.Steps = []string{"a node without connections campaigns 60 times"}
+		c.Steps = []string{"a disconnected node campaigns 60 times"}
 		if short > 135 || long < 165 {
-			c.Broken("timeouts from the whole range 100 to 199",
+			c.Broken("timeouts across the whole range 100 to 199",
 				fmt.Sprintf("all of them between %d and %d", short, long),
-				"a timeout that is chosen only once, or again at each tick, doesn't use the whole range")
+				"a timeout that is chosen only once, or again on every tick, doesn't cover the whole range")
 		}
 	}
 }
@@ -84,7 +84,7 @@ func TestHeartbeatResetsElectionTimer(t *testing.T) {
 		}
 	}
 	ticks := ticksUntilCampaign(n, 20)
-	c.Check(ticks <= 20, "a campaign within 20 ticks after the last heartbeat", "none")
+	c.Check(ticks <= 20, "a campaign within 20 ticks of the last heartbeat", "none")
 }
 
 // In each term the node gets 27 ticks, more than any timeout. It grants a vote after 9 ticks, and
@@ -98,17 +98,17 @@ func TestGrantedVoteResetsElectionTimer(t *testing.T) {
 		request := raft.Message{Type: raft.MsgVote, From: candidate, Term: term}
 		n.TickN(9)
 		if !grantsVote(n, request) {
-			c.Broken("the vote of a new term for the first candidate", "rejected")
+			c.Broken("a vote for the first candidate in a new term", "rejected")
 		}
 		if got := voteRequests(n.TickN(9)); len(got) > 0 {
-			c.Broken("no campaign within 10 ticks after granting a vote", format(got))
+			c.Broken("no campaign within 10 ticks of granting a vote", format(got))
 		}
 		if !grantsVote(n, request) {
 			c.Rule = oneVote
 			c.Broken("the same vote for a candidate that asks again", "rejected")
 		}
 		if got := voteRequests(n.TickN(9)); len(got) > 0 {
-			c.Broken("no campaign within 10 ticks after granting the same vote again", format(got))
+			c.Broken("no campaign within 10 ticks of granting the same vote again", format(got))
 		}
 	}
 }
@@ -126,7 +126,7 @@ func TestRejectedVoteKeepsElectionTimer(t *testing.T) {
 		// The node rejects this request, because the log of node 3 is too short.
 		grantsVote(n, raft.Message{Type: raft.MsgVote, From: 3, Term: 2, Index: 1, LogTerm: 1})
 	}
-	c.Broken("a campaign within 19 ticks, although node 3 requests votes that it can't get", "no campaign")
+	c.Broken("a campaign within 19 ticks, even though node 3 keeps requesting votes it can't get", "no campaign")
 }
 
 // A single node is a majority.
@@ -150,7 +150,7 @@ func TestOnlyVotersCampaign(t *testing.T) {
 		c.Broken("a learner never campaigns", format(ms))
 	}
 	if !grantsVote(n, raft.Message{Type: raft.MsgVote, From: 1, Term: 1}) {
-		c.Broken("a learner grants votes: it may be a voter already without knowing it (§6)", "rejected")
+		c.Broken("a learner grants votes: it may already be a voter without knowing it (§6)", "rejected")
 	}
 }
 

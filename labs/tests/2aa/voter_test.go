@@ -26,10 +26,10 @@ func TestOneVotePerTerm(t *testing.T) {
 		why        string
 	}{
 		{2, 1, true, "this node hasn't voted in term 1"},
-		{3, 1, false, "node 2 has the vote of term 1"},
-		{2, 1, true, "node 2 has the vote; the response may have been lost"},
+		{3, 1, false, "this node voted for node 2 in term 1"},
+		{2, 1, true, "this node voted for node 2; the response may have been lost"},
 		{3, 2, true, "this node hasn't voted in term 2"},
-		{2, 2, false, "node 3 has the vote of term 2"},
+		{2, 2, false, "this node voted for node 3 in term 2"},
 		{2, 1, false, "term 1 is over"},
 	} {
 		if got := grantsVote(n, raft.Message{Type: raft.MsgVote, From: ask.from, Term: ask.term}); got != ask.want {
@@ -63,11 +63,11 @@ func TestVoteSurvivesRestart(t *testing.T) {
 	c := newCluster(t, oneVote)
 	n := c.StartEmpty(1, votersUpTo(3))
 	if !grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 4}) {
-		c.Broken("the vote for the first candidate", "rejected")
+		c.Broken("a vote for the first candidate", "rejected")
 	}
 	n = n.Restart()
 	if grantsVote(n, raft.Message{Type: raft.MsgVote, From: 3, Term: 4, Index: 9, LogTerm: 3}) {
-		c.Broken("rejected: node 2 has the vote of term 4", "granted to node 3")
+		c.Broken("rejected: it voted for node 2 in term 4", "granted to node 3")
 	}
 	if !grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 4}) {
 		c.Broken("granted again to node 2", "rejected")
@@ -90,14 +90,14 @@ func TestVoteNeedsUpToDateLog(t *testing.T) {
 		want        bool   // whether the vote is granted
 		why         string
 	}{
-		{3, 3, 2, true, "the same end"},
+		{3, 3, 2, true, "same last entry"},
 		{3, 4, 2, true, "longer, same last term"},
 		{3, 2, 2, false, "shorter, same last term"},
 		{3, 1, 3, true, "shorter, but a higher last term"},
-		{3, 3, 1, false, "equally long, but a lower last term"},
+		{3, 3, 1, false, "same length, but a lower last term"},
 		{3, 9, 1, false, "longer, but a lower last term"},
 		{3, 0, 0, false, "empty"},
-		{3, 1 << 32, 2, true, "far longer, same last term"},
+		{3, 1 << 32, 2, true, "much longer, same last term"},
 		{256, 255, 2, false, "long, but shorter, same last term"},
 	}
 	for _, kind := range []raft.MessageType{raft.MsgVote, raft.MsgPreVote} {
@@ -135,15 +135,15 @@ func TestCandidateOfEarlierTermIsRejected(t *testing.T) {
 	ms := n.Receive(raft.Message{Type: raft.MsgVote, From: 2, Term: 3, Index: 9, LogTerm: 1})
 	for _, m := range find(ms, raft.MsgVoteResp, 2) {
 		if !m.Reject || m.Term != 4 {
-			c.Broken("a rejection with term 4 for a candidate of term 3", format(ms))
+			c.Broken("a rejection with term 4 for a candidate in term 3", format(ms))
 		}
 	}
 	if h := n.Status().HardState; h.Term != 4 || h.Vote != raft.None {
-		c.Broken("term 4 without a vote", n.Describe())
+		c.Broken("term 4 with no vote", n.Describe())
 	}
 	c.Rule = upToDate
 	granted := grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 4, Index: 9, LogTerm: 1})
-	c.Check(granted, "the vote for the same candidate in term 4", "no vote")
+	c.Check(granted, "a vote for the same candidate in term 4", "no vote")
 }
 
 // A node in term 4 gets heartbeats and an append from the leader of term 3. They must not change
@@ -168,7 +168,7 @@ func TestLeaderOfEarlierTermIsRejected(t *testing.T) {
 		n.Receive(heartbeat(2, 3))
 	}
 	if !campaigned {
-		c.Broken("a campaign: heartbeats of an earlier term don't restart the election timer",
+		c.Broken("a campaign: heartbeats from an earlier term don't restart the election timer",
 			"no campaign within 19 ticks")
 	}
 }
@@ -226,7 +226,7 @@ func TestVoteRequestOfSameTermDoesNotDeposeLeader(t *testing.T) {
 		c := newCluster(t, stepDown).StartAll(votersUpTo(3), opts...)
 		n := c.Elect(1)
 		if grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 1, Index: 9, LogTerm: 1}) {
-			c.Broken("the leader of term 1 grants no vote in it", "granted")
+			c.Broken("the leader of term 1 grants no votes in that term", "granted")
 		}
 		n.MustBe(raft.StateLeader, 1)
 	}
@@ -241,7 +241,7 @@ func TestLeaderOfLaterTermIsKnown(t *testing.T) {
 	n.MustBe(raft.StateCandidate, 5)
 
 	c = newCluster(t, terms)
-	c.Logf("node 1 was just added, so it knows no members, not even itself")
+	c.Logf("node 1 was just added, so it doesn't know any members, even itself")
 	n = c.StartEmpty(1, raft.ConfState{})
 	n.Receive(heartbeat(2, 1))
 	n.MustBe(raft.StateFollower, 1)
@@ -265,7 +265,7 @@ func TestNoVoteWhileLeaderIsAlive(t *testing.T) {
 	n.TickN(9)
 	ms := n.Receive(raft.Message{Type: raft.MsgVote, From: 3, Term: 9, Index: 9, LogTerm: 1})
 	if len(find(ms, raft.MsgVoteResp)) > 0 || n.Term() != 1 {
-		c.Broken("9 ticks after the heartbeat the node ignores the request: it keeps its term and doesn't answer",
+		c.Broken("9 ticks after the heartbeat, the node ignores the request: it keeps its term and doesn't respond",
 			n.Describe()+", sends "+format(ms))
 	}
 
@@ -277,7 +277,7 @@ func TestNoVoteWhileLeaderIsAlive(t *testing.T) {
 		c.Broken("a leader ignores vote requests", lead.Describe())
 	}
 	if grantsVote(lead, raft.Message{Type: raft.MsgPreVote, From: 3, Term: 2, Index: 9, LogTerm: 1}) {
-		c.Broken("a leader grants no pre-vote", "granted")
+		c.Broken("a leader doesn't grant pre-votes", "granted")
 	}
 }
 
@@ -289,13 +289,13 @@ func TestVotesAfterLeaderFallsSilent(t *testing.T) {
 		n.Receive(heartbeat(2, 1))
 		n.TickN(20)
 		if !grantsVote(n, raft.Message{Type: kind, From: 3, Term: 9, Index: 9, LogTerm: 1}) {
-			c.Broken("20 ticks after the last heartbeat "+kind.String()+" is granted", "rejected")
+			c.Broken("20 ticks after the last heartbeat, "+kind.String()+" is granted", "rejected")
 		}
 	}
 	n := c.StartEmpty(1, votersUpTo(3), noCheckQuorum)
 	n.Receive(heartbeat(2, 1))
 	if !grantsVote(n, raft.Message{Type: raft.MsgVote, From: 3, Term: 9, Index: 9, LogTerm: 1}) {
-		c.Broken("with DisableCheckQuorum there is no stickiness: the vote of term 9 is granted", "rejected")
+		c.Broken("with DisableCheckQuorum there is no stickiness: the vote in term 9 is granted", "rejected")
 	}
 }
 
@@ -307,6 +307,6 @@ func TestForcedVoteOverridesStickiness(t *testing.T) {
 	n.Receive(heartbeat(2, 1))
 	ms := n.Receive(raft.Message{Type: raft.MsgVote, From: 3, Term: 2, Force: true})
 	if m := response(n, ms, raft.MsgVoteResp, 3); m.Reject || n.Term() != 2 {
-		c.Broken("the vote of term 2: the leader requested the election", format(ms))
+		c.Broken("a vote in term 2: the leader requested the election", format(ms))
 	}
 }

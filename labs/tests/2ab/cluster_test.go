@@ -47,7 +47,7 @@ func TestFigure7(t *testing.T) {
 	}) {
 		for _, opts := range [][]option{nil, {linear}} {
 			c := newCluster(t, convergence)
-			c.Logf("figure 7 (%s): a follower whose log has the terms %v", name, theirs)
+			c.Logf("figure 7 (%s): a follower whose log has terms %v", name, theirs)
 			pair(c, mine, theirs, opts...)
 			c.Tick(3)
 			want := append(slices.Clone(mine), c.Nodes[0].Term()) // with the new leader's empty entry
@@ -81,7 +81,7 @@ func TestLinearBacktrackStepsByOne(t *testing.T) {
 	sent := n.Receive(reject(2, 2, 4, 0, 0))
 	ms := find(sent, raft.MsgApp, 2)
 	if len(ms) != 1 || ms[0].Index == 0 || ms[0].Index > 3 {
-		c.Broken("an append after entry 3: with LinearBacktrack, given code has changed the hint to 3/1", format(ms))
+		c.Broken("an append after entry 3: with LinearBacktrack, the given code changes the hint to 3/1", format(ms))
 	}
 
 	c = newCluster(t, convergence)
@@ -125,7 +125,7 @@ func TestUncommittedEntriesOfDeposedLeaderAreReplaced(t *testing.T) {
 		}
 	}
 	if lead == nil {
-		c.Broken("node 2 or 3 leads", c.Describe())
+		c.Broken("node 2 or 3 is the leader", c.Describe())
 	}
 	lead.MustPropose("kept")
 	c.Run()
@@ -133,7 +133,7 @@ func TestUncommittedEntriesOfDeposedLeaderAreReplaced(t *testing.T) {
 	c.Tick(10)
 	for _, n := range c.Nodes {
 		if !slices.Equal(n.Payloads(), []string{"kept"}) {
-			c.Broken(fmt.Sprintf("node %d applied only the command kept of the new leader", n.ID),
+			c.Broken(fmt.Sprintf("node %d applied only the new leader's command, \"kept\"", n.ID),
 				fmt.Sprint(n.Payloads()))
 		}
 	}

@@ -29,7 +29,7 @@ func follower(c *cluster, logTerms ...uint64) *node {
 // newcomer starts node 1 without members, as every new replica begins. Its log has these terms.
 func newcomer(c *cluster, logTerms ...uint64) *node {
 	c.T.Helper()
-	c.Logf("node 1 was just added, so it knows no members, not even itself")
+	c.Logf("node 1 was just added, so it doesn't know any members, even itself")
 	return c.Start(1, logOf(raft.ConfState{}, logTerms...))
 }
 
@@ -53,10 +53,10 @@ func TestAppendNeedsMatchingPreviousEntry(t *testing.T) {
 		m := responseTo(n, tt.m)
 		accepted := !m.Reject
 		if accepted != tt.accept {
-			want := fmt.Sprintf("a rejection (no …): a log with the terms %v has no entry %d/%d",
+			want := fmt.Sprintf("a rejection (no …): a log with terms %v has no entry %d/%d",
 				tt.have, tt.m.Index, tt.m.LogTerm)
 			if tt.accept {
-				want = fmt.Sprintf("an acknowledgement (has …): a log with the terms %v matches at %d/%d",
+				want = fmt.Sprintf("an acknowledgement (has …): a log with terms %v matches at %d/%d",
 					tt.have, tt.m.Index, tt.m.LogTerm)
 			}
 			c.Broken(want, format([]raft.Message{m}))
@@ -166,8 +166,8 @@ func TestAckCoversOnlyTheMessage(t *testing.T) {
 		c := newCluster(t, ackedPrefix)
 		n := follower(c, 1, 1, 1, 1)
 		if m := responseTo(n, tt.m); m.Reject || m.Index != tt.want {
-			want := fmt.Sprintf("an acknowledgement of %d: the message covers the log only up to there, "+
-				"although it has four entries", tt.want)
+			want := fmt.Sprintf("an acknowledgement of %d: the log has four entries, but the message covers it only "+
+				"up to that index", tt.want)
 			c.Broken(want, format([]raft.Message{m}))
 		}
 	}
@@ -279,7 +279,7 @@ func TestRejectionCarriesHint(t *testing.T) {
 			hintTerm = tt.have[tt.hint-1]
 		}
 		if !m.Reject || m.Hint != tt.hint || m.LogTerm != hintTerm {
-			want := fmt.Sprintf("a log with the terms %v rejects an append after %d/%d with the hint %d",
+			want := fmt.Sprintf("a log with terms %v rejects an append after %d/%d with hint %d",
 				tt.have, tt.m.Index, tt.m.LogTerm, tt.hint)
 			c.Broken(want, format([]raft.Message{m}))
 		}
@@ -301,7 +301,7 @@ func TestCommitBeyondLog(t *testing.T) {
 	}
 }
 
-var errDisk = errors.New("the disk fails")
+var errDisk = errors.New("disk failure")
 
 // failingDisk is a Storage with a switch: if a test sets the field fail, the next read fails.
 type failingDisk struct {
@@ -346,7 +346,7 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 		m.To = 1
 		c.Logf("node 1 gets  %s, and Storage fails", format([]raft.Message{m}))
 		if err := n.Step(m); !errors.Is(err, errDisk) {
-			c.Broken("Step returns the error of Storage for "+name, explain.Mismatch(err, errDisk))
+			c.Broken("Step returns the Storage error for "+name, explain.Mismatch(err, errDisk))
 		}
 		if got := find(n.Drain(), raft.MsgAppResp); len(got) > 0 {
 			c.Broken("no response: the node doesn't know whether it has the entry", format(got))
@@ -375,7 +375,7 @@ func TestAppendBeforeCompactedEntriesIsAcknowledged(t *testing.T) {
 	disk := logOf(votersUpTo(3), 1, 1, 1, 1, 1)
 	compactUpTo(t, disk, 4)
 	n := c.Start(1, disk)
-	c.Logf("node 1 has a snapshot at 4/1 and the entry 5/1")
+	c.Logf("node 1 has a snapshot at 4/1 and entry 5/1")
 	m := responseTo(n, app(2, 1, 1, 4, 1, 1))
 	if m.Reject || (m.Index != 3 && m.Index != 4) {
 		c.Broken("an acknowledgement of 3, the end of the append, or of 4, the commit index", format([]raft.Message{m}))

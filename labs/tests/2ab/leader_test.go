@@ -34,7 +34,7 @@ func TestLeaderReplicatesProposals(t *testing.T) {
 	hasLog(n, 1, 1, 2, 2, 2)
 	for _, to := range []uint64{2, 3} {
 		if got := sentTo(ms, to); !slices.Equal(got, []uint64{4, 5}) {
-			bounds.Failed(t, c.LastSteps(), fmt.Sprintf("node %d receives the entries 4 and 5", to), formatIndexes(got))
+			bounds.Failed(t, c.LastSteps(), fmt.Sprintf("node %d receives entries 4 and 5", to), formatIndexes(got))
 		}
 	}
 }
@@ -167,8 +167,8 @@ func TestStaleResponsesDoNotLowerMatch(t *testing.T) {
 		p := n.ProgressOf(2)
 		indexesAreKept := p.Match == 5 && p.Next > p.Match
 		if !indexesAreKept || p.State != raft.ProgressReplicate {
-			c.Broken("the message is older than the acknowledgement of 5: node 2 stays in replicate with match 5, "+
-				"and next is higher",
+			c.Broken("the message predates the acknowledgement of 5: node 2 stays in replicate with match 5, and "+
+				"next is higher",
 				formatProgress(p))
 		}
 		committed(n, 5)
@@ -195,7 +195,7 @@ func TestStaleRejectionIsIgnored(t *testing.T) {
 	p := n.ProgressOf(2)
 	tooLow := p.Next < 1 || p.Next <= p.Match
 	if tooLow || p.Next > before.Next-1 {
-		c.Broken("next falls, but not below 1: the follower's log is empty", formatProgress(p))
+		c.Broken("next decreases, but not below 1: the follower's log is empty", formatProgress(p))
 	}
 }
 
@@ -227,7 +227,7 @@ func TestHeartbeatCommitIsBoundedByMatch(t *testing.T) {
 	committed(n, 3)
 	for _, m := range find(n.TickN(1), raft.MsgHeartbeat, 3) {
 		if m.Commit > 1 {
-			c.Broken("a heartbeat with commit index 1 at most: node 3 has acknowledged only entry 1",
+			c.Broken("a heartbeat with commit index at most 1: node 3 has acknowledged only entry 1",
 				format([]raft.Message{m}))
 		}
 	}
@@ -260,7 +260,7 @@ func TestMessagesCarryRound(t *testing.T) {
 	n.Must("ReadIndex(7)", n.ReadIndex(7))
 	beats := find(n.Drain(), raft.MsgHeartbeat, 2)
 	if len(beats) != 1 || beats[0].Context == 0 {
-		c.Broken("a heartbeat of a new round, because a read waits", format(beats))
+		c.Broken("a heartbeat for a new round, because a read is waiting", format(beats))
 	}
 	n.MustPropose("x")
 	for _, m := range find(n.Drain(), raft.MsgApp) {
@@ -348,11 +348,12 @@ func TestOnlyMissingEntriesAreSent(t *testing.T) {
 		}
 	}
 	c.Steps = []string{
-		fmt.Sprintf("node 1 leads with %d entries; node 2 has the first %d, and rejects appends that begin after them",
+		fmt.Sprintf("node 1 is the leader with %d entries; node 2 has the first %d and rejects appends that begin "+
+			"after them",
 			all, has),
 	}
 	if sent < all-has || sent > all*3/4 {
-		c.Broken(fmt.Sprintf("node 2 receives the %d entries that it lacks, and not the whole log", all-has),
+		c.Broken(fmt.Sprintf("node 2 receives the %d entries it is missing, not the whole log", all-has),
 			fmt.Sprintf("%d entries of %d", sent, all))
 	}
 }
@@ -368,7 +369,7 @@ func TestAppendSizeIsBounded(t *testing.T) {
 	ms := n.Drain()
 	for _, m := range find(ms, raft.MsgApp) {
 		if len(m.Entries) > 2 {
-			c.Broken("with MaxMessageBytes 250, at most two entries of 100 bytes in an append",
+			c.Broken("with MaxMessageBytes 250, at most two 100-byte entries per append",
 				fmt.Sprintf("%d entries", len(m.Entries)))
 		}
 	}
@@ -391,7 +392,7 @@ func TestInflightAppendsAreBounded(t *testing.T) {
 	}
 	ms = n.Receive(ack(2, 1, 3))
 	if got := sentTo(ms, 2); len(got) == 0 || got[0] != 5 {
-		c.Broken("after an acknowledgement entry 5 follows", formatIndexes(got))
+		c.Broken("entry 5 is sent after an acknowledgement", formatIndexes(got))
 	}
 }
 
@@ -409,7 +410,7 @@ func TestProbeSendsOneAppendAtATime(t *testing.T) {
 	}
 	ms := n.Receive(ack(2, 1, 1))
 	if got := sentTo(ms, 2); !slices.Equal(got, []uint64{2, 3, 4, 5, 6}) {
-		c.Broken("after the response entries 2 to 6 follow", formatIndexes(got))
+		c.Broken("entries 2 to 6 are sent after the response", formatIndexes(got))
 	}
 
 	// A rejection shows a loss, so the leader probes again. A stale response doesn't answer this
@@ -428,7 +429,7 @@ func TestProbeSendsOneAppendAtATime(t *testing.T) {
 	}
 	ms = n.Receive(ack(2, 1, 7))
 	if got := sentTo(ms, 2); !slices.Equal(got, []uint64{8, 9, 10}) {
-		c.Broken("after the response entries 8 to 10 follow", formatIndexes(got))
+		c.Broken("entries 8 to 10 are sent after the response", formatIndexes(got))
 	}
 }
 
@@ -450,15 +451,15 @@ func TestSentMessagesAreImmutable(t *testing.T) {
 		// The leader of term 5 replaces everything after entry 1 by three entries of its own.
 		n.MustStep(app(5, 1, 1, 0, 5, 5, 5))
 		if !written {
-			c.Logf("the appends of term 1 are still in the queue")
+			c.Logf("the appends from term 1 are still queued")
 			n.FinishReady(rd)
 		}
 		n.Drain()
 		if len(held) == 0 || len(sentTo(held, 2)) == 0 {
-			c.Broken("appends of the entries 2 and 3", want)
+			c.Broken("appends with entries 2 and 3", want)
 		}
 		if got := format(held); got != want {
-			c.Broken("the appends of term 1 are unchanged:\n"+want, got)
+			c.Broken("the appends from term 1 are unchanged:\n"+want, got)
 		}
 		hasLog(n, 1, 5, 5, 5)
 	}
@@ -506,7 +507,7 @@ func TestConfChangeWaitsForPreviousOne(t *testing.T) {
 	n.Must("ProposeConfChange(learner 4)", n.ProposeConfChange(learner))
 	c.Logf("node 1: ProposeConfChange(learner 4)")
 	if err := n.ProposeConfChange(learner); !errors.Is(err, raft.ErrConfChangePending) {
-		c.Broken("ErrConfChangePending: the first change isn't applied",
+		c.Broken("ErrConfChangePending: the first change isn't applied yet",
 			explain.Mismatch(err, raft.ErrConfChangePending))
 	}
 }

@@ -51,7 +51,7 @@ func checkAppends(n *node, ms []raft.Message) {
 		}
 		if !ok {
 			matching.Broken(n.Cluster.T, n.Cluster.LastSteps()+"\n     would send "+rafttest.FormatMessage(m),
-				"the leader's entries, and the entry before them", fmt.Sprintf("its log has the terms %v", terms(n)))
+				"the leader's entries, and the entry before them", fmt.Sprintf("its log has terms %v", terms(n)))
 		}
 	}
 }
@@ -79,7 +79,7 @@ func terms(n *node) []uint64 {
 func hasLog(n *node, want ...uint64) {
 	n.Cluster.T.Helper()
 	if got := terms(n); !slices.Equal(got, want) {
-		n.Cluster.Broken(fmt.Sprintf("the log of node %d has the terms %v", n.ID, want), fmt.Sprint(got))
+		n.Cluster.Broken(fmt.Sprintf("node %d's log has terms %v", n.ID, want), fmt.Sprint(got))
 	}
 }
 
@@ -87,7 +87,7 @@ func hasLog(n *node, want ...uint64) {
 func committed(n *node, want uint64) {
 	n.Cluster.T.Helper()
 	if got := n.Commit(); got != want {
-		n.Cluster.Broken(fmt.Sprintf("the commit index of node %d is %d", n.ID, want),
+		n.Cluster.Broken(fmt.Sprintf("node %d's commit index is %d", n.ID, want),
 			fmt.Sprintf("%d; %s", got, n.Describe()))
 	}
 }
@@ -129,7 +129,7 @@ func elect(n *node, size int) (*node, []raft.Message) {
 		ms = append(ms, n.Receive(voteResp(uint64(id), n.Term(), yes))...)
 	}
 	if n.Role() != raft.StateLeader {
-		n.Cluster.Broken("a leader: it has the votes of a quorum", n.Describe())
+		n.Cluster.Broken("a leader: it has a quorum of votes", n.Describe())
 	}
 	return n, ms
 }

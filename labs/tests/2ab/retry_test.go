@@ -24,7 +24,7 @@ func TestEmptyFollowerReceivesWholeLog(t *testing.T) {
 	n, _ := leader(c, 3, []uint64{1, 1, 1, 1})
 	ms := n.Receive(reject(2, 2, 4, 0, 0))
 	if got := sentTo(ms, 2); len(got) == 0 || got[0] != 1 {
-		c.Broken("an append from entry 1 on: node 2's log is empty", format(ms))
+		c.Broken("an append starting at entry 1: node 2's log is empty", format(ms))
 	}
 }
 
@@ -34,10 +34,10 @@ func TestCompactedEntriesNeedSnapshot(t *testing.T) {
 	disk := logOf(votersUpTo(3), 1, 1, 1, 1, 1, 1)
 	compactUpTo(t, disk, 4)
 	n, _ := elect(c.Start(1, disk, noPreVote), 3)
-	c.Logf("node 1 has a snapshot at 4 and the entries 5 to 7; node 2 has the entries 1 and 2")
+	c.Logf("node 1 has a snapshot at 4 and entries 5 to 7; node 2 has entries 1 and 2")
 	ms := n.Receive(reject(2, 2, 6, 2, 1))
 	if len(find(ms, raft.MsgSnap, 2)) != 1 || len(find(ms, raft.MsgApp, 2)) != 0 {
-		c.Broken("a snapshot for node 2, MsgSnap, because entry 3 is compacted", format(ms))
+		c.Broken("a snapshot (MsgSnap) for node 2, because entry 3 is compacted", format(ms))
 	}
 
 	n.MustPropose("x") // entry 8
@@ -49,7 +49,7 @@ func TestCompactedEntriesNeedSnapshot(t *testing.T) {
 	}
 	ms = n.Receive(ack(2, 2, 4))
 	if got := sentTo(ms, 2); !slices.Equal(got, []uint64{5, 6, 7, 8}) {
-		c.Broken("the entries 5 to 8 for node 2, which has installed the snapshot at 4", format(ms))
+		c.Broken("entries 5 to 8 for node 2, which has installed the snapshot at 4", format(ms))
 	}
 }
 
@@ -63,7 +63,7 @@ func TestAppendIsSentAfterStorageError(t *testing.T) {
 	disk.fail = true
 	c.Logf("node 1 gets  %s, and Storage fails", format([]raft.Message{m}))
 	if err := n.Step(m); !errors.Is(err, errDisk) {
-		c.Broken("Step returns the error of Storage for the term of entry 2", explain.Mismatch(err, errDisk))
+		c.Broken("Step returns the Storage error for the term of entry 2", explain.Mismatch(err, errDisk))
 	}
 
 	// Now Step succeeds, but Storage fails when Ready reads the entries for the append.
@@ -71,7 +71,7 @@ func TestAppendIsSentAfterStorageError(t *testing.T) {
 	disk.fail = true
 	c.Logf("node 1: Ready, and Storage fails")
 	if _, err := n.Ready(); !errors.Is(err, errDisk) {
-		c.Broken("Ready returns the error of Storage for the append", explain.Mismatch(err, errDisk))
+		c.Broken("Ready returns the Storage error for the append", explain.Mismatch(err, errDisk))
 	}
 	ms := n.Drain()
 	if got := sentTo(ms, 2); len(got) == 0 || got[0] > 3 {

@@ -93,7 +93,7 @@ func TestPausedNodeAppliesNothing(t *testing.T) {
 	n.MustStep(app(2, 1, 0, 0, 2, entries(0, 1, 1)...))
 	n.HandleReadies()
 	if len(n.Applied) > 0 {
-		c.Broken("no entries to apply during the pause", formatEntries(n.Applied))
+		c.Broken("no entries to apply while paused", formatEntries(n.Applied))
 	}
 	n.PauseApply(false)
 	c.Logf("node 1: PauseApply(false)")
@@ -114,7 +114,7 @@ func TestOnlyOwnEntriesMakeRoomForProposals(t *testing.T) {
 	n.MustStep(app(2, 1, 0, 0, 0, list...))
 	n.HandleReadies()
 	n.WinElection(2, 3)
-	c.Logf("node 1 leads with MaxUncommittedBytes 300; its log has three entries of 100 bytes from term 1")
+	c.Logf("node 1 is the leader with MaxUncommittedBytes 300; its log has three 100-byte entries from term 1")
 	n.MustPropose(large)
 	n.MustPropose(large)
 	n.HandleReadies()
@@ -123,7 +123,7 @@ func TestOnlyOwnEntriesMakeRoomForProposals(t *testing.T) {
 	n.HandleReadies()
 	inSequence(n, 1, 4)
 	if err := n.Propose([]byte(large)); !errors.Is(err, raft.ErrProposalDropped) {
-		c.Brokenf("a dropped proposal: entries 5 and 6, with 200 bytes, aren't committed", "%v", err)
+		c.Brokenf("a dropped proposal: entries 5 and 6 (200 bytes) aren't committed", "%v", err)
 	}
 	n.AckAll(2)
 	inSequence(n, 1, 6)
@@ -196,7 +196,7 @@ func TestRestartResumesFromAppliedIndex(t *testing.T) {
 	hard := p.HardState()
 	sameTermAndVote := hard.Term == want.Term && hard.Vote == want.Vote
 	if !sameTermAndVote || p.LastIndex() != 6 {
-		c.Brokenf(fmt.Sprintf("term %d, vote %d, the log up to 6", want.Term, want.Vote),
+		c.Brokenf(fmt.Sprintf("term %d, vote %d, log up to 6", want.Term, want.Vote),
 			"%+v, log up to %d", hard, p.LastIndex())
 	}
 	if got := p.Status(); got.Applied != 4 || got.SoftState != (raft.SoftState{}) {
@@ -204,7 +204,7 @@ func TestRestartResumesFromAppliedIndex(t *testing.T) {
 	}
 	for rd := range p.Readies {
 		if len(rd.Entries) > 0 {
-			c.Broken("no entries to store: they are durable", formatEntries(rd.Entries))
+			c.Broken("no entries to store: they are already durable", formatEntries(rd.Entries))
 		}
 	}
 	inSequence(p, 5, 6)
@@ -224,7 +224,7 @@ func TestRestartResumesFromSnapshot(t *testing.T) {
 	disk.SetHardState(raft.HardState{Term: 1, Commit: 4})
 	n := c.Start(1, disk) // Applied 0 means the snapshot's index
 	if got := n.Status().Applied; got != 3 {
-		c.Brokenf("applied index 3, the snapshot's", "%d", got)
+		c.Brokenf("applied index 3, from the snapshot", "%d", got)
 	}
 	n.HandleReadies()
 	inSequence(n, 4, 4)
@@ -243,8 +243,8 @@ func TestRestartFromTornWrites(t *testing.T) {
 			hard: raft.HardState{Term: 2, Commit: 1}, applied: 2,
 			term: 2, commit: 2,
 		},
-		{name: "the commit index is lost", hard: raft.HardState{Term: 2}, term: 2},
-		{name: "the hard state of the last entries is lost", hard: raft.HardState{Term: 1, Vote: 3}, term: 2},
+		{name: "the commit index was lost", hard: raft.HardState{Term: 2}, term: 2},
+		{name: "the hard state for the last entries was lost", hard: raft.HardState{Term: 1, Vote: 3}, term: 2},
 	} {
 		c := newCluster(t, restart)
 		c.Logf("%s", tt.name)
@@ -274,8 +274,8 @@ func TestInvalidStatesAreRejected(t *testing.T) {
 		hard    raft.HardState
 		applied uint64
 	}{
-		{name: "committed beyond the log", hard: raft.HardState{Term: 2, Commit: 9}},
-		{name: "applied beyond the log", hard: raft.HardState{Term: 2, Commit: 1}, applied: 3},
+		{name: "commit index past the log's end", hard: raft.HardState{Term: 2, Commit: 9}},
+		{name: "applied index past the log's end", hard: raft.HardState{Term: 2, Commit: 1}, applied: 3},
 	} {
 		c := newCluster(t, restart)
 		disk := logOf(voters(1, 2, 3), 1, 2)
@@ -338,7 +338,7 @@ func (s *failingStorage) LastIndex() (uint64, error) {
 
 func TestStorageErrorsAreReturned(t *testing.T) {
 	c := newCluster(t, storageErrors)
-	fire := errors.New("the disk is on fire")
+	fire := errors.New("disk failure")
 	storage := &failingStorage{Storage: logOf(voters(1, 2, 3), 1, 1, 1), err: fire}
 	cfg := raft.Config{ID: 1, Storage: storage, Rand: rand.New(rand.NewPCG(1, 1))}
 	for _, at := range []string{"FirstIndex", "LastIndex", "Term"} {
@@ -375,7 +375,7 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 func TestUnreadableEntriesAreSentLater(t *testing.T) {
 	c := newCluster(t, storageErrors)
 	disk := logOf(voters(1, 2, 3), 1, 1, 1)
-	storage := &failingStorage{Storage: disk, err: errors.New("the disk is on fire")}
+	storage := &failingStorage{Storage: disk, err: errors.New("disk failure")}
 	n := c.Start(1, disk, func(cfg *raft.Config) { cfg.Storage = storage })
 	n.WinElection(2, 3)
 	n.HandleReadies()
@@ -393,7 +393,8 @@ func TestUnreadableEntriesAreSentLater(t *testing.T) {
 	rd, err := n.Ready()
 	c.Logf("node 1: Ready, while Storage.Entries fails: %v", err)
 	if !errors.Is(err, storage.err) || rd.Number != 0 {
-		c.Brokenf("an empty Ready and the error, wrapped: node 2 lacks entry 3", "%s, error %v", formatReady(&rd), err)
+		c.Brokenf("an empty Ready and the error, wrapped: node 2 is missing entry 3",
+			"%s, error %v", formatReady(&rd), err)
 	}
 	storage.at = ""
 	if appends := find(n.HandleReadies(), raft.MsgApp); len(appends) != 1 || appends[0].Index > 2 {
@@ -518,7 +519,7 @@ func TestAsyncStorageWritesSnapshotOnce(t *testing.T) {
 	second := n.TakeReady()
 	n.Advance()
 	if first.Snapshot == nil || second.Snapshot != nil {
-		c.Brokenf("the snapshot is in the first Ready, and not in the second",
+		c.Brokenf("the snapshot is in the first Ready but not the second",
 			"in the first: %t, in the second: %t", first.Snapshot != nil, second.Snapshot != nil)
 	}
 	n.WriteReady(first)
@@ -545,7 +546,7 @@ func TestAsyncStorageAppliesOnlyPersistedEntries(t *testing.T) {
 		n.MustStep(app(2, 1, i, previousTerm, i+1, entries(i, 1)...))
 		rd := n.TakeReady()
 		c.Check(len(rd.CommittedEntries) == 0,
-			"no entry to apply: with AsyncStorage only Persisted reports a durable write",
+			"no entries to apply: with AsyncStorage, only Persisted reports a durable write",
 			"%s", formatEntries(rd.CommittedEntries))
 		n.WriteReady(rd)
 		n.Advance()
@@ -554,7 +555,7 @@ func TestAsyncStorageAppliesOnlyPersistedEntries(t *testing.T) {
 	c.Logf("node 1: Persisted(%d): only the first write is durable", numbers[0])
 	n.Persisted(numbers[0])
 	got := n.TakeReady().CommittedEntries
-	c.Check(len(got) == 1, "the entry 1/1 to apply, and not yet 2/1", "%s", formatEntries(got))
+	c.Check(len(got) == 1, "entry 1/1 to apply, but not 2/1 yet", "%s", formatEntries(got))
 }
 
 func TestSnapshotBeforeAdvanceIsNotAppliedYet(t *testing.T) {

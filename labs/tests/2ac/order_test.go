@@ -43,22 +43,22 @@ func TestVotesAndAcksWaitForTheWrite(t *testing.T) {
 	rd := n.HandleReady()
 	onlyImmediate(n, rd)
 	if len(find(rd.Deferred(), raft.MsgVoteResp)) != 1 || rd.HardState.Vote != 2 {
-		c.Broken("one Ready with the vote in HardState and the answer in Deferred", formatReady(&rd))
+		c.Broken("one Ready with the vote in HardState and the response in Deferred", formatReady(&rd))
 	}
 	n.MustStep(app(2, 1, 0, 0, 0, entries(0, 1)...))
 	rd = n.HandleReady()
 	onlyImmediate(n, rd)
 	if len(find(rd.Deferred(), raft.MsgAppResp)) != 1 || len(rd.Entries) != 1 {
-		c.Broken("one Ready with the entry and, in Deferred, its acknowledgement", formatReady(&rd))
+		c.Broken("one Ready with the entry, and its acknowledgement in Deferred", formatReady(&rd))
 	}
 	n.MustStep(raft.Message{Type: raft.MsgSnap, From: 2, Term: 1, Snapshot: snapshotAt(9, 1)})
 	rd = n.HandleReady()
 	onlyImmediate(n, rd)
 	if len(find(rd.Deferred(), raft.MsgAppResp)) != 1 || rd.Snapshot == nil {
-		c.Broken("one Ready with the snapshot and, in Deferred, its acknowledgement", formatReady(&rd))
+		c.Broken("one Ready with the snapshot, and its acknowledgement in Deferred", formatReady(&rd))
 	}
 
-	c.Logf("node 1 is the leader, proposes, and rejects a vote request")
+	c.Logf("node 1, the leader, proposes an entry and rejects a vote request")
 	p := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.DisableCheckQuorum = true }).WinElection(2, 3)
 	p.AckAll(2, 3)
 	p.MustPropose("x")
@@ -97,14 +97,14 @@ func TestNewTermIsDurableBeforeItIsSent(t *testing.T) {
 		c.Broken("an append to the learner", "none")
 	}
 
-	c.Logf("another node 1, of three, campaigns")
+	c.Logf("a new node 1, one of three, campaigns")
 	p := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.DisablePreVote = true })
 	if err := p.Campaign(); err != nil {
 		c.Brokenf("a voter may campaign", "%v", err)
 	}
 	rd := p.HandleReady()
 	if len(find(rd.Immediate(), raft.MsgVote)) > 0 || rd.HardState.Vote != 1 {
-		c.Brokenf("its own vote in HardState, and the requests for votes of term 1 in Deferred",
+		c.Brokenf("its own vote in HardState, and the vote requests for term 1 in Deferred",
 			"%s; immediate: %d", formatReady(&rd), len(rd.Immediate()))
 	}
 }
@@ -136,7 +136,7 @@ func TestLeaderCountsItselfAfterAdvance(t *testing.T) {
 	}
 	n.FinishReady(rd)
 	if got := n.Status().HardState.Commit; got != n.LastIndex() {
-		c.Brokenf(fmt.Sprintf("commit %d: the entry is durable on nodes 1 and 2 of three", n.LastIndex()),
+		c.Brokenf(fmt.Sprintf("commit %d: the entry is durable on two of three nodes (1 and 2)", n.LastIndex()),
 			"commit %d", got)
 	}
 	n.HandleReadies()
@@ -221,7 +221,7 @@ func TestTruncationBetweenReadyAndAdvance(t *testing.T) {
 	n.HandleReadies()
 	onDisk(n, 1, 2)
 
-	c.Logf("the same with a longer log")
+	c.Logf("the same test with a longer log")
 	n = c.StartEmpty(1, voters(1, 2, 3))
 	n.MustStep(app(2, 1, 0, 0, 0, entries(0, 1)...))
 	rd = n.TakeReady()
@@ -254,10 +254,10 @@ func TestReadyIsImmutable(t *testing.T) {
 	same("a truncation")
 	// A caller may append to its slices. That must not change the log.
 	appendAsCaller(c, rd)
-	c.Logf("the caller appends messages for the nodes 99 and 98 to rd.Messages and rd.Immediate()")
+	c.Logf("the caller appends messages for nodes 99 and 98 to rd.Messages and rd.Immediate()")
 	_ = append(rd.Messages, raft.Message{Type: raft.MsgApp, To: 99})
 	_ = append(rd.Immediate(), raft.Message{Type: raft.MsgApp, To: 98})
-	same("an append to its slices by the caller")
+	same("the caller appended to its slices")
 	n.FinishReady(rd)
 	for i := range uint64(40) {
 		n.MustStep(app(3, 2, 3+i, 2, 1, entries(3+i, 2)...))
@@ -265,7 +265,7 @@ func TestReadyIsImmutable(t *testing.T) {
 	}
 	same("forty more entries")
 
-	c.Logf("a leader: the caller appends to the entries of a Ready while a client proposes more")
+	c.Logf("on a leader, the caller appends to a Ready's entries while a client proposes more")
 	p := c.StartEmpty(1, voters(1, 2, 3)).WinElection(2, 3)
 	p.AckAll(2, 3)
 	p.MustPropose("a")
@@ -274,7 +274,7 @@ func TestReadyIsImmutable(t *testing.T) {
 	appendAsCaller(c, rd)
 	p.FinishReady(rd)
 	if got := p.TakeReady().Entries; len(got) != 1 || string(got[0].Data) != "b" {
-		c.Broken("the entry b, unchanged", formatEntries(got),
+		c.Broken("entry b, unchanged", formatEntries(got),
 			"append writes into a slice's spare capacity: does rd.Entries share that with the node's log?")
 	}
 
@@ -290,13 +290,14 @@ func TestReadyIsImmutable(t *testing.T) {
 	previous := rd.Entries[0].Index - 1
 	const previousTerm = 1 // the term in which the node has led
 	p.MustStep(app(3, 9, previous, previousTerm, 0, entries(previous, 9)...))
-	same("the loss of leadership and a truncation")
+	same("a loss of leadership and a truncation")
 	appendAsCaller(c, rd)
 	p.FinishReady(rd)
 	p.HandleReadies()
 	same("the next Ready")
 	if last, _ := p.Disk.LastIndex(); last != rd.Entries[0].Index {
-		c.Brokenf(fmt.Sprintf("the new leader's log, up to %d", rd.Entries[0].Index), "the disk ends at %d", last)
+		c.Brokenf(fmt.Sprintf("the new leader's log, up to %d", rd.Entries[0].Index), "the log on disk "+
+			"ends at %d", last)
 	}
 }
 
@@ -346,7 +347,7 @@ func TestWrongCallOrderPanics(t *testing.T) {
 	}
 	n.HandleReadies()
 	if n.LastIndex() != 1 {
-		c.Brokenf("the node continues, with its log up to 1", "its log ends at %d", n.LastIndex())
+		c.Brokenf("the node keeps working, and its log ends at 1", "its log ends at %d", n.LastIndex())
 	}
 }
 
@@ -362,6 +363,6 @@ func TestAdvanceAppliesOnlyReturnedEntries(t *testing.T) {
 	n.MustStep(app(2, 1, 3, 1, 3)) // commits entries 2 and 3
 	n.FinishReady(rd)
 	if got := n.Status().Applied; got != 1 {
-		c.Brokenf("Applied 1: the entries 2/1 and 3/1 are committed, but no Ready has returned them", "Applied %d", got)
+		c.Brokenf("Applied 1: entries 2/1 and 3/1 are committed, but no Ready has returned them", "Applied %d", got)
 	}
 }

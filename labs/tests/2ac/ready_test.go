@@ -23,7 +23,7 @@ func TestIdleNodeHasNoReady(t *testing.T) {
 	c := newCluster(t, asksOnly)
 	n := c.StartEmpty(1, voters(1, 2, 3))
 	if n.HasReady() {
-		c.Broken("HasReady is false: the node has no input yet", "true")
+		c.Broken("HasReady is false: the node has had no input yet", "true")
 	}
 	n.Tick()
 	c.Logf("node 1: Tick")
@@ -57,7 +57,7 @@ func TestWritingLeaderIsIdle(t *testing.T) {
 	n := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true }).WinElection(2, 3)
 	n.HandleReadies()
 	if n.HasReady() {
-		c.Broken("HasReady is false: the leader waits for its disk and its followers", "true")
+		c.Broken("HasReady is false: the leader is waiting for its disk and followers", "true")
 	}
 }
 
@@ -92,10 +92,10 @@ func TestHasReadyReportsEachEffect(t *testing.T) {
 	n.MustPropose("x")
 	due(n, "the proposal must be forwarded to the leader")
 
-	c.Logf("a new node 1, which learns only a higher term")
+	c.Logf("a new node 1, which only learns of a higher term")
 	n = c.StartEmpty(1, voters(1, 2, 3))
 	n.MustStep(raft.Message{Type: raft.MsgVoteResp, From: 2, Term: 5, Reject: true})
-	due(n, "the term has changed to 5, and nothing else")
+	due(n, "only the term has changed, to 5")
 	n.HandleReadies()
 
 	c.Logf("a new node 1, the only voter and leader")
@@ -105,12 +105,12 @@ func TestHasReadyReportsEachEffect(t *testing.T) {
 	if err := n.ReadIndex(7); err != nil {
 		c.Brokenf("a leader accepts the read", "%v", err)
 	}
-	due(n, "the read can be served at once by the only voter")
+	due(n, "the only voter can serve the read immediately")
 	n.HandleReadies()
 	n.MustPropose("x")
 	due(n, "an entry must be stored")
 
-	c.Logf("a new node 1 of three, the leader, whose entries are all durable")
+	c.Logf("a new node 1, the leader of three nodes, with all entries durable")
 	n = c.StartEmpty(1, voters(1, 2, 3)).WinElection(2, 3)
 	n.AckAll(2, 3)
 	n.BroadcastCommit()
@@ -138,7 +138,7 @@ func TestHasReadyReportsEachEffect(t *testing.T) {
 	for range 200 {
 		n.Tick()
 		if !n.IsLeader() {
-			due(n, "it has stepped down, because no quorum responds")
+			due(n, "it has stepped down because no quorum is responding")
 			break
 		}
 		n.HandleReadies()
@@ -163,7 +163,7 @@ func TestNoReadyBeforeAdvance(t *testing.T) {
 	}
 	n.FinishReady(rd)
 	if !n.HasReady() {
-		c.Broken("HasReady is true: entry 2 has arrived since", "false")
+		c.Broken("HasReady is true: entry 2 arrived in the meantime", "false")
 	}
 }
 
@@ -183,7 +183,7 @@ func TestReadyReturnsEntriesOnce(t *testing.T) {
 	}
 	want := entries(0, 1, 1, 1, 1, 1, 1, 1, 1)
 	if !slices.EqualFunc(got, want, sameEntry) {
-		c.Broken("all Readies together store "+formatEntries(want), formatEntries(got))
+		c.Broken("together, the Readies store "+formatEntries(want), formatEntries(got))
 	}
 }
 
@@ -204,7 +204,7 @@ func TestReadyBatchesProposals(t *testing.T) {
 	}
 	appends := len(find(rd.Messages, raft.MsgApp)) + len(find(n.HandleReadies(), raft.MsgApp))
 	if appends > 64*2 {
-		c.Brokenf("at most one append for each entry and follower", "%d appends", appends)
+		c.Brokenf("at most one append per entry per follower", "%d appends", appends)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestReadyReturnsMessagesOnce(t *testing.T) {
 		c.Brokenf("one acknowledgement of entry 1", "%d acknowledgements among %d messages", len(acks), len(got))
 	}
 	if answers := find(got, raft.MsgHeartbeatResp); len(answers) != 1 || answers[0].Context != 5 {
-		c.Brokenf("one response to the heartbeat of round 5", "%d responses", len(answers))
+		c.Brokenf("one response to the round 5 heartbeat", "%d responses", len(answers))
 	}
 	n.MustStep(app(2, 1, 1, 1, 0, entries(1, 1)...))
 	got = n.HandleReadies()
@@ -241,7 +241,7 @@ func TestReadyHoldsImmediateAndDeferredMessages(t *testing.T) {
 	n.MustStep(raft.Message{Type: raft.MsgPreVote, From: 3, Term: n.Term()}) // node 3 is a term behind
 	rd := n.HandleReady()
 	if len(rd.Immediate())+len(rd.Deferred()) != len(rd.Messages) {
-		c.Brokenf("Messages consist of Immediate and Deferred",
+		c.Brokenf("Messages consists of Immediate and Deferred",
 			"%d and %d of %d", len(rd.Immediate()), len(rd.Deferred()), len(rd.Messages))
 	}
 	all := append(rd.Messages, n.HandleReadies()...)
@@ -249,7 +249,7 @@ func TestReadyHoldsImmediateAndDeferredMessages(t *testing.T) {
 	appends := find(all, raft.MsgApp)
 	oneRejection := len(answers) == 1 && answers[0].Reject
 	if !oneRejection || len(appends) != 2 {
-		c.Brokenf("a rejected pre-vote for node 3, and one append for each of two followers",
+		c.Brokenf("a pre-vote rejection for node 3, and one append for each of the two followers",
 			"%d responses and %d appends", len(answers), len(appends))
 	}
 }
@@ -302,17 +302,17 @@ func TestMustSync(t *testing.T) {
 		n.HandleReadies()
 	}
 	n.MustStep(raft.Message{Type: raft.MsgVoteResp, From: 3, Term: 2, Reject: true})
-	want(true, "MustSync is true: after losing the term, the node could vote in it again")
+	want(true, "MustSync is true: if it forgot the term, the node could vote in it again")
 	n.MustStep(raft.Message{Type: raft.MsgVote, From: 2, Term: 2})
-	want(true, "MustSync is true: after losing the vote, the node could vote again")
+	want(true, "MustSync is true: if it forgot its vote, the node could vote again")
 	n.MustStep(app(2, 2, 0, 0, 0, entries(0, 2, 2)...))
-	want(true, "MustSync is true: entries are acknowledged")
+	want(true, "MustSync is true: entries are being acknowledged")
 	n.MustStep(heartbeat(2, 2, 1))
-	want(false, "MustSync is false: a lost commit index returns with the next heartbeat")
+	want(false, "MustSync is false: the next heartbeat restores a lost commit index")
 	n.MustStep(raft.Message{Type: raft.MsgHeartbeat, From: 2, Term: 2, Commit: 1, Context: 9})
 	want(false, "MustSync is false: there is only a response to send")
 	n.MustStep(raft.Message{Type: raft.MsgSnap, From: 2, Term: 2, Snapshot: snapshotAt(9, 2)})
-	want(true, "MustSync is true: a snapshot is acknowledged")
+	want(true, "MustSync is true: a snapshot is being acknowledged")
 }
 
 func TestReadyReturnsChangedSoftState(t *testing.T) {
@@ -334,7 +334,7 @@ func TestReadyReturnsChangedSoftState(t *testing.T) {
 	n.MustStep(heartbeat(2, 1, 0))
 	want(nil, "it hasn't changed")
 	n.MustStep(heartbeat(3, 2, 0))
-	want(&raft.SoftState{Lead: 3}, "node 3 is the leader of a higher term")
+	want(&raft.SoftState{Lead: 3}, "node 3 is the leader in a higher term")
 	n.MustStep(raft.Message{Type: raft.MsgVoteResp, From: 2, Term: 7, Reject: true})
 	want(&raft.SoftState{}, "the leader of term 7 is unknown")
 }
@@ -380,7 +380,7 @@ func TestNewerSnapshotReplacesPendingOne(t *testing.T) {
 	n.MustStep(raft.Message{Type: raft.MsgSnap, From: 2, Term: 2, Snapshot: snapshotAt(9, 2)})
 	n.FinishReady(rd)
 	if !n.HasReady() {
-		c.Broken("HasReady is true: no Ready has contained the snapshot at 9", "false")
+		c.Broken("HasReady is true: no Ready has returned the snapshot at 9", "false")
 	}
 	n.HandleReadies()
 	if n.Installed == nil || n.Installed.Metadata.Index != 9 || n.Status().Applied != 9 {
@@ -406,7 +406,7 @@ func TestReadyReturnsReadStatesOnce(t *testing.T) {
 		seen[r.RequestID]++
 	}
 	if len(n.Reads) != 3 || len(seen) != 3 {
-		c.Brokenf("three ReadStates, one for each request", "%+v", n.Reads)
+		c.Brokenf("three ReadStates, one per request", "%+v", n.Reads)
 	}
 }
 

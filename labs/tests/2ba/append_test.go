@@ -135,11 +135,11 @@ func TestAppendWithGapIsRefused(t *testing.T) {
 			l.Check(panicValue == nil, "the entry replaces 9/6, without a panic", "panic: %v", panicValue)
 			continue
 		}
-		l.Check(panicValue != nil, "a panic, because the log contains only the entries 8/6 and 9/6", "no panic")
+		l.Check(panicValue != nil, "a panic, because the log contains only entries 8/6 and 9/6", "no panic")
 		numbers := regexp.MustCompile(`\d+`).FindAllString(fmt.Sprint(panicValue), -1) // all numbers in it
 		for _, number := range []string{"1", fmt.Sprint(first), "8", "9"} {
 			l.Check(slices.Contains(numbers, number),
-				fmt.Sprintf("the panic's message has the region's id 1 and the indexes %d, 8 and 9", first),
+				fmt.Sprintf("the panic message includes region id 1 and indexes %d, 8 and 9", first),
 				"%v", panicValue)
 		}
 	}

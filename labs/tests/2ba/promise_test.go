@@ -63,16 +63,16 @@ func checkPromise(c *storetest.Cluster, s *storetest.Store, m *replica.Message, 
 	case r.Type == raft.MsgPreVote || r.Type == raft.MsgPreVoteResp:
 		return // a pre-vote promises nothing
 	case hard.Term < r.Term:
-		want = fmt.Sprintf("term %d is durable before a message of that term is sent", r.Term)
+		want = fmt.Sprintf("term %d is durable before a message with that term is sent", r.Term)
 	case r.Type == raft.MsgVoteResp && acceptsInDurableTerm && hard.Vote != r.To:
 		want = fmt.Sprintf("the vote for peer %d is durable before it is sent", r.To)
 	case r.Type == raft.MsgAppResp && acceptsInDurableTerm && durable.Last.Index < r.Index:
-		want = fmt.Sprintf("the entries up to %d are durable before they are acknowledged", r.Index)
+		want = fmt.Sprintf("entries up to %d are durable before they are acknowledged", r.Index)
 	default:
 		return
 	}
 	c.Fail(want,
-		"store %d sends [%s] when %s and the entries up to %s are durable",
+		"store %d sends [%s] when %s and entries up to %s are durable",
 		s.ID, storetest.FormatMessage(m), storetest.FormatHard(hard), storetest.FormatPosition(durable.Last))
 }
 
@@ -89,13 +89,13 @@ func TestVoteIsDurableBeforeItIsSent(t *testing.T) {
 		return c, c.Store(2)
 	}
 	run := func(c *storetest.Cluster, s *storetest.Store) {
-		c.Logf("store 3 requests the vote of store 2 in term 6")
+		c.Logf("store 3 requests store 2's vote in term 6")
 		c.Deliver(storetest.Message(3, 2, vote))
 		c.Run()
 	}
 	check := func(c *storetest.Cluster, s *storetest.Store) {
 		before := granted(c, s, raft.MsgVoteResp)
-		c.Logf("store 1 requests the vote of store 2 in term 6")
+		c.Logf("store 1 requests store 2's vote in term 6")
 		c.Deliver(storetest.Message(1, 2, vote))
 		c.Run()
 		votedBefore := len(before) > 0
@@ -130,7 +130,7 @@ func TestEntriesAreDurableBeforeTheyAreAcknowledged(t *testing.T) {
 	check := func(c *storetest.Cluster, s *storetest.Store) {
 		for _, m := range granted(c, s, raft.MsgAppResp) {
 			if last := s.LogState().Last; last.Index < m.Raft.Index {
-				c.Fail(fmt.Sprintf("the log of store 2 has the entries up to %d, which it has acknowledged",
+				c.Fail(fmt.Sprintf("store 2's log has the entries up to %d, which it acknowledged",
 					m.Raft.Index),
 					"the log ends at %s", storetest.FormatPosition(last))
 			}
@@ -180,11 +180,11 @@ func TestFollowerReplacesConflictingEntries(t *testing.T) {
 		s.Restart(keep)
 		state, list := s.LogOnDisk()
 		if state.Last != (raftlog.Position{Index: 7, Term: 7}) || len(list) != 2 {
-			c.Fail("the log of store 2 on disk is [6/6 no-op, 7/7 no-op]", "%s", storetest.FormatEntries(list))
+			c.Fail("store 2's log on disk is [6/6 no-op, 7/7 no-op]", "%s", storetest.FormatEntries(list))
 		}
 		c.Deliver(storetest.Message(3, 2, appendOf(7, 7, 7, 8, storetest.PutEntry(8, 7, "d", "1"))))
 		c.Run()
-		c.Check(s.Pairs() == "default: d=1", "store 2 applies d=1, and no entry that was replaced",
+		c.Check(s.Pairs() == "default: d=1", "store 2 applies d=1 but none of the replaced entries",
 			"it has %s", s.Pairs())
 	}
 }
@@ -220,7 +220,7 @@ func TestRestartAppliesCommittedEntries(t *testing.T) {
 	leader.MustPut("b", "2")
 	c.Tick(2) // heartbeats carry the commit index 8: the leader's empty entry 6, and the two puts
 	for _, s := range c.Stores {
-		c.Check(s.LogState().Hard.Commit == 8, fmt.Sprintf("the log of store %d contains commit index 8", s.ID),
+		c.Check(s.LogState().Hard.Commit == 8, fmt.Sprintf("store %d's log contains commit index 8", s.ID),
 			"%s", storetest.FormatHard(s.LogState().Hard))
 	}
 	s := c.Store(3)
@@ -228,7 +228,7 @@ func TestRestartAppliesCommittedEntries(t *testing.T) {
 	c.Isolate(s)
 	c.Run()
 	c.Check(s.Applied().Index == 8 && s.Pairs() == "default: a=1 b=2",
-		"store 3 applies the entries up to 8 again: a=1 b=2",
+		"store 3 reapplies the entries up to 8: a=1 b=2",
 		"applied up to %d: %s", s.Applied().Index, s.Pairs())
 }
 
@@ -240,7 +240,7 @@ func TestSingleStoreRestarts(t *testing.T) {
 		s.MustPut("a", "1")
 		s.Restart(keep)
 		c.Elect(1)
-		c.Check(s.View().Term > term, fmt.Sprintf("after the restart, store 1 leads in a term later than %d", term),
+		c.Check(s.View().Term > term, fmt.Sprintf("after the restart, store 1 is the leader in a term after %d", term),
 			"term %d", s.View().Term)
 		s.MustPut("b", "2")
 		c.Check(s.Pairs() == "default: a=1 b=2", "store 1 has a=1 b=2", "%s", s.Pairs())
@@ -254,9 +254,9 @@ func TestSnapshotIsWrittenBeforeEntries(t *testing.T) {
 	c.Network = storetest.DropAll
 	s := c.Store(2)
 	s.ReceiveSnapshot(c.SnapshotHeader(1, 2, logtest.At(20, 6)), storetest.PutBatch("a", "1"))
-	c.Logf("in the same turn, store 2 receives the entry 21/6")
+	c.Logf("in the same turn, store 2 receives entry 21/6")
 	c.Deliver(storetest.Message(1, 2, appendOf(6, 20, 6, 21, storetest.PutEntry(21, 6, "b", "2"))))
-	const want = "the log of store 2 gets the snapshot at 20/6 first, and then the entry 21/6"
+	const want = "store 2 writes the snapshot at 20/6 to its log first, then entry 21/6"
 	s.Turn()
 	panicValue := recovered(s.FinishTurn)
 	c.Check(panicValue == nil, want, "panic: %v", panicValue)
@@ -272,7 +272,7 @@ type failsWhenSynced struct{ engine.Engine }
 
 func (e failsWhenSynced) Write(b *engine.Batch, d engine.Durability) error {
 	if d == engine.Synced {
-		return errors.New("the power fails before the last part of the write")
+		return errors.New("power failure before the last part of the write")
 	}
 	return e.Engine.Write(b, d)
 }
@@ -294,12 +294,12 @@ func TestEntriesAreWrittenBeforeHardState(t *testing.T) {
 	}
 	s.MayFail = true
 	s.LogEngine.Engine = failsWhenSynced{s.LogEngine.Engine}
-	c.Logf("store 2 receives the entries 7/6 to 9/6, of 6 MiB each, and commit index 9")
+	c.Logf("store 2 receives entries 7/6 to 9/6 (6 MiB each) and commit index 9")
 	c.Deliver(storetest.Message(1, 2, appendOf(6, 6, 6, 9, list...)))
 	c.Run()
 	s.Crash(storetest.KeepAll)
 	err := s.TryStart()
 	c.Check(err == nil, "store 2 starts: entries are written before the hard state that commits them", "error: %v", err)
 	last := s.LogState().Last.Index
-	c.Check(last >= 6, "store 2 still has entry 6, which it wrote before", "its log ends at %d", last)
+	c.Check(last >= 6, "store 2 still has entry 6, which it wrote earlier", "its log ends at %d", last)
 }

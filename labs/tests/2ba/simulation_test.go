@@ -43,7 +43,7 @@ func TestAcknowledgedWritesSurviveCrashes(t *testing.T) {
 			}
 			for _, o := range c.Stores {
 				c.Check(o.Pairs() == leader.Pairs(),
-					fmt.Sprintf("store %d has the pairs of the leader: %s", o.ID, leader.Pairs()),
+					fmt.Sprintf("store %d has the leader's pairs: %s", o.ID, leader.Pairs()),
 					"%s", o.Pairs())
 			}
 		}

@@ -50,9 +50,9 @@ func (m *costs) checkSyncs(want int, why string) {
 	m.c.T.Helper()
 	for _, s := range m.c.Stores {
 		got := s.LogSyncs() - m.logSyncs[s.ID]
-		m.c.Check(got == want, fmt.Sprintf("log syncs of store %d: %d. %s", s.ID, want, why), "%d", got)
+		m.c.Check(got == want, fmt.Sprintf("log syncs on store %d: %d. %s", s.ID, want, why), "%d", got)
 		got = s.DataSyncs() - m.dataSyncs[s.ID]
-		m.c.Check(got == 0, fmt.Sprintf("data syncs of store %d: 0. The log is the redo log of the data", s.ID),
+		m.c.Check(got == 0, fmt.Sprintf("data syncs on store %d: 0. The log is the redo log for the data", s.ID),
 			"%d", got)
 	}
 }
@@ -65,7 +65,7 @@ func TestPutCostsOneSync(t *testing.T) {
 	leader.MustPut("a", "1")
 	m.checkSyncs(1, "The entry needs one")
 	c.Tick(2)
-	m.checkSyncs(1, "The entry needs one, and the new commit index none")
+	m.checkSyncs(1, "The entry needs one, and the new commit index needs none")
 
 	m = measure(c)
 	for i := range 10 {
@@ -78,7 +78,7 @@ func TestPutCostsOneSync(t *testing.T) {
 	m = measure(c)
 	c.Tick(30)
 	m.checkSyncs(0, "Heartbeats need none")
-	c.Check(len(m.logWrites) == 0, "heartbeats cause no write to a log", "log writes by store: %v", m.logWrites)
+	c.Check(len(m.logWrites) == 0, "heartbeats cause no log writes", "log writes by store: %v", m.logWrites)
 }
 
 func TestOneSyncForAllRegions(t *testing.T) {
@@ -91,9 +91,9 @@ func TestOneSyncForAllRegions(t *testing.T) {
 		all = append(all, leader.Put(key, "1"))
 	}
 	c.MustSucceed(all...)
-	m.checkSyncs(1, "The entries of all five regions share one")
+	m.checkSyncs(1, "The entries from all five regions share one")
 	c.Tick(2)
-	m.checkSyncs(1, "The entries of all five regions share one")
+	m.checkSyncs(1, "The entries from all five regions share one")
 }
 
 // In one turn of store 2, region 1 has an entry to acknowledge, which is a promise and needs a
@@ -170,7 +170,7 @@ func TestCommitIndexAloneIsNotSynced(t *testing.T) {
 	c.Tick(2)
 	for _, s := range c.Stores {
 		c.Check(s.LogState().Hard.Commit == 7 && commits[s] > 0,
-			fmt.Sprintf("store %d writes commit index 7 in a write of its own", s.ID),
+			fmt.Sprintf("store %d writes commit index 7 in a separate write", s.ID),
 			"%d such writes; the log has %s", commits[s], storetest.FormatHard(s.LogState().Hard))
 	}
 }
@@ -226,7 +226,7 @@ func TestAllDataOfATurnIsWritten(t *testing.T) {
 	c.Deliver(storetest.Message(1, 2, appendOf(6, 5, 5, 10, list...))) // appends and commits 6 to 10
 	c.Run()
 	for _, key := range []string{"a", "b", "c", "d"} {
-		c.Check(len(s.Get(key)) == 6<<20, "store 2 has a value of 6 MiB for each of the keys a, b, c and d",
+		c.Check(len(s.Get(key)) == 6<<20, "store 2 has a 6 MiB value for each of the keys a, b, c and d",
 			"%s has %d bytes", key, len(s.Get(key)))
 	}
 }
@@ -251,7 +251,7 @@ func TestLeaseIsRevokedBeforeMessagesAreSent(t *testing.T) {
 			if m := &send.Messages[i]; m.Raft.Type == raft.MsgTimeoutNow {
 				sent = true
 				c.Check(s.View().LeaseUntil == 0,
-					"store 1 publishes that its lease has ended before it sends TimeoutNow",
+					"store 1 publishes the end of its lease before it sends TimeoutNow",
 					"its view has a lease until %v", s.View().LeaseUntil)
 			}
 		}
@@ -306,7 +306,7 @@ func TestEffectsAreCarriedOutOnce(t *testing.T) {
 		leader.MustPut(key, "1")
 	}
 	for id, n := range explain.InOrder(m.logWrites) {
-		c.Check(n <= 6, "at most two log writes for each put: for its entry and for the commit index",
+		c.Check(n <= 6, "at most two log writes per put: one for its entry and one for the commit index",
 			"store %d writes its log %d times for 3 puts", id, n)
 	}
 
@@ -314,7 +314,8 @@ func TestEffectsAreCarriedOutOnce(t *testing.T) {
 	for i := range c.Sent {
 		if m := &c.Sent[i]; len(m.Raft.Entries) > 0 {
 			text := storetest.FormatMessage(m)
-			c.Check(!seen[text], "each append is sent once, because the network loses none", "sent again: %s", text)
+			c.Check(!seen[text], "each append is sent once, because the network doesn't lose any",
+				"sent again: %s", text)
 			seen[text] = true
 		}
 	}
@@ -374,16 +375,16 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 func TestMessageToUnknownPeerIsDropped(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: addressed})
 	c.Network = storetest.DropAll
-	c.Logf("in one turn, store 2 receives pre-vote requests from the peers 90 to 101, more than its peer cache holds")
+	c.Logf("in one turn, store 2 receives pre-vote requests from peers 90 to 101, more than its peer cache holds")
 	for id := range uint64(12) {
 		m := storetest.Message(3, 2, raft.Message{Type: raft.MsgPreVote, Term: 6, Index: 5, LogTerm: 5})
 		m.From.ID, m.Raft.From = 90+id, 90+id
 		c.Deliver(m)
 	}
 	c.Run()
-	c.Check(len(c.Sent) > 0, "store 2 responds to the peers that the cache has", "it sends nothing")
+	c.Check(len(c.Sent) > 0, "store 2 responds to the peers in its cache", "it sends nothing")
 	for _, m := range c.Sent {
-		c.Check(m.To.StoreID == 3, "a message is dropped if the peer cache doesn't have its receiver",
+		c.Check(m.To.StoreID == 3, "a message is dropped if its recipient isn't in the peer cache",
 			"the message for peer %d is sent to store %d", m.Raft.To, m.To.StoreID)
 	}
 }

@@ -76,7 +76,7 @@ func TestAppliedPositionAdvancesWithEachEntry(t *testing.T) {
 		deliverAppend(c, s, 6, last.Index, last.Term, e.Index, e)
 		last = raftlog.Position{Index: e.Index, Term: e.Term}
 		c.Check(s.Applied() == raftlog.Position{Index: e.Index, Term: 6},
-			fmt.Sprintf("the applied position of store 2 is %d/6 after the entry %s",
+			fmt.Sprintf("store 2's applied position is %d/6 after entry %s",
 				e.Index, storetest.FormatEntry(&e)),
 			"%s", storetest.FormatPosition(s.Applied()))
 	}
@@ -120,7 +120,7 @@ func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 			for _, o := range c.Stores {
 				checkData(c, o)
 				if o.Pairs() != leader.Pairs() {
-					c.Fail(fmt.Sprintf("store %d has the pairs of the leader: %s", o.ID, leader.Pairs()),
+					c.Fail(fmt.Sprintf("store %d has the leader's pairs: %s", o.ID, leader.Pairs()),
 						"%s", o.Pairs())
 				}
 			}
@@ -206,7 +206,7 @@ func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 			}
 			got := strings.Join(keys, ", ")
 			c.Check(got == want,
-				fmt.Sprintf("of the keys a, b and c, store 2 has {%s} at applied index %d", want, applied),
+				fmt.Sprintf("of keys a, b and c, store 2 has {%s} at applied index %d", want, applied),
 				"it has {%s}", got)
 			deliverAppend(c, s, 6, 10, 6, 10)
 		} else if batches < 2 {
@@ -237,7 +237,7 @@ func TestRegionsShareABatch(t *testing.T) {
 			applied := s.Applied(id).Index
 			last := s.LogState(id).Last.Index
 			c.Check(applied == last,
-				fmt.Sprintf("store %d applies the whole log of region %d, up to %d", s.ID, id, last),
+				fmt.Sprintf("store %d applies region %d's whole log, up to %d", s.ID, id, last),
 				"applied up to %d", applied)
 		}
 		s.LoseData()
@@ -267,14 +267,14 @@ func TestEpochIsCheckedAgainWhenApplied(t *testing.T) {
 		op    engine.Op
 		fits  bool // the write takes effect
 	}{
-		{"a write that was proposed at an earlier Version",
+		{"a write proposed at an earlier Version",
 			region.Epoch{ConfVer: 1}, putOp(engine.Default, "a", "x"), false},
-		{"a write that was proposed at a later Version",
+		{"a write proposed at a later Version",
 			region.Epoch{ConfVer: 1, Version: 2}, putOp(engine.Default, "a", "x"), false},
-		{"a write of a key outside the region", firstEpoch, putOp(engine.Default, "b", "x"), false},
-		{"a delete of a range that ends outside the region", firstEpoch, deleteRangeOp("a", ""), false},
-		{"a write to the column family meta", firstEpoch, putOp(engine.Meta, "a", "x"), false},
-		{"a write that was proposed at another ConfVer",
+		{"a write to a key outside the region", firstEpoch, putOp(engine.Default, "b", "x"), false},
+		{"a range delete that ends outside the region", firstEpoch, deleteRangeOp("a", ""), false},
+		{"a write to the meta column family", firstEpoch, putOp(engine.Meta, "a", "x"), false},
+		{"a write proposed at a different ConfVer",
 			region.Epoch{ConfVer: 7, Version: 1}, putOp(engine.Default, "a", "y"), true},
 	} {
 		index++
@@ -283,13 +283,13 @@ func TestEpochIsCheckedAgainWhenApplied(t *testing.T) {
 		e := storetest.WriteEntry(index, 6, tt.epoch, b)
 		deliverAppend(c, s, 6, index-1, 6, index, e)
 		c.Check(s.Running() && s.Applied().Index == index,
-			fmt.Sprintf("the applied position of store 2 is %d/6, even if the entry changes nothing", index),
+			fmt.Sprintf("store 2's applied position is %d/6, even if the entry changes nothing", index),
 			"%s", storetest.FormatPosition(s.Applied()))
 		want := "before"
-		why := "the entry changes nothing, not even the key a"
+		why := "the entry changes nothing, not even key a"
 		if tt.fits {
 			want = "y"
-			why = "the entry is applied, because ConfVer doesn't say which keys are in the region"
+			why = "the entry is applied, because ConfVer doesn't affect which keys are in the region"
 		}
 		c.Check(s.Get("a") == want && s.Get("b") == storetest.NoValue, why+": a="+want,
 			"a=%s b=%s", s.Get("a"), s.Get("b"))
@@ -305,8 +305,8 @@ func TestCorruptEntryStopsStore(t *testing.T) {
 		damage func(e *raft.Entry)
 	}{
 		{"with a flipped bit", func(e *raft.Entry) { e.Data[len(e.Data)/2] ^= 1 }},
-		{"without its last byte", func(e *raft.Entry) { e.Data = e.Data[:len(e.Data)-1] }},
-		{"of one byte", func(e *raft.Entry) { e.Data = []byte{1} }},
+		{"with its last byte missing", func(e *raft.Entry) { e.Data = e.Data[:len(e.Data)-1] }},
+		{"with 1-byte data", func(e *raft.Entry) { e.Data = []byte{1} }},
 	} {
 		c := storetest.New(t, storetest.Options{Rule: corrupt})
 		c.Network = storetest.DropAll
@@ -314,7 +314,7 @@ func TestCorruptEntryStopsStore(t *testing.T) {
 		bad := whole
 		bad.Data = append([]byte{}, whole.Data...)
 		tt.damage(&bad)
-		c.Logf("the log of store 2 contains the entry 7/6 %s", tt.name)
+		c.Logf("store 2's log contains entry 7/6 %s", tt.name)
 		var b raftlog.Batch
 		b.Append(1, []raft.Entry{{Index: 6, Term: 6}, bad, storetest.PutEntry(8, 6, "b", "2")})
 		b.SetHard(1, raft.HardState{Term: 6, Commit: 8})
@@ -323,10 +323,10 @@ func TestCorruptEntryStopsStore(t *testing.T) {
 		s.Restart(storetest.LoseUnsynced)
 		c.Run()
 		c.Check(s.Stopped, "store 2 stops with replica.ErrCorrupt",
-			"it runs, and has applied up to %s", storetest.FormatPosition(s.Applied()))
+			"it is still running and has applied up to %s", storetest.FormatPosition(s.Applied()))
 		c.Check(errors.Is(s.Err, replica.ErrCorrupt), "store 2 stops with replica.ErrCorrupt",
-			"it stops with another error: %v", s.Err)
-		c.Check(s.Get("b") == storetest.NoValue, "store 2 applies no entry after 7/6",
+			"it stops with a different error: %v", s.Err)
+		c.Check(s.Get("b") == storetest.NoValue, "store 2 doesn't apply any entry after 7/6",
 			"it applies 8/6: b=%s", s.Get("b"))
 	}
 }
@@ -343,7 +343,7 @@ var rules = map[string]string{
 	"replicas-equal":       once.Headline(),
 	"atomic-batch":         once.Headline(),
 	"restart":              once.Headline(),
-	"stop":                 "A store stopped with an error: it can't apply an entry (INV-2bb.11) or carry out a write.",
+	"stop":                 "A store stopped with an error: it can't apply an entry (INV-2bb.11) or perform a write.",
 	"fresh":                together.Headline(),
 	"swap-atomic":          leads.Headline(),
 	"linearizable":         together.Headline(),
@@ -412,7 +412,7 @@ func TestEntryOutOfOrderStopsStore(t *testing.T) {
 	c.Network = storetest.DropAll
 	s := c.Store(2)
 	s.MayFail = true
-	c.Logf("the log of store 2 is corrupt: it returns entry 6/6 in place of 7/6")
+	c.Logf("store 2's log is corrupt: it returns entry 6/6 instead of 7/6")
 	deliverAppend(c, s, 6, 5, 5, 8, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "1"),
 		storetest.PutEntry(8, 6, "b", "2"))
 	c.Check(errors.Is(s.Err, replica.ErrCorrupt),

@@ -71,8 +71,8 @@ func TestEachCallerWaitsForItsOwnEntry(t *testing.T) {
 	}
 	outside := leader.Write(storetest.PutBatch("b", "outside")) // Write sends it to region 1
 	c.MustSucceed(all...)
-	mustFail[*region.KeyNotInRegionError](c, outside, "the key b is in region 2")
-	c.Check(leader.Get("a") == "8" && leader.Get("b") == "9", "store 1 has the last values: a=8 b=9",
+	mustFail[*region.KeyNotInRegionError](c, outside, "key b is in region 2")
+	c.Check(leader.Get("a") == "8" && leader.Get("b") == "9", "store 1 has the latest values: a=8 b=9",
 		"%s", leader.Pairs())
 }
 
@@ -88,11 +88,11 @@ func TestOverwrittenProposalIsStale(t *testing.T) {
 	next := c.Elect(2)
 	c.MustWait(r, "store 1 does not know whether its entry will be committed")
 	next.MustPut("a", "kept")
-	c.Check(lastIndex(next) >= index, fmt.Sprintf("store 2 has an entry of its own term at index %d", index),
+	c.Check(lastIndex(next) >= index, fmt.Sprintf("store 2 has an entry from its own term at index %d", index),
 		"its log ends at %d", lastIndex(next))
 	c.Heal()
 	c.Tick(3)
-	mustFail[*region.StaleCommandError](c, r, "store 1 has applied an entry of a later term at its index")
+	mustFail[*region.StaleCommandError](c, r, "store 1 has applied an entry from a later term at the write's index")
 	for _, s := range c.Stores {
 		c.Check(s.Get("a") == "kept", fmt.Sprintf("store %d has a=kept", s.ID), "a=%s", s.Get("a"))
 	}
@@ -115,13 +115,13 @@ func TestLaterTermDecidesEarlierProposals(t *testing.T) {
 	c.Heal() // ends the loss of acknowledgements, but store 1 is isolated again at once
 	c.Isolate(old)
 	next := c.Elect(2)
-	c.Check(lastIndex(next) < lastIndex(old), "the log of store 2 is shorter than the log of store 1",
-		"the log of store 2 ends at %d, the log of store 1 at %d", lastIndex(next), lastIndex(old))
+	c.Check(lastIndex(next) < lastIndex(old), "store 2's log is shorter than store 1's",
+		"store 2's log ends at %d and store 1's at %d", lastIndex(next), lastIndex(old))
 	c.Heal()
 	c.Tick(3)
 	c.MustSucceed(kept)
 	for _, r := range replaced {
-		mustFail[*region.StaleCommandError](c, r, "store 1 has applied an entry of a later term")
+		mustFail[*region.StaleCommandError](c, r, "store 1 has applied an entry from a later term")
 	}
 	c.Check(old.Get("a") == "kept", "store 1 has a=kept", "a=%s", old.Get("a"))
 }
@@ -172,7 +172,7 @@ func TestProposalsOfTwoTermsArePending(t *testing.T) {
 	}
 	c.Tick(3)
 	for _, r := range early {
-		c.MustWait(r, "store 1 has not applied an entry of a later term yet")
+		c.MustWait(r, "store 1 has not yet applied an entry from a later term")
 	}
 
 	// Store 1 is elected again, but can't commit anything yet.
@@ -193,7 +193,7 @@ func TestProposalsOfTwoTermsArePending(t *testing.T) {
 	c.DeliverHeld()
 	c.Tick(2)
 	for _, r := range early {
-		mustFail[*region.StaleCommandError](c, r, "store 1 has applied an entry of term 7")
+		mustFail[*region.StaleCommandError](c, r, "store 1 has applied an entry from term 7")
 	}
 	c.MustSucceed(late)
 	c.Check(s.Get("a") == "late", "store 1 has a=late", "a=%s", s.Get("a"))
@@ -206,9 +206,9 @@ func TestCancelledWriteWaitsForItsOutcome(t *testing.T) {
 	r, other := leader.Put("a", "1"), leader.Put("b", "2")
 	leader.Cancel(r)
 	c.Run()
-	c.MustWait(r, "store 1 still leads in its term and will know the outcome soon")
+	c.MustWait(r, "store 1 is still the leader in its term and will know the outcome soon")
 	c.Tick(1)
-	c.MustWait(r, "store 1 still leads in its term and will know the outcome soon")
+	c.MustWait(r, "store 1 is still the leader in its term and will know the outcome soon")
 	c.Heal()
 	c.Tick(2)
 	c.MustSucceed(r, other)
@@ -230,21 +230,21 @@ func TestCancelledWriteIsUndeterminedWithoutLeadership(t *testing.T) {
 		if cancelFirst {
 			old.Cancel(r)
 			c.Run()
-			c.MustWait(r, "store 1 still leads in its term")
+			c.MustWait(r, "store 1 is still the leader in its term")
 		}
 		c.Elect(2)
 		c.Tick(30)
 		c.Check(!old.Leads(), "store 1 steps down", "%s", old)
 		if !cancelFirst {
-			c.MustWait(r, "it is not cancelled yet, and store 1 may still learn the outcome")
+			c.MustWait(r, "it hasn't been cancelled yet, and store 1 may still learn the outcome")
 			old.Cancel(r)
 			c.Run()
 		}
-		mustFail[*region.UndeterminedError](c, r, "it is cancelled, and store 1 no longer leads")
-		c.MustWait(other, "it is not cancelled")
+		mustFail[*region.UndeterminedError](c, r, "it was cancelled, and store 1 is no longer the leader")
+		c.MustWait(other, "it hasn't been cancelled")
 		c.Heal()
 		c.Tick(3)
-		mustFail[*region.StaleCommandError](c, other, "store 1 has applied an entry of a later term")
+		mustFail[*region.StaleCommandError](c, other, "store 1 has applied an entry from a later term")
 	}
 }
 
@@ -260,11 +260,11 @@ func TestCancelledWriteOfAnEarlierTerm(t *testing.T) {
 	c.MustWait(r, "its entry may still be committed")
 	c.Network = storetest.DropTypes(raft.MsgAppResp)
 	c.Campaign(1)
-	c.MustWait(r, "it is not cancelled")
+	c.MustWait(r, "it hasn't been cancelled")
 	s.Cancel(r)
 	c.Run()
 	mustFail[*region.UndeterminedError](c, r,
-		"it is cancelled, and store 1 leads in a later term than the proposal's")
+		"it was cancelled, and store 1 is the leader in a later term than the proposal's")
 	c.Heal()
 	c.Tick(5)
 }
@@ -306,7 +306,7 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 	snapshotIndex := old.LogState().Truncated.Index
 	first, last := indexes[0], indexes[len(indexes)-1]
 	c.Check(snapshotIndex > first && snapshotIndex < last,
-		fmt.Sprintf("store 1 installs a snapshot that covers a part of its proposals, %d to %d", first, last),
+		fmt.Sprintf("store 1 installs a snapshot that covers some of its proposals (%d to %d)", first, last),
 		"its log starts after %d", snapshotIndex)
 	for i, r := range all {
 		if indexes[i] <= snapshotIndex {
@@ -321,7 +321,7 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 		j.Finish()
 	}
 	c.Tick(5)
-	c.Check(old.Pairs() == next.Pairs(), "store 1 has the pairs of store 2: "+next.Pairs(), "%s", old.Pairs())
+	c.Check(old.Pairs() == next.Pairs(), "store 1 has the same pairs as store 2: "+next.Pairs(), "%s", old.Pairs())
 }
 
 // twoProposals returns store 2 of five, the leader of term 7. Its log has the no-op 6/7 and the
@@ -347,8 +347,8 @@ func TestEarlierEntryDoesNotAnswerProposal(t *testing.T) {
 		c.Deliver(storetest.Message(from, 2, raft.Message{Type: raft.MsgAppResp, Term: 7, Index: 6}))
 	}
 	c.Tick(1)
-	c.Check(s.Applied().Index == 6, "store 2 applies the entry 6/7", "%s", s)
-	c.MustWait(first, "its entry is 7/7, and only 6/7 is applied")
+	c.Check(s.Applied().Index == 6, "store 2 applies entry 6/7", "%s", s)
+	c.MustWait(first, "its entry is 7/7, and only 6/7 has been applied")
 }
 
 // The leader of term 6 is elected again in term 8, and commits its old entries (Raft, figure 8). So
@@ -358,7 +358,7 @@ func TestEntryOfEarlierTermDoesNotAnswerProposal(t *testing.T) {
 	deliverAppend(c, s, 8, 5, 5, 8, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "other"),
 		raft.Entry{Index: 8, Term: 8})
 	c.Tick(1)
-	mustFail[*region.StaleCommandError](c, first, "its entry was 7/7, and the applied ones are 7/6 and 8/8")
+	mustFail[*region.StaleCommandError](c, first, "its entry was 7/7, but the applied entries are 7/6 and 8/8")
 }
 
 // deliverSnapshot lets store 2 install a snapshot from store 1, the leader of term 9. The arguments
@@ -390,5 +390,6 @@ func TestSnapshotOfEarlierTermCoversNoProposal(t *testing.T) {
 	deliverSnapshot(c, 7, 6)
 	deliverAppend(c, s, 9, 7, 6, 8, raft.Entry{Index: 8, Term: 9})
 	c.Tick(1)
-	mustFail[*region.StaleCommandError](c, first, "a snapshot at 7/6 can't contain its entry 7/7, and 8/9 is applied")
+	mustFail[*region.StaleCommandError](c, first, "a snapshot at 7/6 can't contain its entry 7/7, and 8/9 has "+
+		"been applied")
 }

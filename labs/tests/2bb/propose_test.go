@@ -57,7 +57,7 @@ func TestRequestsWithWrongPeerOrEpochAreRefused(t *testing.T) {
 		is     func(err error) bool // nil if the request succeeds
 		want   string
 	}{
-		{"another peer id", peer(12), otherPeer, "PeerNotMatchError"},
+		{"a different peer id", peer(12), otherPeer, "PeerNotMatchError"},
 		{"an earlier peer id", peer(1), otherPeer, "PeerNotMatchError"},
 		{"an earlier Version", epoch(1, 0), otherEpoch, "EpochNotMatchError"},
 		{"an earlier ConfVer", epoch(0, 1), otherEpoch, "EpochNotMatchError"},
@@ -67,14 +67,14 @@ func TestRequestsWithWrongPeerOrEpochAreRefused(t *testing.T) {
 		{"the right epoch", epoch(1, 1), nil, ""},
 		{"only the region", func(w *store.Write) { w.RequestContext = store.RequestContext{RegionID: 1} }, nil, ""},
 	} {
-		c.Logf("a request names %s", tt.name)
+		c.Logf("a request specifies %s", tt.name)
 		r := leader.Write(storetest.PutBatch("a", "1"), tt.change)
 		c.Run()
 		if tt.is == nil {
 			c.MustSucceed(r)
 			wantLast++
 		} else if !tt.is(r.Err()) {
-			c.Fail(fmt.Sprintf("the request fails with %s, because it names %s", tt.want, tt.name), "%s", r)
+			c.Fail(fmt.Sprintf("the request fails with %s, because it specifies %s", tt.want, tt.name), "%s", r)
 		}
 		checkNoProposal(c, leader, wantLast)
 	}
@@ -86,7 +86,7 @@ func TestEpochNotMatchNamesCurrentRegion(t *testing.T) {
 	leader := c.Elect(1)
 	r := leader.Write(storetest.PutBatch("a", "1"), func(w *store.Write) { w.Epoch.Version = 9 })
 	c.Run()
-	e := mustFail[*region.EpochNotMatchError](c, r, "the request names Version 9, and the region has Version 1")
+	e := mustFail[*region.EpochNotMatchError](c, r, "the request specifies Version 9, but the region has Version 1")
 	hasRegion1 := len(e.Current) == 1 && e.Current[0].ID == 1
 	if !hasRegion1 || e.Current[0].Epoch != firstEpoch || len(e.Current[0].Peers) != 3 {
 		c.Fail("EpochNotMatchError contains region 1 with epoch 1/1 and three peers", "%+v", e.Current)
@@ -99,10 +99,10 @@ func TestEpochIsCheckedBeforeLeadership(t *testing.T) {
 	c.Elect(1)
 	r := c.Store(2).Write(storetest.PutBatch("a", "1"), func(w *store.Write) { w.Epoch.Version = 9 })
 	c.Run()
-	mustFail[*region.EpochNotMatchError](c, r, "the request names another epoch, and a follower can tell")
+	mustFail[*region.EpochNotMatchError](c, r, "the request has the wrong epoch, which a follower can detect")
 	r = c.Store(2).Write(storetest.PutBatch("a", "1"), func(w *store.Write) { w.PeerID = 99 })
 	c.Run()
-	mustFail[*region.PeerNotMatchError](c, r, "the request names another peer, and a follower can tell")
+	mustFail[*region.PeerNotMatchError](c, r, "the request is for a different peer, which a follower can detect")
 }
 
 // An uninitialized peer waits for its first snapshot. It has no region to compare a request with.
@@ -122,7 +122,7 @@ func TestOnlyTheLeaderProposes(t *testing.T) {
 	follower := c.Store(2)
 	r := follower.Put("a", "1")
 	c.Run()
-	e := mustFail[*region.NotLeaderError](c, r, "no store leads yet")
+	e := mustFail[*region.NotLeaderError](c, r, "there is no leader yet")
 	c.Check(e.RegionID == 1 && e.Leader == region.Peer{}, "NotLeaderError contains region 1 and no leader", "%+v", e)
 	c.Elect(1)
 	for _, id := range []uint64{2, 3} {
@@ -142,7 +142,7 @@ func TestOnlyTheLeaderProposes(t *testing.T) {
 	r = follower.Put("a", "1")
 	follower.Turn()
 	follower.FinishTurn()
-	e = mustFail[*region.NotLeaderError](c, r, "store 2 has just started and knows no leader")
+	e = mustFail[*region.NotLeaderError](c, r, "store 2 has just started and doesn't know of a leader")
 	c.Check(e.Leader == region.Peer{}, "NotLeaderError contains no leader", "peer %v", e.Leader)
 }
 
@@ -155,7 +155,7 @@ func TestDeposedLeaderNamesNewLeader(t *testing.T) {
 	c.Tick(2)
 	r := old.Put("a", "1")
 	c.Run()
-	e := mustFail[*region.NotLeaderError](c, r, "store 2 leads now")
+	e := mustFail[*region.NotLeaderError](c, r, "store 2 is now the leader")
 	c.Check(e.Leader == storetest.Peer(1, 2), "NotLeaderError contains the leader, peer 12 on store 2",
 		"peer %v", e.Leader)
 	next.MustPut("a", "2")
@@ -188,7 +188,7 @@ func TestWriteWithWrongTermIsRefused(t *testing.T) {
 					"term %d", r.Term())
 				continue
 			}
-			mustFail[*region.StaleCommandError](c, r, fmt.Sprintf("store 1 leads in term %d", term))
+			mustFail[*region.StaleCommandError](c, r, fmt.Sprintf("store 1 is the leader in term %d", term))
 			checkNoProposal(c, leader, before)
 		}
 		if round == 0 { // store 1 loses its leadership, and leads the second round in a later term
@@ -227,26 +227,27 @@ func TestBatchOutsideRegionIsRefused(t *testing.T) {
 		{"a put of a key after the region", putOp(engine.Lock, "d", "1"), outside},
 		{"a delete of a key after the region", deleteOp("d"), outside},
 		{"a delete of the whole region", deleteRangeOp("b", "c"), nil},
-		{"a delete of a range in the region", deleteRangeOp("b1", "b2"), nil},
-		{"a delete of a range that starts before the region", deleteRangeOp("a", "bb"), outside},
-		{"a delete of a range that ends after the region", deleteRangeOp("bb", "c1"), outside},
-		{"a delete of a range without an end", deleteRangeOp("bb", ""), outside},
+		{"a range delete within the region", deleteRangeOp("b1", "b2"), nil},
+		{"a range delete that starts before the region", deleteRangeOp("a", "bb"), outside},
+		{"a range delete that ends after the region", deleteRangeOp("bb", "c1"), outside},
+		{"a range delete with no end key", deleteRangeOp("bb", ""), outside},
 		{"a delete of all keys", deleteRangeOp("", ""), outside},
-		{"a delete of a range that starts before and ends after the region", deleteRangeOp("a", "d"), outside},
+		{"a range delete that starts before and ends after the region", deleteRangeOp("a", "d"), outside},
 		{"a delete of an empty range in the region", deleteRangeOp("bb", "b1"), nil},
 		{"a delete of an empty range outside the region", deleteRangeOp("z", "d"), nil},
 		{"a put of the empty key", putOp(engine.Default, "", "1"), emptyKey},
-		{"a put in the column family meta", putOp(engine.Meta, "b", "1"), unknownCF},
-		{"a delete of a range in the column family meta", metaRange, unknownCF},
+		{"a put in the meta column family", putOp(engine.Meta, "b", "1"), unknownCF},
+		{"a range delete in the meta column family", metaRange, unknownCF},
 		{"the operation that raises the safe point", raiseSafePointOp(), nil},
 		{"a put in an unknown column family", putOp(9, "b", "1"), unknownCF},
-		{"a put of a key above the limit",
+		{"a put of an oversized key",
 			putOp(engine.Default, "b"+string(make([]byte, engine.MaxKeySize)), "1"), tooLarge},
-		{"a put of a value above the limit", putOfSize(engine.MaxValueSize + 1), tooLarge},
-		{"a put that makes the command larger than an entry may be", putOfSize(engine.MaxValueSize), tooLarge},
+		{"a put of an oversized value", putOfSize(engine.MaxValueSize + 1), tooLarge},
+		{"a put that makes the command too large for an entry", putOfSize(engine.MaxValueSize), tooLarge},
 		{"a put of a large value within the limits", putOfSize(engine.MaxValueSize - 4096), nil},
 	} {
-		c.Logf("region 2 contains the keys from b up to, not including, c. A batch puts bb and contains %s", tt.name)
+		c.Logf("region 2 contains the keys from b (inclusive) to c (exclusive). A batch puts bb and "+
+			"contains %s", tt.name)
 		before := leader.LogState(2).Last.Index
 		b := batch(putOp(engine.Default, "bb", tt.name), tt.op)
 		r := leader.Write(b, func(w *store.Write) { w.RegionID = 2 })
@@ -259,7 +260,7 @@ func TestBatchOutsideRegionIsRefused(t *testing.T) {
 		default:
 			after := leader.LogState(2).Last.Index
 			c.Check(after == before && leader.Get("bb") != tt.name,
-				fmt.Sprintf("the write has no effect: the log of region 2 still ends at %d", before),
+				fmt.Sprintf("the write has no effect: region 2's log still ends at %d", before),
 				"the log ends at %d, and bb=%s", after, leader.Get("bb"))
 		}
 	}
@@ -302,7 +303,7 @@ func TestFirstAndLastRegionHaveOpenEnds(t *testing.T) {
 		if tt.ok {
 			c.MustSucceed(r)
 		} else {
-			why := fmt.Sprintf("region %d does not contain all its keys", tt.region)
+			why := fmt.Sprintf("not all of its keys are in region %d", tt.region)
 			mustFail[*region.KeyNotInRegionError](c, r, why)
 		}
 	}
@@ -318,7 +319,8 @@ func TestLargeBatchesAreRefused(t *testing.T) {
 	}
 	r := leader.Write(b)
 	c.Run()
-	c.Check(tooLarge(r.Err()), "the write fails with ErrTooLarge, because 18 MiB exceed a batch of an engine", "%s", r)
+	c.Check(tooLarge(r.Err()), "the write fails with ErrTooLarge, because 18 MiB exceeds the engine's "+
+		"batch limit", "%s", r)
 	checkNoProposal(c, leader, before)
 	leader.MustPut("a", "1")
 }
@@ -347,7 +349,7 @@ func TestBatchLeavesRoomForAppliedPosition(t *testing.T) {
 	r := leader.Write(b)
 	c.Run()
 	c.Check(tooLarge(r.Err()),
-		"the write fails with ErrTooLarge, because the applied position no longer fits into the batch",
+		"the write fails with ErrTooLarge, because the batch has no room left for the applied position",
 		"%s", r)
 	checkNoProposal(c, leader, before)
 	leader.MustPut("a", "1")
@@ -362,8 +364,8 @@ func TestEmptyBatchIsOnlyChecked(t *testing.T) {
 	r := leader.Write(new(engine.Batch), func(w *store.Write) { w.Epoch.Version = 9 })
 	follower := c.Store(2).Write(new(engine.Batch))
 	c.Run()
-	mustFail[*region.EpochNotMatchError](c, r, "the request names another epoch")
-	mustFail[*region.NotLeaderError](c, follower, "store 2 does not lead")
+	mustFail[*region.EpochNotMatchError](c, r, "the request has the wrong epoch")
+	mustFail[*region.NotLeaderError](c, follower, "store 2 is not the leader")
 	checkNoProposal(c, leader, before)
 }
 
@@ -387,7 +389,7 @@ func TestTooManyWritesAreRefused(t *testing.T) {
 	c.Heal()
 	c.Tick(2)
 	c.MustSucceed(accepted...)
-	c.Check(leader.Get("b") == storetest.NoValue, "the refused write has no effect", "b=%s", leader.Get("b"))
+	c.Check(leader.Get("b") == storetest.NoValue, "the rejected write has no effect", "b=%s", leader.Get("b"))
 	leader.MustPut("b", "2")
 }
 
@@ -415,7 +417,7 @@ func TestDroppedProposalsAreBusy(t *testing.T) {
 		"%d accepted, %d dropped", len(accepted), len(dropped))
 	wantLast := storetest.FirstIndex + uint64(len(accepted)) // the first entry is the leader's empty one
 	c.Check(lastIndex(leader) == wantLast,
-		fmt.Sprintf("the log has one entry for each accepted write and ends at %d", wantLast),
+		fmt.Sprintf("the log has one entry per accepted write and ends at %d", wantLast),
 		"the log ends at %d", lastIndex(leader))
 	c.Heal()
 	c.Tick(2)
@@ -430,12 +432,12 @@ func TestProposalsDuringTransferAreBusy(t *testing.T) {
 	leader.TransferLeader(c.Store(2))
 	r := leader.Put("a", "1")
 	c.Run()
-	mustFail[*region.BusyError](c, r, "store 1 is transferring its leadership")
+	mustFail[*region.BusyError](c, r, "store 1 is transferring leadership")
 	c.Heal()
 	c.WaitForLeader()
 	c.Tick(3)
 	for _, s := range c.Stores {
-		c.Check(s.Get("a") == storetest.NoValue, fmt.Sprintf("the refused write has no effect on store %d", s.ID),
+		c.Check(s.Get("a") == storetest.NoValue, fmt.Sprintf("the rejected write has no effect on store %d", s.ID),
 			"a=%s", s.Get("a"))
 	}
 }
@@ -460,7 +462,7 @@ func TestMembershipChangeWaitsForItsEntry(t *testing.T) {
 		"%v", leader.View().Region.Epoch)
 	w := leader.Write(storetest.PutBatch("a", "1"), func(w *store.Write) { w.Epoch = firstEpoch })
 	c.Run()
-	mustFail[*region.EpochNotMatchError](c, w, "ConfVer has changed with the members")
+	mustFail[*region.EpochNotMatchError](c, w, "the membership change has changed ConfVer")
 	leader.MustPut("a", "1")
 	c.Isolate(leader)
 	c.Elect(2)

@@ -199,7 +199,7 @@ func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 			"store %d writes a batch of %d operations without one: %s",
 			s.ID, w.Batch.Len(), storetest.FormatBatch(w.Batch))
 		c.Check(w.Batch.Size() <= engine.MaxBatchSize,
-			fmt.Sprintf("a batch has at most %d bytes, the limit of an engine", engine.MaxBatchSize),
+			fmt.Sprintf("a batch is at most %d bytes, the engine's limit", engine.MaxBatchSize),
 			"store %d writes a batch of %d bytes", s.ID, w.Batch.Size())
 	}
 }

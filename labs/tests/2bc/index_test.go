@@ -56,7 +56,7 @@ func TestReadWaitsForAQuorum(t *testing.T) {
 	leader := c.Elect(1)
 	leader.MustPut("a", "1")
 	c.Tick(2)
-	c.Logf("the network drops the responses of stores 3, 4 and 5")
+	c.Logf("the network drops responses from stores 3, 4 and 5")
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if isResponse(m) && m.From.StoreID > 2 {
 			return storetest.Drop
@@ -83,7 +83,7 @@ func TestDeposedLeaderServesNoRead(t *testing.T) {
 	r := old.Read("a")
 	c.Run()
 	c.Tick(3, old)
-	c.Check(!r.OK(), "store 1 doesn't serve "+r.Name+": store 2 leads and has acknowledged a=2",
+	c.Check(!r.OK(), "store 1 doesn't serve "+r.Name+": store 2 is the leader and has acknowledged a=2",
 		"it returns %q", r.Values)
 	c.Heal()
 	c.Tick(3)
@@ -101,8 +101,8 @@ func TestEarlierRoundDoesNotConfirmRead(t *testing.T) {
 	holdResponses(c)
 	first := old.Read("a")
 	c.Run()
-	c.MustWait(first, "the network holds the responses to its round")
-	c.Logf("the network works again, but still holds the earlier responses")
+	c.MustWait(first, "the network is holding the responses to its round")
+	c.Logf("the network recovers but still holds the earlier responses")
 	c.Network = nil
 	next := c.ElectBehind(old, c.Store(2))
 	next.MustPut("a", "2")
@@ -110,7 +110,7 @@ func TestEarlierRoundDoesNotConfirmRead(t *testing.T) {
 	c.DeliverHeld()
 	c.Run()
 	c.Check(!second.OK(), "store 1 doesn't serve "+second.Name+": store 2 acknowledged a=2 before the read arrived",
-		"it returns %q, confirmed by the earlier round of request %d", second.Values, first.ID)
+		"it returns %q, confirmed by the earlier round for request %d", second.Values, first.ID)
 	third := old.Read("a")
 	c.Run()
 	c.Check(!third.OK(), "store 1 doesn't serve "+third.Name+": store 2 leads", "it returns %q", third.Values)
@@ -127,7 +127,7 @@ func TestReadWaitsForEntryOfOwnTerm(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: newest})
 	old := c.Elect(1)
 	old.MustPut("a", "1")
-	c.Logf("the network drops all appends of store 2")
+	c.Logf("the network drops all appends from store 2")
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.From.StoreID == 2 && m.Raft.Type == raft.MsgApp {
 			return storetest.Drop
@@ -144,9 +144,9 @@ func TestReadWaitsForEntryOfOwnTerm(t *testing.T) {
 		}
 	}
 	c.CampaignBehind(old, next)
-	c.Check(r != nil, "store 2 publishes a view in which it leads", "%s", c)
+	c.Check(r != nil, "store 2 publishes a view in which it is the leader", "%s", c)
 	c.Tick(2, next, c.Store(3))
-	c.MustWait(r, "the leader has committed no entry of its term")
+	c.MustWait(r, "the leader hasn't committed an entry from its term")
 	c.Network, c.After = nil, nil
 	c.Tick(3, next, c.Store(3))
 	checkValue(c, r, "1")
@@ -163,7 +163,7 @@ func TestReadWaitsUntilItsIndexIsApplied(t *testing.T) {
 	got := never // for the failure message
 	whileApplying(t, c, leader, 20, func(written int) {
 		if written == 2 {
-			c.Logf("all 20 writes are committed; store 1 applies one per turn, and has applied up to index %d",
+			c.Logf("all 20 writes are committed; store 1 applies one per turn and has applied up to index %d",
 				leader.Applied().Index)
 			index = leader.LogState().Last.Index
 			r = leader.Read("key19")
@@ -212,18 +212,18 @@ func TestOneRoundForAllReads(t *testing.T) {
 		c.Logf("store 1 receives %d reads at once", each)
 		c.Run()
 		sent := len(c.SentBy(leader, raft.MsgHeartbeat)) - before
-		c.Check(sent <= 2, "the reads cost at most one heartbeat to each of two followers", "%d heartbeats", sent)
+		c.Check(sent <= 2, "the reads cost at most one heartbeat to each of the two followers", "%d heartbeats", sent)
 		for _, r := range reads {
 			c.Rule = oneAnswer
 			checkValue(c, r, "1")
 			c.Rule = oneRound
 		}
 		c.ForgetSteps(1)
-		c.Logf("store 1 has served %d times %d reads", round+1, each)
+		c.Logf("store 1 has served %d x %d reads", round+1, each)
 	}
 
 	now := leader.LogState().Last.Index
-	c.Check(now == last, fmt.Sprintf("reads add no entry: the log still ends at %d", last), "it ends at %d", now)
+	c.Check(now == last, fmt.Sprintf("reads don't add entries: the log still ends at %d", last), "it ends at %d", now)
 }
 
 // A read waits for the entries that were committed when it arrived, not for later ones.
@@ -258,7 +258,7 @@ func TestRegionsConfirmReadsIndependently(t *testing.T) {
 	a, b := c.Store(1).Read("a"), c.Store(1).Read("b")
 	c.Run()
 	checkValue(c, a, "1")
-	c.MustWait(b, "no quorum of region 2 has confirmed the leader")
+	c.MustWait(b, "no quorum in region 2 has confirmed the leader")
 	healAndDeliver(c)
 	checkValue(c, b, "2")
 }
@@ -287,11 +287,11 @@ func TestFailedBatchConfirmsNoOtherRead(t *testing.T) {
 	failed := leader.Read("a")
 	confirmFailed := takeHeld(c)
 	commitSplit()
-	c.Check(failed.Err() != nil, failed.Name+" fails, because the region is split", "%s", failed)
+	c.Check(failed.Err() != nil, failed.Name+" fails, because the region has split", "%s", failed)
 	r := leader.Read("a")
 	c.Run()
 	confirmFailed()
-	c.MustWait(r, "Raft has confirmed only the batch of "+failed.Name+", which has another number")
+	c.MustWait(r, "Raft has confirmed only the batch containing "+failed.Name+", which has a different number")
 
 	// Now one round confirms a failed batch and the batch after it, so both answers are in one
 	// Ready.
@@ -304,7 +304,7 @@ func TestFailedBatchConfirmsNoOtherRead(t *testing.T) {
 	takeHeld(c) // these responses are lost
 	commitSplit()
 	takeHeld(c) // and so are these
-	c.Check(failed.Err() != nil, failed.Name+" fails, because the region is split", "%s", failed)
+	c.Check(failed.Err() != nil, failed.Name+" fails, because the region has split", "%s", failed)
 	r = leader.Read("a")
 	healAndDeliver(c)
 	c.MustSucceed(r)

@@ -29,10 +29,11 @@ func TestLeaderPublishesALease(t *testing.T) {
 		for id := uint64(1); id <= 2; id++ {
 			v := leader.View(id)
 			c.Check(hasLease(leader, id),
-				fmt.Sprintf("store 1 has a lease of region %d, because a quorum follows it", id),
+				fmt.Sprintf("store 1 has a lease for region %d, because a quorum follows it", id),
 				"%s at %v", formatLease(v.LeaseUntil), leader.Clock())
 			for _, s := range c.Stores[1:] {
-				c.Check(s.View(id).LeaseUntil == 0, fmt.Sprintf("store %d has no lease, because it doesn't lead", s.ID),
+				c.Check(s.View(id).LeaseUntil == 0, fmt.Sprintf("store %d has no lease, because it isn't "+
+					"the leader", s.ID),
 					"%s", formatLease(s.View(id).LeaseUntil))
 			}
 		}
@@ -58,7 +59,7 @@ func TestReadsWithinALeaseSendNothing(t *testing.T) {
 		reads = append(reads, leader.Read("a"))
 		c.Run()
 	}
-	c.Check(len(c.Sent) == sent, "the reads send no message, because the leader has a lease",
+	c.Check(len(c.Sent) == sent, "the reads send no messages, because the leader has a lease",
 		"%d messages", len(c.Sent)-sent)
 	for _, r := range reads {
 		checkValue(c, r, "1")
@@ -73,7 +74,7 @@ func TestLeaseEndsWithQuorumPromise(t *testing.T) {
 	mustHaveLease(c, leader)
 	latestEnd := leader.Clock() + leaseTicks*tick
 	c.Isolate(leader)
-	c.Logf("the last round of store 1 began no later than %v; a lease lasts %d ticks of %v",
+	c.Logf("store 1's last round began no later than %v; a lease lasts %d ticks of %v",
 		leader.Clock(), leaseTicks, tick)
 	for range 30 {
 		v := leader.View()
@@ -81,7 +82,7 @@ func TestLeaseEndsWithQuorumPromise(t *testing.T) {
 			"%s", formatLease(v.LeaseUntil))
 		c.Tick(1, leader)
 	}
-	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because no quorum has answered it for 30 ticks",
+	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because it hasn't heard from a quorum for 30 ticks",
 		"%s", formatLease(leader.View().LeaseUntil))
 }
 
@@ -98,7 +99,7 @@ func TestLateTicksDoNotExtendLease(t *testing.T) {
 		mustHaveLease(c, leader)
 		latestEnd := leader.Clock() + leaseTicks*tick
 		c.Isolate(leader)
-		c.Logf("the last round of store 1 began no later than %v; a lease lasts %d ticks of %v",
+		c.Logf("store 1's last round began no later than %v; a lease lasts %d ticks of %v",
 			leader.Clock(), leaseTicks, tick)
 		leader.Pause(late)
 		for range 8 {
@@ -186,7 +187,7 @@ func TestOldTicksAreSkipped(t *testing.T) {
 		c.Run()
 		end := s.Clock() + leaseTicks*tick
 		c.Check(hasLease(s) && s.View().LeaseUntil <= end,
-			fmt.Sprintf("store 1 got the last due ticks, so at %v it has a lease that ends by %v", s.Clock(), end),
+			fmt.Sprintf("store 1 ran the last due ticks, so at %v it has a lease that ends by %v", s.Clock(), end),
 			"%s", formatLease(s.View().LeaseUntil))
 	}
 }
@@ -208,7 +209,8 @@ func TestLeaseWaitsForEntryOfOwnTerm(t *testing.T) {
 		}
 		if hasLease(next) && next.Get("key11") != "v" {
 			c.Fail(
-				"store 2 has no lease until it applies an entry of its term: it lacks key11=v, which was acknowledged",
+				"store 2 has no lease until it applies an entry from its term: it is missing key11=v, which was "+
+					"acknowledged",
 				"%s; applied %s, term %d", formatLease(next.View().LeaseUntil),
 				storetest.FormatPosition(next.Applied()),
 				next.View().Term)
@@ -217,7 +219,7 @@ func TestLeaseWaitsForEntryOfOwnTerm(t *testing.T) {
 	c.ElectBehind(old, next)
 	c.Tick(2, next, c.Store(3))
 	c.Rule = leaseRead
-	c.Check(hasLease(next), "store 2 has a lease after it has applied an entry of its term",
+	c.Check(hasLease(next), "store 2 has a lease after applying an entry from its term",
 		"%s", formatLease(next.View().LeaseUntil))
 }
 
@@ -233,8 +235,8 @@ func checkRevocation(c *storetest.Cluster) {
 				v := s.View()
 				canMakeLeader := m.Type == raft.MsgTimeoutNow || m.Term > v.Term
 				if canMakeLeader && hasLease(s) {
-					c.Fail("the lease is revoked before this message leaves: "+storetest.FormatMessage(&e.Messages[i]),
-						"store %d has a lease of term %d until %v, and sends the message at %v",
+					c.Fail("the lease is revoked before this message is sent: "+storetest.FormatMessage(&e.Messages[i]),
+						"store %d has a lease for term %d until %v but sends the message at %v",
 						s.ID, v.Term, v.LeaseUntil, s.Clock())
 				}
 			}
@@ -256,7 +258,7 @@ func TestLeaseIsRevokedBeforeTransfer(t *testing.T) {
 	c.Run()
 	c.MustSucceed(r)
 	c.Tick(2)
-	c.Check(c.Store(2).Leads() && !hasLease(leader), "store 2 leads and store 1 has no lease", "%s", c)
+	c.Check(c.Store(2).Leads() && !hasLease(leader), "store 2 is the leader and store 1 has no lease", "%s", c)
 	next := c.Store(2)
 	c.Check(hasLease(next), "store 2 has a lease", "%s", formatLease(next.View().LeaseUntil))
 }
@@ -290,7 +292,7 @@ func TestLeaseIsRevokedByLaterTerm(t *testing.T) {
 	mustHaveLease(c, leader)
 	depose(c, leader)
 	c.Run()
-	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because store 2 leads in a later term",
+	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because store 2 is the leader in a later term",
 		"%s", formatLease(leader.View().LeaseUntil))
 }
 
@@ -357,7 +359,8 @@ func TestUnchangedViewIsNotPublished(t *testing.T) {
 	r := leader.Read("a")
 	c.Run()
 	checkValue(c, r, "1")
-	c.Check(published == 0, "20 ticks with only heartbeats and a read publish no view", "%d views", published)
+	c.Check(published == 0, "no view is published during 20 ticks with only heartbeats and a read",
+		"%d views", published)
 }
 
 func TestStoppedStoreGivesNoTicks(t *testing.T) {
@@ -366,10 +369,10 @@ func TestStoppedStoreGivesNoTicks(t *testing.T) {
 	s.Deliver(store.Stop{})
 	c.Run()
 	before := s.Core.Stats().PeerTicks
-	c.Check(before > 0, "a running store gives its peers ticks through Store.tickAwake", "no call of it")
+	c.Check(before > 0, "a running store ticks its peers through Store.tickAwake", "it is never called")
 	c.Tick(3)
 	ticks := s.Core.Stats().PeerTicks - before
-	c.Check(ticks == 0, "a store that has ended gives its peers no ticks", "%d ticks", ticks)
+	c.Check(ticks == 0, "a stopped store doesn't tick its peers", "%d ticks", ticks)
 }
 
 func TestNothingIsRevokedWithoutALease(t *testing.T) {

@@ -39,7 +39,7 @@ func blockLoop(s *server) <-chan error {
 	s.log.gate.close(writesThatPass)
 	done := s.write("b", "2")
 	synctest.Wait()
-	s.logf("the loop is blocked by a write to the raft log: b=2")
+	s.logf("the loop is blocked on a write to the raft log: b=2")
 	return done
 }
 
@@ -62,7 +62,7 @@ func TestLeaseReadDoesNotWaitForLoop(t *testing.T) {
 		read := func(with string, rc *kvrpcpb.Context) {
 			s.logf("store 1 receives a read with %s", with)
 			result, ok := poll(s.startRead(rc))
-			s.check(ok, "the read is served by the lease at once", "it waits for the loop")
+			s.check(ok, "the read is served immediately under the lease", "it waits for the loop")
 			s.check(result.get("a") == "1", "the read returns a=1", "a=%s", result.get("a"))
 			result.close()
 		}
@@ -88,12 +88,13 @@ func TestExpiredLeaseServesNoRead(t *testing.T) {
 			s.pauseLoop(untilLeaseEnds + beyond)
 			read := s.startRead(s.context())
 			result, ok := poll(read)
-			s.check(!ok, "the read waits for the loop, because the lease has ended and another store may lead",
+			s.check(!ok, "the read waits for the loop, because the lease has expired and another store may be "+
+				"the leader",
 				"it is served: a=%s", result.get("a"))
 			s.log.gate.open()
 			s.must(<-written)
 			result = <-read
-			s.check(result.get("b") == "2", "when the loop continues, the read returns b=2", "b=%s", result.get("b"))
+			s.check(result.get("b") == "2", "when the loop resumes, the read returns b=2", "b=%s", result.get("b"))
 			result.close()
 		})
 	}
@@ -117,15 +118,15 @@ func TestLeaseReadChecksRequest(t *testing.T) {
 			change func(rc *kvrpcpb.Context)
 			want   any // pointer to an error of the wanted type; nil if the read succeeds
 		}{
-			{"with another cluster id", func(rc *kvrpcpb.Context) { rc.ClusterId++ }, &cluster},
-			{"with another store id", func(rc *kvrpcpb.Context) { rc.Peer.StoreId++ }, &other},
-			{"with another peer id", func(rc *kvrpcpb.Context) { rc.Peer.Id++ }, &peer},
+			{"with a different cluster id", func(rc *kvrpcpb.Context) { rc.ClusterId++ }, &cluster},
+			{"with a different store id", func(rc *kvrpcpb.Context) { rc.Peer.StoreId++ }, &other},
+			{"with a different peer id", func(rc *kvrpcpb.Context) { rc.Peer.Id++ }, &peer},
 			{"with a later epoch version", func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version++ }, &epoch},
 			{"with an earlier epoch version", func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version-- }, &epoch},
 			{"with a later ConfVer", func(rc *kvrpcpb.Context) { rc.RegionEpoch.ConfVer++ }, &epoch},
 			{"with a later term", func(rc *kvrpcpb.Context) { rc.Term = s.view().Term + 1 }, &stale},
 			{"with an earlier term", func(rc *kvrpcpb.Context) { rc.Term = s.view().Term - 1 }, &stale},
-			{"from a region that the store doesn't have", func(rc *kvrpcpb.Context) { rc.RegionId = 9 }, &missing},
+			{"for a region that the store doesn't have", func(rc *kvrpcpb.Context) { rc.RegionId = 9 }, &missing},
 			{"with the current term", func(rc *kvrpcpb.Context) { rc.Term = s.view().Term }, nil},
 			{"without a peer", func(rc *kvrpcpb.Context) { rc.Peer = nil }, nil},
 			{"with only the region id and the epoch",
@@ -161,7 +162,7 @@ func TestReaderSeesOnlyItsRegion(t *testing.T) {
 		s.check(errors.As(err, &outside), "reading key z, which is outside the region, fails with KeyNotInRegionError",
 			"%v", err)
 		termed, ok := result.snap.(interface{ Term() uint64 })
-		s.check(ok, "the snapshot has a method Term", "%T", result.snap)
+		s.check(ok, "the snapshot has a Term method", "%T", result.snap)
 		s.check(termed.Term() == s.view().Term, fmt.Sprintf("the snapshot has the leader's term %d", s.view().Term),
 			"%d", termed.Term())
 	})
@@ -189,7 +190,7 @@ func TestInstallationDuringLeaseRead(t *testing.T) {
 		s.mustPut("m", "1")
 		term := s.view().Term + 1
 		s.data.beforeSnapshot = func() {
-			s.logf("a reader finds a valid lease, and is paused before it takes its engine snapshot")
+			s.logf("a reader finds a valid lease and is paused before it takes its engine snapshot")
 			s.receive(raft.Message{Type: raft.MsgHeartbeat, Term: term})
 			// The Raft snapshot is so large that it needs several batches. Only the first is
 			// written.
@@ -198,10 +199,10 @@ func TestInstallationDuringLeaseRead(t *testing.T) {
 			large := strings.Repeat("x", 3<<20)
 			pairs := [][2]string{{"a", "2"}, {"b", large}, {"c", large}, {"d", large}, {"m", "1"}}
 			s.receiveSnapshot(raftlog.Position{Index: 100, Term: term}, pairs...)
-			s.logf("store 1 has installed a part of the snapshot; the reader continues")
+			s.logf("store 1 has installed part of the snapshot; the reader continues")
 		}
 		result := <-s.startRead(s.context())
-		s.check(result.err != nil, "the read fails, because the data contains only a part of the snapshot",
+		s.check(result.err != nil, "the read fails, because the data contains only part of the snapshot",
 			"it is served: a=%s, m=%s", result.get("a"), result.get("m"))
 		s.data.gate.open()
 		s.waitUntil("store 1 has installed the snapshot", func() bool { return s.view().Applied.Index >= 100 })
@@ -221,10 +222,10 @@ func TestNewLeaderDuringLeaseRead(t *testing.T) {
 		last := s.view().Applied
 		term, index := last.Term+1, last.Index+2
 		s.data.beforeSnapshot = func() {
-			s.logf("a reader finds a valid lease, and is paused before it takes its engine snapshot")
+			s.logf("a reader finds a valid lease and is paused before it takes its engine snapshot")
 			s.receive(raft.Message{Type: raft.MsgApp, Term: term, Index: last.Index, LogTerm: last.Term, Commit: index,
 				Entries: []raft.Entry{{Index: index - 1, Term: term}, s.entry(index, term, "a", "2")}})
-			s.logf("store 1 follows store 2, and applies a=2; the reader continues")
+			s.logf("store 1 follows store 2 and applies a=2; the reader continues")
 		}
 		result := <-s.startRead(s.context())
 		defer result.close()
@@ -240,7 +241,7 @@ func TestSplitDuringLeaseRead(t *testing.T) {
 		s.waitForLease()
 		s.mustPut("m", "1")
 		s.data.beforeSnapshot = func() {
-			s.logf("a reader finds a valid lease, and is paused before it takes its engine snapshot")
+			s.logf("a reader finds a valid lease and is paused before it takes its engine snapshot")
 			right := command.NewRegion{ID: 20, Start: []byte("g"), PeerIDs: []uint64{21}}
 			s.must(s.store.SplitRegion(s.t.Context(), s.context(), []command.NewRegion{right}))
 			synctest.Wait()
@@ -251,7 +252,7 @@ func TestSplitDuringLeaseRead(t *testing.T) {
 				"the reader continues")
 		}
 		result := <-s.startRead(s.context())
-		s.check(result.err != nil, "the read fails, because the region has another epoch",
+		s.check(result.err != nil, "the read fails, because the region's epoch has changed",
 			"it is served: m=%s", result.get("m"))
 		result.close()
 	})
@@ -267,7 +268,7 @@ func TestViewIsCheckedBeforeEngineSnapshot(t *testing.T) {
 			Entries: []raft.Entry{s.entry(6, 6, "a", "1")}})
 		s.waitUntil("store 1 has applied a=1", func() bool { return s.view().Applied.Index == 6 })
 		s.data.afterSnapshot = func(engine.Snapshot) {
-			s.logf("a reader has taken its engine snapshot, and is paused before it returns")
+			s.logf("a reader has taken its engine snapshot and is paused before it returns")
 			s.receive(raft.Message{Type: raft.MsgApp, Term: 6, Index: 6, LogTerm: 6, Commit: 7,
 				Entries: []raft.Entry{s.entry(7, 6, "a", "2")}})
 			s.receive(raft.Message{Type: raft.MsgTimeoutNow, Term: 6})
@@ -297,7 +298,7 @@ func TestLeaderWithoutQuorumServesNoRead(t *testing.T) {
 			result, ok := poll(read)
 			served := ok && result.err == nil
 			s.check(!served || began < end,
-				fmt.Sprintf("no read that starts after %v is served: the other peers stopped 8 ticks before", end),
+				fmt.Sprintf("no read that starts after %v is served: the other peers stopped 8 ticks earlier", end),
 				"a read that started at %v is served", began)
 			if ok {
 				result.close()
@@ -319,7 +320,7 @@ func TestPeerIsDestroyedDuringLeaseRead(t *testing.T) {
 		s.waitForLease()
 		s.mustPut("a", "1")
 		s.data.beforeSnapshot = func() {
-			s.logf("a reader finds a valid lease, and is paused before it takes its engine snapshot")
+			s.logf("a reader finds a valid lease and is paused before it takes its engine snapshot")
 			m := storetest.Message(2, 1, raft.Message{Type: raft.MsgHeartbeat, Term: s.view().Term + 1})
 			const newerPeer, fromStore = 99, 2
 			m.To.ID = newerPeer
@@ -332,7 +333,7 @@ func TestPeerIsDestroyedDuringLeaseRead(t *testing.T) {
 		}
 		result := <-s.startRead(s.context())
 		defer result.close()
-		s.check(result.err != nil, "the read fails, because the region's data is deleted",
+		s.check(result.err != nil, "the read fails, because the region's data has been deleted",
 			"it is served: a=%s", result.get("a"))
 	})
 }

@@ -94,7 +94,7 @@ func healAndDeliver(c *storetest.Cluster) {
 // depose delivers a heartbeat of store 2, the leader of the next term, to a store.
 func depose(c *storetest.Cluster, s *storetest.Store) {
 	m := storetest.Message(2, s.ID, raft.Message{Type: raft.MsgHeartbeat, Term: s.View().Term + 1})
-	c.Logf("store %d receives a heartbeat of the next term: %s", s.ID, storetest.FormatMessage(&m))
+	c.Logf("store %d receives a heartbeat from the next term: %s", s.ID, storetest.FormatMessage(&m))
 	c.Deliver(m)
 }
 

@@ -153,7 +153,7 @@ func (s *server) clock() time.Duration {
 
 // pauseLoop sets the clock forward, as if the machine had slept.
 func (s *server) pauseLoop(d time.Duration) {
-	s.logf("the loop of store 1 stands still for %v", d)
+	s.logf("store 1's loop stalls for %v", d)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ahead += d
@@ -191,8 +191,8 @@ func (s *server) waitUntil(what string, holds func() bool) {
 // waitForLease waits until the store leads and has a lease.
 func (s *server) waitForLease() {
 	s.t.Helper()
-	s.waitUntil("store 1 leads and has a lease", s.hasLease)
-	s.logf("store 1 leads and has a lease")
+	s.waitUntil("store 1 is the leader and has a lease", s.hasLease)
+	s.logf("store 1 is the leader and has a lease")
 }
 
 // context returns the request context of a client with an up-to-date region cache.

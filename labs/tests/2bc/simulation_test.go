@@ -24,7 +24,7 @@ var rules = map[string]string{
 	"ticks":             leaseEnds.Headline(),
 	"liveness":          linearizable.Headline(),
 	"bounded":           refusals.Headline(),
-	"stop":              "A store stopped by itself. Reads and views never stop a store; the error names the cause.",
+	"stop":              "A store stopped on its own. Reads and views never stop a store; the error gives the cause.",
 }
 
 var byLease = raft.Config{ReadMode: raft.ReadLease}

@@ -56,7 +56,7 @@ func TestRequestsWithWrongPeerOrEpochAreRefused(t *testing.T) {
 	_, ok := storetest.ErrorAs[*region.PeerNotMatchError](r)
 	c.Check(ok, r.Name+" fails with PeerNotMatchError", "%s", r)
 	for _, epoch := range []region.Epoch{{ConfVer: 1, Version: 2}, {ConfVer: 2, Version: 1}} {
-		r = read("with another epoch", func(rc *store.RequestContext) { rc.Epoch = epoch })
+		r = read("with a different epoch", func(rc *store.RequestContext) { rc.Epoch = epoch })
 		_, ok = storetest.ErrorAs[*region.EpochNotMatchError](r)
 		c.Check(ok, r.Name+" fails with EpochNotMatchError", "%s", r)
 	}
@@ -147,10 +147,10 @@ func TestLostLeadershipFailsPendingReads(t *testing.T) {
 		c.Heal()
 		r := leader.Read("a")
 		c.Run()
-		c.Check(r.OK(), r.Name+" succeeds, because store 1 leads again", "%s", r)
+		c.Check(r.OK(), r.Name+" succeeds, because store 1 is the leader again", "%s", r)
 	}
 
-	c.Logf("two reads wait for their turn")
+	c.Logf("two reads are waiting for their turn")
 	reads = append(reads, leader.Read("a"), leader.Read("a"))
 	depose(c, leader)
 	c.Run()
@@ -163,7 +163,7 @@ func TestLostLeadershipFailsPendingReads(t *testing.T) {
 	reads = append(reads, leader.Read("a"))
 	c.Run()
 	for _, r := range reads {
-		c.MustWait(r, "the network holds the responses to its round")
+		c.MustWait(r, "the network is holding the responses to its round")
 	}
 	reads = append(reads, leader.Read("a"))
 	depose(c, leader)
@@ -175,12 +175,12 @@ func TestLostLeadershipFailsPendingReads(t *testing.T) {
 	whileApplying(t, c, leader, 20, func(written int) {
 		switch written {
 		case 2: // the reads arrive
-			c.Logf("all 20 writes are committed; store 1 applies one per turn, and has applied up to index %d",
+			c.Logf("all 20 writes are committed; store 1 applies one per turn and has applied up to index %d",
 				leader.Applied().Index)
 			reads = append(reads, leader.Read("key19"), leader.Read("key19"))
 		case 7: // a few turns later, their round is over
 			for _, r := range reads {
-				c.MustWait(r, "key19 is not applied yet")
+				c.MustWait(r, "key19 hasn't been applied yet")
 			}
 			depose(c, leader)
 		}
@@ -199,7 +199,7 @@ func TestStopFailsPendingReads(t *testing.T) {
 	leader.Deliver(store.Stop{})
 	c.Run()
 	for _, r := range reads {
-		c.Check(r.Answered() && !r.OK(), r.Name+" fails, because the store stops", "%s", r)
+		c.Check(r.Answered() && !r.OK(), r.Name+" fails, because the store is stopping", "%s", r)
 	}
 }
 
@@ -226,16 +226,16 @@ func TestCancelledReadIsRemoved(t *testing.T) {
 		c.Run()
 	}
 
-	c.Logf("the client cancels a read that waits for its turn")
+	c.Logf("the client cancels a read waiting for its turn")
 	cancelSecond(readThreeTimes())
 
-	c.Logf("the client cancels a read that waits for a quorum")
+	c.Logf("the client cancels a read waiting for a quorum")
 	holdResponses(c)
 	reads := readThreeTimes()
 	c.Run()
 	cancelSecond(reads)
 
-	c.Logf("the client cancels a read that waits for its index to be applied")
+	c.Logf("the client cancels a read waiting for its index to be applied")
 	reads = nil
 	whileApplying(t, c, leader, 20, func(written int) {
 		switch written {
@@ -245,7 +245,7 @@ func TestCancelledReadIsRemoved(t *testing.T) {
 			reads = append(reads, leader.Read("key19"), leader.Read("key19"), leader.Read("key19"))
 		case 7: // a few turns later, their round is over
 			for _, r := range reads {
-				c.MustWait(r, "key19 is not applied yet")
+				c.MustWait(r, "key19 hasn't been applied yet")
 			}
 			leader.Cancel(reads[1])
 		}
@@ -297,13 +297,13 @@ func TestOldResponsesDoNotConfirmReadsOfNextTerm(t *testing.T) {
 	r := leader.Read("a")
 	c.Run()
 	for i := range held {
-		c.Logf("%s  (a held response of an earlier term)", storetest.FormatMessage(&held[i]))
+		c.Logf("%s  (a held response from an earlier term)", storetest.FormatMessage(&held[i]))
 		c.Deliver(held[i])
 	}
 	c.Run()
 	c.MustWait(r, "no follower has confirmed the leader since the read arrived")
 	c.Heal()
 	c.Tick(2)
-	c.Check(r.Answered(), r.Name+" has an answer after the network works again", "%s", r)
+	c.Check(r.Answered(), r.Name+" has an answer after the network recovers", "%s", r)
 	c.Check(len(c.SentBy(leader, raft.MsgHeartbeat)) > 0, "store 1 sends heartbeats", "none")
 }

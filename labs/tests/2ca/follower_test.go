@@ -46,7 +46,7 @@ func ack(n *node, messages []raft.Message, index uint64) {
 func keeps(n *node, commit uint64, terms ...uint64) {
 	n.Cluster.T.Helper()
 	if n.Installed != nil {
-		n.Cluster.Brokenf("no snapshot is installed", "one at %d is", n.Installed.Metadata.Index)
+		n.Cluster.Brokenf("no snapshot is installed", "one is installed at %d", n.Installed.Metadata.Index)
 	}
 	last := uint64(len(terms))
 	if n.LastIndex() != last || n.HardState().Commit != commit {
@@ -70,7 +70,7 @@ func TestSnapshotIsInstalled(t *testing.T) {
 	n.MustStep(snap(2, 3, snapshotAt(9, 3, voters(1, 2, 4, 5))))
 	st := n.Status()
 	if st.LastIndex != 9 || st.LastTerm != 3 || st.HardState.Commit != 9 {
-		c.Brokenf("the log ends at 9/3, and is committed up to there",
+		c.Brokenf("the log ends at 9/3 and is fully committed",
 			"it ends at %d/%d, commit %d", st.LastIndex, st.LastTerm, st.HardState.Commit)
 	}
 	if !slices.Equal(st.ConfState.Voters, []uint64{1, 2, 4, 5}) {
@@ -148,7 +148,7 @@ func TestLogContinuesAfterSnapshot(t *testing.T) {
 	c.Logf("node 1 restarts")
 	p := c.Start(1, n.Disk)
 	if st := p.Status(); st.LastIndex != 10 || st.HardState.Commit != 9 || st.Applied != 8 {
-		c.Brokenf("the log up to 10, commit 9, applied 8, the snapshot's index",
+		c.Brokenf("the log up to 10, commit 9, applied 8 (the snapshot's index)",
 			"up to %d, commit %d, applied %d", st.LastIndex, st.HardState.Commit, st.Applied)
 	}
 }
@@ -241,14 +241,14 @@ func checkSnapshotOnLog(t *testing.T, terms []uint64, index, term uint64) {
 	} else {
 		c.Rule = replaces
 		c.Check(n.Installed != nil && n.LastIndex() == index,
-			fmt.Sprintf("the snapshot at %d/%d replaces the log with the terms %v", index, term, terms),
+			fmt.Sprintf("the snapshot at %d/%d replaces the log with terms %v", index, term, terms),
 			"installed %v, log up to %d", n.Installed != nil, n.LastIndex())
 	}
 	c.Rule = answers
 	ack(n, out, index)
 }
 
-var errDisk = errors.New("the disk fails")
+var errDisk = errors.New("disk failure")
 
 // unreadableLog is a Storage whose method Term fails while the field fail is true.
 type unreadableLog struct {
@@ -276,7 +276,7 @@ func TestUnreadableLogIsNotReplaced(t *testing.T) {
 	disk.fail = true
 	c.Logf("node 1 gets  %s, and Storage fails", rafttest.FormatMessage(&m))
 	if err := n.Step(m); !errors.Is(err, errDisk) {
-		c.Brokenf("Step returns the error of Storage", "%v", err)
+		c.Brokenf("Step returns the error from Storage", "%v", err)
 	}
 	disk.fail = false
 	if acks := find(n.HandleReadies(), raft.MsgAppResp); len(acks) > 0 {
@@ -292,7 +292,7 @@ func TestSnapshotOfEarlierTermIsRejected(t *testing.T) {
 	out := n.HandleReadies()
 	keeps(n, 0, 5)
 	if n.Term() != 5 || n.Lead() != raft.None {
-		c.Brokenf("term 5, without a known leader", "term %d, leader %d", n.Term(), n.Lead())
+		c.Brokenf("term 5, with no known leader", "term %d, leader %d", n.Term(), n.Lead())
 	}
 	for _, m := range out {
 		acknowledges := m.Type == raft.MsgAppResp && !m.Reject
@@ -331,14 +331,14 @@ func TestInvalidSnapshotIsRejected(t *testing.T) {
 			c.Brokenf("Step returns ErrBadMessage", "%v", err)
 		}
 		if n.HasReady() || n.Term() != 0 || n.LastIndex() != 0 {
-			c.Brokenf("no change, not even of the term",
+			c.Brokenf("no change, not even to the term",
 				"HasReady %v, term %d, log up to %d", n.HasReady(), n.Term(), n.LastIndex())
 		}
 	}
 	c.Logf("node 1 receives a valid snapshot from node 2")
 	err := n.Step(raft.Message{Type: raft.MsgSnap, From: 2, To: 1, Term: 7, Snapshot: snapshotAt(3, 1, voters(1, 2))})
 	if err != nil || n.LastIndex() != 3 {
-		c.Brokenf("it takes this one: its log ends at 3", "log up to %d, error %v", n.LastIndex(), err)
+		c.Brokenf("it accepts this one: its log ends at 3", "log up to %d, error %v", n.LastIndex(), err)
 	}
 }
 
@@ -353,7 +353,7 @@ func TestSnapshotMakesCandidateFollower(t *testing.T) {
 	n.MustStep(snap(2, n.Term(), snapshotAt(9, n.Term(), voters(1, 2, 3))))
 	n.HandleReadies()
 	if st := n.Status(); st.SoftState != (raft.SoftState{Lead: 2}) || st.LastIndex != 9 {
-		c.Brokenf("a follower of node 2, with the log up to 9", "%+v, log up to %d", st.SoftState, st.LastIndex)
+		c.Brokenf("a follower of node 2, with a log up to 9", "%+v, log up to %d", st.SoftState, st.LastIndex)
 	}
 }
 
@@ -369,7 +369,7 @@ func TestSnapshotOlderThanMembershipIsInstalled(t *testing.T) {
 			"installed %v, voters %v", n.Installed != nil, n.Status().ConfState.Voters)
 	}
 	if err := n.Campaign(); !errors.Is(err, raft.ErrNotPromotable) {
-		c.Brokenf("ErrNotPromotable: the node is no voter yet", "%v", err)
+		c.Brokenf("ErrNotPromotable: the node isn't a voter yet", "%v", err)
 	}
 
 	// The node's own configuration may be out of date too, and lack the leader.
@@ -388,7 +388,7 @@ func TestSnapshotSharesNoMemory(t *testing.T) {
 	s.Metadata.ConfState.Voters[2] = 99
 	s.Metadata.ConfState.Learners[0] = 98
 	s.Metadata.Index = 77
-	c.Logf("the sender changes its snapshot: voters 1 2 99")
+	c.Logf("the sender modifies its snapshot: voters 1 2 99")
 	meta := rd.Snapshot.Metadata
 	if meta.Index != 9 || meta.ConfState.Voters[2] != 3 || meta.ConfState.Learners[0] != 7 {
 		c.Brokenf("the Ready is unchanged: at 9, voters [1 2 3] learners [7]",

@@ -52,7 +52,7 @@ func compacted(n *node, index uint64) {
 		n.Cluster.Brokenf("Compact returns no error: the snapshot covers the entries", "Compact: %v", err)
 	}
 	if first, _ := n.Disk.FirstIndex(); first != index+1 {
-		compacts.Failed(n.Cluster.T, n.Cluster.LastSteps(), fmt.Sprint("the first index ", index+1), fmt.Sprint(first))
+		compacts.Failed(n.Cluster.T, n.Cluster.LastSteps(), fmt.Sprint("first index ", index+1), fmt.Sprint(first))
 	}
 }
 
@@ -135,7 +135,7 @@ func untilSnapshot(n *node) raft.Message {
 		}
 	}
 	n.Cluster.Rule = sends // the test that has called this helper may be about another rule
-	n.Cluster.Broken("a snapshot for node 3, whose next entry is compacted",
+	n.Cluster.Broken("a snapshot for node 3, whose next entry has been compacted",
 		fmt.Sprintf("none in %d heartbeat rounds", rounds))
 	return raft.Message{}
 }
@@ -145,7 +145,7 @@ func TestLaggingFollowerGetsSnapshot(t *testing.T) {
 	n := behind(c)
 	m := untilSnapshot(n)
 	if m.Term != n.Term() || m.From != 1 || m.Snapshot == nil {
-		c.Broken("a MsgSnap of the leader's term", rafttest.FormatMessage(&m))
+		c.Broken("a MsgSnap with the leader's term", rafttest.FormatMessage(&m))
 	}
 	meta := m.Snapshot.Metadata
 	rightMeta := meta.Index == 8 && meta.Term == 1 && len(meta.ConfState.Voters) == 3
@@ -163,7 +163,8 @@ func TestSnapshotOfNextEntryIsSent(t *testing.T) {
 	c := newCluster(t, sends)
 	n := behindBy(c, 2)
 	if m := untilSnapshot(n); m.Snapshot.Metadata.Index != 2 {
-		c.Broken("the snapshot at 2: node 3 lacks entry 2, and the log has the later ones", rafttest.FormatMessage(&m))
+		c.Broken("the snapshot at 2: node 3 is missing entry 2, and the log has the later ones",
+			rafttest.FormatMessage(&m))
 	}
 }
 
@@ -175,7 +176,7 @@ func TestUpToDateFollowerGetsEntries(t *testing.T) {
 	got := nextFor(n, 2)
 	for _, m := range got {
 		if m.Type == raft.MsgSnap {
-			c.Broken("appends for node 2, which lacks only the last entry", list(got))
+			c.Broken("appends for node 2, which is missing only the last entry", list(got))
 		}
 	}
 	if len(got) == 0 {
@@ -200,7 +201,7 @@ func TestInactiveFollowerGetsNoSnapshot(t *testing.T) {
 	}
 	for _, m := range got {
 		if m.Type == raft.MsgSnap {
-			c.Broken("no snapshot for a node that doesn't respond", list(got))
+			c.Broken("no snapshot for an unresponsive node", list(got))
 		}
 	}
 	if n.HasReady() {
@@ -281,7 +282,7 @@ func TestFailedSnapshotIsResent(t *testing.T) {
 	p := n.ProgressOf(3)
 	nextIsCompacted := p.Match < p.Next && p.Next <= 8
 	if p.State != raft.ProgressProbe || !nextIsCompacted || p.Snapshot != 0 {
-		c.Brokenf("progress of node 3: probe, next a compacted entry that it lacks",
+		c.Brokenf("progress of node 3: probe, next at a compacted entry that it is missing",
 			"%v, match %d, next %d, snapshot %d", p.State, p.Match, p.Next, p.Snapshot)
 	}
 	untilSnapshot(n)
@@ -317,9 +318,9 @@ func TestUnexpectedReportsAreIgnored(t *testing.T) {
 	before := n.ProgressOf(2)
 	for _, id := range []uint64{2, 9} { // node 2 needs no snapshot, and node 9 is no member
 		n.ReportSnapshot(id, raft.SnapshotFailure)
-		c.Logf("node 1: ReportSnapshot(%d, failure), without a snapshot in flight to that node", id)
+		c.Logf("node 1: ReportSnapshot(%d, failure), with no snapshot in flight to that node", id)
 		if got := n.ProgressOf(2); got != before {
-			c.Brokenf(fmt.Sprintf("unchanged progress of node 2: %v, next %d", before.State, before.Next),
+			c.Brokenf(fmt.Sprintf("unchanged progress for node 2: %v, next %d", before.State, before.Next),
 				"%v, next %d", got.State, got.Next)
 		}
 	}
@@ -330,7 +331,7 @@ func TestUnexpectedReportsAreIgnored(t *testing.T) {
 		c.Brokenf("no effect", "a panic: %v", got)
 	}
 
-	c.Logf("node 3 acknowledges more than the snapshot; then the transport reports a failure")
+	c.Logf("node 3 acknowledges an index past the snapshot; then the transport reports a failure")
 	untilSnapshot(n)
 	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 9})
 	n.ReportSnapshot(3, raft.SnapshotFailure)
@@ -434,10 +435,10 @@ func TestSnapshotErrorsAreReturned(t *testing.T) {
 		err  error          // the error of Storage.Snapshot
 		snap *raft.Snapshot // or else its result
 	}{
-		{name: "Storage.Snapshot fails", err: errors.New("the disk is on fire")},
+		{name: "Storage.Snapshot fails", err: errors.New("disk failure")},
 		{name: "Storage.Snapshot returns an empty snapshot", snap: &raft.Snapshot{}},
 		{
-			name: "Storage.Snapshot returns a snapshot at 1, although entry 2 is compacted",
+			name: "Storage.Snapshot returns a snapshot at 1, although entry 2 has been compacted",
 			snap: snapshotAt(1, 1, voters(1, 2, 3)),
 		},
 	} {
@@ -452,7 +453,7 @@ func TestSnapshotErrorsAreReturned(t *testing.T) {
 		}
 
 		storage.err, storage.snap = nil, nil
-		c.Logf("Storage works again")
+		c.Logf("Storage recovers")
 		n.HandleReadies()
 		if p := n.ProgressOf(3); p.State != raft.ProgressSnapshot { // unless the snapshot has left already
 			untilSnapshot(n)

@@ -64,15 +64,15 @@ func TestDataSyncCoversEntriesAppliedBefore(t *testing.T) {
 	c.Logf("store 1 starts the data sync at applied index %d", applied)
 	writePairs(c, leader, 0, 60)
 	c.Tick(10)
-	checkNotTruncated(c, leader, "the data sync has not ended")
+	checkNotTruncated(c, leader, "the data sync hasn't finished")
 	c.Check(runningSync(c, leader) == job, "the first data sync is still running", "another one is running")
 	job.Finish()
 	c.Run()
 	c.Check(leader.LogState().Truncated.Index <= applied,
-		fmt.Sprintf("the log is truncated up to index %d at most, which was applied when the sync began", applied),
+		fmt.Sprintf("the log is truncated at most up to index %d, the applied index when the sync began", applied),
 		"it has %s", logRange(leader))
 	checkTruncated(c, leader, "the sync covers its first entries")
-	c.Logf("from now on, every data sync ends within a tick")
+	c.Logf("from now on, every data sync finishes within a tick")
 	leader.HoldJobs = nil
 	for range 10 {
 		for _, j := range storetest.Jobs[store.SyncData](leader) {
@@ -138,7 +138,8 @@ func TestWaitingRegionsShareNextSync(t *testing.T) {
 		for r := range uint64(regions) {
 			truncated := leader.LogState(r+1).Truncated.Index >= storetest.FirstIndex
 			want := r == 0 || n > 0
-			c.Check(truncated == want, "region 1 truncates its log after the first sync, all others after the second",
+			c.Check(truncated == want, "region 1 truncates its log after the first sync, and all others after "+
+				"the second",
 				"after sync %d, region %d has %s", n+1, r+1, logRange(leader, r+1))
 		}
 	}
@@ -156,11 +157,11 @@ func TestDataIsSyncedOnlyForTruncation(t *testing.T) {
 	proposed := uint64(len(compactions(c)))
 	for _, s := range c.Stores {
 		c.Check(dataSyncs(s) >= 1 && dataSyncs(s) <= proposed,
-			fmt.Sprintf("store %d syncs its data at least once, and at most once for each of %d compactions",
+			fmt.Sprintf("store %d syncs its data at least once, and at most once per compaction (%d in total)",
 				s.ID, proposed),
 			"%d data syncs", dataSyncs(s))
 		c.Check(len(storetest.Jobs[store.SyncData](s)) == 0,
-			fmt.Sprintf("store %d runs no data sync when it is idle", s.ID),
+			fmt.Sprintf("store %d doesn't run a data sync when idle", s.ID),
 			"it runs %d", len(storetest.Jobs[store.SyncData](s)))
 	}
 }
@@ -186,11 +187,11 @@ func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 	}
 	firstSync.Finish()
 	c.Run()
-	checkTruncated(c, leader, "the data sync has ended")
+	checkTruncated(c, leader, "the data sync has finished")
 	if _, upTo := furthestCompaction(leader); upTo <= leader.LogState().Truncated.Index {
 		restore := c.Cite(sharedSync)
 		c.Check(len(storetest.Jobs[store.SyncData](leader)) == 0,
-			"store 1 starts no second data sync: no CompactLog allows a further truncation",
+			"store 1 doesn't start a second data sync: no CompactLog allows further truncation",
 			"it starts one, as if the peer were still waiting")
 		restore()
 	}
@@ -204,7 +205,8 @@ func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 		secondSync.Effect.(store.SyncData).Token)
 	leader.Deliver(store.DataSynced{Token: token})
 	c.Tick(1)
-	c.Check(leader.LogState().Truncated == truncated, "the log stays as it is, because the first sync covers no more",
+	c.Check(leader.LogState().Truncated == truncated, "the log is unchanged, because the first sync covers "+
+		"nothing more",
 		"it has %s", logRange(leader))
 	c.Check(runningSync(c, leader) == secondSync, "the second data sync is still running", "another one is running")
 	secondSync.Finish()
@@ -231,14 +233,14 @@ func TestTruncationNeedsNoLogSync(t *testing.T) {
 	job.Finish()
 	c.Run()
 	checkTruncated(c, leader, "its data is durable")
-	c.Check(leader.LogSyncs() == before, "the truncation is written without a sync of the log",
-		"%d syncs of the log", leader.LogSyncs()-before)
+	c.Check(leader.LogSyncs() == before, "the truncation is written without a log sync",
+		"%d log syncs", leader.LogSyncs()-before)
 	writesBefore := leader.Core.Stats().LogWrites
 	c.Tick(1)
 	leader.Read("k000")
 	c.Run()
 	c.Check(leader.Core.Stats().LogWrites == writesBefore, "the truncation is written once",
-		"%d more writes of the log", leader.Core.Stats().LogWrites-writesBefore)
+		"%d more log writes", leader.Core.Stats().LogWrites-writesBefore)
 }
 
 // The command CompactLog allows truncation up to 12/8, but the data is durable only up to entry 9.
@@ -285,16 +287,16 @@ func TestLogOfDestroyedPeerIsRemovedAfterSync(t *testing.T) {
 	c.Tick(100)
 	logs := func() []uint64 {
 		ids, err := removed.Log.Regions()
-		c.Must("listing the logs of store 3", err)
+		c.Must("listing the logs on store 3", err)
 		return ids
 	}
 	c.Check(len(logs()) == 2,
 		"store 3 keeps the logs of its two destroyed peers until the deletion of their data is durable",
-		"it has logs of the regions %v", logs())
+		"it has logs for regions %v", logs())
 	c.Check(removed.Pairs() == "", "store 3 deletes the data of its destroyed peers", "it has %s", removed.Pairs())
 	runningSync(c, removed).Finish()
 	c.Tick(3)
-	c.Check(len(logs()) == 0, "store 3 removes both logs after the data sync", "it has logs of the regions %v", logs())
+	c.Check(len(logs()) == 0, "store 3 removes both logs after the data sync", "it has logs for regions %v", logs())
 	c.Check(dataSyncs(removed) == 1, "one data sync is enough", "%d data syncs", dataSyncs(removed))
 }
 
@@ -322,7 +324,8 @@ func TestLogOfDestroyedPeerWaitsForNextSync(t *testing.T) {
 	_, hasLog, err = removed.Log.State(1)
 	c.Must("reading the state of store 3's log", err)
 	c.Check(!hasLog, "store 3 removes the log after the next data sync", "the log has %s", logRange(removed))
-	c.Check(len(storetest.Jobs[store.SyncData](removed)) == 0, "store 3 runs no data sync, because no peer needs one",
+	c.Check(len(storetest.Jobs[store.SyncData](removed)) == 0, "store 3 isn't running a data sync, because no peer "+
+		"needs one",
 		"it runs %d", len(storetest.Jobs[store.SyncData](removed)))
 }
 
@@ -341,7 +344,7 @@ func TestUnreadableTermStopsTruncation(t *testing.T) {
 	leader.LogEngine.FailRead = diskErr
 	job.Finish()
 	c.Run()
-	c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error of its log disk",
+	c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error from its log disk",
 		"stopped: %v, error: %v", leader.Stopped, leader.Err)
 	checkNotTruncated(c, leader, "the store can't read the term of the last entry to truncate")
 }

@@ -40,7 +40,7 @@ func TestCompactionWaitsForFollower(t *testing.T) {
 	c.Tick(20)
 	for _, s := range []*storetest.Store{leader, c.Store(2)} {
 		c.Check(s.LogState().Truncated.Index <= lateLast,
-			fmt.Sprintf("store %d keeps the entries after %d, because store 3 lacks them and lags by less than 40",
+			fmt.Sprintf("store %d keeps the entries after %d, because store 3 is missing them and lags by less than 40",
 				s.ID, lateLast),
 			"%s", logRange(s))
 	}
@@ -64,7 +64,7 @@ func TestLogIsCompactedUpToSlowestFollower(t *testing.T) {
 	for _, s := range []*storetest.Store{leader, c.Store(2)} {
 		checkTruncated(c, s, "all stores have the first 30 entries")
 		c.Check(s.LogState().Truncated.Index <= lateLast,
-			fmt.Sprintf("store %d keeps the entries after %d, which store 3 lacks", s.ID, lateLast),
+			fmt.Sprintf("store %d keeps the entries after %d, which store 3 is missing", s.ID, lateLast),
 			"%s", logRange(s))
 	}
 	snapshots := rejoin(c, leader, late, 33)
@@ -95,7 +95,7 @@ func TestLogIsCompactedInEarlierTerm(t *testing.T) {
 	}
 	c.Tick(5)
 	c.Check(next.Leads() && late.LogState().Last == border,
-		"store 2 leads in the next term, and the log of store 3 ends at "+storetest.FormatPosition(border),
+		"store 2 is the leader in the next term, and store 3's log ends at "+storetest.FormatPosition(border),
 		"%s", c)
 	for _, s := range []*storetest.Store{leader, next} {
 		checkTruncated(c, s, "all stores have most of its entries")
@@ -138,11 +138,11 @@ func TestLagInBytesDoesNotDelayCompaction(t *testing.T) {
 	c.Tick(5)
 	checkTruncated(c, leader, "it had 26 KiB, and store 3 has the first 6 KiB")
 	c.Check(leader.LogState().Truncated.Index <= late.LogState().Last.Index,
-		"store 1 keeps the 20 KiB that store 3 lacks, because MaxLagBytes is 32 KiB",
+		"store 1 keeps the 20 KiB that store 3 is missing, because MaxLagBytes is 32 KiB",
 		"%s", logRange(leader))
 	writeLarge(c, leader, 16, 1<<10)
 	c.Tick(5)
-	c.Check(logBytes(leader) <= 9<<10, "the log has at most 9 KiB, because store 3 lacks 36 KiB and lags too far",
+	c.Check(logBytes(leader) <= 9<<10, "the log has at most 9 KiB, because store 3 is 36 KiB behind, which is too far",
 		"%d bytes: %s", logBytes(leader), logRange(leader))
 	c.Heal()
 	c.Tick(30)
@@ -161,7 +161,8 @@ func TestLagCountsMissingBytes(t *testing.T) {
 	writeLarge(c, leader, 5, 1<<10)
 	c.Tick(10)
 	c.Check(leader.LogState().Truncated.Index <= late.LogState().Last.Index,
-		fmt.Sprintf("store 1 keeps the entries after %d: store 3 lacks them, 5 KiB of 12", late.LogState().Last.Index),
+		fmt.Sprintf("store 1 keeps the entries after %d, which store 3 is missing (5 of 12 KiB)",
+			late.LogState().Last.Index),
 		"%s", logRange(leader))
 	c.Heal()
 	c.Tick(20)
@@ -196,7 +197,7 @@ func TestCompactionWaitsForSnapshot(t *testing.T) {
 			"%d snapshots", snapshotsSent(leader))
 		job := runningStream(c, leader)
 		at := job.Effect.(store.Stream).Header.Position
-		c.Logf("the leader sends the snapshot at %s slowly", storetest.FormatPosition(at))
+		c.Logf("the leader is slowly sending the snapshot at %s", storetest.FormatPosition(at))
 		writePairs(c, leader, lagEntries+33, 30)
 		c.Tick(10)
 		c.Check(leader.LogState().Truncated.Index <= at.Index, "the leader keeps the 30 entries after the snapshot",
@@ -224,7 +225,7 @@ func TestSlowSnapshotDoesNotDelayCompaction(t *testing.T) {
 	c.Heal()
 	c.Tick(5)
 	job := runningStream(c, leader)
-	c.Logf("store 1 sends the snapshot at %s slowly",
+	c.Logf("store 1 is slowly sending the snapshot at %s",
 		storetest.FormatPosition(job.Effect.(store.Stream).Header.Position))
 	writePairs(c, leader, lagEntries+33, lagEntries+30)
 	c.Tick(10)
@@ -261,7 +262,7 @@ func TestNewLeaderWaitsForSilentFollower(t *testing.T) {
 	c.Check(next.Leads(), "store 2 leads", "%s", next)
 	for _, s := range []*storetest.Store{leader, next} {
 		c.Check(s.LogState().Truncated.Index <= lateLast,
-			fmt.Sprintf("store %d keeps the entries after %d, because store 3 lacks them and lags by less than 40",
+			fmt.Sprintf("store %d keeps the entries after %d, because store 3 is missing them and lags by less than 40",
 				s.ID, lateLast),
 			"%s", logRange(s))
 	}
@@ -308,7 +309,7 @@ func TestCompactionWaitsForLearner(t *testing.T) {
 	writePairs(c, leader, 3, 25)
 	c.Tick(10)
 	c.Check(leader.LogState().Truncated.Index <= lateLast,
-		fmt.Sprintf("store 1 keeps the entries after %d, which the learner on store 4 lacks", lateLast),
+		fmt.Sprintf("store 1 keeps the entries after %d, which the learner on store 4 is missing", lateLast),
 		"%s", logRange(leader))
 	rejoin(c, leader, late, 28)
 	c.Check(snapshotsSent(leader) == sent, "the learner catches up from the log, without a snapshot",

@@ -62,7 +62,7 @@ func checkPairsLeft(l *logtest.Log, entries int) {
 	for i := range 4 {
 		writeUnrelated(l, 1, 100+uint64(i))
 	}
-	l.Logf("four writes of a hard state")
+	l.Logf("four hard state writes")
 	const states = 4 // room for the records of both regions that are no entries
 	l.Check(pairsOnDisk(l) <= entries+states,
 		fmt.Sprintf("the disk holds at most %d pairs: %d entries and the states of two regions",
@@ -154,7 +154,7 @@ func TestCompactAfterLastEntryPanics(t *testing.T) {
 		numbers := regexp.MustCompile(`\d+`).FindAllString(text, -1) // all numbers in the text
 		for _, number := range []string{"1", fmt.Sprint(beyond), "11"} {
 			l.Check(slices.Contains(numbers, number),
-				fmt.Sprintf("the panic's message has the region's id 1 and the indexes %d and 11", beyond),
+				fmt.Sprintf("the panic message contains region id 1 and indexes %d and 11", beyond),
 				"%s", text)
 		}
 		l.Reopen(storetest.KeepAll)
@@ -215,7 +215,7 @@ func TestTruncatedEntriesLeaveCache(t *testing.T) {
 	taken := l.Engine.Snapshots // each read from the disk takes a snapshot of the engine
 	l.CheckEntries(2, 6, 25, math.MaxUint64, two)
 	l.CheckEntries(1, 15, 16, math.MaxUint64, one[9:])
-	l.Check(l.Engine.Snapshots == taken, "all 20 remaining entries fit into the cache and are read from memory",
+	l.Check(l.Engine.Snapshots == taken, "all 20 remaining entries fit in the cache and are read from memory",
 		"%d reads from disk", l.Engine.Snapshots-taken)
 }
 

@@ -39,7 +39,7 @@ func TestTruncatedLogSurvivesRestart(t *testing.T) {
 		for i, s := range c.Stores {
 			s.Start()
 			c.Check(s.LogState().Truncated == truncated[i],
-				fmt.Sprintf("after the restart, the log of store %d has the entries after %s",
+				fmt.Sprintf("after the restart, store %d's log has the entries after %s",
 					s.ID, storetest.FormatPosition(truncated[i])),
 				"%s", logRange(s))
 		}
@@ -47,7 +47,7 @@ func TestTruncatedLogSurvivesRestart(t *testing.T) {
 		c.Tick(2)
 		for i, s := range c.Stores {
 			c.Check(s.View().Truncated == truncated[i],
-				fmt.Sprintf("the view of store %d has Truncated %s", s.ID, storetest.FormatPosition(truncated[i])),
+				fmt.Sprintf("store %d's view has Truncated %s", s.ID, storetest.FormatPosition(truncated[i])),
 				"%s", storetest.FormatPosition(s.View().Truncated))
 			checkPairs(c, s, 41)
 		}
@@ -72,7 +72,7 @@ func TestRestartKnowsSizeOfLog(t *testing.T) {
 	writeLarge(c, leader, 3, 1<<10)
 	c.Tick(3)
 	for _, s := range c.Stores {
-		checkTruncated(c, s, "it had 10 KiB, 7 KiB of them from before the restart")
+		checkTruncated(c, s, "it had 10 KiB, including 7 KiB from before the restart")
 	}
 }
 
@@ -108,7 +108,7 @@ func TestAppendAfterTruncatedEntry(t *testing.T) {
 		storetest.PutEntry(10, 7, "k002", "2"),
 	}
 	receiveAppend(c, s, 7, logtest.Start, 10, list...)
-	c.Logf("the log of store 2 is truncated up to 10/7, its last entry")
+	c.Logf("store 2's log is truncated up to 10/7, its last entry")
 	var b raftlog.Batch
 	b.Compact(1, logtest.At(10, 7))
 	c.Must("compacting the log", s.Log.Write(&b, engine.Synced))

@@ -94,7 +94,7 @@ func newCluster(
 // pairs are numbered, and the argument from is the first number. Pair 7 is k007=7.
 func writePairs(c *storetest.Cluster, s *storetest.Store, from, n int) {
 	c.T.Helper()
-	c.Logf("store %d receives the writes of k%03d to k%03d, one after the other", s.ID, from, from+n-1)
+	c.Logf("store %d receives writes for k%03d to k%03d, one at a time", s.ID, from, from+n-1)
 	mark := c.Steps()
 	for i := from; i < from+n; i++ {
 		s.MustPut(fmt.Sprintf("k%03d", i), fmt.Sprint(i))
@@ -130,7 +130,7 @@ func logRange(s *storetest.Store, regionID ...uint64) string {
 func checkShort(c *storetest.Cluster, s *storetest.Store) {
 	c.T.Helper()
 	if logLength(s) > manyEntries+slack {
-		c.Fail(fmt.Sprintf("the log of store %d has at most %d entries", s.ID, manyEntries+slack),
+		c.Fail(fmt.Sprintf("store %d's log has at most %d entries", s.ID, manyEntries+slack),
 			"it has %d: %s\n%s", logLength(s), logRange(s), compactionState(s))
 	}
 }
@@ -154,17 +154,17 @@ func furthestCompaction(s *storetest.Store) (entry, upTo uint64) {
 func compactionState(s *storetest.Store) string {
 	entry, upTo := furthestCompaction(s)
 	if upTo <= s.LogState().Truncated.Index {
-		return "no CompactLog in the log allows more, so the leader has not proposed the next one"
+		return "no CompactLog in the log goes further, so the leader hasn't proposed the next one"
 	}
-	allows := fmt.Sprintf("the CompactLog in entry %d allows a truncation up to %d", entry, upTo)
+	allows := fmt.Sprintf("the CompactLog in entry %d allows truncation up to %d", entry, upTo)
 	switch {
 	case s.Applied().Index < entry:
-		return allows + ", but it is not applied"
+		return allows + ", but it hasn't been applied"
 	case len(storetest.Jobs[store.SyncData](s)) > 0:
 		return allows + ", and a data sync is still running"
 	}
-	return fmt.Sprintf("%s, and is applied\nno data sync is running, and the store has started %d in all: "+
-		"the peer gets no sync for this entry, or doesn't truncate after it", allows, dataSyncs(s))
+	return fmt.Sprintf("%s and has been applied\nno data sync is running, and the store has started %d in total: "+
+		"either the peer gets no sync for this entry or it doesn't truncate afterwards", allows, dataSyncs(s))
 }
 
 // checkNotTruncated ends the test if the log of a store has lost its first entry. The argument why
@@ -172,7 +172,7 @@ func compactionState(s *storetest.Store) string {
 func checkNotTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 	c.T.Helper()
 	at := raftlog.Position{Index: storetest.FirstIndex - 1, Term: storetest.FirstTerm}
-	c.Check(s.LogState().Truncated == at, fmt.Sprintf("the log of store %d is not truncated: %s", s.ID, why),
+	c.Check(s.LogState().Truncated == at, fmt.Sprintf("store %d's log is not truncated: %s", s.ID, why),
 		"it has %s", logRange(s))
 }
 
@@ -181,7 +181,7 @@ func checkNotTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 func checkTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 	c.T.Helper()
 	if s.LogState().Truncated.Index < storetest.FirstIndex {
-		c.Fail(fmt.Sprintf("the log of store %d is truncated: %s", s.ID, why),
+		c.Fail(fmt.Sprintf("store %d's log is truncated: %s", s.ID, why),
 			"it has %s\n%s", logRange(s), compactionState(s))
 	}
 }
@@ -245,7 +245,7 @@ func dataSyncs(s *storetest.Store) uint64 { return s.Core.Stats().DataSyncs }
 
 // holdSyncs keeps data syncs of a store running until the test finishes them.
 func holdSyncs(s *storetest.Store) {
-	s.Cluster.Logf("data syncs of store %d are slow", s.ID)
+	s.Cluster.Logf("data syncs on store %d are slow", s.ID)
 	s.HoldJobs = simstore.Is[store.SyncData]
 }
 
@@ -254,7 +254,7 @@ func holdSyncs(s *storetest.Store) {
 func runningSync(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 	c.T.Helper()
 	jobs := storetest.Jobs[store.SyncData](s)
-	c.Check(len(jobs) == 1, fmt.Sprintf("store %d runs one data sync", s.ID), "it runs %d", len(jobs))
+	c.Check(len(jobs) == 1, fmt.Sprintf("store %d is running one data sync", s.ID), "it runs %d", len(jobs))
 	return jobs[0]
 }
 
@@ -320,8 +320,8 @@ func checkTruncation(c *storetest.Cluster, s *storetest.Store, regionID, durable
 	if state.Install != nil || state.Truncated.Index <= max(durableIndex, installed(s, regionID)) {
 		return
 	}
-	want := fmt.Sprintf("the log of region %d on store %d is truncated up to index %d at most, "+
-		"where its data is durable", regionID, s.ID, durableIndex)
+	want := fmt.Sprintf("the log of region %d on store %d is truncated at most up to index %d, where its data "+
+		"is durable", regionID, s.ID, durableIndex)
 	durable.Broken(c.T, c.History(), want, "it has "+logRange(s, regionID))
 }
 

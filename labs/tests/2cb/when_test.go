@@ -34,7 +34,7 @@ func TestShortLogIsNotCompacted(t *testing.T) {
 	c, leader := newCluster(t, length)
 	writePairs(c, leader, 0, manyEntries-2)
 	c.Tick(50)
-	c.Check(len(compactions(c)) == 0, "store 1 proposes no CompactLog", "%s", formatCompactions(compactions(c)))
+	c.Check(len(compactions(c)) == 0, "store 1 doesn't propose a CompactLog", "%s", formatCompactions(compactions(c)))
 	for _, s := range c.Stores {
 		checkNotTruncated(c, s, "it has no more than 10 entries")
 		c.Check(dataSyncs(s) == 0, fmt.Sprintf("store %d doesn't sync its data", s.ID), "%d data syncs", dataSyncs(s))
@@ -116,12 +116,12 @@ func TestLargeLogIsCompacted(t *testing.T) {
 	c, leader := newCluster(t, length, limitBytes)
 	writeLarge(c, leader, 6, 1<<10)
 	c.Tick(20)
-	checkNotTruncated(c, leader, "it has 6 KiB, and the limit is 8 KiB")
+	checkNotTruncated(c, leader, "it holds 6 KiB, and the limit is 8 KiB")
 	for range 5 {
 		writeLarge(c, leader, 6, 1<<10)
 		c.Tick(3)
 		for _, s := range c.Stores {
-			c.Check(logBytes(s) <= 9<<10, fmt.Sprintf("the log of store %d has at most 9 KiB", s.ID),
+			c.Check(logBytes(s) <= 9<<10, fmt.Sprintf("store %d's log holds at most 9 KiB", s.ID),
 				"%d bytes: %s", logBytes(s), logRange(s))
 		}
 	}
@@ -142,12 +142,12 @@ func TestLogIsCompactedOnRequest(t *testing.T) {
 	leader.MustPut("b", valueOf(1<<10))
 	c.Tick(20)
 	checkTruncated(c, leader,
-		"the logs of both regions had more than 8 KiB together, so the store requested a compaction")
+		"the two regions' logs held more than 8 KiB in total, so the store requested a compaction")
 	before := len(compactions(c))
 	leader.MustPut("a", "small")
 	c.Tick(5)
 	c.Check(len(compactions(c)) == before,
-		"store 1 proposes no more CompactLog: the log is already compacted as far as the store has requested",
+		"store 1 doesn't propose another CompactLog: the log is already compacted as far as the store requested",
 		"%s", formatCompactions(compactions(c)))
 }
 
@@ -176,7 +176,7 @@ func TestDroppedCompactionIsProposedAgain(t *testing.T) {
 	leader.TransferLeader(c.Store(2))
 	c.Run()
 	c.Tick(23)
-	c.Check(leader.Leads(), "store 1 still leads, because the transfer failed", "%s", leader)
+	c.Check(leader.Leads(), "store 1 is still the leader, because the transfer failed", "%s", leader)
 	checkShort(c, leader)
 }
 
@@ -191,7 +191,7 @@ func TestUnreadableTermDelaysCompaction(t *testing.T) {
 	leader.LogEngine.FailRead = errors.New("the log disk fails")
 	before := len(compactions(c))
 	c.Tick(2)
-	c.Check(len(compactions(c)) == before, "store 1 proposes no CompactLog while it can't read the term of the entry",
+	c.Check(len(compactions(c)) == before, "store 1 doesn't propose a CompactLog while it can't read the entry's term",
 		"%s", formatCompactions(compactions(c)))
 	leader.LogEngine.FailRead = nil
 	c.Tick(3)
@@ -218,7 +218,7 @@ func TestEntriesAfterCompactionCount(t *testing.T) {
 		}
 		c.Tick(2)
 		c.Check(len(compactions(c)) == 1,
-			fmt.Sprintf("store 1 proposes one compaction, because its log has %d KiB", 9*scale),
+			fmt.Sprintf("store 1 proposes one compaction, because its log holds %d KiB", 9*scale),
 			"%s", formatCompactions(compactions(c)))
 		c.Logf("store 1 receives %d more writes of 1 KiB", 16*scale)
 		mark := c.Steps()
@@ -230,7 +230,7 @@ func TestEntriesAfterCompactionCount(t *testing.T) {
 		c.Heal()
 		c.Tick(5)
 		c.Check(leader.LogState().Truncated.Index > end,
-			fmt.Sprintf("the log is truncated beyond %d, because %d KiB follow", end, 16*scale),
+			fmt.Sprintf("the log is truncated beyond %d, because another %d KiB follow", end, 16*scale),
 			"it has %s", logRange(leader))
 	}
 }
@@ -286,7 +286,7 @@ func TestIdleLeaderProposesNoCompaction(t *testing.T) {
 		mark := leader.LogState().Last
 		c.Tick(60)
 		c.Check(leader.LogState().Last == mark,
-			"the log of an idle region still ends at "+storetest.FormatPosition(mark),
+			"the idle region's log still ends at "+storetest.FormatPosition(mark),
 			"%s", logRange(leader))
 	}
 }
@@ -331,7 +331,7 @@ func TestSmallCompactionIsNotProposed(t *testing.T) {
 	c.DeliverHeld()
 	c.Tick(5)
 	c.Check(len(compactions(c)) <= lacks/3,
-		fmt.Sprintf("store 1 proposes at most %d compactions while store 3 catches up with %d entries", lacks/3, lacks),
+		fmt.Sprintf("store 1 proposes at most %d compactions while store 3 catches up on %d entries", lacks/3, lacks),
 		"%d compactions", len(compactions(c)))
 	checkShort(c, leader)
 }
@@ -369,7 +369,7 @@ func TestLostCompactionIsReplaced(t *testing.T) {
 	next.TransferLeader(leader)
 	c.Run()
 	c.Tick(2)
-	c.Check(leader.Leads(), "store 1 leads again", "%s", leader)
+	c.Check(leader.Leads(), "store 1 is the leader again", "%s", leader)
 
 	// The log grows too long again, but stays shorter than the log that held the lost proposal.
 	lostAt := slices.Collect(maps.Keys(lost))[0]
@@ -408,8 +408,8 @@ func TestImpossibleCompactionIsIgnored(t *testing.T) {
 		{"itself", command.CompactLog{Index: 11, Term: 6}},
 		{"the entry after it", command.CompactLog{Index: 12, Term: 6}},
 		{"an entry that no store has", command.CompactLog{Index: 1 << 40, Term: 6}},
-		{"entry 9 with an earlier term than store 2 has there", command.CompactLog{Index: 9, Term: 5}},
-		{"entry 9 with a later term than store 2 has there", command.CompactLog{Index: 9, Term: 7}},
+		{"entry 9 with an earlier term than in store 2's log", command.CompactLog{Index: 9, Term: 5}},
+		{"entry 9 with a later term than in store 2's log", command.CompactLog{Index: 9, Term: 7}},
 	} {
 		c := storetest.New(t, storetest.Options{Rule: permitted, Config: shortLogs()})
 		checkTruncations(c)
@@ -425,7 +425,8 @@ func TestImpossibleCompactionIsIgnored(t *testing.T) {
 		c.Check(dataSyncs(s) == 0, "store 2 doesn't sync its data", "%d data syncs", dataSyncs(s))
 		receiveAppend(c, s, 6, logtest.At(13, 6), 14, compactEntry(c, 14, 6, command.CompactLog{Index: 9, Term: 6}))
 		c.Tick(1, s)
-		c.Check(s.LogState().Truncated == logtest.At(9, 6), "a valid CompactLog for 9/6 truncates the log up to there",
+		c.Check(s.LogState().Truncated == logtest.At(9, 6), "a valid CompactLog for 9/6 truncates the log up to "+
+			"that entry",
 			"it has %s", logRange(s))
 	}
 }
@@ -473,7 +474,7 @@ func TestOldCompactionDoesNotLowerTarget(t *testing.T) {
 	runningSync(c, s).Finish()
 	c.Run()
 	c.Check(s.LogState().Truncated == logtest.At(12, 6),
-		"the log is truncated up to 12/6, the highest index that was allowed",
+		"the log is truncated up to 12/6, the highest index allowed",
 		"it has %s", logRange(s))
 }
 
@@ -505,11 +506,11 @@ func TestRegionsAreCompactedIndependently(t *testing.T) {
 	for _, s := range c.Stores {
 		for _, r := range c.Regions() {
 			truncated := s.LogState(r.ID).Truncated.Index >= storetest.FirstIndex
-			c.Check(truncated == (r.ID == 2), "only the log of region 2 is too long and truncated",
+			c.Check(truncated == (r.ID == 2), "only region 2's log is too long and gets truncated",
 				"region %d on store %d has %s", r.ID, s.ID, logRange(s, r.ID))
 		}
 		c.Check(logLength(s, 2) <= manyEntries+slack,
-			fmt.Sprintf("the log of region 2 has at most %d entries", manyEntries+slack),
+			fmt.Sprintf("region 2's log has at most %d entries", manyEntries+slack),
 			"it has %s", logRange(s, 2))
 	}
 	for i := range 25 {
@@ -528,6 +529,6 @@ func TestFollowerForwardsNoCompaction(t *testing.T) {
 	}
 	c.Tick(2, c.Store(2))
 	sent := c.SentBy(c.Store(2), raft.MsgProp)
-	c.Check(len(sent) == 0, "store 2 proposes nothing, because it doesn't lead",
+	c.Check(len(sent) == 0, "store 2 proposes nothing, because it isn't the leader",
 		"it forwards %d proposals to the leader", len(sent))
 }

@@ -44,11 +44,11 @@ func checkRestart(c *storetest.Cluster, s *storetest.Store, snapshotPairs string
 			"%s", s.Pairs())
 	case record == nil:
 		c.Check(!hasSnapshotData,
-			"a store without an install record and with an older applied index has no data of the snapshot",
+			"a store with no install record and an older applied index has no data from the snapshot",
 			"%s", s.Pairs())
 	}
 	for _, name := range s.Core.SnapshotFiles() {
-		c.Check(slices.Contains(s.SnapshotFiles(), name), "the snapshot file of the installation exists: "+name,
+		c.Check(slices.Contains(s.SnapshotFiles(), name), "the installation's snapshot file exists: "+name,
 			"files: %v", s.SnapshotFiles())
 	}
 }
@@ -59,7 +59,7 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 	for _, keep := range keeps {
 		for n := 0; ; n++ {
 			c, leader, s := laggingCluster(t, crashIsSafe, storetest.Options{})
-			c.Check(n < 1000, "store 3 catches up with a few effects", "%d effects, and another one", n)
+			c.Check(n < 1000, "store 3 catches up within a few effects", "more than %d effects", n)
 			snapshotPairs := leader.Pairs()
 			runUntilCrash(c, s, n, keep)
 			if s.Running() { // the store has no more than n effects, so it has not crashed
@@ -123,7 +123,7 @@ func TestCrashAtEachStepOfInstallation(t *testing.T) {
 			if s.Applied() != effect.Header.Position { // the crash has left the installation incomplete
 				c.Run()
 				c.Check(len(jobs[store.Install](s)) == 1 && s.View().Installing,
-					"store 3 starts the installation again",
+					"store 3 restarts the installation",
 					"%s", s)
 				again := jobs[store.Install](s)[0].Effect.(store.Install)
 				c.Check(again.File == effect.File && again.Header.Position == effect.Header.Position,
@@ -170,7 +170,7 @@ func TestInstalledSnapshotIsNotInstalledAgain(t *testing.T) {
 	c.Check(len(jobs[store.Install](s)) == 0 && !s.View().Installing, "store 3 doesn't install the snapshot again",
 		"%d installations", len(jobs[store.Install](s)))
 	c.Check(s.LogState().Install == nil, "store 3 clears the install record", "%+v", s.LogState().Install)
-	c.Check(len(s.Core.SnapshotFiles()) == 0, "store 3 needs no snapshot file", "%v", s.Core.SnapshotFiles())
+	c.Check(len(s.Core.SnapshotFiles()) == 0, "store 3 doesn't need any snapshot files", "%v", s.Core.SnapshotFiles())
 	c.Heal()
 	waitUntilEqual(c, leader, s)
 	checkNothingLeft(c)
@@ -188,7 +188,7 @@ func TestInstallationCompleteBeforeCrashIsKept(t *testing.T) {
 	c.Run()
 	installsAgain := len(jobs[store.Install](s)) > 0 || s.View().Installing
 	c.Check(!installsAgain && s.LogState().Install == nil,
-		"store 3 finds the snapshot installed, and only clears the install record",
+		"store 3 finds the snapshot already installed and only clears the install record",
 		"%s, install record %+v", s, s.LogState().Install)
 	c.Check(s.View().Applied.Index >= effect.Header.Position.Index,
 		"the applied index is at least the snapshot's, "+storetest.FormatPosition(effect.Header.Position),
@@ -237,13 +237,13 @@ func TestFirstSnapshotSurvivesCrashes(t *testing.T) {
 func TestDamagedInstallRecordIsAnError(t *testing.T) {
 	c := newCluster(t, crashIsSafe, storetest.Options{})
 	s := c.Store(3)
-	c.Logf("the log of store 3 has an install record whose header doesn't decode")
+	c.Logf("store 3's log has an install record whose header can't be decoded")
 	var b raftlog.Batch
 	b.Install(1, raftlog.Position{Index: 50, Term: 6}, raftlog.Install{File: "file", Header: []byte("corrupt")})
 	b.SetHard(1, raft.HardState{Term: 6, Commit: 50})
 	c.Must("writing the log", s.Log.Write(&b, engine.Synced))
 	s.Crash(storetest.KeepAll)
 	err := s.TryStart()
-	c.Check(errors.Is(err, snapshot.ErrCorrupt), "store 3 doesn't start, with the error of snapshot.DecodeHeader",
+	c.Check(errors.Is(err, snapshot.ErrCorrupt), "store 3 fails to start, with the error from snapshot.DecodeHeader",
 		"%s", explain.Mismatch(err, snapshot.ErrCorrupt))
 }

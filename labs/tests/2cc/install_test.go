@@ -24,14 +24,14 @@ func TestInstallingPeerServesNothing(t *testing.T) {
 	c, leader, s, install := installingCluster(t, installingServesNothing, storetest.Options{})
 	effect := install.Effect.(store.Install)
 	before := s.Applied()
-	c.Check(s.View().Installing && s.View().Installs == 1, "the view of store 3 shows its first installation",
+	c.Check(s.View().Installing && s.View().Installs == 1, "store 3's view shows its first installation",
 		"%+v", s.View())
 
 	// Without store 2, a write commits only if store 3 acknowledges it. Each round of the loop
 	// checks a write and a read, and then lets the installation write one more batch.
 	c.Isolate(c.Store(2))
 	for step := 0; ; step++ {
-		c.Check(step < 100, "the installation ends after a few batches", "%d batches, and another one", step)
+		c.Check(step < 100, "the installation completes after a few batches", "more than %d batches", step)
 		put := leader.Put("meanwhile", fmt.Sprint(step))
 		c.Run()
 		c.Check(put.OK(), "store 3 acknowledges entries during the installation, so the write commits", "%s", put)
@@ -41,15 +41,15 @@ func TestInstallingPeerServesNothing(t *testing.T) {
 		_, busy := storetest.ErrorAs[*region.BusyError](read)
 		c.Check(busy, "store 3 answers a read with BusyError during the installation", "%s", read)
 		c.Check(s.View().Installing && s.View().Applied == before,
-			fmt.Sprintf("the view has Installing true and the applied index %d", before.Index),
+			fmt.Sprintf("the view has Installing true and applied index %d", before.Index),
 			"Installing %v, applied index %d", s.View().Installing, s.View().Applied.Index)
-		c.Check(s.Get("meanwhile") == storetest.NoValue, "store 3 applies no later entries during the installation",
+		c.Check(s.Get("meanwhile") == storetest.NoValue, "store 3 doesn't apply later entries during the installation",
 			"meanwhile=%s", s.Get("meanwhile"))
 
 		if s.Applied() == effect.Header.Position {
 			break // the last batch is written, but not synced
 		}
-		c.Check(s.Applied() == before, fmt.Sprintf("the applied index stays %d until the last batch", before.Index),
+		c.Check(s.Applied() == before, fmt.Sprintf("the applied index stays at %d until the last batch", before.Index),
 			"%d", s.Applied().Index)
 		ended := install.Step()
 		c.Check(!ended, "the last batch contains the applied position", "the installation ended without it")
@@ -67,8 +67,9 @@ func TestInstallingPeerVotes(t *testing.T) {
 	c, leader, s, install := installingCluster(t, installingServesNothing, storetest.Options{})
 	c.Isolate(leader)
 	next := c.Elect(2)
-	c.Check(next.Leads(), "store 3 votes for store 2 during the installation, and store 2 leads", "%s", c)
-	c.Check(s.View().Leader.StoreID == 2 && s.View().Installing, "store 3 follows store 2, and still installs", "%s", s)
+	c.Check(next.Leads(), "store 3 votes for store 2 during the installation, and store 2 is elected", "%s", c)
+	c.Check(s.View().Leader.StoreID == 2 && s.View().Installing, "store 3 follows store 2 and is still "+
+		"installing", "%s", s)
 	next.MustPut("a", "new term")
 	install.Finish()
 	waitUntilEqual(c, next, s)
@@ -139,12 +140,12 @@ func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 	install.Finish()
 	c.Run()
 	c.Check(s.Get("meanwhile") == "1" && s.Get("k0") == "newer",
-		"store 3 applies the entries that were committed meanwhile: meanwhile=1, k0=newer",
+		"store 3 applies the entries committed in the meantime: meanwhile=1, k0=newer",
 		"meanwhile=%s, k0=%s", s.Get("meanwhile"), s.Get("k0"))
 
 	v := s.View()
 	c.Check(!v.Installing && v.Applied == s.Applied() && v.Applied.Index > effect.Header.Position.Index,
-		"the view has Installing false and the applied position "+storetest.FormatPosition(s.Applied()),
+		"the view has Installing false and applied position "+storetest.FormatPosition(s.Applied()),
 		"Installing %v, applied %s", v.Installing, storetest.FormatPosition(v.Applied))
 	c.Tick(1)
 	c.Check(discards > 0 && s.LogState().Install == nil && len(s.SnapshotFiles()) == 0,
@@ -172,7 +173,7 @@ func TestEndOfOtherInstallationIsIgnored(t *testing.T) {
 		s.Deliver(e)
 		c.Run()
 		v := s.View()
-		c.Check(v.Installing && v.Applied == before.Applied, "store 3 still installs "+effect.File,
+		c.Check(v.Installing && v.Applied == before.Applied, "store 3 is still installing "+effect.File,
 			"Installing %v, applied %s", v.Installing, storetest.FormatPosition(v.Applied))
 		c.Check(slices.Contains(s.SnapshotFiles(), effect.File) && s.LogState().Install != nil,
 			"store 3 keeps the file and the install record",
@@ -188,7 +189,7 @@ func TestEndOfOtherInstallationIsIgnored(t *testing.T) {
 	leader.MustPut("a", "2")
 	c.Tick(2)
 	c.Check(s.Get("a") == "2" && s.Applied().Index > at.Index && s.View().Installs == 1,
-		"store 3 ignores the repeated event and applies a=2",
+		"store 3 ignores the duplicate event and applies a=2",
 		"a=%s, %s", s.Get("a"), s)
 	checkNothingLeft(c)
 }
@@ -217,18 +218,18 @@ func TestInstallationChangesOneRegion(t *testing.T) {
 	leader.MustPut("c0", "after")
 	c.Run()
 	c.MustSucceed(r)
-	waitUntil(c, "store 1 no longer has the next entry of region 2 for store 3",
+	waitUntil(c, "store 1 no longer has the next entry that store 3 needs in region 2",
 		func() bool { return leader.LogState(2).Truncated.Index > s.LogState(2).Last.Index })
 
 	c.Heal()
 	sent := recordStreams(c, leader)
-	waitUntil(c, "store 3 has the data of store 1: "+leader.Pairs(), func() bool { return s.Pairs() == leader.Pairs() })
+	waitUntil(c, "store 3 has store 1's data: "+leader.Pairs(), func() bool { return s.Pairs() == leader.Pairs() })
 	for _, stream := range sent.list {
-		c.Check(stream.Header.RegionID == 2, "store 1 sends a snapshot of region 2 only",
-			"one of region %d", stream.Header.RegionID)
+		c.Check(stream.Header.RegionID == 2, "store 1 sends a snapshot only for region 2",
+			"one for region %d", stream.Header.RegionID)
 	}
 	c.Check(s.View(1).Installs == 0 && s.View(3).Installs == 0 && s.View(2).Installs == 1,
-		"store 3 installs region 2 only",
+		"store 3 installs only region 2",
 		"%s", s)
 	checkNothingLeft(c)
 }
@@ -239,7 +240,7 @@ func TestRegionsInstallIndependently(t *testing.T) {
 	c, leader, s := laggingRegions(t, regions, maxSnapshots)
 	c.Rule = oneInstallation
 	s.HoldJobs = isEffect[store.Install]
-	waitUntil(c, "store 3 installs three regions", func() bool { return len(jobs[store.Install](s)) == regions })
+	waitUntil(c, "store 3 is installing three regions", func() bool { return len(jobs[store.Install](s)) == regions })
 
 	// The installations end one after the other.
 	for i, j := range jobs[store.Install](s) {
@@ -248,15 +249,15 @@ func TestRegionsInstallIndependently(t *testing.T) {
 		c.Run()
 		for _, rest := range jobs[store.Install](s) {
 			other := rest.Effect.(store.Install).RegionID
-			c.Check(s.View(other).Installing, fmt.Sprintf("store 3 still installs region %d", other),
+			c.Check(s.View(other).Installing, fmt.Sprintf("store 3 is still installing region %d", other),
 				"%+v", s.View(other))
 		}
 		remaining := regions - (i + 1)
 		c.Check(!s.View(id).Installing && len(jobs[store.Install](s)) == remaining,
-			fmt.Sprintf("the installation of region %d has ended", id),
+			fmt.Sprintf("the installation of region %d has completed", id),
 			"%+v", s.View(id))
 	}
-	waitUntil(c, "store 3 has the data of store 1", func() bool { return s.Pairs() == leader.Pairs() })
+	waitUntil(c, "store 3 has store 1's data", func() bool { return s.Pairs() == leader.Pairs() })
 	checkNothingLeft(c)
 }
 
@@ -266,7 +267,8 @@ func TestInstalledPeerCanLead(t *testing.T) {
 	waitUntilEqual(c, leader, s)
 	c.Isolate(leader)
 	next := c.Elect(3)
-	c.Check(next == s && s.View().Applied.Term == s.View().Term, "store 3 leads after the installation", "%s", s)
+	c.Check(next == s && s.View().Applied.Term == s.View().Term, "store 3 is the leader after the "+
+		"installation", "%s", s)
 	s.MustPut("a", "by store 3")
 	r := s.Read("a", "k0")
 	c.Run()

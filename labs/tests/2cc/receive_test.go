@@ -68,28 +68,28 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 		change func(h *snapshot.Header)
 		reason replica.Reason
 	}{
-		{"of another cluster", func(h *snapshot.Header) { h.ClusterID++ }, replica.OtherCluster},
+		{"from another cluster", func(h *snapshot.Header) { h.ClusterID++ }, replica.OtherCluster},
 		{"for another store", func(h *snapshot.Header) { h.To.StoreID = 2 }, replica.OtherStore},
 		{"for a former peer of this store", func(h *snapshot.Header) { h.To.ID = 3 }, replica.StalePeer},
 		{"for a later peer, without a later epoch", func(h *snapshot.Header) { h.To.ID = 90 }, replica.StalePeer},
-		{"of an earlier Version", func(h *snapshot.Header) { h.Region.Epoch.Version = 0 }, replica.StaleEpoch},
-		{"of an earlier ConfVer", func(h *snapshot.Header) { h.Region.Epoch.ConfVer = 0 }, replica.StaleEpoch},
-		{"of an earlier Version, with a header that contradicts itself", func(h *snapshot.Header) {
+		{"with an earlier Version", func(h *snapshot.Header) { h.Region.Epoch.Version = 0 }, replica.StaleEpoch},
+		{"with an earlier ConfVer", func(h *snapshot.Header) { h.Region.Epoch.ConfVer = 0 }, replica.StaleEpoch},
+		{"with an earlier Version and a self-contradictory header", func(h *snapshot.Header) {
 			h.Region.Epoch.Version = 0
 			h.Region.Peers = h.Region.Peers[:2]
 		}, replica.StaleEpoch},
-		{"with the description of another region", func(h *snapshot.Header) { h.Region.ID = 9 }, replica.BadSnapshot},
-		{"of a region without the receiver", func(h *snapshot.Header) {
+		{"that describes another region", func(h *snapshot.Header) { h.Region.ID = 9 }, replica.BadSnapshot},
+		{"of a region that excludes the receiver", func(h *snapshot.Header) {
 			h.Region.Peers = h.Region.Peers[:2]
 		}, replica.BadSnapshot},
-		{"with a voter that is no peer of the region", func(h *snapshot.Header) {
+		{"with a voter that isn't one of the region's peers", func(h *snapshot.Header) {
 			h.ConfState.Voters = []uint64{11, 12, 13, 14}
 		}, replica.BadSnapshot},
 		{"with an empty range", func(h *snapshot.Header) {
 			h.Region.Range = region.Range{Start: []byte("b"), End: []byte("a")}
 		}, replica.BadSnapshot},
 		{"at position 0/0", func(h *snapshot.Header) { h.Position = raftlog.Position{} }, replica.BadMessage},
-		{"at a position of a later term than the sender's", func(h *snapshot.Header) { h.Position.Term = h.Term + 1 },
+		{"at a position with a later term than the sender's", func(h *snapshot.Header) { h.Position.Term = h.Term + 1 },
 			replica.BadMessage},
 		{"without voters", func(h *snapshot.Header) { h.ConfState.Voters = nil }, replica.BadMessage},
 	} {
@@ -121,7 +121,7 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 			c.Fail(fmt.Sprintf("store 3 ignores a snapshot %s and keeps its state:\n%+v", tt.name, before), "%+v", got)
 		}
 		c.Check(refusals(s, tt.reason) == refused+1,
-			fmt.Sprintf("store 3 counts one more refusal for the reason %v", tt.reason),
+			fmt.Sprintf("store 3 counts one more refusal with reason %v", tt.reason),
 			"%s", formatRefusals(s))
 		c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing",
 			"%d installations", len(jobs[store.Install](s)))
@@ -130,11 +130,12 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 		c.Heal()
 		leader.MustPut("a", "2")
 		c.Tick(2)
-		c.Check(discards == 1, "the store deletes the file once, and not the peer as well", "%d times", discards)
+		c.Check(discards == 1, "the store deletes the file once, and the peer doesn't delete it too",
+			"%d times", discards)
 		c.Check(s.Get("a") == "2", "store 3 applies the next entries: a=2", "a=%s", s.Get("a"))
 		checkNothingLeft(c)
 
-		c.Logf("store 3 receives the same snapshot without the mistake")
+		c.Logf("store 3 receives the same snapshot without the defect")
 		c.Isolate(s)
 		s.ReceiveSnapshot(newHeader(c, 50, 6), storetest.PutBatch("a", "right"))
 		awaitInstall(c, s)
@@ -167,7 +168,7 @@ func TestSnapshotOfEarlierTermIsIgnored(t *testing.T) {
 	s.ReceiveSnapshot(newHeader(c, 50, 6), storetest.PutBatch("a", "of an earlier term"))
 	c.Run()
 	if got := stateOf(s); !reflect.DeepEqual(got, before) {
-		c.Fail(fmt.Sprintf("store 3 is in term 9, ignores a snapshot of term 6 and keeps its state:\n%+v", before),
+		c.Fail(fmt.Sprintf("store 3 is in term 9, ignores a snapshot from term 6 and keeps its state:\n%+v", before),
 			"%+v", got)
 	}
 	c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing",
@@ -199,7 +200,7 @@ func checkDeposedLeader(t *testing.T) {
 	s.ReceiveSnapshot(h, storetest.PutBatch("a", "of a deposed leader"))
 	c.Run()
 	if got := stateOf(s); !reflect.DeepEqual(got, before) {
-		c.Fail(fmt.Sprintf("store 3 ignores a snapshot of term %d and keeps its state:\n%+v", h.Term, before),
+		c.Fail(fmt.Sprintf("store 3 ignores a snapshot from term %d and keeps its state:\n%+v", h.Term, before),
 			"%+v", got)
 	}
 	c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing",
@@ -305,7 +306,7 @@ func TestSnapshotDuringInstallationIsRefused(t *testing.T) {
 	second := s.ReceiveSnapshot(newHeader(c, 60, 6), storetest.PutBatch("a", "second"))
 	c.Tick(2)
 	c.Check(refusals(s, replica.Installing) == refused+1,
-		"store 3 refuses the second snapshot for the reason Installing",
+		"store 3 refuses the second snapshot with reason Installing",
 		"%s", formatRefusals(s))
 	c.Check(slices.Equal(s.SnapshotFiles(), []string{first}), "store 3 deletes the second file and keeps "+first,
 		"files: %v", s.SnapshotFiles())
@@ -448,8 +449,8 @@ func TestAcceptedSnapshotDecidesPendingWrites(t *testing.T) {
 		if indexes[i] <= at.Index {
 			hasExpectedError = undetermined
 		}
-		want := fmt.Sprintf("store 1 accepts a snapshot at %s and answers the write at %d: "+
-			"up to the snapshot's index with UndeterminedError, after it with StaleCommandError",
+		want := fmt.Sprintf("store 1 accepts a snapshot at %s and answers the write at %d: with UndeterminedError up "+
+			"to the snapshot's index, with StaleCommandError after it",
 			storetest.FormatPosition(at), indexes[i])
 		c.Check(hasExpectedError, want, "%s", r)
 	}
@@ -511,7 +512,7 @@ func TestSnapshotSenderGetsResponse(t *testing.T) {
 	c.Elect(1)
 	s := c.Store(4)
 	candidate := storetest.Message(2, 4, raft.Message{Type: raft.MsgVote, Term: 9, Index: 90, LogTerm: 8})
-	c.Logf("store 4 creates its peer for a vote request of term 9")
+	c.Logf("store 4 creates its peer on a vote request from term 9")
 	c.Deliver(candidate)
 	c.Run()
 
@@ -525,7 +526,7 @@ func TestSnapshotSenderGetsResponse(t *testing.T) {
 	c.Check(len(jobs[store.Install](s)) == 0 && s.Get("a") == storetest.NoValue, "store 4 installs nothing", "%s", s)
 	sent := c.SentBy(s, raft.MsgAppResp)
 	c.Check(len(sent) == 1 && sent[0].To == h.From && sent[0].Raft.Term == 9,
-		"store 4 sends one MsgAppResp of term 9 to store 1",
+		"store 4 sends one MsgAppResp with term 9 to store 1",
 		"%d messages", len(sent))
 	checkNothingLeft(c)
 }

@@ -95,7 +95,7 @@ func checkEffects(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 				other := j.Effect.(store.Install)
 				checkRule(c, oneInstallation, other.RegionID != e.RegionID,
 					fmt.Sprintf("store %d runs one installation of region %d at a time", s.ID, e.RegionID),
-					"it starts to install file %s while it installs %s", e.File, other.File)
+					"it starts installing file %s while still installing %s", e.File, other.File)
 			}
 		case store.Discard:
 			for _, j := range jobs[store.Install](s) {
@@ -118,16 +118,16 @@ func checkHeader(c *storetest.Cluster, s *storetest.Store, e *store.Stream) {
 	c.Must("reading the region's record from the engine snapshot", err)
 	h := &e.Header
 	checkRule(c, headerMatchesData, h.Position == applied,
-		"the header has the applied position of the engine snapshot, "+storetest.FormatPosition(applied),
+		"the header has the engine snapshot's applied position, "+storetest.FormatPosition(applied),
 		"it has %s", storetest.FormatPosition(h.Position))
 	checkRule(c, headerMatchesData, sameRegion(h, &rec),
-		fmt.Sprintf("the header has the region and the configuration of the engine snapshot: %v, %v",
+		fmt.Sprintf("the header has the engine snapshot's region and configuration: %v, %v",
 			rec.Region, rec.ConfState),
 		"%v, %v", h.Region, h.ConfState)
 	from, _ := rec.Region.PeerOn(s.ID)
 	toOtherPeer := h.To.ID != 0 && h.To.ID != from.ID
 	checkRule(c, headerMatchesData, h.ClusterID == storetest.ClusterID && h.From == from && toOtherPeer,
-		fmt.Sprintf("the header names cluster %d, the sender %v and another peer as the receiver",
+		fmt.Sprintf("the header names cluster %d, sender %v and another peer as the receiver",
 			storetest.ClusterID, from),
 		"cluster %d, sender %v, receiver %v", h.ClusterID, h.From, h.To)
 }
@@ -180,7 +180,7 @@ func waitUntil(c *storetest.Cluster, what string, holds func() bool) {
 		c.Tick(1)
 	}
 	checkInstallationsEnd(c)
-	c.Fail("within 60 ticks: "+what, "not after 60 ticks\n%s", c)
+	c.Fail("within 60 ticks: "+what, "still not true after 60 ticks\n%s", c)
 }
 
 // checkInstallationsEnd ends the test if a store has installed a snapshot of region 1, but its peer
@@ -193,7 +193,7 @@ func checkInstallationsEnd(c *storetest.Cluster) {
 			continue
 		}
 		c.Check(s.Applied().Index < s.LogState().Truncated.Index,
-			fmt.Sprintf("the peer on store %d ends its installation: the snapshot's data is in place", s.ID),
+			fmt.Sprintf("the peer on store %d completes its installation: the snapshot's data is in place", s.ID),
 			"its view still shows an installation\n%s", s)
 	}
 }
@@ -219,10 +219,10 @@ func fallBehind(c *storetest.Cluster, leader, away *storetest.Store) {
 	c.Run()
 	c.MustSucceed(r)
 
-	waitUntil(c, "the leader's log no longer has the next entry of the isolated store", func() bool {
+	waitUntil(c, "the leader's log no longer has the next entry that the isolated store needs", func() bool {
 		return leader.LogState().Truncated.Index > away.LogState().Last.Index
 	})
-	c.Logf("store %d needs a snapshot: its log ends at %d, the log of store %d is truncated up to %d", away.ID,
+	c.Logf("store %d needs a snapshot: its log ends at %d, and store %d's log is truncated up to %d", away.ID,
 		away.LogState().Last.Index, leader.ID, leader.LogState().Truncated.Index)
 }
 
@@ -274,7 +274,7 @@ func awaitInstall(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 // nothing.
 func waitUntilEqual(c *storetest.Cluster, leader, s *storetest.Store) {
 	c.T.Helper()
-	what := fmt.Sprintf("store %d has the data and the applied index of store %d: %s", s.ID, leader.ID, leader.Pairs())
+	what := fmt.Sprintf("store %d has the same data and applied index as store %d: %s", s.ID, leader.ID, leader.Pairs())
 	waitUntil(c, what, func() bool {
 		return s.Pairs() == leader.Pairs() && s.Applied() == leader.Applied() && !s.View().Installing
 	})
@@ -290,7 +290,7 @@ func checkNothingLeft(c *storetest.Cluster) {
 			continue
 		}
 		checkRule(c, snapshotsAreClosed, s.Data.OpenSnapshots == 0 && s.Data.OpenIterators == 0,
-			fmt.Sprintf("store %d has closed all snapshots and iterators of its engine", s.ID),
+			fmt.Sprintf("store %d has closed all its engine snapshots and iterators", s.ID),
 			"%d snapshots and %d iterators are open", s.Data.OpenSnapshots, s.Data.OpenIterators)
 		files := s.SnapshotFiles()
 		checkRule(c, oneInstallation, len(files) == 0, fmt.Sprintf("store %d has deleted all snapshot files", s.ID),

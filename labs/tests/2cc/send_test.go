@@ -28,13 +28,13 @@ func TestLaggingStoreGetsSnapshot(t *testing.T) {
 	sent := recordStreams(c, leader)
 	waitUntilEqual(c, leader, away)
 	c.Check(away.Get("overwritten") == "after" && away.Get("old") == storetest.NoValue,
-		"store 3 has overwritten=after, and no key old",
+		"store 3 has overwritten=after, and no key named old",
 		"overwritten=%s, old=%s", away.Get("overwritten"), away.Get("old"))
 	c.Check(len(sent.list) == 1, "store 1 sends one snapshot", "%d snapshots", len(sent.list))
 	leader.MustPut("new", "1")
 	c.Tick(2)
 	waitUntilEqual(c, leader, away)
-	c.Check(len(sent.list) == 1, "store 1 sends entries after the snapshot, and no second snapshot",
+	c.Check(len(sent.list) == 1, "store 1 sends entries after the snapshot, not a second snapshot",
 		"%d snapshots", len(sent.list))
 	checkNothingLeft(c)
 }
@@ -90,7 +90,7 @@ func TestSnapshotPositionMatchesItsData(t *testing.T) {
 	c.Check(len(sent.list) == 1, "store 1 sends one snapshot", "%d snapshots", len(sent.list))
 	at := sent.list[0].Header.Position
 	c.Check(at == before,
-		"the snapshot has the applied position before the data write of the turn: "+storetest.FormatPosition(before),
+		"the snapshot has the applied position from before the turn's data write: "+storetest.FormatPosition(before),
 		"%s", storetest.FormatPosition(at))
 	waitUntilEqual(c, leader, away)
 	c.Check(away.Get("late") == "1", "store 3 applies the entry after the snapshot: late=1",
@@ -134,8 +134,8 @@ func TestSnapshotCarriesLeadersTerm(t *testing.T) {
 	c.CampaignBehind(old, next)
 	waitUntil(c, "store 2 sends a snapshot", func() bool { return len(sent.list) > 0 })
 	h := sent.list[0].Header
-	c.Check(h.Position.Term < next.View().Term, "store 2 has not applied an entry of its term yet",
-		"the snapshot is of %s", storetest.FormatPosition(h.Position))
+	c.Check(h.Position.Term < next.View().Term, "store 2 has not yet applied an entry from its own term",
+		"the snapshot is at %s", storetest.FormatPosition(h.Position))
 	c.Check(h.Term == next.View().Term, fmt.Sprintf("the header has the leader's term, %d", next.View().Term),
 		"term %d", h.Term)
 	c.Heal()
@@ -158,7 +158,7 @@ func laggingRegions(t *testing.T, regions, limit int) (c *storetest.Cluster, lea
 		}
 		c.Tick(1)
 	}
-	waitUntil(c, "store 1 no longer has the next entry of any region for store 3", func() bool {
+	waitUntil(c, "store 1 no longer has the next entry that store 3 needs in any region", func() bool {
 		for id := uint64(1); id <= uint64(regions); id++ {
 			if leader.LogState(id).Truncated.Index <= away.LogState(id).Last.Index {
 				return false
@@ -195,7 +195,7 @@ func TestOutgoingSnapshotsAreBounded(t *testing.T) {
 		sent[held[0].Effect.(store.Stream).Header.RegionID] = true
 		held[0].Finish()
 	}
-	c.Check(len(sent) == regions, fmt.Sprintf("store 1 sends a snapshot of each of the %d regions in the end", regions),
+	c.Check(len(sent) == regions, fmt.Sprintf("store 1 eventually sends a snapshot of each of the %d regions", regions),
 		"of %d regions", len(sent))
 	leader.HoldJobs = nil
 	waitUntilEqual(c, leader, away)
@@ -219,7 +219,7 @@ func TestFailedStreamIsRepeated(t *testing.T) {
 				m := &send.Messages[i]
 				if m.To.StoreID == away.ID && m.Raft.Type == raft.MsgApp {
 					c.Check(m.Raft.Index <= away.LogState().Last.Index,
-						"store 1 sends no entries after a snapshot that did not arrive",
+						"store 1 doesn't send entries after a snapshot that did not arrive",
 						"%s", storetest.FormatMessage(m))
 				}
 			}
@@ -271,7 +271,7 @@ func TestReceivedSnapshotIsNotSentAgain(t *testing.T) {
 		"%d messages dropped", lost)
 	leader.MustPut("new", "1")
 	c.Tick(4)
-	c.Check(len(sent.list) == 1, "store 1 doesn't send a snapshot again that has arrived",
+	c.Check(len(sent.list) == 1, "store 1 doesn't resend a snapshot that has arrived",
 		"%d snapshots", len(sent.list))
 	waitUntilEqual(c, leader, away)
 	checkNothingLeft(c)
@@ -293,7 +293,7 @@ func TestEntriesFollowTheSnapshot(t *testing.T) {
 		c.Tick(1)
 	}
 	for _, m := range c.SentBy(leader, raft.MsgApp) {
-		c.Check(m.To.StoreID != away.ID, "store 1 sends no entries to store 3 while it sends a snapshot",
+		c.Check(m.To.StoreID != away.ID, "store 1 doesn't send entries to store 3 while sending a snapshot",
 			"%s", storetest.FormatMessage(&m))
 	}
 
@@ -311,7 +311,7 @@ func TestEntriesFollowTheSnapshot(t *testing.T) {
 		}
 	}
 	waitUntilEqual(c, leader, away)
-	c.Check(away.Get("meanwhile2") == "1", "store 3 applies the entries that were written meanwhile: meanwhile2=1",
+	c.Check(away.Get("meanwhile2") == "1", "store 3 applies the entries written in the meantime: meanwhile2=1",
 		"meanwhile2=%s", away.Get("meanwhile2"))
 	checkNothingLeft(c)
 }
@@ -327,12 +327,12 @@ func TestUnreadableSnapshotIsClosed(t *testing.T) {
 		c, leader, _ := laggingCluster(t, snapshotsAreClosed, storetest.Options{})
 		sent := recordStreams(c, leader)
 		leader.MayFail = true
-		c.Logf("from now on, %s fail in the data engine of store 1", name)
+		c.Logf("from now on, %s fail in store 1's data engine", name)
 		inject(leader.Data)
-		waitUntil(c, "store 1 can't make a snapshot and stops", func() bool { return leader.Stopped })
-		c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error of its data engine",
+		waitUntil(c, "store 1 can't take a snapshot and stops", func() bool { return leader.Stopped })
+		c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error from its data engine",
 			"%s", explain.Mismatch(leader.Err, diskErr))
-		c.Check(len(sent.list) == 0, "store 1 starts no stream", "%d streams", len(sent.list))
+		c.Check(len(sent.list) == 0, "store 1 doesn't start a stream", "%d streams", len(sent.list))
 		c.Check(leader.Data.OpenSnapshots == 0, "store 1 closes the engine snapshot",
 			"%d are open", leader.Data.OpenSnapshots)
 	}
@@ -360,8 +360,9 @@ func TestInstallingPeerSendsNoSnapshot(t *testing.T) {
 	sent := recordStreams(c, next)
 	c.Isolate() // ends the isolation
 	c.Tick(20)
-	c.Check(next.Leads() && next.View().Installing, "store 3 leads while it installs a snapshot", "%s", next)
-	c.Check(len(sent.list) == 0, "store 3 sends no snapshot during its own installation", "%d streams", len(sent.list))
+	c.Check(next.Leads() && next.View().Installing, "store 3 is the leader while installing a snapshot", "%s", next)
+	c.Check(len(sent.list) == 0, "store 3 doesn't send a snapshot during its own installation",
+		"%d streams", len(sent.list))
 
 	install.Finish()
 	waitUntilEqual(c, next, lagging)
@@ -382,7 +383,7 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 	b := new(engine.Batch)
 	replica.PutRecord(b, &rec)
 	c.Must("writing a record", s.Data.Write(b, engine.Synced))
-	c.Logf("the configuration on store 1 has learner 14, the region has no such peer")
+	c.Logf("the configuration on store 1 has learner 14, but the region has no such peer")
 	s.Restart(storetest.KeepAll)
 	leader := c.Elect(1)
 	putMany(c, leader, 20)
@@ -404,8 +405,8 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 
 	// There are more rounds than the limit allows open engine snapshots.
 	for range 3 * limit {
-		c.Logf("store 1 receives messages from learner 14, then from eight other peers, " +
-			"which replace 14 in the peer cache")
+		c.Logf("store 1 receives messages from learner 14, then from eight other peers, which evict 14 from the " +
+			"peer cache")
 		snapshotsBefore := leader.Data.Snapshots
 		// The learner rejects the leader's log back to index 5, so it needs a snapshot.
 		send(learner, raft.Message{Type: raft.MsgHeartbeatResp})
@@ -415,7 +416,7 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 		}
 		c.Run()
 		c.Tick(1)
-		c.Check(leader.Data.Snapshots > snapshotsBefore, "store 1 makes a snapshot for learner 14",
+		c.Check(leader.Data.Snapshots > snapshotsBefore, "store 1 takes a snapshot for learner 14",
 			"no engine snapshot")
 		c.Check(leader.Data.OpenSnapshots == 0, "store 1 closes the engine snapshot, because it can't send it",
 			"%d are open", leader.Data.OpenSnapshots)
@@ -447,6 +448,6 @@ func TestRemovedPeerSendsNoSnapshot(t *testing.T) {
 	c.Isolate() // ends the isolation
 	c.Tick(3)
 	c.Check(s.View().Removed, "store 2 applies its own removal", "%s", s)
-	c.Check(len(sent.list) == 0, "store 2 sends no snapshot, because its peer was removed",
+	c.Check(len(sent.list) == 0, "store 2 doesn't send a snapshot, because its peer was removed",
 		"%d streams", len(sent.list))
 }

@@ -38,7 +38,7 @@ func readsAlone(n *node, id uint64) bool {
 // has answered.
 func TestLeaseExpires(t *testing.T) {
 	c, leader := newLeaseCluster(t)
-	c.Check(readsAlone(leader, 1), "during the lease a read is served at once", "it waits")
+	c.Check(readsAlone(leader, 1), "during the lease, a read is served immediately", "it waits")
 	c.Isolate(1)
 	c.Tick(8) // LeaseTicks; the last confirmed round began one tick earlier
 	c.Check(!leader.InLease() && !readsAlone(leader, 2), "no lease 8 ticks after the last confirmed round",
@@ -74,9 +74,9 @@ func TestNoLeaseDuringTransfer(t *testing.T) {
 	c.Run()
 	transfer(leader, 3)
 	c.Check(!leader.InLease(), "no lease once the transfer begins", "InLease is true")
-	c.Check(!readsAlone(leader, 1), "the read waits for a quorum", "it was served at once")
+	c.Check(!readsAlone(leader, 1), "the read waits for a quorum", "it was served immediately")
 	c.Tick(1)
-	c.Check(!leader.InLease(), "still no lease after responses to heartbeats", "InLease is true")
+	c.Check(!leader.InLease(), "still no lease after heartbeat responses", "InLease is true")
 }
 
 // TimeoutNow may arrive after the leader has aborted the transfer. The target can then win while
@@ -103,7 +103,7 @@ func TestTimeoutNowRevokesLease(t *testing.T) {
 	c.Isolate(1) // the old leader is isolated, and the delayed TimeoutNow arrives
 	c.Node(3).Receive(late[0])
 	c.Run()
-	c.Check(!leader.InLease(), "no lease: the old leader may be deposed", "InLease is true")
+	c.Check(!leader.InLease(), "no lease: the old leader may have been deposed", "InLease is true")
 }
 
 // Another transfer doesn't restore the lease. The leader has sent TimeoutNow to the first target,
@@ -135,7 +135,7 @@ func TestNewTermHasLeaseAgain(t *testing.T) {
 	c.Check(leader.InLease(), "the new leader has a lease", "InLease is false")
 	transfer(leader, 1)
 	c.Tick(3)
-	c.Check(c.Node(1).InLease(), "node 1 has a lease when it leads again", "InLease is false")
+	c.Check(c.Node(1).InLease(), "node 1 has a lease when it is the leader again", "InLease is false")
 }
 
 // removeLeader makes the leader remove itself, and delivers all messages.
@@ -152,7 +152,7 @@ func TestRemovedLeaderTransfersLeadership(t *testing.T) {
 	term := leader.Term()
 	removeLeader(c, leader)
 	lead := c.Node(2).Lead()
-	c.Check(lead == 2 || lead == 3, "node 2 or 3 is the leader without a tick", "the leader is %d", lead)
+	c.Check(lead == 2 || lead == 3, "node 2 or 3 becomes the leader without a tick", "the leader is %d", lead)
 	leads(c, lead, term+1)
 }
 
@@ -162,7 +162,7 @@ func TestRemovedLeaderDropsProposals(t *testing.T) {
 	leader := c.Elect(1)
 	c.Drop = func(m raft.Message) bool { return m.Type == raft.MsgTimeoutNow }
 	removeLeader(c, leader)
-	c.Check(leader.Role() == raft.StateLeader, "node 1 stays the leader until another node wins",
+	c.Check(leader.Role() == raft.StateLeader, "node 1 remains the leader until another node wins",
 		"it is a %v", leader.Role())
 	dropsProposals(leader)
 	c.Tick(5)
@@ -214,12 +214,12 @@ func TestRemovedLeaderResendsTimeoutNow(t *testing.T) {
 		return sent == 1 // only the first one is lost
 	}
 	removeLeader(c, leader)
-	c.Check(sent == 1 && leader.Role() == raft.StateLeader, "one TimeoutNow, and node 1 stays the leader",
+	c.Check(sent == 1 && leader.Role() == raft.StateLeader, "one TimeoutNow, and node 1 remains the leader",
 		"%d of them, node 1 is a %v", sent, leader.Role())
 	c.Tick(12)
 	c.Check(sent >= 2, "another TimeoutNow after an election timeout", "%d in total", sent)
 	lead := c.Node(2).Lead()
-	c.Check(lead == 2 || lead == 3, "node 2 or 3 leads in the end", "node %d does", lead)
+	c.Check(lead == 2 || lead == 3, "node 2 or 3 eventually leads", "node %d does", lead)
 }
 
 // Neither a learner nor a voter that doesn't respond can be the successor.
@@ -252,11 +252,11 @@ func TestSilentSuccessorIsReplaced(t *testing.T) {
 	}
 	removeLeader(c, leader)
 	c.Check(first != raft.None, "node 1 sends TimeoutNow", "it doesn't")
-	c.Logf("node %d no longer gets or sends any message", first)
+	c.Logf("node %d no longer sends or receives messages", first)
 	c.Tick(50)
 	otherVoter := 2 + first%3 // node 2, 3 or 4, but not first
 	lead := c.Node(otherVoter).Lead()
-	c.Check(lead > 1 && lead != first, "another voter leads", "the leader is %d", lead)
+	c.Check(lead > 1 && lead != first, "another voter is the leader", "the leader is %d", lead)
 }
 
 // A removed leader sends TimeoutNow to one voter only, because two candidates would split the
@@ -274,11 +274,11 @@ func TestRemovedLeaderHasOneSuccessor(t *testing.T) {
 		return slow && m.Type == raft.MsgAppResp && m.From == 2
 	}
 	removeLeader(c, leader)
-	c.Check(len(targets) == 1 && targets[0] == 3, "one TimeoutNow, to node 3", "to the nodes %v", targets)
+	c.Check(len(targets) == 1 && targets[0] == 3, "one TimeoutNow, to node 3", "to nodes %v", targets)
 	slow = false
 	c.Tick(2)
 	c.Check(!slices.Contains(targets, 2), "none to node 2: the transfer to node 3 is in progress",
-		"to the nodes %v", targets)
+		"to nodes %v", targets)
 }
 
 // A leader that is still a voter transfers leadership only on request.

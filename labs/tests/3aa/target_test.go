@@ -27,7 +27,7 @@ func TestTimeoutNowForcesElection(t *testing.T) {
 	asked := c.SentOf(raft.MsgVote)
 	c.Check(len(asked) == 4, "four vote requests", "%d", len(asked))
 	for _, m := range asked {
-		c.Check(m.From == 4 && m.Term == term+1 && m.Force, "a vote request of node 4 in the next term, with Force",
+		c.Check(m.From == 4 && m.Term == term+1 && m.Force, "a vote request from node 4 in the next term, with Force",
 			"from %d in term %d, Force is %v", m.From, m.Term, m.Force)
 	}
 	leads(c, 4, term+1)
@@ -53,7 +53,7 @@ func TestTimeoutNowNeedsCurrentLeader(t *testing.T) {
 	}{
 		{"from the leader", 1, call, true},
 		{"from a leader of an earlier term", 1, raft.Message{Type: call.Type, From: 2, Term: 4}, false},
-		{"from another node of the term", 1, raft.Message{Type: call.Type, From: 3, Term: 5}, false},
+		{"from another node in the same term", 1, raft.Message{Type: call.Type, From: 3, Term: 5}, false},
 		{"to a learner", 4, call, false},
 	} {
 		c := bootstrap(t, obeysLeader, conf)
@@ -81,7 +81,7 @@ func TestTimeoutNowNeedsFollower(t *testing.T) {
 	n.Drain()
 	term := n.Term()
 	asked := find(n.Receive(raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: term}), raft.MsgVote)
-	c.Check(len(asked) == 0 && n.Term() == term, fmt.Sprintf("still a candidate of term %d", term),
+	c.Check(len(asked) == 0 && n.Term() == term, fmt.Sprintf("still a candidate in term %d", term),
 		"%d vote requests, term %d", len(asked), n.Term())
 
 	// Node 1 learns term 5 from a vote request, so it is a follower without a known leader.
@@ -102,7 +102,7 @@ func TestTimeoutNowNeedsVoter(t *testing.T) {
 	n := c.Start(9, disk)
 	follower(c, 9, 5)
 	n.Receive(raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 5})
-	c.Check(n.Role() == raft.StateFollower && n.Term() == 5, "node 9 follows in term 5",
+	c.Check(n.Role() == raft.StateFollower && n.Term() == 5, "node 9 is a follower in term 5",
 		"it is a %v in term %d", n.Role(), n.Term())
 	obeys(c, 1)
 }
@@ -139,8 +139,8 @@ func TestTimeoutNowWaitsForConfChange(t *testing.T) {
 		if newerLeader {
 			calls = append(calls, raft.Message{Type: raft.MsgHeartbeat, From: 3, To: 1, Term: 6})
 		}
-		c.Logf("node 1 receives a committed change and, before applying it, TimeoutNow; "+
-			"then a heartbeat of a higher term: %v",
+		c.Logf("node 1 receives a committed change and, before applying it, TimeoutNow; then a heartbeat from a "+
+			"higher term: %v",
 			newerLeader)
 
 		// Step alone applies nothing. The change is applied in Drain below.
@@ -173,7 +173,7 @@ func TestTimeoutNowExpiresWithItsTerm(t *testing.T) {
 	app := raft.Message{Type: raft.MsgApp, From: 3, Term: 6, Index: 1, LogTerm: 1, Commit: 2, Entries: []raft.Entry{e}}
 	asked := find(n.Receive(app), raft.MsgVote)
 	c.Check(len(asked) == 0 && n.Term() == 6 && n.Lead() == 3, "node 1 follows node 3, the winner of term 6",
-		"%d vote requests, term %d, follows %d", len(asked), n.Term(), n.Lead())
+		"%d vote requests, term %d, following %d", len(asked), n.Term(), n.Lead())
 	obeys(c, 1)
 }
 

@@ -26,7 +26,7 @@ func transfer(n *node, to uint64) {
 func leads(c *cluster, id, term uint64) {
 	c.T.Helper()
 	n := c.Node(id)
-	c.Check(n.Role() == raft.StateLeader && n.Term() == term, fmt.Sprintf("node %d leads term %d", id, term),
+	c.Check(n.Role() == raft.StateLeader && n.Term() == term, fmt.Sprintf("node %d is the leader of term %d", id, term),
 		"node %d is a %v in term %d", id, n.Role(), n.Term())
 }
 
@@ -202,7 +202,7 @@ func TestTransferTimesOut(t *testing.T) {
 		c.Heal()
 		c.Tick(3)
 		c.Check(leader.Role() == raft.StateLeader && leader.Status().Transferee == raft.None,
-			"no change of leadership after the transfer was aborted",
+			"no leadership change after the transfer was aborted",
 			"node 1 is a %v", leader.Role())
 	}
 }
@@ -274,7 +274,7 @@ func TestTransferToLeaderCancelsTransfer(t *testing.T) {
 	c.Run()
 	transfer(leader, 3)
 	c.Check(leader.Status().Transferee == 3, "a transfer to node 3",
-		"its target is %d (0: none)", leader.Status().Transferee)
+		"its target is %d (0 means none)", leader.Status().Transferee)
 	transfer(leader, 1)
 	leader.MustPropose("b")
 	c.Heal()
@@ -309,7 +309,7 @@ func TestTransferTargetMustBeVoter(t *testing.T) {
 func TestTransferNeedsLeader(t *testing.T) {
 	c := bootstrap(t, targets, votersUpTo(3))
 	err := c.Node(2).TransferLeader(3)
-	c.Logf("node 2, without a known leader: TransferLeader(3)")
+	c.Logf("node 2, with no known leader: TransferLeader(3)")
 	c.Check(errors.Is(err, raft.ErrNoLeader), "ErrNoLeader", "%s", explain.Mismatch(err, raft.ErrNoLeader))
 }
 

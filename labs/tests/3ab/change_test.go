@@ -88,7 +88,7 @@ func TestChangeTakesEffectWhenApplied(t *testing.T) {
 	leader.MustPropose("x")
 	leader.Drain()
 	checkConf(c, voters(1, 2, 3), 1)
-	c.Check(len(leader.Payloads()) == 0, "no entry is committed: node 1 alone is no majority",
+	c.Check(len(leader.Payloads()) == 0, "no entry is committed: node 1 alone is not a majority",
 		"applied %q", leader.Payloads())
 }
 
@@ -103,7 +103,7 @@ func TestAppliedChangeNeedsNewMajority(t *testing.T) {
 	c.Isolate(3)
 	leader.MustPropose("x")
 	c.Run()
-	c.Check(committed(leader) == before, "an unchanged commit index: 2 of 4 are no majority",
+	c.Check(committed(leader) == before, "an unchanged commit index: 2 of 4 is not a majority",
 		"committed %d, was %d", committed(leader), before)
 }
 
@@ -153,7 +153,7 @@ func TestNewLeaderWaitsForPendingChange(t *testing.T) {
 	c.Heal()
 	c.Tick(3)
 	c.Check(leader.Role() != raft.StateLeader || same(conf(leader), voters(1, 2)),
-		"the change of the earlier leader is applied",
+		"the previous leader's change is applied",
 		"%s", show(conf(leader)))
 }
 
@@ -207,7 +207,7 @@ func TestRemovalConfirmsPendingReads(t *testing.T) {
 	leader.Drain()
 	c.Check(len(leader.Reads) == 0, "the read waits for node 2", "it was served")
 	leader.Receive(raft.Message{Type: raft.MsgAppResp, From: 2, Term: leader.Term(), Index: index})
-	c.Check(len(leader.Reads) == 1, "the read is served: node 1 is the only voter", "it still waits")
+	c.Check(len(leader.Reads) == 1, "the read is served: node 1 is the only voter", "it is still waiting")
 }
 
 // A removal makes the quorum smaller, so a candidate may already have enough votes. A candidate
@@ -227,7 +227,8 @@ func TestRemovalDecidesElection(t *testing.T) {
 	_, err = n.ApplyConfChange(change(removal(1)))
 	n.Must("ApplyConfChange(remove 1)", err)
 	n.Drain()
-	n.Cluster.Check(n.Role() == raft.StateFollower, "node 1 has no vote, so it is no candidate", "it is a %v", n.Role())
+	n.Cluster.Check(n.Role() == raft.StateFollower, "node 1 has no vote, so it isn't a candidate",
+		"it is a %v", n.Role())
 	err = n.Campaign()
 	n.Cluster.Check(errors.Is(err, raft.ErrNotPromotable), "ErrNotPromotable", "%s",
 		explain.Mismatch(err, raft.ErrNotPromotable))
@@ -304,7 +305,7 @@ func TestReplaceTwoVoters(t *testing.T) {
 	leader.MustChange(add(4), add(5), removal(2), removal(3))
 	c.Tick(4)
 	checkConf(c, voters(1, 4, 5), 1, 4, 5)
-	c.Check(countLeaves(leader) == 1, "the joint configuration is left once", "%d times", countLeaves(leader))
+	c.Check(countLeaves(leader) == 1, "the leader leaves the joint configuration once", "%d times", countLeaves(leader))
 	c.Isolate(2, 3, 5)
 	leader.MustPropose("x")
 	c.Tick(1)
@@ -319,7 +320,7 @@ func TestNextLeaderLeavesJoint(t *testing.T) {
 	leader := c.Elect(2)
 	c.Tick(3)
 	checkConf(c, voters(1, 2, 4), 1, 2, 4)
-	c.Check(countLeaves(leader) == 1, "the joint configuration is left once", "%d times", countLeaves(leader))
+	c.Check(countLeaves(leader) == 1, "the leader leaves the joint configuration once", "%d times", countLeaves(leader))
 }
 
 // The leader proposes the empty change that leaves the joint configuration, and the network keeps
@@ -339,7 +340,7 @@ func TestJointIsLeftOnce(t *testing.T) {
 	c.Heal()
 	c.Tick(3)
 	checkConf(c, voters(1, 2, 4), 1, 2)
-	c.Check(countLeaves(leader) == 1, "the joint configuration is left once", "%d times", countLeaves(leader))
+	c.Check(countLeaves(leader) == 1, "the leader leaves the joint configuration once", "%d times", countLeaves(leader))
 }
 
 // An explicit joint configuration lasts until an empty change.
@@ -367,7 +368,7 @@ func TestLearner(t *testing.T) {
 	c.Isolate(2, 3)
 	leader.MustPropose("x")
 	c.Tick(1)
-	c.Check(len(leader.Payloads()) == 0, "no commit: node 1 and a learner are no majority",
+	c.Check(len(leader.Payloads()) == 0, "no commit: node 1 and a learner are not a majority",
 		"applied %q", leader.Payloads())
 	c.Check(c.Node(4).LastIndex() == leader.LastIndex(), "the learner has the log",
 		"its log ends at %d", c.Node(4).LastIndex())
@@ -403,7 +404,7 @@ func TestRemovedMemberIsSentNothing(t *testing.T) {
 		c.Check(m.From != 1 || m.To != 3, "no message to node 3", "%s", rafttest.FormatMessage(&m))
 	}
 	for _, s := range leader.Status().Progress {
-		c.Check(s.ID != 3, "progress of nodes 1 and 2", "progress of node %d", s.ID)
+		c.Check(s.ID != 3, "progress for nodes 1 and 2", "progress for node %d", s.ID)
 	}
 }
 
@@ -448,7 +449,7 @@ func TestNewMemberCountsAsActiveAtFirst(t *testing.T) {
 	c.Tick(5)
 	leader.MustChange(add(2))
 	c.Tick(8) // less than an election timeout; node 2 never responds
-	c.Check(leader.Role() == raft.StateLeader, "node 1 stays the leader while node 2 starts",
+	c.Check(leader.Role() == raft.StateLeader, "node 1 remains the leader while node 2 starts",
 		"it is a %v", leader.Role())
 }
 
@@ -460,7 +461,7 @@ func TestChangeDropsLease(t *testing.T) {
 	c.Check(leader.InLease(), "node 1 has a lease", "InLease is false")
 	_, err := leader.ApplyConfChange(change(add(4)))
 	leader.Must("ApplyConfChange(add 4)", err)
-	c.Check(!leader.InLease(), "no lease: another quorum counts now", "InLease is true")
+	c.Check(!leader.InLease(), "no lease: the quorum has changed", "InLease is true")
 }
 
 // A leader that removes itself commits the change, and then another node leads
@@ -471,12 +472,12 @@ func TestLeaderRemovesItself(t *testing.T) {
 	leader.MustChange(removal(1))
 	c.Run()
 	lead := c.Node(2).Lead()
-	c.Check(lead == 2 || lead == 3, "node 2 or 3 is the leader at once", "the leader is %d", lead)
+	c.Check(lead == 2 || lead == 3, "node 2 or 3 becomes the leader immediately", "the leader is %d", lead)
 	c.Tick(3)
 	checkConf(c, voters(2, 3), 2, 3)
 	c.Tick(40)
 	c.Check(leader.Role() == raft.StateFollower && leader.Term() <= c.Node(2).Term(),
-		"node 1 stays a follower and starts no election",
+		"node 1 remains a follower and doesn't start an election",
 		"it is a %v in term %d", leader.Role(), leader.Term())
 }
 

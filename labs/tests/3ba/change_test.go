@@ -35,9 +35,9 @@ func TestImpossibleChangesAreRefused(t *testing.T) {
 		{"removing the leader", removeNode, storetest.Peer(1, 1)},
 		{"making the leader a learner", addLearner, storetest.Peer(1, 1)},
 		{"adding the leader again", addNode, storetest.Peer(1, 1)},
-		{"removing a peer that is no member", removeNode, storetest.Peer(1, 4)},
-		{"removing a member under another id", removeNode, region.Peer{ID: 99, StoreID: 2}},
-		{"removing a member from another store", removeNode, region.Peer{ID: 12, StoreID: 3}},
+		{"removing a peer that isn't a member", removeNode, storetest.Peer(1, 4)},
+		{"removing a member with the wrong id", removeNode, region.Peer{ID: 99, StoreID: 2}},
+		{"removing a member from the wrong store", removeNode, region.Peer{ID: 12, StoreID: 3}},
 		{"a second peer on store 2", addNode, region.Peer{ID: 99, StoreID: 2}},
 		{"a second peer on store 2, as a learner", addLearner, region.Peer{ID: 99, StoreID: 2}},
 		{"a second peer on the leader's store", addNode, region.Peer{ID: 99, StoreID: 1}},
@@ -98,10 +98,10 @@ func TestChangesReachAllReplicas(t *testing.T) {
 				v.Region.Epoch, members(v.Region))
 			c.Check(v.Peer == p, fmt.Sprintf("store %d has peer %v", s.ID, p), "%v", v.Peer)
 			c.Check(rec.Region.Epoch == epoch && members(rec.Region) == tt.members && rec.Peer == p,
-				fmt.Sprintf("the record of store %d has epoch %v, the same members and peer %v", s.ID, epoch, p), "%+v",
+				fmt.Sprintf("the record on store %d has epoch %v, the same members and peer %v", s.ID, epoch, p), "%+v",
 				rec)
 			c.Check(slices.Equal(rec.ConfState.Voters, tt.voters) && slices.Equal(rec.ConfState.Learners, tt.learners),
-				fmt.Sprintf("the record of store %d has voters %v and learners %v", s.ID, tt.voters, tt.learners),
+				fmt.Sprintf("the record on store %d has voters %v and learners %v", s.ID, tt.voters, tt.learners),
 				"%+v", rec.ConfState)
 			c.Check(s.Get("k") == "v", fmt.Sprintf("store %d has the data", s.ID), "k=%s", s.Get("k"))
 		}
@@ -126,7 +126,7 @@ func TestPublishedRegionNeverChanges(t *testing.T) {
 		want := slices.Clone(before.Peers)
 		change(leader, tt.kind, tt.peer)
 		c.Check(slices.Equal(before.Peers, want),
-			fmt.Sprintf("the region that was published earlier still has peers %v", want),
+			fmt.Sprintf("the previously published region still has peers %v", want),
 			"%v", before.Peers)
 	}
 }
@@ -154,7 +154,7 @@ func TestChangeAndPositionAreOneBatch(t *testing.T) {
 				"it has applied %d, and its record has epoch %v", applied, record(s).Region.Epoch)
 			hasLearner := slices.Equal(record(s).ConfState.Learners, []uint64{14})
 			c.Check(hasLearner == changeRecorded,
-				"region and configuration are recorded together",
+				"the region and the configuration are recorded together",
 				"%+v", record(s))
 		}
 		check()
@@ -174,7 +174,7 @@ func changeEntry(s *storetest.Store) raft.Entry {
 			return entries[i]
 		}
 	}
-	s.Cluster.Fail(fmt.Sprintf("the log of store %d has a membership change", s.ID), "it has none")
+	s.Cluster.Fail(fmt.Sprintf("store %d's log has a membership change", s.ID), "it has none")
 	return raft.Entry{}
 }
 
@@ -245,7 +245,7 @@ func TestChangeOfAnotherVersionIsApplied(t *testing.T) {
 	c.Logf("entry 7 adds peer 14. It was proposed at epoch 1/2")
 	deliverEntries(c, s, add)
 	got := s.View().Region
-	c.Check(got.Epoch.ConfVer == 2 && len(got.Peers) == 4, "region 1, at epoch 1/1, gets peer 14",
+	c.Check(got.Epoch.ConfVer == 2 && len(got.Peers) == 4, "region 1, at epoch 1/1, adds peer 14",
 		"epoch %v, members %s", got.Epoch, members(got))
 }
 
@@ -275,7 +275,7 @@ func TestCorruptChangeStopsStore(t *testing.T) {
 	c := newCluster(t, sameEverywhere, storetest.Options{})
 	c.Network = storetest.DropAll
 	s := c.Store(2)
-	c.Logf("the log of store 2 has a membership change with a flipped bit")
+	c.Logf("store 2's log has a membership change with a flipped bit")
 	data[len(data)-6] ^= 1 // a bit in the change's Context, which is the end of the data
 	var b raftlog.Batch
 	b.Append(1, []raft.Entry{{Index: 6, Term: 6}, {Index: 7, Term: 6, Type: raft.EntryConfChange, Data: data}})

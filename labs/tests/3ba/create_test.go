@@ -37,7 +37,7 @@ func TestNewPeerGetsTheData(t *testing.T) {
 		c.Tick(3)
 		leader.MustPut("k", "v")
 		c.Tick(2)
-		c.Check(s.Get("k") == "v", "store 4 applies later entries, also after a restart", "k=%s", s.Get("k"))
+		c.Check(s.Get("k") == "v", "store 4 applies later entries, even after a restart", "k=%s", s.Get("k"))
 	}
 }
 
@@ -45,9 +45,9 @@ func TestMessagesForOtherStoresAreRefused(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{})
 	c.Network = storetest.DropAll
 	s := c.Store(3)
-	mustBe(c, accepted, deliver(s, heartbeat(storetest.Peer(1, 3), firstEpoch)), "a message for the peer of store 3")
+	mustBe(c, accepted, deliver(s, heartbeat(storetest.Peer(1, 3), firstEpoch)), "a message for the peer on store 3")
 	mustBe(c, replica.OtherStore, deliver(s, heartbeat(storetest.Peer(1, 2), firstEpoch)),
-		"a message for a peer of store 2")
+		"a message for a peer on store 2")
 	mustBe(c, replica.OtherStore, deliver(s, heartbeat(region.Peer{ID: 13, StoreID: 2}, firstEpoch)),
 		"a message for store 2")
 }
@@ -88,11 +88,11 @@ func TestOnlyLeadersAndCandidatesCreatePeers(t *testing.T) {
 		m := heartbeat(storetest.Peer(1, 4), nextEpoch)
 		m.RegionID, m.Raft.Type = 50+uint64(i), tt.kind
 		wantPeers := s.Core.Stats().Peers
-		mustBe(c, tt.want, deliver(s, m), fmt.Sprintf("%v of a region that store 4 doesn't have", tt.kind))
+		mustBe(c, tt.want, deliver(s, m), fmt.Sprintf("%v for a region that store 4 doesn't have", tt.kind))
 		if tt.want == accepted {
 			wantPeers++
 		}
-		c.Check(s.Core.Stats().Peers == wantPeers, fmt.Sprintf("store 4 has %d peers then", wantPeers), "%d",
+		c.Check(s.Core.Stats().Peers == wantPeers, fmt.Sprintf("store 4 then has %d peers", wantPeers), "%d",
 			s.Core.Stats().Peers)
 	}
 }
@@ -126,7 +126,7 @@ func TestNewPeersAreBounded(t *testing.T) {
 			if i >= tt.more {
 				want = replica.TooMany
 			}
-			mustBe(c, want, deliver(s, m), fmt.Sprintf("the first message of region %d", m.RegionID))
+			mustBe(c, want, deliver(s, m), fmt.Sprintf("the first message for region %d", m.RegionID))
 		}
 		c.Check(s.Core.Stats().Peers == 1+tt.more, fmt.Sprintf("store 3 has %d peers", 1+tt.more), "%d",
 			s.Core.Stats().Peers)
@@ -143,8 +143,8 @@ func TestPeerIsNotCreatedWhereAnotherRegionIs(t *testing.T) {
 	m := heartbeat(storetest.Peer(1, 3), nextEpoch)
 	m.RegionID = 50
 	m.Range = &region.Range{Start: []byte("x")}
-	mustBe(c, replica.SplitPending, deliver(s, m), "a message of region 50, whose keys region 2 has here,")
-	c.Check(s.Core.Stats().Peers == 2, "store 3 has the peers of regions 1 and 2 only", "%d peers",
+	mustBe(c, replica.SplitPending, deliver(s, m), "a message for region 50, whose keys belong to region 2 here,")
+	c.Check(s.Core.Stats().Peers == 2, "store 3 has peers only for regions 1 and 2", "%d peers",
 		s.Core.Stats().Peers)
 }
 
@@ -183,12 +183,13 @@ func TestPeerIsNotCreatedWhereDeletionIsNotDurable(t *testing.T) {
 	m := heartbeat(storetest.Peer(1, 3), nextEpoch)
 	m.RegionID = 50
 	m.Range = &region.Range{Start: []byte("x")}
-	mustBe(c, replica.SplitPending, deliver(s, m), "a message of region 50, while a crash may restore region 1,")
+	mustBe(c, replica.SplitPending, deliver(s, m), "a message for region 50, while a crash could still restore "+
+		"region 1,")
 	for _, j := range s.Jobs {
 		j.Finish()
 	}
 	c.Run()
-	mustBe(c, accepted, deliver(s, m), "the same message, when the deletion is durable,")
+	mustBe(c, accepted, deliver(s, m), "the same message, once the deletion is durable,")
 }
 
 // A store has one log for each region. So it creates a new peer only after it has removed the
@@ -202,11 +203,12 @@ func TestNewPeerWaitsUntilOldLogIsRemoved(t *testing.T) {
 	c.Tick(destroyTicks)
 	c.Network = storetest.DropAll
 	forNewPeer := heartbeat(region.Peer{ID: 99, StoreID: 3}, nextEpoch)
-	mustBe(c, replica.StalePeer, deliver(s, forNewPeer), "a message for peer 99, while store 3 has the log of peer 13,")
+	mustBe(c, replica.StalePeer, deliver(s, forNewPeer), "a message for peer 99, while store 3 still has peer "+
+		"13's log,")
 	for _, j := range s.Jobs {
 		j.Finish()
 	}
 	c.Run()
-	c.Check(len(logs(s)) == 0, "the log of peer 13 is removed", "logs of regions %v", logs(s))
-	mustBe(c, accepted, deliver(s, forNewPeer), "a message for peer 99, when the old log is removed,")
+	c.Check(len(logs(s)) == 0, "peer 13's log is removed", "logs of regions %v", logs(s))
+	mustBe(c, accepted, deliver(s, forNewPeer), "a message for peer 99, once the old log is removed,")
 }

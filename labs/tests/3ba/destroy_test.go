@@ -37,7 +37,7 @@ func TestRemovedPeerStillVotes(t *testing.T) {
 	c.Tick(2)
 	c.Check(removed.View().Removed, "store 4 knows that its peer was removed", "%s", removed)
 	for _, s := range []*storetest.Store{c.Store(2), c.Store(3)} {
-		c.Check(len(s.View().Region.Peers) == 4, "stores 2 and 3 still have a region of four peers", "%s", s)
+		c.Check(len(s.View().Region.Peers) == 4, "stores 2 and 3 still have a region with four peers", "%s", s)
 	}
 
 	leader.Crash(storetest.LoseUnsynced)
@@ -87,21 +87,21 @@ func TestDestroyedPeerLeavesNothing(t *testing.T) {
 		c.Tick(destroyTicks)
 
 		c.Check(s.Pairs() == tt.data,
-			fmt.Sprintf("store 3 has %q after the removal from regions %v", tt.data, tt.remove), "%q", s.Pairs())
+			fmt.Sprintf("store 3 has %q after its removal from regions %v", tt.data, tt.remove), "%q", s.Pairs())
 		keptLogs := slices.Sorted(slices.Values(logs(s)))
 		c.Check(slices.Equal(keptLogs, tt.logs),
 			fmt.Sprintf("store 3 has the logs of regions %v", tt.logs), "%v", logs(s))
 		for _, id := range tt.remove {
-			c.Check(s.Applied(id).Index == 0, fmt.Sprintf("store 3 has no applied position of region %d", id), "%d",
+			c.Check(s.Applied(id).Index == 0, fmt.Sprintf("store 3 has no applied position for region %d", id), "%d",
 				s.Applied(id).Index)
 			c.Check(record(s, id).Tombstone && record(s, id).Peer == storetest.Peer(id, 3),
-				fmt.Sprintf("the record of region %d is a tombstone of its peer", id), "%+v", record(s, id))
+				fmt.Sprintf("region %d's record is a tombstone for its peer", id), "%+v", record(s, id))
 			last, kept := leader.View(id).Region, record(s, id).Region
 			c.Check(kept.Epoch == last.Epoch && kept.Range.Equal(last.Range) && members(kept) == members(last),
 				fmt.Sprintf("the tombstone keeps the region %+v", last), "%+v", kept)
 			c.Check(s.View(id).Removed, "the last view says that the peer was removed", "%+v", s.View(id))
 		}
-		c.Check(leader.Pairs() == "default: a=1 b=1 c=1", "the leader keeps all data", "%s", leader.Pairs())
+		c.Check(leader.Pairs() == "default: a=1 b=1 c=1", "the leader keeps all its data", "%s", leader.Pairs())
 
 		s.Restart(storetest.LoseUnsynced)
 		c.Tick(1)
@@ -125,13 +125,14 @@ func TestPeerWithoutDataDeletesNothing(t *testing.T) {
 	m := heartbeat(region.Peer{ID: 51, StoreID: 3}, firstEpoch)
 	m.RegionID = 50
 	m.Range = &region.Range{Start: []byte("b")}
-	mustBe(c, accepted, deliver(s, m), "the first message of region 50")
+	mustBe(c, accepted, deliver(s, m), "the first message for region 50")
 	m.To.ID, m.Raft.To = 52, 52
 	m.Epoch.ConfVer += 2 // a removal and an addition
-	mustBe(c, replica.StalePeer, deliver(s, m), "a message for the next peer of region 50, while peer 51 is destroyed,")
+	mustBe(c, replica.StalePeer, deliver(s, m), "a message for the next peer of region 50, while peer 51 is being "+
+		"destroyed,")
 	c.Tick(2)
 	mustBe(c, accepted, deliver(s, m), "the same message, a little later,")
-	c.Check(s.Get("a") == "1", "store 3 keeps the data of region 1: a=1", "a=%s", s.Get("a"))
+	c.Check(s.Get("a") == "1", "store 3 keeps region 1's data: a=1", "a=%s", s.Get("a"))
 }
 
 // Store 3 crashes before each of its effects in turn. Afterwards its peer is either intact or
@@ -171,10 +172,10 @@ func TestLogIsRemovedAfterDeletionIsDurable(t *testing.T) {
 	c.Tick(destroyTicks)
 	c.Check(s.Pairs() == "" && len(s.Jobs) == 1, "store 3 deletes the data and starts a sync",
 		"data %q, %d jobs", s.Pairs(), len(s.Jobs))
-	c.Check(len(logs(s)) == 2, "the log stays until the sync ends", "logs of regions %v", logs(s))
+	c.Check(len(logs(s)) == 2, "the log is kept until the sync completes", "logs of regions %v", logs(s))
 	s.Jobs[0].Finish()
 	c.Run()
-	c.Check(slices.Equal(logs(s), []uint64{2}), "then the log of region 1 is removed, and only that",
+	c.Check(slices.Equal(logs(s), []uint64{2}), "then only region 1's log is removed",
 		"logs of regions %v", logs(s))
 }
 
@@ -194,12 +195,12 @@ func TestEarlierSyncDoesNotCoverDeletion(t *testing.T) {
 	c.Tick(destroyTicks)
 	// The first round ends the earlier sync, and the second round ends the sync of the deletion.
 	for range 2 {
-		c.Check(len(logs(s)) == 1 && len(s.Jobs) == 1, "the log stays until a later sync ends",
+		c.Check(len(logs(s)) == 1 && len(s.Jobs) == 1, "the log is kept until a later sync completes",
 			"logs of regions %v, %d jobs", logs(s), len(s.Jobs))
 		s.Jobs[0].Finish()
 		c.Run()
 	}
-	c.Check(len(logs(s)) == 0, "after the second sync the log is removed", "logs of regions %v", logs(s))
+	c.Check(len(logs(s)) == 0, "the log is removed after the second sync", "logs of regions %v", logs(s))
 }
 
 // An isolated leader has a pending write and a pending read. The next leader removes the old
@@ -236,7 +237,7 @@ func TestLeaseEndsBeforeDataIsDeleted(t *testing.T) {
 	current := leader.View().Region
 	current.Epoch.ConfVer++
 	current.Peers = current.Peers[1:] // without the leader's peer
-	c.Logf("the scheduler says that region 1 has epoch %v and the members %s", current.Epoch, members(current))
+	c.Logf("the scheduler says that region 1 has epoch %v and members %s", current.Epoch, members(current))
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		w, ok := e.(store.WriteData)
 		if s != leader || !ok {
@@ -264,7 +265,7 @@ func TestInstallationEndsBeforePeerIsDestroyed(t *testing.T) {
 	s.HoldJobs = simstore.Is[store.Install]
 	change(leader, addNode, storetest.Peer(1, 4))
 	c.Tick(3)
-	c.Check(len(s.Jobs) == 1, "store 4 installs a snapshot", "%d jobs", len(s.Jobs))
+	c.Check(len(s.Jobs) == 1, "store 4 is installing a snapshot", "%d jobs", len(s.Jobs))
 	install := s.Jobs[0]
 	install.Step()
 
@@ -272,14 +273,14 @@ func TestInstallationEndsBeforePeerIsDestroyed(t *testing.T) {
 	change(leader, removeNode, storetest.Peer(1, 4))
 	s.Deliver(store.CurrentRegion{Region: leader.View().Region})
 	c.Tick(2)
-	c.Check(s.Core.Stats().Peers == 1, "store 4 keeps its peer until the installation ends", "%s", s)
+	c.Check(s.Core.Stats().Peers == 1, "store 4 keeps its peer until the installation completes", "%s", s)
 
 	install.Finish()
 	c.Tick(2)
 	c.Check(s.Core.Stats().Peers == 0 && s.Pairs() == "" && len(logs(s)) == 0, "then nothing is left of the peer",
 		"%s, data %q, logs of regions %v",
 		s, s.Pairs(), logs(s))
-	c.Check(len(s.SnapshotFiles()) == 0, "the snapshot's file is deleted", "%v", s.SnapshotFiles())
+	c.Check(len(s.SnapshotFiles()) == 0, "the snapshot file is deleted", "%v", s.SnapshotFiles())
 }
 
 // A snapshot arrives in the same turn of the store's loop in which the receiving peer is destroyed.
@@ -297,7 +298,7 @@ func TestReceivedSnapshotIsDeletedWithItsPeer(t *testing.T) {
 	s.Deliver(store.CurrentRegion{Region: leader.View().Region})
 	c.Run()
 	c.Check(s.Core.Stats().Peers == 0 && len(s.SnapshotFiles()) == 0,
-		"store 4 has neither the peer nor the file of the snapshot",
+		"store 4 has neither the peer nor the snapshot file",
 		"%d peers, files %v", s.Core.Stats().Peers, s.SnapshotFiles())
 }
 
@@ -311,5 +312,5 @@ func TestDestroyedPeerDeletesAllColumnFamilies(t *testing.T) {
 	c.MustSucceed(leader.Write(b))
 	change(leader, removeNode, storetest.Peer(1, 3))
 	c.Tick(destroyTicks)
-	c.Check(s.Pairs() == "", "store 3 has no pair in any column family", "%s", s.Pairs())
+	c.Check(s.Pairs() == "", "store 3 has no pairs in any column family", "%s", s.Pairs())
 }

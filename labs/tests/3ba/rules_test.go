@@ -96,7 +96,7 @@ func record(s *storetest.Store, regionID ...uint64) replica.Record {
 	s.Cluster.Must("taking a snapshot of the data", err)
 	defer snap.Close()
 	rec, _, err := replica.ReadRecord(snap, id)
-	s.Cluster.Must(fmt.Sprintf("reading the record of region %d on store %d", id, s.ID), err)
+	s.Cluster.Must(fmt.Sprintf("reading region %d's record on store %d", id, s.ID), err)
 	return rec
 }
 
@@ -104,7 +104,7 @@ func record(s *storetest.Store, regionID ...uint64) replica.Record {
 func logs(s *storetest.Store) []uint64 {
 	s.Cluster.T.Helper()
 	ids, err := s.Log.Regions()
-	s.Cluster.Must("listing the regions of the log", err)
+	s.Cluster.Must("listing the regions in the log", err)
 	return ids
 }
 
@@ -130,7 +130,7 @@ const accepted = replica.NumReasons
 func deliver(s *storetest.Store, m replica.Message) replica.Reason {
 	s.Cluster.T.Helper()
 	before := s.Core.Stats().Refused
-	s.Cluster.Logf("%s, for peer %v with the epoch %v", storetest.FormatMessage(&m), m.To, m.Epoch)
+	s.Cluster.Logf("%s, for peer %v with epoch %v", storetest.FormatMessage(&m), m.To, m.Epoch)
 	s.Deliver(store.Receive{Message: &m})
 	s.Cluster.Run()
 	for reason, count := range s.Core.Stats().Refused {

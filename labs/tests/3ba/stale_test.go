@@ -50,7 +50,7 @@ func TestOnlyProofReplacesPeer(t *testing.T) {
 		{"a message for a newer peer, with a later ConfVer,", 99, nextEpoch, raft.MsgHeartbeat, true},
 		{"a vote request for a newer peer, with a later ConfVer,", 99, nextEpoch, raft.MsgVote, true},
 		{"a message for a newer peer, with the same ConfVer,", 99, firstEpoch, raft.MsgHeartbeat, false},
-		{"a message for a newer peer, with a later Version only,", 99, region.Epoch{ConfVer: 1, Version: 2},
+		{"a message for a newer peer, with only a later Version,", 99, region.Epoch{ConfVer: 1, Version: 2},
 			raft.MsgHeartbeat, false},
 		{"a message for an older peer, with a later ConfVer,", 3, nextEpoch, raft.MsgHeartbeat, false},
 		{"a response for a newer peer, with a later ConfVer,", 99, nextEpoch, raft.MsgAppResp, false},
@@ -90,7 +90,7 @@ func TestRemovedOrEmptyPeerIsReplacedAtOnce(t *testing.T) {
 		if s == empty {
 			m.Epoch.ConfVer += 2 // a removal and an addition
 		}
-		mustBe(c, replica.StalePeer, deliver(s, m), "a message for peer 99, while the old peer is destroyed,")
+		mustBe(c, replica.StalePeer, deliver(s, m), "a message for peer 99, while the old peer is being destroyed,")
 		c.Tick(2)
 		mustBe(c, accepted, deliver(s, m), "the same message, a little later,")
 	}
@@ -139,7 +139,7 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 			s.Deliver(store.CurrentRegion{Region: r})
 			c.Tick(1)
 			c.Check(s.Core.Stats().Peers == 1,
-				"a state of the region from before the removal proves nothing: epoch "+r.Epoch.String(), "%s", s)
+				"a region state from before the removal proves nothing: epoch "+r.Epoch.String(), "%s", s)
 		}
 
 		s.Deliver(store.CurrentRegion{Region: leader.View().Region})
@@ -157,7 +157,7 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 	change(leader, addLearner, region.Peer{ID: 99, StoreID: 3})
 	s.Deliver(store.CurrentRegion{Region: leader.View().Region})
 	c.Tick(1)
-	c.Check(s.Core.Stats().Peers == 0, "a state with peer 99 on store 3 proves the removal of peer 13", "%s", s)
+	c.Check(s.Core.Stats().Peers == 0, "a state with peer 99 on store 3 proves that peer 13 was removed", "%s", s)
 }
 
 // Only a state with a later ConfVer and without the peer proves a removal. After any other state
@@ -179,9 +179,9 @@ func TestMemberIsNotDestroyed(t *testing.T) {
 		current region.Region
 	}{
 		{"a newer state with the peer", withPeer},
-		{"a state without the peer, of an earlier ConfVer", withoutPeer(region.Epoch{ConfVer: 0, Version: 1})},
-		{"a state without the peer, of the same ConfVer", withoutPeer(firstEpoch)},
-		{"a state without the peer, of an earlier ConfVer and a later Version",
+		{"a state without the peer, at an earlier ConfVer", withoutPeer(region.Epoch{ConfVer: 0, Version: 1})},
+		{"a state without the peer, at the same ConfVer", withoutPeer(firstEpoch)},
+		{"a state without the peer, at an earlier ConfVer and a later Version",
 			withoutPeer(region.Epoch{ConfVer: 0, Version: 9})},
 	} {
 		c.Logf("store 3 learns %s", tt.name)

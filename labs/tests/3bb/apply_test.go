@@ -68,10 +68,10 @@ func TestRegionsCoverTheOldRange(t *testing.T) {
 			"region 2 keeps everything but its end and Version",
 			"%+v", got[0])
 		check(slices.Equal(old.Peers, peers) && old.Epoch.Version == 5 && string(old.Range.End) == tt.end,
-			"the argument stays as it is", "%+v", old)
+			"the argument is unchanged", "%+v", old)
 		for _, r := range got[1:] {
 			want := []region.Peer{{ID: 10*r.ID + 3, StoreID: 3}, {ID: 10*r.ID + 1, StoreID: 1}}
-			check(slices.Equal(r.Peers, want), fmt.Sprintf("region %d has the peers %v", r.ID, want), "%v", r.Peers)
+			check(slices.Equal(r.Peers, want), fmt.Sprintf("region %d has peers %v", r.ID, want), "%v", r.Peers)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func TestSplitCostsOneEntryAndNoData(t *testing.T) {
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if w, ok := e.(store.WriteData); ok {
 			for op := range w.Batch.Ops() {
-				c.Check(op.CF == engine.Meta, fmt.Sprintf("store %d writes records only", s.ID), "it writes %s",
+				c.Check(op.CF == engine.Meta, fmt.Sprintf("store %d writes only records", s.ID), "it writes %s",
 					storetest.FormatBatch(w.Batch))
 			}
 		}
@@ -122,9 +122,10 @@ func TestSplitCostsOneEntryAndNoData(t *testing.T) {
 	split(leader, 1, "g", "p")
 	for _, s := range c.Stores {
 		c.Check(s.LogState().Last.Index == last+1,
-			fmt.Sprintf("store %d has one more entry in the log of region 1", s.ID), "%d more",
+			fmt.Sprintf("store %d has one more entry in region 1's log", s.ID), "%d more",
 			s.LogState().Last.Index-last)
-		c.Check(s.Core.Stats().SnapshotsTaken == 0, fmt.Sprintf("store %d needs no snapshot", s.ID), "%d snapshots",
+		c.Check(s.Core.Stats().SnapshotsTaken == 0, fmt.Sprintf("store %d doesn't need a snapshot",
+			s.ID), "%d snapshots",
 			s.Core.Stats().SnapshotsTaken)
 	}
 }
@@ -146,7 +147,7 @@ func TestCrashLeavesWholeSplitOrNothing(t *testing.T) {
 		afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
 			got := recorded(s)
 			c.Check(got == before || got == after,
-				"after the crash the disk has all of the split or nothing", "regions %s", got)
+				"after the crash, the disk has all of the split or none of it", "regions %s", got)
 			c.Tick(60)
 			want := after
 			if s.ID == 1 && recorded(c.Store(2)) == before {
@@ -266,7 +267,7 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 			"it lasts until %v", leader.View().LeaseUntil)
 	}
 	c.Tick(3) // heartbeats are answered, so raft has a lease
-	c.Check(sent && !request.Answered(), "the split is sent, and not committed", "sent: %t, %s", sent, request)
+	c.Check(sent && !request.Answered(), "the split is sent but not committed", "sent: %t, %s", sent, request)
 
 	c.Heal()
 	c.Tick(10)
@@ -295,16 +296,16 @@ func TestNewPeersKeepTheirRoles(t *testing.T) {
 		c.Check(rec.Peer == storetest.Peer(2, s.ID),
 			fmt.Sprintf("store %d has peer %v of region 2", s.ID, storetest.Peer(2, s.ID)), "%v", rec.Peer)
 		c.Check(hasRoles(rec, []uint64{21, 23}, []uint64{22, 24}),
-			fmt.Sprintf("region 2 has the voters 21 and 23 and the learners 22 and 24 on store %d", s.ID),
+			fmt.Sprintf("region 2 has voters 21 and 23 and learners 22 and 24 on store %d", s.ID),
 			"%+v", rec.ConfState)
 		rec = record(s, 1)
 		c.Check(hasRoles(rec, []uint64{11, 13}, []uint64{12, 14}),
-			fmt.Sprintf("region 1 keeps the voters 11 and 13 and the learners 12 and 14 on store %d", s.ID),
+			fmt.Sprintf("region 1 keeps voters 11 and 13 and learners 12 and 14 on store %d", s.ID),
 			"%+v", rec.ConfState)
 	}
 	leader.MustPut("i", "1")
 	c.Tick(2)
-	c.Check(c.Store(4).Get("i") == "1", "the learner of region 2 on store 4 gets i=1", "i=%s", c.Store(4).Get("i"))
+	c.Check(c.Store(4).Get("i") == "1", "region 2's learner on store 4 receives i=1", "i=%s", c.Store(4).Get("i"))
 
 	splitJointRegion(t)
 }
@@ -337,7 +338,7 @@ func splitJointRegion(t *testing.T) {
 		Voters: []uint64{21, 22, 24}, VotersOutgoing: []uint64{21, 22, 23}, LearnersNext: []uint64{23}, AutoLeave: true,
 	})
 	got := fmt.Sprintf("%+v", first.ConfState)
-	c.Check(got == want, "region 2 begins in the joint configuration "+want, "%s", got)
+	c.Check(got == want, "region 2 starts in the joint configuration "+want, "%s", got)
 }
 
 // Store 3 applies the removal of its peer and then a split. That can happen if the leader sends
@@ -350,19 +351,19 @@ func TestRemovedPeerGetsNoNewRegion(t *testing.T) {
 	putKeys(leader, "a", "ah", "aq", "b")
 	c.Tick(1)
 	c.Network = storetest.DropAll
-	c.Logf("the next entries of region 1 remove peer 13 and split the region at ag and ap")
+	c.Logf("the next entries in region 1 remove peer 13 and split the region at ag and ap")
 	afterRemoval := region.Epoch{ConfVer: 2, Version: 1}
 	entry := splitEntry(c, afterRemoval, newRegion(8, "ag", 81, 82), newRegion(9, "ap", 91, 92))
 	appendTo(s, removal, entry)
-	c.Check(s.Core.Stats().Peers == 2 && len(s.Views) == 2, "store 3 has no peer of a new region", "%s", s)
+	c.Check(s.Core.Stats().Peers == 2 && len(s.Views) == 2, "store 3 has no peers for the new regions", "%s", s)
 	c.Check(s.Pairs() == "default: a=1 b=1",
-		"store 3 deletes the data of the new regions, and no other", "it has %s", s.Pairs())
+		"store 3 deletes the new regions' data and nothing else", "it has %s", s.Pairs())
 	c.Check(recorded(s) == `1 ["", "ag"), 2 ["b", end)`,
 		`store 3 records the regions 1 ["", "ag") and 2 ["b", end)`, "%s", recorded(s))
 	s.Restart(storetest.KeepAll)
 	c.Tick(60)
 	c.Check(s.Core.Stats().Peers == 1 && s.Pairs() == "default: b=1",
-		"in the end, store 3 has nothing but region 2", "%s, data %s", s, s.Pairs())
+		"eventually, store 3 has only region 2", "%s, data %s", s, s.Pairs())
 }
 
 // removalOf returns the log entry by which the leader of region 1 removes a peer, at epoch 1/1.

@@ -52,12 +52,12 @@ func TestLogIsDurableBeforeRecord(t *testing.T) {
 		}
 	}
 	c.MustSucceed(leader.Split(1, "g"))
-	c.Check(!s.Running(), "store 2 writes the record of region 2, and crashes", "%s", s)
+	c.Check(!s.Running(), "store 2 writes region 2's record and crashes", "%s", s)
 	c.After = nil
 	s.Start()
 	state := s.LogState(2)
 	c.Check(state.Truncated == replica.InitialPosition && state.Hard.Commit == replica.InitialPosition.Index,
-		"the log of region 2 starts after 5/5, which is committed", "it starts after %s, and %d is committed",
+		"region 2's log starts after 5/5, which is committed", "it starts after %s, and %d is committed",
 		storetest.FormatPosition(state.Truncated), state.Hard.Commit)
 	c.Tick(5)
 	mustHave(s, `1 ["", "g"), 2 ["g", end)`)
@@ -108,13 +108,13 @@ func TestNewRegionKeepsItsVoteWhenDataIsLost(t *testing.T) {
 	split(leader, 1, "g")
 	before := s.LogState(2)
 	c.Check(before.Hard.Vote == 21 && before.Last == replica.InitialPosition,
-		"store 3 has voted for peer 21, and has no entry of region 2",
+		"store 3 has voted for peer 21 and has no entries for region 2",
 		"%s, the log ends at %s", storetest.FormatHard(before.Hard), storetest.FormatPosition(before.Last))
 	s.LoseData()
 	c.Run()
 	after := s.LogState(2).Hard
 	c.Check(after.Term == before.Hard.Term && after.Vote == 21,
-		"store 3 applies the split again, and still has its vote",
+		"store 3 applies the split again and still has its vote",
 		"%s", storetest.FormatHard(after))
 }
 
@@ -199,7 +199,7 @@ func splitBehind(leader, s *storetest.Store) {
 	}
 	c.MustSucceed(request)
 	c.Check(published(s) == `1 ["", end)`,
-		fmt.Sprintf("store %d has the entry, and doesn't know that it is committed", s.ID), "%s", published(s))
+		fmt.Sprintf("store %d has the entry but doesn't know that it is committed", s.ID), "%s", published(s))
 	c.Network = network
 }
 
@@ -244,7 +244,7 @@ func TestPeerRemovedBeforeSplitDoesNotReturn(t *testing.T) {
 		s.HoldJobs = simstore.Is[store.SyncData]
 		c.Run()
 		c.Check(s.Core.Stats().Peers == 1,
-			"store 4 has destroyed the peers 24 and 99 of region 2, and has one of region 1", "%d peers",
+			"store 4 has destroyed peers 24 and 99 of region 2 and has one peer of region 1", "%d peers",
 			s.Core.Stats().Peers)
 
 		if sameTurn {
@@ -277,7 +277,7 @@ func TestSplitIntoExistingRegionStopsStore(t *testing.T) {
 	c.Tick(1)
 	c.Network = storetest.DropAll
 	s.MayFail = true
-	c.Logf("the log of region 1 has a split into region 2, which exists")
+	c.Logf("region 1's log has a split into region 2, which already exists")
 	appendTo(s, splitEntry(c, firstEpoch, command.NewRegion{ID: 2, Start: []byte("ag"), PeerIDs: []uint64{91, 92, 93}}))
 	c.Check(s.Stopped && errors.Is(s.Err, store.ErrCorrupt), "store 2 stops with store.ErrCorrupt",
 		"stopped: %t, error: %v", s.Stopped, s.Err)
@@ -334,7 +334,7 @@ func TestEarlyVoteRequestsAreAnswered(t *testing.T) {
 	c.Heal()
 	c.DeliverHeld()
 	c.Run()
-	c.Check(c.Store(1).Leads(2), "when the others have applied the split, region 2 has a leader without a tick",
+	c.Check(c.Store(1).Leads(2), "once the others have applied the split, region 2 has a leader without a tick",
 		"%s", c)
 
 	c = withLateFollowers(t)
@@ -357,7 +357,7 @@ func TestEarlyVoteRequestsAreAnswered(t *testing.T) {
 	c.Heal()
 	c.DeliverHeld()
 	c.Run()
-	c.Check(c.Store(1).Leads(2), "when store 3 has applied the split too, region 2 has a leader without a tick",
+	c.Check(c.Store(1).Leads(2), "once store 3 has applied the split too, region 2 has a leader without a tick",
 		"%s", c)
 }
 
@@ -384,7 +384,7 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 		{"after 100 requests for other regions", many(100, raft.MsgVote), nil, true},
 		{"before 15 requests for other regions", nil, many(15, raft.MsgVote), true},
 		{"before 16 requests for other regions", nil, many(16, raft.MsgVote), false},
-		{"before 100 heartbeats of other regions", nil, many(100, raft.MsgHeartbeat), true},
+		{"before 100 heartbeats for other regions", nil, many(100, raft.MsgHeartbeat), true},
 	} {
 		c := newCluster(t, leadsAtOnce, storetest.Options{})
 		leader, s := c.Elect(1), c.Store(3)
@@ -401,14 +401,14 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 			return storetest.Deliver
 		}
 		c.MustSucceed(leader.Split(1, "g"))
-		c.Logf("store 3 gets a vote request for region 2 %s", tt.name)
+		c.Logf("store 3 receives a vote request for region 2 %s", tt.name)
 		for _, list := range [][]replica.Message{tt.before, {request}, tt.after} {
 			for _, m := range list {
 				c.Deliver(m)
 			}
 		}
 		c.Run()
-		c.Check(len(answers(s)) == 0 && s.Core.Stats().Peers == 1, "store 3 can't answer before the split", "%s", s)
+		c.Check(len(answers(s)) == 0 && s.Core.Stats().Peers == 1, "store 3 can't respond before the split", "%s", s)
 
 		// Store 3 gets the split.
 		c.Network = only(2, s, storetest.Drop)
@@ -416,7 +416,7 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 		c.Run()
 		what := "the request is lost: 16 newer ones are kept"
 		if tt.kept {
-			what = "it answers the request when it has applied the split"
+			what = "it responds to the request once it has applied the split"
 		}
 		answered := len(answers(s)) > 0
 		c.Check(answered == tt.kept, what, "%d answers", len(answers(s)))
@@ -459,7 +459,7 @@ func replaysDespiteLaterRemoval(t *testing.T) {
 	c.Check(published(s) == `2 ["g", end)`, `store 3 has region 2 ["g", end) only`, "regions %s", published(s))
 }
 
-var errDisk = errors.New("the disk fails")
+var errDisk = errors.New("disk failure")
 
 // failingLog is a log whose State fails for region 2. With ifExists, State fails once the log of
 // region 2 exists. Without it, State fails as long as that log doesn't exist.
@@ -493,7 +493,7 @@ func TestLogErrorDuringSplitStopsStore(t *testing.T) {
 		c.Logf("Log.State fails for region 2 when %s", tt.when)
 		s.Split(1, "g")
 		c.Run()
-		c.Check(errors.Is(s.Err, errDisk), "store 1 stops with the error of the log", "%s",
+		c.Check(errors.Is(s.Err, errDisk), "store 1 stops with the error from the log", "%s",
 			explain.Mismatch(s.Err, errDisk))
 	}
 }

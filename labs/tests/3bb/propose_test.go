@@ -47,22 +47,22 @@ func TestImpossibleSplitsAreRefused(t *testing.T) {
 		{"at the end of the region", []command.NewRegion{newRegion(9, "c")}},
 		{"at a key after the region", []command.NewRegion{newRegion(9, "d")}},
 		{"at the empty key", []command.NewRegion{newRegion(9, "")}},
-		{"at two keys, the second one outside", []command.NewRegion{newRegion(8, "bb"), newRegion(9, "cc")}},
+		{"at two keys, the second outside the region", []command.NewRegion{newRegion(8, "bb"), newRegion(9, "cc")}},
 		{"at keys in descending order", []command.NewRegion{newRegion(8, "bb"), newRegion(9, "ba")}},
 		{"at the same key twice", []command.NewRegion{newRegion(8, "bb"), newRegion(9, "bb")}},
 		{"at a key that is too long for the engine",
 			[]command.NewRegion{newRegion(9, "b"+strings.Repeat("b", engine.MaxKeySize))}},
 		{"into 2,049 new regions", manyRegions(2049, 5)},
-		{"at keys of more than 1 MiB", manyRegions(65, engine.MaxKeySize)},
+		{"at keys totalling more than 1 MiB", manyRegions(65, engine.MaxKeySize)},
 		{"with region id 0", []command.NewRegion{newRegion(0, "bb", 91, 92, 93)}},
-		{"with the id of the region itself", []command.NewRegion{newRegion(2, "bb", 91, 92, 93)}},
+		{"with the region's own id", []command.NewRegion{newRegion(2, "bb", 91, 92, 93)}},
 		{"with the same region id twice", []command.NewRegion{newRegion(9, "bb"), newRegion(9, "bc", 81, 82, 83)}},
 		{"with two peers instead of three", []command.NewRegion{newRegion(9, "bb", 91, 92)}},
 		{"with four peers instead of three", []command.NewRegion{newRegion(9, "bb", 91, 92, 93, 94)}},
 		{"with peer id 0", []command.NewRegion{newRegion(9, "bb", 91, 0, 93)}},
 		{"with the same peer id twice", []command.NewRegion{newRegion(9, "bb", 91, 92, 91)}},
-		{"with a peer id of the region itself", []command.NewRegion{newRegion(9, "bb", 91, 22, 93)}},
-		{"with a peer id of another new region",
+		{"with one of the region's own peer ids", []command.NewRegion{newRegion(9, "bb", 91, 22, 93)}},
+		{"with a peer id from another new region",
 			[]command.NewRegion{newRegion(8, "bb"), newRegion(9, "bc", 91, 82, 93)}},
 	} {
 		r := splitInto(leader, leader.Context(2), tt.regions...)
@@ -80,7 +80,7 @@ func TestLargestSplitsAreAccepted(t *testing.T) {
 		regions []command.NewRegion
 	}{
 		{"at the first key after the start of the region", []command.NewRegion{newRegion(9, "b\x00")}},
-		{"at the longest key", []command.NewRegion{newRegion(9, "b"+strings.Repeat("b", engine.MaxKeySize-1))}},
+		{"at the longest allowed key", []command.NewRegion{newRegion(9, "b"+strings.Repeat("b", engine.MaxKeySize-1))}},
 		{"into 2,048 new regions", manyRegions(2048, 5)},
 	} {
 		c := newCluster(t, possible, storetest.Options{Regions: 3})
@@ -102,7 +102,7 @@ func TestSplitDuringLeadershipTransferIsRefused(t *testing.T) {
 	r := leader.Split(1, "g")
 	c.Run()
 	_, ok := storetest.ErrorAs[*region.BusyError](r)
-	c.Check(ok, "the split fails with BusyError, so that the client tries again", "%s", r)
+	c.Check(ok, "the split fails with BusyError so that the client retries", "%s", r)
 }
 
 // No vote request arrives, so the new region has no leader and commits nothing.
@@ -157,20 +157,20 @@ func TestImpossibleSplitChangesNothingWhenApplied(t *testing.T) {
 		name    string
 		regions []command.NewRegion
 	}{
-		{"at keys out of order", []command.NewRegion{newRegion(8, "p"), newRegion(9, "g")}},
+		{"at out-of-order keys", []command.NewRegion{newRegion(8, "p"), newRegion(9, "g")}},
 		{"with too few peers", []command.NewRegion{newRegion(9, "g", 91)}},
 		{"into a region with the same id", []command.NewRegion{newRegion(1, "g", 91, 92, 93)}},
 	} {
 		c := newCluster(t, oneWins, storetest.Options{})
 		c.Network = storetest.DropAll
 		s := c.Store(2)
-		c.Logf("the log of region 1 has a split %s", tt.name)
+		c.Logf("region 1's log has a split %s", tt.name)
 		noOp := raft.Entry{}                      // the first entry of a new leader
 		put := storetest.PutEntry(0, 0, "a", "1") // appendTo sets the index and the term
 		appendTo(s, noOp, splitEntry(c, firstEpoch, tt.regions...), put)
 		mustHave(s, `1 ["", end)`)
 		c.Check(s.Get("a") == "1", "store 2 applies the next entry: a=1", "a=%s", s.Get("a"))
-		c.Logf("the log of region 1 has a possible split")
+		c.Logf("region 1's log has a valid split")
 		appendTo(s, noOp, splitEntry(c, firstEpoch, newRegion(9, "g")))
 		c.Check(len(s.Views) == 2, "store 2 has two regions", "%s", s)
 	}

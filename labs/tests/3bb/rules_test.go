@@ -174,7 +174,7 @@ func record(s *storetest.Store, regionID uint64) replica.Record {
 	s.Cluster.Must("taking a snapshot of the data", err)
 	defer snap.Close()
 	rec, _, err := replica.ReadRecord(snap, regionID)
-	s.Cluster.Must(fmt.Sprintf("reading the record of region %d on store %d", regionID, s.ID), err)
+	s.Cluster.Must(fmt.Sprintf("reading region %d's record on store %d", regionID, s.ID), err)
 	return rec
 }
 
@@ -197,7 +197,7 @@ func recorded(s *storetest.Store) string {
 	s.Cluster.Must("taking a snapshot of the data", err)
 	defer snap.Close()
 	ids, err := replica.RecordedRegions(snap)
-	s.Cluster.Must(fmt.Sprintf("reading the records of store %d", s.ID), err)
+	s.Cluster.Must(fmt.Sprintf("reading the records on store %d", s.ID), err)
 	var regions []region.Region
 	for _, id := range ids {
 		if rec := record(s, id); !rec.Tombstone {
@@ -227,9 +227,9 @@ func mustHave(s *storetest.Store, regions string) {
 	if s.Cluster.Rule != oneWins {
 		defer s.Cluster.Cite(covered)()
 	}
-	s.Cluster.Check(published(s) == regions, fmt.Sprintf("store %d publishes the regions %s", s.ID, regions),
+	s.Cluster.Check(published(s) == regions, fmt.Sprintf("store %d publishes regions %s", s.ID, regions),
 		"%s", published(s))
-	s.Cluster.Check(recorded(s) == regions, fmt.Sprintf("store %d records the regions %s", s.ID, regions),
+	s.Cluster.Check(recorded(s) == regions, fmt.Sprintf("store %d records regions %s", s.ID, regions),
 		"%s", recorded(s))
 }
 

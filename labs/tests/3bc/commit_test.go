@@ -61,7 +61,7 @@ func TestTargetNamesMergedRegions(t *testing.T) {
 		want := slices.Concat([]uint64{50}, ids, []uint64{2})
 		want = want[max(0, len(want)-maxMerged):]
 		got := record(s, 1).Region.Merged
-		c.Check(slices.Equal(got, want), "the record of region 1 has Merged "+shortList(want), "%s", shortList(got))
+		c.Check(slices.Equal(got, want), "region 1's record has Merged "+shortList(want), "%s", shortList(got))
 	}
 }
 
@@ -78,9 +78,9 @@ func TestSourceLeavesOnlyTombstone(t *testing.T) {
 	commit(s, 1, takeOver(6))
 	rec := record(s, 2)
 	c.Check(rec.Tombstone && rec.Peer == storetest.Peer(2, 2) && rec.Region.Epoch == epoch(2, 2),
-		"region 2 has a tombstone of peer 22, with epoch 2/2", "%+v", rec)
+		"region 2 has a tombstone for peer 22, with epoch 2/2", "%+v", rec)
 	c.Check(s.Applied(2).Index == 0 && s.LogState(2).Last.Index == 0, "region 2 has no applied position and no log",
-		"applied up to %d, a log up to %d", s.Applied(2).Index, s.LogState(2).Last.Index)
+		"applied up to %d, log up to %d", s.Applied(2).Index, s.LogState(2).Last.Index)
 	s.Restart(storetest.KeepAll)
 	c.Run()
 	mustHave(s, `1 ["", end)`)
@@ -204,7 +204,7 @@ func waitsForInstallation(t *testing.T) {
 
 	// The other stores write once more and merge the regions.
 	putIndex := leader.LogState(2).Last.Index + 1
-	c.Logf("the network drops all that tells store 3 that entry %d of region 2 is committed", putIndex)
+	c.Logf("the network drops everything that tells store 3 that entry %d of region 2 is committed", putIndex)
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.RegionID == 2 && m.To.StoreID == s.ID && m.Raft.Commit >= putIndex {
 			return storetest.Drop
@@ -214,7 +214,7 @@ func waitsForInstallation(t *testing.T) {
 	leader.MustPut("b", "new")
 	c.MustSucceed(leader.Merge(2, 1))
 	c.Tick(1)
-	c.Check(s.LogState(2).Hard.Commit < putIndex, "on store 3 region 1 waits, and region 2 commits nothing", "%s", s)
+	c.Check(s.LogState(2).Hard.Commit < putIndex, "on store 3, region 1 waits and region 2 commits nothing", "%s", s)
 
 	jobs[0].Finish()
 	c.Tick(2) // the source applies its log, and then the target merges

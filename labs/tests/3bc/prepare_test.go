@@ -38,7 +38,7 @@ func TestImpossibleMergesAreRefused(t *testing.T) {
 	c, leader := newCluster(t, possible, storetest.Options{Regions: 3})
 	refused(leader, 1, 2, "region 2 is the right neighbour")
 	refused(leader, 3, 1, "region 2 is between them")
-	refused(leader, 1, 3, "the last region is no neighbour of the first one")
+	refused(leader, 1, 3, "the last region is not a neighbour of the first")
 	refused(leader, 2, 2, "a region is not its own neighbour")
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 3), 2))
 	refused(leader, 3, 2, "only the source has a peer on store 3")
@@ -90,12 +90,12 @@ func TestLeaseEndsBeforePrepareMergeIsSent(t *testing.T) {
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		sent = sent || len(m.Raft.Entries) > 0
 		c.Check(!sent || leader.View(2).LeaseUntil == 0,
-			"region 2 has no lease when PrepareMerge is sent, and afterwards", "%s", leader)
+			"region 2 has no lease from the moment PrepareMerge is sent", "%s", leader)
 		return storetest.Drop
 	}
 	leader.Merge(2, 1)
 	c.Tick(2)
-	c.Check(sent, "store 1 sends PrepareMerge", "it sends no entry")
+	c.Check(sent, "store 1 sends PrepareMerge", "it sends no entries")
 }
 
 // PrepareMerge freezes the source only if the source has the command's epoch and is not in a joint
@@ -146,7 +146,7 @@ func TestFrozenSourceRefusesRequests(t *testing.T) {
 	c.Heal()
 	c.Campaign(leader.ID, 1)
 	c.Tick(5)
-	c.Check(leader.View(2).Removed, "store 1 has ended the merge", "%s", leader)
+	c.Check(leader.View(2).Removed, "store 1 has finished the merge", "%s", leader)
 	mustHaveMerged(leader, `1 ["", end)`)
 	leader.MustPut("b", "3")
 }

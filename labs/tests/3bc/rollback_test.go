@@ -77,7 +77,7 @@ func TestSourceWaitsForLaggingTarget(t *testing.T) {
 	c.Rule = ends
 	c.Heal()
 	c.Tick(5)
-	c.Check(next.View(2).Removed, "store 2 has ended the merge", "%s", next)
+	c.Check(next.View(2).Removed, "store 2 has finished the merge", "%s", next)
 	mustHaveMerged(next, `1 ["", end)`)
 }
 
@@ -123,9 +123,9 @@ func TestUnreadableTombstoneStopsStore(t *testing.T) {
 	s := withoutTarget(t, 2)
 	s.MayFail = true
 	s.Cluster.Logf("from now on, store 2 can't read its data from disk")
-	s.Data.FailRead = errors.New("the disk fails")
+	s.Data.FailRead = errors.New("disk failure")
 	s.Cluster.Tick(1)
-	s.Cluster.Check(errors.Is(s.Err, s.Data.FailRead), "store 2 stops with the error of its disk", "error: %v", s.Err)
+	s.Cluster.Check(errors.Is(s.Err, s.Data.FailRead), "store 2 stops with the disk error", "error: %v", s.Err)
 }
 
 // Store 1 learns from the scheduler that its peer of the target was removed, but not whether the
@@ -144,5 +144,5 @@ func TestAnotherStoreDecidesIfTargetIsGone(t *testing.T) {
 	c.Tick(5)
 	mustFail[*region.EpochNotMatchError](merge)
 	c.Rule = decided
-	c.Check(!leader.Leads(2), "another store leads region 2 and rolls the merge back", "store 1 has done it")
+	c.Check(!leader.Leads(2), "another store leads region 2 and rolls the merge back", "store 1 did it")
 }

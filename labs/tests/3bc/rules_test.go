@@ -147,7 +147,7 @@ func record(s *storetest.Store, regionID uint64) replica.Record {
 	s.Cluster.Must("taking a snapshot of the data", err)
 	defer snap.Close()
 	rec, _, err := replica.ReadRecord(snap, regionID)
-	s.Cluster.Must(fmt.Sprintf("reading the record of region %d on store %d", regionID, s.ID), err)
+	s.Cluster.Must(fmt.Sprintf("reading region %d's record on store %d", regionID, s.ID), err)
 	return rec
 }
 
@@ -187,7 +187,7 @@ func mustHave(s *storetest.Store, want string) {
 		defer s.Cluster.Cite(complete)()
 		got += "\n(no merge has taken place; a target applies CommitMerge only once readyToMerge is true)"
 	}
-	s.Cluster.Check(got == want, fmt.Sprintf("store %d has the regions %s", s.ID, want), "%s", got)
+	s.Cluster.Check(got == want, fmt.Sprintf("store %d has regions %s", s.ID, want), "%s", got)
 }
 
 // mustHaveMerged is mustHave after a merge that has succeeded. Wrong regions then break the rule of
@@ -222,7 +222,7 @@ func mustBe(s *storetest.Store, e region.Epoch, isFrozen bool) {
 	merging := rec.Merging != nil
 	s.Cluster.Check(rightEpoch && merging == isFrozen && len(rec.ConfState.Voters) > 0,
 		fmt.Sprintf("region 2 on store %d has epoch %v and its voters; frozen: %t", s.ID, e, isFrozen),
-		"it has published epoch %v, and recorded epoch %v, voters %v and the merge %+v",
+		"it has published epoch %v and recorded epoch %v, voters %v and merge %+v",
 		s.View(2).Region.Epoch, rec.Region.Epoch, rec.ConfState.Voters, rec.Merging)
 }
 

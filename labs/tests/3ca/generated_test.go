@@ -205,7 +205,7 @@ func (m *model) fill(c *explain.Case) (some []cluster.RegionInfo) {
 	}
 
 	// The new regions replace region 1. Each has one peer.
-	m.Logf("heartbeats of the regions 100 to %d, from h0000 to h%04d, at the epoch 1/2; the last two at 1/3", 99+n, n)
+	m.Logf("heartbeats from regions 100 to %d, covering h0000 to h%04d, at epoch 1/2; the last two at 1/3", 99+n, n)
 	delete(m.view, 1)
 	m.bounds = slices.Clone(bounds)
 	for i := range n {

@@ -63,7 +63,7 @@ func newHarness(t testing.TB, rule explain.Rule) *harness {
 		c.Commit(change)
 	}
 	h.Cluster = c
-	h.Logf("region 1 has all keys, the peer 11, and the epoch 1/1 (ConfVer/Version)")
+	h.Logf("region 1 has all keys, peer 11 and epoch 1/1 (ConfVer/Version)")
 	return h
 }
 

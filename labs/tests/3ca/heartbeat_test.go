@@ -41,7 +41,7 @@ func TestNewerRegionReplacesOlderOnes(t *testing.T) {
 			"3 p-. 1/3 31 31 5 -> ok  1:.-g 2:g-p 3:p-.",
 			"9 .-. 1/4 91 91 5 -> ok  9:.-.",
 		},
-		"the ConfVer of another region doesn't count": {
+		"another region's ConfVer doesn't count": {
 			"1 .-. 5/1 11 11 5 -> ok  1:.-.",
 			"2 g-. 1/2 21 21 5 -> ok  2:g-.",
 		},
@@ -81,7 +81,7 @@ func TestOldEpochIsStale(t *testing.T) {
 			"1 .-. 1/1 11 11 5    -> stale  1:.-.",
 			"1 .-. 3/1 12 12 6    -> ok  1:.-.",
 		},
-		"one number of the epoch is older": {
+		"one part of the epoch is older": {
 			"1 .-. 5/1 11,12 11 5 -> ok  1:.-.",
 			"1 .-g 4/2 11 11 5    -> stale  1:.-.",
 		},
@@ -90,7 +90,7 @@ func TestOldEpochIsStale(t *testing.T) {
 
 func TestOldLeaderIsStale(t *testing.T) {
 	play(t, newest, map[string][]string{
-		"a heartbeat of an old leader": {
+		"a heartbeat from an old leader": {
 			"1 .-. 2/1 11,12 12 6 -> ok  1:.-.",
 			"1 .-. 2/1 11,12 11 5 -> stale  1:.-.",
 			"1 .-. 2/1 11,12 11 7 -> ok  1:.-.",
@@ -102,12 +102,12 @@ func TestOldLeaderIsStale(t *testing.T) {
 
 func TestContradictionIsInvalid(t *testing.T) {
 	play(t, consistent, map[string][]string{
-		"the same epoch with another range or other peers": {
+		"the same epoch with a different range or peers": {
 			"1 .-g 1/1 11 11 5    -> invalid  1:.-.",
 			"1 .-. 1/1 11,12 11 5 -> invalid  1:.-.",
 			"1 .-. 1/1 11 11 5    -> ok  1:.-.",
 		},
-		"the order of the peers is no contradiction": {
+		"reordered peers are not a contradiction": {
 			"1 .-. 2/1 11,12 11 5 -> ok  1:.-.",
 			"1 .-. 2/1 12,11 11 5 -> ok  1:.-.",
 		},
@@ -194,7 +194,7 @@ func TestLoadOfAStore(t *testing.T) {
 	} {
 		info := parse(t, step.text)
 		info.ApproximateSize = step.size
-		h.Logf("heartbeat of %s, %d bytes", format(parse(t, step.text)), step.size)
+		h.Logf("heartbeat from %s, %d bytes", format(parse(t, step.text)), step.size)
 		_, err := h.RegionHeartbeat(info)
 		h.Must("the heartbeat", err)
 		got := h.Stores()[0].Load

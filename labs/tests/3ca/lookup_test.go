@@ -130,9 +130,9 @@ func TestKeyAfterTheLastRegionHasNoPrevious(t *testing.T) {
 	h.accepted("1 .-g 1/2 11 11 5")
 	h.Logf(`PreviousRegion("x")`)
 	got, ok := h.PreviousRegion([]byte("x"))
-	h.Check(!ok, "false, because the region of the key is unknown", "region %d", got.Region.ID)
+	h.Check(!ok, "false, because the key's region is unknown", "region %d", got.Region.ID)
 	h.accepted("2 g-. 1/2 21 21 5")
 	h.Logf(`PreviousRegion("x")`)
 	got, _ = h.PreviousRegion([]byte("x"))
-	h.Check(got.Region.ID == 1, "region 1, now that the region of the key is known", "region %d", got.Region.ID)
+	h.Check(got.Region.ID == 1, "region 1, now that the key's region is known", "region %d", got.Region.ID)
 }

@@ -88,7 +88,7 @@ func TestDrainedStoreEmpties(t *testing.T) {
 	h.requireReplicas(3)
 	h.requireMoves(30) // store 2 had a quarter of the 120 replicas
 	h.require(cheap, h.Transfers <= 20,
-		"at most 20 transfers: the drained store 2 led 10 regions, and must get no new leaders", "%d", h.Transfers)
+		"at most 20 transfers: drained store 2 led 10 regions and must not get any new leaders", "%d", h.Transfers)
 }
 
 func TestLostStoreIsReplaced(t *testing.T) {
@@ -98,7 +98,7 @@ func TestLostStoreIsReplaced(t *testing.T) {
 	h.Moves = 0
 	h.Kill(4)
 	h.Pass(29 * time.Minute)
-	h.require(rests, h.Moves == 0, "nothing moves before the store has been silent for 30 minutes", "%d moves", h.Moves)
+	h.require(rests, h.Moves == 0, "nothing moves until the store has been silent for 30 minutes", "%d moves", h.Moves)
 	h.Pass(2 * time.Minute)
 	h.Settle()
 	h.requireReplicas(3)
@@ -141,10 +141,10 @@ func TestStoreReceivesFewReplicasAtATime(t *testing.T) {
 		}
 		for _, info := range h.View.Stores() {
 			got := adding[info.Store.ID]
-			h.require(limited, got <= 2, fmt.Sprintf("at most 2 replicas on their way to store %d", info.Store.ID),
+			h.require(limited, got <= 2, fmt.Sprintf("at most 2 replicas being added to store %d", info.Store.ID),
 				"%d", got)
 		}
-		h.require(limited, adding[joined] == 2, "2 replicas on their way to the new store", "%d", adding[joined])
+		h.require(limited, adding[joined] == 2, "2 replicas being added to the new store", "%d", adding[joined])
 	}
 }
 
@@ -180,7 +180,7 @@ func TestLargeStoreGetsMore(t *testing.T) {
 	small := stores[0].Load.Bytes
 	large := stores[4].Load.Bytes
 	aboutTwice := float64(large) > 1.7*float64(small) && float64(large) < 2.3*float64(small)
-	h.require(even, aboutTwice, "a store of twice the size has about twice the data",
+	h.require(even, aboutTwice, "a store twice the size has about twice the data",
 		"%d and %d MiB", small>>20, large>>20)
 }
 
@@ -309,7 +309,7 @@ func TestRegionIsLeftAloneWhileItIsMovedByHand(t *testing.T) {
 	r := h.Regions()[0]
 	for store := uint64(1); store <= 4; store++ {
 		if _, has := r.Region.PeerOn(store); !has {
-			h.Logf("a replica is added on store %d by hand", store)
+			h.Logf("a replica is manually added on store %d", store)
 			const noSource = 0 // no replica is removed
 			_, err := h.Balancer.MoveReplica(h.View, r.Region.ID, noSource, store, h.Now)
 			h.Must("MoveReplica", err)
@@ -334,14 +334,14 @@ func TestReplicasAndLeadersStayWhereTheyAreMovedByHand(t *testing.T) {
 		r.Term++
 		h.Report(r)
 	}
-	h.Logf("all regions are changed by hand: store 1 leads them")
+	h.Logf("all regions are changed manually: store 1 leads them")
 	h.Moves, h.Transfers = 0, 0
 	h.Pass(50 * time.Second)
 	h.require(settled, h.Moves == 0 && h.Transfers == 0, "no moves and no transfers for a minute",
 		"%d moves, %d transfers", h.Moves, h.Transfers)
 	h.Drain(2)
 	h.Pass(5 * time.Second)
-	h.require(settled, h.Moves > 0, "replicas leave a drained store at once", "no moves")
+	h.require(settled, h.Moves > 0, "replicas leave a drained store immediately", "no moves")
 }
 
 func TestRegionWithoutALeaderGetsNoOperator(t *testing.T) {
@@ -393,9 +393,9 @@ func TestEqualClustersGetEqualOperators(t *testing.T) {
 		first := statesWithTies(t, seed)
 		for i, state := range statesWithTies(t, seed) {
 			if state != first[i] {
-				t.Fatalf("The code is not deterministic: equal clusters got different operators.\n"+
-					"Look for a range over a map, or for math/rand. Break ties by the stores' ids instead.\n"+
-					"first:  %s\nsecond: %s", first[i], state)
+				t.Fatalf("The code is not deterministic: identical clusters got different operators.\n"+
+					"Look for a range over a map, or for math/rand. Break ties by store id instead.\nfirst:  %s\n"+
+					"second: %s", first[i], state)
 			}
 		}
 	}

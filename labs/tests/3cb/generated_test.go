@@ -126,8 +126,8 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 		for patrols := 0; quiet < patrolsAtRest; patrols++ {
 			running := m.Balancer.Operators()
 			if patrols == maxPatrols {
-				m.require(rests, false, "the cluster comes to rest",
-					"these operators run after %d patrols: %v", patrols, running)
+				m.require(rests, false, "the cluster settles",
+					"operators still running after %d patrols: %v", patrols, running)
 			}
 			quiet++
 			if len(running) > 0 {

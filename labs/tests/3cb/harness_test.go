@@ -86,7 +86,7 @@ func (h harness) requireReplicas(want int) {
 	for _, r := range h.Regions() {
 		h.require(complete, len(r.Region.Peers) == want && len(r.Learners) == 0,
 			fmt.Sprintf("region %d has %d voters", r.Region.ID, want),
-			"the peers %v, learners %v", r.Region.Peers, r.Learners)
+			"peers %v, learners %v", r.Region.Peers, r.Learners)
 		for _, p := range r.Region.Peers {
 			h.require(complete, !lost[p.StoreID],
 				fmt.Sprintf("region %d has no replica on store %d", r.Region.ID, p.StoreID), "%v", r.Region.Peers)
@@ -104,8 +104,8 @@ func (h harness) requireEven() {
 			leaders = append(leaders, info.Load.Leaders)
 		}
 	}
-	h.require(even, withinATenth(replicas, 1), "numbers of replicas that differ by at most a tenth", "%v", replicas)
-	h.require(even, withinATenth(leaders, 2), "numbers of leaders that differ by at most a tenth", "%v", leaders)
+	h.require(even, withinATenth(replicas, 1), "replica counts that differ by at most a tenth", "%v", replicas)
+	h.require(even, withinATenth(leaders, 2), "leader counts that differ by at most a tenth", "%v", leaders)
 }
 
 // withinATenth reports whether the largest count exceeds the smallest by at most a tenth plus

@@ -64,7 +64,7 @@ func (s *store) String() string {
 	case !s.accepts:
 		state = ", busy"
 	}
-	return fmt.Sprintf("store %d in %v: %.0f MiB of %.0f GiB, leads %d, receives %d%s",
+	return fmt.Sprintf("store %d in %v: %.0f MiB of %.0f GiB, leading %d, receiving %d%s",
 		s.id, s.location, s.bytes/(1<<20), s.capacity/(1<<30), s.leaders, s.adding, state)
 }
 
@@ -86,7 +86,7 @@ func describe(r cluster.RegionInfo) string {
 		text += when(slices.Contains(r.Down, p.ID), " (down)")
 		peers = append(peers, text)
 	}
-	return fmt.Sprintf("region of %d MiB on the stores %s%s",
+	return fmt.Sprintf("region of %d MiB on stores %s%s",
 		r.ApproximateSize>>20, strings.Join(peers, ", "), when(r.Term == 0, ", in term 0"))
 }
 
@@ -321,7 +321,7 @@ func (p *placement) checkOperator(steps []balance.Step) {
 	var storeOf [balance.Merge + 1]*store // the store of each kind of step, or nil
 	for i, step := range steps {
 		outOfOrder := i > 0 && step.Kind <= steps[i-1].Kind
-		p.forbid(safe, outOfOrder, "the steps in the order: add, promote, transfer, remove")
+		p.forbid(safe, outOfOrder, "steps in this order: add, promote, transfer, remove")
 		storeOf[step.Kind] = p.stores[step.Store]
 	}
 	to := storeOf[balance.Promote]          // gets a voter
@@ -337,19 +337,19 @@ func (p *placement) checkOperator(steps []balance.Step) {
 
 	// Each single step must be possible and sensible.
 	if to != nil {
-		p.forbid(limited, to.adding >= p.opts.AddLimit, "no further replica for store %d", to)
+		p.forbid(limited, to.adding >= p.opts.AddLimit, "no more replicas for store %d", to)
 		p.forbid(complete, !slices.Contains(p.targets, to),
-			"a new replica goes to a store that accepts replicas and has none of this region")
+			"a new replica goes to a store that accepts replicas and has none for this region")
 		p.canLead = append(p.canLead, to)
 	}
 	if from != nil {
 		leads := from == p.leader
 		transfers := next != nil
 		p.forbid(safe, !slices.Contains(p.peers, from) || leads != transfers,
-			"a replica is removed where there is one, after a transfer if and only if it leads")
+			"the removed replica exists, and a transfer comes first if and only if it is the leader")
 	}
 	p.forbid(safe, next != nil && !slices.Contains(p.canLead, next),
-		"the next leader responds, has the data, and is on no lost store")
+		"the next leader is responsive, has the data, and is not on a lost store")
 	for _, s := range p.canLead {
 		p.forbid(even, next != nil && float64(s.leaders)*clearly < float64(next.leaders),
 			"store %d leads next: it leads fewer regions", s)
@@ -371,11 +371,11 @@ func (p *placement) checkOperator(steps []balance.Step) {
 			"a missing replica is added, or nothing happens if no store can take it")
 		p.checkTarget(to)
 	case to != nil || from != nil:
-		p.forbid(complete, to == nil || from == nil, "the number of replicas stays")
+		p.forbid(complete, to == nil || from == nil, "the replica count is unchanged")
 		p.checkMove(p.move(from, to))
 	default: // only a transfer of leadership
 		p.forbid(rests, p.leader.leaders-1 < next.leaders+1,
-			"no transfer after which the new store leads more regions than the old one")
+			"no transfer that leaves the new store leading more regions than the old one")
 	}
 }
 
@@ -417,13 +417,13 @@ func (p *placement) checkRemoval(from *store) {
 		return
 	}
 	for _, s := range p.peers {
-		p.forbid(complete, !p.works(s), "the replica on store %d is removed: it doesn't work", s)
+		p.forbid(complete, !p.works(s), "the replica on store %d is removed: it isn't working", s)
 	}
 	for _, s := range p.peers {
 		if s == p.leader && len(p.canLead) == 0 {
 			continue
 		}
-		p.forbid(complete, s.lost && !from.lost, "the replica on the lost store %d is removed", s)
+		p.forbid(complete, s.lost && !from.lost, "the replica on lost store %d is removed", s)
 		if !from.lost {
 			extraCrowding := p.crowding(s, s) - p.crowding(from, from)
 			p.forbid(apart, extraCrowding > 0, "the replica on store %d is removed: it shares more of its location", s)
@@ -450,10 +450,10 @@ func (p *placement) checkTarget(to *store) {
 // replicas most, and then the move between the most different loads.
 func (p *placement) checkMove(got move) {
 	p.forbid(apart, !got.useful(1) && got.apart < 0, "no move that brings replicas closer together")
-	p.forbid(rests, !got.useful(1), "a move for balance leaves a store that responds, and that stays the fuller one")
+	p.forbid(rests, !got.useful(1), "a balancing move is from a store that is responsive and remains the fuller one")
 	for _, other := range p.usefulMoves() {
 		p.forbid(complete, other.from.lost && !got.from.lost,
-			"the replica on the lost store %d moves first", other.from)
+			"the replica on lost store %d moves first", other.from)
 		// Any of the replicas on lost stores may move first. Then only its target is judged.
 		if other.from == got.from || !other.from.lost && !got.from.lost {
 			p.forbid(apart, other.apart > got.apart,
@@ -482,18 +482,18 @@ func (p *placement) checkNoNeed(atRest bool) {
 	p.forbid(complete, p.missing, "a missing replica is added")
 	moves := p.usefulMoves()
 	for _, v := range moves {
-		p.forbid(complete, v.from.lost, "the replica on the lost store %d moves", v.from)
+		p.forbid(complete, v.from.lost, "the replica on lost store %d moves", v.from)
 	}
 	if slices.ContainsFunc(p.peers, p.isDead) {
 		return // the given code puts off the other moves
 	}
 	for _, v := range moves {
 		p.forbid(apart, !p.paused && v.apart > 0,
-			"a move such as from store %d to store %d, which separates the replicas", v.from, v.to)
-		p.forbid(even, !p.paused && atRest, "a move such as from store %d to the emptier store %d", v.from, v.to)
+			"a move that separates the replicas, e.g. from store %d to store %d", v.from, v.to)
+		p.forbid(even, !p.paused && atRest, "a move, e.g. from store %d to the emptier store %d", v.from, v.to)
 	}
 	for _, s := range p.canLead {
 		leadsFewer := float64(p.leader.leaders-1) > float64(s.leaders)*clearly
-		p.forbid(even, !p.paused && atRest && leadsFewer, "store %d gets the leadership", s)
+		p.forbid(even, !p.paused && atRest && leadsFewer, "leadership moves to store %d", s)
 	}
 }

@@ -66,13 +66,13 @@ func TestGeneratedKeys(t *testing.T) {
 func checkEncoding(c *explain.Case, h *explain.History, key string) {
 	h.Logf("Encode(%s)", explain.Bytes([]byte(key)))
 	input := explain.Input(key)
-	unchanged := h.Unchanged("the buffer with the key", input)
+	unchanged := h.Unchanged("the buffer holding the key", input)
 	encoded := memcomparable.Encode(input)
 	h.Rule = sorted
 	groups := len(key)/8 + 1
 	lastMarker := 0xf7 + len(key)%8
 	h.Check(len(encoded) == 9*groups && int(encoded[len(encoded)-1]) == lastMarker,
-		"nine bytes for each group, and a last marker that counts the padding", "%x", encoded)
+		"nine bytes per group, and a final marker that counts the padding", "%x", encoded)
 
 	// Other bytes follow the encoding. Neither function may change its input or share memory with
 	// it.
@@ -85,7 +85,7 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 	decode := func(text string) (key, rest string, err error) {
 		h.Logf("Decode(%x)", text)
 		input := explain.Input(text)
-		unchanged := h.Unchanged("the buffer with the encoding", input)
+		unchanged := h.Unchanged("the buffer holding the encoding", input)
 		k, r, err := memcomparable.Decode(input)
 		key = string(k)
 		rest = string(r)
@@ -96,7 +96,7 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 		return key, rest, err
 	}
 	k, r, err := decode(stored)
-	h.Check(err == nil && k == key && r == rest, fmt.Sprintf("the key %q and the rest %q", key, rest),
+	h.Check(err == nil && k == key && r == rest, fmt.Sprintf("key %q and remainder %q", key, rest),
 		"%q and %q, %s", k, r, explain.Error(err))
 
 	// Replace or remove one byte, and perhaps everything after it.
@@ -107,7 +107,7 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 	k, r, err = decode(stored)
 	stillValid := err == nil && string(memcomparable.Encode([]byte(k)))+r == stored
 	h.Check(errors.Is(err, memcomparable.ErrInvalid) || stillValid,
-		"ErrInvalid, or a key that has this encoding", "%q and the rest %q, %s", k, r,
+		"ErrInvalid, or a key that has this encoding", "%q and remainder %q, %s", k, r,
 		explain.Mismatch(err, memcomparable.ErrInvalid))
 }
 
@@ -117,7 +117,7 @@ func checkOrder(h *explain.History, a string, aTS uint64, b string, bTS uint64) 
 	h.Logf("NewKey(%q).At(%d); NewKey(%q).At(%d)", a, aTS, b, bTS)
 	key := inputKey(a)
 	h.Rule = copies
-	unchanged := h.Unchanged("the buffer with the key", key)
+	unchanged := h.Unchanged("the buffer holding the key", key)
 	first := key.At(aTS)
 	second := mvcc.NewKey([]byte(b)).At(bTS)
 	unchanged()
@@ -210,7 +210,7 @@ func TestGeneratedHistories(t *testing.T) {
 			call := explain.Pick(c, "Get", "Newest", "Change", "Outcome", "Outcome", "LastChange")
 			value := h.checkRead(c, call, key, model[key], ts)
 			h.Rule = copies
-			h.Check(bytes.Equal(kept, want), "the value of the previous read stays "+explain.Bytes(want), "%s",
+			h.Check(bytes.Equal(kept, want), "the value from the previous read is still "+explain.Bytes(want), "%s",
 				explain.Bytes(kept))
 			clear(kept) // the caller may do that
 			kept, want = value, slices.Clone(value)
@@ -295,7 +295,7 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 		records = slices.Insert(records, 0, r)
 		if i > 0 {
 			h.ForgetSteps(steps + 1)
-			h.Logf("%d more like it, up to %d; the last one has begun at %d", i, r.CommitTS, r.StartTS)
+			h.Logf("%d more like it, up to %d; the last one started at %d", i, r.CommitTS, r.StartTS)
 		}
 	}
 	return records
@@ -338,7 +338,7 @@ func (r record) ended(startTS uint64) bool {
 func (h *harness) checkRead(c *explain.Case, call, user string, records []record, ts uint64) (value []byte) {
 	key := inputKey(user)
 	reader := h.read()
-	unchanged := h.Unchanged("the buffer with the key", key)
+	unchanged := h.Unchanged("the buffer holding the key", key)
 	if call == "Outcome" {
 		ts = max(ts, 1) // no transaction starts at 0
 	}
@@ -348,7 +348,7 @@ func (h *harness) checkRead(c *explain.Case, call, user string, records []record
 		h.close()
 		reader = h.read()
 		h.disk.FailAt, h.disk.Once = 1+c.IntN(5), true
-		h.Logf("that is a new reader, and read %d of its disk fails", h.disk.FailAt)
+		h.Logf("this uses a new reader, and its disk read %d fails", h.disk.FailAt)
 		defer h.close()
 	}
 
@@ -385,7 +385,7 @@ func (h *harness) checkComparison(read comparison, records []record) {
 	switch {
 	case h.disk.Failed:
 		h.Rule = reported
-		h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk", "%s, %s", got, explain.Mismatch(err, spy.ErrDisk))
+		h.Check(errors.Is(err, spy.ErrDisk), "the disk error", "%s, %s", got, explain.Mismatch(err, spy.ErrDisk))
 	case mustMeetDamage, mayMeetDamage && errors.Is(err, engine.ErrCorrupt):
 		h.Rule = reported
 		h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s, %s", got,

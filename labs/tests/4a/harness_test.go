@@ -79,7 +79,7 @@ func (h *harness) write(key string, commitTS uint64, w mvcc.Write) {
 		text += fmt.Sprintf(", value %q", w.ShortValue)
 	}
 	if w.OverlappedRollback {
-		text += ", also the rollback of the transaction that started then"
+		text += ", also a rollback of the transaction that started then"
 	}
 	if w.LastChange.Records > 0 {
 		text += fmt.Sprintf(", last change at %d", w.LastChange.CommitTS)
@@ -132,7 +132,7 @@ func (h *harness) requireValue(key string, ts uint64, want []byte) {
 	h.T.Helper()
 	value, found, err := h.read().Get(mvcc.NewKey([]byte(key)), ts)
 	h.Logf("Get(%s, %d)", key, ts)
-	expected := "no value, and no error"
+	expected := "no value and no error"
 	if want != nil {
 		expected = "the value " + explain.Bytes(want)
 	}

@@ -103,11 +103,11 @@ func TestDecodeReturnsTheKeyAndTheRest(t *testing.T) {
 		for _, rest := range []string{"", "\x00", "after the key"} {
 			h := newHarness(t, decoded)
 			encoded := append(h.encode(key), rest...)
-			h.Logf("Decode(the encoding and %q)", rest)
+			h.Logf("Decode(the encoding + %q)", rest)
 			got, after, err := memcomparable.Decode(encoded)
 			h.Check(err == nil && string(got) == key && string(after) == rest,
-				fmt.Sprintf("the key %q and the rest %q", key, rest),
-				"the key %s, the rest %s, %s", explain.Bytes(got), explain.Bytes(after), explain.Error(err))
+				fmt.Sprintf("key %q and remainder %q", key, rest),
+				"key %s, remainder %s, %s", explain.Bytes(got), explain.Bytes(after), explain.Error(err))
 		}
 	}
 }
@@ -115,7 +115,7 @@ func TestDecodeReturnsTheKeyAndTheRest(t *testing.T) {
 func TestDecodeRefusesWhatEncodeNeverReturns(t *testing.T) {
 	for name, encoded := range explain.InOrder(map[string]string{
 		"nothing":                       "",
-		"a part of a group":             "abc",
+		"a partial group":               "abc",
 		"a group without its marker":    "abcdefgh",
 		"no group after a full one":     "abcdefgh\xff",
 		"half a group after a full one": "abcdefgh\xffabc",
@@ -170,7 +170,7 @@ func TestVersionsOfAKeyAreTogetherNewestFirst(t *testing.T) {
 	for i := range want {
 		h := newHarness(t, newestFirst)
 		h.Logf("sort NewKey(key).At(ts) for many keys and timestamps")
-		h.Check(got[i] == want[i], fmt.Sprintf("number %d is %q at %d", i+1, want[i].key, want[i].ts), "%q at %d",
+		h.Check(got[i] == want[i], fmt.Sprintf("item %d is %q at %d", i+1, want[i].key, want[i].ts), "%q at %d",
 			got[i].key, got[i].ts)
 	}
 }

@@ -87,7 +87,7 @@ func (h *harness) requireLastChange(key string, ts, want uint64) {
 	h.Logf("LastChange(%s, %d)", key, ts)
 	got, err := h.read().LastChange(mvcc.NewKey([]byte(key)), ts)
 	h.Check(err == nil && got.CommitTS == want && got.Records > 0,
-		fmt.Sprintf("commit timestamp %d, and Records above 0", want),
+		fmt.Sprintf("commit timestamp %d and Records above 0", want),
 		"commit timestamp %d, Records %d, %s", got.CommitTS, got.Records, explain.Error(err))
 }
 

@@ -61,7 +61,7 @@ func TestEmptyValueIsFound(t *testing.T) {
 func TestLongValueIsRead(t *testing.T) {
 	h := newHarness(t, asOf)
 	long := strings.Repeat("long", 100)
-	h.Logf("a@10 in the column family default: a value of %d bytes", len(long))
+	h.Logf("a@10 in the default column family: a value of %d bytes", len(long))
 	h.store(func(b *engine.Batch) { mvcc.PutValue(b, mvcc.NewKey([]byte("a")), 10, []byte(long)) })
 	h.write("a", 12, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10})
 	h.requireValue("a", 12, []byte(long))
@@ -130,7 +130,7 @@ func TestFirstTimestampHasNothingBelow(t *testing.T) {
 // requireMoves checks how many moves of iterators a read takes.
 func (h *harness) requireMoves(most int) {
 	h.T.Helper()
-	h.Check(h.disk.Moves <= most, fmt.Sprintf("at most %d moves of iterators", most), "%d", h.disk.Moves)
+	h.Check(h.disk.Moves <= most, fmt.Sprintf("at most %d iterator moves", most), "%d", h.disk.Moves)
 }
 
 func TestNewerVersionsCostNoSteps(t *testing.T) {
@@ -165,7 +165,7 @@ func TestRollbacksCostNoSteps(t *testing.T) {
 	})
 	h.requireValue("a", 3000, []byte("old"))
 	h.requireMoves(6)
-	h.Logf("never: the same, without any change")
+	h.Logf("key never: the same, but with no last change")
 	h.disk.Moves = 0
 	h.requireValue("never", 3000, nil)
 	h.requireMoves(4)
@@ -215,9 +215,9 @@ var calls = map[string]func(*mvcc.Reader, mvcc.Key) (bool, error){
 func TestDamagedRecordsAreReported(t *testing.T) {
 	// A record begins with its kind, one byte, and then has the start timestamp.
 	for name, record := range explain.InOrder(map[string]string{
-		"is empty":                      "",
-		"has the kind X":                "X\x0a",
-		"is a rollback without its end": "R",
+		"is empty":                "",
+		"has kind X":              "X\x0a",
+		"is a truncated rollback": "R",
 	}) {
 		for what, call := range calls {
 			h := newHarness(t, reported)
@@ -235,7 +235,7 @@ func TestDamagedRecordsAreReported(t *testing.T) {
 func TestMissingValueIsReported(t *testing.T) {
 	h := newHarness(t, reported)
 	h.write("a", 12, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10})
-	h.Logf("the value isn't in the record, nor in the column family default")
+	h.Logf("the value is in neither the record nor the default column family")
 	h.Logf("Get(a, 20)")
 	value, found, err := h.read().Get(mvcc.NewKey([]byte("a")), 20)
 	h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s", describe(value, found, err))
@@ -251,12 +251,12 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			h.rollback("a", 20)
 			reader := h.read()
 			h.disk.FailAt, h.disk.Once = failAt, true
-			h.Logf("%s; read %d of the disk fails", what, failAt)
+			h.Logf("%s; disk read %d fails", what, failAt)
 			found, err := call(reader, mvcc.NewKey([]byte("a")))
 			if !h.disk.Failed {
 				break // the call makes fewer than failAt reads
 			}
-			h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk", "found %v, %s", found,
+			h.Check(errors.Is(err, spy.ErrDisk), "the disk error", "found %v, %s", found,
 				explain.Mismatch(err, spy.ErrDisk))
 		}
 	}

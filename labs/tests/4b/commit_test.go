@@ -120,9 +120,9 @@ func TestLockRecordSaysWhereTheLastChangeIs(t *testing.T) {
 	defer snap.Close()
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
-	h.Logf("the record of a at 25")
+	h.Logf("the record for a at 25")
 	v, _, err := reader.At(mvcc.NewKey([]byte("a")), 25)
-	h.Must("the read of the record", err)
+	h.Must("reading the record", err)
 	h.Check(v.LastChange.CommitTS == 15, "a LastChange with CommitTS 15, as in the lock", "%+v", v.LastChange)
 }
 

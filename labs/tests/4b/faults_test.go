@@ -46,10 +46,10 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 		{"Get of a key that is too large", read(large), txn.ErrKeyTooLarge},
 		{`Prewrite of ""`, put("", 10), txn.ErrEmptyKey},
 		{"Prewrite of a key that is too large", put(large, 10), txn.ErrKeyTooLarge},
-		{"Prewrite of transaction 0", put("a", 0), txn.ErrBadTimestamp},
+		{"Prewrite for transaction 0", put("a", 0), txn.ErrBadTimestamp},
 		{`Commit of ""`, commit("", 10), txn.ErrEmptyKey},
 		{"Commit of a key that is too large", commit(large, 10), txn.ErrKeyTooLarge},
-		{"Commit of transaction 0", commit("a", 0), txn.ErrBadTimestamp},
+		{"Commit for transaction 0", commit("a", 0), txn.ErrBadTimestamp},
 	} {
 		h := explain.History{T: t, Rule: reported}
 		h.Logf("%s", tt.what)
@@ -62,7 +62,7 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 func get(snap engine.Snapshot, key []byte) error {
 	_, found, err := txn.Get(snap, key, txn.Read{TS: 50})
 	if err != nil && found {
-		return fmt.Errorf("found, and the error %v", err)
+		return fmt.Errorf("found, along with error %v", err)
 	}
 	return err
 }
@@ -70,7 +70,7 @@ func get(snap engine.Snapshot, key []byte) error {
 // noBatch returns err. If a failed command also has a batch, it returns a different error.
 func noBatch(batch *engine.Batch, err error) error {
 	if err != nil && batch != nil {
-		return fmt.Errorf("a batch, and the error %v", err)
+		return fmt.Errorf("a batch, along with error %v", err)
 	}
 	return err
 }
@@ -126,13 +126,13 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			_ = disk.Close()
 
 			h := explain.History{T: t, Rule: reported}
-			h.Logf("%s; read %d of the disk fails", what, failAt)
+			h.Logf("%s; disk read %d fails", what, failAt)
 			h.Check(open == 0, "the command closes its iterators", "%d are open", open)
-			h.Check(disk.Failed || failAt > 1, "the command reads the disk", "it reads nothing")
+			h.Check(disk.Failed || failAt > 1, "the command reads from disk", "it reads nothing")
 			if !disk.Failed {
 				break // the call makes fewer than failAt reads
 			}
-			h.Check(errors.Is(callErr, spy.ErrDisk), "the error of the disk, and no batch",
+			h.Check(errors.Is(callErr, spy.ErrDisk), "the disk error and no batch",
 				"%s", explain.Mismatch(callErr, spy.ErrDisk))
 		}
 	}

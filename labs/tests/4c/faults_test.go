@@ -52,17 +52,17 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 		"Scan": func(snap engine.Snapshot) error {
 			pairs, err := txn.Scan(snap, txn.ScanOptions{Limit: 10}, txn.Read{TS: 50})
 			if err != nil && pairs != nil {
-				return fmt.Errorf("%d pairs, and the error %v", len(pairs), err)
+				return fmt.Errorf("%d pairs, along with error %v", len(pairs), err)
 			}
 			return err
 		},
-		"Rollback of a, which is locked":       rollback(a, 20),
-		"Rollback of c, which isn't":           rollback(c, 40),
-		"Rollback of b at a commit":            rollback(b, 15),
-		"CheckStatus of a live transaction":    status(a, 20, 0),
-		"CheckStatus of an expired one":        status(a, 20, txn.MaxTimestamp),
-		"CheckStatus of a committed one":       status(c, 10, 0),
-		"CheckStatus of one without any trace": status(c, 40, 0),
+		"Rollback of a, which is locked":        rollback(a, 20),
+		"Rollback of c, which isn't":            rollback(c, 40),
+		"Rollback of b at a commit timestamp":   rollback(b, 15),
+		"CheckStatus of a live transaction":     status(a, 20, 0),
+		"CheckStatus of an expired one":         status(a, 20, txn.MaxTimestamp),
+		"CheckStatus of a committed one":        status(c, 10, 0),
+		"CheckStatus of one that left no trace": status(c, 40, 0),
 		"Resolve, a rollback": func(snap engine.Snapshot) error {
 			batch, err := txn.Resolve(snap, [][]byte{a}, map[uint64]uint64{20: 0})
 			return noBatch(batch, err)
@@ -84,13 +84,13 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			_ = disk.Close()
 
 			h := explain.History{T: t, Rule: reported}
-			h.Logf("%s; read %d of the disk fails", what, failAt)
+			h.Logf("%s; disk read %d fails", what, failAt)
 			h.Check(open == 0, "the command closes its iterators", "%d are open", open)
-			h.Check(disk.Failed || failAt > 1, "the command reads the disk", "it reads nothing")
+			h.Check(disk.Failed || failAt > 1, "the command reads from disk", "it reads nothing")
 			if !disk.Failed {
 				break // the call makes fewer than failAt reads
 			}
-			h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk, and nothing else", "%s",
+			h.Check(errors.Is(err, spy.ErrDisk), "the disk error and nothing else", "%s",
 				explain.Mismatch(err, spy.ErrDisk))
 		}
 	}
@@ -108,7 +108,7 @@ func TestTooLargeResultIsAnError(t *testing.T) {
 	got := s.Do("scan 20")
 	h.Check(got == "ErrResultTooLarge", "ErrResultTooLarge", "%.60s", got)
 	got = s.Do("scan 20 --keys")
-	h.Check(got == "a b c d e f", "a scan of the keys alone succeeds", "%.60s", got)
+	h.Check(got == "a b c d e f", "a keys-only scan succeeds", "%.60s", got)
 }
 
 func TestDamagedKeyIsReported(t *testing.T) {
@@ -125,7 +125,7 @@ func TestDamagedKeyIsReported(t *testing.T) {
 // noBatch returns err. If a failed command also has a batch, it returns a different error.
 func noBatch(batch *engine.Batch, err error) error {
 	if err != nil && batch != nil {
-		return fmt.Errorf("a batch, and the error %v", err)
+		return fmt.Errorf("a batch, along with error %v", err)
 	}
 	return err
 }

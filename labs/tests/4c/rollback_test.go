@@ -108,11 +108,11 @@ func TestRollbackSaysWhereTheLastChangeIs(t *testing.T) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
 	for key, want := range explain.InOrder(map[string]uint64{"a": 15, "b": 0}) {
-		h.Logf("the record of %s at 30", key)
+		h.Logf("the record for %s at 30", key)
 		v, _, err := reader.At(mvcc.NewKey([]byte(key)), 30)
-		h.Must("the read of the record", err)
+		h.Must("reading the record", err)
 		h.Check(v.LastChange.Records > 0 && v.LastChange.CommitTS == want,
-			fmt.Sprintf("LastChange with CommitTS %d, and Records above 0", want), "%+v", v.LastChange)
+			fmt.Sprintf("LastChange with CommitTS %d and Records above 0", want), "%+v", v.LastChange)
 	}
 }
 
@@ -181,11 +181,12 @@ func TestResolveSkipsAKeyWithAnotherLock(t *testing.T) {
 	snap, err := s.Engine.Snapshot()
 	h.Must("a snapshot of the engine", err)
 	defer snap.Close()
-	h.Logf("Resolve of key a: transaction 10 is rolled back")
+	h.Logf("Resolve on key a: transaction 10 is rolled back")
 	batch, err := txn.Resolve(snap, [][]byte{[]byte("a")}, map[uint64]uint64{10: 0})
 	h.Must("Resolve", err)
-	h.Check(batch == nil || batch.Len() == 0, "no change: transaction 20 is not in ended", "the batch changes the key")
-	h.Logf("Resolve of key a: transaction 20 is rolled back")
+	h.Check(batch == nil || batch.Len() == 0, "no change: transaction 20 is not in the ended map",
+		"the batch changes the key")
+	h.Logf("Resolve on key a: transaction 20 is rolled back")
 	batch, err = txn.Resolve(snap, [][]byte{[]byte("a")}, map[uint64]uint64{20: 0})
 	h.Must("Resolve", err)
 	h.Check(batch != nil && batch.Len() > 0, "a batch that removes the lock", "no change")

@@ -33,7 +33,8 @@ var generatedKeys = []string{"a", "aa", "b", "c"}
 var errMayNotWait error = &txn.WriteConflictError{}
 
 // wantGivingUp is what a failure expects of a commit that may not wait.
-const wantGivingUp = "the WriteConflictError of checkWait, and no further call: to wait for these locks could deadlock"
+const wantGivingUp = "the WriteConflictError from checkWait, and no further calls: waiting for these locks could " +
+	"deadlock"
 
 // size says what is large in a case. It is zero in a small one.
 type size struct {
@@ -131,13 +132,13 @@ func (a *adversary) require(rule explain.Rule, ok bool, want string) {
 func (a *adversary) call(format string, args ...any) {
 	a.Logf(format, args...)
 	if a.mustFence && !strings.HasPrefix(format, "checkWait") {
-		a.require(patient, false, "checkWait comes first, with c.unanswered set: a request has got no answer")
+		a.require(patient, false, "checkWait comes first, with c.unanswered set: a request got no response")
 	}
 	if a.failure == errMayNotWait {
 		a.require(patient, false, wantGivingUp)
 	}
 	if a.failure != nil {
-		a.require(reported, false, fmt.Sprintf("no further call, and the error %.80q", a.failure))
+		a.require(reported, false, fmt.Sprintf("no further calls, and the error %.80q", a.failure))
 	}
 }
 
@@ -171,7 +172,7 @@ func (a *adversary) checkError(err error) {
 			return m.blocks && m.startTS == locked.Lock.StartTS
 		})
 		a.Check(namesBlocker,
-			"the error also wraps the KeyIsLockedError of a transaction that is alive", "%s", explain.Error(err))
+			"the error also wraps the KeyIsLockedError for a live transaction", "%s", explain.Error(err))
 	}
 }
 
@@ -244,7 +245,7 @@ func (a *adversary) blocked() bool {
 func (a *adversary) nextAttempt(keys []string) {
 	a.checkResolved()
 	a.require(patient, a.waited || !a.blocked(), "a wait before the next attempt")
-	a.require(resolves, sameSet(keys, a.left), "a request for the keys that are left: "+list(a.left))
+	a.require(resolves, sameSet(keys, a.left), "a request for the remaining keys: "+list(a.left))
 	a.attempt++
 	a.left = nil
 	a.met = nil
@@ -257,7 +258,7 @@ func (a *adversary) nextAttempt(keys []string) {
 func (a *adversary) checkResolved() {
 	for _, m := range a.met {
 		if !m.checked || m.toEnd {
-			want := fmt.Sprintf("transaction %d is checked first, and ended on %s unless it is alive",
+			want := fmt.Sprintf("transaction %d is checked first, then resolved on %s unless it is alive",
 				m.startTS, list(m.keys))
 			a.require(resolves, false, want)
 		}
@@ -288,7 +289,7 @@ func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	if kind == mvcc.KindPessimistic && (isRead || retriesLargeCommit) {
 		kind = mvcc.KindPut
 	}
-	a.Logf("  -> %.3s has a lock (%v) of transaction %d", key, kind, start)
+	a.Logf("  -> %.3s has a lock (%v) from transaction %d", key, kind, start)
 
 	at := slices.IndexFunc(a.met, func(m *met) bool { return m.startTS == start && m.kind == kind })
 	if at < 0 {
@@ -308,10 +309,10 @@ func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.S
 	at := slices.IndexFunc(a.met, func(m *met) bool {
 		return m.startTS == req.StartTS && byte(m.kind) == req.Primary[1] && !m.checked
 	})
-	a.require(resolves, at >= 0, "one check for each transaction and kind of lock")
+	a.require(resolves, at >= 0, "one check per transaction and lock kind")
 	a.require(resolves, req.CallerStartTS == a.readTS, fmt.Sprint("a check for a read at ", a.readTS))
 	a.require(patient, a.resolved > 0 && req.CurrentTS == a.resolved,
-		"now is a timestamp from after the locks were met")
+		"now is a timestamp taken after encountering the locks")
 	m := a.met[at]
 	m.checked = true
 	if err := a.fail(20); err != nil {
@@ -373,7 +374,7 @@ func (a *adversary) end(keys [][]byte, startTS uint64, fitsCall func(*met) bool)
 	at := slices.IndexFunc(a.met, func(m *met) bool {
 		return m.startTS == startTS && m.toEnd && fitsCall(m) && sameSet(m.keys, names(keys))
 	})
-	a.require(patient, at >= 0, "locks that the client has met are ended as the status of their transaction says")
+	a.require(patient, at >= 0, "locks the client encountered are resolved according to their transaction's status")
 	a.met[at].toEnd = false
 	return a.fail(20)
 }
@@ -388,7 +389,7 @@ func (a *adversary) Wait(_ context.Context, attempt int) error {
 		return a.fail(10)
 	}
 	a.checkResolved()
-	a.require(patient, !a.waited && a.blocked(), "one wait, and only for a transaction that is alive")
+	a.require(patient, !a.waited && a.blocked(), "one wait, and only for a live transaction")
 	a.require(patient, attempt == a.attempt, fmt.Sprint("a wait for attempt ", a.attempt))
 	a.waited = true
 	return a.fail(4)
@@ -440,7 +441,7 @@ func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (p
 	if len(pairs) > 0 {
 		pair := &pairs[a.c.IntN(len(pairs))]
 		if err := a.fail(25); err != nil {
-			a.Logf("     in the pair of %s", pair.Key)
+			a.Logf("     in the pair for %s", pair.Key)
 			pair.Value, pair.Err = nil, err
 		}
 	}
@@ -461,7 +462,7 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 		keys = append(keys, string(m.Key))
 		byRegion[m.Key[0]] = append(byRegion[m.Key[0]], m)
 	}
-	a.call("prewrite %s, async %v, one phase %v, at least at %d",
+	a.call("prewrite %s, async %v, one phase %v, min commit timestamp %d",
 		list(keys), req.AsyncCommit, req.OnePC, req.MinCommitTS)
 	a.checkPrewrite(req, keys)
 
@@ -507,17 +508,17 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 // checkPrewrite checks that a prewrite has the right keys, mode and timestamp.
 func (a *adversary) checkPrewrite(req txn.PrewriteRequest, keys []string) {
 	a.require(primaryFirst, len(a.left) > 0 && len(keys) == len(a.left),
-		"one prewrite for each key that is left: "+list(a.left))
+		"one prewrite per remaining key: "+list(a.left))
 	a.nextAttempt(keys)
 	a.require(fast, req.AsyncCommit == a.async, fmt.Sprint("async ", a.async))
 	if a.attempt == 0 && a.async {
 		a.require(fast, req.OnePC == a.onePhase, fmt.Sprint("one phase ", a.onePhase))
 		a.require(later, a.fresh > 0 && req.MinCommitTS >= a.fresh,
-			"a fast commit begins with a new timestamp, and commits at least there")
+			"a fast commit begins with a new timestamp and commits at or after it")
 		a.minCommitTS, a.firstTS = a.fresh, a.fresh
 	}
-	a.require(fast, a.async || !req.OnePC, "no commit in one phase without an async commit")
-	a.require(later, !a.async || req.MinCommitTS >= a.firstTS, "a repeated prewrite keeps the new timestamp")
+	a.require(fast, a.async || !req.OnePC, "no one-phase commit without async commit")
+	a.require(later, !a.async || req.MinCommitTS >= a.firstTS, "a retried prewrite keeps the new timestamp")
 }
 
 // forbidsWait reports whether checkWait refuses to wait for a lock.
@@ -575,7 +576,7 @@ func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutati
 		part.MinCommitTS = ts
 		a.minCommitTS = max(a.minCommitTS, ts)
 	default:
-		a.Logf("  -> %s prewritten for two phases", list(keys))
+		a.Logf("  -> %s prewritten for two-phase commit", list(keys))
 		a.async = false
 	}
 	a.locked = append(a.locked, keys...)
@@ -622,7 +623,7 @@ func (a *adversary) checkOutcome(commitTS uint64, err error) {
 		if a.commitTS == 0 && a.async && len(a.left) == 0 {
 			a.commitTS = a.minCommitTS
 		}
-		a.require(honest, a.commitTS > 0, "Commit goes on, because the transaction is not committed yet")
+		a.require(honest, a.commitTS > 0, "Commit continues, because the transaction is not committed yet")
 		a.require(later, commitTS == a.commitTS, fmt.Sprint("the commit timestamp ", a.commitTS))
 		return
 	}
@@ -657,7 +658,7 @@ func (a *adversary) Commit(_ context.Context, keys [][]byte, startTS, commitTS u
 func (a *adversary) Rollback(_ context.Context, keys [][]byte, startTS uint64) error {
 	a.call("roll back %s", list(names(keys)))
 	a.require(honest, a.outcome == "rolled back" && startTS == a.startTS,
-		"only Finish rolls back, and only a transaction that can't commit")
+		"only Finish rolls back, and only if the transaction can't commit")
 	return a.release(keys)
 }
 

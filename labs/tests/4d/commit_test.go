@@ -180,7 +180,7 @@ func TestLostPrewriteIsRolledBackOnAllKeys(t *testing.T) {
 	}
 	err := r.write(percolator.TwoPhase, "a", "b")
 	r.require(errors.Is(err, errCluster) && !errors.Is(err, percolator.ErrUndetermined),
-		"the error of the cluster, and not ErrUndetermined", "%s",
+		"the cluster's error, not ErrUndetermined", "%s",
 		explain.Mismatch(err, errCluster))
 	r.requireCalls(`
 		timestamp 1
@@ -263,7 +263,7 @@ func TestFailedPrewriteIsNotUndetermined(t *testing.T) {
 		r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) { return result, errCluster }
 		err := r.write(percolator.AsyncCommit, "a", "b")
 		r.require(errors.Is(err, errCluster) && !errors.Is(err, percolator.ErrUndetermined),
-			"the error of the cluster, and not ErrUndetermined, which only Commit adds", "%s",
+			"the cluster's error, not ErrUndetermined, which only Commit adds", "%s",
 			explain.Mismatch(err, errCluster))
 	}
 }
@@ -272,7 +272,7 @@ func TestCommitWithoutATimestampIsRolledBack(t *testing.T) {
 	r := newRecorder(t, cleansUp)
 	r.failAt = 3 // the third line below: "timestamp 2"
 	err := r.write(percolator.TwoPhase, "a", "b")
-	r.require(errors.Is(err, errCluster), "the error of the cluster", "%s", explain.Mismatch(err, errCluster))
+	r.require(errors.Is(err, errCluster), "the cluster's error", "%s", explain.Mismatch(err, errCluster))
 	r.requireCalls(`
 		timestamp 1
 		prewrite a b, primary a
@@ -339,7 +339,7 @@ func TestCommitDoesNotWaitForAYoungerTransaction(t *testing.T) {
 	}
 	err := r.write(percolator.TwoPhase, "a", "b")
 	r.require(errors.As(err, new(*txn.WriteConflictError)),
-		"the WriteConflictError of checkWait: transaction 7 is younger, and keeps b locked",
+		"the WriteConflictError from checkWait: transaction 7 is younger and keeps b locked",
 		"%s", explain.Error(err))
 }
 

@@ -59,7 +59,7 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 				break // the client makes fewer than failAt calls
 			}
 			r.require(errors.Is(err, errCluster) && len(r.calls) == failAt,
-				what+" returns the error of the last call", "%s", explain.Mismatch(err, errCluster))
+				what+" returns the error from the last call", "%s", explain.Mismatch(err, errCluster))
 		}
 	}
 }

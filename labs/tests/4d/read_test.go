@@ -57,7 +57,7 @@ func TestErrorOfOneKeyIsReturned(t *testing.T) {
 	r := newRecorder(t, reported)
 	r.values, r.damaged = map[string]string{"a": "1"}, "b"
 	values, err := percolator.Snapshot{Cluster: r, TS: 20}.BatchGet(t.Context(), bytesOf([]string{"a", "b"}))
-	r.require(errors.Is(err, errCluster), "the error of b", "%v, %s", values, explain.Mismatch(err, errCluster))
+	r.require(errors.Is(err, errCluster), "the error for b", "%v, %s", values, explain.Mismatch(err, errCluster))
 }
 
 func TestTransactionReadsItsOwnWrites(t *testing.T) {

@@ -50,7 +50,7 @@ var (
 		Says: "a read does not modify the caller's list of keys"}
 )
 
-var errCluster = errors.New("the test's cluster doesn't answer")
+var errCluster = errors.New("the test cluster isn't responding")
 
 // Errors of the stores for a transaction that begins at 1, and writes the keys a and b.
 var (
@@ -126,10 +126,10 @@ const maxCalls = 10_000
 // record records a call and returns its error. Its panics let the report name the caller's line.
 func (r *recorder) record(format string, args ...any) error {
 	if !bytes.Contains(debug.Stack(), []byte("testing.tRunner(")) {
-		panic("goroutines are not allowed in this stage: call the cluster directly, which sends concurrently")
+		panic("goroutines are not allowed in this stage: call the cluster directly; it sends requests concurrently")
 	}
 	if len(r.calls) == maxCalls {
-		panic("the client calls the cluster in an endless loop: " + strings.Join(r.calls[maxCalls-3:], "; "))
+		panic("the client calls the cluster in an infinite loop: " + strings.Join(r.calls[maxCalls-3:], "; "))
 	}
 	r.calls = append(r.calls, fmt.Sprintf(format, args...))
 	if len(r.calls) == r.failAt {
@@ -244,7 +244,7 @@ func (r *recorder) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pa
 		switch {
 		case string(key) == r.damaged:
 			pairs = append(pairs, txn.Pair{Key: key, Err: errCluster})
-			r.answer(fmt.Sprintf("the pair of %s has the error: %v", key, errCluster))
+			r.answer(fmt.Sprintf("the pair for %s has an error: %v", key, errCluster))
 		case at >= 0:
 			pairs = append(pairs, txn.Pair{Key: key, Err: r.locks[at]})
 		case found:

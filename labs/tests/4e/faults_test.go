@@ -35,7 +35,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	}) {
 		for failAt := 1; ; failAt++ {
 			h := explain.History{T: t, Rule: reported}
-			h.Logf("prewrite 20 a=long; commit 20 25 a; %s; read %d of the disk fails", what, failAt)
+			h.Logf("prewrite 20 a=long; commit 20 25 a; %s; disk read %d fails", what, failAt)
 			snap, err := s.Engine.Snapshot()
 			h.Must("a snapshot", err)
 			defer snap.Close()
@@ -44,11 +44,11 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			open := disk.Open
 			_ = disk.Close()
 			h.Check(open == 0, "the command closes its iterators", "%d are open", open)
-			h.Check(disk.Failed || failAt > 1, "the command reads the disk", "it reads nothing")
+			h.Check(disk.Failed || failAt > 1, "the command reads from disk", "it reads nothing")
 			if !disk.Failed {
 				break // the call makes fewer than failAt reads
 			}
-			h.Check(errors.Is(err, spy.ErrDisk) && batch == nil, "the error of the disk, and no batch",
+			h.Check(errors.Is(err, spy.ErrDisk) && batch == nil, "the disk error and no batch",
 				"%s", explain.Mismatch(err, spy.ErrDisk))
 		}
 	}

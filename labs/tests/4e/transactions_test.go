@@ -133,7 +133,7 @@ func (s *counters) commit(x *increment) {
 		return txn.Commit(snap, x.keys(), x.StartTS, s.now)
 	})
 	err := errors.Join(prewriteErr, commitErr)
-	s.Check(err == nil, "a transaction that has its locks can commit", "%s", explain.Error(err))
+	s.Check(err == nil, "a transaction that holds its locks can commit", "%s", explain.Error(err))
 	for _, key := range x.keys() {
 		s.counts[string(key)]++
 	}
@@ -177,7 +177,7 @@ func TestGeneratedTransactionsEnd(t *testing.T) {
 
 		for steps := 0; len(running) > 0; steps++ {
 			awake := slices.DeleteFunc(slices.Clone(running), func(x *increment) bool { return x.asleep })
-			s.Check(len(awake) > 0 && steps < 1000, "all transactions end", "%d of them wait forever", len(running))
+			s.Check(len(awake) > 0 && steps < 1000, "all transactions finish", "%d of them wait forever", len(running))
 			x := explain.Pick(c, awake...)
 			if ended := s.step(c, x, force); ended {
 				running = slices.DeleteFunc(running, func(other *increment) bool { return other == x })

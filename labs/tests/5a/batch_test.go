@@ -86,7 +86,7 @@ func TestSingleProposalDoesNotWait(t *testing.T) {
 	c, leader := elected(t, noDelay, raft.Config{})
 	c.Node(2).MustPropose("a")
 	c.Run()
-	c.Check(len(leader.Payloads()) == 1, "the leader applies a without a tick", "it applied %q", leader.Payloads())
+	c.Check(len(leader.Payloads()) == 1, "the leader applies \"a\" without a tick", "it applied %q", leader.Payloads())
 }
 
 func TestEagerAppendSendsFirstProposalAlone(t *testing.T) {
@@ -94,7 +94,7 @@ func TestEagerAppendSendsFirstProposalAlone(t *testing.T) {
 	leader.MustPropose("a")
 	leader.MustPropose("b")
 	ms := find(leader.Drain(), raft.MsgApp, 2)
-	c.Check(len(ms) > 0 && len(ms[0].Entries) == 1, "the first append has only a", "%s", format(ms))
+	c.Check(len(ms) > 0 && len(ms[0].Entries) == 1, "the first append contains only \"a\"", "%s", format(ms))
 }
 
 func TestForwardedProposalsKeepTheirOrder(t *testing.T) {
@@ -166,7 +166,7 @@ func TestAckWaitsForTheWrite(t *testing.T) {
 	c, n := follower(t, acks)
 	n.MustStep(appendFromStart(1, entries(0, 1)...))
 	rd := n.TakeReady()
-	c.Check(len(rd.Immediate()) == 0, "no immediate message", "%s", format(rd.Immediate()))
+	c.Check(len(rd.Immediate()) == 0, "no immediate messages", "%s", format(rd.Immediate()))
 }
 
 // An acknowledgement must not replace the response to a heartbeat, or the rejection of an append.
@@ -205,7 +205,7 @@ func TestCommittedConfChangeIsBroadcast(t *testing.T) {
 		c.AtApply = nil // a leader that applies the change sends messages of its own
 		c.Run()
 		c.Check(c.Node(3).Commit() >= changeIndex,
-			"node 3 knows without a tick that the change is committed", "it doesn't")
+			"node 3 learns without a tick that the change is committed", "it doesn't")
 	}
 }
 
@@ -214,9 +214,10 @@ func TestEagerCommitIsBroadcastOnce(t *testing.T) {
 	c.Isolate(3)
 	leader.MustPropose("a")
 	c.Run()
-	c.Check(c.Node(2).Commit() == leader.LastIndex(), "node 2 knows without a tick that a is committed", "it doesn't")
+	c.Check(c.Node(2).Commit() == leader.LastIndex(), "node 2 learns without a tick that \"a\" is committed",
+		"it doesn't")
 	c.Rule = commits
 	lateAck := ack(3, leader.Term(), leader.LastIndex())
 	ms := find(leader.Receive(lateAck), raft.MsgApp, 2)
-	c.Check(len(ms) == 0, "no append for node 2: the commit index hasn't risen", "%s", format(ms))
+	c.Check(len(ms) == 0, "no append for node 2: the commit index hasn't advanced", "%s", format(ms))
 }

@@ -25,9 +25,9 @@ func TestBudgetOfOneProposal(t *testing.T) {
 	c.Sent = nil
 	leader.MustPropose("a")
 	c.Run()
-	c.Check(len(leader.Payloads()) == 1, "the leader applies a", "%q", leader.Payloads())
+	c.Check(len(leader.Payloads()) == 1, "the leader applies \"a\"", "%q", leader.Payloads())
 	budget.Budget{
-		What:      "messages of one proposal",
+		What:      "messages for one proposal",
 		Max:       4,
 		Reference: 4,
 		Limit:     2,
@@ -53,12 +53,11 @@ func TestBudgetOfForwardedProposals(t *testing.T) {
 	c.Run()
 	c.Check(len(leader.Payloads()) == 64, "the leader applies 64 commands", "%d", len(leader.Payloads()))
 	budget.Budget{
-		What:      "messages of 64 forwarded proposals",
+		What:      "messages for 64 forwarded proposals",
 		Max:       5,
 		Reference: 5,
 		Limit:     3,
-		Advice: "They can share one MsgProp, and one append for each follower: " +
-			"see forwardProposal and maybeSendProposal.",
+		Advice:    "They can share one MsgProp and one append per follower: see forwardProposal and maybeSendProposal.",
 	}.Count(t, len(c.Sent))
 }
 
@@ -94,7 +93,7 @@ func TestBudgetOfSyncs(t *testing.T) {
 	}
 	c.MustSucceed(puts...)
 	budget.Budget{
-		What:      "syncs of 64 concurrent puts",
+		What:      "syncs for 64 concurrent puts",
 		Max:       3,
 		Reference: 3,
 		Limit:     2,
@@ -110,18 +109,18 @@ func TestBudgetOfWindow(t *testing.T) {
 		Max:       0,
 		Reference: 0,
 		Limit:     0,
-		Advice: "Only maxCount and maxBytes may stop an append, and acknowledged appends no longer count: " +
-			"see inflights.",
+		Advice: "Only maxCount and maxBytes may block an append, and acknowledged appends no longer count: see " +
+			"inflights.",
 	}.Count(t, driveWindow(t, 11, manyBytes)+driveWindow(t, manyAppends, 1500))
 }
 
 func TestBudgetOfLatency(t *testing.T) {
 	m := budget.Measure(t, budget.Workload(sim.OpPut, 32, 10*time.Millisecond))
 	budget.Budget{
-		What:      "ms of a put, 32 clients, p99",
+		What:      "ms per put, 32 clients, p99",
 		Max:       26,
 		Reference: 23.62,
 		Limit:     21,
-		Advice:    "A new entry needn't wait for the round trip of an earlier one: see inflights.",
+		Advice:    "A new entry doesn't need to wait for an earlier one's round trip: see inflights.",
 	}.Check(t, m.Millis(99))
 }

@@ -70,14 +70,14 @@ func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 			if len(m.Entries) > 0 {
 				c.Check(hasRoom(),
 					fmt.Sprintf("no append while %d appends or %d bytes are in flight", maxCount, maxBytes),
-					"one more after %d appends with %d bytes", len(flying), bytesInFlight())
+					"one more after %d appends totalling %d bytes", len(flying), bytesInFlight())
 				flying = append(flying, m)
 				sent = lastIndexOf(m)
 			}
 		}
 
 		counted := leader.ProgressOf(2).Inflight
-		c.Check(counted == len(flying), fmt.Sprintf("inflights.count of node 2 is %d", len(flying)), "%d", counted)
+		c.Check(counted == len(flying), fmt.Sprintf("inflights.count for node 2 is %d", len(flying)), "%d", counted)
 		if sent < leader.LastIndex() && hasRoom() {
 			c.Check(len(flying) > 0, "an append for node 2: none is in flight", "no append")
 			waits++
@@ -111,7 +111,7 @@ func TestLostWindowIsSentAgain(t *testing.T) {
 	before := leader.ProgressOf(2).Inflight
 	leader.MustStep(raft.Message{Type: raft.MsgHeartbeatResp, From: 2, Term: leader.Term()})
 	after := leader.ProgressOf(2).Inflight
-	c.Check(after == before-1, "the response frees one append of the full window",
+	c.Check(after == before-1, "the response frees one slot in the full window",
 		"%d of %d are in flight", after, before)
 	c.Heal()
 	c.Tick(3)

@@ -13,7 +13,7 @@ import (
 	"tinykv/labs/tests/raftharness"
 )
 
-const sendEarly = "Messages that promise nothing can leave while the log is written: see send, Immediate and Deferred."
+const sendEarly = "Messages that promise nothing can be sent during the log write: see send, Immediate and Deferred."
 
 // The test counts the deferred messages in one Ready of a leader and one Ready of a follower. A
 // deferred message waits until the Ready is written to the disk. Only one of the messages has to:
@@ -31,7 +31,7 @@ func TestBudgetOfDeferredMessages(t *testing.T) {
 	n.Must("ReadIndex(1)", n.ReadIndex(1))
 	following := propose(n, 1)
 	budget.Budget{
-		What:      "messages of 7 that wait for a write",
+		What:      "messages (of 7) waiting for a write",
 		Max:       1,
 		Reference: 1,
 		Limit:     1,
@@ -57,7 +57,7 @@ func TestBudgetOfLatency(t *testing.T) {
 	w.Sync = 4 * time.Millisecond
 	w.Think = 200 * time.Millisecond
 	budget.Budget{
-		What:      "ms of a put, slow disks, median",
+		What:      "ms per put, slow disks, median",
 		Max:       26,
 		Reference: 24,
 		Limit:     24,
@@ -93,7 +93,7 @@ func TestBudgetOfReplacedEntries(t *testing.T) {
 	lateAfterFirst := 4 - applied[0]
 	lateAfterSecond := 7 - max(applied[1], 4)
 	budget.Budget{
-		What:      "durable entries that apply late",
+		What:      "durable entries applied late",
 		Max:       0,
 		Reference: 0,
 		Limit:     0,

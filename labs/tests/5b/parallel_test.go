@@ -56,7 +56,7 @@ func leader(t *testing.T, rule explain.Rule) (*raftharness.Cluster, *raftharness
 	n.WinElection(2).AckAll(2, 3)
 	endWrite(n, beginWrite(n))
 	n.HandleReadies()
-	c.Steps = []string{"node 1 leads the voters 1, 2 and 3 in term 1; entry 1 is committed"}
+	c.Steps = []string{"node 1 leads voters 1, 2 and 3 in term 1; entry 1 is committed"}
 	return c, n
 }
 
@@ -113,7 +113,7 @@ func TestVotesAndAcksAreDeferred(t *testing.T) {
 	for _, m := range []raft.Message{voteRequest, firstAppend} {
 		n.MustStep(m)
 		rd := beginWrite(n)
-		c.Check(len(rd.Immediate()) == 0, "no immediate message", "%s", format(rd.Immediate()))
+		c.Check(len(rd.Immediate()) == 0, "no immediate messages", "%s", format(rd.Immediate()))
 		endWrite(n, rd)
 	}
 }
@@ -124,7 +124,7 @@ func TestAppendsWaitForDurableTerm(t *testing.T) {
 	c, n := start(t, promises, raft.ConfState{Voters: []uint64{1}, Learners: []uint64{2}})
 	n.Must("Campaign()", n.Campaign())
 	rd := beginWrite(n)
-	c.Check(len(rd.Immediate()) == 0, "no immediate message", "%s", format(rd.Immediate()))
+	c.Check(len(rd.Immediate()) == 0, "no immediate messages", "%s", format(rd.Immediate()))
 }
 
 // The leader writes the entries 2 and 3 separately, and only the first write ends.
@@ -160,7 +160,7 @@ func TestWriteEndsAfterLeaderIsDeposed(t *testing.T) {
 	n.MustStep(ack(2, 1, 2))
 	n.MustStep(raftharness.Heartbeat(3, 2, 0))
 	endWrite(n, rd)
-	c.Check(n.Commit() == 1, "a follower commits nothing by itself", "%s", n.Describe())
+	c.Check(n.Commit() == 1, "a follower doesn't commit on its own", "%s", n.Describe())
 }
 
 func TestWriteEndsAfterLeaderIsRemoved(t *testing.T) {
@@ -194,11 +194,11 @@ func replaceWhileWriting(t *testing.T) (applied []uint64) {
 			lastApplied = e.Index
 		}
 		c.Check(lastApplied <= durable,
-			fmt.Sprintf("no entry after %d to apply: the log is durable only up to there", durable),
+			fmt.Sprintf("no entries to apply after %d: the log is durable only that far", durable),
 			"entry %d", lastApplied)
 		applied = append(applied, lastApplied)
 	}
-	c.Check(lastApplied == 9, "the entries up to 9 to apply: all writes have ended", "up to %d", lastApplied)
+	c.Check(lastApplied == 9, "entries to apply up to 9: all writes have completed", "up to %d", lastApplied)
 	return applied
 }
 

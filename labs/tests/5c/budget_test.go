@@ -32,27 +32,27 @@ func messagesOfReads(t *testing.T, id uint64, mode raft.ReadMode) int {
 
 func TestBudgetOfLeaderReads(t *testing.T) {
 	budget.Budget{
-		What:      "messages of 64 reads, leader",
+		What:      "messages for 64 reads, leader",
 		Max:       4,
 		Reference: 4,
 		Limit:     2,
-		Advice:    "All reads of a Ready can share one round: see serveReads.",
+		Advice:    "All reads in a Ready can share one round: see serveReads.",
 	}.Count(t, messagesOfReads(t, 1, raft.ReadQuorum))
 }
 
 func TestBudgetOfLeaseReads(t *testing.T) {
 	budget.Budget{
-		What:      "messages of 64 reads, lease",
+		What:      "messages for 64 reads, lease",
 		Max:       0,
 		Reference: 0,
 		Limit:     0,
-		Advice:    "A leader with a lease needs no round: see serveReads.",
+		Advice:    "A leader with a lease doesn't need a round: see serveReads.",
 	}.Count(t, messagesOfReads(t, 1, raft.ReadLease))
 }
 
 func TestBudgetOfForwardedReads(t *testing.T) {
 	budget.Budget{
-		What:      "messages of 64 reads, follower",
+		What:      "messages for 64 reads, follower",
 		Max:       8,
 		Reference: 8,
 		Limit:     2,
@@ -87,11 +87,11 @@ func TestBudgetOfCommitIndex(t *testing.T) {
 	c.Run()
 	checkAnswered(c.Node(2), 1)
 	budget.Budget{
-		What:      "entries that wait for a heartbeat",
+		What:      "entries waiting for a heartbeat",
 		Max:       0,
 		Reference: 0,
 		Limit:     0,
-		Advice:    "The follower can't apply its read index until it learns the commit index: see answerRead.",
+		Advice:    "The follower can't apply up to its read index until it learns the commit index: see answerRead.",
 	}.Count(t, int(leader.Commit()-c.Node(2).Commit()))
 }
 
@@ -110,7 +110,7 @@ func TestBudgetOfRefusedReads(t *testing.T) {
 		}
 	}
 	budget.Budget{
-		What:      "follower reads of 8 not served",
+		What:      "follower reads (of 8) not served",
 		Max:       0,
 		Reference: 0,
 		Limit:     0,
@@ -123,10 +123,10 @@ func TestBudgetOfBusyLeader(t *testing.T) {
 	w.FollowerReads = true
 	w.Read = time.Millisecond
 	budget.Budget{
-		What:      "ms of 600 gets that take 1 ms each",
+		What:      "ms for 600 gets that take 1 ms each",
 		Max:       400,
 		Reference: 306,
 		Limit:     200,
-		Advice:    "Two followers can read twice as much as one leader: see ReplicaRead.",
+		Advice:    "Two followers can serve twice as many reads as one leader: see ReplicaRead.",
 	}.Count(t, int(budget.Measure(t, w).Elapsed.Milliseconds()))
 }

@@ -78,7 +78,7 @@ func TestFollowerChecksEpoch(t *testing.T) {
 	c, _, follower := stores(t, refusals)
 	rc := follower.Context()
 	rc.Epoch = region.Epoch{ConfVer: 1, Version: 9}
-	read := follower.Request("a follower read with another epoch", func(id uint64) store.Event {
+	read := follower.Request("a follower read with a different epoch", func(id uint64) store.Event {
 		return store.Read{ID: id, RequestContext: rc, AnyReplica: true}
 	})
 	checkFails[*region.EpochNotMatchError](c, read)
@@ -108,7 +108,7 @@ func TestReadFailsInNewTerm(t *testing.T) {
 	c, _, follower := stores(t, ends)
 	read := pendingRead(follower)
 	c.Isolate(follower)
-	c.Logf("store 3 receives a heartbeat of store 2 in the next term")
+	c.Logf("store 3 receives a heartbeat from store 2 in the next term")
 	c.Deliver(storetest.Message(2, 3, raft.Message{Type: raft.MsgHeartbeat, Term: follower.View().Term + 1}))
 	follower.ReplicaRead("k")
 	checkFails[*region.NotLeaderError](c, read)
@@ -156,8 +156,8 @@ func TestLeaseIsNeverBehindFollower(t *testing.T) {
 			followerMayBeAhead := !redirected(read) && m.Raft.Commit > leader.Applied().Index
 			hasLease := leader.View().LeaseUntil != 0
 			c.Check(!followerMayBeAhead || !hasLease,
-				"no lease while followers may show more than the leader",
-				"a lease with the entries up to %d; followers may apply %d",
+				"no lease while followers may serve newer data than the leader",
+				"a lease with entries applied up to %d; followers may apply %d",
 				leader.Applied().Index, m.Raft.Commit)
 		}
 	})

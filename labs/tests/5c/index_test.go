@@ -46,14 +46,14 @@ func checkAnswered(n *raftharness.Node, last uint64) {
 		got = append(got, r.RequestID)
 	}
 	slices.Sort(got)
-	n.Cluster.Check(slices.Equal(got, want), fmt.Sprintf("node %d has answered the reads %v", n.ID, want), "%v", got)
+	n.Cluster.Check(slices.Equal(got, want), fmt.Sprintf("node %d has answered reads %v", n.ID, want), "%v", got)
 }
 
 // checkIndex checks the index of all ReadStates of a node.
 func checkIndex(n *raftharness.Node, index uint64) {
 	n.Cluster.T.Helper()
 	for _, r := range n.Reads {
-		n.Cluster.Check(r.Index == index, fmt.Sprintf("the read index %d, the leader's commit index", index), "%+v", r)
+		n.Cluster.Check(r.Index == index, fmt.Sprintf("read index %d, the leader's commit index", index), "%+v", r)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestBudgetOfOnePut(t *testing.T) {
 	commit(s, 1, put("a", "1"))
 	finishJob(s)
 	mustHold(s, "a=1")
-	budget.Budget{What: "batches of one put in the loop", Advice: useJobs}.Count(t, *inLoop)
+	budget.Budget{What: "batches in the loop for one put", Advice: useJobs}.Count(t, *inLoop)
 }
 
 // Only the loop can apply the CompactLog entries. Jobs must still write all puts between them.
@@ -63,7 +63,7 @@ func TestBudgetOfMixedEntries(t *testing.T) {
 	mustHold(s, "a=4")
 	budget.Budget{
 		What:   "puts in the loop, mixed entries",
-		Advice: "A task can take the writes before an entry for the loop: see countForTask.",
+		Advice: "A task can take the writes before an entry that needs the loop: see countForTask.",
 	}.Count(t, puts)
 }
 
@@ -80,11 +80,11 @@ func TestBudgetOfBatches(t *testing.T) {
 	finishJobs(s)
 	mustHold(s, "a=4 b=4 c=4")
 	budget.Budget{
-		What:      "batches of 12 puts, busy engine",
+		What:      "batches for 12 puts, busy engine",
 		Max:       2,
 		Reference: 2,
 		Limit:     2,
-		Advice:    "All writes of all regions that wait can share the next job: see countForTask and startApply.",
+		Advice:    "All waiting writes from all regions can share the next job: see countForTask and startApply.",
 	}.Count(t, *inLoop+*inJobs)
 }
 
@@ -122,7 +122,7 @@ func TestBudgetOfLatency(t *testing.T) {
 	w.Apply = 4 * time.Millisecond
 	w.Sync = 100 * time.Microsecond
 	budget.Budget{
-		What:      "ms of a put, slow engine, median",
+		What:      "ms per put, slow engine, median",
 		Max:       16,
 		Reference: 14.07,
 		Limit:     12.1,

@@ -22,7 +22,7 @@ func TestAnswerAndViewWaitForJob(t *testing.T) {
 	request := s.Put("a", "1")
 	c.Tick(2)
 	c.Check(!request.Answered() || s.Get("a") == "1", "no answer before the data engine has a=1", "%s", request)
-	c.Check(s.View().Applied == s.Applied(), "the view has the applied position of the data engine", "%s", s)
+	c.Check(s.View().Applied == s.Applied(), "the view has the data engine's applied position", "%s", s)
 	c.Rule = reported
 	finishJobs(s)
 	c.MustSucceed(request)
@@ -55,7 +55,7 @@ func TestEachProposerGetsItsOwnResult(t *testing.T) {
 	finishJobs(s)
 	c.MustSucceed(other, fresh)
 	_, refused := storetest.ErrorAs[*region.EpochNotMatchError](stale)
-	c.Check(refused, "the put behind the split fails with EpochNotMatchError", "%s", stale)
+	c.Check(refused, "the put after the split fails with EpochNotMatchError", "%s", stale)
 	mustHold(s, "aa=1 b=0")
 }
 

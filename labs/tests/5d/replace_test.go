@@ -55,7 +55,8 @@ func TestSnapshotsWaitForJob(t *testing.T) {
 	s.ReceiveSnapshot(headerOf(s, 2), storetest.PutBatch("b", "snapshot"))
 	receiveSnapshot(s, 20, "older")
 	receiveSnapshot(s, 30, "snapshot")
-	c.Check(len(s.SnapshotFiles()) <= 2, "at most one snapshot of each region waits", "the files %v", s.SnapshotFiles())
+	c.Check(len(s.SnapshotFiles()) <= 2, "at most one snapshot per region is waiting",
+		"the files %v", s.SnapshotFiles())
 	finishJobs(s)
 	mustHold(s, "a=snapshot b=snapshot")
 	c.Check(len(s.SnapshotFiles()) == 0, "all snapshot files are deleted", "%v", s.SnapshotFiles())
@@ -112,7 +113,7 @@ func TestRemovedPeersLeaveNoData(t *testing.T) {
 	commit(s, 1, put("a", "queued"))
 	commit(s, 2, put("b", "queued"))
 	for _, r := range c.Regions() {
-		c.Logf("store 2 learns that it is no member of region %d", r.ID)
+		c.Logf("store 2 learns that it is not a member of region %d", r.ID)
 		r.Epoch.ConfVer = 9
 		r.Peers = r.Peers[:1] // only the peer on store 1
 		s.Deliver(store.CurrentRegion{Region: r})

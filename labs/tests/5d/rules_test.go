@@ -49,7 +49,7 @@ func newCluster(t *testing.T, rule explain.Rule, regions int, changes ...func(*s
 	}})
 	c.After = func(s *storetest.Store, _ store.Effect) {
 		if len(jobs(s)) > 1 {
-			ordered.Broken(t, c.History(), "at most one apply job on a store", "a second one")
+			ordered.Broken(t, c.History(), "at most one apply job per store", "a second one")
 		}
 	}
 	return c

@@ -24,15 +24,15 @@ func TestBudgetOfIdleLeader(t *testing.T) {
 	c.Tick(watchedTicks)
 	ticks := int(leader.Core.Stats().PeerTicks - before)
 	if ticks >= watchedTicks && awake(leader) > 0 {
-		t.Errorf("The leader never hibernates: CanHibernate stays false, or IsWokenBy wakes the leader again. "+
-			"The test has stopped counting after %d ticks, so that figure is only a lower bound.", ticks)
+		t.Errorf("The leader never hibernates: CanHibernate stays false, or IsWokenBy wakes the leader again. The "+
+			"test stopped counting after %d ticks, so that figure is only a lower bound.", ticks)
 	}
 	budget.Budget{
-		What:      "ticks of a leader after a request",
+		What:      "leader ticks after a request",
 		Max:       hibernateTicks,
 		Reference: 15,
 		Limit:     hibernateTicks,
-		Advice: "It can hibernate after HibernateTicks, and responses needn't wake it: see CanHibernate, " +
+		Advice: "It can hibernate after HibernateTicks, and responses don't need to wake it: see CanHibernate, " +
 			"hibernateLeader and IsWokenBy.",
 	}.Count(t, ticks)
 }
@@ -56,11 +56,10 @@ func TestBudgetOfIdleMessages(t *testing.T) {
 		Max:       40,
 		Reference: 40,
 		Limit:     16,
-		Advice: "One heartbeat for each store can replace the heartbeats of all regions: " +
-			"see tickRemotes and heardFrom.",
+		Advice:    "One heartbeat per store can replace all the per-region heartbeats: see tickRemotes and heardFrom.",
 	}.Count(t, len(c.Sent))
 	sent := heartbeatsOf(leader)
-	c.Check(sent == 20, "20 heartbeats: one for each of two stores, every fourth tick", "%d", sent)
+	c.Check(sent == 20, "20 heartbeats: one to each of two stores, every fourth tick", "%d", sent)
 }
 
 // One of 20 regions gets writes all the time. Only its three peers may be awake.
@@ -75,11 +74,11 @@ func TestBudgetOfOneBusyRegion(t *testing.T) {
 		Max:       3,
 		Reference: 3,
 		Limit:     3,
-		Advice:    "The other regions can go on hibernating, and still need their store's heartbeats: see wake.",
+		Advice:    "The other regions can keep hibernating, and still need their store's heartbeats: see wake.",
 	}.Count(t, awake(c.Stores...))
 	c.Rule = failover
 	c.Check(heartbeatsOf(leader) == 20,
-		"20 heartbeats of store 1 in 40 ticks, however many turns it takes",
+		"20 heartbeats from store 1 in 40 ticks, however many turns it runs",
 		"%d", heartbeatsOf(leader))
 }
 
@@ -100,7 +99,7 @@ func TestBudgetOfSecondHibernation(t *testing.T) {
 		Limit:     16,
 		Advice:    "Regions can hibernate again with their new leaders: see wake and Wake.",
 	}.Count(t, len(c.Sent))
-	c.Check(heartbeatsOf(leader) == 0, "no heartbeats from store 1: it leads no region", "%d", heartbeatsOf(leader))
+	c.Check(heartbeatsOf(leader) == 0, "no heartbeats from store 1: it leads no regions", "%d", heartbeatsOf(leader))
 }
 
 func TestBudgetOfHarmlessMessages(t *testing.T) {
@@ -112,7 +111,7 @@ func TestBudgetOfHarmlessMessages(t *testing.T) {
 		Max:       0,
 		Reference: 0,
 		Limit:     0,
-		Advice:    "A late response and a refused message needn't wake a peer: see IsWokenBy.",
+		Advice:    "A late response or a refused message doesn't need to wake a peer: see IsWokenBy.",
 	}.Count(t, awake(c.Stores...))
 }
 
@@ -128,7 +127,7 @@ func TestBudgetOfOneRestart(t *testing.T) {
 		Max:       1,
 		Reference: 1,
 		Limit:     1,
-		Advice:    "Only the followers of the restarted store must wake up: see heardFrom.",
+		Advice:    "Only followers whose leader is on the restarted store need to wake up: see heardFrom.",
 	}.Count(t, awake(c.Store(2)))
 }
 

@@ -76,7 +76,7 @@ func checkAwake(s *storetest.Store, ticks int, why string) {
 			c.Tick(1)
 		}
 		peers := s.Core.Stats().Peers
-		c.Check(awake(s) == peers, fmt.Sprintf("no peer of store %d hibernates: %s", s.ID, why), "%d of %d do",
+		c.Check(awake(s) == peers, fmt.Sprintf("no peer on store %d hibernates: %s", s.ID, why), "%d of %d do",
 			peers-awake(s), peers)
 	}
 }
@@ -122,7 +122,7 @@ func TestRegionInUseStaysAwake(t *testing.T) {
 	c, leader := idle(t, onlyIdle, 1)
 	for range 3 {
 		c.MustSucceed(leader.Read("k"))
-		checkAwake(leader, hibernateTicks-1, "the last read is less than HibernateTicks ago")
+		checkAwake(leader, hibernateTicks-1, "the last read was less than HibernateTicks ago")
 	}
 }
 
@@ -157,7 +157,7 @@ func TestNewLeaderStaysAwake(t *testing.T) {
 func TestLeaderWaitsForSilentMember(t *testing.T) {
 	c, leader := elected(t, members, 1)
 	c.Isolate(c.Store(3))
-	checkAwake(leader, 3*hibernateTicks, "store 3 doesn't respond")
+	checkAwake(leader, 3*hibernateTicks, "store 3 isn't responding")
 
 	// The leader may skip only the member whose own store is down.
 	c = storetest.New(t, storetest.Options{Rule: members, Stores: 5, Config: func(cfg *store.Config) {
@@ -167,7 +167,8 @@ func TestLeaderWaitsForSilentMember(t *testing.T) {
 	c.Isolate(c.Store(2))
 	c.Network = dropTo(3, raft.MsgApp)
 	leader.MustPut("k", "v")
-	checkAwake(leader, 2*replica.DownElections*electionTicks, "store 2 is down, but store 3 is up and lacks an entry")
+	checkAwake(leader, 2*replica.DownElections*electionTicks, "store 2 is down, but store 3 is up and is missing "+
+		"an entry")
 }
 
 func TestLeaderWaitsForLaggingLearner(t *testing.T) {
@@ -176,13 +177,13 @@ func TestLeaderWaitsForLaggingLearner(t *testing.T) {
 	c.Tick(1) // the learner has caught up once, so it is no longer reported as pending
 	c.Network = dropTo(3, raft.MsgApp)
 	leader.MustPut("k", "v")
-	checkAwake(leader, 3*hibernateTicks, "store 3 lacks an entry")
+	checkAwake(leader, 3*hibernateTicks, "store 3 is missing an entry")
 
 	// A voter that lags counts too, even before the leader reports it as pending.
 	c, leader = elected(t, members, 1, func(cfg *store.Config) { cfg.HibernateTicks = 3 })
 	c.Network = dropTo(3, raft.MsgApp)
 	leader.MustPut("k", "v")
-	checkAwake(leader, electionTicks, "store 3 lacks an entry")
+	checkAwake(leader, electionTicks, "store 3 is missing an entry")
 }
 
 // Store 3 misses more than 20 entries, so it catches up by a snapshot. The leader must not
@@ -225,7 +226,7 @@ func TestTransferKeepsLeaderAwake(t *testing.T) {
 	c, leader := elected(t, unfinished, 1, func(cfg *store.Config) { cfg.HibernateTicks = 3 })
 	c.Network = dropTo(2, raft.MsgTimeoutNow)
 	leader.TransferLeader(c.Store(2))
-	checkAwake(leader, electionTicks-1, "only ticks end the transfer")
+	checkAwake(leader, electionTicks-1, "only ticks can time out the transfer")
 }
 
 func TestPendingReadKeepsLeaderAwake(t *testing.T) {
@@ -235,7 +236,7 @@ func TestPendingReadKeepsLeaderAwake(t *testing.T) {
 	})
 	c.Network = storetest.DropTypes(raft.MsgHeartbeat, raft.MsgApp)
 	leader.Read("k")
-	checkAwake(leader, 5, "only ticks repeat the heartbeats of the read")
+	checkAwake(leader, 5, "only ticks resend the read's heartbeats")
 }
 
 func TestFollowerHibernatesOnlyAtLastAppend(t *testing.T) {
@@ -244,8 +245,8 @@ func TestFollowerHibernatesOnlyAtLastAppend(t *testing.T) {
 		change func(*replica.Message)
 	}{
 		{"the append has no incarnation", func(m *replica.Message) { m.Incarnation = 0 }},
-		{"the message is no append", func(m *replica.Message) { m.Raft.Type = raft.MsgHeartbeat }},
-		{"the append is of an earlier term", func(m *replica.Message) {
+		{"the message is not an append", func(m *replica.Message) { m.Raft.Type = raft.MsgHeartbeat }},
+		{"the append is from an earlier term", func(m *replica.Message) {
 			m.Raft.Term--
 			m.Raft.LogTerm--
 		}},
@@ -268,5 +269,5 @@ func TestFollowerWithPendingReadStaysAwake(t *testing.T) {
 	c.Network = storetest.DropAll
 	c.Store(2).ReplicaRead("k")
 	deliver(c, lastAppend(c, someIncarnation))
-	checkAwake(c.Store(2), 0, "only ticks repeat the request for the read index")
+	checkAwake(c.Store(2), 0, "only ticks resend the read index request")
 }

@@ -39,7 +39,7 @@ func TestPutWakesRegion(t *testing.T) {
 		checkAwake(s, heartbeatTicks, "the region is in use")
 	}
 	for _, m := range c.Sent {
-		c.Check(m.Incarnation == 0, "no message with an incarnation: no region hibernates", "%s",
+		c.Check(m.Incarnation == 0, "no message with an incarnation: no region is hibernating", "%s",
 			storetest.FormatMessage(&m))
 	}
 }
@@ -127,7 +127,7 @@ func TestSilentStoreWakesItsFollowers(t *testing.T) {
 func TestRestartedStoreWakesItsFollowers(t *testing.T) {
 	c, _ := idle(t, failover, 3)
 	deliver(c, storeHeartbeat(1, 2, otherIncarnation))
-	checkAwake(c.Store(2), 0, "store 1 has another incarnation")
+	checkAwake(c.Store(2), 0, "store 1 has a different incarnation")
 }
 
 // Store 2 gets a last append of region 1 with a new incarnation of store 1. That is its first sign
@@ -135,7 +135,7 @@ func TestRestartedStoreWakesItsFollowers(t *testing.T) {
 func TestLastAppendRevealsRestart(t *testing.T) {
 	c, _ := idle(t, failover, 3)
 	deliver(c, lastAppend(c, otherIncarnation))
-	c.Check(awake(c.Store(2)) >= 2, "regions 2 and 3 wake up: store 1 has another incarnation",
+	c.Check(awake(c.Store(2)) >= 2, "regions 2 and 3 wake up: store 1 has a different incarnation",
 		"%d peers are awake", awake(c.Store(2)))
 }
 
@@ -152,7 +152,7 @@ func TestLeaseEndsDuringHibernation(t *testing.T) {
 	c.WaitForLeader().MustPut("k", "new")
 	read := old.Read("k")
 	c.Run()
-	c.Check(!read.OK(), "the old leader serves no read", "%s", read)
+	c.Check(!read.OK(), "the old leader doesn't serve reads", "%s", read)
 }
 
 func TestHibernationUnderFaults(t *testing.T) {

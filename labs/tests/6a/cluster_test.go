@@ -183,7 +183,7 @@ func (c *cluster) exchange(g group) {
 
 // replicate runs the given number of exchanges in a group.
 func (c *cluster) replicate(g group, rounds int) {
-	c.say("messages pass between %v; rounds: %d", g, rounds)
+	c.say("%v exchange messages; rounds: %d", g, rounds)
 	for range rounds {
 		c.exchange(g)
 	}
@@ -192,7 +192,7 @@ func (c *cluster) replicate(g group, rounds int) {
 // elect tries to make the first node of a group the leader, with the votes of the others. When
 // elect returns, the new leader's first messages are still in flight.
 func (c *cluster) elect(g group) bool {
-	c.say("node %d campaigns, and reaches only %v", g[0].id, g[1:])
+	c.say("node %d campaigns but reaches only %v", g[0].id, g[1:])
 	c.campaign(g, func() bool { return g[0].leader })
 	return g[0].leader
 }
@@ -202,7 +202,8 @@ func (c *cluster) elect(g group) bool {
 // nodes that do nothing would pass a scenario, because they break no rule of safety.
 func (c *cluster) mustElect(g group) {
 	if !c.elect(g) {
-		c.fail(progress, fmt.Sprintf("node %d wins an election", g[0].id), "it is no leader, in term %d", g[0].term)
+		c.fail(progress, fmt.Sprintf("node %d wins an election", g[0].id), "it is not the leader, "+
+			"in term %d", g[0].term)
 	}
 }
 
@@ -270,7 +271,7 @@ func (c *cluster) propose(h *host, commands int) {
 // One tick passes after every fourth command.
 func (c *cluster) stream(leader *host, g group, commands int) {
 	if commands > 0 {
-		c.say("clients call Propose on node %d, %d times, and the network is healthy for %v", leader.id, commands, g)
+		c.say("clients call Propose on node %d (%d times), and the network is healthy for %v", leader.id, commands, g)
 	}
 	for i := range commands {
 		leader.propose("")
@@ -281,7 +282,7 @@ func (c *cluster) stream(leader *host, g group, commands int) {
 }
 
 func (c *cluster) restart(g ...*host) {
-	c.say("a crash and a restart of %v", group(g))
+	c.say("crash and restart of %v", group(g))
 	for _, h := range g {
 		h.start()
 	}
@@ -325,8 +326,9 @@ func (c *cluster) settle(g group) {
 		return
 	}
 	term, command := leader.term, leader.newest
-	c.say("the network is healthy for %v, and no further command comes", g)
-	want := fmt.Sprintf("these nodes apply %.40s, because node %d has accepted it and still leads", command, leader.id)
+	c.say("the network is healthy for %v, and no more commands arrive", g)
+	want := fmt.Sprintf("these nodes apply %.40s, because node %d accepted it and is still the leader",
+		command, leader.id)
 	c.passUntil(g, want, func() bool {
 		return !leader.leader || leader.term != term || c.countApplied(g, command) == len(g)
 	})
@@ -453,9 +455,9 @@ func (g group) subset(bits int) (some group) {
 func (c *cluster) repeat(messages []message) {
 	for i, m := range messages {
 		if len(messages) <= 2 {
-			c.say("node %d gets an old message of node %d: %.120s", m.to, m.from, explain.Text(m.data))
+			c.say("node %d receives an old message from node %d: %.120s", m.to, m.from, explain.Text(m.data))
 		} else if i == 0 {
-			c.say("node %d gets %d old messages", m.to, len(messages))
+			c.say("node %d receives %d old messages", m.to, len(messages))
 		}
 		c.deliver(m)
 	}

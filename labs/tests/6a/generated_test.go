@@ -149,7 +149,7 @@ func (c *cluster) takeStep() *host {
 		c.say("%d ticks pass, with a partition around %v", ticks, g)
 		c.pass(ticks, g, c.hosts.without(g...))
 	case stepDisturb:
-		c.say("%d ticks pass in a network that loses, delays and reorders messages", ticks)
+		c.say("%d ticks pass while the network drops, delays and reorders messages", ticks)
 		for i := range ticks {
 			c.disturb(i + variant)
 			c.pass(1, c.hosts)
@@ -312,7 +312,7 @@ func search(t *testing.T, leaders int, compacts bool) {
 			c.agree(c.hosts)
 		}
 	})
-	t.Logf("%d states, of which %d were continued", states, continued)
+	t.Logf("%d states, of which %d were expanded", states, continued)
 }
 
 // searcher has the states that a search has found.
@@ -357,7 +357,7 @@ func (s *searcher) lead(from *cluster, leader, voter, commands int) {
 	// Round 0 passes no messages: it visits the state right after the proposals.
 	for round := 0; round <= maxRounds; round++ {
 		if round == 1 {
-			c.say("messages pass between %v", g)
+			c.say("%v exchange messages", g)
 		}
 		if round > 0 {
 			c.exchange(g)

@@ -89,7 +89,7 @@ func (h *host) Save(state []byte) {
 	h.fuse--
 	if h.fuse == 0 {
 		h.crashed = true
-		h.c.note(event{verb: "crashes before a Save, and restarts", node: h.id})
+		h.c.note(event{verb: "crashes before a Save and restarts", node: h.id})
 	}
 	if !h.crashed {
 		h.disk = string(state)
@@ -136,7 +136,7 @@ func (h *host) Apply(command string) {
 			"node %d applies %.40q", h.id, command)
 	case at >= 0 && at < h.applied:
 		c.fail(sameOrder, "each command once",
-			"node %d applies %.40s, which its state machine has already", h.id, command)
+			"node %d applies %.40s, which its state machine already has", h.id, command)
 	case h.applied == len(c.committed):
 		c.committed = append(c.committed, command)
 	case at != h.applied:
@@ -167,7 +167,7 @@ func (h *host) Restore(snapshot string) {
 	case err != nil || !whole || n > len(c.committed):
 		c.fail(snapshots, "a snapshot that a node got from Compact", "node %d restores %.60q", h.id, snapshot)
 	case n < h.applied:
-		c.fail(snapshots, fmt.Sprintf("node %d keeps the %d commands that it has applied", h.id, h.applied),
+		c.fail(snapshots, fmt.Sprintf("node %d keeps the %d commands it has applied", h.id, h.applied),
 			"it restores %s", snapshot)
 	}
 	h.applied = n
@@ -196,13 +196,13 @@ func (h *host) propose(suffix string) string {
 		h.newest = command
 	} else {
 		command = "refused"
-		verb = "is no leader, and gets the command"
+		verb = "is not the leader but is given the command"
 	}
 	c.note(event{verb: verb, node: h.id, text: command})
 	var accepted bool
 	h.call(func() { accepted = h.node.Propose(command) })
 	if accepted != wasLeader {
-		c.fail(oneLeader, fmt.Sprintf("Propose returns %t, as Status did", wasLeader), "%t", accepted)
+		c.fail(oneLeader, fmt.Sprintf("Propose returns %t, matching Status", wasLeader), "%t", accepted)
 	}
 	return command
 }

@@ -56,8 +56,8 @@ func (c *cluster) countCopies(messages []message) {
 		seen[m] = true
 	}
 	if c.copies > maxBytes {
-		c.fail(stable, fmt.Sprintf("at most %d bytes in copies of long messages that arrive together", maxBytes),
-			"%d bytes, and %d messages are in flight", c.copies, len(messages))
+		c.fail(stable, fmt.Sprintf("at most %d bytes in duplicates of long messages that arrive together", maxBytes),
+			"%d bytes, with %d messages in flight", c.copies, len(messages))
 	}
 }
 
@@ -89,7 +89,7 @@ func (c *cluster) repeating() string {
 		return ""
 	}
 	slices.Reverse(lines)
-	return fmt.Sprintf("repeats: in the last %d messages, apart from their numbers:\n%s",
+	return fmt.Sprintf("repeats: in the last %d messages, ignoring the numbers in them:\n%s",
 		len(last), strings.Join(lines, "\n"))
 }
 

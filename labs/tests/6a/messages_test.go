@@ -124,7 +124,7 @@ func (c *cluster) deliverOne(position int, compacts bool) {
 	h := c.hosts[m.to-1]
 	before, inFlight := *h, len(c.flying)
 
-	c.say("node %d gets from node %d: %.120s", m.to, m.from, explain.Text(m.data))
+	c.say("node %d receives from node %d: %.120s", m.to, m.from, explain.Text(m.data))
 	c.deliver(m)
 	if len(c.flying) == inFlight && h.applied == before.applied {
 		h.tick() // a design may act only at ticks

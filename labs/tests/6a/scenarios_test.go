@@ -56,7 +56,7 @@ func TestLeaderStaysInAHealthyNetwork(t *testing.T) {
 		c.requireLeader(leader, term)
 		const idleMessages = 60 // ten from each node to each other node
 		if len(c.flying) > idleMessages {
-			c.fail(stable, fmt.Sprintf("at most %d messages in flight, because there is no command", idleMessages),
+			c.fail(stable, fmt.Sprintf("at most %d messages in flight, because there are no commands", idleMessages),
 				"%d messages", len(c.flying))
 		}
 	})
@@ -74,7 +74,7 @@ func TestMinorityElectsNoLeader(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
 		c := newCluster(t, explain.Pick(t, 2, 3, 4, 5))
 		g := c.hosts[:len(c.hosts)/2]
-		c.say("only %v can talk, and each message arrives three times", g)
+		c.say("only %v can communicate, and each message arrives three times", g)
 		for range 4 * raft.MaxElectionTicks {
 			for _, m := range c.take(g) {
 				c.deliver(m)
@@ -137,7 +137,7 @@ func TestAllNodesApplyTheCommands(t *testing.T) {
 		}
 		for _, command := range accepted {
 			if !slices.Contains(c.committed, command) {
-				c.fail(progress, "all commands of a leader that stays are applied", "%.40q is missing", command)
+				c.fail(progress, "all commands are applied if their leader doesn't change", "%.40q is missing", command)
 			}
 		}
 	})
@@ -247,7 +247,7 @@ func TestFigure8(t *testing.T) {
 					c.restart(c.hosts...)
 				}
 			}
-			c.say("messages pass between nodes 1 and 2")
+			c.say("nodes 1 and 2 exchange messages")
 			for i := 0; i < 3*backlog+10 && len(c.committed) == 0; i++ {
 				c.exchange(c.nodes(1, 2))
 			}
@@ -303,7 +303,7 @@ func TestOldMessagesDoNoHarm(t *testing.T) {
 				before := h.disk
 				c.deliver(m)
 				if h.disk != before {
-					c.say("node %d has got an old message of node %d, and saves: %.120s",
+					c.say("node %d receives an old message from node %d and saves: %.120s",
 						m.to, m.from, explain.Text(m.data))
 					c.probeAll()
 				}
@@ -381,7 +381,7 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 		c.compact(rest...)
 
 		if t.OneIn(2) {
-			c.say("messages pass between %v, until the second applies something", group{leader, behind})
+			c.say("%v exchange messages until the second applies something", group{leader, behind})
 			was := behind.applied
 			for i := 0; i < 100 && behind.applied == was; i++ {
 				c.exchange(group{leader, behind})
@@ -441,7 +441,7 @@ func TestSnapshotAfterALostAcknowledgement(t *testing.T) {
 		c.proposeAndSend(leader)
 
 		hears := 1 + t.IntN(4)
-		c.say("the replies of node %d are lost, and after %d rounds so are the messages to it", mute.id, hears)
+		c.say("replies from node %d are lost, and after %d rounds so are messages to it", mute.id, hears)
 		for range hears {
 			c.exchange(append(group{leader}, c.hosts.without(leader)...))
 			c.flying = slices.DeleteFunc(c.flying, func(m message) bool { return m.from == mute.id })
@@ -476,7 +476,7 @@ func TestSnapshotAfterALaterAcknowledgement(t *testing.T) {
 		c.proposeAndSend(leader)
 		bothCommands := slices.Clone(c.sent[slow[1].id][sentBefore:])
 
-		c.say("node %d gets the first of these commands, and replies", fast[1].id)
+		c.say("node %d receives the first of these commands and replies", fast[1].id)
 		roundTrip(fast, firstCommand)
 		c.compact(leader)
 		if t.OneIn(2) {
@@ -484,7 +484,7 @@ func TestSnapshotAfterALaterAcknowledgement(t *testing.T) {
 		}
 		late := c.delaySnapshot(leader, slow[1])
 
-		c.say("node %d gets both commands, and replies", slow[1].id)
+		c.say("node %d receives both commands and replies", slow[1].id)
 		roundTrip(slow, bothCommands)
 		c.repeat(late)
 		slow[1].tick()
@@ -500,7 +500,7 @@ func TestSnapshotAfterALaterAcknowledgement(t *testing.T) {
 // A leader may still have the entries in memory. Then the follower catches up, and the result is
 // empty. A leader that does neither fails the test.
 func (c *cluster) delaySnapshot(leader, follower *host) []message {
-	c.say("messages pass between %v, until the leader sends a snapshot, which is delayed", group{leader, follower})
+	c.say("%v exchange messages until the leader sends a snapshot, which is delayed", group{leader, follower})
 	twin := c.fork().hosts[follower.id-1]
 	twin.start()
 	restores, applied := twin.restores, leader.applied
@@ -530,8 +530,8 @@ func (c *cluster) delaySnapshot(leader, follower *host) []message {
 			return nil
 		}
 	}
-	want := fmt.Sprintf("node %d sends node %d a snapshot, or the commands that it lacks", leader.id, follower.id)
-	c.fail(progress, want, "neither, in %d rounds", maxRounds)
+	want := fmt.Sprintf("node %d sends node %d a snapshot or the commands it is missing", leader.id, follower.id)
+	c.fail(progress, want, "neither, after %d rounds", maxRounds)
 	return nil
 }
 
@@ -550,7 +550,7 @@ func TestSnapshotInsideAnOldLog(t *testing.T) {
 		c.agree(rest)
 		c.agree(c.hosts)
 		if old.restores == 0 {
-			want := fmt.Sprintf("node %d needs a snapshot, because no disk has the commands that it lacks", old.id)
+			want := fmt.Sprintf("node %d needs a snapshot, because no disk has the commands it is missing", old.id)
 			c.fail(snapshots, want, "it catches up without one")
 		}
 		c.probeAll()

@@ -97,9 +97,9 @@ func (p *processes) start(ids ...int) {
 
 func (p *processes) kill(ids ...int) {
 	for _, id := range ids {
-		p.Logf("kill -9 of server %d", id)
+		p.Logf("kill -9 server %d", id)
 		server := p.servers[id-1]
-		p.Check(server.Running(), "it has run until now", "%s", server.LastLine())
+		p.Check(server.Running(), "it was still running", "%s", server.LastLine())
 		server.Kill()
 	}
 }
@@ -126,7 +126,7 @@ func (p *processes) work() {
 			got = append(got, fmt.Sprintf("server %d: %s %s",
 				i+1, p.client.Status(p.t.Context(), i+1), server.LastLine()))
 		}
-		p.Check(false, "the service answers", "%s", strings.Join(got, "\n"))
+		p.Check(false, "the service responds", "%s", strings.Join(got, "\n"))
 	}
 }
 
@@ -199,6 +199,6 @@ func TestServiceOnThreeProcesses(t *testing.T) {
 	for _, o := range p.operations {
 		history = append(history, fmt.Sprintf("%+v@%d", o.Input, o.Call))
 	}
-	p.Check(porcupine.CheckOperations(register, p.operations), "each get returns the last put", "%s",
+	p.Check(porcupine.CheckOperations(register, p.operations), "each get returns the latest put's value", "%s",
 		strings.Join(history, " "))
 }

@@ -34,7 +34,7 @@ const (
 )
 
 var (
-	errNoReply      = errors.New("there is no reply")
+	errNoReply      = errors.New("no reply")
 	errTooManyWaits = errors.New("the client has waited long enough")
 )
 
@@ -91,10 +91,10 @@ func (c *cluster) execute(r request) ([]byte, error) {
 		view = c.wrap(snap)
 	}
 	reply, writes, err := percolator.Execute(view, []byte(r.data))
-	c.require(progress, err == nil || c.wrap != nil, "Execute succeeds with "+explain.Text(r.data), "%s",
+	c.require(progress, err == nil || c.wrap != nil, "Execute succeeds on "+explain.Text(r.data), "%s",
 		explain.Error(err))
 	if err == nil && writes != nil {
-		c.Must("writing the batch of Execute", store.Write(writes, engine.Buffered))
+		c.Must("writing the batch from Execute", store.Write(writes, engine.Buffered))
 	}
 	return slices.Clone(reply), err
 }
@@ -163,7 +163,7 @@ func (c *cluster) beginAt(ts uint64) *client {
 // count counts a call, and ends the test if the transaction seems to loop forever.
 func (k *client) count() {
 	k.calls++
-	k.c.require(progress, k.calls < maxCalls+callsPerKey*k.keys, k.name+" comes to an end", "it goes on and on")
+	k.c.require(progress, k.calls < maxCalls+callsPerKey*k.keys, k.name+" terminates", "it keeps running")
 }
 
 func (k *client) Timestamp() uint64 {
@@ -189,7 +189,7 @@ func (k *client) Wait() error {
 func (k *client) Send(key string, data []byte) (reply []byte, err error) {
 	c := k.c
 	r := request{client: k.name, key: key, data: string(data)}
-	c.require(progress, key != "", "Send gets the key whose store is meant", "an empty key")
+	c.require(progress, key != "", "Send is given a key that identifies the store", "an empty key")
 	k.count()
 	if k.pause != nil {
 		k.pause()
@@ -317,7 +317,7 @@ func quote(value string) string {
 // read calls k.get, and ends the test if that fails.
 func (k *client) read(key string) string {
 	value, err := k.get(key)
-	k.c.require(progress, err == nil, "Get succeeds: no transaction that is alive has a lock", "%s", explain.Error(err))
+	k.c.require(progress, err == nil, "Get succeeds: no live transaction holds a lock", "%s", explain.Error(err))
 	return value
 }
 
@@ -339,7 +339,7 @@ func (k *client) commit() (uint64, error) {
 		k.c.Logf("%s: Commit returns %s", k.name, smallworld.TS(ts))
 	}
 	k.c.require(truthful, k.unanswered || !errors.Is(err, percolator.ErrUndetermined),
-		"a certain outcome: all requests got a reply", "%v", err)
+		"a definite outcome: every request got a reply", "%v", err)
 	return ts, err
 }
 
@@ -391,5 +391,5 @@ func (c *cluster) dieAndRollBack(key string) {
 	c.expire()
 	got := c.begin().read(key)
 	c.require(atomic, got != "never",
-		"no value of a transaction without a commit timestamp", "its value")
+		"no value from a transaction without a commit timestamp", "its value")
 }

@@ -267,7 +267,7 @@ func TestGeneratedHistories(t *testing.T) {
 				age := n % min(len(c.sent), 12)
 				c.repeat(c.sent[len(c.sent)-1-age])
 			case kind == 12 && clients[slot] != nil:
-				c.Logf("the client of %s dies", clients[slot].name)
+				c.Logf("%s's client dies", clients[slot].name)
 				clients[slot] = nil
 			default:
 				if clients[slot] == nil {
@@ -299,7 +299,7 @@ func TestGeneratedHistories(t *testing.T) {
 		}
 		for _, anomaly := range isolation.Check(all) {
 			rule := cmp.Or(ruleOfAnomaly[anomaly.Name], isolated)
-			c.require(rule, anomaly.Allowed, "no anomaly but write skew", "%v", anomaly)
+			c.require(rule, anomaly.Allowed, "no anomalies except write skew", "%v", anomaly)
 		}
 	})
 }
@@ -389,13 +389,13 @@ type network struct {
 func (n *network) Send(key string, data []byte) ([]byte, error) {
 	n.calls++
 	if n.calls > maxCalls {
-		panic("the transaction sends requests on and on, although they fail")
+		panic("the transaction keeps sending requests even though they fail")
 	}
 	request := string(data)
 	execute := func(snap engine.Snapshot) (smallworld.Reply, *engine.Batch) {
 		reply, writes, err := percolator.Execute(snap, []byte(request))
 		if err != nil {
-			panic(fmt.Sprintf("Execute of %s fails without an error of the engine: %v", explain.Text(request), err))
+			panic(fmt.Sprintf("Execute of %s fails without an engine error: %v", explain.Text(request), err))
 		}
 		return smallworld.Reply{Text: explain.Text(string(reply)), ID: string(reply)}, writes
 	}

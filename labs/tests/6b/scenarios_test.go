@@ -150,7 +150,7 @@ func (c *cluster) checkAnswer(w *transfer, committed bool) {
 		c.beginAt(w.commitTS).expect(atomic, after...)
 		c.beginAt(w.commitTS-1).expect(atomic, before...)
 	default:
-		c.require(truthful, !committed, w.name+" is not committed, because it was told so", "the new values")
+		c.require(truthful, !committed, w.name+" is not committed, as it was told", "the new values")
 	}
 }
 
@@ -208,7 +208,7 @@ func TestWriterDoesNotEndALiveTransaction(t *testing.T) {
 
 func TestReaderFinishesForADeadClient(t *testing.T) {
 	atEachStep(t, 3, func(c *cluster, w *transfer, first int) {
-		c.Logf("the client of %s dies", w.name)
+		c.Logf("%s's client dies", w.name)
 		reader := c.begin()
 		c.expire()
 		c.checkAnswer(w, c.outcome(reader, first))
@@ -217,7 +217,7 @@ func TestReaderFinishesForADeadClient(t *testing.T) {
 
 func TestWriterFinishesForADeadClient(t *testing.T) {
 	atEachStep(t, 3, func(c *cluster, w *transfer, key int) {
-		c.Logf("the client of %s dies", w.name)
+		c.Logf("%s's client dies", w.name)
 		c.expire()
 		reader := c.begin()
 		// A design may fail the first commit after removing the dead client's lock. The second
@@ -289,7 +289,7 @@ func TestRequestArrivesTwice(t *testing.T) {
 // arrive again and again, and must change neither the new values nor an old snapshot.
 func TestLateRequestsChangeNothing(t *testing.T) {
 	atEachStep(t, 1, func(c *cluster, w *transfer, _ int) {
-		c.Logf("the client of %s dies", w.name)
+		c.Logf("%s's client dies", w.name)
 		c.expire()
 		reader := c.begin()
 		committed := c.outcome(reader, 0)
@@ -298,7 +298,7 @@ func TestLateRequestsChangeNothing(t *testing.T) {
 		old := slices.Clone(c.sent)
 		next := c.begin().write("a", "last", "b", "last", "c", "last")
 		step := next.background(func() { next.mustCommit() })
-		c.Logf("before each step of %s, all requests of earlier transactions arrive again", next.name)
+		c.Logf("before each step of %s, all requests from earlier transactions arrive again", next.name)
 		for more := true; more; more = step() {
 			for _, r := range old {
 				_, _ = c.execute(r)
@@ -348,7 +348,7 @@ func outliveCrowd(c *cluster) {
 		got := w.reader.read(w.own)
 		wroteOwnKey := got == w.name
 		wroteSharedKey := w.seen == w.name
-		c.require(atomic, wroteOwnKey == wroteSharedKey, "all writes of "+w.name+" or none",
+		c.require(atomic, wroteOwnKey == wroteSharedKey, "all writes by "+w.name+" or none",
 			"%s, and a is %s", quote(got), quote(w.seen))
 	}
 
@@ -389,7 +389,7 @@ func outliveCrowd(c *cluster) {
 		if resolvesLate {
 			resolve(w)
 		}
-		c.Logf("all requests of %s arrive again, and it goes on", w.name)
+		c.Logf("all requests from %s arrive again, and it continues", w.name)
 		for _, r := range c.sent {
 			if r.client == w.name {
 				_, _ = c.execute(r)
@@ -489,7 +489,7 @@ func TestErrorsOfTheEngineAreReturned(t *testing.T) {
 					break
 				}
 				if err == nil {
-					c.Logf("Execute of %s, whose read number %d fails: a Get, or the creation or a move of an iterator",
+					c.Logf("Execute of %s, where read %d fails: a Get, or creating or moving an iterator",
 						explain.Text(r.data), n+1)
 					c.require(reported, false, "an error", "none")
 				}
@@ -508,7 +508,7 @@ func TestSameRepliesGiveTheSameRequests(t *testing.T) {
 				first = c.sent
 			}
 			c.require(repeatable, slices.Equal(first, c.sent),
-				fmt.Sprintf("the requests of an earlier run: %s", first), "%s", c.sent)
+				fmt.Sprintf("the requests from an earlier run: %s", first), "%s", c.sent)
 		})
 	}
 }

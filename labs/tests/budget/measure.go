@@ -36,7 +36,7 @@ func Measure(t testing.TB, w sim.Workload) Result {
 	t.Helper()
 	m, err := sim.Measure(w)
 	if err != nil {
-		t.Fatalf("The cluster fails, so there is nothing to measure: %v\nMake the tests without a budget pass first.",
+		t.Fatalf("The cluster failed, so there is nothing to measure: %v\nGet the non-budget tests passing first.",
 			err)
 	}
 	return Result{m}

@@ -68,7 +68,7 @@ func (l *Log) open() {
 // survive.
 func (l *Log) Reopen(keep storetest.Keep) {
 	l.T.Helper()
-	l.Logf("the process crashes and %v; the log is opened again", keep)
+	l.Logf("the process crashes and %v; the log is reopened", keep)
 	l.Disk.Crash(keep)
 	l.open()
 }
@@ -111,7 +111,7 @@ func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.En
 	state, _, err := l.Log.State(region)
 	l.Must(fmt.Sprintf("State(region %d)", region), err)
 	l.Check(state.Truncated == truncated && state.Last == last,
-		fmt.Sprintf("the log of region %d has the entries after %s up to %s",
+		fmt.Sprintf("region %d's log has the entries after %s up to %s",
 			region, storetest.FormatPosition(truncated), storetest.FormatPosition(last)),
 		"after %s up to %s", storetest.FormatPosition(state.Truncated), storetest.FormatPosition(state.Last))
 	l.CheckTerm(region, truncated.Index, truncated.Term)

@@ -28,7 +28,7 @@ func TestReportShowsLastRequestsAndSteps(t *testing.T) {
 		lines[1] == "(the last 20 of 30 steps:)" &&
 		lines[len(lines)-1] == "step 28"
 	if !correct {
-		t.Errorf("the report of 30 steps has %d lines:\n%s", len(lines), c.LastSteps())
+		t.Errorf("the report for 30 steps has %d lines:\n%s", len(lines), c.LastSteps())
 	}
 }
 
@@ -54,15 +54,15 @@ func TestIsolatedNodesReceiveNothing(t *testing.T) {
 	}
 	c.Isolate(3)
 	if receives(3) || !receives(2) {
-		t.Error("node 3 is isolated, node 2 is not")
+		t.Error("want node 3 isolated, but not node 2")
 	}
 	c.Drop = func(m raft.Message) bool { return m.To == 2 }
 	if receives(2) {
-		t.Error("Drop loses all messages to node 2")
+		t.Error("Drop should drop all messages to node 2")
 	}
 	c.Heal()
 	if !receives(2) || !receives(3) {
-		t.Error("after Heal both nodes receive heartbeats")
+		t.Error("after Heal, both nodes should receive heartbeats")
 	}
 }
 

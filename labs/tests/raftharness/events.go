@@ -94,7 +94,7 @@ func cut(w *world) {
 	default:
 		w.muted = explain.Pick(w.Case, raft.MsgAppResp, raft.MsgApp, raft.MsgVoteResp, raft.MsgSnap,
 			raft.MsgHeartbeatResp, raft.MsgTimeoutNow, raft.MsgReadIndexResp)
-		w.sayf("the network loses each %v", w.muted)
+		w.sayf("the network drops every %v", w.muted)
 		return
 	}
 	w.sayf("nodes %v are isolated", w.isolated)
@@ -107,12 +107,12 @@ func heal(w *world) {
 	w.lost = nil
 	switch w.IntN(3) {
 	case 0:
-		w.sayf("all links work")
+		w.sayf("all links are up")
 	case 1:
-		w.sayf("all links work; the last lost messages arrive")
+		w.sayf("all links are up; the last lost messages arrive")
 		w.queue = append(w.queue, lost...)
 	default:
-		w.sayf("all links work; the last lost messages arrive in reverse")
+		w.sayf("all links are up; the last lost messages arrive in reverse")
 		slices.Reverse(lost)
 		w.queue = append(w.queue, lost...)
 	}
@@ -133,7 +133,7 @@ func late(w *world) {
 	list := explain.Pick(w.Case, types...)
 	age := w.IntN(1 + w.IntN(len(list))) // newer messages are more likely
 	msg := *list[age]
-	w.sayf("late or again: %s", formatMessage(&msg))
+	w.sayf("late or duplicate: %s", formatMessage(&msg))
 	w.members[msg.To-1].receive(msg)
 }
 
@@ -141,7 +141,7 @@ func late(w *world) {
 func restart(w *world) {
 	m := w.anyNode()
 	if w.OneIn(2) {
-		w.sayf("node %d restarts, and loses its application's state and an unsynced commit index", m.id)
+		w.sayf("node %d restarts and loses its application state and any unsynced commit index", m.id)
 		m.SetHardState(m.syncedHard)
 		m.loadSnapshot()
 	} else {
@@ -159,14 +159,14 @@ func SlowDisk(w *world) {
 	case 0, 1: // the writes begin or cease to wait
 		m = explain.Pick(w.Case, m, w.anyNode())
 		m.slowDisk = !m.slowDisk
-		w.sayf("node %d: writes wait: %v", m.id, m.slowDisk)
+		w.sayf("node %d: writes stalled: %v", m.id, m.slowDisk)
 	case 2: // the committed entries begin or cease to wait
 		m = explain.Pick(w.Case, m, w.anyNode())
 		m.slowApply = !m.slowApply
-		w.sayf("node %d: committed entries wait: %v", m.id, m.slowApply)
+		w.sayf("node %d: applying stalled: %v", m.id, m.slowApply)
 		m.pause(m.slowApply && !w.cfg.AsyncStorage)
 	case 3, 4:
-		w.sayf("the oldest write of each node ends")
+		w.sayf("each node's oldest write completes")
 		for _, m := range w.members {
 			m.write(min(1, len(m.writes)))
 		}
@@ -179,7 +179,7 @@ func SlowDisk(w *world) {
 		}
 	default:
 		m.flaky = true
-		w.sayf("node %d: from now on Ready fails at its first read of entries, then at its second, until it succeeds",
+		w.sayf("node %d: from now on Ready fails on its first read of entries, then on its second, until it succeeds",
 			m.id)
 	}
 }
@@ -199,13 +199,13 @@ func Compact(w *world) {
 	m := w.mostlyLeader()
 	if w.OneIn(6) {
 		m.busy = !m.busy
-		w.sayf("node %d: its snapshot is unavailable: %v", m.id, m.busy)
+		w.sayf("node %d: snapshot unavailable: %v", m.id, m.busy)
 		return
 	}
 
 	few := explain.Pick(w.Case, 0, 0, 1, 2)
 	keep := uint64(w.Scale(few, 1100))
-	w.sayf("all nodes compact their logs, and keep %d applied entries", keep)
+	w.sayf("all nodes compact their logs, keeping %d applied entries", keep)
 	for _, m := range w.members {
 		old, _ := m.MemoryStorage.Snapshot()
 		first, _ := m.FirstIndex()
@@ -220,7 +220,7 @@ func Compact(w *world) {
 		newFirst, _ := m.FirstIndex()
 		term, err := m.Term(newFirst - 1)
 		m.check(newFirst == max(first, upTo+1) && err == nil && term == w.committed[newFirst-1].Term, "2ca.8",
-			"after Compact(%d) the log begins there, and knows that term", upTo)
+			"after Compact(%d) the log starts there and knows that term", upTo)
 	}
 }
 
@@ -242,7 +242,7 @@ func (m *member) createSnapshot() error {
 	want := rafttest.FormatConf(m.appliedConf)
 	got := rafttest.FormatConf(snap.Metadata.ConfState)
 	m.check(got == want, "2ca.10",
-		"its snapshot has %s after the caller of CreateSnapshot has cleared its lists, and not %s", want, got)
+		"its snapshot still has %s after the caller of CreateSnapshot clears its lists, not %s", want, got)
 	return nil
 }
 
@@ -300,7 +300,7 @@ func Reconfigure(w *world) {
 	}
 	notes := map[raft.ConfChangeTransition]string{
 		raft.ConfChangeJointImplicit: ", joint",
-		raft.ConfChangeJointExplicit: ", joint until it is left",
+		raft.ConfChangeJointExplicit: ", joint until left explicitly",
 	}
 	w.sayf("node %d: ProposeConfChange(%v)%s", m.id, cc.Changes, notes[cc.Transition])
 	m.propose(raft.Entry{Type: raft.EntryConfChange, Data: cc.Encode()})
@@ -315,5 +315,5 @@ func Read(w *world) {
 
 // readMany requests n read indexes, or many more in a large case.
 func (m *member) readMany(n int) {
-	m.burst(fmt.Sprintf("node %d, from read %d on: ReadIndex", m.id, m.serial+1), n, m.read)
+	m.burst(fmt.Sprintf("node %d, starting at read %d: ReadIndex", m.id, m.serial+1), n, m.read)
 }

@@ -60,7 +60,7 @@ func diverge(w *world) {
 	w.isolated = setOf(old.id)
 	w.muted = 0
 	old.slowDisk = slow
-	w.sayf("only node %d is isolated; its writes wait: %v", old.id, slow)
+	w.sayf("only node %d is isolated; its writes are stalled: %v", old.id, slow)
 	old.proposeMany(1, 1)
 	w.electOtherThan(old)
 	next := w.mostlyLeader()
@@ -103,10 +103,10 @@ func lag(w *world) {
 		w.sayf("only node %d is isolated", m.id)
 	case 1:
 		m.slowDisk = true
-		w.sayf("all links work, and the writes of node %d wait", m.id)
+		w.sayf("all links are up; writes on node %d stall", m.id)
 	default:
 		w.muted = explain.Pick(w.Case, raft.MsgAppResp, raft.MsgHeartbeatResp)
-		w.sayf("the network loses each %v, and nothing else", w.muted)
+		w.sayf("the network drops every %v and nothing else", w.muted)
 	}
 	w.lagging = m
 
@@ -150,7 +150,7 @@ func (w *world) reconnect(m *member) {
 		w.healLinks()
 		w.run(untilIdle)
 	}
-	w.sayf("all links work; 1 tick; the writes of node %d end, %d at a time", m.id, portion)
+	w.sayf("all links are up; 1 tick; node %d's writes complete, %d at a time", m.id, portion)
 	w.healLinks()
 	w.tickAll()
 	for left := len(m.writes); left > 0; left -= portion {

@@ -279,7 +279,7 @@ func (m *member) received(msg *raft.Message, err error) {
 		// A node that is still in term 0 has rejected a pre-vote. Step refuses a response without a
 		// term, so the message counts as lost.
 	default:
-		m.check(err == nil, "", "Step accepts the message, but it returns %v", err)
+		m.check(err == nil, "", "Step accepts the message (it returned %v)", err)
 		m.learnCommit(msg)
 		m.stepped(msg)
 	}
@@ -342,7 +342,7 @@ func (m *member) stepped(msg *raft.Message) {
 		m.check(m.now.HardState.Term >= m.term && follows, "2aa.1", "a follower in term %d", m.term)
 	case grantsPreVote && m.now.HardState.Vote != m.id: // a node that has won the pre-vote votes for itself
 		m.check(m.now.HardState.Term == m.term, "2aa.8 2aa.1 2ac.9",
-			"it stays in term %d: a granted pre-vote carries a term that has not begun", m.term)
+			"it stays in term %d: a granted pre-vote carries a term that hasn't started", m.term)
 	}
 	m.steppedInTerm(msg, role, lead)
 }
@@ -458,7 +458,7 @@ func (m *member) followSnapshot(snapshot *raft.Snapshot) {
 	}
 	m.commit = max(m.commit, meta.Index)
 	m.check(m.now.LastIndex == m.last() && m.now.HardState.Commit == m.commit, "2ca.4",
-		"commit %d, and a log up to %d", m.commit, m.last())
+		"commit %d and a log ending at %d", m.commit, m.last())
 }
 
 // followAppend follows an append, and completes the response that it expects.
@@ -560,7 +560,8 @@ func (m *member) responded(msg *raft.Message) {
 		}
 		drained := want.Inflight == 0 || m.match[msg.From] == want.Next-1
 		m.check((got.Inflight == 0) == drained, "2ab.9 5a.6",
-			"an append to node %d is in flight until its last entry is acknowledged; %d are", msg.From, got.Inflight)
+			"an append to node %d is in flight until its last entry is acknowledged (%d in flight)",
+			msg.From, got.Inflight)
 	case msg.Index >= want.Next && got.State == want.State:
 		// No such append is in flight, so the leader may ignore the rejection.
 	case !isStaleRejection(msg, want):
@@ -570,7 +571,7 @@ func (m *member) responded(msg *raft.Message) {
 		}
 	}
 	m.check(got.State == want.State && got.Next == want.Next, "2ab.8 2ca.3",
-		"node %d is in %v with next %d, not in %v with next %d; before, it was in %v with match %d and next %d",
+		"node %d is in %v with next %d, not in %v with next %d; it was previously in %v with match %d and next %d",
 		msg.From, want.State, want.Next, got.State, got.Next, before.State, before.Match, before.Next)
 }
 
@@ -631,7 +632,7 @@ func (m *member) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 			}
 		}
 		m.check(got.State == want.State && got.Next == want.Next, "2ca.3",
-			"node %d is in %v with next %d; before, it was in %v with match %d and next %d",
+			"node %d is in %v with next %d; it was previously in %v with match %d and next %d",
 			to, want.State, want.Next, before.State, before.Match, before.Next)
 	})
 }

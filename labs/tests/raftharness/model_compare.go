@@ -59,7 +59,8 @@ func (m *member) checkCampaign(forVotes bool) {
 		"no campaign: it has no timeout, no TimeoutNow and no quorum of pre-votes")
 	may, _ := m.mayCampaign()
 	m.check(may && was != raft.StateLeader, "2aa.12 2ac.9 3aa.8 3ab.10",
-		"no campaign: it leads, has no vote, or has yet to apply a snapshot or a committed configuration change")
+		"no campaign: it is the leader, isn't a voter, or has yet to apply a snapshot or a committed "+
+			"configuration change")
 	maySkipPreVote := m.cfg.DisablePreVote || m.cause == called || m.conf.quorum(self) || !m.has("2aa.8")
 	m.check(!forVotes || maySkipPreVote, "2aa.8", "a pre-vote first")
 }
@@ -89,9 +90,9 @@ func (m *member) followCampaign(forVotes bool) {
 // followElection checks that a new leader has won, and begins its term.
 func (m *member) followElection() {
 	votes := m.yes | setOf(m.id)
-	m.check(m.vote == m.id && m.conf.quorum(votes), "2aa.4 3ab.6", "no leader: it has the votes of %v only", votes)
+	m.check(m.vote == m.id && m.conf.quorum(votes), "2aa.4 3ab.6", "not a leader: it only has votes from %v", votes)
 	earlier := m.leaders[m.term]
-	m.check(earlier == raft.None || earlier == m.id, "2aa.5", "no second leader of term %d", m.term)
+	m.check(earlier == raft.None || earlier == m.id, "2aa.5", "no second leader in term %d", m.term)
 	m.leaders[m.term] = m.id
 	m.leadership = leadership{
 		termStart: m.last() + 1,
@@ -104,11 +105,11 @@ func (m *member) followElection() {
 // checkUndecided checks that a node which still campaigns has neither won nor lost.
 func (m *member) checkUndecided(role raft.StateType) {
 	votes := m.counted | setOf(m.id)
-	m.check(!m.conf.quorum(votes), "2aa.13 3ab.8", "it has won: it has the votes of %v", votes)
+	m.check(!m.conf.quorum(votes), "2aa.13 3ab.8", "it has won: it has votes from %v", votes)
 	opponents := m.no &^ m.yes
 	mayWin := m.conf.quorum(^opponents) // suppose that all other nodes grant their votes
 	m.check(role != raft.StateCandidate || mayWin, "2aa.10", "it has lost: %v have rejected it", m.no)
-	m.check(m.now.SoftState.Lead == raft.None, "2aa.7", "a candidate knows no leader")
+	m.check(m.now.SoftState.Lead == raft.None, "2aa.7", "a candidate has no known leader")
 }
 
 // compareLeader checks a leader's progress, its transfer and its lease, and finds the commit index
@@ -148,7 +149,7 @@ func (m *member) compareProgress() {
 		m.check(p.Match == m.match[p.ID] && p.Next > p.Match, "2aa.11 2ab.8 3ab.10",
 			"match %d for node %d, not match %d and next %d", m.match[p.ID], p.ID, p.Match, p.Next)
 		m.check(p.Inflight <= m.cfg.MaxInflightMessages, "2ab.9 5a.6",
-			"at most MaxInflightMessages appends to node %d in flight", p.ID)
+			"at most MaxInflightMessages appends in flight to node %d", p.ID)
 	}
 	m.check(listed == m.conf.members(), "3ab.10", "progress for the members, not for %v", listed)
 }
@@ -160,12 +161,13 @@ func (m *member) compareTransfer() {
 	to := m.now.Transferee
 	beganUnasked := m.transferee == raft.None && to != raft.None
 	if !m.conf.isVoter(m.id) && beganUnasked {
-		m.check(m.conf.isVoter(to) && m.match[to] == m.last(), "3aa.11", "a successor with a vote and the whole log")
+		m.check(m.conf.isVoter(to) && m.match[to] == m.last(), "3aa.11", "a successor that is a voter and has the "+
+			"whole log")
 		m.transferee = to
 		m.transferTicks = 0
 		m.timeoutNow = raft.None
 	}
-	m.check(m.now.Transferee == m.transferee, "3aa.5 3ab.10", "the transfer's target is %d (0: none)", m.transferee)
+	m.check(m.now.Transferee == m.transferee, "3aa.5 3ab.10", "the transfer target is %d (0 means none)", m.transferee)
 	if m.transferee == raft.None || m.match[m.transferee] != m.last() {
 		m.timeoutNow = raft.None
 		return
@@ -210,6 +212,6 @@ func (m *member) compareLog() {
 			m.committed = append(m.committed, e)
 		}
 		m.check(sameEntry(e, m.committed[e.Index]), "2ab.11",
-			"it commits the same entry at %d as the other nodes", e.Index)
+			"it commits the same entry at index %d as the other nodes", e.Index)
 	}
 }

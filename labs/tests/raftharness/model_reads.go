@@ -102,7 +102,7 @@ func (m *member) compareReadMessage(msg *raft.Message) {
 	if msg.Type == raft.MsgReadIndex {
 		usedInStart := m.batches[msg.Context] // 0 if the number is new
 		m.check(usedInStart == 0 || usedInStart == m.startID, "5c.3",
-			"a batch number that it didn't use before its restart")
+			"a batch number it didn't use before restarting")
 		m.batches[msg.Context] = m.startID
 		if _, again := m.sentAfter[msg.Context]; !again {
 			m.sentAfter[msg.Context] = m.serial
@@ -110,7 +110,7 @@ func (m *member) compareReadMessage(msg *raft.Message) {
 		}
 	} else if m.leads() && msg.Term == m.term {
 		after, asked := m.arrived[batch{msg.To, msg.Context}]
-		m.check(asked, "5c.1", "no %v: that node has sent no such batch", (*message)(msg))
+		m.check(asked, "5c.1", "no %v: that node never sent such a batch", (*message)(msg))
 		m.check(m.confirmed(after), "5c.3", "no %v: no quorum has responded to a round that began after the request",
 			(*message)(msg))
 	}
@@ -125,16 +125,16 @@ func (m *member) compareReads(answers []raft.ReadState) {
 		m.reads = slices.Delete(m.reads, i, i+1)
 
 		m.check(r.committed <= a.Index && a.Index < uint64(len(m.committed)), "3aa.10 5c.3",
-			"a committed read index for read %d, at least %d: that was committed when the read began",
+			"a committed read index for read %d of at least %d, which was committed when the read began",
 			r.id, r.committed)
 		responds := func(o readResponse) bool { return r.id <= o.upTo && a.Index == o.index }
 		m.check(r.id <= m.ledUpTo || slices.ContainsFunc(m.responses, responds), "5c.3",
-			"read %d gets its index from the response to a batch that left after the read began", r.id)
+			"read %d gets its index from the response to a batch sent after the read began", r.id)
 		needsRound := m.leads() && r.term == m.term
 		m.check(!needsRound || m.confirmed(r.after), "5c.3",
 			"no answer for read %d: no quorum has responded to a round that began after the read", r.id)
 	}
-	m.check(!m.answerDue || len(answers) > 0, "2ac.2 5c.1", "the response to its batch answers the reads of that batch")
+	m.check(!m.answerDue || len(answers) > 0, "2ac.2 5c.1", "the response to its batch answers the reads in that batch")
 	m.responses = nil
 	m.answerDue = false
 	m.checkWaitingReads()

@@ -105,8 +105,8 @@ func (m *member) takeReady() bool {
 	line := func() string { return fmt.Sprintf("node %d: Ready: %s", m.id, FormatReady(&rd)) }
 	m.do(line, func() { rd, err = m.ready() }, func() {
 		m.check(!errors.Is(err, raft.ErrUnavailable), "2ac.7",
-			"Ready reads only written entries from Storage, but it returns %v", err)
-		m.check(err == nil, "2ac.10", "Ready succeeds, but it returns %v", err)
+			"Ready reads only written entries from Storage (it returned %v)", err)
+		m.check(err == nil, "2ac.10", "Ready succeeds (it returned %v)", err)
 		m.compareReady(&rd, has)
 		m.compareMessages(&rd)
 	})
@@ -140,7 +140,7 @@ func (m *member) takeReady() bool {
 // before the Ready.
 func (m *member) compareReady(rd *raft.Ready, has bool) {
 	m.number++
-	m.check(rd.Number == m.number, "2ac.2", "the Ready has the number %d", m.number)
+	m.check(rd.Number == m.number, "2ac.2", "the Ready has number %d", m.number)
 	hasState := rd.SoftState != nil || !rd.HardState.IsEmpty() || rd.Snapshot != nil
 	listed := len(rd.Entries) + len(rd.CommittedEntries) + len(rd.ReadStates) + len(rd.Messages)
 	hasContent := hasState || listed > 0
@@ -176,7 +176,7 @@ func (m *member) compareWrite(rd *raft.Ready) {
 	if snapshotDue {
 		snapshotOK = rd.Snapshot != nil && sameSnapshot(rd.Snapshot, m.snapshot)
 	}
-	m.check(snapshotOK, "2ac.2 2ca.5", "a received snapshot is in the next Ready, and in no other")
+	m.check(snapshotOK, "2ac.2 2ca.5", "a received snapshot appears in the next Ready and no other")
 
 	entries := m.log[m.returned+1:]
 	m.check(slices.EqualFunc(rd.Entries, entries, sameEntry), "2ab.2 2ac.2 2ca.5", "append %v", entryList(entries))
@@ -204,7 +204,7 @@ func (m *member) compareCommitted(got []raft.Entry) {
 	isPrefix := n <= len(due) && slices.EqualFunc(got, due[:n], sameEntry)
 	progresses := n > 0 || len(due) == 0 || mayWait
 	fits := n <= 1 || size(got) <= m.cfg.MaxApplyBytes
-	m.check(isPrefix && progresses && fits, "2ac.6 5b.5", "apply %v, or a first portion", entryList(due))
+	m.check(isPrefix && progresses && fits, "2ac.6 5b.5", "apply %v, or a prefix of that", entryList(due))
 	m.applying += uint64(n)
 }
 
@@ -253,7 +253,7 @@ func (m *member) compareMessage(msg *raft.Message, deferred bool) {
 	case raft.MsgProp:
 		for _, e := range msg.Entries {
 			isNext := len(m.forwarded) > 0 && m.forwarded[0].To == msg.To && sameEntry(m.forwarded[0].Entries[0], e)
-			m.check(isNext, "5a.2", "it forwards each proposal once and in order, to the leader that it knew")
+			m.check(isNext, "5a.2", "it forwards each proposal once, in order, to the leader it knew of")
 			m.forwarded = m.forwarded[1:]
 		}
 	}
@@ -313,7 +313,7 @@ func (m *member) checkExpected(msg *raft.Message, rules string) {
 		}
 		m.check(false, rules, "it sends %s, not %v", want, (*message)(msg))
 	}
-	m.check(false, rules, "it sends no %v to node %d, but it sends %v", msg.Type, msg.To, (*message)(msg))
+	m.check(false, rules, "it doesn't send %v to node %d (it sent %v)", msg.Type, msg.To, (*message)(msg))
 }
 
 // covers reports whether msg is the expected message. If exact is false, an acknowledgement of a
@@ -361,16 +361,16 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 		}
 
 		m.check(p.State != raft.ProgressSnapshot && !m.probing.has(p.ID), "2ab.9 2ca.2",
-			"no %v: it waits for a response", (*message)(msg))
+			"no %v: it is awaiting a response", (*message)(msg))
 		m.check((msg.Type == raft.MsgSnap) == (next < first), "2ca.1",
 			"a snapshot for node %d if and only if entry %d is compacted", p.ID, next)
 		if msg.Type == raft.MsgSnap {
 			now := progressIn(&m.now, p.ID)
 			m.check(now.State == raft.ProgressSnapshot, "2ca.2",
-				"the progress of node %d changes from %v to the state snapshot", p.ID, now.State)
+				"node %d's progress changes from %v to the snapshot state", p.ID, now.State)
 			index := msg.Snapshot.Metadata.Index
 			m.check(now.Snapshot == index, "2ca.1 2ca.2",
-				"the progress of node %d has the snapshot's index %d, not %d", p.ID, index, now.Snapshot)
+				"node %d's progress has snapshot index %d, not %d", p.ID, index, now.Snapshot)
 			return
 		}
 
@@ -378,7 +378,7 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 		hasEntries := end >= next
 		nothingToSend := next > m.last()
 		m.check(msg.Index == next-1 && msg.Commit == m.commit && (hasEntries || nothingToSend), "2ab.9",
-			"%v has the entries from %d on, and the commit index", (*message)(msg), next)
+			"%v has the commit index and the entries starting at %d", (*message)(msg), next)
 		sent = true
 		if p.State == raft.ProgressReplicate {
 			next = end + 1 // the leader doesn't wait for the response
@@ -424,7 +424,7 @@ func (m *member) checkContent(msg *raft.Message, p raft.ProgressStatus) {
 		end := msg.Index + uint64(len(msg.Entries))
 		follows := end <= m.last() && msg.LogTerm == m.log[msg.Index].Term
 		inLog := follows && slices.EqualFunc(msg.Entries, m.log[msg.Index+1:end+1], sameEntry)
-		m.check(inLog && msg.Commit <= m.commit, "2ab.1", "%v is a part of its log", (*message)(msg))
+		m.check(inLog && msg.Commit <= m.commit, "2ab.1", "%v is part of its log", (*message)(msg))
 		fits := len(msg.Entries) <= 1 || size(msg.Entries) <= m.cfg.MaxMessageBytes
 		m.check(fits, "2ab.9", "%v fits MaxMessageBytes", (*message)(msg))
 	}
@@ -497,7 +497,7 @@ type handedOut struct {
 func (w *world) checkReadies(list []handedOut) {
 	for i := range list {
 		if h := &list[i]; fingerprint(&h.rd) != h.sum {
-			h.by.check(false, "2ab.10 2ac.8 2ca.10 3ab.11 5b.1", "its Ready %d stays as it was, but is now: %s",
+			h.by.check(false, "2ab.10 2ac.8 2ca.10 3ab.11 5b.1", "its Ready %d stays unchanged, but it is now: %s",
 				h.rd.Number, FormatReady(&h.rd))
 		}
 	}

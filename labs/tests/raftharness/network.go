@@ -97,7 +97,7 @@ func (c *Cluster) Deliver(ms []raft.Message) {
 		c.Logf("%s", formatMessage(&m))
 		c.Sent = append(c.Sent, m)
 		if err := to.Step(m); err != nil { // a node may reject the message; tests check its state
-			c.Logf("node %d: Step returns the error: %v", m.To, err)
+			c.Logf("node %d: Step returns an error: %v", m.To, err)
 		}
 	}
 }
@@ -129,10 +129,10 @@ func (c *Cluster) Elect(id uint64) *Node {
 	c.Run()
 	if n.Role() != raft.StateLeader {
 		c.interrupted("An election fails",
-			fmt.Sprintf("node %d becomes the leader: all others can reach it", id), c.Describe())
+			fmt.Sprintf("node %d becomes leader: all other nodes can reach it", id), c.Describe())
 	}
 	c.Steps = c.Steps[:before]
-	c.Logf("node %d: Campaign(); it becomes the leader of term %d", id, n.Term())
+	c.Logf("node %d: Campaign(); it becomes leader in term %d", id, n.Term())
 	return n
 }
 
@@ -151,7 +151,7 @@ func (c *Cluster) Isolate(ids ...uint64) {
 
 // Heal ends Isolate and Drop.
 func (c *Cluster) Heal() {
-	c.Logf("all links work")
+	c.Logf("all links are up")
 	c.isolated = nil
 	c.Drop = nil
 }

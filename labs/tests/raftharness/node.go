@@ -78,14 +78,14 @@ func (c *Cluster) StartEmpty(id uint64, conf raft.ConfState, options ...Option) 
 // node 2.
 func (c *Cluster) StartOutdated(logTerms ...uint64) *Node {
 	c.T.Helper()
-	c.Logf("node 2 was added while node 1 was away, so node 1 knows only the voters 1 3 4")
+	c.Logf("node 2 was added while node 1 was away, so node 1 only knows of voters 1 3 4")
 	return c.Start(1, LogOf(Voters(1, 3, 4), logTerms...))
 }
 
 // StartUnlisted starts node 1 with a log of these terms, and a configuration that lacks node 1.
 func (c *Cluster) StartUnlisted(logTerms ...uint64) *Node {
 	c.T.Helper()
-	c.Logf("node 1 hasn't applied its own addition yet, so it knows only the voters 2 3 4")
+	c.Logf("node 1 hasn't applied its own addition yet, so it only knows of voters 2 3 4")
 	return c.Start(1, LogOf(Voters(2, 3, 4), logTerms...))
 }
 
@@ -132,7 +132,7 @@ func (n *Node) Describe() string {
 		s.LastIndex, s.LastTerm,
 		rafttest.FormatConf(s.ConfState))
 	if s.Transferee != raft.None {
-		fmt.Fprintf(&b, ", transfers leadership to %d", s.Transferee)
+		fmt.Fprintf(&b, ", transferring leadership to %d", s.Transferee)
 	}
 	return b.String()
 }

@@ -70,7 +70,7 @@ func (g *group) check(ok bool, rules, want string, got any) {
 // note adds the error of a call to the story, because it explains the failure of a later check.
 func (g *group) note(call string, err error) {
 	if err != nil {
-		g.story += fmt.Sprintf("\n%s returns the error: %v", call, err)
+		g.story += fmt.Sprintf("\n%s returns an error: %v", call, err)
 	}
 }
 
@@ -95,7 +95,8 @@ func (g *group) checkBroadcast(t raft.MessageType, rules string) {
 	got := map[uint64]bool{}
 	for i := 0; i < MaxReadies && g.node.HasReady(); i++ {
 		rd, err := g.node.Ready()
-		g.check(err == nil && g.disk.Append(rd.Entries) == nil, "2ac.2", "a Ready that fits the log", err)
+		g.check(err == nil && g.disk.Append(rd.Entries) == nil, "2ac.2", "a Ready whose entries can be appended "+
+			"to the log", err)
 		for _, msg := range rd.Messages {
 			got[msg.To] = got[msg.To] || msg.Type == t
 		}
@@ -163,7 +164,7 @@ func (g *group) elect() (won bool) {
 // replicate checks the commit index of a new leader after each acknowledgement.
 func (g *group) replicate() {
 	const last = 3
-	g.story += "\nit appends the entries 1 to 3, and ticks"
+	g.story += "\nit appends entries 1 to 3 and ticks"
 	for range last - 1 { // entry 1 is the empty entry of the new term
 		g.note("Propose", g.node.Propose([]byte("x")))
 	}

@@ -23,10 +23,10 @@ func (n *Node) mustReady() raft.Ready {
 		last, _ := n.Disk.LastIndex() // a MemoryStorage has no errors
 		c.Durability.Broken(c.T, c.LastSteps(),
 			fmt.Sprintf("node %d reads only written entries from Storage, which ends at %d", n.ID, last),
-			"Ready takes a later entry for durable, and returns the "+explain.Error(err))
+			"Ready treats a later entry as durable and returns the "+explain.Error(err))
 	}
 	if err != nil {
-		n.Cluster.interrupted("Ready fails", "no error, because Storage has no fault", explain.Error(err))
+		n.Cluster.interrupted("Ready fails", "no error, because Storage hasn't failed", explain.Error(err))
 	}
 	return rd
 }
@@ -47,15 +47,15 @@ func (n *Node) WriteReady(rd raft.Ready) {
 	}
 	if rd.Snapshot != nil {
 		if err := n.Disk.ApplySnapshot(*rd.Snapshot); err != nil {
-			n.Cluster.interrupted("Storage refuses the snapshot of a Ready",
+			n.Cluster.interrupted("Storage rejects the snapshot in a Ready",
 				"a snapshot newer than the last one", explain.Error(err))
 		}
 		n.Installed = rd.Snapshot
 		n.Applied = nil
 	}
 	if err := n.Disk.Append(rd.Entries); err != nil {
-		n.Cluster.interrupted("Storage refuses the entries of a Ready",
-			"entries that follow the log or replace its end",
+		n.Cluster.interrupted("Storage rejects the entries in a Ready",
+			"entries that extend the log or replace its tail",
 			explain.Error(err))
 	}
 	if !rd.HardState.IsEmpty() {
@@ -153,7 +153,7 @@ func (n *Node) each(handle func() raft.Ready, yield func(raft.Ready) bool) {
 	for i := 0; n.HasReady(); i++ {
 		if i == MaxReadies {
 			n.Cluster.interrupted("The node is never idle", "no more Readies without further input",
-				fmt.Sprintf("%d Readies, and HasReady is true. The last one has:\n%s",
+				fmt.Sprintf("%d Readies, and HasReady is still true. The last one has:\n%s",
 					MaxReadies, describeReady(&last)))
 		}
 		last = handle()

@@ -62,7 +62,7 @@ func (s Script) Run(t *testing.T) {
 			event := explain.Pick(c, events...)
 			event(w)
 			if rounds != untilIdle {
-				w.story[len(w.story)-1] += fmt.Sprintf("; rounds of messages that follow: %d", rounds)
+				w.story[len(w.story)-1] += fmt.Sprintf("; message rounds that follow: %d", rounds)
 			}
 			w.run(rounds)
 			w.checkReadies(w.readies[max(0, len(w.readies)-20):]) // the newest 20; all are checked at the end
@@ -344,10 +344,10 @@ func (m *member) write(n int) {
 	}
 	for _, w := range m.writes[:n] {
 		if w.Snapshot != nil {
-			m.check(m.ApplySnapshot(*w.Snapshot) == nil, "2ca.4", "a snapshot that is newer than the one in Storage")
+			m.check(m.ApplySnapshot(*w.Snapshot) == nil, "2ca.4", "a snapshot newer than the one in Storage")
 			m.loadSnapshot()
 		}
-		m.check(m.Append(w.Entries) == nil, "2ac.2", "entries that follow the log in Storage, or replace its end")
+		m.check(m.Append(w.Entries) == nil, "2ac.2", "entries that extend the log in Storage or replace its tail")
 		if !w.HardState.IsEmpty() {
 			m.SetHardState(w.HardState)
 		}
@@ -395,7 +395,7 @@ func (m *member) start() {
 	m.slowApply = m.slowApply && cfg.AsyncStorage
 	var err error
 	m.node, err = raft.NewRawNode(cfg)
-	m.check(err == nil, "2ac.9", "NewRawNode succeeds, but it returns %v", err)
+	m.check(err == nil, "2ac.9", "NewRawNode succeeds (it returned %v)", err)
 	m.started()
 }
 
@@ -413,7 +413,7 @@ func (w *world) recover() {
 	}
 	for ticks := 0; ticks == 0 || !w.upToDate(); ticks++ {
 		w.members[0].check(ticks < 100*w.cfg.ElectionTicks, "2aa.13 2ab.12 2ca.3 3aa.11 3ab.10 5a.7",
-			"a leader with a vote, whose members have applied its whole log and answered all reads")
+			"a leader that is a voter and whose members have applied its whole log and answered all reads")
 		w.details = nil
 		w.tickAll()
 	}

@@ -179,11 +179,11 @@ func (s *search) check(st *state) *violation {
 	b := h.versions[1][0].value
 	if a != "old" || b != "old" {
 		got := fmt.Sprintf("a=%s b=%s", a, b)
-		return &violation{s.rules.Snapshot, "a and b have the old values before both transactions", got}
+		return &violation{s.rules.Snapshot, "a and b have their old values before both transactions", got}
 	}
 	for i := range clients {
 		if len(st.clients[i].inputs) > maxCalls {
-			return &violation{s.rules.Ends, names[i] + " comes to an end", "it goes on and on"}
+			return &violation{s.rules.Ends, names[i] + " terminates", "it keeps running"}
 		}
 		if broken := s.checkClient(st, h, i); broken != nil {
 			return broken
@@ -212,7 +212,7 @@ func (s *search) checkClient(st *state, h history, client int) *violation {
 		notAboveStart := ts > 0 && ts <= knows.startTS
 		if ts != commitTS || notAboveStart {
 			return h.violates(s.rules.Atomic,
-				"%s is committed on all of its keys at one timestamp above its start, or on none", who)
+				"%s is committed on all its keys at one timestamp after its start, or on none", who)
 		}
 	}
 	other := st.clients[1-client].knows
@@ -220,7 +220,7 @@ func (s *search) checkClient(st *state, h history, client int) *violation {
 	case knows.commitTS > 0 && commitTS != knows.commitTS:
 		return h.violates(s.rules.Acknowledged, "%s is committed at %s, as it was told", who, TS(knows.commitTS))
 	case knows.failure != "" && commitTS > 0:
-		return h.violates(s.rules.Acknowledged, "%s is not committed, because it was told so", who)
+		return h.violates(s.rules.Acknowledged, "%s is not committed, as it was told", who)
 	case st.after[client] && other.commitTS > knows.startTS:
 		return h.violates(s.rules.Snapshot,
 			"%s sees the commit that was acknowledged before it began at %s", who, TS(knows.startTS))
@@ -228,7 +228,7 @@ func (s *search) checkClient(st *state, h history, client int) *violation {
 	for _, letter := range []byte(program.Reads) {
 		key := keyIndex(letter)
 		if knows.hasRead && knows.read[key] != h.valueAt(key, knows.startTS) {
-			return h.violates(s.rules.Snapshot, "the snapshot at %s stays as %s has read it: %c=%s",
+			return h.violates(s.rules.Snapshot, "the snapshot at %s still has what %s read: %c=%s",
 				TS(knows.startTS), who, letter, cmp.Or(knows.read[key], "none"))
 		}
 	}
@@ -240,7 +240,7 @@ func (s *search) checkWrites(st *state, h history) *violation {
 	for key, versions := range h.versions {
 		for _, v := range versions[1:] {
 			if v.value != names[0] && v.value != names[1] {
-				return h.violates(s.rules.Snapshot, "%c has only values that a transaction has written", allKeys[key])
+				return h.violates(s.rules.Snapshot, "%c has only values written by a transaction", allKeys[key])
 			}
 		}
 	}
@@ -248,7 +248,7 @@ func (s *search) checkWrites(st *state, h history) *violation {
 	overlap := s.commitTS(h, 0) > st.clients[1].knows.startTS && s.commitTS(h, 1) > st.clients[0].knows.startTS
 	if overlap && strings.ContainsAny(s.Clients[0].Writes, s.Clients[1].Writes) {
 		return h.violates(s.rules.LostUpdate,
-			"at most one of two transactions commits if they write the same key and overlap in time")
+			"if two transactions write the same key and overlap in time, at most one of them commits")
 	}
 	return nil
 }

@@ -69,8 +69,8 @@ func RegionOf(key string) int { return int(key[0]-'a') % regions }
 
 // Errors of a Network and of a Transaction.
 var (
-	ErrRetry        = errors.New("there is no reply: send the request again")
-	ErrTimeout      = errors.New("the client's time is over")
+	ErrRetry        = errors.New("no reply: send the request again")
+	ErrTimeout      = errors.New("the client has timed out")
 	ErrUndetermined = errors.New("the outcome is undetermined")
 )
 

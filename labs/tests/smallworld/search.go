@@ -109,7 +109,7 @@ func Check(t testing.TB, stage string, rules Rules, worlds ...World) {
 		}
 		sizes = append(sizes, states)
 	}
-	t.Logf("states of the worlds: %v", sizes)
+	t.Logf("states per world: %v", sizes)
 }
 
 // prepare writes the first values.
@@ -117,9 +117,9 @@ func (s *search) prepare() {
 	s.T.Helper()
 	n := &alone{search: s, regions: [regions]*region{s.regionWith(), s.regionWith()}}
 	var k knowledge
-	s.Logf("%s: a first transaction writes old to a and b", s.Name)
+	s.Logf("%s: an initial transaction writes old to a and b", s.Name)
 	s.runProgram(n, Program{Writes: allKeys}, "old", &k)
-	s.Check(k.commitTS > 0 && k.commitTS < firstTS, "it commits", "the commit timestamp %d %s", k.commitTS, k.failure)
+	s.Check(k.commitTS > 0 && k.commitTS < firstTS, "it commits", "commit timestamp %d %s", k.commitTS, k.failure)
 	s.start = state{regions: n.regions, clock: firstTS}
 	for i := range clients {
 		s.start.clients[i] = s.newClient(i, nil)
@@ -252,7 +252,7 @@ func (s *search) narrate(path []step) {
 		case is.failure != was.failure:
 			s.Logf("%s: Commit fails: %s", who, is.failure)
 		case is.undetermined != was.undetermined:
-			s.Logf("%s: Commit returns that the outcome is undetermined", who)
+			s.Logf("%s: Commit reports that the outcome is undetermined", who)
 		}
 	}
 

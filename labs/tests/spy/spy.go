@@ -14,7 +14,7 @@ import (
 // Errors of the reads.
 var (
 	ErrDisk    = errors.New("the test's disk has failed")
-	ErrEndless = errors.New("the test has stopped a read after 100,000 moves")
+	ErrEndless = errors.New("the test stopped a read after 100,000 moves")
 )
 
 // Snapshot wraps a snapshot of an engine. A test sets FailAt and Once, and reads the other exported

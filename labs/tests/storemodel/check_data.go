@@ -34,7 +34,7 @@ func (n *node) checkDataWrite() {
 		}
 		parentPeer := n.records[h.Parent.ID].Peer // this store's peer of the region that was split
 		n.check(slices.Contains(h.Parent.Peers, parentPeer), "3bb.9",
-			"peer %v was removed before the split, so it creates no region %d", parentPeer, h.ID)
+			"peer %v was removed before the split, so it doesn't create region %d", parentPeer, h.ID)
 		n.check(n.durableLogs[h.ID].Last.Index > 0, "3bb.10",
 			"region %d has a durable log before it has a record", h.ID)
 	}
@@ -122,7 +122,7 @@ func (n *node) acceptedSnapshots() (headers []*snapshot.Header) {
 		}
 		for _, other := range headers {
 			n.checkInvariant("install-alone", !other.Region.Range.Overlaps(header.Region.Range), "2cc.10",
-				"it accepts no snapshot of region %d, which overlaps another installation", h.ID)
+				"it doesn't accept a snapshot of region %d that overlaps another installation", h.ID)
 		}
 		headers = append(headers, header)
 	}
@@ -135,7 +135,8 @@ func (n *node) checkNotOverwritten(s *regionmodel.State, installs []*snapshot.He
 	for _, header := range installs {
 		if header.Region.Range.Overlaps(s.Range) && !slices.Contains(header.Region.Merged, s.ID) {
 			n.failInvariant("install-alone", "2cc.10 3ba.5",
-				"it accepts no snapshot of region %d while region %d has some of its keys", header.RegionID, s.ID)
+				"it doesn't accept a snapshot of region %d while region %d holds some of its keys",
+				header.RegionID, s.ID)
 		}
 	}
 }
@@ -152,7 +153,7 @@ func (n *node) checkTombstone(id uint64) {
 
 func (n *node) checkNotDestroyed(id uint64, p region.Peer) {
 	if p.ID <= n.gone[id] {
-		n.failInvariant("data-removed", "3ba.6 3bb.9", "the destroyed peer %v never returns", p)
+		n.failInvariant("data-removed", "3ba.6 3bb.9", "the destroyed peer %v never comes back", p)
 	}
 }
 
@@ -166,7 +167,7 @@ func (n *node) checkRecord(id uint64, old record) *regionmodel.State {
 	s := n.stateAt(id, r.applied)
 	n.checkNotDestroyed(id, r.Peer)
 	if old.Peer == r.Peer && r.applied < old.applied {
-		n.failInvariant("apply-order", "2bb.9 2cc.11 5d.2", "the applied position of region %d never falls", id)
+		n.failInvariant("apply-order", "2bb.9 2cc.11 5d.2", "region %d's applied position never decreases", id)
 	}
 	if !slices.Contains(s.Peers, r.Peer) && len(s.Merged) > len(r.Region.Merged) {
 		return nil // a removed peer applies no merge
@@ -186,7 +187,7 @@ func (n *node) findOwners(states []*regionmodel.State, undefined []region.Range)
 		from, to := n.keysIn(s.Range)
 		for k := from; k < to; k++ {
 			if n.owners[k] != nil {
-				n.failInvariant("coverage", "3bb.2 3bc.7", "the key %s is in one region", n.keys[k])
+				n.failInvariant("coverage", "3bb.2 3bc.7", "key %s is in only one region", n.keys[k])
 			}
 			n.owners[k] = s
 		}
@@ -208,7 +209,7 @@ func (n *node) checkPairs(snap engine.Snapshot, states []*regionmodel.State, und
 	for _, p := range pairs.Without(undefined...) {
 		holds := func(s *regionmodel.State) bool { return s.Range.Contains(p.Key) }
 		if !slices.ContainsFunc(states, holds) {
-			want := named("range", fmt.Sprintf("no key %s: it is in none of its regions", p.Key))
+			want := named("range", fmt.Sprintf("no key %s: it isn't in any of the store's regions", p.Key))
 			n.failf("2cc.10 3ba.9 3bb.9 5d.4", want, "the value %q in %v", p.Value, p.CF)
 		}
 	}
@@ -221,7 +222,7 @@ func (n *node) requirePairs(s *regionmodel.State, pairs regionmodel.Pairs, undef
 	rules := "2bb.9 2cc.4 3ba.9 3bb.2 3bc.5 5d.2"
 	if write, isWrite := s.Command.(command.Write); violation != nil && isWrite && write.Epoch != s.Epoch {
 		rules = "2bb.10 " + rules
-		violation.Got += fmt.Sprintf("\nthe entry was proposed at epoch %v, and is applied at %v", write.Epoch, s.Epoch)
+		violation.Got += fmt.Sprintf("\nthe entry was proposed at epoch %v and applied at %v", write.Epoch, s.Epoch)
 	}
 	n.require(violation, rules)
 }
@@ -291,7 +292,7 @@ func (n *node) checkProposal(before, after *regionmodel.State) {
 	case command.PrepareMerge:
 		for _, p := range after.Peers {
 			hasEntries := n.nodeOf(p).logs[after.ID].Last.Index >= before.Entry.Index
-			n.check(hasEntries, "3bc.1", "no PrepareMerge while store %d lacks entries", p.StoreID)
+			n.check(hasEntries, "3bc.1", "no PrepareMerge while store %d is missing entries", p.StoreID)
 		}
 	case command.RollbackMerge:
 		target := n.model.Region(before.Merging.Target).Last()
@@ -306,7 +307,7 @@ func (n *node) checkWasRequested(c *command.Write, after *regionmodel.State) {
 		w = cmp.Or(w, n.writes[string(op.Value)])
 	}
 	if w == nil {
-		n.fail("2bb.5", "each entry is a client's write, but not %s", storetest.FormatEntry(&after.Entry))
+		n.fail("2bb.5", "every entry is a client write, but %s isn't", storetest.FormatEntry(&after.Entry))
 	}
 	if w.outcome.Applied != nil {
 		return // the event Repeat has put it into the log again
@@ -316,5 +317,5 @@ func (n *node) checkWasRequested(c *command.Write, after *regionmodel.State) {
 	// A request with the term 0 or the zero epoch accepts any term or epoch.
 	inTerm := w.term == 0 || w.term == after.Entry.Term
 	atEpoch := w.epoch == region.Epoch{} || w.epoch == c.Epoch
-	n.check(inTerm && atEpoch, "2bb.1", "%s is proposed only in the term and at the epoch that it names", w.Name)
+	n.check(inTerm && atEpoch, "2bb.1", "%s is proposed only in the term and epoch it specifies", w.Name)
 }

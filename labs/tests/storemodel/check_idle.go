@@ -40,7 +40,7 @@ func (n *node) checkMayWait(r *request) {
 	v := n.Views[r.regionID]
 	r.waitsIn = cmp.Or(r.waitsIn, v.Term) // only the first check sets it
 	if r.leaderOnly && !v.Leads() {
-		n.failInvariant("one-answer", "2bc.4", "an answer to %s: the peer doesn't lead", r.Name)
+		n.failInvariant("one-answer", "2bc.4", "an answer to %s: the peer isn't the leader", r.Name)
 	}
 	if r.write == nil {
 		return
@@ -51,9 +51,9 @@ func (n *node) checkMayWait(r *request) {
 		n.failInvariant("one-answer", "2bb.5 2cc.13 5d.3", "an answer to %s: its entry is applied", r.Name)
 	case r.waitsIn < v.Applied.Term:
 		n.failInvariant("one-answer", "2bb.6 2cc.13 5d.3",
-			"an answer to %s: an entry of a later term is applied", r.Name)
+			"an answer to %s: an entry from a later term is applied", r.Name)
 	case r.cancelled && !v.Leads():
-		n.failInvariant("one-answer", "2bb.8", "an answer to %s: it is cancelled, and the peer doesn't lead", r.Name)
+		n.failInvariant("one-answer", "2bb.8", "an answer to %s: it is cancelled and the peer isn't the leader", r.Name)
 	}
 }
 
@@ -71,7 +71,7 @@ func (n *node) checkSnapshotFiles() {
 	}
 	isOld := func(file string) bool { return slices.Contains(n.oldFiles, file) }
 	if n.cfg.HibernateTicks == 0 && slices.ContainsFunc(n.files, isOld) {
-		want := named("bounded", "it keeps only the snapshots that it is installing")
+		want := named("bounded", "it keeps only the snapshots it is installing")
 		n.failf("2cc.8 3ba.9 5d.4", want, "a tick later it still has the files %v", n.files)
 	}
 }
@@ -84,7 +84,7 @@ func (n *node) checkAllApplied(id uint64) {
 		return
 	}
 	if n.Views[id].Applied.Index != r.applied {
-		n.fail("2bc.10 5d.3", "the view of region %d shows the applied index %d", id, r.applied)
+		n.fail("2bc.10 5d.3", "the view of region %d shows applied index %d", id, r.applied)
 	}
 	if commit := n.logs[id].Hard.Commit; r.applied < commit {
 		const maxBytes = 1 // the log returns at least one entry anyway

@@ -32,7 +32,7 @@ func (n *node) checkMessage(m *replica.Message) {
 	h := n.model.Region(m.RegionID)
 	fromHere := m.From.StoreID == n.ID && m.From.ID == m.Raft.From
 	if h == nil || !fromHere || m.To != peerWithID(m.Raft.To) {
-		want := named("address", "a message has its region, its sender and its receiver")
+		want := named("address", "a message names its region, sender and receiver")
 		n.failf("2ba.7", want, "%+v", *m)
 	}
 	made := regionmodel.PromiseOf(&m.Raft)
@@ -103,7 +103,7 @@ func (n *node) checkLeaseEnded(h *regionmodel.History, m *replica.Message) {
 	transfers := m.Raft.Type == raft.MsgTimeoutNow && len(h.Last().Conf.Voters) > 2
 	mustEnd := transfers || m.Raft.Term > v.Term || n.mayLoseKeys(&v)
 	if mustEnd && v.LeaseUntil > n.Clock() {
-		n.fail("2ba.5 2bc.9 3bb.8 3bc.3", "its lease ends before [%s] leaves", storetest.FormatMessage(m))
+		n.fail("2ba.5 2bc.9 3bb.8 3bc.3", "its lease ends before [%s] is sent", storetest.FormatMessage(m))
 	}
 }
 
@@ -126,7 +126,7 @@ func (n *node) checkHibernation(h *regionmodel.History, term uint64) {
 		follower := n.nodeOf(p)
 		follows := h.HasMember(p) && follower.promised[h.ID].Term <= term
 		n.check(!follows || n.mayHibernateWithout(s, p) || follower.logs[h.ID].Last.Index >= last, "5e.2",
-			"region %d stays awake while peer %v lacks entries", h.ID, p)
+			"region %d stays awake while peer %v is missing entries", h.ID, p)
 	}
 }
 
@@ -144,7 +144,7 @@ func (n *node) readLogs() {
 		log := n.logs[h.ID]
 		if h.HasMember(p.peer) && !p.KeptBy(log.Hard, log.Last.Index) {
 			n.failInvariant("durable", "2ba.3 2cc.12 3ba.10 3bb.10",
-				"the log of region %d keeps its promises: term %d, vote %d, entries up to %d",
+				"region %d's log keeps its promises: term %d, vote %d, entries up to %d",
 				h.ID, p.Term, p.Vote, p.Acked)
 		}
 	}
@@ -171,7 +171,7 @@ func (n *node) checkLogWrite(synced bool) {
 		_, has := n.logs[h.ID]
 		if had && !has {
 			n.check(n.durableRecords[h.ID].Tombstone, "3ba.10 3bc.7",
-				"the log of region %d stays until its tombstone is durable", h.ID)
+				"region %d's log is kept until its tombstone is durable", h.ID)
 		}
 	}
 
@@ -212,7 +212,7 @@ func (n *node) allowsSync(old, log *raftlog.State) bool {
 func (n *node) checkCompaction(id uint64, from, to raftlog.Position) {
 	durable := n.durableRecords[id].applied
 	n.checkInvariant("log-kept", from.Index < to.Index && to.Index <= durable, "2cb.9 2cb.11",
-		"the log of region %d is compacted only up to %d, which is durable in the data engine", id, durable)
+		"region %d's log is compacted only up to %d, which is durable in the data engine", id, durable)
 	n.check(n.stateAt(id, to.Index).Entry.Term == to.Term, "2cb.1", "the log knows the term of its last deleted entry")
 }
 

@@ -56,7 +56,7 @@ func (n *node) checkView(v *replica.View) {
 	}
 	if header := n.installing(id); v.Installing && header != nil {
 		n.check(v.Region.Epoch == header.Region.Epoch, "2cc.7",
-			"from the snapshot's acceptance on, the peer has its epoch %v", header.Region.Epoch)
+			"once it accepts the snapshot, the peer has the snapshot's epoch %v", header.Region.Epoch)
 	}
 	if !v.Installing && len(v.Region.Peers) > 0 {
 		n.checkViewShowsData(v)
@@ -88,7 +88,7 @@ func (n *node) checkViewShowsData(v *replica.View) {
 	s := n.stateAt(id, v.Applied.Index)
 	applied := n.hasApplied(id, v.Applied.Index) && s.Entry.Term == v.Applied.Term
 	n.checkInvariant("published-applied", applied, "2ba.5 2bc.10 5d.1",
-		"the view of region %d shows only entries that the data engine has", id)
+		"the view of region %d shows only entries that are in the data engine", id)
 
 	// The view of a member shows the region. The view of any other peer says that it was removed.
 	correct := v.Removed
@@ -136,7 +136,7 @@ func (n *node) checkRead(name, rules string, within region.Range, seen versions)
 	for k := from; k < to; k++ {
 		s := n.owners[k]
 		if s == nil || n.version(s, k) < seen[k] {
-			n.failInvariant("fresh", rules, "%s finds the key %s, and its first %d writes: a client has seen them",
+			n.failInvariant("fresh", rules, "%s finds key %s and its first %d writes: a client has seen them",
 				name, n.keys[k], seen[k])
 		}
 		n.seen[k] = max(n.seen[k], n.version(s, k))
@@ -151,7 +151,7 @@ func (w *world) checkLeases() {
 	for _, n := range w.nodes {
 		for _, h := range w.model.All {
 			if n.Running() && n.Views[h.ID].LeaseUntil > n.Clock() {
-				n.checkRead("a reader with the lease",
+				n.checkRead("a lease read",
 					"2bc.7 3bb.8 3bc.3 5c.7 5e.6", n.Views[h.ID].Region.Range, w.seen)
 			}
 		}

@@ -75,7 +75,7 @@ func (w *world) changePeer(h *regionmodel.History) {
 func (n *node) replaceVoter(h *regionmodel.History, voter, learner region.Peer) {
 	n.changesMembers = true
 	rc := n.context(h)
-	q := question{name: fmt.Sprintf("move the vote of region %d from %v to %v", h.ID, voter, learner), context: rc}
+	q := question{name: fmt.Sprintf("move the vote in region %d from %v to %v", h.ID, voter, learner), context: rc}
 	n.request(q, func(id uint64) store.Event {
 		return store.ReplaceVoter{ID: id, RequestContext: rc, Voter: voter, Learner: learner}
 	})
@@ -104,7 +104,7 @@ func (n *node) changePeer(h *regionmodel.History, kind raft.ConfChangeType, peer
 	}
 	r.answered = func(a *replica.Answer) {
 		n.check(a.Err != nil || slices.ContainsFunc(h.States, isChanged), "3ba.2 3ba.4",
-			"%s succeeds only if the region has changed so", r.Name)
+			"%s succeeds only if the region changed accordingly", r.Name)
 	}
 	return r
 }
@@ -278,7 +278,7 @@ func (n *node) split(h *regionmodel.History, at []string) *request {
 			n.check(tookEffect == (a.Err == nil), "3bb.4", "%s succeeds if and only if it takes effect", r.Name)
 		}
 		n.check(impossible != nil || !errors.Is(a.Err, store.ErrBadSplit), "3bb.1",
-			"%s is possible, but fails with %v", r.Name, a.Err)
+			"%s is valid but fails with %v", r.Name, a.Err)
 	}
 	return r
 }

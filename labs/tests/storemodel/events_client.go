@@ -95,11 +95,11 @@ func (w *write) checkAnswer(a *replica.Answer) {
 	const rules = "2ba.5 2bb.5 5d.1"
 	if s == nil {
 		n.failf(rules, named("acknowledged-applied", w.Name+" succeeds only if it has taken effect"),
-			"it succeeds, but its entry is not committed, or no longer fitted the region when it was applied")
+			"it succeeds, but its entry is not committed or no longer matched the region when it was applied")
 	}
 	applied := a.Term == s.Entry.Term && n.hasApplied(w.regionID, s.Entry.Index)
 	n.checkInvariant("acknowledged-applied", applied, rules,
-		"%s succeeds only when its entry is applied here, and with the entry's term", w.Name)
+		"%s succeeds only once its entry is applied here, and with the entry's term", w.Name)
 	n.see(s)
 }
 
@@ -152,11 +152,11 @@ func (n *node) readWith(rc store.RequestContext, anyReplica bool) *request {
 
 		// The read covers the keys that the region has at the epoch of the request.
 		i := slices.IndexFunc(h.States, func(s *regionmodel.State) bool { return s.Epoch == rc.Epoch })
-		n.check(i >= 0, "2bc.6 5c.5", "%s fails: the region never had the epoch %v", r.Name, rc.Epoch)
+		n.check(i >= 0, "2bc.6 5c.5", "%s fails: the region never had epoch %v", r.Name, rc.Epoch)
 		n.checkRead(r.Name, "2bc.1 2cc.9 3bb.7 3bc.2 5c.4 5d.1", h.States[i].Range, seenAtArrival)
 		if !anyReplica && n.cfg.Raft.ReadMode != raft.ReadLease {
 			n.check(n.confirmedAfter(h, promisedAtArrival), "2bc.2",
-				"%s waits for a heartbeat round that begins after its arrival", r.Name)
+				"%s waits for a heartbeat round that begins after it arrives", r.Name)
 		}
 	}
 	return r

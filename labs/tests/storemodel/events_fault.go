@@ -48,7 +48,7 @@ func (w *world) cut(l link) {
 	what := "all messages"
 	switch {
 	case l.region != 0:
-		what = fmt.Sprint("the messages of region ", l.region)
+		what = fmt.Sprint("all messages for region ", l.region)
 	case l.kind != 0:
 		what = fmt.Sprint("each ", l.kind)
 	}
@@ -56,13 +56,13 @@ func (w *world) cut(l link) {
 	if l.delivery == storetest.Drop {
 		does = "loses"
 	}
-	w.sayf("the network %s %s from and to store %d, and no others", does, what, l.store)
+	w.sayf("the network %s %s to and from store %d, and no others", does, what, l.store)
 	w.cuts = []link{l}
 }
 
 // heal ends all faults. A store that is down starts before the next step.
 func heal(w *world) {
-	w.sayf("the network and all stores work again")
+	w.sayf("the network and all stores recover")
 	w.cuts = nil
 	w.DeliverHeld()
 	for _, n := range w.nodes {
@@ -88,7 +88,7 @@ func late(w *world) {
 }
 
 func (w *world) deliverAgain(m *replica.Message) {
-	w.sayf("late or again: %s", storetest.FormatMessage(m))
+	w.sayf("late or duplicate: %s", storetest.FormatMessage(m))
 	w.Deliver(*m)
 }
 
@@ -105,7 +105,7 @@ func FirstMessages(w *world) {
 		}
 	}
 	if peers != nil {
-		w.sayf("store %d: the first messages for the peers %v arrive again", w.victim.ID, peers)
+		w.sayf("store %d: the first messages for peers %v arrive again", w.victim.ID, peers)
 	}
 }
 
@@ -147,13 +147,13 @@ func Slow(w *world) {
 	kind := explain.Pick(w.c, kinds...)
 	switch {
 	case how == 5:
-		w.sayf("the loop of store %d stands still", n.ID)
+		w.sayf("store %d's loop is paused", n.ID)
 		n.paused = true
 	case how > 2 && len(n.Jobs) > 0:
-		w.sayf("each job of store %d takes one step", n.ID)
+		w.sayf("each job on store %d takes one step", n.ID)
 		n.stepJobs(nil)
 	default:
-		w.sayf("each %s of store %d waits", kind, n.ID)
+		w.sayf("each %s on store %d stalls", kind, n.ID)
 		n.slow = append(n.slow, kind)
 	}
 }

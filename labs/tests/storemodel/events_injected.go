@@ -117,7 +117,7 @@ func Repeat(w *world) {
 	if e.Type == raft.EntryConfChange && n.hasUnappliedChange(h.ID) {
 		return
 	}
-	w.sayf("store %d appends the command of entry %d to region %d again, and restarts; %d ticks",
+	w.sayf("store %d appends entry %d's command to region %d again and restarts; %d ticks",
 		n.ID, e.Index, h.ID, 2*electionTicks)
 	v := n.View(h.ID)
 	last := n.logs[h.ID].Last

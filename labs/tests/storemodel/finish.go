@@ -131,7 +131,7 @@ func (n *node) unfinishedIn(h *regionmodel.History, leader *node) string {
 	if h.IsMerged() || !member {
 		hasData := !destroyed(&v) && len(v.Region.Peers) > 0
 		if hasData || log.Last.Index > 0 {
-			return fmt.Sprintf("its peer of region %d is destroyed, and the log is removed", h.ID)
+			return fmt.Sprintf("its peer of region %d is destroyed and the log is removed", h.ID)
 		}
 		return ""
 	}
@@ -142,11 +142,11 @@ func (n *node) unfinishedIn(h *regionmodel.History, leader *node) string {
 	logTooLong := n.cfg.Limits.CompactEntries > 0 && log.Last.Index-log.Truncated.Index > compactEntries
 	switch {
 	case !follows || !appliedAll:
-		return fmt.Sprintf("peer %v follows the leader of region %d, and has applied its whole log", peer, h.ID)
+		return fmt.Sprintf("peer %v follows region %d's leader and has applied its whole log", peer, h.ID)
 	case s.Merging != nil || s.Conf.AutoLeave:
 		return fmt.Sprintf("the merge or the joint configuration ends: %v", s)
 	case n == leader && logTooLong:
-		return fmt.Sprintf("the log of region %d is compacted", h.ID)
+		return fmt.Sprintf("region %d's log is compacted", h.ID)
 	}
 	return ""
 }

@@ -110,7 +110,7 @@ func (w *world) keepBusy(leader *node, busy *regionmodel.History) {
 			if talking != 0 {
 				w.sayf("region %d sends a message, so it is awake", talking)
 			}
-			leader.check(talking == 0, "5e.7", "region %d goes on hibernating", talking)
+			leader.check(talking == 0, "5e.7", "region %d keeps hibernating", talking)
 			heartbeats = append(heartbeats, sent...)
 		}
 		for _, h := range w.live() {
@@ -126,7 +126,7 @@ func (n *node) checkHeartbeats(h *regionmodel.History, heartbeats []storePair) {
 	for _, p := range h.Last().Peers {
 		sent := slices.Contains(heartbeats, storePair{from: n.ID, to: p.StoreID})
 		n.check(sent || p.StoreID == n.ID, "5e.7",
-			"a heartbeat to store %d every %d ticks, for region %d", p.StoreID, storeHeartbeatTicks, h.ID)
+			"a heartbeat to store %d every %d ticks for region %d", p.StoreID, storeHeartbeatTicks, h.ID)
 	}
 }
 
@@ -160,11 +160,11 @@ func (w *world) silenceLeaders() {
 	const ticks = 3 * electionTicks
 	heard := 0 // the tick of the last sign of life for a follower that is not woken
 	if w.c.OneIn(2) && !w.c.Large() {
-		w.sayf("from now on the network loses all messages but the heartbeats of stores")
+		w.sayf("from now on the network drops all messages except store heartbeats")
 		w.Network = onlyStoreHeartbeats
 		heard = ticks // these heartbeats are signs of life until the end
 	} else {
-		w.sayf("from now on the network loses all messages")
+		w.sayf("from now on the network drops all messages")
 		w.Network = storetest.DropAll
 	}
 	followers := w.followers(heard)
@@ -181,7 +181,7 @@ func (w *world) silenceLeaders() {
 		for _, f := range followers {
 			if now+1 == f.heard+2*electionTicks {
 				w.nodeOf(f.peer).check(f.campaigns(w.Sent[sentBefore:]), "5e.6",
-					"after %d ticks, peer %d of region %d has campaigned: its timeout is over",
+					"after %d ticks, peer %d of region %d has campaigned: it has timed out",
 					now+1, f.peer.ID, f.region.ID)
 			}
 		}

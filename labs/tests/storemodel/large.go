@@ -132,7 +132,7 @@ func backlog(w *world) {
 		w.run(untilIdle)
 	}
 	if w.c.OneIn(3) {
-		w.sayf("all requests without an answer are cancelled")
+		w.sayf("all unanswered requests are cancelled")
 		for _, r := range w.pending() {
 			r.cancel()
 		}
@@ -156,7 +156,7 @@ func backlog(w *world) {
 func (w *world) blockProgress(leader *node) {
 	switch fault := w.c.IntN(6); {
 	case w.cfg.AsyncApply && w.c.OneIn(2):
-		w.sayf("each Apply of store %d waits", w.victim.ID)
+		w.sayf("each Apply on store %d stalls", w.victim.ID)
 		w.victim.slow = []string{"Apply"}
 	case fault == 0:
 		w.cut(link{store: w.victim.ID, delivery: storetest.Drop})

@@ -174,11 +174,11 @@ func (n *node) before(e store.Effect) {
 	case store.WriteLog:
 		// n.Effects are the remaining effects of the turn, and e is the first of them.
 		writesAgain := slices.ContainsFunc(n.Effects[1:], simstore.Is[store.WriteLog])
-		n.check(!writesAgain, "2ba.4", "one write to the log in a turn")
+		n.check(!writesAgain, "2ba.4", "one log write per turn")
 	case store.SyncLog:
 		n.syncingLogs = n.logs
 	case store.SyncData:
-		n.check(running[store.SyncData](n) == 0, "2cb.10", "one sync of the data at a time")
+		n.check(running[store.SyncData](n) == 0, "2cb.10", "one data sync at a time")
 		n.syncingRecords = n.records
 	case store.Apply:
 		n.check(running[store.Apply](n) == 0, "5d.2", "one Apply at a time")
@@ -202,10 +202,10 @@ func (n *node) checkStream(header *snapshot.Header) {
 // checkInstall checks a store that is about to install a snapshot.
 func (n *node) checkInstall(e *store.Install) {
 	recorded := n.durableLogs[e.RegionID].Install
-	n.check(recorded != nil, "2cc.7", "the record of a snapshot is durable before its installation begins")
+	n.check(recorded != nil, "2cc.7", "a snapshot's record is durable before its installation begins")
 	if recorded.File != e.File {
-		n.failf("2cc.7", "it installs only the file that its durable install record names: "+recorded.File,
-			"it starts to install the file %s", e.File)
+		n.failf("2cc.7", "it installs only the file named in its durable install record: "+recorded.File,
+			"it starts installing file %s", e.File)
 	}
 	n.check(n.View(e.RegionID).Installing, "2cc.9", "the view shows an installation before it begins")
 	for _, other := range n.installations() {
@@ -241,7 +241,7 @@ func (n *node) checkAnswer(a *replica.Answer) {
 	r := n.requests[a.ID]
 	mustRefuse := r.refusal != nil && r.at == n.Clock()
 	if mustRefuse && !r.refusal.matches(a.Err) {
-		want := fmt.Sprintf("%s fails with %s, for the store's current view", r.Name, r.refusal.name)
+		want := fmt.Sprintf("%s fails with %s, given the store's current view", r.Name, r.refusal.name)
 		n.failf(r.refusal.rules, want, "%v", r.Request)
 	}
 	r.answered(a)

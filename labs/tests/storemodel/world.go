@@ -216,7 +216,7 @@ func (w *world) run(turns int) {
 	}
 	// The stores are still busy. That is a failure only if they were to run until they are idle.
 	if turns >= untilIdle {
-		w.victim.failf("2ba.6", named("rest", "the stores become idle while no time passes"),
+		w.victim.failf("2ba.6", named("rest", "the stores become idle without time passing"),
 			"they still have work after %d turns each: is the work of one turn repeated in the next?", limit)
 	}
 }

@@ -298,7 +298,7 @@ func (s *store) endedTransactions(names []string) (ended map[uint64]uint64, text
 			if lock.StartTS%2 == 1 {
 				ended[lock.StartTS] = lock.StartTS + 1
 			}
-			pairs = append(pairs[:1], "and the others: even ones 0, odd ones 1 later")
+			pairs = append(pairs[:1], "and the rest: 0 if even, start+1 if odd")
 			continue
 		}
 		start := s.start(key)

@@ -48,7 +48,7 @@ func (s *store) fill() {
 // fillKeys creates n additional keys. Either transaction 7 has put or deleted all of them, and has
 // committed at 8. Or each key is locked by a different transaction: 7, 8, 9 and so on.
 func (s *store) fillKeys(batch *engine.Batch, n int) {
-	has := explain.Pick(s.c, "a value", "a value", "a delete", "the lock of its own transaction")
+	has := explain.Pick(s.c, "a value", "a value", "a delete", "a lock from its own transaction")
 	for i := range n {
 		s.bulk = append(s.bulk, fmt.Sprintf("%s%04d", bulkPrefix, i))
 		key := mvcc.NewKey([]byte(s.bulk[i]))
@@ -90,7 +90,7 @@ func (s *store) fillRecords(batch *engine.Batch, n int) {
 			mvcc.PutWrite(batch, mvcc.NewKey([]byte(name)), commitTS, w)
 		}
 	}
-	s.Logf("# on %s, transaction 10 has put a value, and the transactions 20, 30, … %d have left a %v record",
+	s.Logf("# on %s, transaction 10 has put a value, and transactions 20, 30, … %d each left a %v record",
 		list(s.names), 10*n, kind)
 }
 

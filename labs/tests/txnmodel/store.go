@@ -136,7 +136,7 @@ func (s *store) run(
 	disk := &spy.Snapshot{Snapshot: s.snap, Once: true}
 	if rule.ID != "" && s.c.OneIn(8) {
 		disk.FailAt = 1 + s.c.IntN(explain.Pick(s.c, 2, 8))
-		line += fmt.Sprintf("    (read %d of the disk fails)", disk.FailAt)
+		line += fmt.Sprintf("    (disk read %d fails)", disk.FailAt)
 	}
 	s.Logf("%s", line)
 	s.Rule = s.rules.Reported
@@ -144,7 +144,7 @@ func (s *store) run(
 	result, batch, err := command(disk)
 	unchanged()
 	s.Check(disk.Open == 0, "the command closes its iterators", "%d are open", disk.Open)
-	s.Check(err == nil || batch == nil, "an error leaves no batch", "a batch, and %v", err)
+	s.Check(err == nil || batch == nil, "no batch with an error", "a batch and %v", err)
 	got := outcome{result: result, err: err, diskFailed: disk.Failed, before: s.now, reader: mvcc.NewReader(s.snap)}
 	defer got.reader.Close()
 	if batch != nil && batch.Len() > 0 {
@@ -179,14 +179,14 @@ func (s *store) expect(got outcome, errs []error, result any, after state) {
 		wants = slices.Compact(wants)
 		want := strings.Join(wants[:min(len(wants), 4)], " or ")
 		s.Check(slices.Contains(wants, errorText(got.err)), want, "%s", errorText(got.err))
-		s.Check(text(got.result) == "", "no result beside the error", "%s", text(got.result))
+		s.Check(text(got.result) == "", "no result with the error", "%s", text(got.result))
 		return
 	}
 
 	// The texts decide whether two values are equal, because they leave out what doesn't matter.
 	// DeepEqual only saves the work of building them.
 	if got.err != nil || !reflect.DeepEqual(result, got.result) {
-		want := cmp.Or(text(result), "no error, and an empty result")
+		want := cmp.Or(text(result), "no error and an empty result")
 		s.Check(got.err == nil, want, "%s", errorText(got.err))
 		s.Check(text(got.result) == text(result), want, "%s", cmp.Or(text(got.result), "an empty result"))
 	}

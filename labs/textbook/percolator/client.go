@@ -33,7 +33,7 @@ type transaction struct {
 	writes  map[string]*string // the buffered writes, by key; nil stands for a delete
 }
 
-var errAborted = errors.New("the transaction has lost a conflict: begin it again")
+var errAborted = errors.New("the transaction was aborted by a conflict: retry it")
 
 // Set implements Transaction.
 func (t *transaction) Set(key, value string) { t.writes[key] = &value }

@@ -46,7 +46,7 @@ func Execute(snapshot engine.Snapshot, request []byte) (reply []byte, writes *en
 	case opRollback:
 		res = r.rollback()
 	default:
-		err = fmt.Errorf("there is no command %q", r.Op)
+		err = fmt.Errorf("unknown command %q", r.Op)
 	}
 	return encode(res), r.writes, err
 }

@@ -386,6 +386,6 @@ func encode(v any) []byte {
 
 func decode(data []byte, v any) {
 	if err := json.Unmarshal(data, v); err != nil {
-		panic("raft: the host has returned bytes that no node has written: " + err.Error())
+		panic("raft: the host returned bytes that no node wrote: " + err.Error())
 	}
 }

@@ -48,7 +48,7 @@ func run(client service.Client, dir string) error {
 	case verb == "serve" && arguments == 1:
 		id, err := strconv.Atoi(flag.Arg(1))
 		if err != nil {
-			return fmt.Errorf("%q is no id: use 1 to %d", flag.Arg(1), len(client))
+			return fmt.Errorf("invalid id %q: use 1 to %d", flag.Arg(1), len(client))
 		}
 		return service.Serve(id, client, dir)
 	case verb == "put" && arguments == 2:

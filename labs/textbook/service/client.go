@@ -65,7 +65,7 @@ func (c Client) execute(ctx context.Context, method, key, value string) (string,
 			time.Sleep(tick)
 		}
 	}
-	return "", fmt.Errorf("no leader answers: is a majority of the servers running? %w", ctx.Err())
+	return "", fmt.Errorf("no response from a leader: is a majority of the servers running? %w", ctx.Err())
 }
 
 // direct is an HTTP client that uses no proxy, whatever the environment says.

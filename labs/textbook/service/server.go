@@ -126,7 +126,7 @@ func (s *server) step(w http.ResponseWriter, r *http.Request) {
 	from, _ := strconv.Atoi(r.URL.Query().Get("from"))
 	message, err := io.ReadAll(r.Body)
 	if err != nil || from < 1 || from > len(s.outboxes) {
-		http.Error(w, "this is no message of the group", http.StatusBadRequest)
+		http.Error(w, "not a message from this group", http.StatusBadRequest)
 		return
 	}
 	s.call(func() { s.node.Step(from, message) })
@@ -174,7 +174,7 @@ func (s *server) status(w http.ResponseWriter, _ *http.Request) {
 // its state were durable.
 func (s *server) Save(state []byte) {
 	if err := atomicfile.Write(vfs.Default, s.file, state); err != nil {
-		log.Fatalf("cannot save the state of Raft: %v", err)
+		log.Fatalf("cannot save the Raft state: %v", err)
 	}
 }
 
@@ -198,7 +198,7 @@ func transmit(outbox <-chan []byte, url string) {
 func (s *server) Apply(text string) {
 	var c command
 	if err := json.Unmarshal([]byte(text), &c); err != nil {
-		log.Fatalf("Raft has applied %q, which no server has proposed", text)
+		log.Fatalf("Raft applied %q, which no server proposed", text)
 	}
 	s.commands++
 	if c.Put {
@@ -215,6 +215,6 @@ func (s *server) Restore(snapshot string) {
 	s.pairs = map[string]string{}
 	s.commands = 0
 	if err := json.Unmarshal([]byte(snapshot), &s.pairs); err != nil {
-		log.Fatalf("Raft has restored %q, which is no snapshot of a server", snapshot)
+		log.Fatalf("Raft restored %q, which is not a server's snapshot", snapshot)
 	}
 }

@@ -95,7 +95,7 @@ func (s *Simulation) NewID() uint64 {
 // with the given value, and any further labels that the caller passes.
 func (s *Simulation) Join(zone string, capacity uint64, more ...cluster.Label) (id uint64) {
 	id = s.NewID()
-	s.Logf("store %d joins, in zone %q", id, zone)
+	s.Logf("store %d joins in zone %q", id, zone)
 	s.capacity[id] = capacity
 	s.put(cluster.Store{
 		ID:      id,
@@ -298,7 +298,7 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 		minute, r.Region.ID, stores(&r), r.Leader.StoreID, order)
 	needsReplica := order.Kind != balance.AddLearner
 	s.check("orders", has == needsReplica,
-		"a replica is added on another store, and changed where there is one", "%v", order)
+		"a replica is added where there is none, and changed where there is one", "%v", order)
 
 	// The view shares its slices with r, so they are copied before they change.
 	r.Region.Epoch.ConfVer++
@@ -320,20 +320,20 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 			s.Returns++
 		}
 	case balance.Promote:
-		s.check("orders", !slices.Contains(r.Pending, peer.ID), "a learner gets a vote when it has the data",
+		s.check("orders", !slices.Contains(r.Pending, peer.ID), "a learner is promoted once it has the data",
 			"%v, without the data", order)
 		r.Learners = slices.DeleteFunc(r.Learners, func(id uint64) bool { return id == peer.ID })
 	case balance.TransferLeader:
 		s.check("orders", !slices.Contains(r.Learners, peer.ID), "a voter becomes the leader",
 			"%v, which has a learner", order)
 		s.check("orders", !slices.Contains(r.Pending, peer.ID) && !slices.Contains(r.Down, peer.ID),
-			"the next leader responds, and has the data", "%v", order)
+			"the next leader is responsive and has the data", "%v", order)
 		r.Region.Epoch.ConfVer-- // a transfer changes no members
 		r.Leader = peer
 		r.Term++
 		s.Transfers++
 	case balance.Remove:
-		s.check("orders", r.Leader != peer, "the leadership is transferred before the leader is removed",
+		s.check("orders", r.Leader != peer, "leadership is transferred before the leader is removed",
 			"%v, which leads", order)
 		r.Region.Peers = slices.DeleteFunc(r.Region.Peers, func(p region.Peer) bool { return p == peer })
 		r.Learners = slices.DeleteFunc(r.Learners, func(id uint64) bool { return id == peer.ID })
@@ -365,7 +365,7 @@ func (s *Simulation) merge(source cluster.RegionInfo) {
 	s.Logf("region %d merges into region %d", source.Region.ID, target.Region.ID)
 	from := slices.Sorted(slices.Values(stores(&source)))
 	to := slices.Sorted(slices.Values(stores(&target)))
-	s.check("orders", slices.Equal(from, to), "regions that merge are on the same stores", "%v and %v", from, to)
+	s.check("orders", slices.Equal(from, to), "merging regions are on the same stores", "%v and %v", from, to)
 
 	targetKeys, sourceKeys := &target.Region.Range, source.Region.Range
 	targetIsLeft := len(targetKeys.End) > 0 && bytes.Equal(targetKeys.End, sourceKeys.Start)
@@ -412,8 +412,8 @@ func (s *Simulation) Settle() {
 	patrols := max(quietPatrols, len(s.Regions())/regionsPerPatrol+1)
 	quiet := 0 // the number of consecutive patrols after which no operator was running
 	for ticks := 0; quiet <= patrols; ticks++ {
-		s.check("rest", ticks < maxPatrols, "the cluster comes to rest",
-			"after %d patrols these operators are running: %v", ticks, s.Balancer.Operators())
+		s.check("rest", ticks < maxPatrols, "the cluster settles",
+			"operators still running after %d patrols: %v", ticks, s.Balancer.Operators())
 		s.Step()
 		if len(s.Balancer.Operators()) > 0 {
 			quiet = 0

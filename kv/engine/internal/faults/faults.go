@@ -16,8 +16,8 @@ import (
 // this disk can be trusted. Engines also call Stop if a file is missing, which is damage. So the
 // message also has the argument advice, which says what to do about corrupt files, as in Damaged.
 func Stop(log *slog.Logger, dir string, err error, advice string) {
-	message := "the disk failed, the process stops: repair the disk or make room on it, then start again; " +
-		"if files are corrupt, " + remedy(advice)
+	message := "the disk failed, exiting: repair the disk or free up space on it, then restart; if files are " +
+		"corrupt, " + remedy(advice)
 	log.Error(message, "dir", dir, "err", oneLine(err))
 	os.Exit(1)
 }

@@ -145,7 +145,7 @@ func (l *Log) fillSlots(r *regionLog, found []foundEntry) error {
 	}
 	for i, s := range r.slots {
 		if s.size == 0 {
-			return fmt.Errorf("%w: entry %d of region %d is missing in %s",
+			return fmt.Errorf("%w: entry %d of region %d is missing from %s",
 				raftlog.ErrCorrupt, first+uint64(i), r.id, l.files.dir)
 		}
 	}

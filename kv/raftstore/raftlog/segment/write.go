@@ -145,7 +145,7 @@ func withRoom[E any](list []E, n int) []E {
 // outside the log.
 func (r *regionLog) countUpTo(index uint64) int {
 	if s := &r.state; index < s.Truncated.Index || index > s.Last.Index {
-		panic(fmt.Sprintf("segment: index %d is outside the log of region %d, which goes from %d to %d", index, r.id,
+		panic(fmt.Sprintf("segment: index %d is outside the log of region %d, which spans %d to %d", index, r.id,
 			s.Truncated.Index, s.Last.Index))
 	}
 	return int(index - r.state.Truncated.Index)

@@ -22,7 +22,7 @@ const (
 )
 
 func (k Keep) String() string {
-	return [...]string{"loses unsynced writes", "loses no write", "may lose unsynced writes"}[k]
+	return [...]string{"loses unsynced writes", "loses no writes", "may lose unsynced writes"}[k]
 }
 
 // Keeps are all values of Keep.

@@ -53,7 +53,7 @@ func (env environment) Answer(a *replica.Answer, _ engine.Snapshot) {
 		c.Fail("one answer to "+r.Name, "two answers: %s, then %s", formatResult(r.answer.Err), formatResult(a.Err))
 	}
 	if r.Store != s || r.start != s.starts { // the request went to another store, or came before a restart
-		c.Fail("a store answers the requests that it got since its start", "store %d answers %s", s.ID, r.Name)
+		c.Fail("a store answers the requests it has received since it started", "store %d answers %s", s.ID, r.Name)
 	}
 	r.answer = new(*a)
 	if a.Err != nil {

@@ -38,7 +38,7 @@ func FormatMessage(m *replica.Message) string {
 		text = m.Kind.String()
 	}
 	if m.Kind == replica.KindSplitNotice {
-		text = fmt.Sprintf("the split %d/%d is committed", m.Split.Index, m.Split.Term)
+		text = fmt.Sprintf("split %d/%d is committed", m.Split.Index, m.Split.Term)
 	}
 	region := ""
 	if m.RegionID > 1 {
@@ -219,7 +219,7 @@ func formatChanges(before, after map[uint64]raftlog.State) string {
 		}
 	}
 	if len(parts) == 0 {
-		return "no region's log changes its ends"
+		return "no region's log bounds change"
 	}
 	return strings.Join(parts, "; ")
 }

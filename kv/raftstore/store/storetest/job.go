@@ -85,7 +85,7 @@ func (s *Store) startStream(stream *simstore.Stream) {
 	c := s.Cluster
 	header := &stream.Effect.Header
 	to := c.Store(header.To.StoreID)
-	c.Logf("store %d starts to send a snapshot at %s to store %d", s.ID, FormatPosition(header.Position), to.ID)
+	c.Logf("store %d starts sending a snapshot at %s to store %d", s.ID, FormatPosition(header.Position), to.ID)
 	stream.Open(to.Store, c.ChunkBytes)
 	start := to.starts // a restart of the receiver changes to.starts, and breaks the connection
 

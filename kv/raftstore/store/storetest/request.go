@@ -129,7 +129,7 @@ func (s *Store) read(e store.Read, keys []string) *Request {
 
 // Cancel tells the store that the client has given up on a request.
 func (s *Store) Cancel(r *Request, regionID ...uint64) {
-	s.Cluster.Logf("store %d receives the cancellation of %s", s.ID, r.Name)
+	s.Cluster.Logf("store %d receives a cancellation for %s", s.ID, r.Name)
 	s.Deliver(store.Cancel{ID: r.ID, RegionID: regionOr1(regionID)})
 }
 
@@ -155,7 +155,7 @@ func (s *Store) ChangePeer(kind raft.ConfChangeType, peer region.Peer, regionID 
 // argument "from" is the id of the voter's store, and "to" is the id of the learner's store.
 func (s *Store) ReplaceVoter(from, to uint64, regionID ...uint64) *Request {
 	id := regionOr1(regionID)
-	return s.Request(fmt.Sprintf("move the vote of region %d from store %d to %d", id, from, to),
+	return s.Request(fmt.Sprintf("move region %d's vote from store %d to %d", id, from, to),
 		func(request uint64) store.Event {
 			return store.ReplaceVoter{
 				ID:             request,

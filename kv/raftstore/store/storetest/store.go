@@ -94,7 +94,7 @@ func (s *Store) TryStart() error {
 	s.Machine.LogDisk = s.LogDisk.Disk
 	s.Machine.DataDisk = s.DataDisk.Disk
 	if err := s.Store.Start(); err != nil {
-		s.Cluster.Logf("store %d does not start: %v", s.ID, err)
+		s.Cluster.Logf("store %d fails to start: %v", s.ID, err)
 		s.endProcess(KeepAll, KeepAll)
 		return err
 	}
@@ -164,7 +164,7 @@ func EachCrash(create func() (*Cluster, *Store), run, check func(c *Cluster, s *
 			s.CrashAt(Crash{Effect: n, Keep: keep})
 			run(c, s)
 			if s.Running() {
-				want := fmt.Sprintf("store %d writes, sends or publishes something in this time", s.ID)
+				want := fmt.Sprintf("store %d writes, sends or publishes something in this period", s.ID)
 				c.Check(n > 0, want, "it does nothing")
 				break // the store has no effect number n, so every point of a crash is covered
 			}

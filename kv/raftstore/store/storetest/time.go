@@ -78,7 +78,7 @@ func (s *Store) Clock() time.Duration { return s.clock }
 // Pause lets time pass while the store's loop stands still. Its next turn makes up for the ticks.
 func (s *Store) Pause(d time.Duration) {
 	s.clock += d
-	s.Cluster.Logf("store %d stands still for %v", s.ID, d)
+	s.Cluster.Logf("store %d pauses for %v", s.ID, d)
 }
 
 // Elect lets time pass until a store leads all its regions and has applied an entry of its term in
@@ -127,10 +127,10 @@ func (c *Cluster) mustBeElected(s *Store, elected func(s *Store) bool) {
 	}
 	want := fmt.Sprintf("store %d, which campaigns first, is elected", s.ID)
 	if s.Leads() {
-		want = fmt.Sprintf("store %d leads each of its regions, and applies the empty entry of its term", s.ID)
+		want = fmt.Sprintf("store %d leads each of its regions and applies the empty entry from its term", s.ID)
 	}
 	c.diagnose(want, c.String())
-	c.interrupt("The test can't get a leader", want, c.String())
+	c.interrupt("The test can't elect a leader", want, c.String())
 }
 
 func (s *Store) logElection() {

@@ -78,7 +78,7 @@ func (c *comparison) message(ours, theirs protoreflect.MessageDescriptor) {
 		original := theirs.Fields().Get(i)
 		number := original.Number()
 		if ours.Fields().ByNumber(number) == nil && !ours.ReservedRanges().Has(number) {
-			c.report(ours, "number %d is %s in the original, and here neither a field nor reserved",
+			c.report(ours, "number %d is %s in the original, but is neither a field nor reserved here",
 				number, original.Name())
 		}
 	}
@@ -154,7 +154,7 @@ func (c *comparison) enum(ours, theirs protoreflect.EnumDescriptor) {
 		original := theirs.Values().Get(i)
 		number := original.Number()
 		if ours.Values().ByNumber(number) == nil && !ours.ReservedRanges().Has(number) {
-			c.report(ours, "number %d is %s in the original, and here neither a value nor reserved",
+			c.report(ours, "number %d is %s in the original, but is neither a value nor reserved here",
 				number, original.Name())
 		}
 	}
@@ -182,6 +182,6 @@ func (c *comparison) method(ours protoreflect.MethodDescriptor, service protoref
 	}
 	c.same(ours, "request", ours.Input().FullName(), theirs.Input().FullName())
 	c.same(ours, "response", ours.Output().FullName(), theirs.Output().FullName())
-	c.same(ours, "streaming of requests", ours.IsStreamingClient(), theirs.IsStreamingClient())
-	c.same(ours, "streaming of responses", ours.IsStreamingServer(), theirs.IsStreamingServer())
+	c.same(ours, "request streaming", ours.IsStreamingClient(), theirs.IsStreamingClient())
+	c.same(ours, "response streaming", ours.IsStreamingServer(), theirs.IsStreamingServer())
 }

@@ -55,7 +55,7 @@ func (c *checkedDB) find(ctx context.Context, table, key string, fields []string
 	row, err := c.DB.Read(ctx, table, key, fields)
 	complete := len(row) == int(prop.FieldCountDefault)
 	if err == nil && known && !complete {
-		err = fmt.Errorf("the row was inserted with %d fields and has %d", prop.FieldCountDefault, len(row))
+		err = fmt.Errorf("the row was inserted with %d fields but has %d", prop.FieldCountDefault, len(row))
 	}
 	return row, err
 }
@@ -129,7 +129,7 @@ func (c *checkedDB) checkScan(start string, count int, rows []map[string][]byte)
 		case string(key) <= previous:
 			return fmt.Errorf("row %d is %q, not after %q", i, key, previous)
 		case i == 0 && string(key) != start && c.model.wasLoaded(start):
-			return fmt.Errorf("the first row is %q, although the start exists", key)
+			return fmt.Errorf("the first row is %q, but the start key exists", key)
 		}
 		previous = string(key)
 	}
@@ -153,7 +153,7 @@ func (c *checkedDB) record(operation, key string, err error) error {
 // check returns an error unless the given number of operations ran and succeeded.
 func (c *checkedDB) check(m mix, operations int) error {
 	if n := c.failures.Load(); n > 0 {
-		return fmt.Errorf("%d of %d operations failed, among them:\n%w", n, operations, errors.Join(c.errors...))
+		return fmt.Errorf("%d of %d operations failed, including:\n%w", n, operations, errors.Join(c.errors...))
 	}
 	done := c.reads.Load() + c.inserts.Load() + c.scans.Load()
 	// A read-modify-write is one operation, but reaches the database as a read and an update. The

@@ -50,17 +50,18 @@ type settings struct {
 
 func main() {
 	var s settings
-	flag.StringVar(&s.scheduler, "scheduler", "", "address of a running scheduler; empty starts one, with stores")
-	flag.StringVar(&s.engine, "engine", "pebble", "engine of a single store")
-	flag.StringVar(&s.api, "api", "raw", "API of the client: raw or txn; raw,txn runs both clients at the same time")
+	flag.StringVar(&s.scheduler, "scheduler", "", "address of a running scheduler; if empty, start a scheduler "+
+		"and stores")
+	flag.StringVar(&s.engine, "engine", "pebble", "engine for a single store")
+	flag.StringVar(&s.api, "api", "raw", "client API: raw or txn; raw,txn runs both clients concurrently")
 	flag.IntVar(&s.stores, "stores", 1, "number of stores to start; with three, each row has three replicas")
-	flag.StringVar(&s.programs, "programs", "", "directory with the executable tinykv; empty builds it")
+	flag.StringVar(&s.programs, "programs", "", "directory with the tinykv binary; if empty, build it")
 	flag.IntVar(&s.records, "records", 100_000, "number of rows to load, 1 KB each")
-	flag.IntVar(&s.operations, "operations", 100_000, "operations of each workload; a tenth of it for E, which scans")
+	flag.IntVar(&s.operations, "operations", 100_000, "operations per workload; a tenth as many for E, which scans")
 	flag.IntVar(&s.threads, "threads", 64, "number of concurrent clients")
 	flag.StringVar(&s.workloads, "workloads", "abcdef", "workloads to run, in this order")
 	flag.IntVar(&s.splitMiB, "split-mib", 0,
-		"size of the parts into which the regions of a cluster split, in MiB; then their sizes are checked")
+		"size of the parts that a cluster's regions split into, in MiB; their sizes are then checked")
 	flag.Parse()
 
 	log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()}) // discards the client's log
@@ -152,7 +153,7 @@ func (s settings) check() error {
 			s.records, s.threads, s.operations)
 	}
 	if s.api != "raw" && s.api != "txn" && s.api != "raw,txn" {
-		return fmt.Errorf("there is no API %q: use raw, txn or raw,txn", s.api)
+		return fmt.Errorf("unknown API %q: use raw, txn or raw,txn", s.api)
 	}
 	if s.splitMiB > 0 && s.api != "raw" {
 		return errors.New("-split-mib measures regions by their raw pairs: use -api raw")
@@ -166,7 +167,7 @@ func (s settings) check() error {
 	}
 	for _, letter := range s.workloads {
 		if _, known := workloads[letter]; !known {
-			return fmt.Errorf("there is no workload %q, only a to f", letter)
+			return fmt.Errorf("unknown workload %q: use a to f", letter)
 		}
 	}
 	return nil

@@ -118,7 +118,7 @@ func (t *table) verify(ctx context.Context) error {
 		return fmt.Errorf("the table has %d rows, but %d inserts were acknowledged", found, want.len())
 	}
 	if sum != want.sum {
-		return fmt.Errorf("the table has the checksum %016x, but the input %016x", sum, want.sum)
+		return fmt.Errorf("the table's checksum is %016x, but the input's is %016x", sum, want.sum)
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func bench(ctx context.Context, s settings, out io.Writer) error {
 		if err := t.verify(ctx); err != nil {
 			return fmt.Errorf("%s: %w", t.api, err)
 		}
-		fmt.Fprintf(out, "all: %.1f s; the %s table has exactly the %d acknowledged rows, with the checksum %016x\n",
+		fmt.Fprintf(out, "total: %.1f s; the %s table has exactly the %d acknowledged rows, with checksum %016x\n",
 			time.Since(begun).Seconds(), t.api, t.model.len(), t.model.sum)
 	}
 	return nil

@@ -308,7 +308,7 @@ func changes(before, after State) []string {
 		case before.Stores[i].State != s.State:
 			lines.add("store", s.ID, s.State)
 		case before.Stores[i].Cut && !s.Cut:
-			lines.add("store", s.ID, "reaches the others again")
+			lines.add("store", s.ID, "reconnected to the others")
 		case !before.Stores[i].Cut && s.Cut:
 			lines.add("store", s.ID, "cut off from the others")
 		}
@@ -394,7 +394,7 @@ func (l *eventLines) addRegion(old, r Region) {
 		case isNew && p.Learner:
 			l.add("region", r.ID, fmt.Sprintf("store %d receives a replica", p.Store))
 		case isNew, wasPromoted:
-			l.add("region", r.ID, fmt.Sprintf("the replica on store %d votes", p.Store))
+			l.add("region", r.ID, fmt.Sprintf("store %d's replica becomes a voter", p.Store))
 		}
 	}
 	for _, p := range old.Peers {
