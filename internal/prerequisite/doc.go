@@ -3,7 +3,7 @@
 // there would never run, and the result would not show it.
 //
 //	if _, err := exec.LookPath("chromium"); err != nil {
-//		prerequisite.Missing(t, "needs Chromium: install the package chromium")
+//		prerequisite.Missing(t, "needs Chromium: install the chromium package")
 //	}
 //
 // Time is a prerequisite too. A plain go test ./... should end within minutes, so it skips the

@@ -53,6 +53,6 @@ func TestZstdRefusesCorruptDataAndShortBuffers(t *testing.T) {
 
 	buffer := make([]byte, 8)
 	_, err = zstd.NewCtx().DecompressInto(buffer[:4], packed)
-	assert.ErrorContains(t, err, "the data has 8 bytes, but the buffer only 4")
+	assert.ErrorContains(t, err, "the data is 8 bytes, but the buffer holds only 4")
 	assert.Equal(t, make([]byte, 4), buffer[4:], "the bytes after the buffer")
 }

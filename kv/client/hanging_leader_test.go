@@ -102,7 +102,7 @@ func TestWriteLeavesAHangingStoreThatAnswersProbes(t *testing.T) {
 		begun := time.Now()
 		err := c.Raw().Put(t.Context(), []byte("a"), nil)
 		assert.ErrorIs(t, err, client.ErrUndetermined)
-		assert.ErrorContains(t, err, "the region has another leader")
+		assert.ErrorContains(t, err, "the region now has a different leader")
 		assert.Equal(t, 5*time.Second, time.Since(begun)) // attemptTimeout, and not DefaultTimeout
 	})
 }

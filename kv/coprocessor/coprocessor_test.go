@@ -479,7 +479,7 @@ func TestBadRequestsAreRefused(t *testing.T) {
 		"function bit_xor":     selecting(t, 1, scanStep(forward), grouped(bitXor, column(idColumn))),
 		"after a partial":      selecting(t, 1, scanStep(forward), count, first(1)),
 		"output column 1 of 1": selecting(t, 2, scanStep(forward), count),
-		"key of an index":      selecting(t, 0, &tipb.Executor{Tp: tipb.ExecType_TypeIndexScan}),
+		"index entry key":      selecting(t, 0, &tipb.Executor{Tp: tipb.ExecType_TypeIndexScan}),
 		"Mars/Olympus":         request(t, Select, &tipb.DAGRequest{TimeZoneName: "Mars/Olympus"}),
 	} {
 		_, err := Run(snapshotOf(t, sequence(1, 0)), req)

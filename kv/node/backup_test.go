@@ -325,7 +325,7 @@ func TestBackupThatDoesNotFitIsRefusedBeforeAnyWrite(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 		leaveRoom(22)
-		c.assertRestoreIsRefused("make room, or add stores; nothing was written")
+		c.assertRestoreIsRefused("free up space or add stores; nothing was written")
 		assert.False(c.t, c.health().Has(cluster.UnfinishedRestore))
 
 		// Now the restore begins, and runs until the test interrupts it.

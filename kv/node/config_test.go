@@ -50,7 +50,7 @@ func TestConfigThatCannotWorkIsRefused(t *testing.T) {
 		{"scheduler on another machine", "can't reach this store at 127.0.0.1", func(c *Config) {
 			c.Schedulers = []string{"10.0.0.1:2379"}
 		}},
-		{"directory in a bucket", "not a directory of this machine", func(c *Config) {
+		{"directory in a bucket", "not a directory on this machine", func(c *Config) {
 			c.DataDir = "s3://bucket/data"
 		}},
 		{"scheduler without port", "use HOST:PORT", func(c *Config) { c.Schedulers = []string{"nonsense"} }},
@@ -107,7 +107,7 @@ func TestFullDiskAtTheStartSaysWhatToDo(t *testing.T) {
 		want string
 	}{
 		{fmt.Errorf("open data/raft: %w", full),
-			"open data/raft: write data/raft/x: no space left on device: make room on the disk, and start again"},
+			"open data/raft: write data/raft/x: no space left on device: free up disk space and restart"},
 		{errors.New("a port is taken"), "a port is taken"},
 	} {
 		assert.EqualError(t, adviseFullDisk(c.err), c.want)

@@ -688,7 +688,7 @@ func TestRecoveryOfTheSchedulerHappensOnce(t *testing.T) {
 			s.awaitHealth()
 		}
 	})
-	assert.Equal(t, 1, strings.Count(log, "the recovery has ended"))
+	assert.Equal(t, 1, strings.Count(log, "recovery is complete"))
 }
 
 // The scheduler starts from an old copy of its records, without --recover-cluster.

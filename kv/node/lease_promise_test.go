@@ -116,7 +116,7 @@ func TestStoreWaitsForOlderLeasesOnlyOnce(t *testing.T) {
 	log := inScene(t, 3, longLeases, balance.Options{}, func(s *scene) {
 		s.changeInTurn(shorterPromises["shorter tick"], s.follower, s.follower)
 	})
-	assert.Equal(t, 1, strings.Count(log, "until older leases have expired"))
+	assert.Equal(t, 1, strings.Count(log, "for older leases to expire"))
 }
 
 // This test follows doc/operations/serve.md, which allows a rolling change of these flags. It also

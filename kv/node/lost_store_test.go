@@ -132,6 +132,6 @@ func TestCopyOfAStoreAsksTheOldAddressOverTheNodesNetwork(t *testing.T) {
 		copied.cfg.Addr = copied.ip + ":20160"
 		copied.cfg.StatusAddr = copied.ip + ":20180"
 		_, err := startOnce(copied)
-		require.ErrorContains(t, err, "already runs at "+s.other.cfg.Addr)
+		require.ErrorContains(t, err, "is already running at "+s.other.cfg.Addr)
 	})
 }

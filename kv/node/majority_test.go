@@ -166,7 +166,7 @@ func TestRecoveryAsksAgainIfItsFinalPlanLosesMore(t *testing.T) {
 			return s.currentScheduler().RemoveFailedStore(s.follower.id())
 		}
 		assert.ErrorIs(s.t, r.RemoveFailedStores(s.ctx, []uint64{s.other.id()}), context.Canceled)
-		assert.Contains(s.t, out.String(), "loses more than the one that you have confirmed")
+		assert.Contains(s.t, out.String(), "loses more data than the one you confirmed")
 		assert.NotContains(s.t, out.String(), "rebuilding")
 	})
 }

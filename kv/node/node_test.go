@@ -281,7 +281,7 @@ func TestCopyOfARunningStoreIsRefused(t *testing.T) {
 	require.NoError(t, os.CopyFS(copied.DataDir, os.DirFS(n.cfg.DataDir)))
 	n = start(t, n.cfg)
 	_, err := Start(step(t), copied)
-	assert.ErrorContains(t, err, "store 1 already runs at "+n.Addr())
+	assert.ErrorContains(t, err, "store 1 is already running at "+n.Addr())
 }
 
 func TestStoreThatHasLostItsDataIsRefused(t *testing.T) {

@@ -13,15 +13,15 @@ import (
 
 func TestUnknownOptimizationIsRefused(t *testing.T) {
 	c := Config{DataDir: "data", Without: []string{"pipeline"}}
-	assert.ErrorContains(t, c.check(), "--without pipeline: use some of batched-apply, ")
+	assert.ErrorContains(t, c.check(), "--without pipeline: choose from batched-apply, ")
 	c = Config{DataDir: "data", With: []string{"async"}}
-	assert.ErrorContains(t, c.check(), "--with async: use some of async-apply, ")
+	assert.ErrorContains(t, c.check(), "--with async: choose from async-apply, ")
 }
 
 func TestWrongDelaysAreRefused(t *testing.T) {
 	for want, c := range map[string]Config{
 		"set --faults too":        {SyncDelay: time.Millisecond},
-		"an election ends before": {NetworkDelay: time.Second, Faults: true},
+		"elections finish before": {NetworkDelay: time.Second, Faults: true},
 		"use 0 to 200ms":          {SyncDelay: -1, Faults: true},
 	} {
 		c.DataDir = "data"

@@ -236,7 +236,7 @@ var diskFaults = []fault{
 	{
 		name: "no file descriptors",
 		kind: cluster.DiskError,
-		says: "raise the limit",
+		says: "raise the open file limit",
 		cause: func(p *patient) func() {
 			p.faulty.failWrites("PROBE", syscall.EMFILE)
 			return p.endsInTime
@@ -256,7 +256,7 @@ var diskFaults = []fault{
 	{
 		name: "a disk fills",
 		kind: cluster.LowSpace,
-		says: "make room",
+		says: "free up space",
 		cause: func(p *patient) func() {
 			p.faulty.setFree(lowSpaceMiB)
 			return func() { p.faulty.setFree(enoughMiB) }
@@ -265,7 +265,7 @@ var diskFaults = []fault{
 	{
 		name: "a disk is nearly full",
 		kind: cluster.OutOfSpace,
-		says: "make room",
+		says: "free up space",
 		cause: func(p *patient) func() {
 			p.faulty.setFree(outOfSpaceMiB)
 			return func() { p.faulty.setFree(enoughMiB) }
@@ -294,7 +294,7 @@ var storeFaults = []fault{
 	{
 		name: "too many requests",
 		kind: cluster.Overloaded,
-		says: "clients retry",
+		says: "clients will retry",
 		cause: func(p *patient) func() {
 			// Each read takes a second, and 12 * 850 reads at once exceed the limit of a store.
 			points := p.faulty.store().failPoints
@@ -334,7 +334,7 @@ var storeFaults = []fault{
 	{
 		name: "a store doesn't reach the scheduler",
 		kind: cluster.Disconnected,
-		says: "its network",
+		says: "its log and network",
 		cause: func(p *patient) func() {
 			p.network.cut(p.faulty.ip, schedulerIP, faultTime)
 			return p.endsInTime
@@ -343,7 +343,7 @@ var storeFaults = []fault{
 	{
 		name: "the log is corrupt",
 		kind: cluster.Disconnected,
-		says: "look at its log",
+		says: "check its log",
 		cause: func(p *patient) func() {
 			require.NoError(p.t, p.put("last"))
 			p.awaitConvergence()
@@ -354,7 +354,7 @@ var storeFaults = []fault{
 	{
 		name: "a store has lost its data",
 		kind: cluster.Disconnected,
-		says: "look at its log",
+		says: "check its log",
 		cause: func(p *patient) func() {
 			p.faulty.restartWith(func(disk *vfs.MemFS) {
 				dir, err := disk.OpenDir("/data")
@@ -386,7 +386,7 @@ var storeFaults = []fault{
 	{
 		name: "a lost store is not needed",
 		kind: cluster.Down,
-		says: "when its replicas have moved",
+		says: "once its replicas have moved",
 		cause: func(p *patient) func() {
 			require.NoError(p.t, p.currentScheduler().Configure(scheduler.Settings{"max-store-down-time": "20s"}))
 			p.discard(p.faulty)
@@ -431,7 +431,7 @@ var regionFaults = []fault{
 	{
 		name:    "two stores are lost",
 		kind:    cluster.NoMajority,
-		says:    "lost for good",
+		says:    "permanently lost",
 		subject: itsRegions,
 		cause: func(p *patient) func() {
 			p.discard(p.others[0])
@@ -547,7 +547,7 @@ var regionFaults = []fault{
 	{
 		name:    "a replica is added by hand",
 		kind:    cluster.ExtraPeer,
-		says:    "removes one",
+		says:    "will remove one",
 		subject: wholeCluster,
 		cause: func(p *patient) func() {
 			id := p.regions()[0].Region.ID
@@ -562,7 +562,7 @@ var regionFaults = []fault{
 	{
 		name:    "a snapshot is slow",
 		kind:    cluster.SlowOperator,
-		says:    "the scheduler repeats it",
+		says:    "the scheduler is retrying it",
 		subject: itsRegions,
 		cause: func(p *patient) func() {
 			p.leader.pause("before-stream", faultTime)

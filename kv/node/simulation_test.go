@@ -49,7 +49,7 @@ var mustHappen = []string{
 	"snapshot installed", "store failed", "fail point fired", "regions split", "regions merged", "safe point advanced",
 	"raw calls done", "raw calls unknown", "transactions done", "transactions unknown", "old reads done",
 	"old reads failed", "woken read", "woken prewrite", "woken lock", "a store stays down", "retired-peer",
-	"the recovery has ended",
+	"recovery is complete",
 }
 
 func TestWholeNodes(t *testing.T) {

@@ -398,7 +398,7 @@ func TestNextTransactionDoesNotConflictWithAFailedCommit(t *testing.T) {
 				require.NoError(c.t, x.Set([]byte("y"), nil))
 				err := x.Commit(c.ctx)
 				require.True(c.t, client.IsConflict(err))
-				require.ErrorContains(c.t, err, "a hot key needs Run or LockKeys")
+				require.ErrorContains(c.t, err, "for a hot key, use Run or LockKeys")
 				if rollsBack {
 					x.Rollback()
 				}

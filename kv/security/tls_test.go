@@ -101,7 +101,7 @@ func TestLoadSaysWhichFileIsWrong(t *testing.T) {
 
 func TestGenerateOverwritesNothing(t *testing.T) {
 	_, err := Generate(t.TempDir(), "a")
-	assert.ErrorContains(t, err, "name a new directory")
+	assert.ErrorContains(t, err, "specify a new directory")
 }
 
 // replace copies the three files of the argument "from" over the files of the argument "to".

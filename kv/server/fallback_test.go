@@ -45,7 +45,7 @@ func (s *timedStore) countLocks(t *testing.T) int {
 func TestAsyncCommitWithoutMaxCommitTSIsRefusedInsteadOfFallingBack(t *testing.T) {
 	forEachFallback(t, func(t *testing.T, s *timedStore, req *kvrpcpb.PrewriteRequest) {
 		_, err := s.KvPrewrite(t.Context(), req)
-		assert.ErrorContains(t, err, "repeat the transaction without async commit")
+		assert.ErrorContains(t, err, "retry the transaction without async commit")
 		assert.Zero(t, s.countLocks(t))
 
 		req.UseAsyncCommit = false

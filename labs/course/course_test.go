@@ -81,16 +81,16 @@ func TestCheckReportsEachMistake(t *testing.T) {
 		"one stage":                       func(s []Stage) { s[1].Functions[0].File = s[0].Functions[0].File },
 		"not a function":                  func(s []Stage) { s[0].Functions[0].Name = "(*T).F" },
 		"no tests":                        func(s []Stage) { s[0].Tests = nil },
-		"at least 1":                      func(s []Stage) { s[0].Tests[0].Points = 0 },
-		"name of a test":                  func(s []Stage) { s[0].Tests[0].Name = "Testf" },
+		"the minimum is 1":                func(s []Stage) { s[0].Tests[0].Points = 0 },
+		"valid test name":                 func(s []Stage) { s[0].Tests[0].Name = "Testf" },
 		"negative":                        func(s []Stage) { s[0].Tests[0].TimeoutSeconds = -1 },
 		"no slow version":                 func(s []Stage) { s[0].Slow = map[string]string{} },
 		"instead of half":                 func(s []Stage) { s[0].Slow = map[string]string{"F1a": ""} },
-		"no earlier": func(s []Stage) {
+		"not an earlier": func(s []Stage) {
 			s[0].Slow = map[string]string{}
 			s[0].Tests[0].Repeats = "1b"
 		},
-		"lacks a title":                    func(s []Stage) { s[0].Title = "" },
+		"is missing a title":               func(s []Stage) { s[0].Title = "" },
 		"test TestF is in the table twice": func(s []Stage) { s[0].Tests = append(s[0].Tests, s[0].Tests[0]) },
 	} {
 		table := stagesNamed("1a", "1b")

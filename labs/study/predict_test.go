@@ -63,7 +63,7 @@ func TestRealProcessesRefuseWhatTheyCannotRun(t *testing.T) {
 		"no switch for local-read":      realLab("local-read", request.Setting{}),
 		"no switch for pre-vote":        realLab("leases", request.Setting{Without: []string{"PreVote"}}),
 		"only in the simulator":         realLab("geo", request.Setting{}),
-		"outlast the election timeout":  realLab("batching", request.Setting{Disk: 20 * time.Millisecond}),
+		"exceed the election timeout":   realLab("batching", request.Setting{Disk: 20 * time.Millisecond}),
 	} {
 		assert.ErrorContains(t, l.serve(t.Context(), io.Discard), want)
 	}
@@ -95,9 +95,9 @@ func TestIncompleteOptimizationGetsTheMissingStep(t *testing.T) {
 	for name, want := range map[string]string{
 		"":          `no switch "missing": add it to Extras in ` + tuningFile,
 		"missing":   `no switch "missing": add it to Extras in ` + tuningFile,
-		"idle":      "changes nothing in a workload",
+		"idle":      "has no effect on a workload",
 		"unused":    "has no experiment",
-		"simulated": "would be the same cluster: leave out --real, or declare the switch in " + tuningFile,
+		"simulated": "would be the same cluster: omit --real, or declare the switch in " + tuningFile,
 		"event":     "need a switch instead of Off",
 	} {
 		l := realLab(name, request.Setting{})
@@ -116,5 +116,5 @@ func TestSwitchWithoutEffectIsReported(t *testing.T) {
 	var messages strings.Builder
 	l.progress = &messages
 	require.NoError(t, l.serve(t.Context(), io.Discard))
-	assert.Contains(t, messages.String(), "leases: all figures are equal")
+	assert.Contains(t, messages.String(), "leases: all figures are identical")
 }

@@ -227,7 +227,7 @@ func TestEachNameIsASwitchOrSaysWhatToUse(t *testing.T) {
 	for _, name := range names {
 		r := request.Request{Setting: request.Setting{Without: []string{name}}}
 		if err := resolveSwitches(&r); err != nil {
-			assert.Regexp(t, `the switch batching covers|see make study NAME=`, err.Error(), name)
+			assert.Regexp(t, `the switch batching covers|run make study NAME=`, err.Error(), name)
 		} else {
 			assert.NotNil(t, switches[r.Without[0]], name)
 		}
@@ -272,7 +272,7 @@ func TestSummaryWithWritesFitsOnOneScreen(t *testing.T) {
 		return Figures{Throughput: 1}, nil
 	})
 	require.NoError(t, l.serve(t.Context(), &out))
-	assert.Contains(t, out.String(), "Left out")
+	assert.Contains(t, out.String(), "Skipped because")
 	assert.Less(t, strings.Count(out.String(), "\n"), 24)
 	checkFitsTerminal(t, out.String())
 }

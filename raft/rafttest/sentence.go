@@ -5,7 +5,7 @@ package rafttest
 import "fmt"
 
 // causes returns a line for each fault and each client call among the decisions. A line has the
-// time in ticks and a sentence, such as "12.50 a client reads at node 2".
+// time in ticks and a sentence, such as "12.50 a client reads from node 2".
 func causes(list []Decision) (lines []string) {
 	for _, d := range list {
 		if isCause(d) {

@@ -11,7 +11,7 @@
 //	cluster ─────────────► operator ─────────────────────────────────────► leader of the region
 //	   ▲                   add a learner on store 4                           │
 //	   │                   promote it, and demote the peer on store 1         │
-//	   │                   transfer the leadership to store 2                 │
+//	   │                   transfer leadership to store 2                     │
 //	   │                   remove the peer on store 1                         │
 //	   └────────────────────────── heartbeat ◄────────────────────────────────┘
 //

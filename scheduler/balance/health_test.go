@@ -15,7 +15,7 @@ import (
 )
 
 // promise matches the remedies that announce a move.
-const promise = `replicas move|scheduler (moves|replaces|adds)|when its replicas have moved`
+const promise = `replicas will move|scheduler will (move|replace|add)|once its replicas have moved`
 
 // oneRegion returns a cluster with one region on the stores 1 to 3, and some empty stores. Store 3
 // leads the region.
@@ -51,8 +51,8 @@ func healthAfter(s *balancetest.Simulation, d time.Duration, killed ...uint64) c
 
 func TestHealthPromisesAMoveIfAStoreCanTakeTheReplica(t *testing.T) {
 	report := healthAfter(oneRegion(t, 1), time.Minute, 1).String()
-	assert.Contains(t, report, "after 30 minutes its replicas move")
-	assert.Contains(t, report, "after 30 minutes the scheduler replaces the replica")
+	assert.Contains(t, report, "its replicas will move after 30 minutes")
+	assert.Contains(t, report, "the scheduler will replace the replica after 30 minutes")
 }
 
 func TestHealthPromisesNoMoveWithoutAnotherStore(t *testing.T) {

@@ -92,9 +92,9 @@ func TestHotWritesCountForAllReplicas(t *testing.T) {
 
 func TestOperatorsStartOnRequest(t *testing.T) {
 	for request, want := range map[string]string{
-		`"transfer-leader", "to_store_id": 2`: "transfer the leadership to store 2",
+		`"transfer-leader", "to_store_id": 2`: "transfer leadership to store 2",
 		`"add-peer", "store_id": 4`:           "add a learner on store 4, promote the learner on store 4",
-		`"remove-peer", "store_id": 1`:        "transfer the leadership to store 2, remove the replica on store 1",
+		`"remove-peer", "store_id": 1`:        "transfer leadership to store 2, remove the replica on store 1",
 		`"transfer-peer", "from_store_id": 3, "to_store_id": 4`: "promote the learner on store 4, " +
 			"remove the replica on store 3",
 	} {
@@ -146,7 +146,7 @@ func TestLeaderPoliciesAreSchedulers(t *testing.T) {
 func TestLeadersOfARangeAreScattered(t *testing.T) {
 	h := newHarness(t)
 	h.ok(`POST /schedulers {"name": "scatter-range-scheduler", "start_key": "g"}`)
-	assert.Equal(t, []string{"region 20: scatter leaders (transfer the leadership to store 2)"},
+	assert.Equal(t, []string{"region 20: scatter leaders (transfer leadership to store 2)"},
 		get[[]string](h, "/operators"))
 }
 
@@ -210,18 +210,18 @@ func TestBadRequestsSayWhatToDoAndChangeNothing(t *testing.T) {
 		{"GET /store/x", 400, "use a number"},
 		{"DELETE /store/9", 404, "invalid store ID"},
 		{"POST /store/1/state?state=Tombstone", 400, "use Up or Offline"},
-		{"GET /region/id/9", 404, "lists all"},
+		{"GET /region/id/9", 404, "lists them all"},
 		{"GET /region/key/x?format=hex", 400, "hexadecimal"},
 		{"GET /regions/check/x", 404, "miss-peer"},
 		{"DELETE /operators/10", 404, "earlier ones"},
 		{"POST /operators {", 400, "send a JSON object"},
 		{`POST /operators {"name": "x"}`, 400, "use transfer-leader"},
-		{`POST /operators {"name": "add-peer", "region_id": 9, "store_id": 4}`, 400, "correct the id"},
-		{`POST /operators {"name": "add-peer", "region_id": 10}`, 400, "name a store"},
-		{`POST /operators {"name": "add-peer", "region_id": 10, "store_id": 2}`, 400, "has none yet"},
+		{`POST /operators {"name": "add-peer", "region_id": 9, "store_id": 4}`, 400, "check the id"},
+		{`POST /operators {"name": "add-peer", "region_id": 10}`, 400, "name one store"},
+		{`POST /operators {"name": "add-peer", "region_id": 10, "store_id": 2}`, 400, "doesn't have one yet"},
 		{`POST /operators {"name": "add-peer", "region_id": 10, "store_id": 9}`, 400, "that is up"},
-		{`POST /operators {"name": "remove-peer", "region_id": 20, "store_id": 3}`, 503, "no majority"},
-		{`POST /operators {"name": "remove-peer", "region_id": 20, "store_id": 1}`, 503, "no majority"},
+		{`POST /operators {"name": "remove-peer", "region_id": 20, "store_id": 3}`, 503, "not have a majority"},
+		{`POST /operators {"name": "remove-peer", "region_id": 20, "store_id": 1}`, 503, "not have a majority"},
 		{`POST /operators {"name": "transfer-peer", "region_id": 10, "from_store_id": 2}`, 400, "to_store_id"},
 		{`POST /operators {"name": "transfer-leader", "region_id": 20, "to_store_id": 2}`, 503, "healthy voter"},
 		{`POST /operators {"name": "merge-region", "source_region_id": 30, "target_region_id": 10}`,

@@ -38,7 +38,7 @@ func TestDirectoriesOfOthersAreRefused(t *testing.T) {
 	}{
 		{"another program", "thesis.tex", []string{"thesis.tex"}},
 		{"another etcd", "contains member", []string{"member/snap/db"}},
-		{"another version", "another format", []string{"FORMAT", "member/snap/db"}},
+		{"another version", "a different format", []string{"FORMAT", "member/snap/db"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -345,7 +345,7 @@ func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 	}
 	recovery := &server.Recovery{ClusterID: pd.ClusterID()}
 	_, err = Start(step(t), survivor(recovery, configs[0].Peers...))
-	require.ErrorContains(t, err, "leave out --recover-cluster", "the others run")
+	require.ErrorContains(t, err, "omit --recover-cluster", "the others run")
 
 	// The other schedulers are lost. The survivor refuses to start as a standalone scheduler
 	// without a recovery, and refuses to recover another cluster.

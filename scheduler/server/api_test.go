@@ -27,5 +27,5 @@ func TestClusterKeepsItsAPI(t *testing.T) {
 
 	// A start that asks for the other API fails.
 	_, err := server.New(t.Context(), server.Options{Member: member, API: cluster.TxnAPI})
-	assert.ErrorContains(t, err, "the cluster has the API raw")
+	assert.ErrorContains(t, err, "the cluster uses the raw API")
 }

@@ -137,7 +137,7 @@ func TestRegionThatNoStoreCanHaveIsRefused(t *testing.T) {
 		require.NoError(t, err)
 		return res.GetHeader().GetError()
 	}
-	assert.Contains(t, report(engine.MaxKeySize+1, 1).GetMessage(), "has a key of")
+	assert.Contains(t, report(engine.MaxKeySize+1, 1).GetMessage(), "-byte key")
 	assert.Contains(t, report(1, 1000).GetMessage(), "has 1000 peers")
 	assert.Nil(t, report(engine.MaxKeySize, 1))
 }

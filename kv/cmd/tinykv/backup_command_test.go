@@ -19,7 +19,7 @@ func TestBackupCommandsSayWhatIsWrongWithADirectory(t *testing.T) {
 	_, addr := serveStandalone(t, program, t.TempDir(), "pebble")
 	require.NoError(t, connect(t, addr).Put(step(t), []byte("k"), []byte("v")))
 	for _, command := range []string{"backup", "restore", "verify-backup"} {
-		assertRefused(t, "not a directory of this machine", command, "s3://bucket/monday")
+		assertRefused(t, "not a directory on this machine", command, "s3://bucket/monday")
 	}
 
 	// Permissions wouldn't stop a test that runs as root. So make the directory unwritable in

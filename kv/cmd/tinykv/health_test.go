@@ -291,7 +291,7 @@ func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 	defer writer.Wait()
 	defer cancel()
 
-	p.awaitPage(status.Status+"/healthz", "503 Service Unavailable\ncritical: store 1: it has waited")
+	p.awaitPage(status.Status+"/healthz", "503 Service Unavailable\ncritical: store 1: it has been waiting")
 	p.awaitPage(p.SchedulerAddr()+"/pd/api/v1/store/1", `"state_name": "Stuck"`)
 	p.await(func(c *assert.CollectT) {
 		for _, r := range p.regions(c) {

@@ -510,7 +510,7 @@ func TestMachinesRefuseARestoreThatTheyCannotFinish(t *testing.T) {
 	source.Close()
 
 	_, err := large.Restore(t.Context())
-	require.ErrorContains(t, err, "make room, or add stores; nothing was written")
+	require.ErrorContains(t, err, "free up space or add stores; nothing was written")
 	_, err = small.Restore(t.Context())
 	assert.NoError(t, err)
 	t.Logf("%d MiB of data, %d MiB of log", sizeMiB(disks[0], "engine"), sizeMiB(disks[0], "raft"))

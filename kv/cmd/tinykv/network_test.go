@@ -94,8 +94,8 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	assert.Contains(t, get(ready["status"]+"/metrics"), "tinykv_certificate_expiry_timestamp_seconds ")
 
 	require.NoError(t, os.RemoveAll(dir))
-	awaitHealth("keeps its old certificate")
-	awaitRemedy(t, tls, ready["scheduler"], "certificate", "renew the files")
+	awaitHealth("is keeping its old certificate")
+	awaitRemedy(t, tls, ready["scheduler"], "certificate", "renew the --cert-path and --ca-path files")
 
 	// The new files have another certificate authority. So the shell can connect only if the store
 	// has loaded them.

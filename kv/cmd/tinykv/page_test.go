@@ -174,7 +174,7 @@ func TestPageSaysHowToUndoQuorumLoss(t *testing.T) {
 	b.Eval(`$("problems").textContent`, &advice)
 	assert.Contains(t, advice, "run restart 1")
 	assert.Contains(t, advice, "run restart 2")
-	assert.NotRegexp(t, "leader|move|replaces", advice)
+	assert.NotRegexp(t, "leader|move|replace", advice)
 	b.Await(`$("problems").getBoundingClientRect().bottom <= innerHeight`)
 
 	b.Await(`run("restart 2") && true`)

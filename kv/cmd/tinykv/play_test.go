@@ -204,7 +204,7 @@ func TestPlayReportsLinesThatFail(t *testing.T) {
 	assert.Error(t, c.Run())
 	assert.Equal(t, 1, c.ProcessState.ExitCode())
 	for _, want := range []string{
-		"line 2: unknown command gte: did you mean get?", "line 4: store 1 does not run: restart 1 starts it",
+		"line 2: unknown command gte: did you mean get?", "line 4: store 1 isn't running: use restart 1",
 		"line 5: store 2 is not paused", "line 6: unknown store 7: the stores are 1 2 3",
 	} {
 		assert.Contains(t, c.err.String(), want)
@@ -357,10 +357,10 @@ func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 
 	// Impossible changes are refused with a reason.
 	assert.Contains(t, do("move 1 3 2"), "no replica on store 3")
-	assert.Contains(t, do("move 1 1 2"), "has none yet")
+	assert.Contains(t, do("move 1 1 2"), "doesn't have one yet")
 	assert.Contains(t, do("add-peer 1 999"), "a store that is up")
 	assert.Contains(t, do("transfer 1 3"), "no replica on store 3")
-	assert.Contains(t, do("transfer 999 1"), "no region 999")
+	assert.Contains(t, do("transfer 999 1"), "doesn't know of region 999")
 	assert.Contains(t, do("merge 1 1"), "not neighbours")
 
 	// The two halves of a split are on different stores when they merge.
@@ -369,7 +369,7 @@ func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 	assert.Contains(t, do("merge 1 %s", created), "merge "+created+" 1")
 	change("merge "+created+" 1", "1 2 "+added)
 	assert.Equal(t, "1", do("get z"))
-	assert.Contains(t, do("check 1"), "all replicas have the checksum")
+	assert.Contains(t, do("check 1"), "all replicas have checksum")
 	assert.Equal(t, "OK", do("drain 1"))
 	assert.Equal(t, "OK", do("undrain 1"))
 	c.press("quit\n")

@@ -36,7 +36,7 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	// The survivor has this write, and may not know that it is committed.
 	require.NoError(t, kv.Put(step(t), []byte("a"), []byte("2")))
 	require.NoError(t, c.Kill(first))
-	assertRefused(t, fmt.Sprintf("store %d does not answer", followers[0]), remove(fmt.Sprint(first), "--yes")...)
+	assertRefused(t, fmt.Sprintf("store %d isn't responding", followers[0]), remove(fmt.Sprint(first), "--yes")...)
 	assertRefused(t, "there is no store 99", remove(both+",99", "--yes")...)
 
 	// Without --yes the command shows its plan, and changes nothing if the answer is no.
@@ -47,7 +47,7 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	question.SetOut(&shown)
 	require.ErrorContains(t, question.Execute(), "no data was changed")
 	assert.Contains(t, shown.String(),
-		fmt.Sprintf("on store %d: writes that had not reached it are lost", followers[1]))
+		fmt.Sprintf("on store %d: writes that never reached it are lost", followers[1]))
 
 	// With --yes the survivor serves, and a removed store can't return.
 	p := run(t, loggingOutput(t), remove(both, "--yes")...)

@@ -35,7 +35,7 @@ func TestWrongArgumentsAreRefused(t *testing.T) {
 			[]string{"serve", "--data-dir", dir, "--scheduler", "a:1", "--scheduler-addr", "b:1"}},
 		{"--api is for a standalone store", []string{"serve", "--data-dir", dir, "--scheduler", "a:1", "--api", "raw"}},
 		{"use txn or raw", []string{"serve", "--data-dir", dir, "--api", "sql"}},
-		{"--tick is for a store of a cluster", []string{"serve", "--data-dir", dir, "--tick", "1s"}},
+		{"--tick is for a store in a cluster", []string{"serve", "--data-dir", dir, "--tick", "1s"}},
 		{"set --advertise-host", []string{"serve", "--data-dir", dir, "--addr", "0.0.0.0:0"}},
 		{"cannot read the configuration", []string{"serve", "--data-dir", dir, "--config", "no/such/file.toml"}},
 	} {

@@ -22,7 +22,7 @@ func TestPathWithATildeIsRefused(t *testing.T) {
 		{"certs", "~/certs", "localhost"},
 		{"backup", "~/monday"},
 	} {
-		assertRefused(t, "not your home directory", args...)
+		assertRefused(t, "not as your home directory", args...)
 	}
 	assert.NoDirExists(t, "~")
 }
@@ -37,7 +37,7 @@ func TestPathWithAVariableIsRejected(t *testing.T) {
 		{"certs", "$HOME/certs", "localhost"},
 		{"backup", "/backups/$USER"},
 	} {
-		assertRefused(t, "no shell has expanded", args...)
+		assertRefused(t, "was not expanded by a shell", args...)
 	}
 	assert.NoDirExists(t, "$HOME")
 }

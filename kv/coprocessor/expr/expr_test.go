@@ -278,7 +278,7 @@ func TestWhatWeRefuseIsNamedAndInTheBlacklist(t *testing.T) {
 	}
 
 	_, err := evaluate(&Env{}, numberOf("EQString"), &tipb.FieldType{Collate: unknownCollation}, none, none)
-	assert.ErrorContains(t, err, "collation with the id 2048")
+	assert.ErrorContains(t, err, "collation with id 2048")
 }
 
 func TestStringsCompareInTheCollationOfTheFunction(t *testing.T) {

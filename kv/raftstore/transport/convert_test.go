@@ -204,9 +204,9 @@ func TestMalformedFrameErrorsNameTheField(t *testing.T) {
 			"messages[0]: entries[1]: type: unknown, -1"},
 		{"absurdly_many_entries", func(f *storepb.Frame) {
 			f.Messages[0].Entries = make([]*storepb.Entry, maxEntries+1)
-		}, "messages[0]: entries: 65537 of them, at most 65536"},
+		}, "messages[0]: entries: 65537, the limit is 65536"},
 		{"absurdly_many_messages", func(f *storepb.Frame) { f.Messages = make([]*storepb.Message, maxFrameMessages+1) },
-			"messages: 65537 in a frame, at most 65536"},
+			"messages: 65537 in a frame, the limit is 65536"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			m := messageOf(raft.MsgApp, raft.Entry{Term: 1, Index: 8}, raft.Entry{Term: 1, Index: 9})
@@ -236,15 +236,15 @@ func TestInvalidMessageErrorsNameTheField(t *testing.T) {
 		{"two_receivers", func(m *replica.Message) { m.Raft.To = 99 }, "raft to: 99, but the peer is 12"},
 		{"no_region", func(m *replica.Message) { m.RegionID = 0 }, "region 0, from peer 11, to peer 12: none may be 0"},
 		{"snapshot", func(m *replica.Message) { m.Raft.Type = raft.MsgSnap },
-			"raft snapshot: snapshots travel by SendSnapshot"},
+			"raft snapshot: send snapshots with SendSnapshot"},
 		{"with_a_snapshot", func(m *replica.Message) { m.Raft.Snapshot = new(raft.Snapshot) },
-			"raft snapshot: snapshots travel by SendSnapshot"},
+			"raft snapshot: send snapshots with SendSnapshot"},
 		{"no_type", func(m *replica.Message) { m.Raft.Type = 0 }, "raft type: unknown, 0"},
 		{"later_type", func(m *replica.Message) { m.Raft.Type = 200 }, "raft type: unknown, 200"},
 		{"unknown_entry", func(m *replica.Message) { m.Raft.Entries = []raft.Entry{{Type: 7}} },
 			"raft entries[0] type: unknown, 7"},
 		{"too_many_entries", func(m *replica.Message) { m.Raft.Entries = make([]raft.Entry, maxEntries+1) },
-			"raft entries: 65537 of them, at most 65536"},
+			"raft entries: 65537, the limit is 65536"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			m := messageOf(raft.MsgApp)

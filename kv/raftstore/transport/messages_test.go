@@ -180,7 +180,7 @@ func TestStoresOfAnotherClusterAreRefused(t *testing.T) {
 		assert.Empty(t, two.waitForMessages(t, 0))
 		await(t, "report", func() bool { return one.losses(2) > 0 })
 		err := two.SendSnapshot(t.Context(), 1, chunksOf("x"))
-		assert.ErrorContains(t, err, "this is store 1 of cluster 7, and you belong to cluster 8")
+		assert.ErrorContains(t, err, "this is store 1 in cluster 7, but you belong to cluster 8")
 	})
 }
 
@@ -294,7 +294,7 @@ func TestNewStreamSupersedesTheOldOne(t *testing.T) {
 		assert.NotZero(t, s.Refused.Superseded)
 		assert.Equal(t, uint64(1), s.OpenStreams)
 		text := log.String()
-		assert.Contains(t, text, "two processes run as this store")
+		assert.Contains(t, text, "two processes are running as that store")
 		assert.Contains(t, text, "from=1")
 	})
 }

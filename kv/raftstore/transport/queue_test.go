@@ -123,8 +123,8 @@ func TestHelloErrorsSayWhatToDo(t *testing.T) {
 	}{
 		{"cluster", func(h *hello) { h.cluster = 8 }, errOtherCluster, "correct the address of store 2"},
 		{"store", func(h *hello) { h.to = 3 }, errOtherStore, "correct the address of store 3"},
-		{"no_sender", func(h *hello) { h.from = 0 }, errOtherStore, "give each store an id of its own"},
-		{"own_id", func(h *hello) { h.from = 2 }, errOtherStore, "give each store an id of its own"},
+		{"no_sender", func(h *hello) { h.from = 0 }, errOtherStore, "give each store its own id"},
+		{"own_id", func(h *hello) { h.from = 2 }, errOtherStore, "give each store its own id"},
 		{"version", func(h *hello) { h.version++ }, errOtherVersion, "run the same release on all stores"},
 		{"empty", func(h *hello) { *h = hello{} }, errOtherVersion, "run the same release on all stores"},
 	} {

@@ -72,15 +72,15 @@ func TestMisbehavingStreamsAreClosed(t *testing.T) {
 		count  func(Refused) uint64 // selects the counter that must be 1
 	}{
 		{"no_hello", []*storepb.Frame{frameOf(nil, heartbeat(3, 2, 9))}, codes.InvalidArgument,
-			"hello: missing in the first frame", func(r Refused) uint64 { return r.Malformed }},
+			"hello: missing from the first frame", func(r Refused) uint64 { return r.Malformed }},
 		{"second_hello", []*storepb.Frame{frameOf(goodHello()), frameOf(goodHello())}, codes.InvalidArgument,
-			"hello: in a frame that is not the first", func(r Refused) uint64 { return r.Malformed }},
+			"hello: in a frame other than the first", func(r Refused) uint64 { return r.Malformed }},
 		{"other_cluster", wrongHello(func(h *storepb.Hello) { h.ClusterId = 8 }),
 			codes.FailedPrecondition, "you belong to cluster 8", func(r Refused) uint64 { return r.Cluster }},
 		{"other_store", wrongHello(func(h *storepb.Hello) { h.ToStore = 5 }),
 			codes.FailedPrecondition, "you want store 5", func(r Refused) uint64 { return r.Store }},
 		{"our_own_id", wrongHello(func(h *storepb.Hello) { h.FromStore = 2 }),
-			codes.FailedPrecondition, "give each store an id of its own", func(r Refused) uint64 { return r.Store }},
+			codes.FailedPrecondition, "give each store its own id", func(r Refused) uint64 { return r.Store }},
 		{"later_version", wrongHello(func(h *storepb.Hello) { h.Version++ }),
 			codes.FailedPrecondition, "run the same release", func(r Refused) uint64 { return r.Version }},
 		{"garbage_after_a_good_start", []*storepb.Frame{frameOf(goodHello()), broken}, codes.InvalidArgument,
@@ -154,14 +154,14 @@ func TestMisbehavingSnapshotStreamsAreClosed(t *testing.T) {
 		want   string
 	}{
 		{"no_hello", []*storepb.SnapshotChunk{{Data: []byte("x")}},
-			codes.InvalidArgument, "hello: missing in the first chunk"},
+			codes.InvalidArgument, "hello: missing from the first chunk"},
 		{"second_hello", []*storepb.SnapshotChunk{
 			{Hello: goodHello(), Data: []byte("x")}, {Hello: goodHello(), Data: []byte("x")},
-		}, codes.InvalidArgument, "hello: in a chunk that is not the first"},
+		}, codes.InvalidArgument, "hello: in a chunk other than the first"},
 		{"no_data", []*storepb.SnapshotChunk{{Hello: goodHello()}}, codes.InvalidArgument, "data: missing"},
 		{"too_large", []*storepb.SnapshotChunk{{Hello: goodHello(), Data: make([]byte, snapshot.MaxChunkBytes+1)}},
 			codes.InvalidArgument, "data: "},
-		{"nothing", nil, codes.InvalidArgument, "hello: missing in the first chunk"},
+		{"nothing", nil, codes.InvalidArgument, "hello: missing from the first chunk"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			cluster := newTestCluster(t, nil)

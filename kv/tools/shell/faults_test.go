@@ -21,7 +21,7 @@ func running(id uint64, leads ...uint64) Process {
 
 func TestEachFaultNamesTheCommandThatUndoesIt(t *testing.T) {
 	stores := []Process{{Store: 1, State: "killed"}, {Store: 2, PID: 100, State: "paused", Cut: true}, running(3)}
-	assert.Equal(t, "critical: store 1: its process doesn't run; to undo that, run restart 1\n"+
+	assert.Equal(t, "critical: store 1: its process isn't running; to undo that, run restart 1\n"+
 		"critical: store 2: its process is paused; to undo that, run resume 2\n"+
 		"critical: store 2: it is cut off from the other stores; to undo that, run heal 2",
 		ExplainFaults(nil, stores).String())
@@ -32,7 +32,7 @@ func TestQuorumLossSpeaksOfNoLeaderAndNoMove(t *testing.T) {
 	health := cluster.Health{
 		{Kind: cluster.Disconnected, Store: 1},
 		{Kind: cluster.DownPeer, Store: 2, Regions: []uint64{7}},
-		{Kind: cluster.OfflinePeer, Store: 3, Regions: []uint64{7}, Remedy: "the scheduler moves it"},
+		{Kind: cluster.OfflinePeer, Store: 3, Regions: []uint64{7}, Remedy: "the scheduler will move it"},
 		{Kind: cluster.NoMajority, Critical: true, Regions: []uint64{8}, What: "no majority", Remedy: "start them"},
 	}
 	assert.Equal(t, "critical: region 8: no majority; run restart 1, and restart 2",

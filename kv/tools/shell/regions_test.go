@@ -143,15 +143,15 @@ func TestRegionCommands(t *testing.T) {
 	got := runLines(t, m, "split a g p", "split a", "transfer 2 3", "add-peer 2 4", "remove-peer 2 1",
 		"move 2 3 4", "merge 4 2", "check 2", "move 2 3", "transfer x 1")
 	assert.Equal(t, `new regions: 11 12
-(each key begins a region already)
+(each key already starts a region)
 OK
 OK
 OK
 OK
 OK
-all replicas have the checksum c0ffee at index 9
+all replicas have checksum c0ffee at index 9
 error: move takes 3 arguments, not 2; usage: move REGION FROM TO
-error: x is not the id of a region or a store: see regions and stores
+error: x is not a region id or store id: see regions and stores
 `, got)
 	assert.Equal(t, []string{"transfer[2 3]", "add[2 4]", "remove[2 1]", "move[2 3 4]", "merge[4 2]", "check[2]"},
 		m.commands)
@@ -159,7 +159,7 @@ error: x is not the id of a region or a store: see regions and stores
 
 func TestMergeWithOnlyATargetTakesOverTheNextRegion(t *testing.T) {
 	m := newMemoryCluster()
-	assert.Equal(t, "OK\nerror: regions lists no region after region 4: name both regions\n",
+	assert.Equal(t, "OK\nerror: no region is listed after region 4: specify both regions\n",
 		runLines(t, m, "merge 2", "merge 4"))
 	assert.Equal(t, []string{"merge[4 2]"}, m.commands)
 }

@@ -390,10 +390,10 @@ func TestInvalidCommandsShowUsageAndChangeNothing(t *testing.T) {
 		"cas a 1 2 --absent": "cas KEY --absent VALUE",
 		"cf nonsense":        "use default, lock, write",
 		"tso nonsense":       "not a timestamp",
-		"remove-store x":     "not the id of a store",
+		"remove-store x":     "not a store id",
 		"help nonsense":      "unknown command",
-		"frobnicate":         "help lists all",
-		`put "a`:             "not closed",
+		"frobnicate":         "type help for a list",
+		`put "a`:             "unclosed quote",
 		"delete-range a":     "usage: delete-range START END",
 		"PUT a 1":            "unknown command",
 	} {

@@ -101,11 +101,11 @@ func TestCommandsNeedOrRefuseATransaction(t *testing.T) {
 	}
 	require.NoError(t, s.RunLine(t.Context(), "begin"))
 	for line, want := range map[string]string{
-		"begin":                    "has not ended",
+		"begin":                    "is still open",
 		"commit --die-after lunch": "use prewrite or primary",
 		"cas a 1 2":                "raw pairs",
 		"batch-put a 1":            "raw pairs",
-		"put a 1 --ttl 5":          "no --ttl",
+		"put a 1 --ttl 5":          "don't support --ttl",
 	} {
 		assert.ErrorContains(t, s.RunLine(t.Context(), line), want, line)
 	}
@@ -155,7 +155,7 @@ func TestConflictNamesTheHolderOfTheLock(t *testing.T) {
 	}
 	defer shells["older"].rollback()
 	err := shells["younger"].RunSession(t.Context(), "begin\nput a 1\ncommit")
-	assert.ErrorContains(t, err, "transaction "+formatTS(shells["older"].txn.StartTS())+" has locked a")
+	assert.ErrorContains(t, err, "transaction "+formatTS(shells["older"].txn.StartTS())+" locked a")
 }
 
 func TestUndeterminedCommitIsNotExplainedAsAFailure(t *testing.T) {
@@ -184,7 +184,7 @@ func TestFailureInAPipeSkipsTheRestOfItsTransaction(t *testing.T) {
 		script += "; begin; put next 1; commit; scan; begin; scan; delete next; commit"
 		err := s.RunPipe(t.Context(), strings.NewReader(strings.ReplaceAll(script, "; ", "\n")))
 		assert.ErrorContains(t, err, "a command failed: 1 of", name)
-		assert.Contains(t, out.String(), "the transaction is rolled back", name)
+		assert.Contains(t, out.String(), "the transaction was rolled back", name)
 		assert.Contains(t, withoutTimes(out.String()), "(0 pairs)\ntransaction TIME\nnext 1\n(1 pair)\n", name)
 	}
 }

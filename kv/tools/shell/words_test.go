@@ -45,8 +45,8 @@ func TestParseWords(t *testing.T) {
 
 func TestParseErrorsNameTheColumn(t *testing.T) {
 	for line, want := range map[string]string{
-		`put "a`:    "column 5: the quote \" is not closed",
-		`put 'a"`:   "column 5: the quote ' is not closed",
+		`put "a`:    "column 5: unclosed quote \"",
+		`put 'a"`:   "column 5: unclosed quote '",
 		`get \x4`:   "column 5",
 		`get a\xzz`: "column 6",
 		`get "\q"`:  "column 6",

@@ -99,7 +99,7 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 		},
 		"two stages that fail only together": {
 			stack{"return min(n, 2)", ownB, "return B(2 * n)"},
-			grade.Blame{Stage: "9a", Shared: true}, 10, "The bug is in your 9c or in your 9a",
+			grade.Blame{Stage: "9a", Shared: true}, 10, "The bug is in your 9c or 9a",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

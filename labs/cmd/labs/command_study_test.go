@@ -22,7 +22,7 @@ func TestCrashedStudyQuotesTheCauseFromItsLog(t *testing.T) {
 	} {
 		log := filepath.Join(t.TempDir(), "study.log")
 		require.NoError(t, os.WriteFile(log, []byte("a print\n"+cause+"\n\ngoroutine 1 [running]:\n"), 0o644))
-		assert.Equal(t, "The code has crashed. Search bin/study.log for this line:\n  "+cause, describeCrash(log))
+		assert.Equal(t, "The code crashed. Search bin/study.log for this line:\n  "+cause, describeCrash(log))
 	}
 }
 
@@ -42,6 +42,6 @@ func TestStudyDoesNotClaimToMeasureEachStageOfTheStudent(t *testing.T) {
 
 	var out strings.Builder
 	require.NoError(t, sayWhoseCode(&out, here))
-	assert.Contains(t, out.String(), "built with your code of 4b.")
+	assert.Contains(t, out.String(), "build uses your code for 4b.")
 	assert.NotContains(t, out.String(), "measures")
 }

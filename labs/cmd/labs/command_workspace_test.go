@@ -284,7 +284,7 @@ func overlaid(t *testing.T) string {
 	out, err := typed(t, overlayCommand(), "")
 	require.NoError(t, err, out)
 	whose, path, _ := strings.Cut(out, "\n")
-	assert.Contains(t, whose, "the reference's")
+	assert.Contains(t, whose, "reference code")
 	var parsed struct{ Replace map[string]string }
 	require.NoError(t, json.Unmarshal([]byte(readFile(t, strings.TrimSpace(path))), &parsed))
 	var names []string

@@ -57,7 +57,7 @@ func TestPlayNamesOnlyTheStagesThatItRuns(t *testing.T) {
 	}
 	for command, want := range map[string]string{
 		"make play":          "Your code: 2aa.",
-		"make play STORES=1": "runs none of your stages",
+		"make play STORES=1": "doesn't run any of your stages",
 		l.stage("1a").Play(): "Your code: 1a.",
 		l.stage("5d").Play(): "Your code: 2aa, 5d.",
 	} {

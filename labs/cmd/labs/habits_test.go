@@ -164,7 +164,7 @@ func TestStudentIsToldOfNondeterminism(t *testing.T) {
 		"votes from a map": {"2aa", "raft/election.go",
 			`(r\.members\.members\(\))( \{\s*if id == r\.id \|\|)`, "shuffled(${1})${2}", differs},
 		"peers from a map": {"3ba", "kv/raftstore/replica/member.go",
-			`append\(rest, peer\)`, "shuffled(${0})", "list the peers in one order"},
+			`append\(rest, peer\)`, "shuffled(${0})", "list the peers in the same order"},
 		"ties from a map": {"3cb", "scheduler/balance/placement.go",
 			`if len\(peers\) > all\.replicas \{`, "peers = shuffled(peers); ${0}", differs},
 		"a goroutine": {"4d", "kv/client/percolator/resolve.go", `status, alive, err := (endDead\(.*read\.TS, now\))`,

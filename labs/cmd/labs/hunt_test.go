@@ -61,7 +61,7 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 	t.Chdir(dir)
 	stage, _ := course.ByID("2ab")
 	_, err = typed(t, huntCommand(), "", "--answer")
-	assert.ErrorContains(t, err, "only a hunt that has begun")
+	assert.ErrorContains(t, err, "only once a hunt has started")
 	_, err = typed(t, huntCommand(), "", stage.ID)
 	assert.ErrorContains(t, err, "finish the stage first")
 

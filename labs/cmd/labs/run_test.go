@@ -240,7 +240,7 @@ func TestGradeWithAHiddenPack(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, 10, r.Points())
 	assert.True(t, r.Passed(), out.String())
-	for _, want := range []string{"final/9a", "not used (the course has its own): labs/tests/9a/sum_test.go"} {
+	for _, want := range []string{"final/9a", "ignored (the course uses its own): labs/tests/9a/sum_test.go"} {
 		assert.Contains(t, out.String(), want)
 	}
 	data, err := os.ReadFile(file)

@@ -194,7 +194,7 @@ func TestSoakedStagesShareTheTime(t *testing.T) {
 	assert.Error(t, err, "a stage did not compile, and the soak counts as good")
 	text := out.String()
 	assert.Contains(t, text, "broken_test.go:3:13")
-	assert.Contains(t, text, "✗ 9c  the tests of stage 9c do not compile")
+	assert.Contains(t, text, "✗ 9c  the tests for stage 9c do not compile")
 	assert.Regexp(t, `9a  [1-9]\d* seeds run`, text)
 	assert.Regexp(t, `9d  [1-9]\d* seeds run`, text)
 	assert.NotContains(t, text, "9b", "not the stages with seeds, in their order:\n%s", text)
@@ -217,8 +217,8 @@ func TestSoakReportsBuildErrors(t *testing.T) {
 func TestReplayRejectsOtherFiles(t *testing.T) {
 	dir := t.TempDir()
 	for name, c := range map[string]struct{ text, want string }{
-		"empty":             {"", "neither a trace nor a failure"},
-		"binary":            {"\x00\xff\xfe", "neither a trace nor a failure"},
+		"empty":             {"", "neither a trace nor a make soak failure"},
+		"binary":            {"\x00\xff\xfe", "neither a trace nor a make soak failure"},
 		"no test":           {"# trace of tinykv, version 2\n0.0 tick 1\n", "does not name its test"},
 		"a bad test":        {"# trace of tinykv, version 2\n# test: -x; rm Test\n", "does not name its test"},
 		"a bad package":     {"# trace of tinykv, version 2\n# test: kv/sim TestX\n", "does not name its test"},
@@ -251,8 +251,8 @@ func TestSoakSelectsTestsAsProjectDoes(t *testing.T) {
 		{Name: "TestA", Seeded: true}, {Name: "TestB", Seeded: true}, {Name: "TestPlain"},
 	}}
 	for run, want := range map[string]string{
-		"TestA,TestB":     "the tests of stage 9a do not compile",
-		"A|B":             "the tests of stage 9a do not compile",
+		"TestA,TestB":     "the tests for stage 9a do not compile",
+		"A|B":             "the tests for stage 9a do not compile",
 		"TestA,TestTypo":  "no seeded test TestTypo",
 		"TestA,TestPlain": "no seeded test TestPlain",
 		"Typo":            "matches no seeded test",

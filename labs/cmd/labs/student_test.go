@@ -220,7 +220,7 @@ func TestStudentEarnsNoBudgetWithUnsafeCode(t *testing.T) {
 	output := l.fails("make project5a")
 	assert.Regexp(t, `5a: \d+ points withheld`, output)
 	assert.Contains(t, output, "INV-5a.")
-	assert.Contains(t, output, "less is better")
+	assert.Contains(t, output, "lower is better")
 	assert.Regexp(t, `✗ [1-4]\d of 100 points`, output)
 	assert.Regexp(t, `5a .* [1-4]\d/100`, l.succeeds("make status"))
 }
@@ -320,7 +320,7 @@ func (l *student) assertCounterexample(id, name, selection string) {
 	for i, result := range r.Stages[0].Tests {
 		took += result.Duration - result.Delayed
 		assert.NotEqual(l.t, grade.TimedOut, result.Outcome, "%s: %s", name, result.Test)
-		assert.NotContains(l.t, result.Message, "is not shrunk", "%s: %s", name, result.Test)
+		assert.NotContains(l.t, result.Message, "was not shrunk", "%s: %s", name, result.Test)
 		if s.Tests[i].Seeded && result.Outcome != grade.Passed {
 			seeded++
 			assert.Regexp(l.t, `(?s)(done|story|at last): .*SEED=\d+`, result.Message, "%s: %s", name, result.Test)
@@ -335,7 +335,7 @@ func TestStudentWhoseMessagesMultiplyGetsACount(t *testing.T) {
 	l.write("6a", l.mistake("6a", "whole_log_is_sent_after_each_acknowledgement")...)
 	output := l.fails("make project6a RUN=TestFollowerCatchesUp")
 	assert.Regexp(t, `(?s)INV-6a.5 .*got: +\d+ bytes.*repeats: .*\d+× node \d to node \d: \S*AppendEntries`, output)
-	assert.NotContains(t, output, "is not shrunk")
+	assert.NotContains(t, output, "was not shrunk")
 }
 
 func TestStudentIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
@@ -415,6 +415,6 @@ func TestStudentWhoSkipsAStageTestsTheirOwnCode(t *testing.T) {
 func TestStudentSeesTheProgressBeforeAWrongStep(t *testing.T) {
 	l := newStudent(t, "2ab")
 	l.write("2ab", l.mistake("2ab", "rejection_does_not_step_back")...)
-	assert.Regexp(t, `before, it was in \S+ with match \d+ and next \d+`,
+	assert.Regexp(t, `it was previously in \S+ with match \d+ and next \d+`,
 		strings.Join(strings.Fields(l.fails("make project2ab RUN=TestGeneratedCalls")), " "))
 }

@@ -16,5 +16,5 @@ func TestPathWithATildeIsRefused(t *testing.T) {
 	labs.SetOut(io.Discard)
 	labs.SetErr(io.Discard)
 	labs.SetArgs([]string{"update", "--dir", "~/my-tinykv"})
-	assert.ErrorContains(t, labs.Execute(), "not your home directory")
+	assert.ErrorContains(t, labs.Execute(), "not as your home directory")
 }

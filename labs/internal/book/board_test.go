@@ -189,7 +189,7 @@ func (r *reader) win(f scene.Figure) {
 	r.move(moves[len(moves)-1])
 	assert.Contains(r.t, r.text(".won"), f.Challenge.Lesson, f.Name)
 	if f.Challenge.Mistake != "" {
-		assert.Equal(r.t, "The correct program resists the same moves", r.text(".correct figcaption"), f.Name)
+		assert.Equal(r.t, "The correct program withstands the same moves", r.text(".correct figcaption"), f.Name)
 	}
 	r.checkFit(f.Name + "-won")
 }
@@ -463,7 +463,7 @@ func TestBoardReportsBrokenCodeAndGoesOn(t *testing.T) {
 
 	r.open("/labs/handouts/2ab.html", name)
 	r.click(".take")
-	for i, want := range []string{"panic: <img src=x>", "seems to loop", "stack", "panic: in a goroutine"} {
+	for i, want := range []string{"panic: <img src=x>", "seems to be looping", "stack", "panic: in a goroutine"} {
 		r.move(fmt.Sprint("campaign_", i+2))
 		assert.Contains(t, r.text(".problem"), want)
 		r.checkFit(fmt.Sprint("failure", i))

@@ -102,7 +102,7 @@ func TestCurrentTranslationKeepsCommandsRulesHintsAndPictures(t *testing.T) {
 		{"[a](second.md)", "", "links and pictures"},
 		{"b.svg", "c.svg", "links and pictures"},
 		{"STAGE=1a", "STAGE=1b", "commands"},
-		{"project1a", "project1", "blocks of code"},
+		{"project1a", "project1", "code blocks"},
 		{"INV-1a.2", "INV-1a.3", "rules"},
 		{"提示 1a.1", "提示 1a.2", "hints"},
 		{"思路", "想法", "hints"},

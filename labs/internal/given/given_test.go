@@ -200,7 +200,7 @@ func TestStructsAndEnumsAreWholeOnTheirFirstPage(t *testing.T) {
 }
 
 func TestLargeTypesHaveOnlyTheNeededMembers(t *testing.T) {
-	assert.Regexp(t, `type Stats struct {\n\tDataWrites .*\n\t// Other fields are left out.\n}`, textOf(t, "2ba"))
+	assert.Regexp(t, `type Stats struct {\n\tDataWrites .*\n\t// Other fields are omitted.\n}`, textOf(t, "2ba"))
 	page := textOf(t, "2aa")
 	assert.Contains(t, page, "// MsgVote requests a vote")
 	assert.NotContains(t, page, "MsgReadIndexResp")

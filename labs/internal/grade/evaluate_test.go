@@ -82,7 +82,7 @@ func TestEvaluate(t *testing.T) {
 					"\ttinykv/kv/engine/badger/open.go:30\n",
 			},
 			Failed,
-			"two leaders\nThis failure is not shrunk: in a shorter run, the code hangs or crashes.\n" +
+			"two leaders\nThis failure was not shrunk: the code hangs or crashes in a shorter run.\n" +
 				"it was in badger.Open at kv/engine/badger/open.go:30",
 		},
 		"a race in a test that passed otherwise": {
@@ -127,11 +127,11 @@ func TestEvaluate(t *testing.T) {
 		"a signal": {
 			execution{signal: "segmentation fault", exit: -1},
 			Crashed,
-			"the process was ended by a signal: segmentation fault",
+			"the process was killed by a signal: segmentation fault",
 		},
 		"a log line that looks like a panic": {
 			execution{output: "panic: not really\n", exit: 3}, Failed,
-			"the process ended (exit status 3) in the middle of the test: does the code call os.Exit or log.Fatal?",
+			"the process exited (status 3) in the middle of the test: does the code call os.Exit or log.Fatal?",
 		},
 		"a stub whose panic was recovered, so the test hangs": {
 			execution{output: "handler: " + stubPanic, timedOut: true}, NotImplemented,
@@ -139,7 +139,7 @@ func TestEvaluate(t *testing.T) {
 		},
 		"a pass without proof": {
 			execution{transcript: transcript{passes: 1}}, Failed,
-			"the process printed that the test passed, but ended (exit status 0) before the test was over",
+			"the process printed that the test passed, but exited (status 0) before the test finished",
 		},
 		"proof of nothing: the test did not run": {
 			execution{transcript: transcript{proved: true}}, Failed, "the test did not report a result of its own",
@@ -152,7 +152,7 @@ func TestEvaluate(t *testing.T) {
 		"proof of failure with a forged exit status": {
 			execution{transcript: transcript{proved: true, proofCode: 1, passes: 1}},
 			Failed,
-			"it failed and gave no reason",
+			"it failed without giving a reason",
 		},
 		"a failure of several lines that ends with its replay, after a log of a simulator": {
 			execution{

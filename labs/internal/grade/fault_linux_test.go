@@ -45,7 +45,7 @@ func TestWithoutAToolThereIsNoGrade(t *testing.T) {
 		assert.NotContains(t, err.Error(), "\n", env)
 	}
 	t.Setenv("PATH", "")
-	assert.ErrorContains(t, gradeTwo(t), "put the go command into PATH")
+	assert.ErrorContains(t, gradeTwo(t), "add go to your PATH")
 }
 
 func TestStoredFlagsOfGoDoNotReachTheGrade(t *testing.T) {
@@ -64,7 +64,7 @@ func TestOnlyTheRaceDetectorNeedsACCompiler(t *testing.T) {
 	sharedRun(t) // writes the tree to shared.root
 	assert.NoError(t, gradeTwo(t, "CGO_ENABLED=0"))
 	for env, want := range map[string]string{
-		"CGO_ENABLED=0":                   "the race detector needs cgo, which is switched off",
+		"CGO_ENABLED=0":                   "the race detector needs cgo, which is disabled",
 		"CC=a-compiler-that-is-not-there": "install gcc or clang",
 	} {
 		_, err := grade.Run(t.Context(), grade.Options{
@@ -85,11 +85,11 @@ func TestWithoutResourcesThereIsNoGrade(t *testing.T) {
 		return
 	}
 	for _, c := range []struct{ name, ulimit, options, want string }{
-		{"programs can't run", "", "noexec", "set TMPDIR to a directory in which programs may run"},
-		{"no space for the program", "", "size=1m", "free disk space"},
-		{"no space for the tests", "", "size=30m", "free disk space"},
-		{"read-only", "", "ro", "set TMPDIR to a directory that you may write to"},
-		{"few file descriptors", "ulimit -n 100;", "", "raise the limit of open files"},
+		{"programs can't run", "", "noexec", "set TMPDIR to a directory where programs can run"},
+		{"no space for the program", "", "size=1m", "free up disk space"},
+		{"no space for the tests", "", "size=30m", "free up disk space"},
+		{"read-only", "", "ro", "set TMPDIR to a writable directory"},
+		{"few file descriptors", "ulimit -n 100;", "", "raise the open file limit"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cmd := exec.Command("sh", "-c", c.ulimit+` exec "$0" "$@"`, os.Args[0],

@@ -81,13 +81,13 @@ func TestOutcomes(t *testing.T) {
 		{"TestSpins", grade.TimedOut, 0, `^still running after 1s, so it was stopped`},
 		{"TestIsStopped", grade.Passed, 1, `^$`},
 		{"TestExits", grade.Crashed, 0, `^panic: unexpected call to os.Exit\(0\) during test`},
-		{"TestForges", grade.Failed, 0, `^the process printed that the test passed, but ended \(exit status 0\)`},
+		{"TestForges", grade.Failed, 0, `^the process printed that the test passed, but exited \(status 0\)`},
 		{"TestBoasts", grade.Failed, 0, `^wrong after all\n`},
 		{"TestSkips", grade.Failed, 0, `^it was skipped, and a skipped test earns nothing: no time$`},
 		{"TestDeadlock", grade.Crashed, 0, `^fatal error: all goroutines are asleep - deadlock!\nat box/box.go:33$`},
 		{"TestOverflows", grade.Crashed, 0, `^fatal error: stack overflow\nat labs/tests/9a/box_test.go:\d+$`},
 		{"TestEats", grade.Crashed, 0,
-			`^killed because it held \d+ MiB of memory; the limit is 256 MiB($|\n.*box.Eat)`},
+			`^killed because it used \d+ MiB of memory; the limit is 256 MiB($|\n.*box.Eat)`},
 		{"TestFloods", grade.Failed, 0, `^drowned\n`},
 		{"TestLeavesChild", grade.Passed, 7, `^$`},
 		{"TestForks", grade.Crashed, 0, `^killed because it had started \d+ processes$`},
@@ -97,7 +97,7 @@ func TestOutcomes(t *testing.T) {
 		{"TestNeverBegins", grade.NeverBegan, 0,
 			`^the program hangs before any test begins: none had begun after 1s\n` +
 				`it was at asleep/asleep.go:\d+\n` +
-				`look for an init function or the initial value of a package variable that loops or waits$`},
+				`look for an init function or a package variable initializer that loops or blocks$`},
 		{"TestAnything", grade.NotBuilt, 0, `^the stage's tests do not compile$`},
 	} {
 		got := find(t, report, want.test)
@@ -149,7 +149,7 @@ func TestFailureHasReplayCommands(t *testing.T) {
 func TestLongOutputKeepsItsBeginningAndEnd(t *testing.T) {
 	got := find(t, sharedRun(t), "TestFloods").Output
 	assert.LessOrEqual(t, len(got), 400<<10) // 192 KiB of the beginning, and up to 128 KiB of the end
-	assert.Contains(t, got, "bytes left out")
+	assert.Contains(t, got, "bytes omitted")
 	assert.Contains(t, got, "drowned")
 	assert.Equal(t, "    box_test.go:16: all is well", find(t, sharedRun(t), "TestPasses").Output)
 }

@@ -23,7 +23,7 @@ func TestBuildFault(t *testing.T) {
 		{"kv/raw/get.go:5:2: no required module provides package example.com/x; to add it:\n\tgo get example.com/x",
 			""},
 		{"# tinykv/kv/raw\ncompile: writing output: write $WORK/b001/_pkg_.a: no space left on device",
-			"free disk space"},
+			"free up disk space"},
 		{"tinykv/kv/raw: /usr/lib/go/pkg/tool/linux_amd64/compile: signal: killed", "memory"},
 		{"go: go.mod requires go >= 1.99 (running go 1.26.1; GOTOOLCHAIN=local)", "install that version of Go"},
 		{
@@ -33,7 +33,7 @@ func TestBuildFault(t *testing.T) {
 		},
 		{"# runtime/cgo\n_cgo_export.c:3:10: fatal error: stdlib.h: No such file or directory", "check the C compiler"},
 		{"# runtime/cgo\n_cgo_export.c:3:10: fatal error: error writing to /tmp/x.s: No space left on device",
-			"free disk space"},
+			"free up disk space"},
 		{"go: x@v1.0.0: Get \"https://proxy/x\": dial tcp: lookup proxy: no such host", "go mod download"},
 	} {
 		output, want := c.output, c.want

@@ -34,7 +34,7 @@ func gradeAsOnMacOS(t *testing.T, tests string) *grade.Report {
 
 func TestLimitsHoldWithoutProc(t *testing.T) {
 	report := gradeAsOnMacOS(t, "^Test(Eats|Spins|Hangs|IsStopped)$")
-	assert.Regexp(t, `^killed because it held \d+ MiB`, find(t, report, "TestEats").Message)
+	assert.Regexp(t, `^killed because it used \d+ MiB`, find(t, report, "TestEats").Message)
 	assert.Equal(t, grade.TimedOut, find(t, report, "TestSpins").Outcome)
 	assert.Equal(t, grade.TimedOut, find(t, report, "TestHangs").Outcome)
 	assert.Equal(t, grade.Passed, find(t, report, "TestIsStopped").Outcome, "it only waited for the machine")

@@ -246,7 +246,7 @@ func TestCopyOfTheReferenceIsNoted(t *testing.T) {
 		"in another package": {"kv/box/get.go": ownGet, "kv/mine/mine.go": "package mine\nfunc Get" + renamed},
 	} {
 		_, notices := assemble(t, asDirectory(t, files))
-		assert.Equal(t, "stage 1a equals the reference in 1 of its 1 functions, apart from comments and names",
+		assert.Equal(t, "stage 1a matches the reference in 1 of its 1 functions, apart from comments and names",
 			notices, name)
 	}
 }

@@ -76,9 +76,9 @@ func TestParseErrorsSayWhatIsWrong(t *testing.T) {
 		"wrong tier":     {"<summary>Idea", "<summary>Thought", `"Thought": the tiers are Nudge, Idea, Approach`},
 		"missing tier":   {"<details><summary>Idea</summary>b</details>\n", "", "hint 1a.2 does not have the tiers"},
 		"tier not closed": {"One per request.</details>", "One per request.",
-			"Approach begins before the tier above it ends"},
+			"Approach begins before the previous tier is closed"},
 		"empty tier":      {"One per request.", "", "the Idea of hint 1a.1 is empty"},
-		"fence left open": {"Snapshot()\n```", "Snapshot()\n", "a block of code is not closed"},
+		"fence left open": {"Snapshot()\n```", "Snapshot()\n", "a code block is not closed"},
 	} {
 		_, err := hint.Parse("1a", strings.Replace(handout, c.old, c.new, 1))
 		assert.ErrorContains(t, err, c.want, name)

@@ -22,7 +22,7 @@ func TestWalkthroughBelongsToTheFunctionInItsHeading(t *testing.T) {
 
 func TestMalformedWalkthroughsAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
-		"## `Close`\nx\n":              "Close is no entry point of stage 9a",
+		"## `Close`\nx\n":              "Close is not an entry point of stage 9a",
 		"## `Open`\nx\n## `Open`\ny\n": "Open has two walkthroughs",
 		"## `Open`\n\n":                "the walkthrough of Open is empty",
 	} {

@@ -215,7 +215,7 @@ func TestLoadReportsMistakes(t *testing.T) {
 		"no consequence": {strings.Replace(good, "consequence = \"c\"", "", 1), "it needs a bug and a consequence"},
 		"bad name":       {strings.Replace(good, "a_b", "A-b", 1), "snake_case"},
 		"no edits":       {good[:strings.Index(good, "[[mutant.edit")], "no edits"},
-		"twice":          {good + good, "two entries have the name"},
+		"twice":          {good + good, "two entries are named"},
 		"no toml":        {"[[mutant", "labs/mutants/9a.toml"},
 	} {
 		root := t.TempDir()

@@ -127,7 +127,9 @@ var breakages = map[string]breakage{
 	"tests of no stage": {
 		check: "table", stage: "1a",
 		table: func(s []course.Stage) { s[1].TestDir = "labs/tests/1a" },
-		want:  []string{"labs/tests/1b holds tests but no stage", "shares the tests in labs/tests/1a with stage 1b"},
+		want: []string{
+			"labs/tests/1b contains tests, but no stage", "shares the tests in labs/tests/1a with stage 1b",
+		},
 	},
 	"a function that is not there": {
 		check: "table", stage: "1b",
@@ -137,7 +139,7 @@ var breakages = map[string]breakage{
 	"a handout that is not there": {
 		check: "handout", stage: "1a",
 		table: func(s []course.Stage) { s[0].Handout = "labs/handouts/9.md" },
-		want:  []string{"labs/handouts/9.md is not there"},
+		want:  []string{"labs/handouts/9.md is missing"},
 	},
 	"a handout that names what is not there": {
 		check: "handout", stage: "1a",
@@ -180,7 +182,7 @@ var breakages = map[string]breakage{
 	"a walkthrough of a function that is no stub": {
 		check: "guided", stage: "1a",
 		edits: []overlay.Edit{{File: addSteps, Old: "`Add`", New: "`Sub`"}},
-		want:  []string{"Sub is no entry point"},
+		want:  []string{"Sub is not an entry point"},
 	},
 	"a handout that does not name a function": {
 		check: "handout", stage: "1b",
@@ -270,7 +272,9 @@ var breakages = map[string]breakage{
 			{File: addText, Old: "test ! -e labs/mutants", New: "test -e labs/mutants"},
 			{File: addText, Old: "grep -q pad", New: "grep -q nowhere"},
 		},
-		want: []string{"1a.md:6: it was to fail", "1a.md:10: it ended with", "1a.md:15: it ended with"},
+		want: []string{
+			"1a.md:6: it succeeded but should have failed", "1a.md:10: it failed with", "1a.md:15: it failed with",
+		},
 	},
 	"sessions that print something else": {
 		check: "play", stage: "1a",

@@ -70,7 +70,7 @@ func sample() *grade.Report {
 				Tests: []grade.TestResult{
 					result("1b", "TestGet", 6, grade.NotBuilt, "the stage's tests do not compile"),
 				}},
-			{Stage: course.Stage{ID: "midterm/1a", Title: "hidden tests of 1a"}, Hidden: true,
+			{Stage: course.Stage{ID: "midterm/1a", Title: "hidden tests for 1a"}, Hidden: true,
 				Tests: []grade.TestResult{result("midterm/1a", "TestUnseen", 7, grade.Passed, "")}},
 		},
 	}
@@ -216,7 +216,7 @@ func TestJUnit(t *testing.T) {
 }
 
 func TestWithoutAGradeThereAreNoPoints(t *testing.T) {
-	r := &grade.Report{NotGraded: "no space left on device: free disk space"}
+	r := &grade.Report{NotGraded: "no space left on device: free up disk space"}
 	doc := text(t, report.JSON, r)
 	valid := func(doc string) error {
 		value, err := jsonschema.UnmarshalJSON(strings.NewReader(doc))
@@ -342,6 +342,6 @@ func TestGradescopeHidesHiddenPacks(t *testing.T) {
 		assert.Equal(t, want, test.Visibility, test.Name)
 	}
 	assert.NotContains(t, scope.Output, "secret")
-	assert.NotContains(t, scope.Output, "not used")
+	assert.NotContains(t, scope.Output, "ignored")
 	assert.Contains(t, scope.Output, "kv/raw/get.go:3:1: syntax error <here>")
 }

@@ -139,7 +139,7 @@ func madeInRepository(t *testing.T, clone *Tree) (w *Tree, said string) {
 
 func TestCreateWarnsInsideAnotherRepository(t *testing.T) {
 	_, said := madeInRepository(t, clone(t))
-	assert.Contains(t, said, "A push of that repository won't contain your work")
+	assert.Contains(t, said, "Pushing that repository won't include your work")
 }
 
 func TestCreateDoesNotWarnOutsideRepositories(t *testing.T) {

@@ -206,7 +206,7 @@ func TestUpdateAsksBeforeASolvedStageGetsANewStub(t *testing.T) {
 
 	var said string
 	assert.Error(t, newer.Update(t.Context(), w.Root, logTo(&said), refuse))
-	assert.Contains(t, said, "Stage 2a would have more for you to write:\n  E in kv/b/e.go")
+	assert.Contains(t, said, "Stage 2a would need more code from you:\n  E in kv/b/e.go")
 }
 
 func TestUpdateIsNotBlamedForAnOldCompileError(t *testing.T) {
@@ -215,7 +215,7 @@ func TestUpdateIsNotBlamedForAnOldCompileError(t *testing.T) {
 	write(t, w, "kv/b/c.go", string(read(t, w, "kv/b/c.go"))+"\nvar _ = typo\n")
 	said := update(t, newerClone(t, clone), w)
 	assert.Regexp(t, `even without the update:\s+kv/b/c.go:.*undefined: typo`, said)
-	assert.NotContains(t, said, "The course has changed")
+	assert.NotContains(t, said, "The course changed")
 }
 
 func TestUpdateFromAnOlderCloneAsksBeforeItRemovesStages(t *testing.T) {
@@ -288,7 +288,7 @@ func TestUpdateAsksBeforeAFileLosesLinesOfTheStudent(t *testing.T) {
 	var said string
 	newer := find(t, clone.Root)
 	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, logTo(&said), refuse), "nothing was changed")
-	assert.Contains(t, said, "doc/old.md would no longer have these lines of yours:\n  my note")
+	assert.Contains(t, said, "doc/old.md would lose these lines that you wrote:\n  my note")
 }
 
 func TestUpdateOverwritesNoFileThatGitDoesNotWatch(t *testing.T) {

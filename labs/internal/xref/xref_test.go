@@ -95,7 +95,7 @@ func TestNameOfATestsModelDoesNotJustifyAHint(t *testing.T) {
 	tree := smallTree(t,
 		replacement{"labs/tests/1a/sum_test.go", "const message", "const addItems"},
 		replacement{"labs/handouts/1a.md", "countEntries", "addItems"})
-	assertProblems(t, tree, "1a.md:5: names addItems, which the packages of stage 1a do not have")
+	assertProblems(t, tree, "1a.md:5: names addItems, which is not in stage 1a's packages")
 }
 
 func TestWalkthroughsAreChecked(t *testing.T) {
@@ -108,5 +108,5 @@ func TestWalkthroughsAreChecked(t *testing.T) {
 func TestSlowBodyMustCompile(t *testing.T) {
 	tree := smallTree(t)
 	tree.Stages[0].Slow["Sum"] = "return q.first()"
-	assertProblems(t, tree, "the starter of 1a does not compile")
+	assertProblems(t, tree, "the starter for 1a does not compile")
 }

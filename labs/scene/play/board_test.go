@@ -53,7 +53,7 @@ func TestMoveSaysWhatCameOfIt(t *testing.T) {
 		{"2aa-counted-twice", "deliver_5-4_Vote_1",
 			"Node 4 moves on to term 2, votes for node 5, and sends “Vote granted” to node 5."},
 		{"2aa-counted-twice", granted, "One more “Vote granted” is in flight."},
-		{"2aa-counted-twice", granted + " deliver_4-5_VoteResp_1", "Node 5 has 2 of the 3 votes that it needs."},
+		{"2aa-counted-twice", granted + " deliver_4-5_VoteResp_1", "Node 5 has 2 of the 3 votes it needs."},
 		{"2aa-counted-twice", granted + " deliver_4-5_VoteResp_1 deliver_4-5_VoteResp_1", "Nothing changes."},
 		{"2aa-short-log", "write_1 settle", "Node 1 commits 3/2. Node 2 appends 3/2. The same goes for node 3."},
 		{"2aa-short-log", "campaign_3 deliver_3-2_Vote_1 deliver_2-3_VoteResp_1",
@@ -63,7 +63,7 @@ func TestMoveSaysWhatCameOfIt(t *testing.T) {
 		{"2bc-stale-read", "get_1_a settle", "The client gets “1” for “get a”."},
 		{"3bb-wrong-region", "split_1_1_g settle", "Store 1 now has the keys before g in region 1, and gets " +
 			"region 2 with the keys from g on. The same goes for stores 2 and 3."},
-		{"4b-missing-update", "T1_Step T1_Step", "T1 reads n = 7, begins to commit, and sends “prewrite” to key n."},
+		{"4b-missing-update", "T1_Step T1_Step", "T1 reads n = 7, starts committing, and sends “prewrite” to key n."},
 		{"4b-missing-update", "T1_Step T1_Step T1_Step expire", "Key n reports “the lock has expired”."},
 	} {
 		assert.Equal(t, c.want, find(t, boardAfter(t, c.challenge, c.moves), outcomePattern), c.moves)
@@ -88,7 +88,8 @@ func TestWrongProgramsMoveSaysWhatWentWrong(t *testing.T) {
 
 func TestWinNamesTheHarm(t *testing.T) {
 	const harm = `class="harm">([^<]*)`
-	assert.Equal(t, "Nodes 1 and 3 are leaders of term 2.", find(t, boardOfSolution(t, "2ac-forgotten-vote", 4), harm))
+	assert.Equal(t, "Nodes 1 and 3 are both leaders in term 2.",
+		find(t, boardOfSolution(t, "2ac-forgotten-vote", 4), harm))
 	assert.Contains(t, find(t, boardOfSolution(t, "4b-missing-update", 8), harm), "The counter is 8.")
 	assert.Contains(t, find(t, boardOfSolution(t, "4b-nobody-on-call", 5), harm), "No doctor is on call.")
 }

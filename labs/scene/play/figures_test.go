@@ -181,7 +181,7 @@ func TestScenesShowTheStepAtWhichAMistakeDiffers(t *testing.T) {
 			html, err := os.ReadFile(page)
 			require.NoError(t, err)
 			assert.True(t, strings.Contains(string(html), "Your code. "))
-			assert.True(t, strings.Contains(string(html), "from the reference</b><span>What was expected: "))
+			assert.True(t, strings.Contains(string(html), "from the reference</b><span>Expected: "))
 		})
 	}
 }

@@ -105,7 +105,7 @@ func playRandomMoves(t *testing.T, starts []scene.Request, seed int) int {
 		response := session.Answer(req)
 		story := fmt.Sprintf("%s\ngo test ./labs/scene/play -run %s -runs 1 -first %d", response.Saved, t.Name(), seed)
 		require.Empty(t, response.Error, story)
-		for _, problem := range []string{"can't continue", "An invariant is broken"} {
+		for _, problem := range []string{"can't continue", "An invariant is violated"} {
 			_, detail, found := strings.Cut(response.HTML, problem)
 			require.False(t, found, "%s%.300s\n%s", problem, detail, story)
 		}
@@ -214,7 +214,7 @@ func TestSavedRunFailsUntilTheMistakeIsFixed(t *testing.T) {
 		if script.Mutant != "" {
 			output, err := wrongProgram(t, script.Mutant, file+".html", file).Output()
 			assert.Error(t, err)
-			assert.Contains(t, string(output), "An invariant is broken")
+			assert.Contains(t, string(output), "An invariant is violated")
 		}
 	})
 }

@@ -27,8 +27,8 @@ func TestWrongSweepGetsTheValidChoices(t *testing.T) {
 	for text, want := range map[string]string{
 		"regions=1,2": "network, disk, clients, value, writes or stores",
 		"clients":     "from 1 to 1024",
-		"clients=4,4": "2 to 12 different values",
-		"disk=1ms,5":  "disk=5: use a time with a unit",
+		"clients=4,4": "2 to 12 distinct values",
+		"disk=1ms,5":  "disk=5: use a duration with a unit",
 	} {
 		assert.ErrorContains(t, new(Sweep).Set(text), want)
 	}
@@ -40,9 +40,9 @@ func TestContradictoryFlagsAreRefused(t *testing.T) {
 		"has three replicas":          {Setting: Setting{Stores: 5}, Real: true},
 		"use at least 10ms":           {Sweep: Sweep{Name: "network", Points: []Point{{"9ms", 9e6}}}, Real: true},
 		"a millisecond late":          {Setting: Setting{Disk: time.Millisecond}, Real: true},
-		"a sweep have a picture":      {Real: true, SVG: "a.svg"},
+		"sweeps have a picture":       {Real: true, SVG: "a.svg"},
 		"either --json or --csv":      {JSON: true, CSV: true},
-		"a directory that exists":     {HTML: "missing/a.html"},
+		"an existing directory":       {HTML: "missing/a.html"},
 	} {
 		assert.ErrorContains(t, r.Check(), want)
 	}

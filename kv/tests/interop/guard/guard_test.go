@@ -107,7 +107,7 @@ func TestGuardReportsEachKindOfMistake(t *testing.T) {
 		{
 			"number_neither_defined_nor_reserved", "metapb.proto",
 			"uint64 store_id = 2;", "",
-			"metapb.Peer: number 2 is store_id in the original, and here neither a field nor reserved",
+			"metapb.Peer: number 2 is store_id in the original, but is neither a field nor reserved here",
 		},
 		{
 			"field_with_another_name", "metapb.proto",
@@ -153,7 +153,7 @@ func TestGuardReportsEachKindOfMistake(t *testing.T) {
 		{
 			"enum_value_missing", "metapb.proto",
 			"  DemotingVoter = 3;\n", "",
-			"metapb.PeerRole: number 3 is DemotingVoter in the original, and here neither a value nor reserved",
+			"metapb.PeerRole: number 3 is DemotingVoter in the original, but is neither a value nor reserved here",
 		},
 		{
 			"method_of_our_own", "tikvpb.proto",
@@ -168,7 +168,7 @@ func TestGuardReportsEachKindOfMistake(t *testing.T) {
 		{
 			"method_that_does_not_stream", "tikvpb.proto",
 			"rpc BatchCommands(stream BatchCommandsRequest)", "rpc BatchCommands(BatchCommandsRequest)",
-			"tikvpb.Tikv.BatchCommands: streaming of requests is false here and true in the original",
+			"tikvpb.Tikv.BatchCommands: request streaming is false here and true in the original",
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -113,13 +113,13 @@ func TestWrongDatabaseIsReported(t *testing.T) {
 		fault func(*memory)
 		want  string
 	}{
-		"rows_are_lost":          {func(m *memory) { m.loseRows = true }, "inserted with 10 fields and has 0"},
-		"a_field_is_lost":        {func(m *memory) { m.loseField = true }, "inserted with 10 fields and has 9"},
+		"rows_are_lost":          {func(m *memory) { m.loseRows = true }, "inserted with 10 fields but has 0"},
+		"a_field_is_lost":        {func(m *memory) { m.loseField = true }, "inserted with 10 fields but has 9"},
 		"reads_fail":             {func(m *memory) { m.failReads = true }, "update user15: broken"},
 		"writes_fail":            {func(m *memory) { m.failWrites = true }, "update user15: broken"},
 		"scans_are_short":        {func(m *memory) { m.shortScans = true }, "got 4 rows, want 5 to 5"},
 		"scans_are_not_in_order": {func(m *memory) { m.unsortedScans = true }, `not after "user17"`},
-		"scans_begin_too_late":   {func(m *memory) { m.lateScans = true }, "although the start exists"},
+		"scans_begin_too_late":   {func(m *memory) { m.lateScans = true }, "but the start key exists"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, inner := loaded(t)

@@ -135,13 +135,13 @@ func TestChangesSayWhatHappened(t *testing.T) {
 		"cut": {state(three, all), state([]play.Store{store(1, 7), store(2), cut}, all),
 			[]string{"store 3: cut off from the others"}},
 		"heal": {state([]play.Store{store(1, 7), store(2), cut}, all), state(three, all),
-			[]string{"store 3: reaches the others again"}},
+			[]string{"store 3: reconnected to the others"}},
 		"split": {state(three, all), state(three, split), []string{"region 8: split from region 7"}},
 		"merge": {state(three, split), state(three, all), []string{"region 8: merged into region 7"}},
 		"add peer": {state(three, two), state([]play.Store{withLearner, store(2), store(3)}, all),
 			[]string{"region 7: store 3 receives a replica"}},
 		"vote": {state([]play.Store{withLearner, store(2), store(3)}, all), state(three, all),
-			[]string{"region 7: the replica on store 3 votes"}},
+			[]string{"region 7: store 3's replica becomes a voter"}},
 		"remove": {state(three, all), state(three, two), []string{"region 7: replica removed from store 3"}},
 	} {
 		assert.Equal(t, x.want, changes(x.before, x.after), name)
