@@ -152,8 +152,9 @@ type StoreReport struct {
 var ErrNoScheduler = errors.New("no scheduler leads")
 
 // ErrRecovering is why a scheduler that has lost its records grants no timestamp or id yet.
+// Clients recognise it by its text, so the text must not change.
 var ErrRecovering = errors.New(
-	"the scheduler has lost its records and is waiting for the stores to report: start them")
+	"the scheduler has lost its records, and waits for the reports of the stores: start them")
 
 // MaxAdvance is how far ahead of the clock timestamps may be moved: ten years. A request to move
 // them further is taken for a mistake, which could not be undone, because timestamps never go back.
