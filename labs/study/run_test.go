@@ -184,7 +184,7 @@ func TestWrongRequestGetsTheValidChoices(t *testing.T) {
 	}{
 		{"pipelines", request.Setting{}, ", pipelining, "},
 		{"ladder", request.Setting{With: []string{"leasing"}}, ", leases, "},
-		{"group-commit", request.Setting{Without: []string{"batching"}}, "switches batching itself"},
+		{"group-commit", request.Setting{Without: []string{"batching"}}, "toggles batching itself"},
 		{"pipelining", request.Setting{Without: []string{"check-quorum"}}, "--without leases"},
 		{"pre-vote", request.Setting{Clients: 4}, "--clients doesn't apply: use --network, --disk"},
 		{"election-timeout", request.Setting{ValueBytes: 8}, "--value doesn't apply: use --network, --disk"},
