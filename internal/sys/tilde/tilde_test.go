@@ -22,9 +22,9 @@ func TestTildeElsewhereIsAccepted(t *testing.T) {
 }
 
 func TestVariableIsRejected(t *testing.T) {
-	assert.ErrorContains(t, Check("$HOME/d"), "expanded $HOME in $HOME/d")
-	assert.ErrorContains(t, Check("${HOME}/d"), "expanded ${HOME} in")
-	assert.ErrorContains(t, Check("/data/$USER"), "expanded $USER in")
+	assert.ErrorContains(t, Check("$HOME/d"), "$HOME in $HOME/d was not expanded")
+	assert.ErrorContains(t, Check("${HOME}/d"), "${HOME} in ${HOME}/d was not expanded")
+	assert.ErrorContains(t, Check("/data/$USER"), "$USER in /data/$USER was not expanded")
 }
 
 // Every flag is checked, and some take regular expressions.

@@ -86,8 +86,8 @@ func TestRefusedDirectoryIsUnchanged(t *testing.T) {
 		wanted        Wanted
 		says          string // a part of the error
 	}{
-		{"other files", "letter.txt", "dear", standalone, "holds letter.txt"},
-		{"no identity", "engine/000001.log", "", standalone, "holds engine"},
+		{"other files", "letter.txt", "dear", standalone, "contains letter.txt"},
+		{"no identity", "engine/000001.log", "", standalone, "contains engine"},
 		{"later format", identityName, "format = 99\nshape = \"round\"\n", standalone, "has format 99"},
 		{"earlier format", identityName, "format = 6\n", standalone, "run the version that wrote it"},
 		{"other engine", identityName, alone, Wanted{Engine: "badger"}, "--engine pebble"},

@@ -155,7 +155,7 @@ func TestConflictNamesTheHolderOfTheLock(t *testing.T) {
 	}
 	defer shells["older"].rollback()
 	err := shells["younger"].RunSession(t.Context(), "begin\nput a 1\ncommit")
-	assert.ErrorContains(t, err, "transaction "+formatTS(shells["older"].txn.StartTS())+" locked a")
+	assert.ErrorContains(t, err, "transaction "+formatTS(shells["older"].txn.StartTS())+" has locked a")
 }
 
 func TestUndeterminedCommitIsNotExplainedAsAFailure(t *testing.T) {

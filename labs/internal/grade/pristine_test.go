@@ -167,7 +167,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 // one line that contains c.want.
 func TestLoadPackReportsMistakes(t *testing.T) {
 	for name, c := range map[string]struct{ old, new, want string }{
-		"unknown key":   {`points = 3`, "points = 3\ncolour = 1", "unknown key test.colour"},
+		"unknown key":   {`points = 3`, "points = 3\ncolour = 1", "unknown key: test.colour"},
 		"bad name":      {`"midterm"`, `"../x"`, `name "../x"`},
 		"no points":     {`points = 3`, `points = 0`, "TestUnseen is worth 0 points"},
 		"unknown stage": {`stage = "9a"`, `stage = "7z"`, `no stage "7z"`},

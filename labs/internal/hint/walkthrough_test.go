@@ -24,7 +24,7 @@ func TestMalformedWalkthroughsAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		"## `Close`\nx\n":              "Close is not an entry point of stage 9a",
 		"## `Open`\nx\n## `Open`\ny\n": "Open has two walkthroughs",
-		"## `Open`\n\n":                "the walkthrough of Open is empty",
+		"## `Open`\n\n":                "the walkthrough for Open is empty",
 	} {
 		_, err := ParseWalkthroughs(twoFunctions, text)
 		assert.ErrorContains(t, err, want)

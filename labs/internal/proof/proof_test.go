@@ -108,7 +108,7 @@ var breakages = map[string]breakage{
 	"a contract that gives orders": {
 		check: "table", stage: "1a",
 		edits: []overlay.Edit{{File: code, Old: "as usual in Go.", New: "as usual in Go. You need one operator."}},
-		want:  []string{`the contract of Add has "You"`},
+		want:  []string{`the contract of Add contains "You"`},
 	},
 	"a helper in the table": {
 		check: "table", stage: "2a",
