@@ -10,7 +10,7 @@
 // has saved. BR asks again for the ranges that are still missing. It never opens the files: to restore them, it passes their names to
 // import_sstpb.ImportSST.
 //
-// Names and numbers are TiKV's.
+// Names and numbers match TiKV's.
 
 package brpb
 

@@ -3,5 +3,5 @@
 // Package coprocessor is the envelope in which a client sends a computation to the store that has the data. The computation
 // and its result are messages of package tipb.
 //
-// Names and numbers are TiKV's.
+// Names and numbers match TiKV's.
 package coprocessor

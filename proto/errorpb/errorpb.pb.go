@@ -7,9 +7,10 @@
 // Package errorpb has the region errors: the request reached the wrong store, or the store can't serve it now. The request
 // was not executed, except as StaleCommand describes.
 //
-// Each kind tells the client what to do next. Regions split, move and change leaders, so clients often send requests to the
-// wrong store. They correct their cache with the fields of the error, without asking the placement driver. Errors that
-// concern a key itself (a lock, a conflict) are kvrpcpb.KeyError. Names and numbers are TiKV's.
+// Each kind tells the client what to do next. Regions split, move and change leaders, so clients
+// often send requests to the wrong store. They correct their cache with the fields of the error,
+// without asking the placement driver. Errors that concern a key itself (a lock, a conflict) are
+// kvrpcpb.KeyError. Names and numbers match TiKV's.
 
 package errorpb
 

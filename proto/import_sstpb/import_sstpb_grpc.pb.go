@@ -11,7 +11,7 @@
 // effect on the data. Then MultiIngest tells the leader to make them committed versions. The name "SST" comes from TiKV, which stages
 // pairs as files of its engine.
 //
-// Names and numbers are TiKV's.
+// Names and numbers match TiKV's.
 
 package import_sstpb
 

@@ -20,7 +20,7 @@
 // its snapshot; its writes are visible to others from commit_version on. Durations have their unit in the name, except for
 // the time to live of a lock (milliseconds) and of a raw pair (seconds).
 //
-// Names and numbers are TiKV's.
+// Names and numbers match TiKV's.
 
 package kvrpcpb
 
