@@ -152,6 +152,7 @@ type StoreReport struct {
 var ErrNoScheduler = errors.New("no scheduler leads")
 
 // ErrRecovering is why a scheduler that has lost its records grants no timestamp or id yet.
+// Clients recognise it by its text, so the text must not change.
 var ErrRecovering = errors.New(
 	"the scheduler has lost its records, and waits for the reports of the stores: start them")
 
