@@ -25,11 +25,11 @@ help:
 ## Start here
 
 play: modules ## run three stores, with a shell and a fault-injection page | STORES=1 ENGINE=badger WITH=async-apply
-	@echo "building the server; the first time this takes a few minutes"
+	@echo "building the server; this takes a few minutes the first time"
 	@go build -v -o bin/tinykv ./kv/cmd/tinykv
 	@./bin/tinykv play --prefer-addr 127.0.0.1:2379 $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
 
-sql: modules $(if $(TIDB),,bin/tidb-server) ## the same with TiDB on top, and a SQL prompt | TIDB=path FLAGS='--servers 2'
+sql: modules $(if $(TIDB),,bin/tidb-server) ## the same, with TiDB on top and a SQL prompt | TIDB=path FLAGS='--servers 2'
 	@go build -v -o bin/tinykv ./kv/cmd/tinykv
 	@./bin/tinykv sql --tidb-server '$(or $(TIDB),bin/tidb-server)' --prefer-addr 127.0.0.1:2379 $(FLAGS)
 
@@ -37,7 +37,7 @@ bin/tidb-server bin/tidb-lightning bin/br: kv/tests/tidb/go.mod kv/tests/tidb/bu
 	@sh kv/tests/tidb/build.sh $(@F) bin
 
 start: labs ## take the course: make start DIR=../my-tinykv | FROM=1b GUIDED=1
-	@$(if $(DIR),,echo "say where: make start DIR=../my-tinykv" >&2; exit 1;) $(LABS) start --dir "$$DIR" $(if $(FROM),--from "$$FROM") $(guided)
+	@$(if $(DIR),,echo "specify a directory: make start DIR=../my-tinykv" >&2; exit 1;) $(LABS) start --dir "$$DIR" $(if $(FROM),--from "$$FROM") $(guided)
 
 book: labs ## read the course and the guide in a browser | EXPORT=site ADDR=127.0.0.1:8081
 	@$(LABS) book $(call given,ADDR,--addr) $(if $(EXPORT),--export '$(EXPORT)')
@@ -47,7 +47,7 @@ study: labs ## measure each optimization's benefits and costs | NAME=ladder FLAG
 
 # Many tests wait for timers, so more packages run at a time than there are cores. But a package can take 1 GB, and a
 # laptop may have only 8. The go command starts the packages in the order given.
-test: modules ## run the short tests of the database, and the graded tests
+test: modules ## run the database's short tests and the graded tests
 	@echo "This takes about four minutes on two cores, and up to ten the first time,"
 	@echo "when the dependencies are compiled."
 	@$(go_test) -short -vet=off -timeout 40m -p 4 \
@@ -77,10 +77,10 @@ project%: labs FORCE ## grade a stage; make project1 grades a whole project | RU
 	@$(LABS) test $* $(call given,RUN,--run) $(call given,SEED,--seed) $(if $(RACE),--race)
 
 update: labs ## bring new stages into a workspace: make update DIR=...
-	@$(if $(DIR),,echo "say which workspace: make update DIR=../my-tinykv" >&2; exit 1;) $(LABS) update --dir "$$DIR"
+	@$(if $(DIR),,echo "specify a workspace: make update DIR=../my-tinykv" >&2; exit 1;) $(LABS) update --dir "$$DIR"
 
 soak: labs ## run a stage with new seeds: make soak STAGE=2aa | SEEDS=10000 MINUTES=5 SEED=1 RUN=TestName
-	@$(if $(STAGE),,echo "say which: make soak STAGE=2aa" >&2; exit 1;) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) \
+	@$(if $(STAGE),,echo "specify a stage: make soak STAGE=2aa" >&2; exit 1;) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) \
 		$(call given,SEED,--first) $(call given,RUN,--run)
 
 replay: labs ## replay and explain a failed run: make replay FILE=...

@@ -11,7 +11,7 @@ seed = $(call given,SEED,-seed)
 
 .PHONY: check race interop tidb fuzz macos readme examples sim bugs stress bench proof mutants variants pictures proto
 
-## Checks of the code
+## Code checks
 
 check: labs ## format, style, vet, staticcheck, and references to the code
 	@unformatted=$$("$$(go env GOROOT)/bin/gofmt" -l .) || exit 1; \
@@ -21,7 +21,7 @@ check: labs ## format, style, vet, staticcheck, and references to the code
 	go tool staticcheck ./...
 	$(LABS) check
 
-race: ## the tests with goroutines, under the race detector | SHORT=1 PKG=./kv/server/...
+race: ## run the concurrent tests under the race detector | SHORT=1 PKG=./kv/server/...
 	go test -race $(short) -timeout $(if $(SHORT),40m,3h) $$(go list -e $(or $(PKG),./internal/sys/... ./kv/... ./scheduler/... ./labs/tests/1a ./labs/tests/1b) | grep -vE '$(PURE)')
 
 interop: ## an unmodified TiKV client and go-ycsb against our server | SHORT=1 RUN=TestName
@@ -48,7 +48,7 @@ fuzz: ## run each fuzz target for a while | TIME=10s PKG=kv/raftstore
 
 # TiKV's client can't be built for macOS without a C compiler for it, so the interop tests that import it are left out.
 # So is TiDB's module, which is a large download.
-macos: ## vet the modules for macOS, tests included
+macos: ## vet the modules and their tests for macOS
 	@for mod in $$(git ls-files go.mod '*/go.mod' ':!kv/tests/tidb'); do \
 		packages=./...; [ $$mod != kv/tests/interop/go.mod ] || packages=./guard; \
 		echo "vet $$(dirname $$mod)"; GOOS=darwin GOARCH=arm64 go vet -C "$$(dirname $$mod)" $$packages || exit 1; \
@@ -80,7 +80,7 @@ stress: ## a long test, such as NAME=chaos; without NAME, list them
 bench: ## a measurement, such as NAME=layers; without NAME, list them
 	@$(call choose,bench)
 
-## Checks of the course
+## Course checks
 
 # These checks run make in workspaces, which must not inherit the STAGE of this run.
 unstaged := env -u STAGE -u MAKEFLAGS -u MFLAGS
@@ -91,7 +91,7 @@ proof: labs ## test the course's tools, and each stage's starter and handout | S
 mutants: labs ## mutation testing: each mutant must fail the graded tests | STAGE=1a
 	@$(LABS) mutants $(STAGE)
 
-variants: labs ## correct solutions with a different design must pass | STAGE=1a
+variants: labs ## correct solutions with other designs must pass | STAGE=1a
 	@$(LABS) variants $(STAGE)
 
 ## Changing the tree
@@ -122,11 +122,11 @@ stress/nodes: ## integration tests with fault injection, in virtual time | RUNS=
 stress/waits: ## contend for keys, without faults and with stalled clients | RUNS=300 SEED=1
 	go test -count=1 -cpu 1 -timeout 12h -v -run '^Test(NothingStalls|BankInEachMix|StalledClients|LargeValues)' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
 
-stress/large: ## the seeds and sizes that make test and make race leave out
+stress/large: ## the seeds and sizes that make test and make race skip
 	go test -count=1 ./kv/raftstore/store ./internal/explain ./raft/rafttest ./scheduler/balance
 	go test -count=1 -run 'ManyRegions|WithABacklog' ./kv/node
 
-stress/health: ## cause each problem, follow its remedy, and see the cluster heal
+stress/health: ## cause each problem, apply its remedy, watch the cluster heal
 	go test -count=1 -cpu 1 -v -run "^($$(grep -oh '^func Test\w*' kv/node/health_test.go kv/node/disk_space_test.go kv/node/remedies_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/node
 	go test -count=1 -parallel 8 -v -run "^($$(grep -o '^func Test\w*' kv/cmd/tinykv/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/cmd/tinykv
 	go test -count=1 -v -run '^Test(ViewOfHealth|ClientFollowsSchedulers|CertificatesAreRenewed)' ./scheduler/node ./kv/cmd/tinykv
@@ -140,7 +140,7 @@ stress/crash: ## kill -9 a server under write load | KILLS=300 SEED=1
 stress/failover: ## kill -9 the leader of three schedulers under load | KILLS=50
 	go test -count=1 -timeout 60m -v -run '^TestNextLeader' -bench Timestamps ./kv/cmd/tinykv -leader-kills $(or $(KILLS),50)
 
-stress/chaos: ## kill real stores, also at fail points; check histories | ROUNDS=200 SEED=1
+stress/chaos: ## kill real stores, some at fail points; check histories | ROUNDS=200 SEED=1
 	go test -count=1 -timeout 90m -v -run '^TestChaos' ./kv/cmd/tinykv -rounds $(or $(ROUNDS),200) $(seed)
 
 stress/recovery: ## quorum loss and unsafe recovery | RUNS=100 SEED=1
@@ -167,11 +167,11 @@ stress/scenes: ## random moves in all scenes; the challenges in a browser | RUNS
 	go test -count=1 -timeout 60m -v -run '^TestRandomMoves' ./labs/scene/play -runs $(or $(RUNS),1000) $(call given,SEED,-first)
 	go test -count=1 -timeout 60m -v -run '^TestBoard' ./labs/internal/book -wasm -axe '$(abspath $(AXE))'
 
-stress/shrink: ## seeded failures must shrink, and be drawn | STAGE=2ab
+stress/shrink: ## seeded failures must shrink and be drawn | STAGE=2ab
 	go test -count=1 -timeout 60m -v -run '^TestFailuresShrink' ./labs/internal/mutant -shrink '^$(STAGE)'
 	go test -count=1 -run '^TestBrowser' ./labs/study
 
-stress/study: ## the pages of doc/optimizations, and a student's studies
+stress/study: ## the pages in doc/optimizations and a student's studies
 	go test -count=1 ./labs/study/...
 	go test -count=1 -timeout 60m -v -run '^Test(Ladder|OwnOptimization)' ./labs/cmd/labs -ladder
 
@@ -211,7 +211,7 @@ measured = $(LABS) study --real --runs 3 --value 256 --csv $(2) > bin/$(1) && \
 	sed 's/,".*",/,/' bin/$(1) | cut -d, -f1-4 | grep ',real ' > labs/study/testdata/$(1)
 delays = --network 20ms --disk 10ms
 
-bench/study: labs ## the real measurements of doc/optimizations (13 min)
+bench/study: labs ## real measurements for doc/optimizations (13 min)
 	$(call measured,real-delays.csv,$(delays))
 	$(call measured,real.csv)
 	$(LABS) study ladder --real $(delays) --svg doc/optimizations/charts/ladder-real.svg

@@ -13,7 +13,7 @@ tab=$(printf '\t')
 		*'[no test files]') continue ;;
 		*'[no tests to run]') ;;
 		'ok '*) ran=yes ;;
-		"$passed") [ -n "$ran" ] || line='No test has run.' ;;
+		"$passed") [ -n "$ran" ] || line='No tests were run.' ;;
 		"FAIL$tab"*)
 			package=${line#"FAIL$tab"}
 			failed="$failed ${package%%[ "$tab"]*}"

@@ -34,7 +34,7 @@ typed_flags = $(foreach flag,$(test_flags),$(if $(filter command line,$(origin $
 rule_of = $(shell grep -hE '^$(if $(filter project%,$(1)),project%,$(1)(/$(NAME))?):' Makefile $(wildcard .ci/checks.mk))
 rules = $(foreach goal,$(MAKECMDGOALS),$(call rule_of,$(goal)))
 $(foreach flag,$(typed_flags),$(if $(rules),$(if $(filter $(flag)=%,$(rules)),, \
-	$(error make $(MAKECMDGOALS) takes no $(flag). Type make for the flags))))
+	$(error make $(MAKECMDGOALS) does not take $(flag). Run make to list the flags))))
 
 .PHONY: modules labs
 
@@ -43,5 +43,5 @@ modules:
 
 # labs is built rather than run by go run, which would add "exit status 1" to every failed test.
 labs: modules
-	@[ -x $(LABS) ] || echo "building the tools of the course; the first time this takes a minute or two" >&2
+	@[ -x $(LABS) ] || echo "building the course tools; this takes a minute or two the first time" >&2
 	@go build -o $(LABS) ./labs/cmd/labs

@@ -27,28 +27,28 @@ toolchain() {
 	[ "${installed:-0}" -gt "$(echo "$1" | minor)" ] || return 0
 	# The user's choice wins, even if it was made with go env -w.
 	grep -qs '^GOTOOLCHAIN=.' "$(GOTOOLCHAIN=local go env GOENV)" && return 0
-	say "using Go $1, the newest that TinyKV was tested with; GOTOOLCHAIN=local uses your 1.$installed"
+	say "using Go $1, the newest version tested with TinyKV; GOTOOLCHAIN=local uses your 1.$installed"
 	echo "go$1"
 }
 
 download() {
 	cd "$1"
 	needed=$(grep '^go ' go.mod | minor)
-	[ -n "$installed" ] || fail "TinyKV needs Go 1.$needed or newer, and there is no go in the PATH: $help"
+	[ -n "$installed" ] || fail "TinyKV needs Go 1.$needed or newer, but go is not in the PATH: $help"
 	GOPROXY=off go mod download 2>/dev/null && return 0
 
 	# An older Go is no fault as long as it can fetch a newer one, and hand over to it.
 	[ "$installed" -ge "$needed" ] || [ "$(go version 2>/dev/null | minor)" -ge "$needed" ] 2>/dev/null ||
-		fail "TinyKV needs Go 1.$needed or newer, and this is 1.$installed: $help"
+		fail "TinyKV needs Go 1.$needed or newer, but you have 1.$installed: $help"
 
-	say "downloading Go modules; if that doesn't end in a few minutes, $help"
+	say "downloading Go modules; if this takes more than a few minutes, $help"
 	messages=$(go mod download 2>&1) && return 0
 
 	# Go repeats its reason for each module. It may spread a reason over several lines.
 	reason=$(echo "$messages" | grep -v '^go: downloading ' | awk 'NR > 1 && /^go: / { exit } { $1 = $1; printf "%s ", $0 }')
 	case $reason in
 	*go.mod:[0-9]*) fail "${reason}(git diff go.mod shows your changes)" ;;
-	*) fail "the download failed: ${reason}(GOPROXY can name a nearby mirror: $help)" ;;
+	*) fail "the download failed: ${reason}(you can set GOPROXY to a nearby mirror: $help)" ;;
 	esac
 }
 
@@ -76,7 +76,7 @@ pattern() {
 		echo "^(${names#|})\$"
 		return
 	fi
-	case $run in *[,\ ]*) fail "there is no test ${unknown:-$run} in $*" ;; esac
+	case $run in *[,\ ]*) fail "there is no test named ${unknown:-$run} in $*" ;; esac
 	# The part after a slash selects subtests, which are unknown until the test runs.
 	echo "$tests" | grep -qE -e "${run%%/*}" || fail "RUN=$run matches no test in $*"
 	printf '%s\n' "$run"

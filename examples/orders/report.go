@@ -30,18 +30,18 @@ func linesOfCode(pattern string) (n int) {
 }
 
 const legend = `Two designs of one order service run side by side, each on three machines, under the same faults.
-  units    three databases that know nothing of each other; each record has ONE copy
+  units    three databases that are unaware of each other; each record has ONE copy
   cluster  one TinyKV cluster with transactions; each record has THREE copies
-A machine that hangs or is killed is a unit, or the cluster's leader.
+The machine that hangs or is killed is a unit or the cluster's leader.
 `
 
 const chartLegend = `
-A line is a second. ██████████: all calls of that second failed. ··········: none did.`
+One line per second. ██████████: all calls in that second failed. ··········: none did.`
 
 const lesson = `
 The lesson (doc/applications/orders.md):
 - Units can always create an order, because any unit will do. But an order waits for its only copy,
-  and no unit knows whether another one has the same cart: so retries make duplicates, which get paid.
+  and no unit knows whether another has the same cart, so retries create duplicates, which get paid.
 - The cluster pauses for an election. Then every record is there, and a retry finds the first attempt.
 - The copies shorten the outage; standbys would do that for units, too. The transactions prevent
   duplicates and wrong sums.

@@ -132,7 +132,7 @@ func TestFirstBuildSaysThatItRunsAndAsksGitNothing(t *testing.T) {
 	eachMakefile(t, func(t *testing.T, tree freshTree) {
 		output, err := tree.makeWith("go1.26.0", "GOFLAGS=-buildvcs=true")
 		require.NoError(t, err, output)
-		assert.Contains(t, output, "building the tools of the course")
+		assert.Contains(t, output, "building the course tools")
 		assert.Regexp(t, `flags= *-trimpath -buildvcs=false\n`, output)
 
 		tree.write("bin/labs", "")
@@ -145,15 +145,15 @@ func TestFirstBuildSaysThatItRunsAndAsksGitNothing(t *testing.T) {
 const seeReadme = `see "What you need" in README.md`
 
 func TestMissingOrOldGoPointsToTheReadme(t *testing.T) {
-	const needs = `^TinyKV needs Go 1.\d+ or newer, and `
+	const needs = `^TinyKV needs Go 1.\d+ or newer, but `
 	eachMakefile(t, func(t *testing.T, tree freshTree) {
 		output, err := tree.makeWithoutGo()
 		assert.Error(t, err)
-		assert.Regexp(t, needs+`there is no go in the PATH: `+seeReadme+"\n$", output)
+		assert.Regexp(t, needs+`go is not in the PATH: `+seeReadme+"\n$", output)
 
 		output, err = tree.makeWith("go1.19.8", "OLD=1")
 		assert.Error(t, err)
-		assert.Regexp(t, needs+`this is 1.19: `+seeReadme+"\n$", output)
+		assert.Regexp(t, needs+`you have 1.19: `+seeReadme+"\n$", output)
 	})
 }
 

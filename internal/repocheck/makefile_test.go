@@ -154,8 +154,8 @@ func TestCIRunsEveryCheck(t *testing.T) {
 	scripts := readFile(t, ".ci/run") + readFile(t, ".ci/long")
 
 	// The verbs to look for stand between these two headings of that file. The rule of a verb
-	// has a help text, as in "race: ## the tests with goroutines".
-	checks := findAll(t, `(?s)## Checks of the code\n.*## Changing the tree\n`, makefile)[0][0]
+	// has a help text, as in "race: ## run the concurrent tests".
+	checks := findAll(t, `(?s)## Code checks\n.*## Changing the tree\n`, makefile)[0][0]
 	for _, match := range findAll(t, `(?m)^([\w-]+):.* ## `, checks) {
 		verb := match[1]
 		if verb == "bench" {
@@ -177,7 +177,7 @@ func TestIgnoredFlagIsRefused(t *testing.T) {
 	for _, line := range []string{"test RACE=1", "project2ab SEEDS=9", "race RUN=TestX", "stress NAME=nodes SEEDS=9"} {
 		output, err := runMake(t, strings.Fields("--dry-run "+line)...)
 		assert.Error(t, err, line)
-		assert.Contains(t, output, "takes no", line)
+		assert.Contains(t, output, "does not take", line)
 	}
 }
 
@@ -242,7 +242,7 @@ func TestMakeTestFailsIfNoTestRuns(t *testing.T) {
 	enterModule(t, map[string]string{"raft/a_test.go": "package p\n"})
 	output, err := runMake(t, "test")
 	assert.Error(t, err)
-	assert.Contains(t, output, "No test has run.")
+	assert.Contains(t, output, "No tests were run.")
 }
 
 // recordingTests appends the name of each test that runs to the file $RECORD.
@@ -324,5 +324,5 @@ func TestSeeds(t *testing.T) { t.Run("three", func(*testing.T) {}) }
 `})
 	output, err := runMake(t, "sim", "SCENARIO=tree")
 	assert.Error(t, err)
-	assert.Contains(t, output, "No test has run.")
+	assert.Contains(t, output, "No tests were run.")
 }

@@ -191,7 +191,7 @@ func (b board) addWin(c *canvas, v Violation) {
 	if harm == "" {
 		harm = sentence(v.Text)
 	}
-	c.add(`<div class="won"><p class="harm">%v</p> <p>You have won with move %v. <b>The rule:</b> %v</p>`,
+	c.add(`<div class="won"><p class="harm">%v</p> <p>You won on move %v. <b>The rule:</b> %v</p>`,
 		harm, b.moves, b.challenge.Lesson)
 	c.add(`<div><a class="onward" hidden></a> <button class="share">Copy link</button></div></div>`)
 }
@@ -208,9 +208,9 @@ func (b board) addProblems(c *canvas) {
 	case failure != "":
 		c.add(`<p class="problem"><b>The run can't continue.</b> <code>%v</code></p>`, failure)
 	case b.moves == MaxMoves:
-		c.add(`<p class="problem">A run has at most %v moves. Undo some, or reset.</p>`, MaxMoves)
+		c.add(`<p class="problem">A run is limited to %v moves. Undo some, or reset.</p>`, MaxMoves)
 	case len(b.Offered) == 0:
-		c.add(`<p class="problem">No move is left. Undo some, or reset.</p>`)
+		c.add(`<p class="problem">No moves left. Undo some, or reset.</p>`)
 	}
 }
 

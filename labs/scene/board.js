@@ -53,7 +53,7 @@ class Board {
     tell(this.figure, "Loading the real code, a few megabytes…");
     const module = await loadModule();
     const scene = module.scenes[this.name];
-    if (!scene) throw new Error("the module is older than this page, and lacks the scene");
+    if (!scene) throw new Error("the module is older than this page and doesn't include the scene");
     this.correct = new Program(module);
     this.wrong = new Program(module, scene.Wrong);
     this.script = scene.Script;
@@ -183,7 +183,7 @@ class Board {
       button.textContent = "Copied";
     } catch {
       history.replaceState(null, "", this.address);
-      tell(this.figure, "The browser doesn't let this page copy. Copy the address of the page: it holds your run.");
+      tell(this.figure, "The browser blocked clipboard access. Copy this page's address instead: it contains your run.");
     }
   }
 
@@ -194,7 +194,7 @@ class Board {
     link.download = this.name + "-run.txt";
     link.click();
     tell(this.figure, `Move the download into your workspace. There, make scenes FILE=${link.download} replays it on your code. ` +
-      "To share the run, copy the address of this page.");
+      "To share the run, copy this page's address.");
   }
 
   leave() {
@@ -279,8 +279,8 @@ function followAddress() {
     const starts = [board.figure, ...board.parts(":scope > .frames > .frame")].map((element) => element.dataset.start);
     if (tooLong) throw new Error("the address is too long");
     if (!name) throw new Error("the address is malformed. Check that you have copied all of it");
-    if (!named) throw new Error("the address names no scene of this page");
-    if (!starts.includes(start)) throw new Error("the address names no step of this scene");
+    if (!named) throw new Error("the address doesn't match any scene on this page");
+    if (!starts.includes(start)) throw new Error("the address doesn't match any step in this scene");
     return board.open(start, moves ? moves.split(",") : []);
   });
 }

@@ -95,7 +95,7 @@ func (b board) addNetwork(c *canvas) {
 		}
 	}
 	if len(b.Offered) > 0 && !slices.ContainsFunc(b.slots, func(s slot) bool { return !s.isFree() }) {
-		c.add(`<p class="quiet">No message is in flight.`)
+		c.add(`<p class="quiet">No messages in flight.`)
 		if b.challenge.Goal != "" && b.moves > 0 {
 			c.add(`<br>Stuck? Undo, or reset.`)
 		}

@@ -18,7 +18,7 @@ function loadModule() {
 
 async function compileModule() {
   const missing = ["WebAssembly", "Worker", "DecompressionStream"].find((feature) => !globalThis[feature]);
-  if (missing) throw new Error(`this browser has no ${missing}`);
+  if (missing) throw new Error(`this browser doesn't support ${missing}`);
   const script = document.createElement("script");
   script.src = document.body.dataset.module ?? location.pathname.split("/").at(-1).replace(/html$/, "js");
   await new Promise((done) => {
@@ -52,7 +52,7 @@ class Program {
     const seconds = answerSeconds(request);
     let timer;
     const response = await new Promise((done) => {
-      timer = setTimeout(done, seconds * 1000, { Crash: `no answer within ${seconds} seconds: the code seems to loop` });
+      timer = setTimeout(done, seconds * 1000, { Crash: `no answer within ${seconds} seconds: the code seems to be looping` });
       this.worker.onmessage = (event) => done(event.data);
       this.worker.onerror = (event) => {
         event.preventDefault();

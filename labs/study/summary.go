@@ -74,9 +74,9 @@ func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error
 
 const conclusion = `
 Figures: %s, %s. A dash means no clear difference.
-Each line has a workload that suits it, so the gains don't add up. Next, try:
+Each line uses a workload that suits it, so the gains don't add up. Next, try:
   how they add up on one workload             make study NAME=ladder
-  all figures of one line                     make study NAME=pipelining
+  all figures for one line                    make study NAME=pipelining
   how throughput scales, and its bottlenecks  make study NAME=scale-out
   the five read modes, with some writes       make study NAME=reads
   replicas in several cities                  make study NAME=geo

@@ -26,8 +26,8 @@ func newBackupCommand() *cobra.Command {
 	return withJob(backup.Job.Backup, "saved", &cobra.Command{
 		Use:   "backup DIR",
 		Short: "Save a running cluster to a directory",
-		Long: `Save a running cluster to a new or empty directory: the pairs of transactions as of one timestamp,
-and raw pairs with their times to live. If it is interrupted, the same command continues it. See
+		Long: `Save a running cluster to a new or empty directory: transactional pairs as of a single timestamp,
+and raw pairs with their TTLs. If the backup is interrupted, run the same command to resume it. See
 doc/operations/recovery.md.`,
 		Example: "  tinykv backup /tmp/backup",
 	})
@@ -37,8 +37,9 @@ func newRestoreCommand() *cobra.Command {
 	return withJob(backup.Job.Restore, "restored", &cobra.Command{
 		Use:   "restore DIR",
 		Short: "Load a backup into an empty cluster",
-		Long: `Load a backup into an empty cluster of any size. It checks all files before it writes, and reads all
-pairs back. If it is interrupted, the same command continues it. See doc/operations/recovery.md.`,
+		Long: `Load a backup into an empty cluster of any size. The command checks all files before writing, and
+reads all pairs back afterwards. If it is interrupted, run it again to resume. See
+doc/operations/recovery.md.`,
 		Example: "  tinykv restore /tmp/backup --scheduler 127.0.0.1:2379",
 	})
 }

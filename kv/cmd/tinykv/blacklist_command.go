@@ -14,8 +14,8 @@ func newBlacklistCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "blacklist",
 		Short: "Print the SQL that tells TiDB what the stores don't evaluate",
-		Long: `Print the SQL that fills TiDB's table mysql.expr_pushdown_blacklist. Run it once for a cluster, and
-its last statement on each other TiDB server that is running. Without it, a query fails if TiDB
+		Long: `Print the SQL that populates TiDB's mysql.expr_pushdown_blacklist table. Run it once per cluster,
+and run its last statement on all other running TiDB servers. Without it, a query fails if TiDB
 pushes down a function that the stores don't evaluate.`,
 		Example: "  tinykv blacklist | mysql --host 127.0.0.1 --port 4000 --user root",
 		Args:    cobra.NoArgs,

@@ -16,9 +16,9 @@ func newCertsCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "certs DIRECTORY HOST...",
 		Short: "Create certificates for a cluster with TLS",
-		Long: `Create a directory with a new certificate authority and one certificate, for clients and for servers
-on the hosts. Both expire after a year. The command prints the flags that schedulers, stores and the
-shell need.`,
+		Long: `Create a directory with a new certificate authority and one certificate, valid for clients and for
+servers on the given hosts. Both expire after a year. The command prints the flags that schedulers,
+stores and the shell need.`,
 		Example: "  tinykv certs tls 127.0.0.1 localhost",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {

@@ -35,27 +35,27 @@ import (
 )
 
 const (
-	standaloneGreeting = `TinyKV runs until you leave, and then all data is deleted. One process has a
-store without replicas, and its scheduler at %[1]s.
+	standaloneGreeting = `TinyKV runs until you quit, and then all data is deleted. One process runs an
+unreplicated store and its scheduler at %[1]s.
 
 Try:  put a 1    get a    scan    status    kill 1    restart 1
 
 See it in a browser:  %[3]s
-A second shell, to watch transactions conflict:
+Open a second shell to watch transactions conflict:
   %[2]s shell --scheduler %[1]s
-Tab completes, help lists all commands, and quit or ctrl-D leaves.
+Tab completes, help lists all commands, and quit or ctrl-D exits.
 `
-	clusterGreeting = `TinyKV runs until you leave, and then all data is deleted. It has %[1]d stores,
-each a process, and a scheduler at %[2]s.
+	clusterGreeting = `TinyKV runs until you quit, and then all data is deleted. It has %[1]d stores,
+one process each, and a scheduler at %[2]s.
 
 Try:  put a 1    get a    scan    status (who leads?)    regions
       kill 2     restart 2    pause 1    resume 1    partition 3    heal
       leader 2   add-store    drain 1
 
 See it in a browser:  %[4]s
-A second shell, to watch transactions conflict:
+Open a second shell to watch transactions conflict:
   %[3]s shell --scheduler %[2]s
-Tab completes, help lists all commands, and quit or ctrl-D leaves.
+Tab completes, help lists all commands, and quit or ctrl-D exits.
 `
 )
 
@@ -94,15 +94,16 @@ func newPlayCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "play",
 		Short: "Try it out: a cluster in a temporary directory, and a shell to talk to it",
-		Long: `Try it out: start a scheduler and three stores on a temporary directory, and the shell to talk to
-them. Each store is a process, which the shell can kill, pause and cut off. With --stores 1 it is a
+		Long: `Try it out: start a scheduler and three stores in a temporary directory, and a shell to talk to
+them. Each store is a process that the shell can kill, pause and cut off. With --stores 1 you get a
 standalone store, which has no replicas.
 
-At the end, also after ctrl-C or SIGTERM, all processes stop and the directory is removed.
-A process that holds more than 1 GiB ends, and names the code that has allocated it. The variable
-TINYKV_MAX_MIB sets another limit.
+On exit, even after ctrl-C or SIGTERM, all processes stop and the directory is removed. A process
+that holds more than 1 GiB exits and reports which code allocated the memory. Set TINYKV_MAX_MIB to
+change the limit.
 
-The shell takes commands from a pipe, too; then the exit status is 1 if one of them failed.`,
+The shell can also read commands from a pipe. In that case, the exit status is 1 if any of them
+failed.`,
 		Example: `  tinykv play
   printf 'put a 1\nkill 1\nget a\nstatus\n' | tinykv play
   tinykv play --engine badger`,

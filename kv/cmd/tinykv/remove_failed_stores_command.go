@@ -24,11 +24,11 @@ func newRemoveFailedStoresCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove-failed-stores ID,ID...",
 		Short: "Last resort after quorum loss: rebuild regions from the surviving replicas",
-		Long: `Remove stores that are lost for good, and rebuild the regions that have no majority without them.
+		Long: `Remove stores that are permanently lost, and rebuild the regions that have no majority without them.
 
-This may lose acknowledged writes, and the stores can never return. If one of them can be started
-again, do that instead. The command shows its plan and asks. Then all other stores restart. If it is
-interrupted, run it again. See doc/operations/recovery.md.`,
+This may lose acknowledged writes, and the stores can never rejoin. If one of them can be restarted,
+do that instead. The command shows its plan and asks for confirmation. Then all other stores
+restart. If the command is interrupted, run it again. See doc/operations/recovery.md.`,
 		Example: "  tinykv remove-failed-stores 2,3",
 		Args:    cobra.MinimumNArgs(1),
 	}

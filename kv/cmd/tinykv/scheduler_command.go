@@ -41,16 +41,16 @@ func newSchedulerCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scheduler",
 		Short: "Run a cluster's scheduler: timestamps, ids, and region placement",
-		Long: `Run the scheduler of a cluster. Stores and clients need its address. A scheduler that serves prints
-one line:
+		Long: `Run a cluster's scheduler. Stores and clients need its address. Once the scheduler is serving, it
+prints one line:
 
   ready scheduler=HOST:PORT cluster=ID
 
-With --peers, several schedulers form a group, which serves while a majority of it runs. A scheduler
-with an empty directory joins the group of its peers, and replaces the members that are gone. See
-doc/operations/deployment.md.
+With --peers, several schedulers form a group, which is available as long as a majority of them are
+running. A scheduler with an empty directory joins its peers' group and replaces the members that
+are gone. See doc/operations/deployment.md.
 
-A file can set all flags by their names, in TOML: --config FILE. The command line has priority.`,
+Any flag can be set by name in a TOML file: --config FILE. The command line takes precedence.`,
 		Example: `  tinykv scheduler --data-dir /tmp/scheduler
   tinykv scheduler --data-dir /tmp/scheduler --addr 10.0.0.1:2379 --peers 10.0.0.1:2380,10.0.0.2:2380,10.0.0.3:2380`,
 		Args: cobra.NoArgs,

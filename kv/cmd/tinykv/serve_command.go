@@ -82,18 +82,18 @@ func serveCommand() (*cobra.Command, *serveFlags) {
 		Use:   "serve",
 		Short: "Run a store: alone, or as part of a cluster",
 		Long: `Run a store. Without --scheduler it is a standalone store: a cluster of its own, without replicas,
-with a scheduler in its process. With --scheduler it joins the cluster of that scheduler (kv
-scheduler), which copies each region to three stores.
+with a scheduler in the same process. With --scheduler it joins the cluster run by that scheduler
+(tinykv scheduler), which replicates each region to three stores.
 
-A store that serves prints one line to the standard output, with the addresses for clients:
+Once the store is serving, it prints one line to standard output, with the addresses for clients:
 
   ready store=HOST:PORT scheduler=HOST:PORT status=HOST:PORT cluster=ID id=ID
 
-Clients need the scheduler's address. The status address has /metrics, /status, /healthz, /config
-and /debug/pprof. SIGTERM or SIGINT stops the store gracefully, and a second signal at once. No
-acknowledged write is lost either way.
+Clients need the scheduler's address. The status address serves /metrics, /status, /healthz, /config
+and /debug/pprof. SIGTERM or SIGINT stops the store gracefully, and a second signal stops it
+immediately. No acknowledged write is lost either way.
 
-A file can set all flags by their names, in TOML: --config FILE. The command line has priority.`,
+Any flag can be set by name in a TOML file: --config FILE. The command line takes precedence.`,
 		Example: `  tinykv serve --data-dir /tmp/tinykv
   tinykv serve --data-dir /tmp/store1 --scheduler 127.0.0.1:2379 --addr 127.0.0.1:20161 --status-addr 127.0.0.1:20181
   tinykv serve --config store1.toml`,

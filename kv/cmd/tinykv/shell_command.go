@@ -40,9 +40,10 @@ func newShellCommand() *cobra.Command {
 		Short: "Talk to a cluster: put, get, scan and more",
 		Long: `Talk to a cluster.
 
-Without a command the shell prompts for commands, with history and completion, or reads them from a
-pipe. From a pipe, it reports each command that fails with the number of its line, and exits with
-status 1. A failure in a transaction rolls it back, and skips the rest of it.`,
+Without a command, the shell prompts for commands, with history and completion, or reads them from a
+pipe. When reading from a pipe, it reports each failed command with its line number and exits with
+status 1. A failure inside a transaction rolls the transaction back and skips its remaining
+commands.`,
 		Example: `  tinykv shell
   tinykv shell put a 1
   tinykv shell --json scan a c

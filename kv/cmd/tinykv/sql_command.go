@@ -34,12 +34,12 @@ func newSQLCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sql --tidb-server PATH [-- FLAGS OF SERVE]",
 		Short: "Try SQL: the play cluster with TiDB on top, and a prompt",
-		Long: `Try SQL: start the cluster of play, TiDB on top of it, and a prompt. "make sql" builds TiDB first.
-At the end all data is deleted.
+		Long: `Try SQL: start the play cluster, TiDB on top of it, and a prompt. "make sql" builds TiDB first.
+All data is deleted on exit.
 
 ` + tidb.Help + `
-The prompt takes statements from a pipe, too. It stops at the first one that fails, commits no open
-transaction, and exits with status 1.`,
+The prompt can also read statements from a pipe. At the first one that fails, it stops without
+committing any open transaction and exits with status 1.`,
 		Example: `  tinykv sql --tidb-server bin/tidb-server
   echo 'SELECT 1 + 1;' | tinykv sql --tidb-server bin/tidb-server
   tinykv sql --tidb-server bin/tidb-server --servers 2 -- --region-max-size 1MiB`,

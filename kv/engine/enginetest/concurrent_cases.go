@@ -238,7 +238,7 @@ func (suite Suite) TestCloseSnapshotDuringReads(t *testing.T) {
 	h.Snapshot().WantValue(engine.Default, "a", "1")
 	const readers = 2
 	rounds := explain.Cases(2000)
-	h.Step(`%d times: take a snapshot, let two goroutines Get(default, "a") repeatedly, and close it meanwhile`, rounds)
+	h.Step(`%d times: take a snapshot, and close it while two goroutines call Get(default, "a") repeatedly`, rounds)
 	for range rounds {
 		s, err := h.Engine.Snapshot()
 		if err != nil {

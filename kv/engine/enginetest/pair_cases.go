@@ -45,7 +45,7 @@ func (suite Suite) TestEmptyValueIsNotMissing(t *testing.T) {
 			h.Fail(`the value "", and no error`, explain.Value(got, err))
 		}
 		if got == nil {
-			h.Fail(`[]byte{}: the contract of Get says that an empty value is not nil`, "nil")
+			h.Fail(`[]byte{}: Get's contract says that an empty value is not nil`, "nil")
 		}
 	}
 	s.WantMissing(engine.Default, "gone")
@@ -234,7 +234,7 @@ func (suite Suite) TestEngineCopiesBytes(t *testing.T) {
 	s.Close()
 	h.Write(Put(engine.Default, "key", "other"))
 	if err != nil || string(kept) != "value" {
-		h.Fail(`what Get returned is still "value"`, string(kept))
+		h.Fail(`the value Get returned is still "value"`, string(kept))
 	}
 }
 

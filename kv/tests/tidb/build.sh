@@ -5,7 +5,7 @@ case ${1-} in
 tidb-server) package=cmd/tidb-server ;;
 tidb-lightning) package=lightning/cmd/tidb-lightning ;;
 br) package=br/cmd/br ;;
-*) echo "say which program: tidb-server, tidb-lightning or br" >&2; exit 1 ;;
+*) echo "specify a program: tidb-server, tidb-lightning or br" >&2; exit 1 ;;
 esac
 package=github.com/pingcap/tidb/$package
 mkdir -p "$2"
@@ -15,8 +15,8 @@ cd "$(dirname "$0")"
 export GOFLAGS='-trimpath -buildvcs=false' GOWORK=off GOGC=400
 
 trap 'rm -f "$output.log"' EXIT
-echo "building $1. The first time this downloads TiDB, and compiles it" >&2
-echo "for about 9 minutes on two cores; TIDB=path uses your own" >&2
+echo "building $1. The first build downloads TiDB. Compiling it" >&2
+echo "takes about 9 minutes on two cores; TIDB=path uses your own binary" >&2
 if ! packages=$(go list -deps "$package" 2>"$output.log"); then
 	echo "cannot download TiDB ($(grep -v '^go: downloading' "$output.log" | head -n 1 | cut -c 1-300)): connect to a network, or set TIDB=path" >&2
 	exit 1

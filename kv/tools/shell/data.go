@@ -94,7 +94,7 @@ func dataCommands() []command {
 			min:     2,
 			max:     2,
 			short:   "delete all keys: START <= key < END",
-			long:    `"" is no bound: delete-range "" "" deletes everything.`,
+			long:    `"" means no bound: delete-range "" "" deletes everything.`,
 			example: []string{"delete-range a c"},
 			run:     runDeleteRange,
 		},

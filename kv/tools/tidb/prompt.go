@@ -17,11 +17,11 @@ import (
 // Help explains what a Prompt understands.
 const Help = `A statement ends with ; or, for one line per column, with \G. Ctrl-C stops it.
 Other commands begin with a backslash:
-  \session 2        continue in another connection, to watch transactions conflict
+  \session 2        switch to another connection to watch transactions conflict
   \start STATEMENT  run a statement in the background; \wait shows its result
   \echo TEXT        print a line
-  \kill 2           also \restart 2, \status, \regions and all other commands of the cluster: \help lists them
-quit or ctrl-D leaves.
+  \kill 2           also \restart 2, \status, \regions and all other cluster commands: \help lists them
+quit or ctrl-D exits.
 `
 
 // Prompt runs what a person types. It implements shell.Language. Only one goroutine may use it.
@@ -97,7 +97,7 @@ func (p *Prompt) runCommand(ctx context.Context, command string) (string, error)
 	case "session":
 		n, err := strconv.Atoi(strings.Trim(rest, " ;"))
 		if err != nil || n < 1 {
-			return "", errors.New(`name a session by a number from 1: \session 2`)
+			return "", errors.New(`give a session number, starting at 1: \session 2`)
 		}
 		p.current = n
 		return "", nil
@@ -106,7 +106,7 @@ func (p *Prompt) runCommand(ctx context.Context, command string) (string, error)
 		// inside a line comment.
 		statements, unfinished := split(rest + "\n;")
 		if len(statements) != 1 || unfinished != "" {
-			return "", errors.New(`give one statement, on this line: \start DO SLEEP(5)`)
+			return "", errors.New(`give one statement on the same line: \start DO SLEEP(5)`)
 		}
 		return "", p.start(ctx, statements[0])
 	case "wait":

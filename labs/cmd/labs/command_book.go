@@ -24,7 +24,7 @@ func init() {
 	command := &cobra.Command{
 		Use:   "book",
 		Short: "Read the guide and the handouts in a browser",
-		Long: `Serve the guide and all handouts as a website on this machine, until you press ctrl-C.
+		Long: `Serve the guide and all handouts as a website on this machine until you press ctrl-C.
 
 With --export, write it as static files instead: they need no server and no network.`,
 		Example: "  bin/labs book\n  bin/labs book --export site",

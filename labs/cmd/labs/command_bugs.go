@@ -25,11 +25,11 @@ func bugsCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use: "bugs", Args: cobra.NoArgs,
 		Short: "Revert each real bug's fix: fault injection must find the bug",
-		Long: `Restore each bug of labs/bugs in turn, and search for it with fault injection. Each line shows the
-seed that finds it, and the CPU time until then. doc/testing/bugs-we-had.md tells the stories.
+		Long: `Reintroduce each bug in labs/bugs in turn and search for it with fault injection. Each line shows
+the seed that finds the bug and the CPU time it took. doc/testing/bugs-we-had.md tells the stories.
 
-The exit status is 0 if all were found, except those for which the file says what is missing to find
-them.`,
+The exit status is 0 if all bugs were found, except those whose entry says what else is needed to
+find them.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			here, err := workspace.Find(".")
 			if err != nil {

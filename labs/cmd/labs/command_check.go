@@ -23,10 +23,10 @@ func init() {
 		Use: "check", Args: cobra.NoArgs,
 		Short: "Check that the course and guide match the code",
 		Long: `Check everything that refers to the code, without running it: each mutant, variant, known bug and
-starter compiles, the table of stages fits the tests, and the names and files in pages and comments
+starter compiles, the stage table matches the tests, and the names and files in pages and comments
 exist.
 
-A translation that is out of date is a warning. make check runs this command.`,
+An outdated translation causes a warning. make check runs this command.`,
 		RunE: runCheck,
 	})
 }

@@ -30,13 +30,13 @@ func init() {
 	command := &cobra.Command{
 		Use:   "grade SUBMISSION",
 		Short: "Grade a student's tree with the course's own tests",
-		Long: `Grade a student's tree with the course's own tests. SUBMISSION is a directory or a zip file, with a
-whole workspace or only the changed files. Only the packages in which students work are taken from
+		Long: `Grade a student's tree with the course's own tests. SUBMISSION is a directory or a zip file containing
+a whole workspace or just the changed files. Only the packages that students work in are taken from
 it, so edited tests and build files have no effect.
 
 ` + exitStatus + `
 
-A hidden pack is a directory with tests that students do not see, and a pack.toml with their points:
+A hidden pack is a directory of tests that students do not see, plus a pack.toml with their points:
 
   name = "midterm"
   [[test]]
@@ -46,7 +46,7 @@ A hidden pack is a directory with tests that students do not see, and a pack.tom
   package = "."
 
 A grade shows that code works, not who wrote it: every workspace contains the reference.
-doc/reference/grading.md says what the grader prevents, and when you need a container.`,
+doc/reference/grading.md explains what the grader prevents and when you need a container.`,
 		Example: "  bin/labs grade ../alice --json alice.json\n" +
 			"  bin/labs grade ../alice --stages 1 --hidden ../midterm --junit alice.xml",
 		Args: cobra.ExactArgs(1),

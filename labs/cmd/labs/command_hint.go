@@ -20,14 +20,15 @@ func init() {
 	command := &cobra.Command{
 		Use:   "hint STAGE[.N|.FUNCTION]",
 		Short: "List the questions about a stage (1a), or show a hint (1a.2)",
-		Long: `List frequent questions about a stage, or show the hint for one of them.
+		Long: `List common questions about a stage, or show the hint for one of them.
 
-A hint has a nudge and an idea, and some have a third tier: the approach. Without --tier the command
-shows the tiers that you have seen, or the nudge.
+A hint has a nudge and an idea, and some have a third tier: the approach. Without --tier, the
+command shows the tiers you have already seen, or the nudge.
 
-The last hint is the walkthrough of a function, which gives away its steps.
+The last hint is a function's walkthrough, which gives away its steps.
 
-Hints are in the language of your locale if the handout has a translation, otherwise in English.`,
+Hints are shown in your locale's language if the handout has been translated, and in English
+otherwise.`,
 		Example: "  bin/labs hint 1a\n  bin/labs hint 1a.2\n  bin/labs hint 1a.2 --tier 2\n" +
 			"  bin/labs hint 2ab.sendAppend",
 		Args: cobra.ExactArgs(1),

@@ -56,13 +56,13 @@ func huntCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "hunt [STAGE]",
 		Short: "Find and fix a bug in the reference, given a failing run",
-		Long: `Plant a bug in the reference's code of a stage that you have finished, and show one run that
-fails. The code is in a scratch copy, ` + workspace.ScratchDir + `, where all commands work; yours is not touched.
-A new hunt replaces that copy, and asks first if you have changed it. A project (2) selects one of
+		Long: `Plant a bug in the reference code for a stage you have finished, and show one failing
+run. The code is in a scratch copy, ` + workspace.ScratchDir + `, where all commands work; yours is not touched.
+A new hunt replaces that copy, but asks first if you have changed it. A project (2) selects one of
 its finished stages.
 
-Without a STAGE the command checks your fix, or begins a hunt in any finished stage if there is
-none. The exit status is 1 while a test fails after your fix.`,
+Without a STAGE, the command checks your fix or, if no hunt is in progress, starts one in any
+finished stage. The exit status is 1 if a test still fails with your fix.`,
 		Example: "  bin/labs hunt 2ab\n  bin/labs hunt\n  bin/labs hunt --answer",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -26,17 +26,17 @@ import (
 
 func init() {
 	register(corpusCommand("mutants", mutant.Mutants, "Run mutants against the tests: each must be killed",
-		`Run the mutants in labs/mutants against the graded tests of their stage: each must make a test fail.
+		`Run the mutants in labs/mutants against their stage's graded tests: each must make a test fail.
 
-A mutant that survives shows that a test is missing. The exit status is 0 if all were killed, except those for which the
-corpus says why no test can kill them.`))
+A surviving mutant means that a test is missing. The exit status is 0 if all were killed, except
+those whose corpus entry explains why no test can kill them.`))
 	register(corpusCommand("variants", mutant.Variants,
 		"Run correct solutions with a different design: each must pass",
-		`Run the correct programs of labs/variants against the graded tests of their stage:
-all tests must pass. One more is generated: in wrapped_errors, every function that students write
-wraps the errors that it returns.
+		`Run the correct programs in labs/variants against their stage's graded tests: all tests must pass.
+One more variant is generated: in wrapped_errors, every function that students write wraps the
+errors that it returns.
 
-A variant that is rejected shows a test that demands more than the contract.`))
+A rejected variant means that a test demands more than the contract does.`))
 }
 
 // corpusCommand returns the command labs mutants or labs variants.

@@ -20,12 +20,12 @@ func outlineCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "outline STAGE",
 		Short: "Add the reference's helpers to your files, as stubs",
-		Long: `Add the helpers with which the reference divides the work of a stage: its functions as stubs with
-their comments, and the types and constants that they use. Your code stays as it is, and so does a
-name that you have already used. No test needs a helper: delete those that you don't want.
+		Long: `Add the helpers that the reference uses to break down a stage: its functions, as stubs with their
+comments, and the types and constants they use. Your code is left unchanged, as is any name you have
+already used. No test depends on the helpers, so delete any you don't want.
 
-In the reference the command changes nothing. It prints what a student of each STAGE writes and
-gets, or without one the sizes of all stages.`,
+In the reference, the command changes nothing. It prints what a student writes and is given in each
+STAGE or, without a STAGE, the sizes of all stages.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)
 			if err != nil {

@@ -21,12 +21,12 @@ func overlayCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "overlay [STAGE]",
 		Short: "Print a file for go build -overlay that completes your code",
-		Long: `Print the path of a file for the flag -overlay of go build, go run and go test. With it, every stage
-that you have not implemented in full comes from the reference. With a STAGE, so do all later
-stages, as when its tests are run, and the functions of that stage are yours, stubs included. On the
-standard error it says which code is yours.
+		Long: `Print the path of a file for the -overlay flag of go build, go run and go test. With it, every stage
+that you have not fully implemented comes from the reference. With a STAGE, so do all later stages,
+as when its tests are run, and that stage's functions are yours, stubs included. The command reports
+on standard error which code is yours.
 
-The file describes your code as it is now. Run the command again after changes.
+The file describes your code as it is now. Run the command again after making changes.
 
   go build -overlay "$(bin/labs overlay)" -o bin/tinykv ./kv/cmd/tinykv
   go test -overlay "$(bin/labs overlay 2aa)" -run TestOne ./labs/tests/2aa`,

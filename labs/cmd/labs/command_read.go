@@ -28,12 +28,12 @@ func init() {
 	command := &cobra.Command{
 		Use:   "read STAGE[.code] | CHAPTER",
 		Short: "Read a handout in the terminal, without answers or hints",
-		Long: `Read a handout in the terminal. Answers and hints stay hidden until you ask for them.
-With .code, read the given declarations that the stage needs.
-The chapters put, split and transaction prepare you for the stages 2ba, 3bb and 4b.
+		Long: `Read a handout in the terminal. Answers and hints stay hidden until you ask for them. With .code,
+read the given declarations that the stage needs. The chapters put, split and transaction prepare
+you for stages 2ba, 3bb and 4b.
 
-The handout is in the language of your locale (LC_ALL, LC_MESSAGES, LANG) if it has a translation,
-otherwise in English. On a terminal the text opens in $PAGER, or in less.`,
+The handout is shown in your locale's language (LC_ALL, LC_MESSAGES, LANG) if it has been
+translated, and in English otherwise. On a terminal, the text opens in $PAGER or less.`,
 		Example: "  bin/labs read 1a\n  bin/labs read 1a --answers\n  bin/labs read 2ba.code\n  bin/labs read put",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -31,18 +31,18 @@ func replayCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "replay [FILE]",
 		Short: "Replay a failed run: a trace or a make soak failure",
-		Long: `Replay a failed run with the current code, and explain what happened.
+		Long: `Replay a failed run with the current code and explain what happened.
 
 A trace is a list of decisions: which node ticks, which message arrives, which node crashes. The
-replay skips decisions that no longer apply, so a trace remains useful after changes of the code,
-and you can edit it. A failure of make soak is replayed from its trace or its seed. The exit status
-is 0 if nothing fails.
+replay skips decisions that no longer apply, so a trace remains useful after the code changes, and
+you can edit it. A failure found by make soak is replayed from its trace or its seed. The exit
+status is 0 if nothing fails.
 
-If the run still fails, the command removes the decisions that the failure doesn't need, which takes
-up to 20 seconds. It names two files: the shorter trace with all events, and a page that draws it in
-a browser.
+If the run still fails, the command removes the decisions that aren't needed to reproduce the
+failure, which takes up to 20 seconds. It prints the paths of two files: the shorter trace with all
+events, and a page that draws it in a browser.
 
-Without a FILE the command lists the stored runs.`,
+Without a FILE, the command lists the stored runs.`,
 		Example: "  bin/labs replay .labs/soak/2aa-TestElectionsUnderFaults-seed17.txt\n" +
 			"  bin/labs replay \\\n    .labs/traces/labs-tests-2aa-TestElectionsUnderFaults-seed17.trace",
 		Args: cobra.MaximumNArgs(1),

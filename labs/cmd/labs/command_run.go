@@ -22,8 +22,8 @@ func init() {
 	command := &cobra.Command{
 		Use:   "test [STAGE...]",
 		Short: "Run the stages' graded tests and show the points",
-		Long: `Run the graded tests of stages (1a), of all stages that begin with a prefix (2a, or 1 for project
-1), or of the whole course, and show the points.
+		Long: `Run the graded tests for the given stages (1a), for all stages with a given prefix (2a, or 1 for
+project 1), or for the whole course, and show the points.
 
 Each test runs in its own process, so one that hangs or panics does not affect the others.
 

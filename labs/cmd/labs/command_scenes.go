@@ -24,14 +24,14 @@ func init() {
 	command := &cobra.Command{
 		Use:   "scenes STAGE|FILE",
 		Short: "Run a handout's figures on your code",
-		Long: `Run the scenes of a stage on your code, and show the first step at which each differs from the
-reference. The command also writes a page on which you can step through them. It compares states and
-answers, not messages. The exit status is 1 if a step differs.
+		Long: `Run a stage's scenes on your code and show the first step at which each differs from the reference.
+The command also writes a page where you can step through them. It compares states and answers, not
+messages. The exit status is 1 if a step differs.
 
-On the page you can take over at any step, and save your run. A saved run fails if your code panics
+On the page, you can take over at any step and save your run. A saved run fails if your code panics
 or breaks an invariant.
 
-A FILE is a saved run, a scene of your own, or a script of raft/rafttest/testdata.`,
+A FILE is a saved run, a scene of your own, or a script from raft/rafttest/testdata.`,
 		Example: "  bin/labs scenes 2ab\n  bin/labs scenes mine.txt",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -49,13 +49,14 @@ func soakCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "soak STAGE...",
 		Short: "Run the stages' seeded tests with thousands of seeds",
-		Long: `Run the seeded tests of stages with thousands of seeds. Several stages run one after the other and
-share the time. Each soak begins with seeds that neither the graded tests nor an earlier soak have
-used. The STAGE "all" runs all of your stages together in one cluster, and says what they survived.
+		Long: `Run the seeded tests for the given stages with thousands of seeds. Multiple stages run one after
+another and share the available time. Each soak begins with seeds that neither the graded tests nor
+an earlier soak has used. The STAGE "all" runs all of your stages together in one cluster and
+reports what they survived.
 
-Each failure is stored in .labs/soak, with the output of the test and a trace of the run; labs
-replay FILE replays it. The command continues after failures. Press ctrl-C to end it. The exit
-status is 0 if all seeds have run and none failed.`,
+Each failure is stored in .labs/soak, with the test's output and a trace of the run; labs replay
+FILE replays it. The command continues after failures. Press ctrl-C to stop it. The exit status is 0
+if all seeds have run and none failed.`,
 		Example: "  bin/labs soak 2aa --seeds 10000\n  bin/labs soak 2b --minutes 10 --jobs 4\n" +
 			"  bin/labs soak 2ab --run TestClusterKeepsItsLog --first 10001 --seeds 10000",
 		Args: cobra.MinimumNArgs(1),

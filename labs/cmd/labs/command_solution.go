@@ -28,10 +28,10 @@ func solutionCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "solution STAGE | solution --show STAGE [FUNCTION]",
 		Short: "Replace your functions with the reference's, or show them",
-		Long: `Replace the files of a stage with the reference's. The command asks first, and copies your versions to
-.labs/backup. A declaration that your other files use stays.
+		Long: `Replace a stage's files with the reference versions. The command asks for confirmation and copies
+your versions to .labs/backup. Declarations that your other files use are kept.
 
-With --show it prints the functions of the stage, or the named one, and changes nothing.`,
+With --show, it prints the stage's functions, or just the one you name, and changes nothing.`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args[:1])
@@ -58,8 +58,9 @@ func catchupCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "catchup STAGE",
 		Short: "Replace incomplete earlier stages with the reference's",
-		Long: `Replace the files of the stages before STAGE with the reference's, as labs solution does. A stage
-stays yours if all its tests passed in their last run, or if it has no stubs and has not run here.`,
+		Long: `Replace the files of the stages before STAGE with the reference versions, as labs solution does.
+Your code for a stage is kept if all its tests passed in their last run, or if it has no stubs and
+has not run here.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)

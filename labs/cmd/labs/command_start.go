@@ -21,8 +21,8 @@ func startCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "start --dir DIR [--from STAGE] [--guided]",
 		Short: "Create a workspace",
-		Long: `Create a workspace: a git repository with the code of TinyKV, in which stubs replace the functions
-that you implement. It needs no network later.
+		Long: `Create a workspace: a git repository containing the TinyKV code, with stubs in place of the
+functions you will implement. After that, it needs no network access.
 
 The comment above a stub says what must hold, and you work out how. With --guided, each stub also
 contains its walkthrough: the steps of a solution. Project 1 is always guided.`,

@@ -22,17 +22,17 @@ func statusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status [STAGE...]",
 		Short: "Show the points for all stages, from each test's last run",
-		Long: `Show the points of all stages, from the last run of each test. Nothing is built or run.
+		Long: `Show the points for all stages, based on the last run of each test. Nothing is built or run.
 
 A project whose stages are all in the same state gets one row, unless you are working on it. If you
 name projects or stages, each of their stages gets a row, and the functions to write are listed.
 
-"edited since" means that the stage, its tests or a function that it calls has changed since, and
-"from the reference" that the workspace begins with a later stage. Results are not committed, so in
-a clone of your workspace a stage without stubs is "written, not run here".
+"edited since" means that the stage, its tests or a function that it calls has changed since the
+last run. "from the reference" means that the workspace starts at a later stage. Results are not
+committed, so in a clone of your workspace a stage without stubs is "written, not run here".
 
 "2ac passed since" means that a bug in 2ac made tests fail, and that 2ac has passed its own tests
-afterwards. Run the stage again to see whether that bug is gone.`,
+since then. Run the stage again to see whether that bug is gone.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)
 			if err != nil {

@@ -36,9 +36,9 @@ func studyCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "study [NAME...]",
 		Short: "Compare a cluster with and without each optimization",
-		Long: `Run a workload without and with an optimization, and print both results. Without a NAME, print one
+		Long: `Run a workload with and without an optimization, and print both results. Without a NAME, print one
 line for each optimization: what it gains and what it costs. doc/optimizations has a page for each.
-Five more names are larger studies:
+Five other names select larger studies:
 
   ladder            from unoptimized Raft to ours, one optimization at a time
   scale-out         how throughput scales, and its bottlenecks
@@ -46,13 +46,14 @@ Five more names are larger studies:
   geo               replicas in several data centres and cities
   election-timeout  figure 16 of the Raft paper
 
-The cluster is simulated, so the figures are the same everywhere. Each experiment has a network,
-a disk and a number of clients that suit it; the flags replace them. With --real, an experiment or
-the ladder runs on real processes, beside the simulator's prediction. --network and --disk then
-inject delays.
+The cluster is simulated, so the figures are the same everywhere. Each experiment uses a network, a
+disk and a number of clients that suit it; the flags override them. With --real, an experiment or
+the ladder runs on real processes, and the results appear next to the simulator's prediction.
+--network and --disk then inject delays.
 
-In a workspace the cluster runs the stages that you have completed. The ladder also runs your
-project 5 while it is slow. doc/optimizations/your-own.md shows how to add an optimization.`,
+In a workspace, the cluster runs the stages that you have completed. The ladder also runs your
+project 5 code while it is still slow. doc/optimizations/your-own.md shows how to add an
+optimization.`,
 		Example: `  make study NAME=ladder FLAGS='--html ladder.html'
   make study NAME=ladder FLAGS='` + realDelays + `'
   make study NAME=pipelining FLAGS='--network 200us --disk 100us'

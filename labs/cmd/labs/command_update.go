@@ -18,15 +18,16 @@ func updateCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "update --dir DIR",
 		Short: "Bring new stages, tests and handouts into a workspace",
-		Long: `Bring into a workspace what the course has changed since the workspace was created: new stages,
+		Long: `Update a workspace with the changes made to the course since the workspace was created: new stages,
 tests, handouts and fixes. Run it in an up-to-date clone of TinyKV.
 
-Your changes stay. git merges them with the new version; where both changed the same lines, yours
-are kept, and the command names the files. Commit your work first.
+Your changes are preserved. git merges them with the new version; where both changed the same lines,
+yours are kept, and the command lists the files. Commit your work first.
 
-Before it changes anything, the command tries your stages with the new version. If one would no
-longer compile or would have a new stub, or if a file would lose lines of yours, it says why and
-asks. The update is one ordinary commit, and works after any amend, squash or rebase.`,
+Before changing anything, the command tries your stages with the new version. If one would no longer
+compile or would have a new stub, or if a file would lose some of your lines, it explains why and
+asks for confirmation. The update is one ordinary commit and works after any amend, squash or
+rebase.`,
 		Example: "  bin/labs update --dir ../my-tinykv",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

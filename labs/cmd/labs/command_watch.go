@@ -23,8 +23,8 @@ func init() {
 	command := &cobra.Command{
 		Use:   "watch STAGE...",
 		Short: "Rerun the stages' graded tests on every save",
-		Long: `Run the graded tests of stages, and again whenever you save a file on which they depend. Tests that
-failed in the last run run first. A save stops the current run. Press ctrl-C to end.`,
+		Long: `Run the graded tests for the given stages, and rerun them whenever you save a file they depend on.
+Tests that failed last time run first. Saving stops the current run. Press ctrl-C to quit.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)

@@ -117,7 +117,7 @@ func TestWorkspaceRefusesOtherFlags(t *testing.T) {
 		"debug PKG=./raft RUN=TestX RACE=1", "unit PKG=./raft SEEDS=9", "watch STAGE=2ab SEED=7",
 		"soak STAGE=2ab RACE=1", "test RUN=TestX", "replay FILE=run.trace SEED=7",
 	} {
-		assert.Contains(t, l.fails("make --dry-run "+command), "takes no")
+		assert.Contains(t, l.fails("make --dry-run "+command), "does not take")
 	}
 }
 

@@ -59,8 +59,8 @@ func silentIfExited(err error) error {
 }
 
 // exitStatus is the help text about the exit status, for instructors.
-const exitStatus = `The exit status is 0 if every test passes, 1 if not, and 2 without a grade:
-then the machine lacks something or can't read the code, and the message says what to do.`
+const exitStatus = `The exit status is 0 if every test passes, 1 if not, and 2 if there is no grade.
+In that case, the machine is missing something or can't read the code; the message says what to do.`
 
 func main() {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}

@@ -201,7 +201,7 @@ func missedAnchors(pages map[string][]byte) (problems []string) {
 			}
 			for _, target := range targets {
 				if has, isPage := anchors[target]; isPage && !slices.Contains(has, anchor) {
-					problems = append(problems, fmt.Sprintf(`%s links to #%s, which %s lacks: `+
+					problems = append(problems, fmt.Sprintf(`%s links to #%s, which doesn't exist in %s: `+
 						`correct the link, or write <a id="%[2]s"></a> above the heading`, page, anchor, target))
 				}
 			}

@@ -119,11 +119,11 @@ func TestLinkMustReachItsAnchorInEveryLanguage(t *testing.T) {
 
 	problems := problemsOf(english, "# 第一\n\n## 任务\n", link)
 	require.Len(t, problems, 1)
-	assert.Contains(t, problems[0], "doc/second.md links to #the-tasks, which doc/first.zh.md lacks")
+	assert.Contains(t, problems[0], "doc/second.md links to #the-tasks, which doesn't exist in doc/first.zh.md")
 
 	problems = problemsOf(english, "# 第一\n\n## 任务\n", "[gone](#gone)\n")
 	require.Len(t, problems, 1)
-	assert.Contains(t, problems[0], "doc/second.md links to #gone, which doc/second.md lacks")
+	assert.Contains(t, problems[0], "doc/second.md links to #gone, which doesn't exist in doc/second.md")
 }
 
 func TestOutdatedTranslationMayLackAnAnchor(t *testing.T) {

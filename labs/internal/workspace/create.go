@@ -248,7 +248,7 @@ func commit(ctx context.Context, dir, from string, logf func(string, ...any)) er
 	if outer, err := repo.git("rev-parse", "--show-toplevel"); err == nil {
 		logf("warning: the workspace is inside the git repository %s.", outer)
 		logf("Pushing that repository won't include your work, because the workspace is a separate repository.")
-		logf(`Move the workspace out, and push it as "Handing in" in its README.md describes.`)
+		logf(`Move the workspace out and push it. See "Handing in" in its README.md.`)
 	}
 	for _, args := range [][]string{
 		{"init", "-q", "-b", "main"},

@@ -204,7 +204,7 @@ function drawRaft() {
     role.dataset.role = role.textContent;
     setText(term, raft ? `term ${raft.term}` : "");
     // Stores report at slightly different times, so a replica that works may seem to be an entry or two behind.
-    setText(note, raft?.installing ? "installs a snapshot"
+    setText(note, raft?.installing ? "installing a snapshot"
       : [!silent && trouble(store), behind > (works(store) ? 2 : 0) && `${behind} behind`].filter(Boolean).join(", "));
     setText(indexes, raft ? `applied ${raft.applied} · committed ${raft.committed} · appended ${raft.appended}` : "");
     cells.forEach((index, i) => {
@@ -241,7 +241,7 @@ function storeCommands(s) {
   return [
     runs(s) ? { key: "k", name: "Kill", line: `kill ${s.id}` } : { key: "r", name: "Restart", line: `restart ${s.id}` },
     s.state === "paused" ? { key: "p", name: "Resume", line: `resume ${s.id}` }
-      : { key: "p", name: "Pause", line: `pause ${s.id}`, why: !runs(s) && "doesn't run" },
+      : { key: "p", name: "Pause", line: `pause ${s.id}`, why: !runs(s) && "not running" },
     s.cut ? { key: "h", name: "Heal", line: `heal ${s.id}` } : { key: "c", name: "Partition", line: `partition ${s.id}`, why: alone },
     { key: "l", name: "Lead all", line: `leader ${s.id}`, why: alone || !works(s) && "unreachable" },
     s.drain ? { key: "u", name: "Undrain", line: `undrain ${s.id}` } : { key: "d", name: "Drain", line: `drain ${s.id}`, why: alone },
@@ -306,7 +306,7 @@ async function send(line) {
     });
     return await response.json();
   } catch {
-    return { output: "", error: "the cluster does not respond: has make play ended?" };
+    return { output: "", error: "the cluster is not responding: has make play exited?" };
   }
 }
 
@@ -393,6 +393,6 @@ events.onmessage = (event) => {
   if (first) select(selected.region, selected.store);
 };
 events.onerror = () => {
-  setText($("summary"), "the cluster does not respond: has make play ended?");
+  setText($("summary"), "the cluster is not responding: has make play exited?");
   $("summary").classList.add("broken");
 };

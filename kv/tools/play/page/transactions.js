@@ -20,16 +20,16 @@ async function drawAccount(account) {
     primary ? make("div", "record lock", `lock: ${value}\nstart ${start}\n${primary}`)
       : value === "rollback" ? make("div", "record rollback", `rollback\nstart ${start}`)
       : make("div", "record", `${value}\nstart ${start}\ncommit ${time}`)));
-  if (records.length === 0) account.records.textContent = error || "no versions yet; a new account has 100";
+  if (records.length === 0) account.records.textContent = error || "no versions yet; a new account starts with 100";
 }
 
 async function drawAccounts() {
   await Promise.all(accounts.map(drawAccount));
   const obstacle = accounts.every((a) => a.locked)
-    ? "The primary is still locked. For three seconds readers pass the locks, since the client may be alive. Then the next one rolls them back."
-    : accounts.some((a) => a.locked) ? "A key is still locked. No server will clean up: the next reader asks the primary, and finishes the work."
+    ? "The primary is still locked. For three seconds, readers bypass the locks, since the client may be alive. After that, the next reader rolls them back."
+    : accounts.some((a) => a.locked) ? "A key is still locked. No server will clean up the lock: the next reader checks the primary and finishes the work."
     : keyOf(accounts[0]) === keyOf(accounts[1]) ? "Choose two different keys."
-    : accounts.some((a) => Number.isNaN(a.balance)) ? "A transfer needs two keys with numbers." : "";
+    : accounts.some((a) => Number.isNaN(a.balance)) ? "A transfer needs two keys with numeric values." : "";
   setText($("advice"), obstacle);
   for (const button of transfers) button.ariaDisabled = Boolean(obstacle);
 }

@@ -3,14 +3,14 @@
 include labs/go.mk
 
 # need ends a command that lacks STAGE with a usage message.
-need = $(if $(STAGE),,echo "say which stage: make $(1)" >&2; exit 1;)
+need = $(if $(STAGE),,echo "specify a stage: make $(1)" >&2; exit 1;)
 
 # given passes a variable on as a flag, but only from the command line: an environment may have a SEED.
 given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
 
 # graded names the stages whose tests are in PKG. code gives such tests the same code as make project does.
 graded = $(if $(PKG),$(shell GOWORK=off GOFLAGS='$(GOFLAGS)' go list -e $(PKG) | sed -nE 's|.*labs/tests/([0-9][a-z]+)$$|\1|p; s|.*labs/together$$|all|p'))
-one_stage = $(if $(word 2,$(1)),$(error PKG has the tests of several stages: name one),$(1))
+one_stage = $(if $(word 2,$(1)),$(error PKG matches tests from several stages: specify one),$(1))
 code = $(or $(call given,STAGE),$(call one_stage,$(graded)),--current)
 
 # idle names the stages and projects that make play doesn't run. A standalone store has no Raft.
@@ -33,12 +33,12 @@ read: labs ## a handout: make read STAGE={{.First.ID}}; its given code: STAGE={{
 project%: labs FORCE ## grade a stage; make project{{.First.Project}} grades the whole project | RUN=TestName SEED=7 RACE=1
 	@$(LABS) test $* $(call given,RUN,--run) $(call given,SEED,--seed) $(if $(RACE),--race)
 
-status: labs ## points of all stages, and what is not implemented | STAGE=2aa
+status: labs ## points per stage, and what is not implemented | STAGE=2aa
 	@$(LABS) status $(STAGE)
 
 # Without the segmented log, the stores use the log that you write in 2ba.
 play: labs ## run your code on three stores that you can kill | ENGINE=badger WITH=async-apply
-	@[ -x bin/tinykv ] || echo "building the server; the first time this takes a few minutes"
+	@[ -x bin/tinykv ] || echo "building the server; this takes a few minutes the first time"
 	@overlay=$$($(LABS) overlay --idle '$(idle)') && go build -overlay="$$overlay" -o bin/tinykv ./kv/cmd/tinykv
 	@./bin/tinykv play --log-dir .labs/play --without segmented-log $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
 
@@ -64,12 +64,12 @@ watch: labs ## grade a stage whenever you save: make watch STAGE={{.First.ID}} |
 	@$(call need,watch STAGE={{.First.ID}}) $(LABS) watch $(STAGE) $(call given,RUN,--run)
 
 unit: labs ## run Go tests, yours too: make unit PKG=./raft | RUN=TestMine BENCH=. SEED=7 RACE=1 STAGE=2ab
-	@$(if $(PKG),,echo "say which package: make unit PKG=./raft" >&2; exit 1;) \
+	@$(if $(PKG),,echo "specify a package: make unit PKG=./raft" >&2; exit 1;) \
 		$(call select_tests,$(PKG)) && overlay=$$($(LABS) overlay $(code)) && \
 		$(if $(RUN),$(go_test) -v -run "$$run",go test) -overlay="$$overlay" $(if $(RACE),-race) $(call given,BENCH,-bench) $(PKG) $(call given,SEED,-seed)
 
 debug: labs ## stop at breakpoints: make debug PKG=./raft RUN=TestMine | SEED=7 STAGE=2ab
-	@$(if $(and $(PKG),$(RUN)),,echo "say which test: make debug PKG=./raft RUN=TestMine" >&2; exit 1;) \
+	@$(if $(and $(PKG),$(RUN)),,echo "specify a test: make debug PKG=./raft RUN=TestMine" >&2; exit 1;) \
 		PATH="$$PATH:$$(go env GOPATH)/bin"; \
 		command -v dlv >/dev/null || { echo "install Delve: go install github.com/go-delve/delve/cmd/dlv@latest" >&2; exit 1; }; \
 		$(call select_tests,$(PKG)) && overlay=$$($(LABS) overlay $(code)) && \
@@ -86,7 +86,7 @@ catchup: labs ## the same for unfinished earlier stages: make catchup STAGE={{.S
 
 ## Going further
 
-test: labs ## grade all stages of this workspace
+test: labs ## grade all stages in this workspace
 	@$(LABS) test
 
 soak: labs ## run new seeds: make soak STAGE=2aa, or STAGE=all | SEEDS=10000 MINUTES=5 SEED=1 RUN=TestName
@@ -113,7 +113,7 @@ overlay: labs ## print the file that an editor's debugger needs | STAGE=2ab
 	@$(LABS) overlay $(code)
 
 update: ## bring in new stages from a clone: make update FROM=../tinykv
-	@$(if $(FROM),,echo "say where your clone of TinyKV is: make update FROM=../tinykv" >&2; exit 1;) \
+	@$(if $(FROM),,echo "specify your TinyKV clone: make update FROM=../tinykv" >&2; exit 1;) \
 		$(MAKE) --no-print-directory -C '$(FROM)' update DIR='$(CURDIR)'
 
 FORCE:
