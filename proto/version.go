@@ -2,6 +2,6 @@
 
 package proto
 
-// Version is a release of TiKV and PD. This package holds a subset of that release's protocol.
-// TiDB's tools use the version to decide which calls they make.
+// Version is a TiKV and PD release. This package holds a subset of that release's protocol. TiDB's
+// tools use the version to decide which calls to make.
 const Version = "8.5.0"

@@ -2,8 +2,8 @@ package raft
 
 import "fmt"
 
-// Batching (dissertation §10.2.2). No message leaves before the caller takes a Ready. So everything
-// that happens between two Readies can share messages, and no timer delays any of it.
+// Batching (dissertation §10.2.2). No message is sent until the caller takes a Ready, so everything
+// that happens between two Readies can share messages, and nothing has to wait for a timer.
 
 // maybeSendProposal runs after the leader has appended a proposal. All proposals between two
 // Readies share their appends, unless Config.EagerAppend is set.
@@ -11,12 +11,13 @@ import "fmt"
 // See [raft.sendAppends].
 func (r *raft) maybeSendProposal() {
 	if r.cfg.EagerAppend {
-		_ = r.sendAppends() // the entry is appended; Ready repeats a read that fails here, and returns its error
+		_ = r.sendAppends() // the entry is appended; if a read fails here, Ready retries it and returns any error
 	}
 }
 
-// forwardProposal sends a proposal to the leader, as an entry of a MsgProp. The node must not be
-// the leader. Consecutive proposals for one leader share a message in the outbox, in their order.
+// forwardProposal sends a proposal to the leader as an entry in a MsgProp. The node must not be the
+// leader. Consecutive proposals for the same leader share a message in the outbox and stay in
+// order.
 //
 // The error wraps ErrProposalDropped if the node has no known leader.
 func (r *raft) forwardProposal(t EntryType, data []byte) error {
@@ -34,12 +35,12 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 	return nil
 }
 
-// ackAppend answers the append m with a MsgAppResp: the logs are equal up to matchIndex. The
-// response repeats m.Context, and is sent after the disk write ([raft.sendDeferred]).
+// ackAppend responds to the append m with a MsgAppResp saying that the logs match up to matchIndex.
+// The response echoes m.Context and is sent after the disk write ([raft.sendDeferred]).
 //
 // Consecutive acknowledgements in the outbox share one message, unless the leader of their term
-// would then learn less than from separate messages, or learn something false. Appends can arrive
-// out of order.
+// would then learn less than it would from separate messages, or learn something false. Appends may
+// arrive out of order.
 func (r *raft) ackAppend(m *Message, matchIndex uint64) {
 	if out := r.outbox.deferred; len(out) > 0 {
 		last := &out[len(out)-1]
@@ -53,8 +54,8 @@ func (r *raft) ackAppend(m *Message, matchIndex uint64) {
 }
 
 // maybeBroadcastCommit runs on the leader when the commit index may have advanced from oldCommit.
-// Followers usually learn a new index with the next append or heartbeat. They learn it immediately
-// only with Config.EagerCommit, or if this advance commits r.leader.pendingConfIndex.
+// Followers usually learn the new index from the next append or heartbeat. They learn it
+// immediately only if Config.EagerCommit is set or this advance commits r.leader.pendingConfIndex.
 //
 // See [raft.broadcastCommit].
 func (r *raft) maybeBroadcastCommit(oldCommit uint64) {

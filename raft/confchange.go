@@ -5,18 +5,17 @@ import (
 	"fmt"
 )
 
-// A configuration change as a value and as the data of a log entry. membership.go implements its
-// effect.
+// Configuration changes, as values and as log entry data. membership.go implements their effects.
 
 // ConfChangeType says what happens to one node.
 type ConfChangeType uint8
 
 const (
-	// ConfChangeAddNode makes the node a voter, and promotes a learner.
+	// ConfChangeAddNode makes the node a voter, promoting it if it is a learner.
 	ConfChangeAddNode ConfChangeType = iota + 1
-	// ConfChangeAddLearner makes the node a learner, and demotes a voter.
+	// ConfChangeAddLearner makes the node a learner, demoting it if it is a voter.
 	ConfChangeAddLearner
-	// ConfChangeRemoveNode removes the node. A node with another log must never reuse its id.
+	// ConfChangeRemoveNode removes the node. A node with a different log must never reuse its id.
 	ConfChangeRemoveNode
 )
 
@@ -54,7 +53,7 @@ const (
 	ConfChangeJointExplicit
 )
 
-// ConfChange is one step from a configuration to the next. A ConfChange without Changes ends the
+// ConfChange is one step from one configuration to the next. A ConfChange with no Changes ends the
 // joint configuration.
 type ConfChange struct {
 	Transition ConfChangeTransition
@@ -70,7 +69,7 @@ func (cc *ConfChange) leavesJoint() bool { return len(cc.Changes) == 0 }
 //	transition u8 | number of changes uvarint | (type u8, node id uvarint)* |
 //	context: the rest
 //
-// The change that leaves a joint configuration encodes to no bytes if it has no context.
+// The change that leaves a joint configuration encodes to zero bytes if it has no context.
 func (cc ConfChange) Encode() []byte {
 	if cc.leavesJoint() && cc.Transition == ConfChangeAuto && len(cc.Context) == 0 {
 		return nil
@@ -84,7 +83,7 @@ func (cc ConfChange) Encode() []byte {
 	return append(b, cc.Context...)
 }
 
-// DecodeConfChange parses the result of Encode. It returns ErrBadConfChange for other bytes.
+// DecodeConfChange parses the output of Encode. It returns ErrBadConfChange for any other input.
 func DecodeConfChange(b []byte) (ConfChange, error) {
 	if len(b) == 0 {
 		return ConfChange{}, nil
@@ -114,7 +113,7 @@ func DecodeConfChange(b []byte) (ConfChange, error) {
 	return cc, nil
 }
 
-// takeUvarint decodes the number at the start of b, and returns the bytes after it too.
+// takeUvarint decodes the number at the start of b and also returns the remaining bytes.
 func takeUvarint(b []byte) (v uint64, rest []byte, ok bool) {
 	v, n := binary.Uvarint(b)
 	if n <= 0 {

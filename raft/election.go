@@ -14,27 +14,27 @@ import (
 //	    |                    v                             v                     v
 //	    +<-------------------+<----------------------------+<--------------------+
 //
-// A node becomes a follower again when it learns of a higher term. A pre-candidate or candidate
-// also does so when it hears from the leader of its term, or when it has lost the election.
+// A node reverts to follower when it learns of a higher term. A pre-candidate or candidate also
+// does so when it hears from the leader of its term or loses the election.
 
-// candidate is the state of one campaign. Only a candidate or pre-candidate has it.
+// candidate is the state of one campaign. Only a candidate or pre-candidate has one.
 type candidate struct {
 	votes []ballot
 }
 
-// resetElectionTimer begins a new wait for a leader. Its length, r.electionTimeout, is drawn
-// uniformly with one call of r.cfg.Rand: at least Config.ElectionTicks, and less than twice that
-// (§5.2).
+// resetElectionTimer starts a new wait for a leader. Its length, r.electionTimeout, is drawn
+// uniformly with one call to r.cfg.Rand, and is at least Config.ElectionTicks and less than twice
+// that (§5.2).
 func (r *raft) resetElectionTimer() {
 	r.electionElapsed = 0
-	// Each wait has its own length, so nodes that have split a vote are unlikely to do so again.
+	// Each wait gets a new length, so nodes that have split a vote are unlikely to do so again.
 	r.electionTimeout = r.cfg.ElectionTicks + r.cfg.Rand.IntN(r.cfg.ElectionTicks)
 }
 
-// promotable reports whether this node may campaign. All these conditions must hold:
-//   - The node is a voter, or it is a removed voter whose last entries other nodes may lack.
+// promotable reports whether this node may campaign. All of the following must hold:
+//   - The node is a voter, or a removed voter whose last entries may be missing on other nodes.
 //   - The node has no committed configuration change to apply. Otherwise its configuration would be
-//     outdated.
+//     stale.
 //   - The node has no snapshot to install.
 func (r *raft) promotable() bool {
 	confPending := r.log.lastConfIndex > r.log.applied && r.log.applied < r.log.committed
@@ -42,24 +42,24 @@ func (r *raft) promotable() bool {
 	return eligible && !confPending && r.log.snapshot == nil
 }
 
-// neededAfterRemoval reports whether this node must campaign although it is no longer a voter
+// neededAfterRemoval reports whether this node must campaign even though it is no longer a voter
 // (dissertation §4.2.2).
 //
 // The node has applied the change that removed it. Other nodes may not know that the change is
-// committed, so they still need this node's vote. This node refuses its vote if their logs are
-// shorter than its own. If it didn't campaign either, no leader might ever be elected.
+// committed, so they still need its vote, which it refuses if their logs are shorter than its own.
+// If it didn't campaign either, the group might never elect a leader.
 //
 // As a candidate, this node doesn't count its own vote. As a leader, it replicates its log and
 // transfers leadership. If a quorum rejects its campaign, the node isn't needed (loseElection).
 func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.log.committed }
 
-// campaign begins a new election, in which the responses to earlier ones don't count. The node must
-// be allowed to campaign. force means that the leader has asked this node to take over.
+// campaign starts a new election, in which responses from earlier elections don't count. The node
+// must be allowed to campaign. force means that the leader has asked this node to take over.
 //
-// The election begins with a pre-vote (dissertation §9.6), unless force or Config.DisablePreVote is
-// set. Afterwards the node has no known leader, has a new election timeout, and has sent a request
-// to every other voter; [MessageType] lists the request's fields. A node that needs no other vote
-// is already the leader.
+// The election starts with a pre-vote (dissertation §9.6), unless force or Config.DisablePreVote is
+// set. On return, the node has no known leader, has a new election timeout, and has sent a request
+// to every other voter; [MessageType] lists the request's fields. If the node needs no other votes,
+// it is already the leader.
 //
 // See [raft.enterTerm], [raft.sendDeferred], [membership.members] and [membership.isVoter].
 func (r *raft) campaign(force bool) {
@@ -72,7 +72,8 @@ func (r *raft) campaign(force bool) {
 	r.requestVotes(MsgPreVote, r.term+1, false)
 }
 
-// becomePreCandidate makes this node a pre-candidate without votes. Its term and its vote stay.
+// becomePreCandidate makes this node a pre-candidate with no votes. Its term and vote are
+// unchanged.
 func (r *raft) becomePreCandidate() {
 	r.resetElectionTimer()
 	r.role = StatePreCandidate
@@ -80,8 +81,8 @@ func (r *raft) becomePreCandidate() {
 	r.candidate = &candidate{}
 }
 
-// becomeCandidate makes this node a candidate of the next term, which votes for itself and has
-// counted no votes yet.
+// becomeCandidate makes this node a candidate in the next term. It votes for itself but hasn't
+// counted any votes yet.
 func (r *raft) becomeCandidate() {
 	r.enterTerm(r.term + 1)
 	r.role = StateCandidate
@@ -90,8 +91,8 @@ func (r *raft) becomeCandidate() {
 	r.candidate = &candidate{}
 }
 
-// requestVotes asks every other voter for a vote in the given term, and counts this node's own
-// vote. t is MsgVote or MsgPreVote.
+// requestVotes asks every other voter for a vote in the given term and counts this node's own vote.
+// t is MsgVote or MsgPreVote.
 func (r *raft) requestVotes(t MessageType, term uint64, force bool) {
 	for _, id := range r.members.members() {
 		if id == r.id || !r.members.isVoter(id) {
@@ -111,23 +112,23 @@ func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < 
 // Otherwise a node that was partitioned or removed could depose a working leader (dissertation
 // §4.2.3).
 //
-// A leader that has lost its quorum must step down by itself, through the quorum check. Without
-// that check, it would stay in office although it can't commit anything, and it and its remaining
-// followers would ignore all candidates. So DisableCheckQuorum turns stickiness off too.
+// A leader that has lost its quorum must step down on its own, through the quorum check. Without
+// that check, it would remain leader even though it can't commit anything, and it and its remaining
+// followers would ignore all candidates. So DisableCheckQuorum also disables stickiness.
 func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.heardFromLeader() }
 
-// handleVote grants or rejects a MsgVote of r.term, or a MsgPreVote of r.term or later. The request
-// can be a duplicate. The response is sent after the disk write. A node responds in the same way
-// if it or the sender is not a voter, because its configuration can be out of date.
+// handleVote grants or rejects a MsgVote for r.term, or a MsgPreVote for r.term or later. The
+// request may be a duplicate. The response is sent after the disk write. A node responds the same
+// way even if it or the sender is not a voter, because its configuration may be out of date.
 //
-// A vote is granted unless that could give the term two leaders (§5.2), or a leader that lacks a
-// committed entry (§5.4.1). A node that has not voted yet may also reject the request if it knows
-// the term's leader. Only a granted vote restarts the election timer.
+// A vote is granted unless that could result in two leaders in the term (§5.2) or in a leader that
+// is missing a committed entry (§5.4.1). A node that has not voted yet may also reject the request
+// if it knows the term's leader. Only granting a vote restarts the election timer.
 //
-// A pre-vote changes no state. It is granted if this node has not reached m.Term yet, the sender's
-// log is good enough for a vote, and this node knows of no leader that is alive, even with
-// Config.DisableCheckQuorum. A grant carries m.Term. A rejection carries this node's term, or the
-// term that the sender is in now if that is later.
+// A pre-vote doesn't change any state. It is granted if this node has not reached m.Term yet, the
+// sender's log is good enough for a vote, and this node doesn't know of a live leader, even with
+// Config.DisableCheckQuorum. A grant carries m.Term. A rejection carries this node's term or the
+// sender's current term, whichever is later.
 //
 // See [raft.heardFromLeader] and [raft.sendDeferred].
 func (r *raft) handleVote(m *Message) {
@@ -151,37 +152,37 @@ func (r *raft) handleVote(m *Message) {
 	r.sendDeferred(Message{Type: MsgVoteResp, To: m.From, Reject: !grant})
 }
 
-// upToDate reports whether a log that ends with the given entry is at least as up to date as this
-// one: the higher last term wins, and with equal terms the longer log (§5.4.1).
+// upToDate reports whether a log ending with the given entry is at least as up to date as this one:
+// the higher last term wins, and if the terms are equal, the longer log wins (§5.4.1).
 func (l *raftLog) upToDate(lastIndex, lastTerm uint64) bool {
 	return lastTerm > l.lastTerm || lastTerm == l.lastTerm && lastIndex >= l.last()
 }
 
-// hasPriority reports whether this pre-candidate has priority over m's sender: both ask for the
-// same term with equal logs, and this node has the larger id. Without a priority, both would win
+// hasPriority reports whether this pre-candidate has priority over m's sender: both are asking for
+// the same term with equal logs, and this node has the higher id. Without this rule, both would win
 // the pre-vote and then split the vote.
 //
-// The priority ends HeartbeatTicks after the campaign began, which is time enough for a round trip.
-// If it lasted, a node that can't win would keep others from winning: in a network where some links
-// are cut, the only electable node may have the smallest id.
+// The priority expires HeartbeatTicks after the campaign starts, which is long enough for a round
+// trip. Otherwise a node that can't win would keep others from winning: when some network links are
+// down, the only electable node may have the lowest id.
 func (r *raft) hasPriority(m *Message) bool {
 	justBegun := r.role == StatePreCandidate && r.electionElapsed <= r.cfg.HeartbeatTicks
 	equalLogs := m.Index == r.log.last() && m.LogTerm == r.log.lastTerm
 	return justBegun && m.Term == r.term+1 && equalLogs && r.id > m.From
 }
 
-// handleVoteResp counts the response to a vote or pre-vote request, which can decide the election
+// handleVoteResp counts a response to a vote or pre-vote request, which may decide the election
 // ([raft.countVotes]). m.Term is at least r.term.
 //
-// Responses can arrive late or twice, and in any role. Only a response to the current campaign
-// counts, and each voter counts once.
+// Responses may arrive late or twice, and while the node is in any role. Only responses to the
+// current campaign count, and each voter counts once.
 func (r *raft) handleVoteResp(m *Message) {
 	var ofThisCampaign bool
 	switch r.role {
 	case StateCandidate:
 		ofThisCampaign = m.Type == MsgVoteResp && m.Term == r.term
 	case StatePreCandidate:
-		// A granted pre-vote has the term that this node would like to begin.
+		// A granted pre-vote carries the term this node wants to start.
 		ofThisCampaign = m.Type == MsgPreVoteResp && (m.Reject || m.Term == r.term+1)
 	}
 	if !ofThisCampaign {
@@ -192,7 +193,7 @@ func (r *raft) handleVoteResp(m *Message) {
 	r.countVotes()
 }
 
-// recordVote stores a voter's response, unless that voter has responded before.
+// recordVote stores a voter's response, unless that voter has already responded.
 func (r *raft) recordVote(id uint64, granted bool) {
 	if findBallot(r.candidate.votes, id) < 0 {
 		r.candidate.votes = append(r.candidate.votes, ballot{id: id, granted: granted})
@@ -202,9 +203,9 @@ func (r *raft) recordVote(id uint64, granted bool) {
 // countVotes acts as soon as the responses so far decide the campaign under the current
 // configuration. The node must be a candidate or a pre-candidate.
 //
-// A won pre-vote begins the real election, without Force. A won election makes the node the leader
-// of r.term, with restarted timers and the invariants of [raft]. Its term begins with an empty
-// entry (§8). A node that can no longer win gives up.
+// Winning a pre-vote starts the real election, without Force. Winning the election makes the node
+// the leader of r.term, with its timers restarted and the invariants of [raft] holding. Its term
+// begins with an empty entry (§8). A node that can no longer win gives up.
 //
 // See [membership.hasQuorum], [raft.enterTerm], [raft.initLeader], [raft.appendEntry] and
 // [raft.loseElection].
@@ -222,25 +223,25 @@ func (r *raft) countVotes() {
 	}
 }
 
-// loseElection makes a candidate a follower that waits for its next timeout. If the node is a
-// removed voter, the defeat shows that the other nodes don't need it, so it stops campaigning
+// loseElection turns a candidate into a follower that waits for its next timeout. If the node is a
+// removed voter, losing shows that the other nodes don't need it, so it stops campaigning
 // (neededAfterRemoval).
 func (r *raft) loseElection() {
 	r.removed = false
 	r.becomeFollower(r.term, None)
 }
 
-// enterLaterTerm handles the term of m, which is above r.term, and reports whether m is to be
+// enterLaterTerm handles m's term, which is higher than r.term, and reports whether m should be
 // processed.
 //
-// If m proves that its term has begun, the node becomes a follower in that term (§5.1), and knows
-// the leader if m shows which node leads. The exception is a MsgVote that the node must ignore
-// because of leader stickiness (§6). Such a message changes nothing. Every other message is
-// processed, even if r.members is empty, or lacks the sender or this node.
+// If m proves that its term has begun, the node becomes a follower in that term (§5.1) and records
+// the leader if m identifies it. The exception is a MsgVote that the node must ignore because of
+// leader stickiness (§6). Such a message changes nothing. Every other message is processed, even if
+// r.members is empty or doesn't include the sender or this node.
 //
 // See [raft.becomeFollower], [raft.sticksToLeader], [MessageType.fromLeader] and Message.Force.
 func (r *raft) enterLaterTerm(m *Message) bool {
-	// A pre-vote request and its grant name a term that no node needs to have entered.
+	// A pre-vote request and its grant carry a term that possibly no node has entered yet.
 	switch m.Type {
 	case MsgPreVote:
 		return true
@@ -270,8 +271,8 @@ const (
 	voteLost // a quorum can no longer be reached
 )
 
-// tally returns the result of an election. It is lost once the voters that have not rejected are no
-// quorum.
+// tally returns the result of an election. The election is lost once the voters that haven't
+// rejected no longer form a quorum.
 func (c *membership) tally(votes []ballot) voteResult {
 	granted := func(id uint64) bool {
 		i := findBallot(votes, id)
@@ -290,7 +291,7 @@ func (c *membership) tally(votes []ballot) voteResult {
 	return votePending
 }
 
-// ballot is the response of one voter.
+// ballot is one voter's response.
 type ballot struct {
 	id      uint64
 	granted bool
@@ -301,7 +302,7 @@ func findBallot(votes []ballot, id uint64) int {
 	return slices.IndexFunc(votes, func(b ballot) bool { return b.id == id })
 }
 
-// becomeLeader makes a candidate the leader of its term, and appends the term's first entry.
+// becomeLeader makes a candidate the leader of its term and appends the term's first entry.
 func (r *raft) becomeLeader() {
 	r.enterTerm(r.term)
 	r.candidate = nil
@@ -311,8 +312,8 @@ func (r *raft) becomeLeader() {
 	r.appendEntry(EntryNormal, nil)
 }
 
-// initLeader creates r.leader for a term whose first entry will be the next one of the log. The
-// progress of each member is new, because what this node knew in an earlier term may be wrong now.
+// initLeader creates r.leader for a term whose first entry will be the next one in the log. Each
+// member's progress is reset, because what this node knew in an earlier term may no longer be true.
 // The node also takes over its own reads that were waiting for a leader.
 func (r *raft) initLeader() {
 	r.leader = &leader{
@@ -323,9 +324,9 @@ func (r *raft) initLeader() {
 	r.takeForwardedReads()
 }
 
-// newProgress returns the initial progress of a member. It assumes that the member has the whole
-// log, and the first append tests that assumption. The leader's own progress begins with match at
-// its last durable entry.
+// newProgress returns a member's initial progress. It assumes that the member has the whole log,
+// and the first append tests that assumption. The leader's own progress starts with match at its
+// last durable entry.
 func (r *raft) newProgress(id uint64) progress {
 	p := progress{id: id, next: r.log.last() + 1, active: true, sendIfEmpty: true}
 	p.inflights.maxCount = r.cfg.MaxInflightMessages
@@ -337,8 +338,8 @@ func (r *raft) newProgress(id uint64) progress {
 	return p
 }
 
-// checkQuorum reports whether a quorum has responded since the last call. It also clears the field
-// active of each progress, for the next call.
+// checkQuorum reports whether a quorum has responded since the last call. It also clears the active
+// field of each progress for the next call.
 func (r *raft) checkQuorum() bool {
 	list := r.leader.progress
 	ok := r.members.hasQuorum(func(id uint64) bool {
@@ -351,8 +352,8 @@ func (r *raft) checkQuorum() bool {
 	return ok
 }
 
-// campaignNow implements RawNode.Campaign. With ReadLease it fails if this node has recently heard
-// from a leader, because that leader may still rely on its lease.
+// campaignNow implements RawNode.Campaign. With ReadLease, it fails if this node has recently heard
+// from a leader, because that leader may still be relying on its lease.
 func (r *raft) campaignNow() error {
 	if r.role == StateLeader {
 		return nil

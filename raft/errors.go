@@ -2,42 +2,43 @@ package raft
 
 import "errors"
 
-// The errors of this package. They are wrapped with the operation that failed: compare with
+// Errors returned by this package. They are wrapped with the operation that failed, so use
 // errors.Is.
 var (
-	// ErrProposalDropped means that the proposal was not appended, because no leader is known, a
+	// ErrProposalDropped means that the proposal was not appended because no leader is known, a
 	// leadership transfer is in progress, or too many entries are uncommitted. Retry after a short
-	// wait, possibly at another node.
+	// wait, possibly on another node.
 	ErrProposalDropped = errors.New("raft: proposal dropped")
 
 	// ErrNoLeader means that the request needs a leader and none is known. Retry after the next
 	// election.
 	ErrNoLeader = errors.New("raft: no leader")
 
-	// ErrConfChangePending means that only one configuration change may be pending (§6). Retry once
-	// it has been applied.
+	// ErrConfChangePending means that only one configuration change may be pending at a time (§6).
+	// Retry once it has been applied.
 	ErrConfChangePending = errors.New("raft: a configuration change is pending")
 
 	// ErrBadConfChange means that the current configuration doesn't permit the change: it would
-	// leave no voter, has an unknown type, names no node, or doesn't fit the joint state. A retry
-	// doesn't help.
+	// leave no voters, has an unknown type, doesn't name a node, or conflicts with the joint state.
+	// Retrying won't help.
 	ErrBadConfChange = errors.New("raft: invalid configuration change")
 
-	// ErrNotPromotable means that this node may not campaign, because it is not a voter, has
-	// committed configuration changes to apply, or must respect the lease of a leader.
+	// ErrNotPromotable means that this node may not campaign because it is not a voter, has
+	// committed configuration changes to apply, or must respect a leader's lease.
 	ErrNotPromotable = errors.New("raft: this node may not campaign")
 
 	// ErrBadTransfer means that the target of the leadership transfer is not a voter.
 	ErrBadTransfer = errors.New("raft: transfer target is not a voter")
 
-	// ErrBadMessage means that no correct node sends this message. It had no effect.
+	// ErrBadMessage means that no correct node would send this message. It had no effect.
 	ErrBadMessage = errors.New("raft: invalid message")
 
 	// ErrNotForUs means that the message is addressed to another node. It had no effect.
 	ErrNotForUs = errors.New("raft: message is addressed to another node")
 
-	// ErrUnknownPeer rejects a response, or a request to the leader, from a node outside the
-	// configuration. It had no effect. This package doesn't notify a removed node; the caller may.
+	// ErrUnknownPeer means that a response, or a request to the leader, came from a node outside
+	// the configuration. It had no effect. This package doesn't notify a removed node, but the
+	// caller may.
 	ErrUnknownPeer = errors.New("raft: sender is not in the configuration")
 
 	// ErrCompacted means that Storage no longer has the entry, because it is before FirstIndex. A
@@ -51,12 +52,12 @@ var (
 	// leader asks again after a heartbeat.
 	ErrSnapshotTemporarilyUnavailable = errors.New("raft: snapshot is temporarily unavailable")
 
-	// ErrBadConfig means that NewRawNode got an invalid Config or an inconsistent durable state.
+	// ErrBadConfig means that NewRawNode was given an invalid Config or inconsistent durable state.
 	ErrBadConfig = errors.New("raft: invalid Config or durable state")
 )
 
-// The values of panics. It is a programming error to break the order of Ready and Advance;
-// continuing would lose or repeat effects.
+// Panic values. Calling Ready and Advance out of order is a programming error; continuing would
+// lose or repeat effects.
 var (
 	// ErrReadyTwice means that Ready was called again before Advance.
 	ErrReadyTwice = errors.New("raft: Ready called again before Advance")

@@ -1,7 +1,7 @@
 package raft
 
-// Pipelining (dissertation §10.2.2). The leader sends appends without waiting for the responses to
-// earlier ones. A window limits them, so that a slow follower doesn't fill the leader's memory.
+// Pipelining (dissertation §10.2.2). The leader sends appends without waiting for responses to
+// earlier ones. A window limits them so that a slow follower doesn't fill the leader's memory.
 
 // inflights holds the appends in flight to one follower, oldest first, in a ring buffer that grows
 // up to its limit.
@@ -15,7 +15,7 @@ type inflights struct {
 }
 
 // inflight is one append. It is acknowledged once the follower has its last entry, whose index is
-// in the field last.
+// stored in last.
 type inflight struct {
 	last  uint64
 	bytes uint64
@@ -27,7 +27,7 @@ func (w *inflights) reset() {
 	w.bytes = 0
 }
 
-// full reports whether the next append must wait, because the window has reached one of its limits.
+// full reports whether the next append must wait because the window has reached one of its limits.
 // An empty window is never full.
 func (w *inflights) full() bool {
 	return w.count >= w.maxCount || w.count > 0 && w.bytes >= w.maxBytes
@@ -36,8 +36,8 @@ func (w *inflights) full() bool {
 // add records an append of size bytes that ends at lastIndex, after all appends in flight. The
 // window must not be full.
 //
-// Most groups are idle, so the window's memory is in proportion to the highest count so far, and
-// not to the limit.
+// Most groups are idle, so the window's memory use is proportional to the highest count so far, not
+// to the limit.
 func (w *inflights) add(lastIndex, size uint64) {
 	if w.count == len(w.ring) {
 		w.grow()
@@ -47,8 +47,8 @@ func (w *inflights) add(lastIndex, size uint64) {
 	w.bytes += size
 }
 
-// grow doubles the ring, to at least 4 elements and at most w.maxCount. In any case it makes room
-// for one more append. The oldest append moves to position 0.
+// grow doubles the ring, to at least 4 elements and at most w.maxCount, but always makes room for
+// one more append. The oldest append moves to position 0.
 func (w *inflights) grow() {
 	doubled := max(2*len(w.ring), 4)
 	limit := max(w.maxCount, w.count+1)
@@ -59,16 +59,16 @@ func (w *inflights) grow() {
 	w.ring, w.start = ring, 0
 }
 
-// freeTo removes the appends that an acknowledgement of index covers completely. The
-// acknowledgement can be old.
+// freeTo removes the appends fully covered by an acknowledgement of index. The acknowledgement may
+// be stale.
 func (w *inflights) freeTo(index uint64) {
 	for w.count > 0 && w.ring[w.start].last <= index {
 		w.freeFirst()
 	}
 }
 
-// freeFirst removes the oldest append, if there is one. The leader needs that if a whole window was
-// lost, because no acknowledgement would make room.
+// freeFirst removes the oldest append, if any. The leader needs this when a whole window is lost,
+// because no acknowledgement would arrive to make room.
 func (w *inflights) freeFirst() {
 	if w.count == 0 {
 		return

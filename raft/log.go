@@ -2,25 +2,26 @@ package raft
 
 import "fmt"
 
-// raftLog is this node's log: a durable part, which it reads through Storage, and a tail that is
-// not durable yet (unstable). Its indexes always have this order:
+// raftLog is this node's log: a durable part, read through Storage, and a tail that is not yet
+// durable (unstable). Its indexes always satisfy:
 //
 //	applied <= applying <= committed <= last
 //
-// The paper calls committed and applied commitIndex and lastApplied.
+// In the paper, committed is commitIndex and applied is lastApplied.
 //
 // Invariants:
 //
-//	L1. committed never falls, and no entry up to it is ever replaced (State Machine Safety, §5.4.3).
-//	L2. applied never falls.
+//	L1. committed never decreases, and no entry up to it is ever replaced (State Machine Safety,
+//	    §5.4.3).
+//	L2. applied never decreases.
 //	L3. lastTerm is the term of the entry at last(), so that elections don't read Storage.
 type raftLog struct {
 	storage Storage
 	unstable
 
-	committed   uint64 // the entries up to here are known to be committed
-	applying    uint64 // a Ready has returned the entries up to here, or a snapshot covers them
-	applied     uint64 // the application has applied the entries up to here
+	committed   uint64 // entries up to here are known to be committed
+	applying    uint64 // entries up to here have been returned in a Ready or are covered by a snapshot
+	applied     uint64 // the application has applied entries up to here
 	applyPaused bool   // see RawNode.PauseApply
 	lastTerm    uint64
 
@@ -30,7 +31,7 @@ type raftLog struct {
 	lastConfIndex uint64
 }
 
-// push appends one entry, whose index must follow the last.
+// push appends one entry, whose index must follow the last entry's.
 func (l *raftLog) push(e Entry) {
 	l.unstable.push(e)
 	l.lastTerm = e.Term
@@ -40,7 +41,7 @@ func (l *raftLog) push(e Entry) {
 }
 
 // term returns the term of the entry at index; index 0 has term 0. It returns ErrCompacted or
-// ErrUnavailable outside the log, or an error of Storage.
+// ErrUnavailable if index is outside the log, or a Storage error.
 func (l *raftLog) term(index uint64) (uint64, error) {
 	switch {
 	case index == l.last():
@@ -60,9 +61,9 @@ func (l *raftLog) term(index uint64) (uint64, error) {
 	return l.storage.Term(index)
 }
 
-// slice returns entries from lo up to but not including hi: at least one, and as many as fit into
-// maxBytes. It may return fewer, so that the result lies either in Storage or in unstable and
-// needn't be copied.
+// slice returns entries from lo up to but not including hi: at least one, and as many as fit in
+// maxBytes. It may return fewer so that the result lies entirely in Storage or in unstable and
+// doesn't need copying.
 func (l *raftLog) slice(lo, hi, maxBytes uint64) ([]Entry, error) {
 	if lo >= hi {
 		return nil, nil

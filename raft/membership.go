@@ -6,21 +6,22 @@ import (
 )
 
 // Membership changes. A configuration is an immutable value. A change takes effect on a node when
-// the node applies its log entry, and so at the same index on every node.
+// that node applies its log entry, so it takes effect at the same index everywhere.
 //
-// A simple change adds or removes one voter. Every majority of the old configuration then shares a
-// node with every majority of the new one, so a term can't have two leaders (dissertation §4.1).
-// Larger changes use joint consensus: a joint configuration needs both majorities (§6).
+// A simple change adds or removes one voter. Every majority of the old configuration then overlaps
+// every majority of the new one, so a term can't have two leaders (dissertation §4.1). Larger
+// changes use joint consensus: a joint configuration requires both majorities (§6).
 
-// membership is a configuration. ConfState in types.go explains the fields; outgoing is its
+// membership is a configuration. See ConfState in types.go for the fields; outgoing corresponds to
 // VotersOutgoing.
 //
 // Invariants:
 //
-//	M1. voters is not empty, unless this node doesn't know any configuration yet.
-//	M2. All lists are sorted and distinct. learners is disjoint from voters and outgoing; learnersNext is a subset of
-//	    outgoing and disjoint from voters.
-//	M3. outgoing is empty if and only if the configuration isn't joint; then learnersNext is empty and autoLeave false.
+//	M1. voters is not empty, unless this node doesn't have a configuration yet.
+//	M2. All lists are sorted and have no duplicates. learners is disjoint from voters and outgoing;
+//	    learnersNext is a subset of outgoing and disjoint from voters.
+//	M3. outgoing is empty if and only if the configuration isn't joint, in which case learnersNext
+//	    is empty and autoLeave is false.
 //	M4. Lists are immutable.
 type membership struct {
 	voters       []uint64
@@ -30,7 +31,8 @@ type membership struct {
 	autoLeave    bool
 }
 
-// newMembership returns the configuration that c describes, or an error if it violates M1 to M3.
+// newMembership returns the configuration described by c, or an error if it violates any of M1 to
+// M3.
 func newMembership(c ConfState) (membership, error) {
 	c = c.clone()
 	m := membership{
@@ -43,7 +45,7 @@ func newMembership(c ConfState) (membership, error) {
 	return m, m.check()
 }
 
-// check returns an error that wraps ErrBadConfChange if the configuration has no voter, or violates
+// check returns an error wrapping ErrBadConfChange if the configuration has no voters or violates
 // M2 or M3.
 func (c *membership) check() error {
 	for _, ids := range [][]uint64{c.voters, c.outgoing, c.learners, c.learnersNext} {
@@ -89,16 +91,16 @@ func (c *membership) confState() ConfState {
 	return shared.clone()
 }
 
-// contains reports whether a sorted list has an id.
+// contains reports whether id is in a sorted list.
 func contains(ids []uint64, id uint64) bool {
 	_, found := slices.BinarySearch(ids, id)
 	return found
 }
 
-// joint reports whether decisions need two majorities.
+// joint reports whether decisions require two majorities.
 func (c *membership) joint() bool { return len(c.outgoing) > 0 }
 
-// isVoter reports whether a node is a voter, in either half of a joint configuration.
+// isVoter reports whether a node is a voter (in either half, if the configuration is joint).
 func (c *membership) isVoter(id uint64) bool {
 	return contains(c.voters, id) || contains(c.outgoing, id)
 }
@@ -113,22 +115,23 @@ func (c *membership) members() []uint64 {
 	return slices.Compact(all)
 }
 
-// apply returns the configuration that results from cc, with the invariants of [membership]. c
-// doesn't change. The elements of cc.Changes take effect in order, and only their net effect
-// counts. It is not an error to give a node the role that it has, or to remove a node that is not
-// a member. [ConfChange] and [ConfChangeTransition] say when a joint configuration begins and ends.
+// apply returns the configuration that results from cc, preserving the invariants of [membership].
+// It doesn't modify c. The elements of cc.Changes take effect in order, and only their net effect
+// matters. It is not an error to give a node the role it already has, or to remove a node that is
+// not a member. [ConfChange] and [ConfChangeTransition] describe when a joint configuration begins
+// and ends.
 //
-// The error is ErrBadConfChange in these cases:
+// It returns ErrBadConfChange in these cases:
 //   - c has no voters, or the result would be invalid.
 //   - c is joint and cc doesn't leave it, or cc leaves a configuration that is not joint.
-//   - An element of cc.Changes has the NodeID None, or an unknown Type.
+//   - An element of cc.Changes has a NodeID of None or an unknown Type.
 //
 // See [insertSorted], [remove] and [membership.check].
 func (c *membership) apply(cc ConfChange) (membership, error) {
 	switch {
 	case len(c.voters) == 0:
-		// M1: this node has joined and doesn't know the configuration yet. Guessing it could create
-		// a second cluster.
+		// M1: this node has joined but doesn't know the configuration yet. Guessing could create a
+		// second cluster.
 		return *c, fmt.Errorf("%w: the current configuration is unknown", ErrBadConfChange)
 	case cc.leavesJoint():
 		return c.leaveJoint()
@@ -141,7 +144,8 @@ func (c *membership) apply(cc ConfChange) (membership, error) {
 			return *c, err
 		}
 	}
-	// If two voters differ, an old and a new quorum can be disjoint. A replacement counts as two.
+	// If two voters change, an old and a new quorum may be disjoint. Replacing a voter counts as
+	// two changes.
 	changedVoters := symmetricDifference(c.voters, next.voters)
 	if cc.Transition != ConfChangeAuto || changedVoters > 1 {
 		autoLeave := cc.Transition != ConfChangeJointExplicit
@@ -150,7 +154,7 @@ func (c *membership) apply(cc ConfChange) (membership, error) {
 	return next, next.check()
 }
 
-// applyOne gives one node its new role in the configuration under construction, or returns
+// applyOne gives one node its new role in the configuration being built, or returns
 // ErrBadConfChange.
 func (c *membership) applyOne(change ConfChangeSingle) error {
 	id := change.NodeID
@@ -172,8 +176,8 @@ func (c *membership) applyOne(change ConfChangeSingle) error {
 	return nil
 }
 
-// enterJoint returns the joint configuration between c and the argument next, and an error if it is
-// not valid.
+// enterJoint returns the joint configuration between c and next, along with an error if it is
+// invalid.
 func (c *membership) enterJoint(next membership, autoLeave bool) (membership, error) {
 	next.outgoing = c.voters
 	next.autoLeave = autoLeave
@@ -188,8 +192,8 @@ func (c *membership) enterJoint(next membership, autoLeave bool) (membership, er
 	return next, next.check()
 }
 
-// leaveJoint returns the configuration that follows a joint one, or ErrBadConfChange if this one is
-// not joint.
+// leaveJoint returns the configuration that follows a joint one, or ErrBadConfChange if c is not
+// joint.
 func (c *membership) leaveJoint() (membership, error) {
 	if !c.joint() {
 		return *c, fmt.Errorf("%w: the configuration is not joint", ErrBadConfChange)
@@ -217,20 +221,20 @@ func symmetricDifference(a, b []uint64) int {
 	return n
 }
 
-// assumedConfIndex returns the pendingConfIndex of a new leader, before it appends the first entry
-// of its term. It doesn't read Storage. The leader must wait for every change that an earlier
-// leader may have left, but not for an entry of its own term.
+// assumedConfIndex returns the pendingConfIndex for a new leader that has not yet appended the
+// first entry of its term. It doesn't read Storage. The leader must wait for any change an earlier
+// leader may have left behind, but not for an entry from its own term.
 func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 
-// checkProposedConf returns nil if the leader may append the encoded configuration change. It
-// changes no state.
+// checkProposedConf returns nil if the leader may append the encoded configuration change. It has
+// no side effects.
 //
-// The error is ErrConfChangePending while an earlier change may not have taken effect. Otherwise it
-// is ErrBadConfChange if data doesn't decode, or if the change is impossible.
+// It returns ErrConfChangePending while an earlier change may not have taken effect. Otherwise it
+// returns ErrBadConfChange if data can't be decoded or the change is impossible.
 //
 // See [DecodeConfChange] and r.leader.pendingConfIndex.
 func (r *raft) checkProposedConf(data []byte) error {
-	// Committed is not enough: the change is checked against the applied configuration.
+	// Being committed is not enough: the change is checked against the applied configuration.
 	if r.leader.pendingConfIndex > r.log.applied {
 		return fmt.Errorf("at index %d: %w", r.leader.pendingConfIndex, ErrConfChangePending)
 	}
@@ -242,8 +246,8 @@ func (r *raft) checkProposedConf(data []byte) error {
 	return err
 }
 
-// applyConfChange puts a committed change into effect (switchToConfig). If the change isn't
-// possible, it returns the reason and changes nothing.
+// applyConfChange puts a committed change into effect (switchToConfig). If the change is
+// impossible, it returns the reason and has no effect.
 func (r *raft) applyConfChange(cc ConfChange) error {
 	next, err := r.members.apply(cc)
 	if err != nil {
@@ -253,14 +257,13 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 	return nil
 }
 
-// switchToConfig puts newConfig into effect, in any role. The responses that have already arrived
-// can be enough for the new quorum. The node acts on them now, because there may be no
-// further message. It gives up everything that relies on the old quorum, or on a node that has lost
-// its vote. The quorum counts as new even if the voters are the same.
+// switchToConfig puts newConfig into effect, whatever the node's role. Responses that have already
+// arrived may be enough for the new quorum. The node acts on them now, because there may be no
+// further messages. It abandons everything that relies on the old quorum or on a node that is no
+// longer a voter. The quorum counts as new even if the voters are the same.
 //
-// A leader has a progress for exactly the members, and looks for a successor if the leader itself
-// is no longer a voter. A candidate that may no longer campaign becomes a follower without a
-// leader.
+// A leader tracks progress for exactly the members, and looks for a successor if it is no longer a
+// voter itself. A candidate that may no longer campaign becomes a follower with no leader.
 //
 // See [raft.noteRemoval], [raft.progressOf], [raft.promotable], [raft.confirmReads],
 // [raft.abortTransfer], [raft.maybeTransferAfterRemoval] and [readRounds.dropLease].
@@ -276,13 +279,13 @@ func (r *raft) switchToConfig(newConfig membership) {
 			r.becomeFollower(r.term, None)
 			return
 		}
-		// The votes that the candidate has can be a quorum of fewer voters.
+		// With fewer voters, the votes already received may form a quorum.
 		r.countVotes()
 	}
 }
 
-// noteRemoval updates r.removed before the node switches to the configuration next. The field
-// becomes true when this node ceases to be a voter, and false when the node is a voter in next.
+// noteRemoval updates r.removed before the node switches its configuration to next. The field
+// becomes true when this node stops being a voter, and false when it is a voter in next.
 func (r *raft) noteRemoval(next *membership) {
 	if next.isVoter(r.id) {
 		r.removed = false
@@ -291,8 +294,8 @@ func (r *raft) noteRemoval(next *membership) {
 	}
 }
 
-// progressOf returns the leader's progress list for these members, in their order. A member that is
-// in r.leader.progress already keeps its progress unchanged. Other members begin with
+// progressOf returns the leader's progress list for the given members, in the same order. A member
+// already in r.leader.progress keeps its progress unchanged. Other members start with
 // [raft.newProgress].
 func (r *raft) progressOf(members []uint64) []progress {
 	list := make([]progress, 0, len(members))
@@ -306,7 +309,7 @@ func (r *raft) progressOf(members []uint64) []progress {
 	return list
 }
 
-// leaderAfterSwitch brings a leader's transfer, lease, commit index and reads in line with a new
+// leaderAfterSwitch updates a leader's transfer, lease, commit index and reads to reflect a new
 // configuration.
 func (r *raft) leaderAfterSwitch() {
 	if !r.members.isVoter(r.leader.transferee) {
@@ -319,9 +322,9 @@ func (r *raft) leaderAfterSwitch() {
 }
 
 // maybeLeaveJoint runs on every node whenever entries have been applied. A leader appends the
-// change that ends an automatic joint configuration, as soon as a change is allowed, and only once.
-// That change is the zero ConfChange. Neither the limits for proposals nor a leadership transfer
-// delay it, because a busy cluster must not stay joint.
+// change that ends an automatic joint configuration as soon as a change is allowed, and does so
+// only once. That change is the zero ConfChange. Neither proposal limits nor a leadership transfer
+// can delay it, because a busy cluster must not stay joint.
 //
 // See [ConfChange] and [raft.appendEntry].
 func (r *raft) maybeLeaveJoint() {

@@ -2,27 +2,28 @@ package raft
 
 import "fmt"
 
-// MemoryStorage is a Storage in memory for tests, examples and benchmarks. It is not safe for
+// MemoryStorage is an in-memory Storage for tests, examples and benchmarks. It is not safe for
 // concurrent use.
 type MemoryStorage struct {
 	hard HardState
 	snap Snapshot
 
-	// ents[0] is a dummy with the index and term of the last compacted entry. So ents[i] has
-	// the index ents[0].Index+i, and Term works for the entry before the first.
+	// ents[0] is a dummy entry with the index and term of the last compacted entry, so ents[i] has
+	// index ents[0].Index+i, and Term works for the entry before the first one.
 	ents []Entry
 }
 
-// NewMemoryStorage returns an empty log without a configuration. The node gets one from a snapshot
-// or from Bootstrap.
+// NewMemoryStorage returns an empty log with no configuration. The node gets one from a snapshot or
+// from Bootstrap.
 func NewMemoryStorage() *MemoryStorage {
 	return &MemoryStorage{ents: make([]Entry, 1)}
 }
 
-// Bootstrap initializes a founding member of a cluster. Every founding member needs the same
-// configuration before its first start. No log entry contains that configuration. Bootstrap stores
-// it in a snapshot at index 1 of term 1, before the first entry. So a node that joins later needs a
-// snapshot, and learns the configuration from it. (TiKV does the same with index 5 and term 5.)
+// Bootstrap initializes a founding member of a cluster. All founding members need the same
+// configuration before they first start. That configuration is not in any log entry. Bootstrap
+// stores it in a snapshot at index 1, term 1, before the first entry, so a node that joins later
+// needs a snapshot and learns the configuration from it. (TiKV does the same with index 5 and term
+// 5.)
 func (s *MemoryStorage) Bootstrap(c ConfState) {
 	s.snap = Snapshot{Metadata: SnapshotMetadata{Index: 1, Term: 1, ConfState: c.clone()}}
 	s.ents = []Entry{{Index: 1, Term: 1}}
@@ -55,7 +56,7 @@ func (s *MemoryStorage) LastIndex() (uint64, error) { return s.last(), nil }
 
 func (s *MemoryStorage) last() uint64 { return s.ents[0].Index + uint64(len(s.ents)) - 1 }
 
-// Entries implements Storage. It doesn't copy: Append uses a new array when it truncates.
+// Entries implements Storage. It doesn't copy, because Append uses a new array when it truncates.
 func (s *MemoryStorage) Entries(lo, hi, maxBytes uint64) ([]Entry, error) {
 	base := s.ents[0].Index
 	if lo <= base {
@@ -82,8 +83,9 @@ func (s *MemoryStorage) Term(index uint64) (uint64, error) {
 // Snapshot implements Storage.
 func (s *MemoryStorage) Snapshot() (Snapshot, error) { return s.snap, nil }
 
-// Append stores the entries of a Ready. They begin at most one index after the last entry, and
-// replace existing entries from their first index on. Entries that the snapshot covers are skipped.
+// Append stores the entries from a Ready. They must start at most one index past the last entry,
+// and they replace any existing entries from that point on. Entries covered by the snapshot are
+// skipped.
 func (s *MemoryStorage) Append(entries []Entry) error {
 	base := s.ents[0].Index
 	for len(entries) > 0 && entries[0].Index <= base {
@@ -97,14 +99,14 @@ func (s *MemoryStorage) Append(entries []Entry) error {
 		return fmt.Errorf("append at %d after %d: %w", entries[0].Index, s.last(), ErrUnavailable)
 	}
 	if at < uint64(len(s.ents)) {
-		s.ents = s.ents[:at:at] // without spare capacity, append copies: readers may hold the old entries
+		s.ents = s.ents[:at:at] // no spare capacity, so append copies: readers may still hold the old entries
 	}
 	s.ents = append(s.ents, entries...)
 	return nil
 }
 
-// ApplySnapshot replaces the log and the current snapshot by the snapshot of a Ready. The hard
-// state stays. It is an error if snap is not newer than the current snapshot.
+// ApplySnapshot replaces the log and the current snapshot with the snapshot from a Ready. The hard
+// state is unchanged. It is an error if snap is not newer than the current snapshot.
 func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 	if snap.Metadata.Index <= s.snap.Metadata.Index {
 		return fmt.Errorf("snapshot at %d is not newer than the one at %d", snap.Metadata.Index, s.snap.Metadata.Index)
@@ -114,11 +116,11 @@ func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 	return nil
 }
 
-// CreateSnapshot stores data and a copy of conf as the state after the entry at index. The log
-// doesn't change. The caller must not change data afterwards.
+// CreateSnapshot stores data and a copy of conf as the state after the entry at index. The log is
+// unchanged. The caller must not modify data afterwards.
 //
-// It is an error if the log lacks the entry (ErrCompacted, ErrUnavailable), or if index is not
-// after the current snapshot.
+// It is an error if the entry isn't in the log (ErrCompacted, ErrUnavailable), or if index is not
+// past the current snapshot.
 func (s *MemoryStorage) CreateSnapshot(index uint64, conf ConfState, data []byte) error {
 	term, err := s.Term(index)
 	if err != nil {
@@ -131,8 +133,8 @@ func (s *MemoryStorage) CreateSnapshot(index uint64, conf ConfState, data []byte
 	return nil
 }
 
-// Compact deletes the entries up to and including index. It returns ErrCompacted if they are
-// deleted already, and another error if the current snapshot doesn't cover them.
+// Compact deletes the entries up to and including index. It returns ErrCompacted if they have
+// already been deleted, and a different error if the current snapshot doesn't cover them.
 func (s *MemoryStorage) Compact(index uint64) error {
 	base := s.ents[0].Index
 	if index <= base {
@@ -141,15 +143,15 @@ func (s *MemoryStorage) Compact(index uint64) error {
 	if index > s.snap.Metadata.Index {
 		return fmt.Errorf("compact to %d: the snapshot ends at %d", index, s.snap.Metadata.Index)
 	}
-	// Readers can still hold the old array.
-	kept := make([]Entry, 1, len(s.ents)) // a log usually grows to the same length again
+	// Readers may still hold the old array.
+	kept := make([]Entry, 1, len(s.ents)) // a log usually grows back to the same length
 	kept[0] = Entry{Index: index, Term: s.ents[index-base].Term}
 	s.ents = append(kept, s.ents[index-base+1:]...)
 	return nil
 }
 
-// firstBytes returns the longest prefix that fits into maxBytes, but at least one entry if there is
-// any. Its capacity is limited, so that an append to it can't overwrite the shared array.
+// firstBytes returns the longest prefix that fits in maxBytes, but at least one entry if there are
+// any. The result's capacity is limited so that appending to it can't overwrite the shared array.
 func firstBytes(entries []Entry, maxBytes uint64) []Entry {
 	var sum uint64
 	for i := range entries {

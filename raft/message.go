@@ -2,58 +2,59 @@ package raft
 
 import "fmt"
 
-// The messages between nodes. One struct serves all types: a flat value is cheap to copy, compare
-// and print.
+// Messages exchanged between nodes. All types share one struct, because a flat value is cheap to
+// copy, compare and print.
 
 // MessageType is the type of a message.
 type MessageType uint8
 
-// The message types. Each comment names the fields that its type uses.
+// The message types. Each comment lists the fields that the type uses.
 const (
-	// MsgProp forwards a proposal to the leader: the types and payloads of Entries. It has no term.
+	// MsgProp forwards a proposal (the types and payloads in Entries) to the leader. It has no
+	// term.
 	MsgProp MessageType = iota + 1
-	// MsgApp appends Entries after the entry (Index, LogTerm) (§5.3). It also has Commit and
+	// MsgApp appends Entries after the entry (Index, LogTerm) (§5.3). It also carries Commit and
 	// Context. It is the paper's AppendEntries: Index is prevLogIndex, LogTerm is prevLogTerm, and
 	// Commit is leaderCommit.
 	MsgApp
-	// MsgAppResp says that the log matches the leader's up to Index. With Reject, the entry before
-	// the append, at Index, is missing, and the logs may match up to the entry (Hint, LogTerm).
-	// Both forms have Context.
+	// MsgAppResp reports that the log matches the leader's up to Index. If Reject is set, the entry
+	// preceding the append (at Index) is missing, and the logs may match up to the entry (Hint,
+	// LogTerm). Both forms carry Context.
 	MsgAppResp
 	// MsgVote requests a vote for Term. The sender's log ends at (Index, LogTerm) (§5.2, §5.4.1).
-	// It also has Force. It is the paper's RequestVote: Index is lastLogIndex, and LogTerm is
+	// It also carries Force. It is the paper's RequestVote: Index is lastLogIndex and LogTerm is
 	// lastLogTerm.
 	//
-	// The four messages of an election also say what their sender knows to be committed: Commit is
-	// the index of that entry, and Hint is its term. These two fields are filled in when the
-	// message enters the outbox.
+	// The four election messages also report what the sender knows to be committed: Commit is the
+	// index of that entry and Hint is its term. Both fields are filled in when the message is added
+	// to the outbox.
 	MsgVote
-	// MsgVoteResp grants the vote, or with Reject refuses it.
+	// MsgVoteResp grants the vote, or refuses it if Reject is set.
 	MsgVoteResp
-	// MsgPreVote asks whether a vote for Term would be granted (dissertation §9.6). It has the
-	// fields of MsgVote.
+	// MsgPreVote asks whether a vote for Term would be granted (dissertation §9.6). It has the same
+	// fields as MsgVote.
 	MsgPreVote
-	// MsgPreVoteResp grants the pre-vote, or with Reject refuses it.
+	// MsgPreVoteResp grants the pre-vote, or refuses it if Reject is set.
 	MsgPreVoteResp
 	// MsgHeartbeat asserts leadership. Its Commit never exceeds the follower's match index. It also
-	// has Context. The paper uses an empty AppendEntries request instead.
+	// carries Context. The paper uses an empty AppendEntries request instead.
 	MsgHeartbeat
-	// MsgHeartbeatResp answers the heartbeat that had this Context. With Reject, it also requests a
-	// snapshot that covers the entry at Hint.
+	// MsgHeartbeatResp responds to the heartbeat with the same Context. If Reject is set, it also
+	// requests a snapshot that covers the entry at Hint.
 	MsgHeartbeatResp
-	// MsgSnap replaces the log and the state by Snapshot (§7). It is the paper's InstallSnapshot,
-	// but stands for the whole snapshot, not one chunk. The response is a MsgAppResp.
+	// MsgSnap replaces the log and the state with Snapshot (§7). It is the paper's InstallSnapshot,
+	// but represents the whole snapshot rather than one chunk. The response is a MsgAppResp.
 	MsgSnap
-	// MsgTimeoutNow tells its receiver to campaign immediately. It is the dissertation's TimeoutNow
+	// MsgTimeoutNow tells the receiver to campaign immediately. It is the dissertation's TimeoutNow
 	// (§3.10).
 	MsgTimeoutNow
-	// MsgTransferLeader forwards a request to the leader: to transfer its leadership to the node
-	// whose id is Context. It has no term.
+	// MsgTransferLeader forwards a request for the leader to transfer leadership to the node whose
+	// id is in Context. It has no term.
 	MsgTransferLeader
 	// MsgReadIndex asks the leader for the index at which the read with this Context is
 	// linearizable. It has no term.
 	MsgReadIndex
-	// MsgReadIndexResp answers with that Index, and repeats Context (dissertation §6.4).
+	// MsgReadIndexResp responds with that Index and echoes Context (dissertation §6.4).
 	MsgReadIndexResp
 )
 
@@ -72,12 +73,12 @@ func (t MessageType) String() string {
 	return messageNames[t]
 }
 
-// Message travels from one node to another. The network may lose, delay, duplicate and reorder
-// messages, but not alter them.
+// Message is sent from one node to another. The network may drop, delay, duplicate and reorder
+// messages, but must not alter them.
 type Message struct {
 	Type   MessageType
-	Reject bool // a response: the request is rejected
-	Force  bool // a vote request after a leadership transfer: leader stickiness doesn't apply
+	Reject bool // in a response: the request was rejected
+	Force  bool // marks a vote request after a leadership transfer: leader stickiness doesn't apply
 
 	From uint64
 	To   uint64
@@ -93,7 +94,7 @@ type Message struct {
 	Snapshot *Snapshot
 }
 
-// isResponse reports whether a message of this type responds to a request.
+// isResponse reports whether a message of this type is a response to a request.
 func (t MessageType) isResponse() bool {
 	switch t {
 	case MsgAppResp, MsgVoteResp, MsgPreVoteResp, MsgHeartbeatResp, MsgReadIndexResp:
@@ -102,12 +103,12 @@ func (t MessageType) isResponse() bool {
 	return false
 }
 
-// ofElection reports whether this type is a request for a vote or a pre-vote, or a response to one.
+// ofElection reports whether this type is a vote or pre-vote request, or a response to one.
 func (t MessageType) ofElection() bool {
 	return t == MsgVote || t == MsgVoteResp || t == MsgPreVote || t == MsgPreVoteResp
 }
 
-// fromLeader reports whether only the leader of the message's term sends this type.
+// fromLeader reports whether this type is sent only by the leader of the message's term.
 func (t MessageType) fromLeader() bool {
 	return t == MsgApp || t == MsgHeartbeat || t == MsgSnap || t == MsgTimeoutNow
 }
@@ -117,15 +118,15 @@ func (t MessageType) isTermless() bool {
 	return t == MsgProp || t == MsgTransferLeader || t == MsgReadIndex
 }
 
-// check returns an error that wraps ErrBadMessage if the message is malformed, whatever the state
-// of the receiver. A malformed message has no effect; not even its term counts.
+// check returns an error wrapping ErrBadMessage if the message is malformed, regardless of the
+// receiver's state. A malformed message has no effect; even its term is ignored.
 func (m *Message) check() error {
 	switch {
 	case m.Type == 0 || int(m.Type) >= len(messageNames):
 		return fmt.Errorf("%w: unknown type %d", ErrBadMessage, m.Type)
 	case m.From == None:
 		return fmt.Errorf("%w: %v without a sender", ErrBadMessage, m.Type)
-	case m.Type.isTermless() != (m.Term == 0): // the termless types must have the term 0, and no other type may
+	case m.Type.isTermless() != (m.Term == 0): // termless types must have term 0, and other types must not
 		return fmt.Errorf("%w: %v of term %d", ErrBadMessage, m.Type, m.Term)
 	case (m.Type == MsgVote || m.Type == MsgPreVote) && m.LogTerm > m.Term:
 		return fmt.Errorf("%w: %v in term %d, but the log ends in term %d", ErrBadMessage, m.Type, m.Term, m.LogTerm)
@@ -139,11 +140,11 @@ func (m *Message) check() error {
 	return nil
 }
 
-// checkEntries requires contiguous indexes after Index, and terms that never fall and never exceed
-// the message's.
+// checkEntries requires contiguous indexes after Index, and terms that never decrease or exceed the
+// message's term.
 func (m *Message) checkEntries() error {
 	index, term := m.Index, m.LogTerm
-	if (index == 0) != (term == 0) { // only index 0, before the first entry, has the term 0
+	if (index == 0) != (term == 0) { // only index 0, before the first entry, has term 0
 		return fmt.Errorf("%w: append after entry %d of term %d", ErrBadMessage, index, term)
 	}
 	for i := range m.Entries {
@@ -162,7 +163,8 @@ func (m *Message) checkEntries() error {
 	return nil
 }
 
-// checkProposal requires at least one entry, known types, and configuration changes that decode.
+// checkProposal requires at least one entry, known entry types, and decodable configuration
+// changes.
 func (m *Message) checkProposal() error {
 	if len(m.Entries) == 0 {
 		return fmt.Errorf("%w: proposal without entries", ErrBadMessage)

@@ -1,11 +1,11 @@
 package raft
 
 // Sending in parallel with the write (dissertation §10.2.1). A leader's appends promise nothing
-// about its own disk, so they may leave before its write ends. In return the leader must know
-// exactly which of its entries are durable.
+// about its own disk, so they may be sent before its write completes. In return, the leader must
+// know exactly which of its entries are durable.
 
-// send queues a message that promises nothing about this node's disk, and so may be sent before the
-// disk write. It sets m.From. If m.Term is 0 and the type needs a term, it sets r.term.
+// send queues a message that promises nothing about this node's disk and so may be sent before the
+// disk write. It sets m.From. If m.Term is 0 and the type needs a term, it sets m.Term to r.term.
 //
 // See [outbox] and [MessageType.isTermless].
 func (r *raft) send(m Message) {
@@ -16,19 +16,18 @@ func (r *raft) send(m Message) {
 	r.outbox.immediate = append(r.outbox.immediate, m)
 }
 
-// Immediate returns the messages that the caller may send before the write of rd is durable, such
-// as a leader's appends (dissertation §10.2.1). There are none while the node's term is not
-// durable, or with Config.SequentialAppend. Appending to the result doesn't change rd.Messages.
+// Immediate returns the messages the caller may send before rd's write is durable, such as a
+// leader's appends (dissertation §10.2.1). There are none while the node's term is not durable, or
+// if Config.SequentialAppend is set. Appending to the result doesn't modify rd.Messages.
 func (rd *Ready) Immediate() []Message { return rd.Messages[:rd.immediate:rd.immediate] }
 
-// Deferred returns the messages of rd.Messages that Immediate doesn't return. The caller sends
-// these messages after the write is durable. For example, a vote must wait, because a crash must
-// not undo it.
+// Deferred returns the messages in rd.Messages that Immediate doesn't return. The caller sends them
+// after the write is durable. For example, a vote must wait because a crash must not undo it.
 func (rd *Ready) Deferred() []Message { return rd.Messages[rd.immediate:] }
 
-// persisted runs on every node after a write has become durable. A leader's own progress then
-// covers exactly its durable entries, even while later ones are being written, and that can commit
-// entries. A removed leader has no progress of its own.
+// persisted runs on every node after a write becomes durable. A leader's own progress then covers
+// exactly its durable entries, even while later ones are being written. Updating that progress may
+// commit entries. A removed leader has no progress of its own.
 //
 // See [unstable] and [raft.maybeCommit].
 func (r *raft) persisted() {
@@ -42,8 +41,8 @@ func (r *raft) persisted() {
 	}
 }
 
-// clipWrites corrects u.writes when the log is truncated after lastKept. When a pending write ends,
-// all its entries that are still in the log must count as durable, and no others.
+// clipWrites adjusts u.writes when the log is truncated after lastKept. When a pending write
+// completes, all of its entries that are still in the log, and no others, must count as durable.
 func (u *unstable) clipWrites(lastKept uint64) {
 	for i := range u.writes {
 		u.writes[i].last = min(u.writes[i].last, lastKept)

@@ -2,7 +2,7 @@ package raft
 
 import "slices"
 
-// ProgressState is the way in which a leader replicates its log to one follower.
+// ProgressState describes how a leader replicates its log to one follower.
 //
 //	probe ---------------> replicate   the follower acknowledges the probe
 //	replicate -----------> probe       the follower rejects an append,
@@ -21,8 +21,8 @@ const (
 	// ProgressReplicate means that the logs match. The leader sends appends without waiting, within
 	// limits.
 	ProgressReplicate
-	// ProgressSnapshot means that a snapshot is pending. The leader sends no appends until it has
-	// arrived or failed.
+	// ProgressSnapshot means that a snapshot is pending. The leader sends no appends until the
+	// snapshot arrives or fails.
 	ProgressSnapshot
 )
 
@@ -39,13 +39,14 @@ func (s ProgressState) String() string {
 	return "unknown"
 }
 
-// progress is what a leader knows about one member, itself included. The paper calls match and next
-// matchIndex and nextIndex.
+// progress is what a leader knows about one member, which may be itself. In the paper, match and
+// next are matchIndex and nextIndex.
 //
 // Invariants:
 //
-//	P1. match < next, and match never falls during the term: the member's log matches the leader's up to match.
-//	P2. In replicate, the entries match < i < next are in flight, and inflights bounds them.
+//	P1. match < next, and match never decreases within the term: the member's log matches the
+//	    leader's up to match.
+//	P2. In the replicate state, entries match < i < next are in flight, bounded by inflights.
 type progress struct {
 	id    uint64
 	match uint64
@@ -54,18 +55,18 @@ type progress struct {
 
 	probeSent   bool // in ProgressProbe: an append is in flight
 	sendIfEmpty bool // an append is due even without entries, to detect lost appends
-	sendCommit  bool // an append is due to send the commit index
+	sendCommit  bool // an append is due, to carry the commit index
 	active      bool // the member has responded since the last quorum check
 
-	snapshotRequested bool // a snapshot is due, because the member has asked for one
+	snapshotRequested bool // a snapshot is due because the member asked for one
 
 	pendingSnapshot uint64 // in ProgressSnapshot: the index of the pending snapshot
-	ackedRound      uint64 // the newest heartbeat round to which the member has responded
+	ackedRound      uint64 // the latest heartbeat round the member has responded to
 	inflights       inflights
 }
 
-// become enters a state with nothing in flight: it clears probeSent, pendingSnapshot and inflights.
-// It changes neither match nor next.
+// become enters state s with nothing in flight: it clears probeSent, pendingSnapshot and inflights.
+// It doesn't change match or next.
 func (p *progress) become(s ProgressState) {
 	p.state = s
 	p.probeSent = false
@@ -73,7 +74,7 @@ func (p *progress) become(s ProgressState) {
 	p.inflights.reset()
 }
 
-// paused reports whether the leader must wait before it sends another append.
+// paused reports whether the leader must wait before sending another append.
 func (p *progress) paused() bool {
 	switch p.state {
 	case ProgressProbe:
@@ -94,7 +95,7 @@ func (p *progress) due(last uint64) bool {
 	return hasNews && !p.paused()
 }
 
-// totalBytes returns the size of the entries, as limits count it.
+// totalBytes returns the size of the entries, as counted toward limits.
 func totalBytes(entries []Entry) uint64 {
 	var sum uint64
 	for i := range entries {
@@ -103,8 +104,8 @@ func totalBytes(entries []Entry) uint64 {
 	return sum
 }
 
-// findProgress returns the progress of a member, or nil. The leader keeps a sorted list and not a
-// map, so that the order of its messages is deterministic. The list is short.
+// findProgress returns a member's progress, or nil. The leader keeps a sorted list rather than a
+// map so that its message order is deterministic. The list is short.
 func findProgress(list []progress, id uint64) *progress {
 	for i := range list {
 		if list[i].id == id {
@@ -114,8 +115,8 @@ func findProgress(list []progress, id uint64) *progress {
 	return nil
 }
 
-// insertSorted returns a sorted list of distinct ids with id added. It never changes the argument:
-// the result is a new list, or the argument itself if that has id already.
+// insertSorted returns a sorted list of distinct ids with id added. It never modifies ids: the
+// result is a new list, or ids itself if it already contains id.
 func insertSorted(ids []uint64, id uint64) []uint64 {
 	i, found := slices.BinarySearch(ids, id)
 	if found {
@@ -124,8 +125,8 @@ func insertSorted(ids []uint64, id uint64) []uint64 {
 	return slices.Concat(ids[:i], []uint64{id}, ids[i:])
 }
 
-// remove returns a sorted list without id. It never changes the argument: the result is a new list,
-// or the argument itself if that doesn't have id.
+// remove returns a sorted list without id. It never modifies ids: the result is a new list, or ids
+// itself if it doesn't contain id.
 func remove(ids []uint64, id uint64) []uint64 {
 	i, found := slices.BinarySearch(ids, id)
 	if !found {

@@ -6,13 +6,14 @@ import (
 )
 
 // raft is the state machine of one node. This file holds its state and dispatches its two inputs,
-// messages and ticks; the other files implement the concepts. The output is collected in outbox,
-// and ready.go moves it into a Ready.
+// messages and ticks; the other files implement the individual concepts. Output accumulates in
+// outbox, and ready.go moves it into a Ready.
 //
 // Invariants:
 //
-//	R1. term never falls; vote changes only from None to a node, or with the term.
-//	R2. leader is not nil if and only if role is StateLeader; candidate likewise for the two kinds of candidate.
+//	R1. term never decreases; vote changes only from None to a node, or when the term changes.
+//	R2. leader is non-nil if and only if role is StateLeader; likewise for candidate and the two
+//	    candidate roles.
 //	R3. A leader only appends to its log; it never replaces or removes entries (Leader Append-Only, §5.3).
 type raft struct {
 	id  uint64
@@ -23,7 +24,7 @@ type raft struct {
 	log  raftLog
 
 	role      StateType
-	lead      uint64 // the leader of term, or None if this node knows none
+	lead      uint64 // the leader for this term, or None if unknown
 	leader    *leader
 	candidate *candidate
 
@@ -33,16 +34,16 @@ type raft struct {
 	// neededAfterRemoval.
 	removed bool
 
-	// electionElapsed counts ticks: on a follower since it heard from a leader or granted a vote,
-	// on a candidate since its campaign began, on a leader since the last quorum check.
-	// heartbeatElapsed counts ticks since a leader's last heartbeats.
+	// electionElapsed counts the ticks since a follower last heard from a leader or granted a vote,
+	// since a candidate's campaign began, or since a leader's last quorum check. heartbeatElapsed
+	// counts the ticks since a leader last sent heartbeats.
 	electionElapsed  int
 	heartbeatElapsed int
-	electionTimeout  int    // randomized anew at each reset
-	now              uint64 // ticks since the start
+	electionTimeout  int    // re-randomized on each reset
+	now              uint64 // ticks since startup
 
-	// noVoteBefore is the tick before which this node grants no vote, because it has heard from a
-	// leader (election.go). With ReadLease it is also set at a restart, because the node may have
+	// noVoteBefore is the tick until which this node doesn't grant votes, because it has heard from
+	// a leader (election.go). With ReadLease it is also set on restart, because the node may have
 	// heard from a leader just before it crashed.
 	noVoteBefore uint64
 
@@ -57,20 +58,20 @@ type raft struct {
 	durableTerm uint64 // the term of the last durable hard state
 }
 
-// leader is the state that only a leader has. It is created when a node wins an election and
-// dropped when it steps down.
+// leader holds leader-only state. It is created when a node wins an election and dropped when the
+// node steps down.
 type leader struct {
-	progress []progress // sorted by id, this node included
+	progress []progress // sorted by id; includes this node
 
-	// termStart is the index of the no-op with which the leader's term began. Entries belong to
-	// this term if and only if their index is not below it (R3).
+	// termStart is the index of the no-op that began the leader's term. An entry belongs to this
+	// term if and only if its index is at least termStart (R3).
 	termStart uint64
 
-	// pendingConfIndex is an upper bound for the index of the last configuration change in the log.
-	// The next change may be appended when this index has been applied.
+	// pendingConfIndex is an upper bound on the index of the last configuration change in the log.
+	// The next change may be appended once this index has been applied.
 	pendingConfIndex uint64
 
-	uncommittedBytes uint64 // the size of this term's entries that no Ready has returned as committed
+	uncommittedBytes uint64 // size of this term's entries not yet returned as committed by a Ready
 
 	transferee      uint64 // the target of the leadership transfer in progress, or None
 	transferElapsed int    // ticks since that transfer began
@@ -85,7 +86,8 @@ type outbox struct {
 	readStates []ReadState
 }
 
-// newRaft starts a node from the state in Storage. A new node is a restart from an empty log.
+// newRaft starts a node from the state in Storage. Starting a new node is just a restart from an
+// empty log.
 func newRaft(cfg Config) (*raft, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -112,20 +114,20 @@ func newRaft(cfg Config) (*raft, error) {
 	if cfg.ReadMode == ReadLease && hard.Term > 0 {
 		r.noVoteBefore = uint64(cfg.ElectionTicks)
 	}
-	// A crash may have lost the hard state that belongs to the last entries (doc.go, rule 1). This
-	// node sent no vote in that term, because votes are sent after their hard state is durable. So
-	// only the number of the term is missing.
+	// A crash may have lost the hard state that goes with the last entries (doc.go, rule 1). This
+	// node didn't send a vote in that term, because votes are sent after their hard state is
+	// durable, so only the term number is missing.
 	r.term = max(hard.Term, log.lastTerm)
 	if r.term > hard.Term {
 		r.vote = None
 	}
-	r.forwarded.batch = cfg.Rand.Uint64() // random, so that no response to reads from before a restart matches
+	r.forwarded.batch = cfg.Rand.Uint64() // random, so responses to reads from before a restart don't match
 	r.becomeFollower(r.term, None)
 	return r, nil
 }
 
-// becomeFollower makes this node a follower in the given term, which is not below the current one.
-// lead is the leader of that term, or None if it isn't known.
+// becomeFollower makes this node a follower in the given term, which must be at least the current
+// one. lead is the leader of that term, or None if unknown.
 func (r *raft) becomeFollower(term, lead uint64) {
 	r.enterTerm(term)
 	r.keepReadsOfLeader()
@@ -134,8 +136,8 @@ func (r *raft) becomeFollower(term, lead uint64) {
 	r.lead = lead
 }
 
-// enterTerm enters a term that is not below the current one, and resets the timers. A new term
-// begins without a vote.
+// enterTerm enters the given term, which must be at least the current one, and resets the timers. A
+// new term starts with no vote.
 func (r *raft) enterTerm(term uint64) {
 	if term > r.term {
 		r.term = term
@@ -145,8 +147,8 @@ func (r *raft) enterTerm(term uint64) {
 	r.heartbeatElapsed = 0
 }
 
-// tick advances the clock by one unit. A follower or candidate whose election timeout has passed
-// campaigns, if it may.
+// tick advances the clock by one unit. A follower or candidate campaigns, if allowed, once its
+// election timeout has elapsed.
 func (r *raft) tick() {
 	r.now++
 	r.electionElapsed++
@@ -164,8 +166,8 @@ func (r *raft) tick() {
 	}
 }
 
-// tickLeader sends heartbeats, aborts a leadership transfer that takes too long, and steps down if
-// no quorum has responded within an election timeout (dissertation §6.2).
+// tickLeader sends heartbeats, aborts a leadership transfer that is taking too long, and steps down
+// if no quorum has responded within an election timeout (dissertation §6.2).
 func (r *raft) tickLeader() {
 	r.heartbeatElapsed++
 	r.tickTransfer()
@@ -184,22 +186,23 @@ func (r *raft) tickLeader() {
 	}
 }
 
-// maxTermJump limits by how much the term of a message may exceed the current one. An election
-// raises the term by one, so a term beyond this limit is corrupt. Accepting it could leave no terms
-// for further elections.
+// maxTermJump limits how far a message's term may exceed the current term. An election increments
+// the term by one, so a term beyond this limit is corrupt. Accepting it could leave no terms for
+// future elections.
 const maxTermJump = 1 << 32
 
-// maxIndexJump limits by how much the index of a snapshot may exceed the end of the log. A higher
-// index is corrupt. Accepting it would leave no indexes for further entries.
+// maxIndexJump limits how far a snapshot's index may be past the end of the log. A higher index is
+// corrupt. Accepting it would leave no indexes for future entries.
 const maxIndexJump = 1 << 48
 
 // step processes one message:
 //
-//  1. It rejects malformed and misdirected messages, without any effect.
-//  2. It compares the terms (§5.1). This node enters a higher term as a follower, except for
-//     pre-votes, which must not change any term, and for vote requests while its leader is alive
-//     (leader stickiness). It rejects requests of an earlier term with the current term.
-//  3. It passes a message of the current term to the handler of its type.
+//  1. It rejects malformed and misdirected messages with no side effects.
+//  2. It compares terms (§5.1). On a higher term, this node enters that term as a follower, except
+//     for pre-votes, which must not change any term, and vote requests while its leader is alive
+//     (leader stickiness). It rejects requests from an earlier term, responding with the current
+//     term.
+//  3. It passes a message from the current term to the handler for its type.
 func (r *raft) step(m *Message) error {
 	if err := r.validate(m); err != nil {
 		return err
@@ -221,7 +224,7 @@ func (r *raft) step(m *Message) error {
 	return r.stepInTerm(m)
 }
 
-// validate returns an error for messages that no correct node sends to this one.
+// validate returns an error for messages that no correct node would send to this one.
 func (r *raft) validate(m *Message) error {
 	if err := m.check(); err != nil {
 		return err
@@ -237,13 +240,13 @@ func (r *raft) validate(m *Message) error {
 		return fmt.Errorf("%w: snapshot at %d, but the log ends at %d",
 			ErrBadMessage, m.Snapshot.Metadata.Index, r.log.last())
 	case m.Type == MsgHeartbeat && m.Term >= r.term && m.Commit > r.log.last():
-		// A heartbeat commits only entries that this node has acknowledged. The log lacks such an
-		// entry, so this node's disk has lost a synced write.
+		// A heartbeat commits only entries that this node has acknowledged. The log is missing one
+		// of them, so this node's disk has lost a synced write.
 		return fmt.Errorf("%w: heartbeat commits %d, but the log ends at %d", ErrBadMessage, m.Commit, r.log.last())
 	}
 
-	// Requests of unknown candidates and leaders are served: their configuration may be newer than
-	// ours (§6). All other messages must come from a member.
+	// Requests from unknown candidates and leaders are served, because their configuration may be
+	// newer than ours (§6). All other messages must come from a member.
 	needsMember := m.Type.isResponse() || m.Type.isTermless()
 	if needsMember && !r.members.isMember(m.From) {
 		return fmt.Errorf("%v from %d: %w", m.Type, m.From, ErrUnknownPeer)
@@ -254,7 +257,7 @@ func (r *raft) validate(m *Message) error {
 // isFarAhead reports whether value exceeds current by more than limit.
 func isFarAhead(value, current, limit uint64) bool { return value > current && value-current > limit }
 
-// validateInTerm rejects messages of a second leader in the current term, and acknowledgements of
+// validateInTerm rejects messages from a second leader in the current term, and acknowledgements of
 // entries that don't exist.
 func (r *raft) validateInTerm(m *Message) error {
 	if m.Term != r.term {
@@ -269,8 +272,8 @@ func (r *raft) validateInTerm(m *Message) error {
 	return nil
 }
 
-// refuse rejects a request. The rejection has this node's term, so a sender that is in an earlier
-// term steps down.
+// refuse rejects a request. The rejection carries this node's term, so a sender in an earlier term
+// steps down.
 func (r *raft) refuse(m *Message) {
 	answer := Message{To: m.From, Reject: true}
 	switch m.Type {
@@ -286,14 +289,14 @@ func (r *raft) refuse(m *Message) {
 	r.sendDeferred(answer)
 }
 
-// stepInTerm processes a message of the current term, or a pre-vote.
+// stepInTerm processes a message from the current term, or a pre-vote.
 func (r *raft) stepInTerm(m *Message) error {
 	switch m.Type {
 	case MsgVote:
-		// enterLaterTerm applies stickiness only to requests of a later term. But another message,
-		// such as a response, may already have taken this node to the candidate's term. This node
-		// must still grant no vote before r.noVoteBefore, because the lease of the last term's
-		// leader depends on that.
+		// enterLaterTerm applies stickiness only to requests from a later term, but another
+		// message, such as a response, may already have moved this node to the candidate's term.
+		// Even then, this node must not grant a vote before r.noVoteBefore, because the lease of
+		// the previous term's leader depends on it.
 		if m.Force || !r.sticksToLeader() {
 			r.handleVote(m)
 		}
@@ -317,8 +320,8 @@ func (r *raft) stepInTerm(m *Message) error {
 	return nil
 }
 
-// stepFromLeader processes a message from the leader of the term. A candidate that receives one has
-// lost the election and becomes its follower (§5.2).
+// stepFromLeader processes a message from this term's leader. A candidate that receives one has
+// lost the election and becomes a follower (§5.2).
 func (r *raft) stepFromLeader(m *Message) error {
 	if r.role != StateFollower || r.lead != m.From {
 		r.becomeFollower(m.Term, m.From)
@@ -331,7 +334,7 @@ func (r *raft) stepFromLeader(m *Message) error {
 	return r.dispatchFromLeader(m)
 }
 
-// dispatchFromLeader passes a message from the leader to the handler of its type.
+// dispatchFromLeader passes a message from the leader to the handler for its type.
 func (r *raft) dispatchFromLeader(m *Message) error {
 	switch m.Type {
 	case MsgApp:
@@ -347,16 +350,16 @@ func (r *raft) dispatchFromLeader(m *Message) error {
 	return nil
 }
 
-// stepAppend passes an append to handleAppend, unless it would replace a committed entry. That is
-// impossible in the paper. But learnCommit and RawNode.CommitTo commit an entry without entering
-// the term in which it was committed. So this node may still follow an earlier leader, which lacks
-// the entry (figure 8).
+// stepAppend passes an append to handleAppend unless it would replace a committed entry. That can't
+// happen in the paper, but learnCommit and RawNode.CommitTo commit an entry without entering the
+// term in which it was committed. This node may therefore still be following an earlier leader that
+// doesn't have the entry (figure 8).
 func (r *raft) stepAppend(m *Message) error {
 	last := min(m.Index+uint64(len(m.Entries)), r.log.committed)
 	if last <= m.Index {
 		return r.handleAppend(m)
 	}
-	// If this entry matches, so do all before it (§5.3).
+	// If this entry matches, so do all earlier ones (§5.3).
 	has, err := r.log.matches(last, m.Entries[last-m.Index-1].Term)
 	if err != nil {
 		return fmt.Errorf("raft: term of entry %d: %w", last, err)
@@ -364,9 +367,9 @@ func (r *raft) stepAppend(m *Message) error {
 	if has {
 		return r.handleAppend(m)
 	}
-	// An earlier leader can't commit with this answer, because a majority has left its term. The
-	// leader may also lack the entry because a disk has lost a write. After this answer its
-	// heartbeats cover the entry, so the application can notice the difference.
+	// An earlier leader can't use this response to commit, because a majority has left its term.
+	// The leader may also be missing the entry because a disk lost a write. After this response,
+	// its heartbeats cover the entry, so the application can detect the mismatch.
 	r.ackAppend(m, r.log.committed)
 	return nil
 }
@@ -404,13 +407,13 @@ func (r *raft) stepToLeader(m *Message) error {
 	return err
 }
 
-// hintAtPreviousEntry replaces the hint of the rejection m by that of a follower that lacks only
-// the rejected entry. With this hint, the leader steps back by one entry.
+// hintAtPreviousEntry replaces the hint in rejection m with the one a follower would send if it
+// were missing only the rejected entry. This makes the leader back up by one entry.
 func (r *raft) hintAtPreviousEntry(m *Message) error {
 	previous := min(max(m.Index, 1)-1, r.log.last())
 	term, err := r.log.term(previous)
 	if errors.Is(err, ErrCompacted) {
-		term = 0 // a follower also names no term for a compacted entry
+		term = 0 // a follower doesn't report a term for a compacted entry either
 	} else if err != nil {
 		return fmt.Errorf("raft: term of entry %d: %w", previous, err)
 	}
@@ -434,8 +437,8 @@ func (r *raft) stepTermless(m *Message) error {
 	}
 }
 
-// proposeForwarded proposes the entries that another node has forwarded, one by one, so that an
-// invalid configuration change doesn't affect the others.
+// proposeForwarded proposes the entries forwarded by another node one at a time, so that an invalid
+// configuration change doesn't affect the others.
 func (r *raft) proposeForwarded(entries []Entry) error {
 	var errs error
 	for i := range entries {
@@ -446,7 +449,7 @@ func (r *raft) proposeForwarded(entries []Entry) error {
 	return errs
 }
 
-// sendDeferred queues a message that promises something: it is sent after the Ready that carries it
+// sendDeferred queues a message that makes a promise, so it is sent after the Ready that carries it
 // is durable.
 func (r *raft) sendDeferred(m Message) {
 	m.From = r.id

@@ -2,59 +2,59 @@ package raft
 
 import "fmt"
 
-// Ready is the output of a node: the work that its caller must do. Zero fields mean no work. The
-// package documentation lists the rules for the order.
+// Ready is a node's output: the work its caller must do. A zero-valued field means no work. The
+// package documentation lists the ordering rules.
 //
-// A Ready belongs to the caller. This package never changes its slices, and the caller may append
+// A Ready belongs to the caller. This package never modifies its slices, and the caller may append
 // to them.
 type Ready struct {
-	// Number counts the Readies of this RawNode from 1. Persisted refers to it.
+	// Number counts this RawNode's Readies, starting at 1. Persisted refers to it.
 	Number uint64
 
 	// SoftState is set if the role or the known leader has changed.
 	SoftState *SoftState
 
-	// HardState is set if it has changed. It belongs to the same write as Entries.
+	// HardState is set if it has changed. It is part of the same write as Entries.
 	HardState HardState
 
-	// Entries must be appended to the log in Storage. If they begin before its end, they replace
-	// its entries from the first one's index on.
+	// Entries must be appended to the log in Storage. If they overlap the log, they replace its
+	// entries from the first new entry's index on.
 	Entries []Entry
 
-	// Snapshot replaces the contents of Storage and the application's state, before Entries. This
-	// must be atomic: after a crash the old state exists, or the new one.
+	// Snapshot replaces the contents of Storage and the application's state, before Entries are
+	// written. This must be atomic: a crash leaves either the old state or the new one.
 	Snapshot *Snapshot
 
 	// MustSync means that the write must be synced. It is false if there is nothing to write, or if
 	// only HardState.Commit has changed.
 	MustSync bool
 
-	// CommittedEntries must be applied in order, after Snapshot and Entries are written. For an
-	// entry of type EntryConfChange call ApplyConfChange. Config.MaxApplyBytes limits their size.
-	// There are none while a received snapshot is not yet durable.
+	// CommittedEntries must be applied in order, after Snapshot and Entries are written. Call
+	// ApplyConfChange for each entry of type EntryConfChange. Config.MaxApplyBytes limits their
+	// size. There are none while a received snapshot is not yet durable.
 	CommittedEntries []Entry
 
 	// ReadStates are the responses to ReadIndex.
 	ReadStates []ReadState
 
-	// Messages must be sent once the write is durable, in any order; Immediate returns those that
-	// may be sent earlier. They may get lost. Report losses with ReportUnreachable and
+	// Messages must be sent, in any order, once the write is durable; Immediate returns those that
+	// may be sent earlier. Messages may be lost. Report losses with ReportUnreachable and
 	// ReportSnapshot.
 	Messages []Message
 
-	immediate int // this many messages at the start of Messages are immediate
+	immediate int // the number of immediate messages at the start of Messages
 }
 
-// write is a Ready whose write isn't known to be durable.
+// write represents a Ready whose write isn't yet known to be durable.
 type write struct {
 	number   uint64
-	last     uint64    // the log is durable up to here after the write, unless it was truncated since
-	term     uint64    // the node's term at the Ready
-	snapshot *Snapshot // the pending snapshot, even if an earlier Ready has returned it
+	last     uint64    // the log is durable up to here after the write, unless the log has since been truncated
+	term     uint64    // the node's term as of the Ready
+	snapshot *Snapshot // the pending snapshot, even if an earlier Ready already returned it
 }
 
-// HasReady reports whether Ready would return any work. It is false between Ready and Advance. It
-// changes nothing, and doesn't read Storage.
+// HasReady reports whether Ready would return any work. It returns false between Ready and Advance.
+// It has no side effects and doesn't read Storage.
 //
 // See [raft.outputDue].
 func (rn *RawNode) HasReady() bool {
@@ -74,12 +74,12 @@ func (rn *RawNode) HasReady() bool {
 		return true
 	}
 
-	// A received snapshot needs no check of its own: its response is among the messages.
+	// A received snapshot needs no separate check, because its response is among the messages.
 	stateChanged := rn.hardState() != rn.lastHard || r.softState() != rn.lastSoft
 	return stateChanged || r.outputDue()
 }
 
-// outputDue reports whether buildOutput would build messages. It changes no state.
+// outputDue reports whether buildOutput would build any messages. It has no side effects.
 func (r *raft) outputDue() bool {
 	if r.role != StateLeader {
 		return r.forwardReadsDue()
@@ -96,20 +96,20 @@ func (r *raft) outputDue() bool {
 	return false
 }
 
-// Ready returns the work that is new since the last Ready; the type [Ready] says what to do with
-// it. No work is returned twice, and the node never changes what it has returned. If there is no
-// work, the result has only its Number, and needs an Advance like any other.
+// Ready returns the new work since the last Ready; the [Ready] type describes what to do with it.
+// No work is returned twice, and the node never modifies what it has returned. If there is no work,
+// the result has only its Number set, but needs an Advance like any other.
 //
-// If Storage fails, Ready returns the zero Ready and the wrapped error. That call uses up no Number
-// and needs no Advance, and the next call returns all the work. Ready panics with ErrReadyTwice if
-// the caller has not called Advance for the previous Ready.
+// If Storage fails, Ready returns the zero Ready and the wrapped error. Such a call doesn't consume
+// a Number or need an Advance, and the next call returns all the work. Ready panics with
+// ErrReadyTwice if the caller has not called Advance for the previous Ready.
 //
 // See [raft.buildOutput], [raftLog.applyLimit] and [raft.releaseUncommitted].
 func (rn *RawNode) Ready() (Ready, error) {
 	if rn.outstanding {
 		panic(ErrReadyTwice)
 	}
-	// The steps that can fail come first, so that an error loses no work.
+	// The steps that can fail come first so that no work is lost on an error.
 	if err := rn.r.buildOutput(); err != nil {
 		return Ready{}, err
 	}
@@ -120,8 +120,8 @@ func (rn *RawNode) Ready() (Ready, error) {
 	return rn.take(committed), nil
 }
 
-// buildOutput builds the messages that combine several inputs. On a leader these are the appends
-// and the heartbeats for reads. On any other node it is the batch of forwarded reads.
+// buildOutput builds the messages that combine several inputs: on a leader, the appends and the
+// heartbeats for reads; on any other node, the batch of forwarded reads.
 func (r *raft) buildOutput() error {
 	if r.role != StateLeader {
 		r.forwardReads()
@@ -131,8 +131,8 @@ func (r *raft) buildOutput() error {
 	return r.sendAppends()
 }
 
-// nextCommitted returns the next portion of entries to apply. It changes no state, so an error of
-// Storage loses nothing.
+// nextCommitted returns the next chunk of entries to apply. It has no side effects, so nothing is
+// lost on a Storage error.
 func (r *raft) nextCommitted() ([]Entry, error) {
 	lo := r.log.applying + 1
 	hi := r.log.applyLimit(r.cfg.AsyncStorage) + 1
@@ -144,14 +144,13 @@ func (r *raft) nextCommitted() ([]Entry, error) {
 }
 
 // applyLimit returns the index up to which committed entries may be applied. An entry must be
-// durable on this node when it is applied. The first case that fits gives the limit:
-//   - l.applying, if a snapshot is pending or the application has paused (applyPaused). Nothing
-//     more may be applied then. Until a snapshot is installed, there is no state to apply entries
-//     to.
+// durable on this node by the time it is applied. The first matching case determines the limit:
+//   - l.applying, if a snapshot is pending or the application has paused (applyPaused). In that
+//     case nothing more may be applied. Until a snapshot is installed, there is no state to apply
+//     entries to.
 //   - min(l.committed, l.offset-1), if async is true (Config.AsyncStorage). Only the entries before
 //     unstable.offset are durable.
-//   - l.committed otherwise, because the caller writes a Ready before it applies the Ready's
-//     entries.
+//   - l.committed otherwise, because the caller writes a Ready before applying its entries.
 func (l *raftLog) applyLimit(async bool) uint64 {
 	switch {
 	case l.snapshot != nil || l.applyPaused:
@@ -162,7 +161,7 @@ func (l *raftLog) applyLimit(async bool) uint64 {
 	return l.committed
 }
 
-// take moves the output of the state machine into a Ready, with these committed entries, and
+// take moves the state machine's output into a Ready, along with the given committed entries, and
 // records its write. It can't fail.
 func (rn *RawNode) take(committed []Entry) Ready {
 	r := rn.r
@@ -188,7 +187,8 @@ func (rn *RawNode) take(committed []Entry) Ready {
 	rd.Snapshot = r.log.takeSnapshot()
 	rd.MustSync = rd.MustSync || len(rd.Entries) > 0 || rd.Snapshot != nil
 	rd.Messages, rd.immediate = r.outbox.take()
-	// A leader that showed its term and then lost it in a crash could lead that term a second time.
+	// A leader that revealed its term and then lost it in a crash could lead that term a second
+	// time.
 	if r.durableTerm != r.term || r.cfg.SequentialAppend {
 		rd.immediate = 0
 	}
@@ -198,8 +198,8 @@ func (rn *RawNode) take(committed []Entry) Ready {
 	return rd
 }
 
-// releaseUncommitted runs when a Ready returns committed entries. On a leader, the entries of its
-// own term then no longer count as uncommitted bytes.
+// releaseUncommitted runs when a Ready returns committed entries. On a leader, those from its own
+// term then stop counting as uncommitted bytes.
 func (r *raft) releaseUncommitted(committed []Entry) {
 	if r.role != StateLeader {
 		return
@@ -211,8 +211,8 @@ func (r *raft) releaseUncommitted(committed []Entry) {
 	}
 }
 
-// take empties the outbox of messages. It returns the immediate messages followed by the deferred
-// ones, and the number of immediate messages.
+// take removes all messages from the outbox. It returns the immediate messages followed by the
+// deferred ones, and the number of immediate messages.
 func (o *outbox) take() (messages []Message, immediate int) {
 	messages, immediate = o.deferred, len(o.immediate)
 	if immediate > 0 {
@@ -222,9 +222,9 @@ func (o *outbox) take() (messages []Message, immediate int) {
 	return messages, immediate
 }
 
-// takeEntries returns the entries after inProgress, if any, and moves inProgress to the last one.
-// It doesn't copy them (invariant U3 in unstable.go). The capacity of the result is limited to its
-// length, so that neither the log nor the caller can overwrite the other's entries.
+// takeEntries returns the entries after inProgress, if any, and advances inProgress to the last
+// one. It doesn't copy them (invariant U3 in unstable.go). The result's capacity is limited to its
+// length so that neither the log nor the caller can overwrite the other's entries.
 func (u *unstable) takeEntries() []Entry {
 	entries := u.entries[u.inProgress+1-u.offset:]
 	u.inProgress = u.last()
@@ -241,12 +241,12 @@ func (u *unstable) takeSnapshot() *Snapshot {
 	return u.snapshot
 }
 
-// Advance tells the node that the last Ready is written and applied, and allows the next one.
+// Advance tells the node that the last Ready has been written and applied, and allows the next one.
 // Entries and snapshots that have arrived since that Ready don't count as written or applied. With
-// Config.AsyncStorage, Advance only allows the next Ready: the caller reports its progress with
+// Config.AsyncStorage, Advance only allows the next Ready; the caller reports its progress with
 // Persisted and Applied.
 //
-// Advance panics with ErrAdvanceWithoutReady if there was no Ready since the last Advance.
+// Advance panics with ErrAdvanceWithoutReady if there has been no Ready since the last Advance.
 func (rn *RawNode) Advance() {
 	if !rn.outstanding {
 		panic(ErrAdvanceWithoutReady)
@@ -256,14 +256,14 @@ func (rn *RawNode) Advance() {
 		return
 	}
 	rn.r.persistedTo(rn.number)
-	// A snapshot that arrived after the Ready has raised applying, but is not applied yet.
+	// If a snapshot arrived after the Ready, it has advanced applying but isn't applied yet.
 	if rn.r.log.snapshot == nil {
 		rn.r.appliedTo(rn.r.log.applying)
 	}
 }
 
-// Persisted reports that the writes of all Readies up to the given number are durable. It is for
-// AsyncStorage.
+// Persisted reports that the writes for all Readies up to the given number are durable. It is used
+// with AsyncStorage.
 func (rn *RawNode) Persisted(number uint64) {
 	switch {
 	case !rn.r.cfg.AsyncStorage:
@@ -274,7 +274,8 @@ func (rn *RawNode) Persisted(number uint64) {
 	rn.r.persistedTo(number)
 }
 
-// Applied reports that the application has applied all entries up to index. It is for AsyncStorage.
+// Applied reports that the application has applied all entries up to index. It is used with
+// AsyncStorage.
 func (rn *RawNode) Applied(index uint64) {
 	switch {
 	case !rn.r.cfg.AsyncStorage:
@@ -285,13 +286,13 @@ func (rn *RawNode) Applied(index uint64) {
 	rn.r.appliedTo(index)
 }
 
-// persistedTo records that the writes of all Readies up to number are durable. The report can be
-// old or a duplicate. Afterwards the term, the entries and the snapshot of these writes count as
-// durable. What the node has received after these Readies doesn't count. A durable snapshot is no
-// longer pending, and counts as applied. A leader counts its own durable entries for the quorum.
+// persistedTo records that the writes for all Readies up to number are durable. The report may be
+// stale or a duplicate. Afterwards, the term, entries and snapshot in those writes count as
+// durable, but anything the node received after those Readies does not. A durable snapshot is no
+// longer pending and counts as applied. A leader counts its own durable entries toward the quorum.
 //
-// Only the later writes stay in r.log.writes. That list is already correct if the log was truncated
-// or a newer snapshot has arrived.
+// Only the later writes remain in r.log.writes. That list already accounts for any log truncation
+// or newer snapshot.
 //
 // See [unstable.stableTo], [raft.appliedTo] and [raft.persisted].
 func (r *raft) persistedTo(number uint64) {
@@ -308,14 +309,14 @@ func (r *raft) persistedTo(number uint64) {
 		n++
 	}
 	r.log.writes = append(writes[:0], writes[n:]...)
-	// The leader's own write can be the last copy that a quorum lacks, and then no response will
-	// come to raise the commit index.
+	// The leader's own write may be the last copy needed for a quorum, in which case no response
+	// will arrive to advance the commit index.
 	r.persisted()
 }
 
-// appliedTo raises the applied index; a lower index has no effect (invariant L2 in log.go). The
+// appliedTo advances the applied index; a lower index has no effect (invariant L2 in log.go). The
 // leader may then leave a joint configuration ([raft.maybeLeaveJoint]), and a transfer target that
-// waited for a configuration change may campaign ([raft.maybeCampaignForTransfer]).
+// was waiting for a configuration change may campaign ([raft.maybeCampaignForTransfer]).
 func (r *raft) appliedTo(index uint64) {
 	r.log.applied = max(r.log.applied, index)
 	r.maybeLeaveJoint()

@@ -4,15 +4,15 @@ import "fmt"
 
 // Restart: the log state that a node derives from Storage.
 
-// newRaftLog returns the log that storage holds, with the invariants of [raftLog] and [unstable].
-// hard is the stored hard state. The application has the entries up to applied, and all compacted
-// entries; it gets none of them again.
+// newRaftLog returns the log held in storage, satisfying the invariants of [raftLog] and
+// [unstable]. hard is the stored hard state. The application already has the entries up to applied
+// and all compacted entries; none of them is delivered again.
 //
-// hard.Commit can be out of date, because it isn't always synced. The result's commit index covers
-// every entry that is known to be committed. Any stored entry can be a configuration change.
+// hard.Commit may be stale, because it isn't always synced. The returned log's commit index covers
+// every entry known to be committed. Any stored entry may be a configuration change.
 //
-// The error is ErrBadConfig if hard.Commit, applied and the log contradict each other in a way that
-// no crash can explain. A Storage error is wrapped, and says which read failed.
+// It returns ErrBadConfig if hard.Commit, applied and the log contradict each other in a way that
+// no crash can explain. A Storage error is wrapped to say which read failed.
 func newRaftLog(storage Storage, hard HardState, applied uint64) (raftLog, error) {
 	first, err := storage.FirstIndex()
 	if err != nil {

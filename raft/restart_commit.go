@@ -2,19 +2,19 @@ package raft
 
 import "fmt"
 
-// A restart derives a commit index from the configuration changes in the log.
+// On restart, a node derives a commit index from the configuration changes in its log.
 //
-// A node switches to a configuration when it applies the change. That is safe only while the node
-// is at most one change behind its own log, because only neighbouring configurations have quorums
-// that overlap (dissertation §4.1). A running node keeps this bound: a leader appends a change only
-// after it has applied the previous one, so each change arrives with a commit index that covers the
-// previous change.
+// A node switches to a configuration when it applies the change. This is safe only while the node
+// is at most one change behind its own log, because only consecutive configurations have
+// overlapping quorums (dissertation §4.1). A running node stays within this bound: a leader appends
+// a change only after applying the previous one, so each change arrives with a commit index that
+// covers the previous change.
 //
-// A crash can keep the entries and lose that commit index (doc.go, rule 1). The node would then
-// campaign with a quorum that is two changes old, and could win without a committed entry.
+// A crash can preserve the entries but lose that commit index (doc.go, rule 1). The node would then
+// campaign with a quorum that is two changes old, and could win despite missing a committed entry.
 
-// commitEarlierChanges raises the commit index to the last but one configuration change in the log.
-// The last change proves that this one is committed. A Storage error is wrapped.
+// commitEarlierChanges advances the commit index to the second-to-last configuration change in the
+// log. The last change proves that the one before it is committed. Storage errors are wrapped.
 func (l *raftLog) commitEarlierChanges(maxBytes uint64) error {
 	var previousChange uint64
 	end := l.last() + 1

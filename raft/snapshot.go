@@ -5,17 +5,17 @@ import (
 	"fmt"
 )
 
-// Snapshots (§7): a follower whose next entry is compacted receives the state instead.
+// Snapshots (§7): a follower whose next entry has been compacted receives the state instead.
 
-// sendSnapshot sends the snapshot of Storage to the follower p, whose next entry is compacted. The
-// node must be the leader. Afterwards p waits for that snapshot ([ProgressState]).
+// sendSnapshot sends the snapshot from Storage to follower p, whose next entry has been compacted.
+// The node must be the leader. Afterwards, p is waiting for that snapshot ([ProgressState]).
 //
-// A snapshot is expensive, so Storage isn't even asked for one if p is not active. In that case,
-// and after ErrSnapshotTemporarilyUnavailable, the result is nil and p is in ProgressProbe. No
-// append is due until the follower answers a heartbeat.
+// Snapshots are expensive, so Storage isn't even asked for one if p is not active. In that case, or
+// on ErrSnapshotTemporarilyUnavailable, sendSnapshot returns nil and leaves p in ProgressProbe. No
+// append is due until the follower responds to a heartbeat.
 //
-// Any other Storage error is returned, and changes nothing. A snapshot that doesn't cover the
-// follower's next entry is an error too.
+// Any other Storage error is returned, and nothing changes. A snapshot that doesn't cover the
+// follower's next entry is also an error.
 //
 // See [raft.send], [progress.become] and [progress.due].
 func (r *raft) sendSnapshot(p *progress) error {
@@ -42,9 +42,9 @@ func (r *raft) sendSnapshot(p *progress) error {
 	return nil
 }
 
-// checkSnapshot requires a snapshot with an index above 0, a term from 1 up to the message's term,
-// and a valid configuration (newMembership). Otherwise, and for a missing snapshot, it returns an
-// error that wraps ErrBadMessage.
+// checkSnapshot checks that the snapshot has an index above 0, a term from 1 up to the message's
+// term, and a valid configuration (newMembership). If not, or if the snapshot is missing, it
+// returns an error wrapping ErrBadMessage.
 func (m *Message) checkSnapshot() error {
 	s := m.Snapshot
 	if s == nil || s.Metadata.Index == 0 || s.Metadata.Term == 0 || s.Metadata.Term > m.Term {
@@ -57,17 +57,18 @@ func (m *Message) checkSnapshot() error {
 }
 
 // handleSnapshot is the follower's side of a MsgSnap (figure 13). m is valid and comes from the
-// leader of r.term, but can be late or a duplicate. r.members can lack that leader or this node.
+// leader of r.term, but may be late or a duplicate. That leader or this node may be missing from
+// r.members.
 //
-// Afterwards the snapshot's last entry is committed. The follower never goes back to an older
-// state, and never loses an entry that it may have acknowledged to this leader. It acknowledges its
-// commit index with a MsgAppResp, after its disk write.
+// Afterwards, the snapshot's last entry is committed. The follower never reverts to an older state,
+// and never loses an entry that it may have acknowledged to this leader. It acknowledges its commit
+// index with a MsgAppResp, after its disk write.
 //
 // The snapshot replaces the log only if the follower can't reach the snapshot's state by applying
-// its own entries. The snapshot is then pending for the next Ready, and shares no memory with m
-// except Data. The invariants of [raftLog] and [unstable] hold. No later Ready has entries of the
-// old log, and unfinished writes of that log make nothing durable. The node has the snapshot's
-// configuration, even if it is not a member.
+// its own entries. The snapshot is then pending for the next Ready and shares no memory with m
+// except Data. The invariants of [raftLog] and [unstable] hold. No later Ready contains entries
+// from the old log, and unfinished writes of that log don't make anything durable. The node adopts
+// the snapshot's configuration, even if it is not a member.
 //
 // A Storage error is returned, and no response is sent.
 //
@@ -81,7 +82,7 @@ func (r *raft) handleSnapshot(m *Message) error {
 			return fmt.Errorf("raft: term of entry %d: %w", meta.Index, err)
 		}
 		if known {
-			// The log stays: the leader may count on the entries after the snapshot.
+			// Keep the log: the leader may be relying on the entries after the snapshot.
 			r.log.commitTo(meta.Index)
 		} else {
 			snap := *m.Snapshot
@@ -95,21 +96,21 @@ func (r *raft) handleSnapshot(m *Message) error {
 	return nil
 }
 
-// restore replaces the log by a received snapshot, which is pending until it is durable.
+// restore replaces the log with a received snapshot, which stays pending until it is durable.
 func (l *raftLog) restore(s *Snapshot) {
-	// This also drops the pending writes, which must not mark entries of the new log as durable.
+	// This also drops the pending writes, which must not mark entries in the new log as durable.
 	l.unstable = unstable{snapshot: s, offset: s.Metadata.Index + 1, inProgress: s.Metadata.Index}
 	l.committed = s.Metadata.Index
 	l.applying = s.Metadata.Index
 	l.lastTerm = s.Metadata.Term
 }
 
-// reportSnapshot handles the transport's report about a snapshot for the node id. The report can be
-// late: it counts only if this node is the leader and still waits for the outcome of a snapshot
-// that it has sent to that member.
+// reportSnapshot handles the transport's report on a snapshot for node id. The report may be late,
+// so it counts only if this node is the leader and is still waiting for the outcome of a snapshot
+// it sent to that member.
 //
-// The leader then probes, once the member has answered a heartbeat. A snapshot that has arrived is
-// not resent, although it may not be installed yet. A snapshot that has failed is resent.
+// The leader then probes, but only after the member has responded to a heartbeat. A snapshot that
+// arrived is not resent, even though it may not be installed yet. A failed snapshot is resent.
 //
 // See [progress.become].
 func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {
@@ -123,8 +124,8 @@ func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {
 	p.probeAfterSnapshot(status == SnapshotFinish)
 }
 
-// probeAfterSnapshot changes the state to a probe that waits for a response. If the pending
-// snapshot has arrived, the probe begins after that snapshot.
+// probeAfterSnapshot switches to the probe state, waiting for a response. If the pending snapshot
+// has arrived, the probe starts after it.
 func (p *progress) probeAfterSnapshot(arrived bool) {
 	if arrived {
 		p.next = p.pendingSnapshot + 1

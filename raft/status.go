@@ -1,6 +1,6 @@
 package raft
 
-// Status is a copy of a node's state for people and schedulers.
+// Status is a copy of a node's state, for use by humans and schedulers.
 type Status struct {
 	ID        uint64
 	HardState HardState
@@ -10,8 +10,7 @@ type Status struct {
 	LastTerm  uint64
 	ConfState ConfState
 
-	// Progress has one element for each member, sorted by id. It is empty unless the node is the
-	// leader.
+	// Progress has one element per member, sorted by id. It is empty unless the node is the leader.
 	Progress []ProgressStatus
 	// Transferee is the target of the leadership transfer in progress, or None.
 	Transferee uint64
@@ -23,9 +22,9 @@ type ProgressStatus struct {
 	Match     uint64 // its log matches the leader's up to this index
 	Next      uint64 // the next entry to send
 	State     ProgressState
-	Active    bool   // the leader received a response since the last quorum check
-	Inflight  int    // appends that are sent and not acknowledged
-	Snapshot  uint64 // index of the snapshot that is being sent, or 0
+	Active    bool   // the leader has received a response since the last quorum check
+	Inflight  int    // appends sent but not yet acknowledged
+	Snapshot  uint64 // index of the snapshot being sent, or 0
 	IsLearner bool
 }
 
@@ -50,7 +49,7 @@ func (rn *RawNode) Status() Status {
 	return s
 }
 
-// The following methods return parts of the status without a copy.
+// The following methods return parts of the status without copying it.
 
 // HardState returns the current hard state, durable or not.
 func (rn *RawNode) HardState() HardState { return rn.hardState() }
@@ -58,23 +57,23 @@ func (rn *RawNode) HardState() HardState { return rn.hardState() }
 // Term returns the current term.
 func (rn *RawNode) Term() uint64 { return rn.r.term }
 
-// Lead returns the leader of the current term, or None if this node knows none.
+// Lead returns the leader of the current term, or None if this node knows of none.
 func (rn *RawNode) Lead() uint64 { return rn.r.lead }
 
-// State returns the role of this node.
+// State returns this node's role.
 func (rn *RawNode) State() StateType { return rn.r.role }
 
 // IsLeader reports whether this node is the leader.
 func (rn *RawNode) IsLeader() bool { return rn.r.role == StateLeader }
 
-// LastIndex returns the index of the last entry of the log, durable or not.
+// LastIndex returns the index of the last log entry, durable or not.
 func (rn *RawNode) LastIndex() uint64 { return rn.r.log.last() }
 
 // TermOf returns the term of the entry at index, durable or not. It returns ErrCompacted or
-// ErrUnavailable outside the log, or an error of Storage.
+// ErrUnavailable if index is outside the log, and may return a Storage error.
 func (rn *RawNode) TermOf(index uint64) (uint64, error) { return rn.r.log.term(index) }
 
-// InLease reports whether this node, as the leader, may serve a read at its commit index now
+// InLease reports whether this node, as the leader, may currently serve a read at its commit index
 // without a heartbeat round.
 func (rn *RawNode) InLease() bool {
 	r := rn.r
@@ -85,10 +84,9 @@ func (rn *RawNode) InLease() bool {
 // serve reads at its commit index without a heartbeat round. It returns 0 if the node has no
 // lease.
 //
-// It is for reads that bypass ReadIndex, such as reads in other threads. The caller must count the
-// ticks from the time at which the current tick was due, not from the time at which it called Tick.
-// Otherwise, after a late call of Tick, the caller would trust the lease for longer than the quorum
-// granted it.
+// It is intended for reads that bypass ReadIndex, such as reads on other threads. The caller must
+// count the ticks from when the current tick was due, not from when it called Tick. Otherwise,
+// after a late call to Tick, it would trust the lease for longer than the quorum granted it.
 func (rn *RawNode) LeaseTicks() int {
 	r := rn.r
 	switch {

@@ -1,18 +1,18 @@
 package raft
 
-// The values of the protocol. They are plain structs. Their slices are immutable once they have
-// been passed to this package or returned by it (see doc.go, "Ownership").
+// The protocol's value types, which are plain structs. Their slices are immutable once they have
+// been passed to or returned by this package (see doc.go, "Ownership").
 
-// None is the node id that means "no node": no vote given, no leader known. No node may have this
+// None is the node id that means "no node": no vote cast, or no known leader. No node may have this
 // id.
 const None uint64 = 0
 
-// EntryType says how to interpret the data of an entry.
+// EntryType says how to interpret an entry's data.
 type EntryType uint8
 
 const (
-	// EntryNormal carries a command of the application. With empty Data it is the no-op with which
-	// a leader begins its term (§8).
+	// EntryNormal carries an application command. If Data is empty, it is the no-op that a leader
+	// appends at the start of its term (§8).
 	EntryNormal EntryType = iota
 	// EntryConfChange carries an encoded ConfChange. The caller passes it to
 	// RawNode.ApplyConfChange when it applies the entry.
@@ -30,7 +30,7 @@ func (t EntryType) String() string {
 	return "unknown"
 }
 
-// Entry is one record of the replicated log, identified by Index and Term. If two logs hold an
+// Entry is one record in the replicated log, identified by Index and Term. If two logs contain an
 // entry with the same index and term, they hold the same command there and are identical up to that
 // index (Log Matching, §5.3).
 type Entry struct {
@@ -40,8 +40,8 @@ type Entry struct {
 	Data  []byte
 }
 
-// size returns the size of an entry, as every limit in bytes counts it: its payload and a constant
-// overhead. Because an empty entry counts too, a limit in bytes also bounds the number of entries.
+// size returns the size of an entry as counted by all byte limits: its payload plus a constant
+// overhead. Because even an empty entry counts, a byte limit also bounds the number of entries.
 func (e *Entry) size() uint64 { return uint64(len(e.Data)) + entryOverheadBytes }
 
 // entryOverheadBytes approximates the encoded size of an entry's term, index, type and length.
@@ -59,10 +59,10 @@ type HardState struct {
 // IsEmpty reports whether h is the zero value, which means "unchanged" in a Ready.
 func (h HardState) IsEmpty() bool { return h == HardState{} }
 
-// SoftState is volatile state that is useful for logging and for routing requests. It needn't be
-// stored.
+// SoftState is volatile state that is useful for logging and for routing requests. It doesn't need
+// to be persisted.
 type SoftState struct {
-	Lead  uint64 // the leader of the current term, or None if this node knows none
+	Lead  uint64 // the leader of the current term, or None if this node knows of none
 	State StateType
 }
 
@@ -72,11 +72,11 @@ type StateType uint8
 const (
 	// StateFollower responds to leaders and candidates.
 	StateFollower StateType = iota
-	// StatePreCandidate asks whether it could win an election, without raising any node's term.
+	// StatePreCandidate asks whether it could win an election, without increasing any node's term.
 	StatePreCandidate
 	// StateCandidate requests votes in a new term.
 	StateCandidate
-	// StateLeader appends the commands of its term to the log and replicates them.
+	// StateLeader appends commands to the log during its term and replicates them.
 	StateLeader
 )
 
@@ -95,7 +95,7 @@ func (s StateType) String() string {
 	return "unknown"
 }
 
-// ConfState is a configuration as snapshots and Storage keep it. The ids of each list are sorted
+// ConfState is a configuration as kept in snapshots and Storage. The ids in each list are sorted
 // and distinct.
 //
 //	Voters          the voters; in a joint configuration, the new voters
@@ -118,35 +118,35 @@ type ConfState struct {
 	AutoLeave      bool
 }
 
-// SnapshotMetadata identifies the prefix of the log that a snapshot replaces: all entries up to
-// Index, whose last entry has Term, and the configuration at that index (§7). The paper calls Index
-// and Term lastIncludedIndex and lastIncludedTerm.
+// SnapshotMetadata identifies the log prefix that a snapshot replaces: all entries up to Index, the
+// last of which has term Term, and the configuration at that index (§7). The paper calls Index and
+// Term lastIncludedIndex and lastIncludedTerm.
 type SnapshotMetadata struct {
 	Index     uint64
 	Term      uint64
 	ConfState ConfState
 }
 
-// Snapshot is the application's state after a prefix of the log. Data belongs to the application.
-// This package only carries it; for a large state it can be a reference to data that travels
-// outside the Raft messages.
+// Snapshot is the application's state after applying a prefix of the log. Data belongs to the
+// application, and this package only carries it. If the state is large, Data can be a reference to
+// data sent outside the Raft messages.
 type Snapshot struct {
 	Data     []byte
 	Metadata SnapshotMetadata
 }
 
-// ReadState answers a ReadIndex request. Once the state machine has applied all entries up to
-// Index, a read from it is linearizable (dissertation §6.4).
+// ReadState is the answer to a ReadIndex request. Once the state machine has applied all entries up
+// to Index, a read from it is linearizable (dissertation §6.4).
 type ReadState struct {
 	RequestID uint64
 	Index     uint64
 }
 
-// SnapshotStatus is the transport's report about a snapshot that it had to deliver.
+// SnapshotStatus is the transport's report on a snapshot it was asked to deliver.
 type SnapshotStatus uint8
 
 const (
-	// SnapshotFinish means that the snapshot was delivered. The follower's own response tells
+	// SnapshotFinish means that the snapshot was delivered. The follower's own response shows
 	// whether it was installed.
 	SnapshotFinish SnapshotStatus = iota
 	// SnapshotFailure means that the snapshot was not delivered and must be sent again.

@@ -11,19 +11,19 @@ package raft
 //
 //	U1. entries[i].Index == offset+i; the durable log ends at offset-1.
 //	U2. offset-1 <= inProgress <= last: a Ready has returned the entries up to inProgress.
-//	U3. Each slot of the array behind entries is written once. Readies and messages share the array, so the log
-//	    continues in a new one when it truncates.
+//	U3. Each slot in the backing array of entries is written once. Readies and messages share the
+//	    array, so the log moves to a new one when it is truncated.
 type unstable struct {
-	snapshot           *Snapshot // received, and not yet known to be durable; or nil
-	snapshotInProgress bool      // a Ready has returned the last snapshot that was received
+	snapshot           *Snapshot // received but not yet known to be durable, or nil
+	snapshotInProgress bool      // a Ready has returned the most recently received snapshot
 
 	entries    []Entry
 	offset     uint64 // the index of entries[0] (U1)
-	inProgress uint64 // the last index that a Ready has returned to be written (U2)
+	inProgress uint64 // the last index that a Ready has returned for writing (U2)
 
 	// writes are the Readies whose writes aren't known to be durable, oldest first. They are
-	// identified by number and not by their entries, because a truncated entry may return in a
-	// later write.
+	// identified by number rather than by their entries, because a truncated entry may reappear in
+	// a later write.
 	writes []write
 
 	chunk       int    // the spare capacity of a new array; it adapts to the load (grow, release)
@@ -32,14 +32,14 @@ type unstable struct {
 
 const (
 	// The first array is small, because most groups are idle. The capacity then doubles up to
-	// maxChunkEntries, where an allocation costs little for each entry.
+	// maxChunkEntries, at which point the allocation cost per entry is low.
 	minChunkEntries = 8
 	maxChunkEntries = 128
 	// maxPinnedBytes limits the durable payload that an array keeps in memory.
 	maxPinnedBytes = 256 << 10
 )
 
-// last returns the index of the last entry of the log, unstable or not.
+// last returns the index of the last log entry, unstable or not.
 func (u *unstable) last() uint64 { return u.offset + uint64(len(u.entries)) - 1 }
 
 // push appends one entry.
@@ -51,8 +51,8 @@ func (u *unstable) push(e Entry) {
 	u.pinnedBytes += e.size()
 }
 
-// grow moves the entries to a new array with spare capacity, so that an allocation serves many
-// entries even if each one is durable before the next arrives.
+// grow moves the entries to a new array with spare capacity, so that one allocation serves many
+// entries even if each becomes durable before the next arrives.
 func (u *unstable) grow() {
 	u.chunk = min(max(2*u.chunk, minChunkEntries), maxChunkEntries)
 	spare := max(u.chunk, len(u.entries))
@@ -71,8 +71,8 @@ func (u *unstable) release() {
 	}
 }
 
-// truncate removes the entries from index on, if there are any, including durable entries. Storage
-// removes the durable entries when their replacements are written.
+// truncate removes any entries from index onwards, including durable ones. Storage removes the
+// durable entries when their replacements are written.
 func (u *unstable) truncate(index uint64) {
 	if index > u.last() {
 		return
@@ -82,7 +82,7 @@ func (u *unstable) truncate(index uint64) {
 		u.offset = index
 	} else {
 		n := index - u.offset
-		u.entries = u.entries[:n:n] // U3: without spare capacity the next push takes a new array
+		u.entries = u.entries[:n:n] // U3: with no spare capacity, the next push allocates a new array
 	}
 	u.inProgress = min(u.inProgress, index-1)
 	u.clipWrites(index - 1)
@@ -96,13 +96,13 @@ func (u *unstable) stableTo(index uint64) {
 	u.entries = u.entries[index+1-u.offset:]
 	u.offset = index + 1
 
-	// The array still refers to the payloads of the durable entries. Drop it if they are large.
+	// The array still references the durable entries' payloads. Drop it if they are large.
 	if len(u.entries) == 0 && u.pinnedBytes > maxPinnedBytes {
 		u.entries, u.pinnedBytes = nil, 0
 	}
 }
 
-// slice returns the entries [lo, hi), which must be unstable, as far as they fit into maxBytes.
+// slice returns as many of the entries [lo, hi) as fit in maxBytes. The entries must be unstable.
 func (u *unstable) slice(lo, hi, maxBytes uint64) []Entry {
 	return firstBytes(u.entries[lo-u.offset:hi-u.offset], maxBytes)
 }

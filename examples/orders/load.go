@@ -25,7 +25,7 @@ type load struct {
 	timeout time.Duration // bounds one call
 	rate    int           // buyers per second
 
-	mu      sync.Mutex     // guards all below
+	mu      sync.Mutex     // guards the fields below
 	numbers map[int]string // the number of each buyer's order; buyers are numbered as they arrive
 	seconds []counts       // the failures in each second of the schedule
 }

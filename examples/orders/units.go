@@ -20,7 +20,7 @@ type Units struct {
 	// because existing accounts would have to move.
 	accountUnits int
 
-	mu        sync.Mutex   // guards all below
+	mu        sync.Mutex   // guards the fields below
 	condemned map[int]bool // units that have failed their last probe (a test order, see Probe)
 	credits   map[int]int  // by unit: the state of the weighted round robin in choose
 }

@@ -1,6 +1,6 @@
-// Package browser opens our web pages in headless Chromium, for tests. A test clicks and types as
-// people do, and reads what the page then shows. A step that fails, or that takes longer than
-// waitTimeout, fails the test.
+// Package browser opens our web pages in headless Chromium for testing. A test clicks and types
+// like a user, then reads what the page shows. If a step fails or takes longer than waitTimeout,
+// the test fails.
 //
 //	b := browser.Start(t)
 //	b.Open(server.URL, 390, 844) // the screen of a phone
@@ -28,18 +28,18 @@ import (
 	"tinykv/internal/prerequisite"
 )
 
-// waitTimeout is generous, because Chromium is slow on a busy machine.
+// waitTimeout is generous because Chromium is slow on a busy machine.
 const waitTimeout = 3 * time.Minute
 
-// Browser is a Chromium with one tab.
+// Browser is a Chromium instance with one tab.
 type Browser struct {
 	t   testing.TB
 	tab context.Context
 }
 
-// Start starts Chromium, which ends with the test. With -short or without Chromium it skips the
-// test. An error that a page reports fails the test: an exception, console.error, or a missing
-// resource.
+// Start launches Chromium, which exits when the test ends. It skips the test with -short, or if
+// Chromium is missing (which is a failure in CI). Any error the page reports fails the test: an
+// exception, console.error or a missing resource.
 func Start(t testing.TB) *Browser {
 	t.Helper()
 	if testing.Short() {
@@ -58,19 +58,19 @@ func Start(t testing.TB) *Browser {
 			t.Errorf("the page reports an error: %s", text)
 		}
 	}
-	// No option turns the sandbox off here. chromedp does that itself for the user root, because
-	// Chromium refuses to run as root with its sandbox.
+	// We don't disable the sandbox here. chromedp does so itself when running as root, because
+	// Chromium refuses to run as root with the sandbox enabled.
 	tab, cancel := chromedp.NewContext(context.Background(), chromedp.WithListener(failOnError),
 		chromedp.WithAllocatorOptions(chromedp.ExecPath(program), chromedp.DisableGPU,
 			chromedp.Flag("hide-scrollbars", true)))
 	t.Cleanup(cancel)
 	// The first action starts Chromium, which lives as long as that action's context. Later actions
-	// have a timeout, so start Chromium here with an empty action that has none.
+	// have a timeout, so start Chromium here with an empty action that doesn't.
 	require.NoError(t, chromedp.Do(tab))
 	return &Browser{t, tab}
 }
 
-// isError reports whether an event of the page is an exception, or an error in its console or log.
+// isError reports whether a page event is an exception or an error in the console or log.
 func isError(event any) bool {
 	switch event := event.(type) {
 	case *runtime.EventExceptionThrown:
@@ -84,7 +84,7 @@ func isError(event any) bool {
 }
 
 // run performs an action in the tab and returns its result. If the action fails or takes longer
-// than waitTimeout, the test fails. The argument what names the action in that failure.
+// than waitTimeout, the test fails. The what argument names the action in the failure message.
 func run[T any](b *Browser, what string, action chromedp.Action[T]) T {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.tab, waitTimeout)
@@ -94,27 +94,27 @@ func run[T any](b *Browser, what string, action chromedp.Action[T]) T {
 	return result
 }
 
-// Open opens a page in a window of this size in CSS pixels, and returns when the page has loaded.
+// Open opens a page in a window of the given size in CSS pixels and waits for it to load.
 func (b *Browser) Open(url string, width, height int) {
 	b.t.Helper()
 	b.Resize(width, height)
 	run(b, url, chromedp.Navigate(url))
 }
 
-// Resize changes the size of the window.
+// Resize resizes the window.
 func (b *Browser) Resize(width, height int) {
 	b.t.Helper()
 	run(b, "resize", chromedp.EmulateViewport(int64(width), int64(height)))
 }
 
-// Eval evaluates JavaScript in the page, and decodes its value into result.
+// Eval evaluates JavaScript in the page and decodes its value into result.
 func (b *Browser) Eval(script string, result any) {
 	b.t.Helper()
 	value := run(b, script, chromedp.Evaluate[[]byte](script))
 	require.NoError(b.t, json.Unmarshal(value, result), script)
 }
 
-// Await waits until a condition in JavaScript is true.
+// Await waits until a JavaScript condition is true.
 func (b *Browser) Await(condition string) {
 	b.t.Helper()
 	// Poll every 20 ms with a loop in the page. chromedp.Poll would compile the condition in the
@@ -125,13 +125,13 @@ func (b *Browser) Await(condition string) {
 	})()`, chromedp.EvalAwaitPromise))
 }
 
-// Click clicks the first element that a CSS selector finds.
+// Click clicks the first element that matches a CSS selector.
 func (b *Browser) Click(selector string) {
 	b.t.Helper()
 	run(b, selector, chromedp.Click(chromedp.CSS(selector)))
 }
 
-// Follow clicks a link, and returns when the browser has arrived at its target.
+// Follow clicks a link and waits until the browser has loaded its target.
 func (b *Browser) Follow(selector string) {
 	b.t.Helper()
 	var target string
@@ -140,18 +140,18 @@ func (b *Browser) Follow(selector string) {
 	hasArrived := fmt.Sprintf(`location.href === %q && document.readyState === "complete"`, target)
 	require.Eventually(b.t, func() bool {
 		arrived, err := chromedp.Run(b.tab, chromedp.Evaluate[bool](hasArrived))
-		return err == nil && arrived // an error means that the page has changed during the question
+		return err == nil && arrived // an error means the page changed during the check
 	}, waitTimeout, 20*time.Millisecond, "the link %s doesn't lead to %s", selector, target)
 }
 
-// Press types characters, or the special keys of chromedp's package kb.
+// Press types characters, or special keys from chromedp's kb package.
 func (b *Browser) Press(keys string) {
 	b.t.Helper()
 	run(b, keys, chromedp.KeyEvent(keys))
 }
 
-// Screenshot saves the window as NAME-light.png and NAME-dark.png in the test's artifact directory,
-// if the test runs with -artifacts.
+// Screenshot saves the window as NAME-light.png and NAME-dark.png in the test's artifact directory
+// if the test is run with -artifacts.
 func (b *Browser) Screenshot(name string) {
 	b.t.Helper()
 	if flag.Lookup("test.artifacts").Value.String() == "true" {
@@ -159,7 +159,7 @@ func (b *Browser) Screenshot(name string) {
 	}
 }
 
-// Prefer makes the browser ask for a colour scheme, "light" or "dark", and for reduced motion.
+// Prefer makes the browser request a colour scheme ("light" or "dark") and reduced motion.
 func (b *Browser) Prefer(scheme string) {
 	b.t.Helper()
 	media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{

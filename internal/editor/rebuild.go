@@ -1,6 +1,5 @@
-// The second build of a test program. That build uses an overlay: a file for the flag -overlay of
-// the go command, which fills in the reference's code for the stages that the student has not
-// written.
+// Rebuilding a test binary. The rebuild uses an overlay: a file for the go command's -overlay flag
+// that fills in the reference code for the stages the student hasn't written.
 
 package editor
 
@@ -17,21 +16,21 @@ import (
 	"testing"
 )
 
-// editorEnv is the environment variable that says that an editor runs the test. The workspace's
-// settings for VS Code and GoLand set it. The settings can't name an overlay instead, because that
-// overlay would be out of date as soon as the student begins another stage.
+// editorEnv is the environment variable indicating that an editor is running the test. It is set by
+// the workspace's VS Code and GoLand settings. Those settings can't specify an overlay instead,
+// because it would be out of date as soon as the student started another stage.
 const editorEnv = "TINYKV_EDITOR"
 
-// init runs before the tests. If they need the reference's code, init doesn't return: in an editor
-// it runs the second build and exits, and elsewhere it fails and names the right command.
-// Other programs, such as the player of scenes, import this package only through test helpers.
+// init runs before the tests. If they need the reference code, init doesn't return: in an editor it
+// runs the rebuilt binary and exits, and elsewhere it fails and prints the right command. Other
+// programs, such as the scene player, import this package only through test helpers.
 func init() {
 	root, pkg, found := findWorkspace()
 	if !testing.Testing() || !found || os.Getenv("LABS_GRADE_PROCESS") != "" {
 		return
 	}
 	stage, inTests := strings.CutPrefix(pkg, "labs/tests/")
-	graded := inTests && '0' <= stage[0] && stage[0] <= '9' // the name of a stage begins with a digit
+	graded := inTests && '0' <= stage[0] && stage[0] <= '9' // stage names begin with a digit
 	command := "make project" + stage
 	if pkg == "labs/together" {
 		stage, graded = "all", true
@@ -39,7 +38,7 @@ func init() {
 	}
 	inEditor := os.Getenv(editorEnv) != ""
 	if !graded && !inEditor {
-		// The student's own test may pass without the other stages, so let it run as it is.
+		// The student's own test may pass without the other stages, so let it run as is.
 		fmt.Fprintf(os.Stderr, "note: if a test stops at a stub from another stage, run make unit PKG=./%s\n", pkg)
 		return
 	}
@@ -49,7 +48,7 @@ func init() {
 
 	overlay, needed, err := overlayFor(root, stage)
 	if err == nil && !needed {
-		return // this program already has all the code that the test needs
+		return // this binary already has all the code the test needs
 	}
 	if !inEditor {
 		exit(fmt.Errorf("plain go test doesn't include the reference code for the other stages: run %s in the "+
@@ -61,8 +60,8 @@ func init() {
 	exit(runWith(overlay))
 }
 
-// exit ends the process, with status 1 if there is an error. It prints the error, unless the error
-// is the exit status of a child process, which has already printed its own messages.
+// exit terminates the process, with status 1 if err is non-nil. It prints the error unless it is
+// the exit status of a child process, which has already printed its own messages.
 func exit(err error) {
 	if err == nil {
 		os.Exit(0)
@@ -73,8 +72,8 @@ func exit(err error) {
 	os.Exit(1)
 }
 
-// findWorkspace returns the root of the workspace, and the path of the test's package in it. A test
-// runs in the directory of its package.
+// findWorkspace returns the workspace root and the relative path of the test's package. Tests run
+// in their package's directory.
 func findWorkspace() (root, pkg string, found bool) {
 	dir, _ := os.Getwd()
 	for root = dir; root != filepath.Dir(root); root = filepath.Dir(root) {
@@ -106,12 +105,11 @@ func overlayFor(root, stage string) (file string, needed bool, err error) {
 	if err := json.Unmarshal(text, &overlay); err != nil {
 		return file, false, err
 	}
-	needed = len(overlay.Replace) > 1 // one entry is always there: it removes rebuild.go
+	needed = len(overlay.Replace) > 1 // there is always one entry, which removes rebuild.go
 	return file, needed, nil
 }
 
-// runWith builds the tests again with the overlay, and runs them with the arguments of this
-// process.
+// runWith rebuilds the tests with the overlay and runs them with this process's arguments.
 func runWith(overlay string) error {
 	binary := filepath.Join(filepath.Dir(overlay), fmt.Sprint(os.Getpid(), ".test"))
 	race := fmt.Sprintf("-race=%t", detectsRaces())
@@ -122,8 +120,8 @@ func runWith(overlay string) error {
 	}
 	defer os.Remove(binary)
 
-	// The new program measures no coverage. It also writes no test log: go test must not cache the
-	// result, because it doesn't know the sources of the new program.
+	// The new binary doesn't measure coverage. It doesn't write a test log either: go test must not
+	// cache the result, because it doesn't know the new binary's sources.
 	args := slices.DeleteFunc(slices.Clone(os.Args[1:]), func(arg string) bool {
 		name, _, _ := strings.Cut(arg, "=")
 		return slices.Contains([]string{"-test.testlogfile", "-test.coverprofile", "-test.gocoverdir"}, name)
@@ -133,7 +131,7 @@ func runWith(overlay string) error {
 	return run.Run()
 }
 
-// detectsRaces reports whether this program was built with -race, which its arguments don't show.
+// detectsRaces reports whether this binary was built with -race, which its arguments don't show.
 func detectsRaces() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})

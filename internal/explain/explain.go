@@ -13,31 +13,31 @@ import (
 	_ "tinykv/internal/editor" // every graded test imports this package
 )
 
-// Rule is a numbered invariant of a handout.
+// Rule is a numbered invariant from a handout.
 type Rule struct {
 	ID   string // "INV-1a.3"
 	Says string // the rule, without the final full stop
 }
 
-// Broken fails the test because the rule doesn't hold. Only a check that has seen the violation
-// itself may call it; other checks call Failed. The arguments did, want and got are the calls that
-// the test made, the expected result and the actual result. Notes are further lines, such as a
-// replay command or a possible cause.
+// Broken fails the test because the rule doesn't hold. Only a check that has directly observed the
+// violation may call it; other checks call Failed. did, want and got are the calls the test made,
+// the expected result and the actual result. Notes are extra lines, such as a replay command or a
+// possible cause.
 func (r Rule) Broken(t testing.TB, did, want, got string, notes ...string) {
 	t.Helper()
 	t.Fatal(message(fmt.Sprintf("%s is broken: %s.", r.ID, r.Says), did, want, got, notes...))
 }
 
-// Failed is like Broken, but names the rule only as the subject of the test. Such a test can fail
-// on its way to that subject, because of a mistake that keeps the rule.
+// Failed is like Broken, but names the rule only as the subject of the test. Such a test may fail
+// before it reaches that subject, because of a bug that doesn't break the rule.
 func (r Rule) Failed(t testing.TB, did, want, got string, notes ...string) {
 	t.Helper()
 	t.Fatal(r.Message(did, want, got, notes...))
 }
 
-// Interrupted fails a test of the rule because the test can't continue. The cause may have nothing
-// to do with the rule, so the failure doesn't name the rule. The argument what says what has
-// happened in one sentence, without a full stop.
+// Interrupted fails a test of the rule because the test can't continue. The failure doesn't name
+// the rule, since the cause may be unrelated. The what argument describes what happened in one
+// sentence, without a full stop.
 func (Rule) Interrupted(t testing.TB, what, did, want, got string) {
 	t.Helper()
 	t.Fatal(message(what+".", did, want, got))
@@ -65,7 +65,7 @@ func message(head, did, want, got string, notes ...string) string {
 			continue
 		}
 		// A note that begins with one short word and a colon, such as "replay: ", has its own
-		// label. The word and its colon must fit into the nine columns that part gives a label.
+		// label. The word and colon must fit in the nine columns that part reserves for a label.
 		label, rest, hasColon := strings.Cut(n, ": ")
 		isShortWord := len(label) < 9 && !strings.Contains(label, " ")
 		if hasColon && isShortWord {
@@ -77,8 +77,8 @@ func message(head, did, want, got string, notes ...string) string {
 	return strings.TrimRight(b.String(), "\n")
 }
 
-// beginning returns the first lines of a long result. A report that is too long loses its middle,
-// and must still have the labels of both results then.
+// beginning returns the first lines of a long result. An overlong report has its middle cut out,
+// and the labels of both results must survive the cut.
 func beginning(result string) string {
 	const kept = maxReportLines / 3
 	lines := strings.Split(result, "\n")
@@ -88,7 +88,7 @@ func beginning(result string) string {
 	return fmt.Sprintf("%s\n(%d more lines)", strings.Join(lines[:kept], "\n"), len(lines)-kept)
 }
 
-// part writes one labelled part, with all lines indented alike.
+// part writes one labelled part, with all lines indented equally.
 func part(b *strings.Builder, label, text string) {
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	for i, line := range lines {
@@ -99,7 +99,7 @@ func part(b *strings.Builder, label, text string) {
 	}
 }
 
-// Bytes formats a key or a value: quoted, shortened, and with nil different from empty.
+// Bytes formats a key or value, quoting and shortening it and distinguishing nil from empty.
 func Bytes(p []byte) string {
 	switch {
 	case p == nil:
@@ -110,8 +110,8 @@ func Bytes(p []byte) string {
 	return fmt.Sprintf("%q", p)
 }
 
-// Text formats bytes whose encoding the student has chosen: as they are if they are a line of text,
-// and otherwise quoted.
+// Text formats bytes in an encoding chosen by the student: unchanged if they are a line of text,
+// and quoted otherwise.
 func Text(p string) string {
 	line := strings.TrimSpace(p)
 	if utf8.ValidString(line) && !strings.ContainsFunc(line, unicode.IsControl) {
@@ -128,8 +128,8 @@ func Error(err error) string {
 	return "error: " + err.Error()
 }
 
-// Mismatch formats an error that was expected to wrap want. If the error has only the text of want,
-// the two would look equal in a report, so Mismatch says how they differ.
+// Mismatch formats an error that was expected to wrap want. If the error merely contains want's
+// text, the two would look the same in a report, so Mismatch explains the difference.
 func Mismatch(err, want error) string {
 	if err != nil && want != nil && !errors.Is(err, want) && strings.Contains(err.Error(), want.Error()) {
 		return Error(err) + "\n(it has the text of the expected error, but doesn't wrap it: use %w, not %v)"

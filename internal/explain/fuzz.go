@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// bytesPerStep is how many choices the fuzzer makes for one step. Further choices are 0.
+	// bytesPerStep is the number of choices the fuzzer makes per step. Any further choices are 0.
 	bytesPerStep = 32
-	// fuzzSeeds and fuzzSeedSteps give the size of the random inputs with which the fuzzer begins.
+	// fuzzSeeds and fuzzSeedSteps give the size of the random inputs the fuzzer starts with.
 	fuzzSeeds     = 4
 	fuzzSeedSteps = 40
 )
 
-// Fuzz is like Generate, but the fuzzer of go test makes the choices and shrinks a failure. Each
-// byte of its input is one choice. The test may have only one loop of steps.
+// Fuzz is like Generate, but the go test fuzzer makes the choices and shrinks failures. Each input
+// byte is one choice. The test may have only one step loop.
 func Fuzz(f *testing.F, test func(*Case)) {
 	for seed := range byte(fuzzSeeds) {
 		input := make([]byte, fuzzSeedSteps*bytesPerStep)
@@ -33,14 +33,14 @@ func Fuzz(f *testing.F, test func(*Case)) {
 			t.Fatal(c.failure)
 		}
 
-		// The code has panicked. Run the case again without recovering, so that the panic has its
-		// stack trace. The last line is reached only if the second run doesn't panic.
+		// The code panicked. Rerun the case without recovering, so that the panic keeps its stack
+		// trace. The last line is reached only if the second run doesn't panic.
 		c.replay(c.made).run(test)
 		panic(c.panicked)
 	})
 }
 
-// choicesOf divides an input into the choices before the first step, and the choices of each step.
+// choicesOf splits an input into the choices before the first step and the choices for each step.
 func choicesOf(input []byte) (all []choices) {
 	for chunk := range slices.Chunk(input, bytesPerStep) {
 		next := choices{step: len(all) > 0}

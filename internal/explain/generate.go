@@ -14,11 +14,11 @@ import (
 	"tinykv/internal/simkit"
 )
 
-// maxReportLines limits the report of a generated case. The grader shows what fits the screen, and
-// saves the whole report in a file.
+// maxReportLines limits the length of a generated case's report. The grader shows what fits on the
+// screen and saves the full report to a file.
 const maxReportLines = 300
 
-// Generate runs test once for each of n seeds (see simkit.Seeds). The test draws its inputs from c,
+// Generate runs test once for each of n seeds (see simkit.Seeds). The test draws its inputs from c
 // and uses c in place of t:
 //
 //	explain.Generate(t, "3ca", 500, func(c *explain.Case) {
@@ -29,17 +29,17 @@ const maxReportLines = 300
 //		}
 //	})
 //
-// Generate shrinks the first case that fails or panics: it runs the test again with fewer steps and
-// smaller choices, as Hypothesis does (MacIver and Donaldson, ECOOP 2020). So the test must depend
-// on nothing but its choices, and list the plainest alternative first. The report is the failure of
-// the smallest case, and the command that replays the seed.
+// Generate shrinks the first case that fails or panics: it reruns the test with fewer steps and
+// smaller choices, as Hypothesis does (MacIver and Donaldson, ECOOP 2020). The test must therefore
+// depend only on its choices and list the simplest alternative first. The report shows the smallest
+// case's failure and the command that replays the seed.
 func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 	t.Helper()
 	for seed, c := range cases(t, n) {
 		if !c.fails(test) {
 			continue
 		}
-		// A case that has reached a stub needs no shrinking: the panic names the missing function.
+		// A case that hit a stub doesn't need shrinking: the panic names the missing function.
 		if strings.Contains(fmt.Sprint(c.panicked), "is not implemented") {
 			panic(c.panicked)
 		}
@@ -47,15 +47,15 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 		if c.Reported != nil {
 			c.Reported()
 		}
-		maxRuns := 300 + 3*n // a few times the cost of a test that passes
+		maxRuns := 300 + 3*n // a few times the cost of a passing test
 		c = c.shrink(test, maxRuns)
-		simkit.Reported(func() { c.replay(c.made).fails(test) }) // only for its prints
+		simkit.Reported(func() { c.replay(c.made).fails(test) }) // only for its output
 		if c.Reported != nil {
 			c.Reported()
 		}
 		if c.failure == "" {
-			// The code has panicked. Print the report, and run the smallest case again without
-			// recovering, so that the panic has its stack trace.
+			// The code panicked. Print the report and rerun the smallest case without recovering,
+			// so that the panic keeps its stack trace.
 			t.Log(report(c.description(), t, stage, seed))
 			c.replay(c.made).run(test)
 			panic(c.panicked)
@@ -72,9 +72,9 @@ func (c *Case) description() string {
 	return message("The code panics.", strings.Join(c.logged, "\n"), "no panic", fmt.Sprint(c.panicked))
 }
 
-// cases yields the small case of each seed, and then the large cases. The caller must run each case
-// before it takes the next one: a seed gets its large case only if the test has asked for large
-// cases while the small case ran (Case.asked).
+// cases yields the small case for each seed, followed by the large cases. The caller must run each
+// case before taking the next, because a seed gets a large case only if the test asked for large
+// cases while running the small one (Case.asked).
 func cases(t *testing.T, n int) iter.Seq2[uint64, *Case] {
 	return func(yield func(uint64, *Case) bool) {
 		var large []uint64
@@ -97,7 +97,7 @@ func cases(t *testing.T, n int) iter.Seq2[uint64, *Case] {
 	}
 }
 
-// Cases returns n, or a fifth of it under go test -short. The grader runs all n.
+// Cases returns n, or a fifth of n under go test -short. The grader runs all n.
 func Cases(n int) int {
 	if testing.Short() {
 		return n / 5
@@ -105,10 +105,10 @@ func Cases(n int) int {
 	return n
 }
 
-// Cite fails a check that several stages share. rules are the rules of the stage under test. ids
-// lists the rules of all stages that demand the check, such as "2aa.2 2ac.5". The failure names the
-// first of these ids that is among rules. It calls no rule broken, because a model sees only that
-// the code differs from the contracts.
+// Cite fails a check shared by several stages. rules holds the rules for the stage under test. ids
+// lists the rules from all stages that require the check, such as "2aa.2 2ac.5". The failure names
+// the first of these ids that appears in rules. It doesn't say that a rule is broken, because a
+// model sees only that the code deviates from the contracts.
 func Cite(t testing.TB, rules []Rule, ids, did, want, got string) {
 	t.Helper()
 	for id := range strings.FieldsSeq(ids) {
@@ -123,11 +123,11 @@ func Cite(t testing.TB, rules []Rule, ids, did, want, got string) {
 	t.Fatal(message("The code does not do what the contracts say.", did, want, got, note))
 }
 
-// report cuts the middle out of a long failure, and adds the replay command.
+// report cuts the middle out of a long failure and adds the replay command.
 func report(failure string, t testing.TB, stage string, seed uint64) string {
 	lines := strings.Split(strings.TrimSpace(failure), "\n")
 	if cut := len(lines) - maxReportLines; cut > 0 {
-		const head = 8                                            // the lines that stay before the gap
+		const head = 8                                            // lines kept before the gap
 		omitted := cut + 1                                        // one more, to make room for the marker
 		marker := fmt.Sprintf("%14s(%d more lines)", "", omitted) // indented like the text of a part
 		lines = slices.Replace(lines, head, head+omitted, marker)
@@ -142,37 +142,37 @@ func report(failure string, t testing.TB, stage string, seed uint64) string {
 // Case is one run of a generated test. It is a testing.TB on which any failure ends the case.
 type Case struct {
 	testing.TB
-	// Reported, if the test sets it, is called for the first case that fails, and for the result of
-	// shrinking it. It can write a file with details.
+	// Reported, if set by the test, is called for the first failing case and for the result of
+	// shrinking it. It can write details to a file.
 	Reported func()
 
-	// A case draws its choices from rng. A replay has no rng, and reads its choices from given.
+	// A case draws its choices from rng. A replay has no rng and reads its choices from given.
 	rng   *rand.Rand
-	given []choices // the groups that a replay has left; given[0] is the current group
+	given []choices // a replay's remaining groups; given[0] is the current group
 	made  []choices // the groups drawn so far; the last one is the current group
 
-	large int  // the number of a large case, or 0: see large.go
+	large int  // the large case's number, or 0: see large.go
 	asked bool // the test has asked whether the case is large
 
 	events    int // how much work the case has done: see Spend
-	maxEvents int // while a failure is shrunk, a case is abandoned above this; 0: no limit
+	maxEvents int // during shrinking, a case that exceeds this is abandoned; 0 means no limit
 
-	logged   []string // for the report of a panic
+	logged   []string // for reporting a panic
 	cleanups []func()
 	failure  string // the text of the first failure, or ""
-	panicked any    // the value of the recovered panic, or nil; Fatal panics too
+	panicked any    // the recovered panic value, or nil; Fatal panics too
 }
 
-// choices is a group of drawn numbers: the numbers of one step, or the numbers that are drawn
-// before, between or after the loops of steps.
+// choices is a group of drawn numbers: either those for one step, or those drawn before, between or
+// after the step loops.
 type choices struct {
 	step   bool // the group belongs to a step, so shrinking may remove it
 	values []int
 }
 
-// Spend counts events, such as delivered messages. A harness must call it in each loop whose length
-// depends on the code under test, from the goroutine of the test. Shrinking has a budget of events,
-// because with a livelock one step can cost as much as thousands of cases.
+// Spend counts events, such as delivered messages. A harness must call it, from the test's
+// goroutine, in every loop whose length depends on the code under test. Shrinking has an event
+// budget because, in a livelock, one step can cost as much as thousands of cases.
 func (c *Case) Spend(events int) {
 	c.events += events
 	if c.isTooLong() {
@@ -186,7 +186,7 @@ func (c *Case) isTooLong() bool { return c.maxEvents > 0 && c.events > c.maxEven
 func (c *Case) IntN(n int) int {
 	current := &c.made[len(c.made)-1]
 	drawn := len(current.values)
-	v := 0 // a replay chooses 0 when the given choices have run out
+	v := 0 // a replay chooses 0 once the given choices run out
 	switch {
 	case c.rng != nil:
 		v = c.rng.IntN(n)
@@ -197,15 +197,15 @@ func (c *Case) IntN(n int) int {
 	return v
 }
 
-// OneIn reports true once in n times. It shrinks towards false.
+// OneIn returns true one time in n. It shrinks towards false.
 func (c *Case) OneIn(n int) bool { return c.IntN(n) == n-1 }
 
 // Pick draws one of the alternatives. Repeat one to make it more likely. It shrinks towards the
 // first.
 func Pick[T any](c *Case, alternatives ...T) T { return alternatives[c.IntN(len(alternatives))] }
 
-// Steps yields 0 to n-1. Shrinking removes iterations with their choices, so a step must make sense
-// in any state. A test may have several loops, one after the other, but not one in another.
+// Steps yields 0 to n-1. Shrinking removes iterations along with their choices, so a step must make
+// sense in any state. A test may have several loops in sequence, but must not nest them.
 func (c *Case) Steps(n int) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		moreGiven := func() bool { return len(c.given) > 1 && c.given[1].step }
@@ -219,7 +219,7 @@ func (c *Case) Steps(n int) iter.Seq[int] {
 			}
 		}
 
-		// Skip the given steps that the loop has not reached.
+		// Skip any given steps that the loop didn't reach.
 		for moreGiven() {
 			c.given = c.given[1:]
 		}
@@ -234,10 +234,10 @@ func (c *Case) begin(step bool) {
 	c.given = c.given[min(1, len(c.given)):]
 }
 
-// replay returns a case that makes the given choices, and chooses 0 where they end.
+// replay returns a case that makes the given choices and chooses 0 when they run out.
 func (c *Case) replay(given []choices) *Case { return &Case{TB: c.TB, given: given, large: c.large} }
 
-// run runs the test and then its cleanups. It doesn't recover a panic.
+// run runs the test and then its cleanups. It doesn't recover from panics.
 func (c *Case) run(test func(*Case)) {
 	c.made = []choices{{}} // the group of choices before the first step
 	defer func() {
@@ -248,7 +248,7 @@ func (c *Case) run(test func(*Case)) {
 	test(c)
 }
 
-// fails runs the case, and reports whether it failed or panicked.
+// fails runs the case and reports whether it failed or panicked.
 func (c *Case) fails(test func(*Case)) (failed bool) {
 	defer func() {
 		c.panicked = recover()
@@ -290,17 +290,17 @@ func (c *Case) Helper() {}
 // Log does nothing.
 func (c *Case) Log(...any) {}
 
-// Logf records a step for the report of a panic. History.Logf calls it.
+// Logf records a step for use in a panic report. History.Logf calls it.
 func (c *Case) Logf(format string, args ...any) {
 	c.logged = append(c.logged, fmt.Sprintf(format, args...))
 }
 
-// Cleanup registers a function that runs when the case ends.
+// Cleanup registers a function to run when the case ends.
 func (c *Case) Cleanup(f func()) { c.cleanups = append(c.cleanups, f) }
 
 // TempDir returns a directory that is removed when the case ends.
 func (c *Case) TempDir() string {
 	dir := c.TB.TempDir()
-	c.Cleanup(func() { _ = os.RemoveAll(dir) }) // package testing removes what is left at the end
+	c.Cleanup(func() { _ = os.RemoveAll(dir) }) // package testing removes any leftovers at the end
 	return dir
 }

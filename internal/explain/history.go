@@ -1,4 +1,4 @@
-// History: what a test has done so far, for the first part of a failure.
+// History: what a test has done so far, shown in the first part of a failure.
 
 package explain
 
@@ -11,11 +11,11 @@ import (
 
 const lastSteps = 30 // the number of steps that a failure prints
 
-// History records what a test does. Its checks report a failure together with the last steps.
+// History records what a test does. Its checks include the latest steps when they report a failure.
 type History struct {
 	T     testing.TB
 	Rule  Rule     // the rule that Check reports; a test may change it between checks
-	Notes []string // further lines of a failure, such as a replay command
+	Notes []string // extra lines for a failure, such as a replay command
 	list  []string // the recorded steps, oldest first
 }
 
@@ -30,11 +30,11 @@ func (h *History) Logf(format string, args ...any) {
 // Steps returns the number of recorded steps.
 func (h *History) Steps() int { return len(h.list) }
 
-// ForgetSteps removes all steps but the first n.
+// ForgetSteps removes all but the first n steps.
 func (h *History) ForgetSteps(n int) { h.list = h.list[:n] }
 
-// Check does nothing if ok is true. Otherwise it ends the test, and names h.Rule as its subject.
-// want says what should hold. format and args say what holds instead.
+// Check does nothing if ok is true. Otherwise it ends the test, naming h.Rule as its subject. want
+// describes what should be true; format and args describe what is true instead.
 func (h *History) Check(ok bool, want, format string, args ...any) {
 	h.T.Helper()
 	if ok {
@@ -43,13 +43,13 @@ func (h *History) Check(ok bool, want, format string, args ...any) {
 	h.Rule.Failed(h.T, h.done(), want, fmt.Sprintf(format, args...), h.Notes...)
 }
 
-// Broken ends the test, because a check has seen a violation of the rule: see [Rule.Broken].
+// Broken ends the test because a check has observed a violation of the rule. See [Rule.Broken].
 func (h *History) Broken(rule Rule, want, got string) {
 	h.T.Helper()
 	rule.Broken(h.T, h.done(), want, got, h.Notes...)
 }
 
-// done returns the last steps, one on each line.
+// done returns the latest steps, one per line.
 func (h *History) done() string {
 	steps := h.list
 	if n := len(steps); n > lastSteps {
@@ -60,7 +60,7 @@ func (h *History) done() string {
 	return strings.Join(steps, "\n")
 }
 
-// Must ends the test if an operation failed that the test relies on.
+// Must ends the test if an operation that the test relies on has failed.
 func (h *History) Must(what string, err error) {
 	h.T.Helper()
 	if err != nil {

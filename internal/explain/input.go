@@ -9,13 +9,12 @@ import (
 	"strconv"
 )
 
-// Input returns the bytes of s as a part of a larger buffer, like a key in a decoded request. Code
-// that appends to them overwrites the rest of the buffer, which Unchanged notices.
+// Input returns the bytes of s as part of a larger buffer, like a key in a decoded request. Code
+// that appends to them overwrites the rest of the buffer, which Unchanged detects.
 func Input(s string) []byte { return []byte(s + "~~~~~~~~~~~~~~~~~~~~~~~~")[:len(s)] }
 
-// Unchanged records v, and returns a function that checks that v is still the same. It follows
-// pointers and exported fields, and includes the spare capacity of byte slices. v must have no
-// cycle.
+// Unchanged records v and returns a function that checks that v hasn't changed. It follows pointers
+// and exported fields, and includes the spare capacity of byte slices. v must not contain cycles.
 //
 //	unchanged := h.Unchanged("the request", request)
 //	server.Handle(request)
@@ -30,10 +29,10 @@ func (h *History) Unchanged(what string, v any) (check func()) {
 	}
 }
 
-// Dump returns all that Unchanged looks at, as text.
+// Dump returns everything Unchanged examines, as text.
 func Dump(v any) string { return string(dump(nil, reflect.ValueOf(v))) }
 
-// dump appends the text of v to b. The character | separates a byte slice from its spare capacity.
+// dump appends v to b as text. A | character separates a byte slice from its spare capacity.
 func dump(b []byte, v reflect.Value) []byte {
 	switch v.Kind() {
 	case reflect.Invalid:

@@ -1,4 +1,4 @@
-// Shrinking a generated case: fewer steps, and smaller choices.
+// Shrinking a generated case to fewer steps and smaller choices.
 
 package explain
 
@@ -9,23 +9,23 @@ import (
 )
 
 const (
-	// shrinkEvents is the budget of events for all runs of a shrinker: some seconds of work.
+	// shrinkEvents is the event budget for all of a shrinker's runs: a few seconds of work.
 	shrinkEvents = 200_000
-	// A run is abandoned when it has twice the events of the smallest failure, plus spareEvents. It
-	// has met another bug then, and would make a worse report.
+	// A run is abandoned once it exceeds twice the smallest failure's event count plus spareEvents.
+	// Such a run has hit a different bug and would produce a worse report.
 	spareEvents = 2_000
 )
 
-// shrinker searches for a smaller case that fails.
+// shrinker searches for a smaller failing case.
 type shrinker struct {
 	test     func(*Case)
 	smallest *Case
-	budget   int // how often the test may still run
-	events   int // how many events those runs may still have
+	budget   int // how many more times the test may run
+	events   int // how many more events those runs may use
 }
 
-// shrink returns a smaller case that fails. The argument budget limits the number of runs of the
-// test, and shrinkEvents their events. A time limit would make the report depend on the machine.
+// shrink returns a smaller failing case. budget limits the number of test runs, and shrinkEvents
+// limits their events. A time limit would make the report depend on the machine.
 func (c *Case) shrink(test func(*Case), budget int) *Case {
 	if c.large > 0 {
 		budget /= largeCost
@@ -35,7 +35,7 @@ func (c *Case) shrink(test func(*Case), budget int) *Case {
 		before := s.smallest
 		s.removeSteps()
 		s.lowerChoices()
-		if s.smallest == before { // this pass has found no smaller case
+		if s.smallest == before { // this pass didn't find a smaller case
 			return s.smallest
 		}
 	}
@@ -43,8 +43,8 @@ func (c *Case) shrink(test func(*Case), budget int) *Case {
 
 func (s *shrinker) exhausted() bool { return s.budget <= 0 || s.events <= 0 }
 
-// try runs a case with the given choices. If that case fails and is smaller, it becomes the
-// smallest one, and try reports true.
+// try runs a case with the given choices. If the case fails and is smaller, it becomes the new
+// smallest case and try returns true.
 func (s *shrinker) try(given []choices) bool {
 	if s.exhausted() {
 		return false
@@ -65,8 +65,8 @@ func (s *shrinker) try(given []choices) bool {
 	return true
 }
 
-// removeSteps tries to remove steps: first all of them, then ever smaller groups, down to single
-// steps. The choices outside of loops stay.
+// removeSteps tries to remove steps: first all of them, then smaller and smaller groups, down to
+// single steps. Choices made outside loops are kept.
 func (s *shrinker) removeSteps() {
 	fails := func(given []choices) ([]choices, bool) {
 		ok := s.try(given)
@@ -77,8 +77,8 @@ func (s *shrinker) removeSteps() {
 	steps.Pass(s.smallest.made)
 }
 
-// lowerChoices tries to lower each choice. A success replaces s.smallest by a case that may have
-// fewer groups or choices, so the loops check their bounds again in each iteration.
+// lowerChoices tries to lower each choice. Each success replaces s.smallest with a case that may
+// have fewer groups or choices, so the loops recheck their bounds on every iteration.
 func (s *shrinker) lowerChoices() {
 	for i := 0; i < len(s.smallest.made); i++ {
 		for j := 0; i < len(s.smallest.made) && j < len(s.smallest.made[i].values); j++ {
@@ -103,7 +103,7 @@ func (s *shrinker) lowerChoice(i, j int) {
 	}
 }
 
-// size orders cases: by the number of steps, then by the sum of the choices.
+// size orders cases by the number of steps, then by the sum of the choices.
 func (c *Case) size() []int {
 	sum := 0
 	for _, s := range c.made {

@@ -1,4 +1,4 @@
-// The verdict of a test that can't run.
+// The verdict for a test that can't run.
 
 package prerequisite
 
@@ -9,12 +9,12 @@ import (
 	"testing"
 )
 
-// variable is the environment variable that .ci/setup sets. It is not the usual CI, which is also
-// set in the pipelines of people who never run that script.
+// variable is the environment variable set by .ci/setup. We don't use the usual CI variable, which
+// is also set in the pipelines of people who never run that script.
 const variable = "TINYKV_CI"
 
-// Missing ends a test because the machine lacks what the message names. The test fails in CI, and
-// is skipped elsewhere.
+// Missing ends a test because the machine is missing what the message names. The test fails in CI
+// and is skipped elsewhere.
 func Missing(t testing.TB, format string, args ...any) {
 	t.Helper()
 	message := fmt.Sprintf(format, args...)
@@ -25,18 +25,18 @@ func Missing(t testing.TB, format string, args ...any) {
 	}
 }
 
-// longVariable is the environment variable by which make asks for the long tests.
+// longVariable is the environment variable that make sets to request the long tests.
 const longVariable = "TINYKV_LONG"
 
-// HasTime reports whether make or the flag -run has asked for the long tests, and for the large
-// sizes of the others. It is false with -short.
+// HasTime reports whether make or the -run flag has requested the long tests and the large sizes
+// for the other tests. It returns false with -short.
 func HasTime() bool {
 	asked := os.Getenv(longVariable) != "" || flag.Lookup("test.run").Value.String() != ""
 	return asked && !testing.Short()
 }
 
-// Long skips a test that takes long, unless [HasTime]. The reason names the command that runs the
-// test.
+// Long skips a long-running test unless [HasTime] is true. The skip message names the command that
+// runs the test.
 func Long(t testing.TB, command string) {
 	t.Helper()
 	if !HasTime() {
@@ -44,8 +44,8 @@ func Long(t testing.TB, command string) {
 	}
 }
 
-// Size returns full if [HasTime], and otherwise short. A test takes its number of seeds or the size
-// of its data from it.
+// Size returns full if [HasTime] is true, and short otherwise. Tests use it to choose their seed
+// count or data size.
 func Size[T any](short, full T) T {
 	if HasTime() {
 		return full

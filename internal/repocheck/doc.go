@@ -1,9 +1,9 @@
-// Package repocheck checks the repository itself: the directions of imports, the style of the code,
-// the links of pages, the Makefile, and the README's figures and commands. It has only tests.
+// Package repocheck checks the repository itself: import directions, code style, links in pages,
+// the Makefile, and the README's figures and commands. It contains only tests.
 //
 //	go test -short ./internal/repocheck
 //
-// The tests name files by their paths from the root of the tree, so each one changes to that
-// directory first. A TestMain can't do that for them: the cache of go test would not see the change
-// of directory, and would keep a result after the files have changed.
+// The tests use file paths relative to the root of the tree, so each one changes to that directory
+// first. A TestMain can't do this for them: the go test cache wouldn't see the directory change and
+// would keep a result even after the files had changed.
 package repocheck

@@ -1,4 +1,4 @@
-// The size of a terminal, and a writer that fits lines to it.
+// The terminal size, and a writer that fits lines to it.
 
 package screen
 
@@ -21,7 +21,7 @@ func IsTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// Size returns the size of the terminal to which w writes, or else the default size.
+// Size returns the size of the terminal that w writes to, falling back to the default size.
 func Size(w io.Writer) (columns, rows int) {
 	if f, ok := Unwrap(w).(*os.File); ok {
 		if columns, rows, err := term.GetSize(int(f.Fd())); err == nil && columns > 0 && rows > 0 {
@@ -38,7 +38,7 @@ func Columns(w io.Writer) int {
 }
 
 // NewWriter returns a writer that applies [Fit] to each write, so callers should write whole lines.
-// If w is no terminal, NewWriter returns w.
+// If w is not a terminal, NewWriter returns w.
 func NewWriter(w io.Writer) io.Writer {
 	if !IsTerminal(w) {
 		return w
@@ -57,7 +57,7 @@ func Unwrap(w io.Writer) io.Writer {
 
 type writer struct{ terminal io.Writer }
 
-// Write implements io.Writer. It asks for the width each time, because a window can be resized.
+// Write implements io.Writer. It queries the width on every call because the window can be resized.
 func (w writer) Write(p []byte) (int, error) {
 	if _, err := io.WriteString(w.terminal, Fit(string(p), Columns(w.terminal))); err != nil {
 		return 0, err

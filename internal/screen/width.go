@@ -1,4 +1,4 @@
-// The width of text, in the columns of a terminal.
+// Text width, measured in terminal columns.
 
 package screen
 
@@ -13,13 +13,13 @@ import (
 // tabColumns is the distance between a terminal's tab stops.
 const tabColumns = 8
 
-// escape matches a control sequence of ECMA-48, such as one that sets a colour.
+// escape matches an ECMA-48 control sequence, such as one that sets a colour.
 var escape = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]`)
 
-// Plain returns a text without its colours and other control sequences.
+// Plain returns text with its colours and other control sequences removed.
 func Plain(text string) string { return escape.ReplaceAllString(text, "") }
 
-// Width returns the number of columns that a line takes.
+// Width returns the number of columns a line occupies.
 func Width(line string) (columns int) {
 	for _, r := range Plain(line) {
 		switch {
@@ -35,7 +35,7 @@ func Width(line string) (columns int) {
 	return columns
 }
 
-// Pad appends blanks to a text until it takes the given number of columns.
+// Pad appends spaces to text until it fills the given number of columns.
 func Pad(text string, columns int) string {
 	return text + strings.Repeat(" ", max(columns-Width(text), 0))
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Fit wraps each line of a text that is wider than columns. An indented line continues two columns
-// to the right of its text, which may follow a label.
+// Fit wraps every line in text that is wider than columns. An indented line continues two columns
+// to the right of where its text starts, which may be after a label.
 func Fit(text string, columns int) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
@@ -21,16 +21,16 @@ func Fit(text string, columns int) string {
 }
 
 var (
-	// indentation matches the white space at the beginning of a line.
+	// indentation matches a line's leading whitespace.
 	indentation = regexp.MustCompile(`^[ \t]*`)
 	// label matches the beginning of a line up to its second column: "  expected: " or
 	// "  kill N    ".
 	label = regexp.MustCompile(`^(?:\s+\w+: +|\s*\S+(?: \S+)*?  +)`)
 )
 
-// hangOf returns the indentation of the lines that continue a line.
+// hangOf returns the indentation for a line's continuation lines.
 func hangOf(line string, columns int) int {
-	const step = 2 // tells a continued line from the next item
+	const step = 2 // sets a continuation line apart from the next item
 	for _, start := range []*regexp.Regexp{label, indentation} {
 		if width := Width(start.FindString(line)); width > 0 && width <= columns/2 {
 			return width + step
@@ -39,13 +39,13 @@ func hangOf(line string, columns int) int {
 	return 0
 }
 
-// Wrap breaks a line into lines of at most the given width. Each line but the first begins with
-// hang, unless its first word fits only with less indentation. Every line ends its own colours,
+// Wrap breaks a line into lines of at most the given width. Every line after the first begins with
+// hang, unless its first word needs less indentation to fit. Every line resets its own colours,
 // because a pager may show it alone.
 func Wrap(line string, columns int, hang string) []string {
 	var lines []string
 	current := ""
-	colours := "" // the control sequences that are in effect at the end of current
+	colours := "" // the control sequences in effect at the end of current
 	for i, w := range words(line, columns-Width(hang)) {
 		if i == 0 || Width(current+w.gap+w.text) <= columns {
 			current += w.gap + w.text
@@ -61,10 +61,10 @@ func Wrap(line string, columns int, hang string) []string {
 	return append(lines, current)
 }
 
-// reset is the control sequence that ends all colours.
+// reset is the control sequence that clears all colours.
 const reset = "\x1b[0m"
 
-// coloursAfter returns the colours that are in effect after a text, given those before it.
+// coloursAfter returns the colours in effect after text, given those in effect before it.
 func coloursAfter(colours, text string) string {
 	for _, sequence := range escape.FindAllString(text, -1) {
 		switch {
@@ -77,7 +77,7 @@ func coloursAfter(colours, text string) string {
 	return colours
 }
 
-// shorten removes blanks from the end of an indentation until it takes at most room columns.
+// shorten trims trailing spaces from an indentation until it occupies at most room columns.
 func shorten(hang string, room int) string {
 	for Width(hang) > room && strings.HasSuffix(hang, " ") {
 		hang = hang[:len(hang)-1]
@@ -85,22 +85,22 @@ func shorten(hang string, room int) string {
 	return hang
 }
 
-// word is a piece of a line that is not broken.
+// word is an unbreakable piece of a line.
 type word struct {
-	gap  string // the blanks before the word, which a line break replaces
+	gap  string // the whitespace before the word; a line break replaces it
 	text string
 }
 
-// command matches a command that a reader may copy: a program, its verb, and its arguments. An
+// command matches a command that a reader may copy: a program, its verb and its arguments. An
 // argument is a flag with its value, a path or an assignment. The pattern also matches prose such
-// as "make it", where it does no harm.
+// as "make it", which is harmless.
 var command = regexp.MustCompile(`\b(?:make|go|git|cd|tinykv|labs) [!-~]+` +
 	`(?: (?:\w+='[^']*'|--?\w[!-~]*(?: '[^']*'| "[^"]*"| \w[!-~]*)?|[!-~]*[=/][!-~]*))*`)
 
-// piece matches the next control sequence, run of blanks, or character of a line.
+// piece matches the next control sequence, run of whitespace or character in a line.
 var piece = regexp.MustCompile(escape.String() + `|[ \t]+|.`)
 
-// words splits a line at each place where it may break. room is the width of a continued line.
+// words splits a line at every possible break. room is the width of a continuation line.
 func words(line string, room int) []word {
 	breaks := breaksOf(Plain(line), room)
 	all := []word{{}}
@@ -108,7 +108,7 @@ func words(line string, room int) []word {
 	for _, text := range piece.FindAllString(line, -1) {
 		last := &all[len(all)-1]
 		switch {
-		case !breaks[offset] || text == reset: // a reset belongs to the word before it
+		case !breaks[offset] || text == reset: // a reset belongs to the preceding word
 			last.text += text
 		case strings.Trim(text, " \t") == "":
 			all = append(all, word{gap: text})
@@ -121,11 +121,11 @@ func words(line string, room int) []word {
 	return all
 }
 
-// breaksOf returns the offsets at which a line without colours may end.
+// breaksOf returns the offsets at which a line without colours may break.
 func breaksOf(line string, room int) map[int]bool {
 	breaks := map[int]bool{}
 	line = strings.TrimRight(line, " \t")
-	before := ' ' // so the indentation is no place to break
+	before := ' ' // prevents a break in the indentation
 	for offset, after := range line {
 		switch {
 		case before == ' ' || before == '\t':
@@ -147,13 +147,13 @@ func breaksOf(line string, room int) map[int]bool {
 	return breaks
 }
 
-// The punctuation that must not begin a line, and that must not end one.
+// Punctuation that must not begin a line, and punctuation that must not end one.
 const (
 	closing = "，。；：、？！）》」』”’,.;:?!)]"
 	opening = "（《「『“‘(["
 )
 
-// wordAround returns the text between the blanks on both sides of an offset.
+// wordAround returns the text between the spaces on either side of an offset.
 func wordAround(text string, offset int) string {
 	rest, _, _ := strings.Cut(text[strings.LastIndexByte(text[:offset], ' ')+1:], " ")
 	return rest

@@ -1,7 +1,7 @@
 // Parsing event logs, for the story of a failure (story.go) and for the HTML page (timeline.go).
 //
-// A line has a time, a lane and a text. The lane says where the event happens: n1 is node 1, and s1
-// is store 1. An event of a client or of the whole cluster has no lane:
+// Each line has a time, a lane and text. The lane says where the event happens: n1 is node 1, and
+// s1 is store 1. Client events and cluster-wide events have no lane:
 //
 //	12.031  s1 sends region 2: 1->2 PreVote t6          a message leaves
 //	12.140  s2 receives region 2: 1->2 PreVote t6       the same message arrives
@@ -9,7 +9,7 @@
 //	13.000  client 1 calls store 1: request 7: get a    a request leaves
 //	14.000  ! store 1 is killed                         a fault
 //
-// Any other text is shown as it is.
+// Any other text is shown as is.
 
 package simkit
 
@@ -21,11 +21,11 @@ import (
 // row is a parsed event. The script in timeline.html reads its fields.
 type row struct {
 	At     string
-	Lane   string // "n1", "s2", clientLane; empty for an event of the whole cluster
+	Lane   string // "n1", "s2", clientLane; empty for a cluster-wide event
 	Kind   string // send, receive, state, fault, or empty
 	Text   string
-	Region string // the id of the first region that Text names, or empty
-	Link   int    // the same number in the rows in which a message is sent and received; otherwise 0
+	Region string // the id of the first region named in Text, or empty
+	Link   int    // a number shared by a message's send and receive rows; otherwise 0
 }
 
 const clientLane = "cl"
@@ -42,9 +42,9 @@ var (
 		`^(?:! |crash|stop|drop|duplicate|cut|delay|pause|stall|jump|drift|disk|flip|forge|network)`)
 )
 
-// eventKinds gives the kind of an event. The first pattern that matches the event's text wins. The
-// send and the receive of one message have the same channel, and their patterns capture the same
-// text: the whole message between peers, or the number of a client's request.
+// eventKinds determines an event's kind. The first pattern that matches the event's text wins. A
+// message's send and receive have the same channel, and their patterns capture the same text: the
+// whole message if it is between peers, or the client's request number.
 var eventKinds = []struct {
 	kind, channel string
 	pattern       *regexp.Regexp
@@ -59,7 +59,7 @@ var eventKinds = []struct {
 	{"fault", "", fault},
 }
 
-// firstGroup returns the first group of a pattern's match in a text, or "".
+// firstGroup returns the first capture group of pattern's match in text, or "".
 func firstGroup(pattern *regexp.Regexp, text string) string {
 	if match := pattern.FindStringSubmatch(text); len(match) > 1 {
 		return match[1]
@@ -67,8 +67,8 @@ func firstGroup(pattern *regexp.Regexp, text string) string {
 	return ""
 }
 
-// parseEvent returns a line of the event log as a row without Kind and Link. It reports whether the
-// line has the form of an event.
+// parseEvent parses an event log line into a row, leaving Kind and Link unset. It reports whether
+// the line has the form of an event.
 func parseEvent(line string) (row, bool) {
 	match := eventLine.FindStringSubmatch(line)
 	if match == nil {
@@ -82,11 +82,11 @@ func parseEvent(line string) (row, bool) {
 	return r, true
 }
 
-// parseEvents turns an event log into rows, without the redundant events. If equal messages were
-// sent, it links a receive to the newest send.
+// parseEvents turns an event log into rows, omitting redundant events. If identical messages were
+// sent, it links a receive to the most recent send.
 func parseEvents(log []string) []row {
 	var rows []row
-	links := map[string]int{} // by message, the number of the line that sent it, counted from 1
+	links := map[string]int{} // maps a message to the line that sent it, counting from 1
 	for i, line := range log {
 		r, ok := parseEvent(line)
 		if !ok || redundant.MatchString(r.Text) {
@@ -104,7 +104,7 @@ func parseEvents(log []string) []row {
 	return rows
 }
 
-// classify returns the kind of an event, and the message that it sends or receives.
+// classify returns an event's kind and the message it sends or receives.
 func classify(text string) (kind, message string) {
 	for _, k := range eventKinds {
 		if k.pattern.MatchString(text) {

@@ -19,14 +19,14 @@ type Failure struct {
 // Error implements error.
 func (f Failure) Error() string { return fmt.Sprintf("%s: %s", f.Invariant, f.Text) }
 
-// Invariant returns the name of the invariant that an error is about, or "".
+// Invariant returns the name of the invariant that an error refers to, or "".
 func Invariant(err error) string {
 	failure, _ := errors.AsType[Failure](err)
 	return failure.Invariant
 }
 
-// Catch calls run, and returns the Failure with which it panics, or nil. Any other panic becomes
-// the Failure "panic", with the calls that led to it.
+// Catch calls run and returns the Failure it panics with, or nil. Any other panic becomes a Failure
+// named "panic" that lists the calls leading up to it.
 func Catch(run func()) (err error) {
 	defer func() {
 		switch value := recover().(type) {
@@ -41,8 +41,8 @@ func Catch(run func()) (err error) {
 	return nil
 }
 
-// panickingCalls returns the file and line of the innermost calls of TinyKV's code on the stack,
-// one call in each line. It must be called directly by the deferred function that has recovered.
+// panickingCalls returns the file and line of the innermost TinyKV calls on the stack, one call per
+// line. It must be called directly from the deferred function that recovered.
 func panickingCalls() string {
 	const (
 		maxCalls = 4

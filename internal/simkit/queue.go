@@ -1,12 +1,12 @@
-// Virtual time: a queue of events, ordered by time. Events at the same time keep the order in which
-// they were queued.
+// Virtual time: a queue of events ordered by time. Events with the same time stay in the order they
+// were queued.
 
 package simkit
 
-// Queue is a binary heap of events of type E. The zero value is empty.
+// Queue is a binary heap of events of type E. The zero value is an empty queue.
 type Queue[E any] struct {
 	heap []queued[E] // the children of heap[i] are heap[2*i+1] and heap[2*i+2]
-	seq  uint64      // counts the calls of Push
+	seq  uint64      // counts calls to Push
 }
 
 type queued[E any] struct {

@@ -1,4 +1,4 @@
-// The report about a failed run, which fits one screen, and the files that have the rest.
+// The one-screen report on a failed run, and the files that hold the rest.
 
 package simkit
 
@@ -15,17 +15,17 @@ import (
 	"tinykv/internal/tracedir"
 )
 
-// The lengths of the parts of a report, in lines. The report ends with the names of files and with
-// commands, and the course's grader adds some lines. The whole output has at most 60 lines.
+// The lengths of a report's parts, in lines. The report ends with file names and commands, and the
+// course's grader adds a few lines. The whole output is at most 60 lines long.
 const (
-	bodyLines    = 36 // for the failure, the story, the last events and the state together
+	bodyLines    = 36 // for the failure, the story, the last events and the state combined
 	failureLines = 10
-	storyLines   = 14 // for a story that doesn't fit whole
+	storyLines   = 14 // for a story that doesn't fit in full
 	eventLines   = 6  // the room that the story leaves for the last events
 	stateLines   = 6
 )
 
-// reporter writes the reports of one test and scenario.
+// reporter writes the reports for one test and scenario.
 type reporter struct {
 	t            testing.TB
 	scenarioName string
@@ -40,7 +40,7 @@ func (r *reporter) title() string {
 	return r.t.Name() + ": " + r.scenarioName
 }
 
-// notSafety lists the invariants that a run can break although all its results are right.
+// notSafety lists the invariants that a run can violate even if all its results are correct.
 var notSafety = []string{"panic", "flood", "rest", "liveness", "converge", "locks", "errors"}
 
 // headline returns the first line of a failure: the scenario's rule for the invariant, if there is
@@ -54,7 +54,7 @@ func (r *reporter) headline(invariant string) string {
 	return cmp.Or(rule, "The simulation fails: "+cmp.Or(invariant, "error")+".")
 }
 
-// failureText returns the report about a run that has broken an invariant.
+// failureText returns the report on a run that violated an invariant.
 func (r *reporter) failureText(out Outcome, when string) string {
 	if r.scenarioName != "" {
 		when += fmt.Sprintf(", in the scenario %q", r.scenarioName)
@@ -66,13 +66,13 @@ func (r *reporter) failureText(out Outcome, when string) string {
 		section("got:", got...) +
 		section("when:", when+"; times are in "+r.unit)
 
-	room := bodyLines - len(expected) - len(got) // the lines that are left for the other sections
+	room := bodyLines - len(expected) - len(got) // the lines left for the other sections
 	if len(out.Story) > 0 {
 		return head + section("steps:", lastLines(out.Story, room)...)
 	}
 
-	// The simulator has no story of its own. Select the lines that concern the region and the store
-	// that the failure names.
+	// The simulator has no story of its own. Select the lines about the region and the store named
+	// in the failure.
 	about := subjectOf(failure)
 	states := firstLines(about.states(out.State), stateLines)
 	room -= len(states)
@@ -82,12 +82,12 @@ func (r *reporter) failureText(out Outcome, when string) string {
 	return head + section("steps:", story...) + section("at last:", events...) + section("nodes:", states...)
 }
 
-// comparison matches a failure that has both results. Its groups are the place of the failure, the
-// expected result and the actual one.
+// comparison matches a failure that includes both results. Its groups are the location of the
+// failure, the expected result and the actual one.
 var comparison = regexp.MustCompile(`^(.*?)expected: (.*?); got: ((?s).*)`)
 
-// resultsOf returns the lines of what a failure has expected, if it says so, and of what it got. In
-// one line, a long expected result would push the actual one off the screen.
+// resultsOf returns the lines of a failure's expected result, if it states one, and of its actual
+// result. On a single line, a long expected result would push the actual one off the screen.
 func resultsOf(failure string) (expected, got []string) {
 	if m := comparison.FindStringSubmatch(failure); m != nil {
 		expected = []string{m[2]}
@@ -124,16 +124,16 @@ func lastLines(lines []string, n int) []string {
 	return append([]string{note}, lines[omitted:]...)
 }
 
-// Found logs the report of a failure before it is shrunk. Shrinking tries new runs, and the code
-// may hang or crash in one of them. The course's grader then shows this report.
+// Found logs a failure's report before shrinking. Shrinking tries new runs, and the code may hang
+// or crash in one of them. In that case, the course's grader shows this report.
 func Found(t testing.TB, report string) {
 	t.Helper()
 	t.Log("before shrinking: " + report)
 }
 
-// Reported calls run, which repeats the one run that a randomized test reports, between two marks
-// in the output. So the debug prints of that run can be told from the prints of all other runs. The
-// course's grader shows only what is between the marks.
+// Reported calls run between two markers in the output. run repeats the one run that a randomized
+// test reports, so the markers separate its debug output from that of all other runs. The course's
+// grader shows only what is between the markers.
 func Reported(run func()) {
 	// The code under test may have left its last line unfinished.
 	fmt.Println("\n=== the reported run begins")
@@ -141,26 +141,26 @@ func Reported(run func()) {
 	run()
 }
 
-// ReplayCommand returns the command that runs a seed of the test with this name again.
+// ReplayCommand returns the command that reruns one seed of the named test.
 func ReplayCommand(name string, seed uint64) string {
 	pkg := packagePath()
 	if stage, graded := strings.CutPrefix(pkg, "./labs/tests/"); graded {
 		test, _, _ := strings.Cut(name, "/")
 		return GradedCommand(stage, test, seed)
 	}
-	// The name "TestSeeds/three" gives the pattern "^TestSeeds$/^three$".
+	// The name "TestSeeds/three" becomes the pattern "^TestSeeds$/^three$".
 	pattern := "^" + strings.ReplaceAll(name, "/", "$/^") + "$"
 	return fmt.Sprintf("go test %s -count=1 -run '%s' -seed=%d", pkg, pattern, seed)
 }
 
-// GradedCommand returns the command that runs one seed of a graded test. It is the course's own
-// command, which completes the student's code with the reference solution.
+// GradedCommand returns the command that runs one seed of a graded test. This is the course's own
+// command, which fills in the rest of the student's code from the reference solution.
 func GradedCommand(stage, test string, seed uint64) string {
 	return fmt.Sprintf("make project%s RUN=%s SEED=%d", stage, test, seed)
 }
 
-// saveRun saves the trace of a run, and its picture if it has one. The file names depend only on
-// the test, the scenario and the seed. saveRun returns the lines of the report that name the files.
+// saveRun saves a run's trace, and its picture if it has one. The file names depend only on the
+// test, the scenario and the seed. saveRun returns the report lines that name the files.
 func (r *reporter) saveRun(out Outcome, canShrink bool) string {
 	name := packagePath() + "-" + r.t.Name() + "-" + r.scenarioName
 	name = strings.NewReplacer("/", "-", " ", "_", ".", "").Replace(name)
@@ -177,8 +177,8 @@ func (r *reporter) saveRun(out Outcome, canShrink bool) string {
 }
 
 // saveShrunk saves a shrunk run as a trace and as an HTML page. The file names are derived from
-// original, the file of the trace before shrinking. saveShrunk returns the lines of the report that
-// name the files.
+// original, the trace file from before shrinking. saveShrunk returns the report lines that name the
+// files.
 func (r *reporter) saveShrunk(shrunk Shrunk, original string) string {
 	summary := fmt.Sprintf("from %d to %d faults and client calls, in a run of %d decisions",
 		shrunk.CausesBefore, len(shrunk.Causes), len(shrunk.Steps))
@@ -192,7 +192,7 @@ func (r *reporter) saveShrunk(shrunk Shrunk, original string) string {
 		Failure:  strings.TrimSpace(fmt.Sprintf("%s\n%v", headline, shrunk.Err)),
 	}
 	name := strings.TrimSuffix(filepath.Base(original), ".trace")
-	name = strings.TrimSuffix(name, "-shrunk") // the original may have been shrunk before
+	name = strings.TrimSuffix(name, "-shrunk") // the original may already have been shrunk
 	path := tracedir.Path(name + "-shrunk")
 	return section("shrunk:", summary) +
 		r.saveTrace(path+".trace", shrunk.Outcome) +
@@ -206,7 +206,7 @@ func (r *reporter) saveTrace(file string, out Outcome) string {
 	return saveFile("trace:", file, []byte(trace.Format()))
 }
 
-// saveFile writes a file, and returns the line of the report that names it.
+// saveFile writes a file and returns the report line that names it.
 func saveFile(label, file string, content []byte) string {
 	err := os.MkdirAll(filepath.Dir(file), 0o755)
 	if err == nil {
@@ -218,8 +218,8 @@ func saveFile(label, file string, content []byte) string {
 	return section(label, file)
 }
 
-// packagePath returns the path of the package under test, such as "./kv/sim". A test runs in the
-// directory of its package, so the path leads from the nearest go.mod to the working directory.
+// packagePath returns the path of the package under test, such as "./kv/sim". A test runs in its
+// package's directory, so this is the working directory relative to the nearest go.mod.
 func packagePath() string {
 	dir, err := os.Getwd()
 	if err != nil {

@@ -1,4 +1,4 @@
-// The flags that choose the seeds of a test.
+// The flags that select a test's seeds.
 
 package simkit
 
@@ -13,8 +13,8 @@ var (
 	replayFlag = flag.String("replay", "", "replay this trace")
 )
 
-// Seeds returns the first seed that a test runs, and the number of seeds. The seeds are 1 to n,
-// unless the flags -seed and -seeds choose others.
+// Seeds returns the first seed a test runs and the number of seeds. The seeds are 1 to n, unless
+// the -seed and -seeds flags select others.
 func Seeds(n int) (first, count uint64) {
 	if *seedFlag != 0 {
 		return *seedFlag, cmp.Or(*seedsFlag, 1)

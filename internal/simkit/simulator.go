@@ -1,4 +1,4 @@
-// Running the seeds of a simulator in a test, and replaying a trace.
+// Running a simulator's seeds in a test, and replaying a trace.
 
 package simkit
 
@@ -15,12 +15,13 @@ import (
 
 // Simulator describes a simulator whose runs have options of type O.
 type Simulator[O any] struct {
-	// Unit is the unit of the times in the event log, such as "ticks".
+	// Unit is the time unit of the event log, such as "ticks".
 	Unit string
 	// Run runs a seed. If withLog is false, it may leave the outcome's EventLog, Steps, Causes and
 	// Story empty.
 	Run func(seed uint64, options O, withLog bool) Outcome
-	// Replay replays a trace, with the event log. It returns an error if a decision is invalid.
+	// Replay replays a trace with the event log enabled. It returns an error if a decision is
+	// invalid.
 	Replay func(trace Trace, options O) (Outcome, error)
 	// Shrink shrinks a trace whose replay fails, until stop reports true. It may be nil.
 	Shrink func(trace Trace, options O, stop func() bool) Shrunk
@@ -28,18 +29,18 @@ type Simulator[O any] struct {
 
 // Scenario is a kind of run for which a test tries many seeds.
 type Scenario[O any] struct {
-	Name    string // distinguishes several scenarios of one test; may be empty
+	Name    string // distinguishes the scenarios in one test; may be empty
 	Options O
 	Seeds   int // how many seeds the test runs by default; 0 means 40
 
-	// MustCover lists coverage points, which are names of situations that some seed must reach. If
-	// the usual seeds miss a point, more seeds run (see coverageTries). If these miss the point
-	// too, the test fails.
+	// MustCover lists coverage points: named situations that at least one seed must reach. If the
+	// usual seeds miss a point, the test runs more seeds (see coverageTries). If those also miss
+	// it, the test fails.
 	MustCover []string
-	// Rules maps the name of an invariant to the first line of the report about its failure, such
-	// as a rule from a handout. The key "" stands for all other safety invariants.
+	// Rules maps an invariant's name to the first line of its failure report, such as a rule from a
+	// handout. The key "" stands for all other safety invariants.
 	Rules map[string]string
-	// Counts, unless it is nil, gets how often the runs have reached each coverage point.
+	// Counts, if not nil, receives the number of times the runs reached each coverage point.
 	Counts map[string]int
 }
 
@@ -47,15 +48,15 @@ type Scenario[O any] struct {
 type Outcome struct {
 	Seed     uint64
 	Err      error          // nil, or a Failure
-	Hash     uint64         // a hash of all events, to compare two runs
+	Hash     uint64         // a hash of all events, for comparing runs
 	Events   int            // the number of events
 	Coverage map[string]int // how often the run has reached each coverage point
 	State    string         // the state of all nodes, if Err is not nil
 
-	EventLog []string // one line for each event: see event_log.go
+	EventLog []string // one line per event; see event_log.go
 	Steps    []Step   // the decisions, for the trace
-	Causes   []string // the faults and client calls: each a time and a sentence
-	// Story has the events that explain Err, if the simulator knows them. In the report they
+	Causes   []string // the faults and client calls, each as a time and a sentence
+	// Story holds the events that explain Err, if the simulator knows them. In the report, they
 	// replace the causes and the last events.
 	Story []string
 	// Picture is an HTML page about the failure, if the simulator has one.
@@ -64,7 +65,7 @@ type Outcome struct {
 	Skipped int // in a replay: the number of decisions that no longer apply
 }
 
-// Shrunk is a failed run after shrinking. Its event log includes the states of the nodes, for a
+// Shrunk is a failed run after shrinking. Its event log includes the node states, for use in a
 // Timeline.
 type Shrunk struct {
 	Outcome
@@ -73,21 +74,22 @@ type Shrunk struct {
 
 const (
 	defaultSeeds = 40
-	// To reach all of MustCover, a test runs at most coverageTries * Scenario.Seeds seeds. The code
-	// under test may be a student's. Its timing differs from ours, so a seed gives it another run.
-	// Correct code must not fail only because it reaches a rare point a few seeds later.
+	// To reach every point in MustCover, a test runs at most coverageTries * Scenario.Seeds seeds.
+	// The code under test may be a student's. Its timing differs from ours, so the same seed
+	// produces a different run. Correct code must not fail just because it reaches a rare point a
+	// few seeds later.
 	coverageTries = 5
-	// One in repeatedShare of the usual seeds runs twice. So code that isn't deterministic fails in
-	// its own stage, and not only at some later failure that can't be replayed.
+	// One in every repeatedShare of the usual seeds runs twice. This makes nondeterministic code
+	// fail in its own stage, and not just later, with a failure that can't be replayed.
 	repeatedShare = 8
-	// shrinkTime limits the shrinking of a trace. The result is the shortest failing run that was
+	// shrinkTime limits the time spent shrinking a trace. The result is the shortest failing run
 	// found in that time.
 	shrinkTime = 20 * time.Second
 )
 
-// RunSeeds runs seeds until one breaks an invariant, and then fails the test. The failure shows the
-// invariant, the story of the run, and the command that replays the seed. The whole run is saved as
-// a trace. With the flag -replay, RunSeeds replays a trace instead.
+// RunSeeds runs seeds until one violates an invariant, and then fails the test. The failure shows
+// the invariant, the story of the run, and the command that replays the seed. The whole run is
+// saved as a trace. With the -replay flag, RunSeeds replays a trace instead.
 func (s Simulator[O]) RunSeeds(t testing.TB, scenario Scenario[O]) {
 	t.Helper()
 	test := seededTest[O]{
@@ -102,14 +104,14 @@ func (s Simulator[O]) RunSeeds(t testing.TB, scenario Scenario[O]) {
 	test.runSeeds()
 }
 
-// seededTest is one call of RunSeeds.
+// seededTest represents one call to RunSeeds.
 type seededTest[O any] struct {
 	reporter
 	simulator Simulator[O]
 	scenario  Scenario[O]
 }
 
-// repeat runs a seed again, with its event log.
+// repeat reruns a seed with the event log enabled.
 func (s *seededTest[O]) repeat(seed uint64) (out Outcome) {
 	Reported(func() { out = s.simulator.Run(seed, s.scenario.Options, true /* withLog */) })
 	return out
@@ -146,7 +148,7 @@ func (s *seededTest[O]) runSeeds() {
 		maps.Copy(s.scenario.Counts, sum.coverage)
 	}
 
-	// With -v, a single seed runs again to print its event log.
+	// With -v, if only one seed ran, rerun it to print its event log.
 	if sum.seeds == 1 && testing.Verbose() {
 		out := s.repeat(first)
 		fmt.Println(strings.Join(out.EventLog, "\n"))
@@ -160,11 +162,11 @@ func (s *seededTest[O]) runSeeds() {
 	sum.log(s.t)
 }
 
-// Nondeterminism lists the usual reasons why equal inputs give different runs.
+// Nondeterminism lists the usual reasons why identical inputs produce different runs.
 const Nondeterminism = "Look for a range over a map (sort its keys first), a math/rand function (in Raft, use " +
 	"Config.Rand), time.Now, a goroutine, or a global variable."
 
-// requireSame fails the test if two runs of one seed differ.
+// requireSame fails the test if two runs of the same seed differ.
 func (s *seededTest[O]) requireSame(first, second Outcome) {
 	s.t.Helper()
 	if first.Hash == second.Hash {
@@ -178,7 +180,8 @@ func (s *seededTest[O]) requireSame(first, second Outcome) {
 	s.t.Fatal(report)
 }
 
-// fail repeats a failed run with its event log, and fails the test with the report about it.
+// fail repeats a failed run with the event log enabled and fails the test with a report on that
+// run.
 func (s *seededTest[O]) fail(first Outcome) {
 	s.t.Helper()
 	out := s.repeat(first.Seed)
@@ -189,7 +192,7 @@ func (s *seededTest[O]) fail(first Outcome) {
 	s.t.Fatal(report + files + "    replay:   " + ReplayCommand(s.t.Name(), out.Seed))
 }
 
-// replayFile implements the flag -replay.
+// replayFile implements the -replay flag.
 func (s *seededTest[O]) replayFile(file string) {
 	s.t.Helper()
 	text, err := os.ReadFile(file)
@@ -218,7 +221,7 @@ func (s *seededTest[O]) replayFile(file string) {
 		return
 	}
 
-	// The replay has failed. Report the shrunk run, if the simulator can shrink.
+	// The replay failed. Report the shrunk run if the simulator supports shrinking.
 	if s.simulator.Shrink == nil {
 		report := s.failureText(out, when)
 		files := s.saveRun(out, false /* canShrink */)
@@ -227,14 +230,14 @@ func (s *seededTest[O]) replayFile(file string) {
 	Found(s.t, s.failureText(out, when))
 	deadline := time.Now().Add(shrinkTime)
 	shrunk := s.simulator.Shrink(trace, s.scenario.Options, func() bool { return time.Now().After(deadline) })
-	Reported(func() { _, _ = s.simulator.Replay(shrunk.Trace(), s.scenario.Options) }) // only for its prints
+	Reported(func() { _, _ = s.simulator.Replay(shrunk.Trace(), s.scenario.Options) }) // only for its output
 	report := s.failureText(shrunk.Outcome, when)
 	files := s.saveShrunk(shrunk, file)
 	s.t.Fatal(strings.TrimSpace(report + files))
 }
 
-// otherOwner returns the test or scenario that has written a trace, or "" if the trace belongs to
-// the current test and scenario. A trace that names no test belongs to every test.
+// otherOwner returns the test or scenario that wrote a trace, or "" if the trace belongs to the
+// current test and scenario. A trace that doesn't name a test belongs to every test.
 func (s *seededTest[O]) otherOwner(trace Trace) string {
 	_, test, _ := strings.Cut(trace.Test, " ") // the package comes before the space
 	switch {
@@ -248,11 +251,11 @@ func (s *seededTest[O]) otherOwner(trace Trace) string {
 	return ""
 }
 
-// totals adds up the runs of a test.
+// totals accumulates statistics over a test's runs.
 type totals struct {
 	title    string
 	begun    time.Time
-	printed  time.Duration // the age of the test at the last line of progress
+	printed  time.Duration // the elapsed time at the last progress line
 	seeds    uint64
 	events   int
 	coverage map[string]int
@@ -268,7 +271,7 @@ func (sum *totals) add(out Outcome) {
 
 func (sum *totals) lacks(point string) bool { return sum.coverage[point] == 0 }
 
-// printProgress prints at most one line in a second.
+// printProgress prints at most one line per second.
 func (sum *totals) printProgress(planned uint64) {
 	if age := time.Since(sum.begun); age > sum.printed+time.Second {
 		sum.printed = age
@@ -277,15 +280,15 @@ func (sum *totals) printProgress(planned uint64) {
 	}
 }
 
-// log prints the summary of all runs.
+// log prints a summary of all runs.
 func (sum *totals) log(t testing.TB) {
 	rate := float64(sum.events) / time.Since(sum.begun).Seconds()
 	note(t, "%s: %d seeds, %d events, %.0f events/s, coverage %v",
 		sum.title, sum.seeds, sum.events, rate, sum.coverage)
 }
 
-// note prints a line without a position. The course's grader would take a line of t.Log for the
-// reason of a later failure in the same test.
+// note prints a line without a source position. The course's grader would mistake a t.Log line for
+// the cause of a later failure in the same test.
 func note(t testing.TB, format string, args ...any) {
 	fmt.Fprintf(t.Output(), format+"\n", args...)
 }

@@ -1,6 +1,6 @@
 // The story of a failed run: the few lines of its event log that a reader needs first. A story
-// consists of causes, which are the faults and the calls of clients, and of milestones, which are
-// notable events such as an election or a restart.
+// consists of causes (faults and client calls) and milestones (notable events such as an election
+// or a restart).
 
 package simkit
 
@@ -24,7 +24,7 @@ var (
 	laneNames = strings.NewReplacer("s", "store ", "n", "node ")
 )
 
-// subject has the ids of the region and the store that a failure names. Each may be empty.
+// subject holds the ids of the region and the store named in a failure. Either may be empty.
 type subject struct{ region, store string }
 
 func subjectOf(failure string) subject {
@@ -37,13 +37,13 @@ type sentence struct {
 	text string
 }
 
-// story returns the causes and the milestones of a run in the order of time, one in each line. If
-// their number exceeds the argument room, it keeps only the most important, in storyLines lines.
+// story returns a run's causes and milestones in chronological order, one per line. If their number
+// exceeds room, it keeps only the most important ones, in storyLines lines.
 func (s subject) story(causes, eventLog []string, room int) (lines []string) {
 	sentences := allSentences(causes, eventLog)
 	if len(sentences) > room {
 		total := len(sentences)
-		sentences = s.mostImportant(sentences, storyLines-1) // one line is for the note
+		sentences = s.mostImportant(sentences, storyLines-1) // leave one line for the note
 		lines = append(lines, fmt.Sprintf("(%d more steps are in the trace)", total-len(sentences)))
 	}
 	for _, line := range sentences {
@@ -52,13 +52,14 @@ func (s subject) story(causes, eventLog []string, room int) (lines []string) {
 	return lines
 }
 
-// allSentences returns the causes and the milestones by time, without repetitions.
+// allSentences returns the causes and milestones, sorted by time and without duplicates.
 func allSentences(causes, eventLog []string) (sentences []sentence) {
 	add := func(at, text string) {
 		next := sentence{text: text}
 		next.at, _ = strconv.ParseFloat(at, 64)
-		// Every logged state of a leader gives the same sentence, so an election is a repetition at
-		// any time. Any other sentence is a repetition only at the same time.
+		// Every logged leader state produces the same sentence, so an election counts as a
+		// duplicate regardless of its time. Any other sentence is a duplicate only if the time
+		// matches too.
 		isElection := strings.Contains(text, " leads ")
 		repeats := func(old sentence) bool { return old.text == text && (isElection || old.at == next.at) }
 		if !slices.ContainsFunc(sentences, repeats) {
@@ -78,7 +79,7 @@ func allSentences(causes, eventLog []string) (sentences []sentence) {
 	return sentences
 }
 
-// milestoneText returns the sentence for an event, or "" if the event is no milestone.
+// milestoneText returns the sentence for an event, or "" if the event isn't a milestone.
 func milestoneText(r row) string {
 	who := laneNames.Replace(r.Lane)
 	term := firstGroup(leaderTerm, r.Text)
@@ -95,17 +96,17 @@ func milestoneText(r row) string {
 	return who + " " + r.Text
 }
 
-// mostImportant returns at most n sentences, in their order. Of equally important sentences it
-// keeps the latest.
+// mostImportant returns at most n sentences, in their original order. Among equally important
+// sentences, it keeps the latest.
 func (s subject) mostImportant(sentences []sentence, n int) []sentence {
-	ranked := slices.Clone(sentences) // will have the least important sentences first
+	ranked := slices.Clone(sentences) // to be sorted with the least important first
 	slices.SortStableFunc(ranked, func(a, b sentence) int { return s.importance(a.text) - s.importance(b.text) })
 	omitted := ranked[:max(0, len(ranked)-n)]
 	return slices.DeleteFunc(sentences, func(line sentence) bool { return slices.Contains(omitted, line) })
 }
 
-// importance ranks a sentence: 0 if it is about another region than the subject's, 1 if it is about
-// a client, and otherwise 2. A split never has rank 0, because the split of another region may have
+// importance ranks a sentence: 0 if it is about a region other than the subject's, 1 if it is about
+// a client, and 2 otherwise. A split never has rank 0, because splitting another region may have
 // created the subject's region.
 func (s subject) importance(text string) int {
 	namesSubject := s.region == "" || strings.Contains(text+" ", "region "+s.region+" ")
@@ -119,7 +120,7 @@ func (s subject) importance(text string) int {
 	return 2
 }
 
-// concerns reports whether an event may have to do with the subject.
+// concerns reports whether an event may be related to the subject.
 func (s subject) concerns(r row) bool {
 	bothNameRegions := s.region != "" && r.Region != ""
 	if bothNameRegions && r.Region != s.region {
@@ -131,8 +132,8 @@ func (s subject) concerns(r row) bool {
 	return r.Lane == "s"+s.store
 }
 
-// lastEvents returns the last n events that concern the subject. It omits repetitions, and
-// heartbeats that tell nothing new. It never omits the very last event.
+// lastEvents returns the last n events that concern the subject. It omits duplicates, as well as
+// heartbeats that carry nothing new. It never omits the very last event.
 func (s subject) lastEvents(eventLog []string, n int) (events []string) {
 	told := heartbeats{}
 	shown := map[string]bool{}
@@ -156,13 +157,14 @@ func (s subject) lastEvents(eventLog []string, n int) (events []string) {
 	return events[max(len(events)-n, 0):]
 }
 
-// heartbeats has the content of the last heartbeat that was sent or received on each link. The
-// event "gets 1->2 Heartbeat t1 round 3 commit 4" has the link "gets 1->2". Its content is the term
-// and the commit index. The round only numbers the heartbeats, so a new round alone is no news.
+// heartbeats holds the content of the last heartbeat sent or received on each link. For the event
+// "gets 1->2 Heartbeat t1 round 3 commit 4", the link is "gets 1->2" and the content is the term
+// and the commit index. The round only numbers the heartbeats, so a change of round alone doesn't
+// count as new.
 type heartbeats map[string]string
 
-// repeats records an event, and reports whether it is a heartbeat without news, or the response to
-// a heartbeat.
+// repeats records an event and reports whether it is a heartbeat that carries nothing new, or a
+// heartbeat response.
 func (last heartbeats) repeats(event string) bool {
 	link, content, isHeartbeat := strings.Cut(event, " Heartbeat")
 	if !isHeartbeat {
@@ -176,9 +178,9 @@ func (last heartbeats) repeats(event string) bool {
 	return false
 }
 
-// states returns the lines of Outcome.State, in which the line of a store may be followed by an
-// indented line for each of its regions. If the subject has a region, states appends that region's
-// line to the line of its store, and drops the lines of other regions.
+// states returns the lines of Outcome.State, where a store's line may be followed by an indented
+// line for each of its regions. If the subject has a region, states appends that region's line to
+// its store's line and drops the lines for other regions.
 func (s subject) states(state string) (lines []string) {
 	for line := range strings.Lines(state) {
 		line = strings.TrimRight(line, "\n")

@@ -1,4 +1,4 @@
-// A run as one HTML page that needs no network. The script in timeline.html draws the rows of the
+// A run as a single HTML page that works offline. The script in timeline.html draws the rows of the
 // event log.
 
 package simkit
@@ -19,31 +19,31 @@ var timelinePage string
 type Timeline struct {
 	Title    string
 	Summary  string
-	Unit     string   // the unit of the times in EventLog
+	Unit     string   // the time unit of EventLog
 	Causes   []string // faults and client calls
-	Failure  string   // the rule that broke after the last event; may be empty
+	Failure  string   // the rule violated after the last event; may be empty
 	EventLog []string `json:"-"`
 }
 
-// maxRows limits a page to about 6 MB. The page folds most of the rows.
+// maxRows limits a page to about 6 MB. The page collapses most of the rows.
 const maxRows = 50_000
 
-// pageData is what the script of the page reads.
+// pageData is the data that the page's script reads.
 type pageData struct {
 	*Timeline
 	Rows    []row
-	Omitted int // the number of rows that the page lacks
+	Omitted int // the number of rows left out of the page
 }
 
-// HTML returns the page. For a long run the page shows the last maxRows events. Of the earlier
-// events it keeps only the faults and the last state of each node.
+// HTML returns the page. For a long run, the page shows the last maxRows events. From the earlier
+// events, it keeps only the faults and each node's last state.
 func (t *Timeline) HTML() []byte {
 	all := parseEvents(t.EventLog)
 	early := max(0, len(all)-maxRows)
 	rows := append(faultsAndLastStates(all[:early]), all[early:]...)
 
-	// Marshal can't fail for these types. It escapes "<", so a "</script>" in a text can't end the
-	// script into which the data is inserted.
+	// Marshal can't fail for these types. It escapes "<", so a "</script>" in a string can't close
+	// the script that the data is inserted into.
 	data, _ := json.Marshal(pageData{Timeline: t, Rows: rows, Omitted: len(all) - len(rows)})
 	placeholders := strings.NewReplacer("SHARED_STYLE", style.CSS, "RUN_AS_JSON", string(data))
 	return []byte(placeholders.Replace(timelinePage))

@@ -1,5 +1,5 @@
-// A trace is a run as text. The lines that begin with # are the header, and notes for the reader.
-// Every other line is one decision:
+// A trace is a run in text form. Lines that begin with # hold the header and notes for the reader.
+// Each remaining line is one decision:
 //
 //	# trace of tinykv, version 2
 //	# test: ./kv/sim TestSeeds/three
@@ -10,9 +10,9 @@
 //	15.100 cut 1->2
 //	# failure: one-answer: ...
 //
-// A decision is a time in ticks, and some words that its simulator defines. Lines may be removed,
-// moved and added: a replay skips the decisions that don't apply. A decision without a time has the
-// time of the previous decision. The seed determines everything that the decisions leave open.
+// A decision is a time in ticks followed by words that the simulator defines. Lines may be removed,
+// moved or added, because a replay skips decisions that don't apply. A decision without a time
+// inherits the previous decision's time. The seed determines everything the decisions leave open.
 
 package simkit
 
@@ -27,27 +27,27 @@ const traceHeader = "# trace of tinykv, version 2"
 
 // Trace is the content of a trace file.
 type Trace struct {
-	Test     string // the package and the name of the test that wrote it
-	Scenario string // the scenario of that test, or ""
+	Test     string // the package and name of the test that wrote it
+	Scenario string // that test's scenario, or ""
 	Seed     uint64
 	Steps    []Step
 
 	// Format writes these fields for the reader. ParseTrace leaves them empty, because a replay
-	// produces the events and the failure again.
-	EventLog []string // the events, unless the steps have them
+	// reproduces the events and the failure.
+	EventLog []string // the events, unless the steps contain them
 	Failure  string
 }
 
-// Step is one decision of a trace.
+// Step is one decision in a trace.
 type Step struct {
 	At       Time
 	Decision string
-	EventLog []string // what happened until the next decision; ParseTrace leaves it empty
+	EventLog []string // what happened up to the next decision; ParseTrace leaves it empty
 
-	line int // the number of its line, from ParseTrace
+	line int // its line number, set by ParseTrace
 }
 
-// Trace returns the trace of a run. It names no test.
+// Trace returns the run's trace, which doesn't name a test.
 func (out *Outcome) Trace() Trace {
 	trace := Trace{Seed: out.Seed, Steps: out.Steps}
 	stepsHaveEvents := slices.ContainsFunc(out.Steps, func(s Step) bool { return len(s.EventLog) > 0 })
@@ -84,8 +84,8 @@ func (t Trace) Format() string {
 	return b.String()
 }
 
-// ParseTrace parses the result of Format, which may have been edited. It doesn't look into the
-// decisions: ParseDecisions does that.
+// ParseTrace parses the output of Format, which may have been edited. It doesn't interpret the
+// decisions; ParseDecisions does that.
 func ParseTrace(text string) (Trace, error) {
 	lines := strings.Split(text, "\n")
 	if strings.TrimSpace(lines[0]) != traceHeader {
@@ -117,8 +117,8 @@ func ParseTrace(text string) (Trace, error) {
 	return t, nil
 }
 
-// addStep appends the decision in a line of the trace. If the text doesn't begin with a time, the
-// step gets the time of the previous step.
+// addStep appends the decision on one line of the trace. If the text doesn't begin with a time, the
+// step inherits the previous step's time.
 func (t *Trace) addStep(text string, line int) {
 	step := Step{Decision: text, line: line}
 	firstWord := strings.Fields(text)[0]
@@ -131,8 +131,8 @@ func (t *Trace) addStep(text string, line int) {
 	t.Steps = append(t.Steps, step)
 }
 
-// ParseDecisions returns the decisions of a trace. parse is the simulator's parser of one decision,
-// and must read all its words. The error names the first line that is invalid.
+// ParseDecisions returns the decisions in a trace. parse is the simulator's parser for one decision
+// and must consume all of its words. The error names the first invalid line.
 func ParseDecisions[D any](t Trace, parse func(at Time, words *Words) D) ([]D, error) {
 	var decisions []D
 	for _, step := range t.Steps {
@@ -149,27 +149,27 @@ func ParseDecisions[D any](t Trace, parse func(at Time, words *Words) D) ([]D, e
 	return decisions, nil
 }
 
-// Time is a time or a duration in a trace. It is exact, so that a replay has the same order of
+// Time is a time or a duration in a trace. It is exact, so that a replay preserves the order of
 // events.
 type Time int64
 
 // Tick is the unit in which a trace writes a Time.
 const Tick Time = 100_000_000
 
-// tickDecimals is the number of zeros of Tick.
+// tickDecimals is the number of zeros in Tick.
 const tickDecimals = 8
 
-// String returns the time in ticks. It has three decimals, or more if they aren't zero.
+// String returns the time in ticks, with three decimal places, or more if they aren't zero.
 func (t Time) String() string {
 	decimals := fmt.Sprintf("%0*d", tickDecimals, int64(t%Tick))
 	return fmt.Sprintf("%d.%s%s", int64(t/Tick), decimals[:3], strings.TrimRight(decimals[3:], "0"))
 }
 
-// parseTicks parses a time in ticks, such as "15.1". It pads or cuts the decimals to tickDecimals
-// digits, so that the digits without the point are the Time.
+// parseTicks parses a time in ticks, such as "15.1". It pads or truncates the fraction to
+// tickDecimals digits, so that dropping the decimal point yields the Time.
 func parseTicks(word string) (t Time, ok bool) {
 	whole, decimals, _ := strings.Cut(word, ".")
 	decimals += strings.Repeat("0", tickDecimals)
-	n, err := strconv.ParseUint(whole+decimals[:tickDecimals], 10, 63) // 63 bits fit an int64
+	n, err := strconv.ParseUint(whole+decimals[:tickDecimals], 10, 63) // 63 bits fit in an int64
 	return Time(n), err == nil
 }

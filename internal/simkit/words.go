@@ -10,17 +10,17 @@ import (
 )
 
 // Words reads the words of a decision from left to right. It keeps the first error for
-// ParseDecisions, so a parser needn't check each word. An invalid word gives a zero value.
+// ParseDecisions, so a parser doesn't have to check each word. An invalid word yields a zero value.
 type Words struct {
 	rest []string
 	err  error
 }
 
-// More reports whether a word is left.
+// More reports whether any words remain.
 func (w *Words) More() bool { return len(w.rest) > 0 }
 
-// Reject records an error. The argument want describes what the parser expects. The argument got is
-// the word that it has found instead, or "" at the end of the decision.
+// Reject records an error. want describes what the parser expected. got is the word it found
+// instead, or "" at the end of the decision.
 func (w *Words) Reject(want, got string) {
 	switch {
 	case w.err != nil: // keep the first error
@@ -31,7 +31,7 @@ func (w *Words) Reject(want, got string) {
 	}
 }
 
-// Peek returns the next word without reading it, or "" if none is left.
+// Peek returns the next word without consuming it, or "" if none remain.
 func (w *Words) Peek() string {
 	if !w.More() {
 		return ""
@@ -39,7 +39,7 @@ func (w *Words) Peek() string {
 	return w.rest[0]
 }
 
-// take reads a word, or returns "" if none is left.
+// take reads a word, or returns "" if none remain.
 func (w *Words) take() string {
 	word := w.Peek()
 	if w.More() {
@@ -48,7 +48,7 @@ func (w *Words) take() string {
 	return word
 }
 
-// Next reads any word.
+// Next reads the next word, whatever it is.
 func (w *Words) Next() string {
 	if !w.More() {
 		w.Reject("another word", "")
@@ -56,7 +56,7 @@ func (w *Words) Next() string {
 	return w.take()
 }
 
-// Accept reads the given word if it comes next, and reports whether it did.
+// Accept reads the given word if it comes next and reports whether it did.
 func (w *Words) Accept(word string) bool {
 	if w.Peek() != word {
 		return false
@@ -65,7 +65,7 @@ func (w *Words) Accept(word string) bool {
 	return true
 }
 
-// Index reads a word that must be one of the choices, and returns its index among them.
+// Index reads a word that must be one of the choices and returns its index in choices.
 func (w *Words) Index(choices ...string) int {
 	word := w.take()
 	i := slices.Index(choices, word)
@@ -85,13 +85,13 @@ func (w *Words) Expect(word string) { w.Index(word) }
 // Number reads a number.
 func (w *Words) Number() uint64 { return w.ParseNumber(w.take()) }
 
-// NumberAfter reads the given word and a number, as in "region 4".
+// NumberAfter reads the given word followed by a number, as in "region 4".
 func (w *Words) NumberAfter(word string) uint64 {
 	w.Expect(word)
 	return w.Number()
 }
 
-// ParseNumber parses a part of a word that has been read.
+// ParseNumber parses part of a word that has already been read.
 func (w *Words) ParseNumber(text string) uint64 {
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {

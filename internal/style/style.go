@@ -1,11 +1,11 @@
-// Package style holds the look that all web pages share: the book, the page of a cluster, and the
-// page of a failed run. Each page includes the style sheet [CSS] before its own rules, and takes
-// colours and fonts from the variables of that sheet.
+// Package style defines the look shared by all web pages: the book, the cluster page, and the page
+// for a failed run. Each page includes the [CSS] style sheet before its own rules and takes its
+// colours and fonts from that sheet's variables.
 package style
 
 import _ "embed"
 
-// CSS is the shared style sheet, with a light and a dark set of colours.
+// CSS is the shared style sheet, with light and dark colour schemes.
 //
 //go:embed base.css
 var CSS string

@@ -1,4 +1,4 @@
 // Package tracedir names the directory where a failed test leaves its traces and pictures.
 //
-// Tests write there, and the grader collects the files from there.
+// Tests write files there, and the grader collects them.
 package tracedir

@@ -5,9 +5,9 @@
 //	record:  key length + 1 │ value length + 1, or 0 for a delete │ commit timestamp │ expiry │
 //	         key │ value │ CRC-32C (4 bytes)
 //
-// Numbers without a size are unsigned varints, and the others are big-endian. A record's first
-// number is never 0, so a 0 in its place marks the end of the records. The CRC-32C covers all
-// earlier bytes of its record.
+// Numbers with no size given are unsigned varints; the others are big-endian. A record's first
+// number is never 0, so a 0 in that position marks the end of the records. The CRC-32C covers all
+// preceding bytes of the record.
 
 package backup
 
@@ -26,13 +26,13 @@ import (
 
 const (
 	magic = "tinykv backup 1\n"
-	// maxPairBytes is more than any store accepts. It bounds what a Reader allocates for a corrupt
-	// length.
+	// maxPairBytes is more than any store accepts. It limits how much a Reader allocates if a
+	// length is corrupt.
 	maxPairBytes = 16 << 20
 	bufferBytes  = 64 << 10
 )
 
-// ErrDamaged means that a backup is not as it was written. Use another copy of it.
+// ErrDamaged means that a backup differs from what was written. Use another copy.
 var ErrDamaged = errors.New("the backup is corrupt")
 
 var (
@@ -40,20 +40,20 @@ var (
 	ecma       = crc64.MakeTable(crc64.ECMA)
 )
 
-// Pair is a user's key, not encoded, with its value.
+// Pair is an unencoded user key and its value.
 type Pair struct {
 	Key, Value []byte
 	CommitTS   uint64 // the version's commit timestamp; 0 if it is not kept
-	ExpiresAt  uint64 // when a raw pair expires, in seconds since 1970; 0: never
-	Deleted    bool   // the version is a delete, and has no value
+	ExpiresAt  uint64 // when a raw pair expires, in seconds since 1970; 0 means never
+	Deleted    bool   // the version is a delete and has no value
 }
 
-// Checksum is the checksum of a set of pairs: TiKV's crc64xor, total_kvs and total_bytes. Only keys
-// and values count.
+// Checksum is the checksum of a set of pairs: TiKV's crc64xor, total_kvs and total_bytes. It covers
+// only keys and values.
 type Checksum struct {
-	XOR   uint64 `json:"crc64xor"` // XOR over the CRC-64 (ECMA) of each key followed by its value
+	XOR   uint64 `json:"crc64xor"` // XOR of the CRC-64 (ECMA) of each key followed by its value
 	Pairs uint64 `json:"total_kvs"`
-	Bytes uint64 `json:"total_bytes"` // the lengths of all keys and values together
+	Bytes uint64 `json:"total_bytes"` // the total length of all keys and values
 }
 
 // Add adds a pair to the set.
@@ -65,7 +65,7 @@ func (c *Checksum) Add(key, value []byte) {
 	})
 }
 
-// Merge adds a set of other pairs.
+// Merge adds a disjoint set of pairs.
 func (c *Checksum) Merge(o Checksum) {
 	c.XOR ^= o.XOR
 	c.Pairs += o.Pairs
@@ -93,8 +93,8 @@ func (t *tally) Write(b []byte) (int, error) {
 	return t.digest.Write(b)
 }
 
-// add counts a pair. It returns false, and counts nothing, if the key is not above the previous
-// one.
+// add counts a pair. If the key is not greater than the previous one, it counts nothing and returns
+// false.
 func (t *tally) add(p Pair) bool {
 	if t.sum.Pairs > 0 && bytes.Compare(p.Key, t.lastKey) <= 0 {
 		return false
@@ -108,7 +108,7 @@ func (t *tally) summary() Summary {
 	return Summary{Checksum: t.sum, Size: t.size, SHA256: t.digest.Sum(nil)}
 }
 
-// appendRecord appends the record of a pair to b, without its CRC.
+// appendRecord appends a pair's record to b, without the CRC.
 func appendRecord(b []byte, p Pair) []byte {
 	valueField := uint64(len(p.Value)) + 1
 	if p.Deleted {
@@ -123,12 +123,12 @@ func appendRecord(b []byte, p Pair) []byte {
 
 // Writer writes a data file.
 type Writer struct {
-	out    *bufio.Writer // keeps its first error, and returns it from each later call
+	out    *bufio.Writer // remembers its first error and returns it from every later call
 	tally  tally
-	record []byte // a buffer that each Add reuses
+	record []byte // a buffer reused by each Add
 }
 
-// NewWriter begins a data file. After Finish, the caller syncs and closes the underlying writer.
+// NewWriter starts a data file. After Finish, the caller must sync and close the underlying writer.
 func NewWriter(out io.Writer) *Writer {
 	w := &Writer{tally: tally{digest: sha256.New()}}
 	w.out = bufio.NewWriterSize(io.MultiWriter(out, &w.tally), bufferBytes)
@@ -136,8 +136,8 @@ func NewWriter(out io.Writer) *Writer {
 	return w
 }
 
-// Add appends a pair. The caller may reuse the pair's slices afterwards. It is an error if the key
-// is not above the previous one.
+// Add appends a pair. The caller may reuse the pair's slices afterwards. Add fails if the key is
+// not greater than the previous one.
 func (w *Writer) Add(p Pair) error {
 	if p.Deleted {
 		p.Value = nil
@@ -168,11 +168,11 @@ func (w *Writer) Finish() (Summary, error) {
 type Reader struct {
 	in     *bufio.Reader
 	tally  tally
-	record []byte // a buffer that each Next reuses
-	err    error  // returned by each call of Next from now on
+	record []byte // a buffer reused by each Next
+	err    error  // returned by all later calls to Next
 }
 
-// NewReader returns a Reader of the given data file.
+// NewReader returns a Reader for the given data file.
 func NewReader(in io.Reader) *Reader {
 	r := &Reader{tally: tally{digest: sha256.New()}}
 	r.in = bufio.NewReaderSize(io.TeeReader(in, &r.tally), bufferBytes)
@@ -180,14 +180,14 @@ func NewReader(in io.Reader) *Reader {
 	r.err = r.read(got)
 	if r.err == nil && string(got) != magic {
 		// The error must not quote the bytes that were read. A client of the import service can
-		// name any file of the store's machine, and would learn its content.
+		// name any file on the store's machine, and would learn its contents.
 		r.err = fmt.Errorf("%w: the file doesn't begin with %q", ErrDamaged, magic)
 	}
 	return r
 }
 
-// Next returns the next pair, which belongs to the caller. Errors: io.EOF at the end of a complete
-// file; ErrDamaged; any error from the underlying reader.
+// Next returns the next pair, which the caller owns. It returns io.EOF at the end of a complete
+// file. Other errors are ErrDamaged or come from the underlying reader.
 func (r *Reader) Next() (p Pair, _ error) {
 	if r.err == nil {
 		p, r.err = r.next()
@@ -195,8 +195,8 @@ func (r *Reader) Next() (p Pair, _ error) {
 	return p, r.err
 }
 
-// Summary describes the file, once Next has returned io.EOF. Compare it with the Writer's to detect
-// a file that was replaced.
+// Summary describes the file once Next has returned io.EOF. Compare it with the Writer's to detect
+// that the file was replaced.
 func (r *Reader) Summary() Summary { return r.tally.summary() }
 
 // next reads one record. keyField and valueField are the record's first two numbers: a length plus
@@ -234,7 +234,7 @@ func (r *Reader) next() (Pair, error) {
 		Deleted:   valueField == 0,
 	}
 
-	// The record's numbers were not kept as bytes, so encode the record again to check its CRC.
+	// The raw bytes of the numbers were not kept, so re-encode the record to check its CRC.
 	r.record = appendRecord(r.record[:0], p)
 	if crc32.Checksum(r.record, castagnoli) != binary.BigEndian.Uint32(b[size:]) {
 		return Pair{}, r.damaged("a record has the wrong CRC")
@@ -247,7 +247,7 @@ func (r *Reader) next() (Pair, error) {
 
 // number reads an unsigned varint.
 func (r *Reader) number() (uint64, error) {
-	// In a complete file, Peek always finds enough bytes: the 24 bytes of the checksum follow the
+	// In a complete file, Peek always finds enough bytes, because the 24-byte checksum follows the
 	// last number.
 	b, err := r.in.Peek(binary.MaxVarintLen64)
 	if err != nil {
@@ -261,7 +261,7 @@ func (r *Reader) number() (uint64, error) {
 	return n, nil
 }
 
-// end checks what follows the last record, and returns io.EOF if it is right.
+// end checks what follows the last record and returns io.EOF if it is valid.
 func (r *Reader) end() error {
 	var want Checksum
 	if err := binary.Read(r.in, binary.BigEndian, &want); err != nil {
@@ -281,7 +281,7 @@ func (r *Reader) read(b []byte) error {
 	return r.cut(err)
 }
 
-// cut turns an early end of the file into ErrDamaged.
+// cut turns a premature end of file into ErrDamaged.
 func (r *Reader) cut(err error) error {
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		return r.damaged("the file is truncated")

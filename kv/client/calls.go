@@ -1,5 +1,5 @@
-// The calls of the protocol. Each can be sent as a unary gRPC call. Most can also be sent in a
-// frame, which is one message of a BatchCommands stream and holds many requests.
+// The protocol's calls. Each can be sent as a unary gRPC call. Most can also be sent in a frame,
+// which is a single message on a BatchCommands stream that holds many requests.
 
 package client
 
@@ -14,27 +14,27 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// request is what one attempt of a client's call sends to a store. It can be sent as a unary call
-// and, unless the field frame is nil, in a frame.
+// request is what the client sends to a store in one attempt of a call. It can be sent as a unary
+// call or, unless the frame field is nil, in a frame.
 type request struct {
 	name    string
 	message Request
-	// slow says that only the caller's deadline bounds the attempt. Its time depends on the amount
-	// of data or on a queue, or it is a write that can't be repeated.
+	// slow means that only the caller's deadline bounds the attempt. Either its duration depends on
+	// the amount of data or on a queue, or it is a write that can't be retried.
 	slow   bool
-	waited time.Duration // the time since the first attempt of the client's call
+	waited time.Duration // the time since the call's first attempt
 	unary  func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (Response, error)
-	frame  *frameRequest                         // nil: unary only
-	unwrap func(*frameResponse) (Response, bool) // takes the response out of a frame; false: wrong type
+	frame  *frameRequest                         // nil means unary only
+	unwrap func(*frameResponse) (Response, bool) // extracts the response from a frame; false if the type is wrong
 
-	sent *atomic.Bool // if not nil, it is set when the request leaves in a frame
+	sent *atomic.Bool // if not nil, set when the request is sent in a frame
 }
 
-// timeout returns the time for one attempt. It grows with the time that the call has taken.
+// timeout returns the timeout for one attempt. It grows with the time the call has taken so far.
 //
-// A fixed time would fail at a store with a long queue. Every attempt would time out before the
-// store reached it, and its retry would join the end of the queue. The store would then serve only
-// requests that their clients have given up.
+// A fixed timeout wouldn't work for a store with a long queue. Every attempt would time out before
+// the store reached it, and the retry would join the back of the queue. The store would then serve
+// only requests that their clients had abandoned.
 func (r *request) timeout(ctx context.Context) time.Duration {
 	left := DefaultTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -51,7 +51,7 @@ type (
 	frameResponse = tikvpb.BatchCommandsResponse_Response
 )
 
-// responsePointer is the type of one call's response. Its zero value is nil.
+// responsePointer is a call's response type. Its zero value is nil.
 type responsePointer interface {
 	comparable
 	Response
@@ -65,11 +65,11 @@ func unaryRPC[Req Request, Res responsePointer](name string, req Req, unary unar
 	return rpc(name, req, unary, nil, nil)
 }
 
-// rpc builds the request for a call. The argument frame is req, wrapped for use in a frame. The
-// function unwrap takes the response out of a frame.
+// rpc builds the request for a call. frame is req, wrapped for use in a frame. unwrap extracts the
+// response from a frame.
 //
-// The arguments unary and unwrap are method expressions, such as tikvpb.TikvClient.RawGet. A method
-// expression takes the receiver as its first argument.
+// unary and unwrap are method expressions, such as tikvpb.TikvClient.RawGet. A method expression
+// takes the receiver as its first argument.
 func rpc[Req Request, Res responsePointer](
 	name string, req Req, unary unaryMethod[Req, Res], frame *frameRequest, unwrap func(*frameResponse) Res,
 ) request {
@@ -129,7 +129,7 @@ func rawDeleteRange(r *kvrpcpb.RawDeleteRangeRequest) request {
 		(*frameResponse).GetRawDeleteRange)
 }
 
-// The protocol has the following calls only as unary calls.
+// The protocol supports the following only as unary calls.
 
 func rawCompareAndSwap(r *kvrpcpb.RawCASRequest) request {
 	return unaryRPC("RawCompareAndSwap", r, tikvpb.TikvClient.RawCompareAndSwap)

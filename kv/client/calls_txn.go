@@ -1,5 +1,5 @@
-// The transactional calls of the protocol. Each function wraps a message in a request, which the
-// transport can send as a unary call or in a frame: see rpc in calls.go.
+// The protocol's transactional calls. Each function wraps a message in a request, which the
+// transport can send as a unary call or in a frame. See rpc in calls.go.
 
 package client
 
@@ -80,13 +80,13 @@ func kvPessimisticRollback(r *kvrpcpb.PessimisticRollbackRequest) request {
 		(*frameResponse).GetPessimisticRollback)
 }
 
-// mvccGetByKey is a unary call only.
+// mvccGetByKey can only be a unary call.
 func mvccGetByKey(r *kvrpcpb.MvccGetByKeyRequest) request {
 	return unaryRPC("MvccGetByKey", r, tikvpb.TikvClient.MvccGetByKey)
 }
 
-// keyErrors returns the key errors of a transactional response. Some types of response have a
-// list of them, and others have at most one.
+// keyErrors returns the key errors in a transactional response. Some response types have a list of
+// them; others have at most one.
 func keyErrors(res Response) []*kvrpcpb.KeyError {
 	switch res := res.(type) {
 	case interface{ GetErrors() []*kvrpcpb.KeyError }:
@@ -100,7 +100,7 @@ func keyErrors(res Response) []*kvrpcpb.KeyError {
 }
 
 // isUndetermined reports whether a response says that the store doesn't know if a transactional
-// write has taken effect.
+// write took effect.
 func isUndetermined(res Response) bool {
 	for _, e := range keyErrors(res) {
 		if regionpb.IsUndetermined(e.GetAbort()) {

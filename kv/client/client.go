@@ -1,4 +1,4 @@
-// Client: its options, its errors, and its caches of regions and addresses.
+// Client: its options, its errors, and its region and address caches.
 
 package client
 
@@ -24,65 +24,64 @@ import (
 const (
 	// DefaultTimeout bounds a call whose context has no deadline.
 	DefaultTimeout = 20 * time.Second
-	// DefaultConnections is the number of connections to each store, as in TiKV's client: gRPC
-	// handles one connection on one processor.
+	// DefaultConnections is the number of connections per store, as in TiKV's client: gRPC handles
+	// each connection on a single CPU.
 	DefaultConnections = 4
-	// attemptTimeout bounds the first attempts of a short request that may be sent twice, so that a
-	// hanging store doesn't use up the whole deadline.
+	// attemptTimeout bounds the first attempts of a short request that is safe to send twice, so
+	// that a hung store doesn't use up the whole deadline.
 	attemptTimeout = 5 * time.Second
 	// addressTimeout bounds the lookup of an unknown store. The client can then try another peer.
 	addressTimeout = 500 * time.Millisecond
-	// closeTimeout bounds how long Close waits for transactions that have committed and still have
-	// locks.
+	// closeTimeout bounds how long Close waits for committed transactions that still hold locks.
 	closeTimeout = 2 * time.Second
-	// maxUnfinished is how many transactions may release their locks in the background. Beyond it,
-	// Commit waits.
+	// maxUnfinished is how many transactions may be releasing their locks in the background. Beyond
+	// that, Commit waits.
 	maxUnfinished = 64
 )
 
-// Options of a Client.
+// Options configures a Client.
 type Options struct {
-	Scheduler []string // required: addresses of the scheduler, host:port
+	Scheduler []string // required: scheduler addresses, as host:port
 
-	// Unary sends each request as a gRPC call of its own. By default the client uses batched RPCs:
-	// concurrent requests share one message (a frame) of a BatchCommands stream, which costs less
-	// CPU time. The client doesn't delay a request to fill a frame. But a small request or response
-	// can wait behind a large one on the same stream.
+	// Unary sends each request as a separate gRPC call. By default the client uses batched RPCs:
+	// concurrent requests share one message (a frame) on a BatchCommands stream, which costs less
+	// CPU time. The client doesn't delay a request to fill a frame, but a small request or response
+	// may have to wait behind a large one on the same stream.
 	Unary       bool
-	Connections int // to each store; 0 means DefaultConnections
+	Connections int // per store; 0 means DefaultConnections
 
 	// FollowerReads sends gets and scans to followers, which return the same data as the leader
-	// would. That takes the work of reading off the leader. It costs a round trip between the
-	// stores, or two in a transaction.
+	// would. This takes the read load off the leader, at the cost of a round trip between stores,
+	// or two in a transaction.
 	FollowerReads bool
 
 	// Interceptor, if not nil, wraps each request to a store. Unlike gRPC's unary interceptors, it
 	// also sees batched requests.
 	Interceptor Interceptor
 
-	Seed        uint64            // seeds the backoff; 0: random
-	DialOptions []grpc.DialOption // additional options, for example for TLS from package security
+	Seed        uint64            // seeds the backoff; 0 means random
+	DialOptions []grpc.DialOption // additional options, such as TLS options from package security
 }
 
-// Errors beyond the errors of the context. Test with errors.Is.
+// Errors other than context errors. Test for them with errors.Is.
 var (
 	// ErrClosed means that the Client was closed.
 	ErrClosed = errors.New("client is closed")
-	// ErrUndetermined means that a write may or may not have happened, and may still happen: it got
-	// no response, or its leader lost it. Read the key, then decide.
+	// ErrUndetermined means that a write may or may not have happened, and may still happen: there
+	// was no response, or the leader lost the write. Read the key before deciding what to do.
 	ErrUndetermined = percolator.ErrUndetermined
 	// ErrRefused means that the request is invalid or the store has failed. A retry won't help.
 	ErrRefused = errors.New("the store refused the request")
-	// ErrTooLarge is an ErrRefused: the response would exceed the limit of a store. Request less.
-	// Scans, batch gets and LockKeys retry with fewer pairs by themselves, so they return this
+	// ErrTooLarge is an ErrRefused: the response would exceed a store's limit. Request less data.
+	// Scans, batch gets and LockKeys automatically retry with fewer pairs, so they return this
 	// error only if a single pair is too large.
 	ErrTooLarge = fmt.Errorf("%w: the response would be too large", ErrRefused)
-	// ErrTxnEnded means that the transaction was committed or rolled back before.
+	// ErrTxnEnded means that the transaction has already been committed or rolled back.
 	ErrTxnEnded = percolator.ErrEnded
-	// ErrTxnTooLarge means that a transaction writes more than percolator.MaxBytes. Divide it.
+	// ErrTxnTooLarge means that a transaction writes more than percolator.MaxBytes. Split it up.
 	ErrTxnTooLarge = percolator.ErrTooLarge
-	// ErrDeadlock means that transactions wait for each other's locks. Roll this one back and begin
-	// it again.
+	// ErrDeadlock means that transactions are waiting for each other's locks. Roll this one back
+	// and restart it.
 	ErrDeadlock = errors.New("deadlock")
 )
 
@@ -90,32 +89,33 @@ var (
 type Client struct {
 	scheduler *scheduler.Client
 	stores    transport
-	ctx       context.Context // ends with Close
+	ctx       context.Context // cancelled by Close
 	close     context.CancelFunc
 
 	followerReads bool // see Options
 
 	unfinished *semaphore.Weighted // a transaction holds one unit while it releases its locks in the background
-	probes     singleflight.Group  // lets all attempts at one peer share a probe: see hanging_leader.go
+	probes     singleflight.Group  // lets all attempts on one peer share a probe; see hanging_leader.go
 
 	seedMu sync.Mutex // guards seeds
 	seeds  *rand.Rand
 
-	mu        sync.Mutex // guards all below
+	mu        sync.Mutex // guards the fields below
 	cache     routing.Cache
 	addresses map[uint64]string    // by store; the first lookup fetches all addresses
-	moved     map[uint64]bool      // stores that may have another address now
-	failedAt  map[uint64]time.Time // by store: the last follower read without a response
+	moved     map[uint64]bool      // stores whose address may have changed
+	failedAt  map[uint64]time.Time // by store: when a follower read last got no response
 }
 
-// transport sends one request to the store at an address, until ctx ends. Network errors are gRPC
-// statuses. An error that is or wraps the type unsent means that the request has no effect.
+// transport sends one request to the store at an address, giving up when ctx ends. Network errors
+// are gRPC statuses. An error that is or wraps a value of type unsent means that the request has no
+// effect.
 type transport interface {
 	send(ctx context.Context, addr string, req request) (Response, error)
 	close() error
 }
 
-// New returns a Client. It connects with the first call. Error: there is no valid scheduler
+// New returns a Client, which connects on the first call. New fails if there is no valid scheduler
 // address.
 func New(opts Options) (*Client, error) {
 	pd, err := scheduler.New(scheduler.Options{Addrs: opts.Scheduler, DialOptions: opts.DialOptions})
@@ -145,18 +145,19 @@ func New(opts Options) (*Client, error) {
 	return c, nil
 }
 
-// Scheduler returns the scheduler's client, for timestamps and the state of the cluster. Close
-// closes it.
+// Scheduler returns the scheduler client, which provides timestamps and cluster state. Close closes
+// it.
 func (c *Client) Scheduler() *scheduler.Client { return c.scheduler }
 
-// Close cancels all calls and closes all connections. Before that it waits, for at most
-// closeTimeout, until transactions that have ended have released their locks. Locks that are left
-// behind would delay other clients. Calling Close again has no effect.
+// Close cancels all calls and closes all connections. It first waits up to closeTimeout for
+// transactions that have ended to release their locks, because leftover locks would delay other
+// clients. Calling Close again has no effect.
 func (c *Client) Close() error {
 	timeout := time.AfterFunc(closeTimeout, c.close)
 	defer timeout.Stop()
 
-	// Taking the whole semaphore waits for all unfinished transactions. The timeout cancels them.
+	// Acquiring the whole semaphore waits for all unfinished transactions. The timeout cancels
+	// them.
 	_ = c.unfinished.Acquire(context.Background(), maxUnfinished)
 	defer c.unfinished.Release(maxUnfinished)
 	c.close()
@@ -171,8 +172,8 @@ func withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, DefaultTimeout)
 }
 
-// ended returns ErrClosed if the client is closed, and otherwise ctx.Err(). If the result is not
-// nil, the call must end. Close interrupts every wait: for a store, for the scheduler, and in
+// ended returns ErrClosed if the client is closed, and ctx.Err() otherwise. If the result is not
+// nil, the call must end. Close interrupts every wait, whether for a store, for the scheduler or in
 // sleep.
 func (c *Client) ended(ctx context.Context) error {
 	if c.ctx.Err() != nil {
@@ -187,17 +188,17 @@ func (c *Client) newBackoff() *backoff {
 	return newBackoff(c.seeds.Uint64())
 }
 
-// regionLocation is a region, and the peer to which requests for it go.
+// regionLocation is a region and the peer that its requests are sent to.
 type regionLocation = routing.Location
 
-// locate returns the region of a key, from the cache or the scheduler. It returns false if the
-// scheduler has none at present.
+// locate returns a key's region, from the cache or the scheduler. It returns false if the scheduler
+// currently has none.
 func (c *Client) locate(ctx context.Context, key []byte) (regionLocation, bool, error) {
 	return c.locateWith(ctx, key, c.cache.Find, c.scheduler.Region)
 }
 
-// locateWith returns the cached region that the function find selects for key. If the region is
-// missing or outdated, it calls the function ask. Only a missing region needs the answer.
+// locateWith returns the cached region that find selects for key. If the region is missing or
+// outdated, it calls ask. It needs the result only if the region is missing.
 func (c *Client) locateWith(
 	ctx context.Context, key []byte, find func(key []byte) (regionLocation, bool), ask regionLookup,
 ) (regionLocation, bool, error) {
@@ -226,11 +227,11 @@ func (c *Client) locateWith(
 	return at, ok, nil
 }
 
-// regionLookup asks the scheduler for the region at a key, or before it.
+// regionLookup asks the scheduler for the region at or before a key.
 type regionLookup func(ctx context.Context, key []byte) (info scheduler.RegionInfo, known bool, err error)
 
-// refreshRegion replaces an outdated region in the cache. If the scheduler is slow, that happens
-// after the call has returned.
+// refreshRegion replaces an outdated region in the cache. If the scheduler is slow, this happens
+// after the call returns.
 func (c *Client) refreshRegion(ctx context.Context, outdated region.Region, key []byte, ask regionLookup) {
 	key = bytes.Clone(key)
 	c.scheduler.Refresh(ctx, fmt.Sprint("region ", outdated.ID), func(ctx context.Context) {
@@ -241,16 +242,16 @@ func (c *Client) refreshRegion(ctx context.Context, outdated region.Region, key 
 			c.cache.Insert(info.Region, info.Leader)
 			return
 		}
-		// The scheduler has nothing better. Use the cached region without asking again, until a
-		// store reports it as outdated once more.
+		// The scheduler has nothing better. Keep using the cached region without asking, until a
+		// store reports it as outdated again.
 		c.cache.SetOutdated(outdated, false)
 	})
 }
 
-// maxKey is greater than all keys that a store accepts, which have at most 8 KiB.
+// maxKey is greater than any key a store accepts, since keys are at most 8 KiB.
 var maxKey = bytes.Repeat([]byte{0xff}, 8<<10+1)
 
-// locateBefore returns the region of the keys just below the key end. An empty end is beyond the
+// locateBefore returns the region that holds the keys just below end. An empty end means past the
 // last key.
 func (c *Client) locateBefore(ctx context.Context, end []byte) (regionLocation, bool, error) {
 	ask := func(ctx context.Context, end []byte) (scheduler.RegionInfo, bool, error) {
@@ -271,8 +272,8 @@ func (c *Client) locateBefore(ctx context.Context, end []byte) (regionLocation, 
 	return c.locateWith(ctx, end, c.cache.FindBefore, ask)
 }
 
-// storeAddress returns the address of a store. It asks the scheduler if the address is unknown, or
-// if the store didn't respond there: it may have moved. While the scheduler doesn't respond, the
+// storeAddress returns a store's address. It asks the scheduler if the address is unknown, or if
+// the store didn't respond there and so may have moved. While the scheduler isn't responding, the
 // last known address is used.
 func (c *Client) storeAddress(ctx context.Context, storeID uint64) (string, error) {
 	c.mu.Lock()
@@ -285,7 +286,7 @@ func (c *Client) storeAddress(ctx context.Context, storeID uint64) (string, erro
 	var err error
 	if known {
 		c.scheduler.Refresh(ctx, "stores", func(ctx context.Context) {
-			_ = c.loadAddresses(ctx) // after an error, the known address stays
+			_ = c.loadAddresses(ctx) // on error, keep the known address
 		})
 	} else {
 		limited, cancel := context.WithTimeout(ctx, addressTimeout)
@@ -304,8 +305,8 @@ func (c *Client) storeAddress(ctx context.Context, storeID uint64) (string, erro
 	return "", fmt.Errorf("store %d: %w", storeID, scheduler.ErrUnknownStore)
 }
 
-// loadAddresses asks the scheduler for the addresses of all stores. Even after an error, the client
-// asks about a known store again only when that store has failed again.
+// loadAddresses asks the scheduler for all store addresses. Even after an error, the client doesn't
+// ask about a known store again until that store fails again.
 func (c *Client) loadAddresses(ctx context.Context) error {
 	stores, err := c.scheduler.Stores(ctx)
 	c.mu.Lock()
@@ -317,7 +318,7 @@ func (c *Client) loadAddresses(ctx context.Context) error {
 	return err
 }
 
-// updateCache corrects the cached region from a region error.
+// updateCache corrects the cached region based on a region error.
 func (c *Client) updateCache(at regionLocation, action errorAction) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -327,8 +328,8 @@ func (c *Client) updateCache(at regionLocation, action errorAction) {
 	}
 }
 
-// markUnreachable notes in the region cache that the store of at.Peer didn't respond. It also
-// makes the next request to that store ask the scheduler for its address.
+// markUnreachable records in the region cache that at.Peer's store didn't respond. It also makes
+// the next request to that store ask the scheduler for its address.
 func (c *Client) markUnreachable(at regionLocation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -336,7 +337,7 @@ func (c *Client) markUnreachable(at regionLocation) {
 	c.moved[at.Peer.StoreID] = true
 }
 
-// sleep waits for d, unless the call must end first. Error: the result of c.ended.
+// sleep waits for d, unless the call must end first. It returns the result of c.ended.
 func (c *Client) sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -346,8 +347,8 @@ func (c *Client) sleep(ctx context.Context, d time.Duration) error {
 	return c.ended(ctx)
 }
 
-// timeoutError returns the error of a call that must end. The argument what names the call, and the
-// argument last is the error of its last attempt, or nil.
+// timeoutError returns the error for a call that must end. what names the call, and last is the
+// error from its last attempt, or nil.
 func (c *Client) timeoutError(ctx context.Context, what string, last error) error {
 	if c.ctx.Err() != nil {
 		return fmt.Errorf("%s: %w", what, ErrClosed)

@@ -1,5 +1,5 @@
 // Calls on many keys or on a range. The client groups the keys by region and size, or divides the
-// range by region. It sends the groups concurrently, and groups the items of failed requests again.
+// range by region. It sends the groups concurrently and regroups the items from failed requests.
 
 package client
 
@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// Limits of one request, so that it doesn't delay others on the same stream.
+	// Limits on a single request, so that it doesn't delay others on the same stream.
 	maxGroupKeys  = 512
 	maxGroupBytes = 1 << 20
-	// maxGroupsAtOnce bounds the concurrent requests of one call.
+	// maxGroupsAtOnce limits the concurrent requests per call.
 	maxGroupsAtOnce = 8
-	// diskFullTimeout is how long a job with blocksOthers retries on a full disk. In that time a
-	// store that has room may become the leader.
+	// diskFullTimeout is how long a job with blocksOthers keeps retrying on a full disk. During
+	// that time, a store with free space may become the leader.
 	diskFullTimeout = 2 * time.Second
 )
 
@@ -34,35 +34,33 @@ type job[T any] struct {
 	// If ordered is true, no item is sent before all earlier items are done. The items must then be
 	// sorted by key.
 	ordered bool
-	// blocksOthers says that the caller may hold locks for which other transactions wait. So on a
-	// full disk the job gives up after diskFullTimeout.
+	// blocksOthers means that the caller may hold locks that other transactions are waiting for, so
+	// on a full disk the job gives up after diskFullTimeout.
 	blocksOthers bool
 	key          func(T) []byte // returns the key that selects an item's region
-	size         func(T) int    // returns the bytes that an item adds to a request
-	// clip divides an item that is a range. r is the range of the region that contains the item's
-	// key. It returns the part of the item in r, the rest after r, and whether there is such a
-	// rest. clip is nil if each item is a single key.
+	size         func(T) int    // returns how many bytes an item adds to a request
+	// clip divides an item that is a range. r is the range of the region containing the item's key.
+	// clip returns the part of the item within r, the remainder after r, and whether there is a
+	// remainder. It is nil if each item is a single key.
 	clip  func(item T, r region.Range) (part, rest T, more bool)
-	build func(items []T) builder // makes the request for one group
-	// done processes a response, and never runs concurrently with itself. Its error ends the job,
-	// except ErrTooLarge: then the items are sent again in smaller groups.
+	build func(items []T) builder // builds the request for one group
+	// done processes a response. Calls to it never overlap. Any error it returns ends the job,
+	// except ErrTooLarge, which causes the items to be resent in smaller groups.
 	done func(items []T, res Response) error
-	// unanswered, if not nil, gets the items of each request whose outcome is unknown. Such a
-	// request may still take effect, even after a retry. This function never runs concurrently with
-	// itself.
+	// unanswered, if not nil, is called with the items of each request whose outcome is unknown.
+	// Such a request may still take effect, even after a retry. Calls to unanswered never overlap.
 	unanswered func(items []T)
 }
 
-// group is the items of one request.
+// group holds the items for one request.
 type group[T any] struct {
 	at    regionLocation
 	items []T
 	bytes int
 }
 
-// accepts reports whether one more item of size bytes may join the group. The item must have been
-// located in the same epoch of the region, and the group must stay within maxKeys items and
-// maxGroupBytes.
+// accepts reports whether another item of size bytes can join the group. The item must have been
+// located in the same region epoch, and the group must stay within maxKeys items and maxGroupBytes.
 func (g *group[T]) accepts(at regionLocation, size, maxKeys int) bool {
 	sameEpoch := g.at.Region.Epoch == at.Region.Epoch
 	hasRoom := len(g.items) != maxKeys && g.bytes+size <= maxGroupBytes
@@ -70,7 +68,7 @@ func (g *group[T]) accepts(at regionLocation, size, maxKeys int) bool {
 }
 
 // run executes a job in rounds: it groups the items, sends the groups concurrently, and repeats
-// that for the failed ones, whose regions may have changed. The keys of the items must be distinct,
+// this for the failed ones, whose regions may have changed. The items must have distinct keys,
 // since the order of the groups is undefined.
 func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 	b := c.newBackoff()
@@ -102,13 +100,13 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 			maxKeys = round.tooLarge / 2
 		}
 		if round.progress {
-			// Start again with the shortest delays: the failures of the finished items say nothing
-			// about the remaining items. Also, if the finished items have locked keys for a
-			// transaction, a long delay here would hold up all others that wait for these locks.
+			// Go back to the shortest delays: earlier failures of the finished items say nothing
+			// about the remaining ones. Also, if the finished items locked keys for a transaction,
+			// a long delay here would hold up all the others waiting for those locks.
 			b.reset()
 		}
 		if round.slowest.err == nil {
-			continue // no failure needs a backoff; at most a response was too large
+			continue // no failure needs a backoff; at worst, a response was too large
 		}
 		retryCause = round.slowest.err
 		if err := c.wait(ctx, b, round.slowest); err != nil {
@@ -118,7 +116,7 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 	return nil
 }
 
-// timeoutOr returns timeoutError if the call must end, and otherwise err.
+// timeoutOr returns timeoutError if the call must end, and err otherwise.
 func (c *Client) timeoutOr(ctx context.Context, what string, last, err error) error {
 	if c.ended(ctx) != nil {
 		return c.timeoutError(ctx, what, last)
@@ -126,9 +124,9 @@ func (c *Client) timeoutOr(ctx context.Context, what string, last, err error) er
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// split groups items by region, with at most maxKeys items in each group. The result unlocated has
-// the items whose region is unknown at present. An ordered job gets only its first group, and its
-// other items are in the result named later.
+// split groups items by region, with at most maxKeys items per group. unlocated holds the items
+// whose region is currently unknown. For an ordered job, split builds only the first group and
+// returns the remaining items in later.
 func split[T any](
 	ctx context.Context, c *Client, j job[T], items []T, maxKeys int,
 ) (groups []*group[T], unlocated, later []T, err error) {
@@ -145,14 +143,14 @@ func split[T any](
 			if len(groups) > 0 {
 				return groups, nil, fromHere, nil
 			}
-			return nil, fromHere, nil, nil // all items wait for the region of the first one
+			return nil, fromHere, nil, nil // all items wait for the first one's region
 		}
 		if !known {
 			unlocated = append(unlocated, item)
 			continue
 		}
 
-		if j.clip != nil { // the item is a range; its part beyond this region becomes a new item
+		if j.clip != nil { // the item is a range; the part beyond this region becomes a new item
 			part, rest, more := j.clip(item, at.Region.Range)
 			if more {
 				items = append(items, rest)
@@ -177,19 +175,19 @@ func split[T any](
 
 // round is the result of one round of requests.
 type round[T any] struct {
-	mu           sync.Mutex // guards all below
+	mu           sync.Mutex // guards the fields below
 	progress     bool       // a group has succeeded
 	failed       []T        // items to send again
-	slowest      outcome    // the failure that determines the backoff: see noteRetry
+	slowest      outcome    // the failure that determines the backoff; see noteRetry
 	permanent    error      // the first error that a retry can't fix
-	undetermined error      // the error of a request that may have taken effect
-	// tooLarge is the number of items of the largest group whose response would have been too
-	// large. Its items are also in the field failed.
+	undetermined error      // the error from a request that may have taken effect
+	// tooLarge is the number of items in the largest group whose response would have been too
+	// large. Those items are also in failed.
 	tooLarge int
 }
 
 // noteRetry chooses the failure that determines the round's backoff. It records o in r.slowest,
-// unless an earlier failure has a greater retryReason.
+// unless an earlier failure has a higher retryReason.
 func (r *round[T]) noteRetry(o outcome) {
 	if r.slowest.err == nil || o.reason >= r.slowest.reason {
 		r.slowest = o
@@ -212,7 +210,7 @@ func sendGroups[T any](ctx context.Context, c *Client, begun time.Time, j job[T]
 	return &r
 }
 
-// record passes the outcome of one group's request to the job, and adds it to the round.
+// record passes the outcome of one group's request to the job and adds it to the round.
 func (r *round[T]) record(j *job[T], begun time.Time, items []T, o outcome) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -220,7 +218,8 @@ func (r *round[T]) record(j *job[T], begun time.Time, items []T, o outcome) {
 		r.undetermined = fmt.Errorf("%w: %w", ErrUndetermined, o.err)
 	}
 	if o.err == nil {
-		// The job may find an error in the response. Below, it counts as the request's error.
+		// The job may find an error in the response. The code below treats it as the request's
+		// error.
 		o.err = j.done(items, o.res)
 		if errors.Is(o.err, ErrUndetermined) {
 			r.undetermined = o.err

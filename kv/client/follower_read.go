@@ -1,5 +1,6 @@
-// Follower reads (Options.FollowerReads). An attempt asks one follower, and then the leader if the
-// follower hasn't served it. A follower may lag, so its errors don't change the region cache.
+// Follower reads (Options.FollowerReads). An attempt tries one follower and falls back to the
+// leader if the follower doesn't serve the read. A follower may lag, so its errors don't change the
+// region cache.
 
 package client
 
@@ -12,20 +13,20 @@ import (
 )
 
 const (
-	// followerTimeout bounds a read from a follower. The read also gets at most half of the call's
-	// remaining time: the rest is for the leader.
+	// followerTimeout bounds a read from a follower. The read is also limited to half of the call's
+	// remaining time, which leaves the rest for the leader.
 	followerTimeout = 2 * time.Second
-	// followerBackoff is how long a store gets no follower reads after it has failed to respond to
-	// one.
+	// followerBackoff is how long a store is skipped for follower reads after it fails to respond
+	// to one.
 	followerBackoff = 10 * time.Second
 )
 
-// followerCalls are the calls that go to followers.
+// followerCalls lists the calls that go to followers.
 var followerCalls = []string{"RawGet", "RawBatchGet", "RawScan", "RawGetKeyTTL", "KvBatchGet", "KvScan"}
 
-// readFromFollower sends a read to a follower, and returns its response. It returns false if the
-// request must go to the leader instead: the request is no read, no follower is available, or the
-// follower has failed or refused.
+// readFromFollower sends a read to a follower and returns its response. It returns false if the
+// request must go to the leader instead: the request is not a read, no follower is available, or
+// the follower failed or refused.
 func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build builder) (Response, bool) {
 	follower, found := c.chooseFollower(at)
 	if !found {
@@ -52,7 +53,7 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 	if err == nil {
 		res, err = c.stores.send(attempt, addr, req)
 	}
-	if err != nil && ctx.Err() == nil { // the follower has failed; the caller has not given up
+	if err != nil && ctx.Err() == nil { // the follower failed, and the caller hasn't given up
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.failedAt[at.Peer.StoreID] = time.Now()
@@ -61,8 +62,8 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 	return res, err == nil && res.GetRegionError() == nil
 }
 
-// chooseFollower returns a random follower whose store hasn't failed within followerBackoff. It
-// assumes that at.Peer is the leader.
+// chooseFollower returns a random follower whose store hasn't failed within the last
+// followerBackoff. It assumes that at.Peer is the leader.
 func (c *Client) chooseFollower(at regionLocation) (region.Peer, bool) {
 	c.mu.Lock()
 	followers := slices.DeleteFunc(slices.Clone(at.Region.Peers), func(p region.Peer) bool {

@@ -1,10 +1,11 @@
-// Frames: many requests in one message of a BatchCommands stream, answered by id in any order.
+// Frames: many requests in one message on a BatchCommands stream. Responses come in any order and
+// are matched by id.
 //
 //	callers ──► queue ──► writer: all queued requests in one frame ──► stream ──► store
 //	   ▲                                                                            │
 //	   └────────────── reader: by id, from the table of requests in flight ◄────────┘
 //
-// The writer never waits for more requests: while it writes one frame, the next requests queue.
+// The writer never waits for more requests: the next ones queue up while it is writing a frame.
 
 package client
 
@@ -22,16 +23,16 @@ import (
 )
 
 const (
-	maxFrameRequests = 128  // requests in one frame, as in TiKV's client
+	maxFrameRequests = 128  // requests per frame, as in TiKV's client
 	queueSize        = 1024 // requests that can wait for the writer
-	// maxFrameBytes is the size at which a frame gets no more requests, and at which a request
-	// travels as a unary call. A frame above a store's limit for a message would break the stream,
-	// with all requests on it.
+	// maxFrameBytes is the size at which a frame stops accepting requests, and at which a request
+	// is sent as a unary call. A frame over a store's message size limit would break the stream and
+	// fail all requests on it.
 	maxFrameBytes = 1 << 20
 )
 
-// frames is the stream on one connection. It is opened by the first request, and again after it has
-// failed.
+// frames is the stream on one connection. It is opened by the first request and reopened after a
+// failure.
 type frames struct {
 	kv         tikvpb.TikvClient
 	queue      chan *pending
@@ -39,10 +40,10 @@ type frames struct {
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup // writer and readers
 
-	mu       sync.Mutex // guards all below
+	mu       sync.Mutex // guards the fields below
 	nextID   uint64
-	inFlight map[uint64]*pending // requests without a response, by id
-	stream   *frameStream        // nil: not open
+	inFlight map[uint64]*pending // requests awaiting a response, by id
+	stream   *frameStream        // nil if not open
 }
 
 type frameStream struct {
@@ -54,9 +55,9 @@ type frameStream struct {
 type pending struct {
 	ctx       context.Context
 	req       request
-	encoded   []byte      // req.frame in the wire format
+	encoded   []byte      // req.frame in wire format
 	result    chan result // capacity 1
-	id        uint64      // 0 until the writer has taken the request; guarded by frames.mu
+	id        uint64      // 0 until the writer takes the request; guarded by frames.mu
 	cancelled bool        // the writer must skip it; guarded by frames.mu
 }
 
@@ -72,10 +73,10 @@ func newFrames(kv tikvpb.TikvClient) *frames {
 	return f
 }
 
-// send queues a request and waits for its response, until ctx ends.
+// send queues a request and waits until the response arrives or ctx ends.
 func (f *frames) send(ctx context.Context, req request) (Response, error) {
-	// The request shares its keys and values with the caller, which may change them as soon as it
-	// has given up. So the writer gets a copy.
+	// The request shares its keys and values with the caller, which may modify them as soon as it
+	// gives up, so the writer needs a copy.
 	encoded, err := proto.Marshal(req.frame)
 	if err != nil {
 		return nil, unsent{status.Error(codes.InvalidArgument, err.Error())}
@@ -96,9 +97,9 @@ func (f *frames) send(ctx context.Context, req request) (Response, error) {
 	}
 }
 
-// cancelRequest gives a request up, and returns the error for its caller. If the writer has not
-// taken the request yet, it never will, and the error is wrapped in the type unsent. Then the
-// caller may retry even a request that changes data.
+// cancelRequest abandons a request and returns the error for its caller. If the writer hasn't taken
+// the request yet, it never will, and the error is wrapped in the unsent type. The caller may then
+// retry the request even if it modifies data.
 func (f *frames) cancelRequest(p *pending, err error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -120,7 +121,7 @@ func (f *frames) write() {
 		case <-f.ctx.Done():
 			return
 		}
-		// Connecting can take seconds. Meanwhile the request must count as unsent.
+		// Connecting can take seconds, during which the request must count as unsent.
 		s, err := f.currentStream()
 		if err != nil {
 			first.result <- result{err: unsent{err}}
@@ -129,9 +130,9 @@ func (f *frames) write() {
 		var frame tikvpb.BatchCommandsRequest
 		size := f.add(&frame, first)
 		if previousCount > 1 {
-			// Several callers are active, and the first of them has just woken the writer. Yield,
-			// so that the others can queue their requests for the same frame. With 100 clients on
-			// two cores, that gives 20 % more gets.
+			// Several callers are active, and the first has just woken the writer. Yield so that
+			// the others can queue their requests for the same frame. With 100 clients on two
+			// cores, this raises get throughput by 20 %.
 			runtime.Gosched()
 		}
 		f.addQueued(&frame, size)
@@ -139,7 +140,7 @@ func (f *frames) write() {
 		if len(frame.Requests) == 0 {
 			continue // all callers have given up
 		}
-		_ = s.Send(&frame) // if this fails, the reader gets the reason and returns it to the callers
+		_ = s.Send(&frame) // if this fails, the reader receives the error and returns it to the callers
 	}
 }
 
@@ -157,9 +158,9 @@ func (f *frames) addQueued(frame *tikvpb.BatchCommandsRequest, size int) {
 }
 
 // add adds a request to the frame, unless its caller has given up or the stream has failed. It
-// returns the bytes that it has added.
+// returns the number of bytes added.
 func (f *frames) add(frame *tikvpb.BatchCommandsRequest, p *pending) int {
-	// Protobuf writes the unknown fields of a message as they are, so nothing is encoded twice.
+	// Protobuf writes a message's unknown fields verbatim, so nothing is encoded twice.
 	req := &frameRequest{}
 	req.ProtoReflect().SetUnknown(p.encoded)
 
@@ -168,7 +169,7 @@ func (f *frames) add(frame *tikvpb.BatchCommandsRequest, p *pending) int {
 	if p.cancelled || p.ctx.Err() != nil {
 		return 0
 	}
-	if f.stream == nil { // the reader has ended, so no response or error would come
+	if f.stream == nil { // the reader has exited, so no response or error would arrive
 		p.result <- result{err: unsent{status.Error(codes.Unavailable, "the stream to the store ended")}}
 		return 0
 	}
@@ -183,7 +184,7 @@ func (f *frames) add(frame *tikvpb.BatchCommandsRequest, p *pending) int {
 	return len(p.encoded)
 }
 
-// currentStream returns the stream, and opens it if necessary.
+// currentStream returns the stream, opening it if necessary.
 func (f *frames) currentStream() (*frameStream, error) {
 	f.mu.Lock()
 	s := f.stream
@@ -205,8 +206,8 @@ func (f *frames) currentStream() (*frameStream, error) {
 	return s, nil
 }
 
-// read receives the responses of one stream. When the stream ends, the requests in flight fail,
-// because they get no response.
+// read receives the responses on one stream. When the stream ends, the requests in flight fail,
+// because they will never get a response.
 func (f *frames) read(s *frameStream) {
 	for {
 		frame, err := s.Recv()
@@ -223,7 +224,7 @@ func (f *frames) read(s *frameStream) {
 	}
 }
 
-// deliver passes a response to the caller that waits for the request with this id.
+// deliver passes a response to the caller waiting on the request with this id.
 func (f *frames) deliver(id uint64, res *frameResponse) {
 	f.mu.Lock()
 	p, ok := f.inFlight[id]
@@ -232,7 +233,7 @@ func (f *frames) deliver(id uint64, res *frameResponse) {
 	if !ok {
 		return // its caller has given up
 	}
-	if res.GetCmd() == nil { // the store has withheld the response, which is like losing it
+	if res.GetCmd() == nil { // the store withheld the response, which is the same as losing it
 		p.result <- result{err: status.Error(codes.Unavailable, "the store doesn't know the outcome")}
 		return
 	}
@@ -253,11 +254,12 @@ func (f *frames) streamFailed(s *frameStream, err error) {
 	if f.stream == s {
 		f.stream = nil
 	}
-	// The error is about the stream, so its code says nothing about a single request. Report that
-	// the store is unavailable. Only Unimplemented keeps its code, because no retry can help then.
+	// The error applies to the stream, so its code says nothing about any individual request.
+	// Report the store as unavailable. Only Unimplemented keeps its code, because retrying can't
+	// help in that case.
 	switch end := status.Convert(err); {
 	case end.Code() == codes.Unavailable && end.Message() == regionpb.StreamDrained:
-		// gRPC delivers a stream's status after all its responses, so these requests never began.
+		// gRPC delivers a stream's status after all its responses, so these requests never started.
 		err = unsent{err}
 	case end.Code() != codes.Unimplemented:
 		err = status.Errorf(codes.Unavailable, "the stream to the store ended: %v", end.Message())

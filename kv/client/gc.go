@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	// gcWorker is the name under which TiKV's scheduler knows garbage collection.
+	// gcWorker is the name that TiKV's scheduler uses for garbage collection.
 	gcWorker = "gc_worker"
-	// maxScannedLocks is how many locks one request returns.
+	// maxScannedLocks limits the locks returned per request.
 	maxScannedLocks = 1024
 )
 
-// CollectGarbage lets the stores delete versions that were replaced at the timestamp upTo or
-// before. First it resolves the locks of dead clients.
+// CollectGarbage allows the stores to delete versions that were replaced at or before timestamp
+// upTo. It first resolves locks left by dead clients.
 //
 // It returns the new safe point, the timestamp up to which the stores may now delete. The safe
 // point is below upTo if upTo is in the future, if an older transaction is still alive, or if a
-// service such as a backup holds the safe point back.
+// service such as a backup is holding it back.
 func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uint64, err error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -33,12 +33,12 @@ func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uin
 	if err != nil {
 		return 0, err
 	}
-	// Never go beyond the present. A transaction may still commit at any later timestamp, with
+	// Never go past the current time. A transaction may still commit at any later timestamp, using
 	// locks that it writes only after the scan below.
 	upTo = min(upTo, now)
 
-	// Register this collection with the scheduler, without a time limit. The scheduler answers with
-	// the earliest timestamp at which any service still reads.
+	// Register this collection with the scheduler, with no time limit. The scheduler responds with
+	// the earliest timestamp at which any service is still reading.
 	held, err := c.scheduler.HoldSafePoint(ctx, gcWorker, upTo, math.MaxInt64)
 	if err != nil {
 		return 0, err
@@ -53,8 +53,8 @@ func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uin
 	return safePoint, c.scheduler.AdvanceSafePoint(ctx, safePoint)
 }
 
-// scanLocks returns up to limit locks from the region of scan.Start, whose transactions began at
-// upTo or before. The other results are the key at which the scan continues, and whether it does.
+// scanLocks returns up to limit locks in the region containing scan.Start, from transactions that
+// began at or before upTo. It also returns the key to resume from and whether the scan continues.
 func (s txnStores) scanLocks(
 	ctx context.Context, scan ScanOptions, upTo uint64, limit int,
 ) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error) {
@@ -79,7 +79,7 @@ func (s txnStores) scanLocks(
 	for _, l := range res.(*kvrpcpb.ScanLockResponse).GetLocks() {
 		locks = append(locks, &txn.KeyIsLockedError{Key: l.GetKey(), Lock: toLock(l)})
 	}
-	if n := len(locks); n == limit { // the region can have more
+	if n := len(locks); n == limit { // the region may have more
 		return locks, scan.after(locks[n-1].Key), true, nil
 	}
 	keys, err := userRange(at.Region.Range)

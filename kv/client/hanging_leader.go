@@ -1,14 +1,14 @@
-// A leader that hangs: it neither responds nor closes its connections, and another peer is elected.
+// A hung leader: it neither responds nor closes its connections, and another peer is elected.
 //
-// A short timeout for each attempt would mistake a slow store for a hanging one. So while an
-// attempt takes long, the client sends probes, which are empty scans, to the region's peers. It
-// gives the attempt up if the attempt's peer doesn't answer its probe, and another peer answers as
-// the leader.
+// A short per-attempt timeout would mistake a slow store for a hung one. So when an attempt is
+// taking a long time, the client sends probes (empty scans) to the region's peers. It abandons the
+// attempt if the attempt's peer doesn't respond to its probe and another peer responds as the
+// leader.
 //
-// A peer whose disk hangs may still answer probes, with "not leader" or "busy". A healthy peer
-// gives the same answers just before it finishes its requests. So they count as silence only for an
-// attempt that is overdue, which means older than attemptTimeout. For such an attempt the client
-// also asks the scheduler, because the new leader may not be among the peers that it knows.
+// A peer with a hung disk may still respond to probes, with "not leader" or "busy". A healthy peer
+// gives the same responses just before it finishes its requests, so they count as silence only if
+// the attempt is overdue, that is, older than attemptTimeout. For such an attempt the client also
+// asks the scheduler, because the new leader may not be among the peers the client knows.
 
 package client
 
@@ -25,8 +25,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// probeInterval is the time from the start of an attempt to the first probe, and between two
-// probes. It is also the timeout of a probe.
+// probeInterval is the time from the start of an attempt to the first probe, and between probes. It
+// is also the probe timeout.
 const probeInterval = 500 * time.Millisecond
 
 var errReplaced = errors.New("the store has not responded, and the region now has a different leader or epoch")
@@ -42,7 +42,7 @@ func (c *Client) sendToLeader(ctx context.Context, at regionLocation, addr strin
 	defer watcher.Stop()
 	res, err := c.stores.send(attempt, addr, req)
 
-	// The caller has cancelled nothing, so "context canceled" would mislead it.
+	// The caller didn't cancel anything, so "context canceled" would be misleading.
 	gaveUp := err != nil && attempt.Err() == context.Canceled && ctx.Err() == nil
 	switch {
 	case !gaveUp:
@@ -59,24 +59,24 @@ func (c *Client) cancelIfReplaced(
 	ctx context.Context, cancel context.CancelFunc, at regionLocation, sent *atomic.Bool,
 ) {
 	begun := time.Now().Add(-probeInterval) // the attempt began one interval before this call
-	// The loop needs no pause of its own: c.replaced takes probeInterval if it returns false.
+	// The loop doesn't need its own delay: c.replaced takes probeInterval if it returns false.
 	for c.ended(ctx) == nil {
 		overdue := time.Since(begun) >= attemptTimeout
 		check := func() (any, error) { return c.replaced(at, overdue), nil }
 		wasSent := sent.Load()
-		// The attempts at one peer share their probes.
+		// Attempts on the same peer share their probes.
 		replaced, _, _ := c.probes.Do(fmt.Sprint(at.Peer, overdue), check)
-		// A store that is starting looks silent. If the request has left during the probes, that
-		// store has come up since, and giving up now would leave a write undetermined. A unary call
-		// doesn't tell when it leaves.
+		// A store that is starting up looks silent. If the request was sent during the probes, the
+		// store has since come up, and giving up now would leave a write undetermined. A unary call
+		// doesn't report when it is sent.
 		if replaced.(bool) && sent.Load() == wasSent {
 			cancel()
 		}
 	}
 }
 
-// replaced reports whether a peer seems to hang and another one leads. If so, it stores the new
-// leader in the cache. If not, it takes at least probeInterval, which paces the caller's loop.
+// replaced reports whether a peer appears hung and another peer is the leader. If so, it caches the
+// new leader. If not, it takes at least probeInterval, which paces the caller's loop.
 func (c *Client) replaced(at regionLocation, overdue bool) bool {
 	next := time.Now().Add(probeInterval)
 	regionErr, err := c.probe(at)
@@ -95,8 +95,8 @@ func (c *Client) replaced(at regionLocation, overdue bool) bool {
 	return false
 }
 
-// schedulerKnowsSuccessor reports whether the scheduler knows a leader that has joined the region
-// since the client has cached it. If so, it stores that leader in the cache.
+// schedulerKnowsSuccessor reports whether the scheduler knows of a leader that joined the region
+// after the client cached it. If so, it caches that leader.
 func (c *Client) schedulerKnowsSuccessor(at regionLocation) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, probeInterval)
 	defer cancel()
@@ -112,9 +112,9 @@ func (c *Client) schedulerKnowsSuccessor(at regionLocation) bool {
 	return c.cache.Insert(info.Region, info.Leader)
 }
 
-// findSuccessor probes the peers other than at.Peer, and returns the first one that leads or that
-// knows another epoch. A changed epoch is a reason to give up at.Peer too, because the attempt has
-// the old epoch and would fail anyway.
+// findSuccessor probes the peers other than at.Peer and returns the first one that is the leader or
+// has a different epoch. A changed epoch is also a reason to give up on at.Peer, because the
+// attempt carries the old epoch and would fail anyway.
 func (c *Client) findSuccessor(at regionLocation) (successor region.Peer, found bool) {
 	for _, peer := range at.Region.Peers {
 		if peer == at.Peer {
@@ -133,8 +133,8 @@ func (c *Client) findSuccessor(at regionLocation) (successor region.Peer, found 
 	return region.Peer{}, false
 }
 
-// probe sends a peer a scan with the limit 0, which costs almost nothing. It returns the region
-// error of the response, or nil. Errors come from the transport.
+// probe sends a peer a scan with a limit of 0, which costs almost nothing. It returns the
+// response's region error, or nil. Errors come from the transport.
 func (c *Client) probe(at regionLocation) (*errorpb.Error, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, probeInterval)
 	defer cancel()

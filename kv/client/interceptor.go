@@ -10,21 +10,22 @@ import (
 )
 
 // Interceptor is called instead of sending a request, and usually returns the results of rpc.Send.
-// It may be called concurrently. To make an attempt fail as a broken connection does, return a gRPC
-// status with the code Unavailable. The client then assumes that the store may have the request.
+// It may be called concurrently. To make an attempt fail as if the connection had broken, return a
+// gRPC status with code Unavailable. The client then assumes that the store may have received the
+// request.
 type Interceptor func(ctx context.Context, rpc RPC) (Response, error)
 
 // RPC is one attempt to send a request to a store.
 type RPC struct {
 	Method  string // as in the protocol, such as "KvPrewrite"
 	Request Request
-	Send    func(context.Context) (Response, error) // sends Request, and waits for the response
+	Send    func(context.Context) (Response, error) // sends Request and waits for the response
 }
 
-// Request is a request of package kvrpcpb, such as *kvrpcpb.PrewriteRequest.
+// Request is a request from package kvrpcpb, such as *kvrpcpb.PrewriteRequest.
 type Request interface{ GetContext() *kvrpcpb.Context }
 
-// Response is a response of package kvrpcpb, such as *kvrpcpb.PrewriteResponse.
+// Response is a response from package kvrpcpb, such as *kvrpcpb.PrewriteResponse.
 type Response interface{ GetRegionError() *errorpb.Error }
 
 // intercepted is a transport that passes each request through an Interceptor.

@@ -24,7 +24,7 @@ const roundTrip = 100 * time.Millisecond
 // is a checksum, which reports one pair, so that the test can count the regions in the sum.
 type slowTransport struct {
 	mu       sync.Mutex
-	requests int // so far
+	requests int // the warnings so far
 	running  int // requests that have no answer yet
 	most     int // the highest value of running
 }

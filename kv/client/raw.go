@@ -18,16 +18,16 @@ type Raw struct {
 	cf string
 }
 
-// Raw returns the raw API on the column family "default".
+// Raw returns the raw API for the "default" column family.
 func (c *Client) Raw() Raw { return Raw{c: c} }
 
-// CF returns the API on another column family: "default", "lock" or "write".
+// CF returns the API for another column family: "default", "lock" or "write".
 func (r Raw) CF(name string) Raw { return Raw{c: r.c, cf: name} }
 
-// Pair is a key with its value. Writes also use its time to live.
+// Pair is a key and its value. Writes also use its time to live.
 type Pair struct {
 	Key, Value []byte
-	TTL        time.Duration // see Raw.PutTTL; 0: it never expires
+	TTL        time.Duration // see Raw.PutTTL; 0 means it never expires
 }
 
 // Get returns the value of key, and whether it has one. An empty value is a value.
@@ -58,9 +58,9 @@ func (r Raw) Put(ctx context.Context, key, value []byte) error {
 
 // PutTTL sets key to value. The pair expires after ttl, or never if ttl is 0.
 //
-// Stores count the whole seconds of their own clocks. PutTTL rounds ttl up to seconds, but the
-// current second counts as the first one. So a pair can expire up to a second early: with a ttl of
-// one second, it may expire immediately. Add a second if the pair must live for all of ttl.
+// Stores count whole seconds on their own clocks. PutTTL rounds ttl up to whole seconds, but the
+// current second counts as the first, so a pair can expire up to a second early. With a ttl of one
+// second, it may expire immediately. Add a second if the pair must live for the full ttl.
 func (r Raw) PutTTL(ctx context.Context, key, value []byte, ttl time.Duration) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -78,7 +78,7 @@ func (r Raw) PutTTL(ctx context.Context, key, value []byte, ttl time.Duration) e
 	return responseError(what, res.(*kvrpcpb.RawPutResponse).GetError())
 }
 
-// Delete removes key. A key without a value is no error.
+// Delete removes key. It is not an error if the key has no value.
 func (r Raw) Delete(ctx context.Context, key []byte) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -114,25 +114,25 @@ func (r Raw) TTL(ctx context.Context, key []byte) (ttl time.Duration, found bool
 	return time.Duration(got.GetTtl()) * time.Second, true, nil
 }
 
-// Swap is a write with a condition.
+// Swap is a conditional write.
 type Swap struct {
 	Key []byte
-	// With ExpectAbsent the key must have no value, and Expected is ignored. Otherwise its value
-	// must equal Expected.
+	// If ExpectAbsent is set, the key must not have a value, and Expected is ignored. Otherwise its
+	// value must equal Expected.
 	ExpectAbsent bool
 	Expected     []byte
 	Value        []byte
-	TTL          time.Duration // the lifetime of the new value, as for Raw.PutTTL; 0: it never expires
+	TTL          time.Duration // the new value's lifetime, as in Raw.PutTTL; 0 means it never expires
 }
 
 // Swapped is the outcome of a Swap.
 type Swapped struct {
-	Succeeded bool   // the condition was true, and the value was written
-	Existed   bool   // the key had a value before
+	Succeeded bool   // the condition held and the value was written
+	Existed   bool   // the key already had a value
 	Previous  []byte // that value
 }
 
-// CompareAndSwap writes a value if the condition is true, atomically.
+// CompareAndSwap atomically writes a value if the condition holds.
 func (r Raw) CompareAndSwap(ctx context.Context, s Swap) (Swapped, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -161,8 +161,7 @@ func (r Raw) CompareAndSwap(ctx context.Context, s Swap) (Swapped, error) {
 	return swapped, nil
 }
 
-// responseError is like textError, but puts the name of the call, the argument what, before the
-// message.
+// responseError is like textError but prefixes the message with what, the name of the call.
 func responseError(what, text string) error {
 	if err := textError(text); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
@@ -170,8 +169,8 @@ func responseError(what, text string) error {
 	return nil
 }
 
-// textError converts the error text of a raw response to an ErrUndetermined or an ErrRefused. It
-// returns nil for an empty text.
+// textError converts a raw response's error text to an ErrUndetermined or an ErrRefused. It returns
+// nil if text is empty.
 func textError(text string) error {
 	switch {
 	case text == "":
@@ -182,7 +181,7 @@ func textError(text string) error {
 	return fmt.Errorf("%w: %s", ErrRefused, text)
 }
 
-// ttlSeconds rounds a time to live up to seconds, so that a positive one never becomes 0.
+// ttlSeconds rounds a time to live up to whole seconds, so a positive one never becomes 0.
 func ttlSeconds(ttl time.Duration) (uint64, error) {
 	if ttl < 0 {
 		return 0, fmt.Errorf("%w: invalid time to live %v", ErrRefused, ttl)
@@ -198,7 +197,7 @@ func nonNil(value []byte) []byte {
 	return value
 }
 
-// quoteKey returns a key for an error message: all of it, or the beginning and the length.
+// quoteKey formats a key for an error message: either the whole key, or a prefix and the length.
 func quoteKey(key []byte) string {
 	const limit = 60
 	if len(key) > limit {

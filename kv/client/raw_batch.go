@@ -1,4 +1,4 @@
-// The raw API for many keys.
+// The raw API for multiple keys.
 
 package client
 
@@ -10,8 +10,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// BatchGet returns the values of keys in their order. A key without a value gives nil; an empty
-// value is not nil. Each region is read at a different time.
+// BatchGet returns the values of keys, in the same order. The result is nil for a key with no
+// value; an empty value is non-nil. Each region is read at a different time.
 func (r Raw) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -43,8 +43,8 @@ func (r Raw) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	return valuesOf(keys, found), nil
 }
 
-// valuesOf returns the values of keys in their order, with nil for a key that is not in found. If a
-// key is listed twice, its second value is a copy, so that the caller may change each of them.
+// valuesOf returns the values of keys, in the same order, with nil for any key not in found. If a
+// key is listed twice, the second value is a copy, so the caller may modify either one.
 func valuesOf(keys [][]byte, found map[string][]byte) [][]byte {
 	values := make([][]byte, len(keys))
 	seen := make(map[string]bool, len(keys))
@@ -58,9 +58,9 @@ func valuesOf(keys [][]byte, found map[string][]byte) [][]byte {
 	return values
 }
 
-// BatchPut writes pairs. If several pairs have the same key, the last one counts. It sends
-// requests of at most 512 pairs or 1 MiB to each region. Each request is atomic, but the whole call
-// is not.
+// BatchPut writes pairs. If several pairs have the same key, the last one wins. It sends requests
+// of at most 512 pairs or 1 MiB to each region. Each request is atomic, but the call as a whole is
+// not.
 func (r Raw) BatchPut(ctx context.Context, pairs []Pair) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -83,13 +83,13 @@ func (r Raw) BatchPut(ctx context.Context, pairs []Pair) error {
 	return run(ctx, r.c, put, distinct(pairs, keyOf))
 }
 
-// batchPut returns the message that writes pairs. The message has a time to live for each pair, or
-// none at all if no pair expires.
+// batchPut builds the message that writes pairs. The message has one time to live per pair, or none
+// at all if no pair expires.
 func batchPut(kv *kvrpcpb.Context, cf string, pairs []Pair) *kvrpcpb.RawBatchPutRequest {
 	req := &kvrpcpb.RawBatchPutRequest{Context: kv, Cf: cf}
 	hasTTL := false
 	for _, p := range pairs {
-		seconds, _ := ttlSeconds(p.TTL) // BatchPut has checked it
+		seconds, _ := ttlSeconds(p.TTL) // already validated by BatchPut
 		hasTTL = hasTTL || seconds > 0
 		req.Pairs = append(req.Pairs, &kvrpcpb.KvPair{Key: p.Key, Value: p.Value})
 		req.Ttls = append(req.Ttls, seconds)
@@ -100,7 +100,7 @@ func batchPut(kv *kvrpcpb.Context, cf string, pairs []Pair) *kvrpcpb.RawBatchPut
 	return req
 }
 
-// BatchDelete removes keys. It divides them among requests as BatchPut does.
+// BatchDelete removes keys. It splits them into requests as BatchPut does.
 func (r Raw) BatchDelete(ctx context.Context, keys [][]byte) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -127,8 +127,7 @@ func self(key []byte) []byte { return key }
 func length(key []byte) int  { return len(key) }
 func keyOf(p Pair) []byte    { return p.Key }
 
-// distinct returns the items without duplicates. Of several items with the same key it keeps the
-// last.
+// distinct returns items without duplicates. If several items have the same key, it keeps the last.
 func distinct[T any](items []T, key func(T) []byte) []T {
 	last := make(map[string]int, len(items))
 	for i, item := range items {
@@ -143,7 +142,7 @@ func distinct[T any](items []T, key func(T) []byte) []T {
 	return kept
 }
 
-// keyError returns the error in a pair of a response, or nil.
+// keyError returns the error carried by a pair in a response, or nil.
 func keyError(e *kvrpcpb.KeyError) error {
 	switch {
 	case e == nil:

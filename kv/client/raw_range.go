@@ -1,4 +1,4 @@
-// The raw API for ranges of keys. A range can span regions.
+// The raw API for key ranges. A range can span regions.
 
 package client
 
@@ -17,10 +17,10 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// maxRawScanLimit is the largest limit of a raw scan that a store accepts.
+// maxRawScanLimit is the largest limit a store accepts for a raw scan.
 const maxRawScanLimit = 10240
 
-// ScanOptions say what a scan reads. Start and End are in the direction of the scan:
+// ScanOptions specifies what a scan reads. Start and End follow the scan direction:
 //
 //	forward:  Start <= key < End   upwards    an empty Start is the first key,
 //	                                          an empty End is beyond the last
@@ -28,12 +28,12 @@ const maxRawScanLimit = 10240
 //	                                          last key, an empty End is the
 //	                                          first
 //
-// It is an error (ErrRefused) if End comes before Start in the direction of the scan.
+// It is an error (ErrRefused) if End comes before Start in the scan direction.
 type ScanOptions struct {
 	Start, End []byte
-	KeyOnly    bool // leave the values out
+	KeyOnly    bool // omit the values
 	Reverse    bool
-	TTLs       bool // raw pairs come with their remaining times to live
+	TTLs       bool // return each raw pair's remaining time to live
 }
 
 // Scan returns at most limit pairs. A negative limit is an error.
@@ -43,7 +43,7 @@ func (r Raw) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, err
 	return firstPairs(r.c.all(ctx, r, opts, limit), limit)
 }
 
-// firstPairs returns the first pairs of a scan, at most limit of them.
+// firstPairs returns the first pairs of a scan, up to limit.
 func firstPairs(scan iter.Seq2[Pair, error], limit int) (pairs []Pair, _ error) {
 	switch {
 	case limit < 0:
@@ -63,17 +63,17 @@ func firstPairs(scan iter.Seq2[Pair, error], limit int) (pairs []Pair, _ error) 
 	return pairs, nil
 }
 
-// All yields all pairs of a range of any size, and ends after an error. It reads them in pages, one
-// request each. Each page is read at a different time, within DefaultTimeout if ctx has no
+// All yields every pair in a range of any size, stopping after an error. It reads in pages, one
+// request per page. Each page is read at a different time, within DefaultTimeout if ctx has no
 // deadline.
 func (r Raw) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] {
 	return r.c.all(ctx, r, opts, math.MaxInt)
 }
 
-// all yields the pairs of a scan, and ends after an error. The argument limit is how many pairs the
-// caller wants: no page is requested beyond them.
+// all yields the pairs of a scan, stopping after an error. limit is the number of pairs the caller
+// wants; no further pages are requested once it is reached.
 func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions, limit int) iter.Seq2[Pair, error] {
-	// The scan reads its bounds later and in other goroutines, when the caller may reuse them.
+	// The scan reads its bounds later, in other goroutines, when the caller may be reusing them.
 	opts.Start = bytes.Clone(opts.Start)
 	opts.End = bytes.Clone(opts.End)
 	return func(yield func(Pair, error) bool) {
@@ -82,7 +82,7 @@ func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions, limit 
 			return
 		}
 		ctx, cancel := context.WithCancel(ctx)
-		defer cancel() // ends the requests for pages that are read ahead
+		defer cancel() // cancels the read-ahead requests
 		s := newScanner(c, r, opts)
 		left := limit
 		for left > 0 && s.more() {
@@ -107,7 +107,7 @@ func (r Raw) firstRegion(ctx context.Context, opts ScanOptions) (region.Range, b
 	return at.Region.Range, known && err == nil
 }
 
-// find locates the region in which a scan begins.
+// find locates the region where a scan begins.
 func (r Raw) find(opts ScanOptions) locateFunc {
 	if opts.Reverse {
 		return r.c.beforeKey(opts.Start)
@@ -115,9 +115,9 @@ func (r Raw) find(opts ScanOptions) locateFunc {
 	return r.c.atKey(opts.Start)
 }
 
-// page implements pageReader. It reads up to limit pairs from the region in which the scan begins.
-// It also returns the key at which the scan continues, and whether it does. While the response
-// would be too large, it tries again with half the limit.
+// page implements pageReader. It reads up to limit pairs from the region where the scan begins. It
+// also returns whether the scan continues, and at which key. As long as the response would be too
+// large, it retries with half the limit.
 func (r Raw) page(
 	ctx context.Context, opts ScanOptions, limit int,
 ) (pairs []Pair, next []byte, more bool, err error) {
@@ -131,8 +131,8 @@ func (r Raw) page(
 	}
 }
 
-// pageOf reads a page with exactly this limit. It returns ErrTooLarge if the pairs don't fit into a
-// response.
+// pageOf reads a page with exactly the given limit. It returns ErrTooLarge if the pairs don't fit
+// in a response.
 func (r Raw) pageOf(
 	ctx context.Context, opts ScanOptions, limit int,
 ) (pairs []Pair, next []byte, more bool, err error) {
@@ -140,7 +140,7 @@ func (r Raw) pageOf(
 	if opts.Reverse {
 		what = fmt.Sprintf("scan backwards %v", region.Range{Start: opts.End, End: opts.Start})
 	}
-	if opts.TTLs { // our extension of the protocol: commit_ts of each pair holds its time to live
+	if opts.TTLs { // our protocol extension: each pair's commit_ts holds its time to live
 		ctx = metadata.AppendToOutgoingContext(ctx, "tinykv-scan-ttl", "1")
 	}
 	res, at, err := r.c.call(ctx, what, reads, r.find(opts), func(at regionLocation, kv *kvrpcpb.Context) request {
@@ -166,7 +166,7 @@ func (r Raw) pageOf(
 		}
 		pairs = append(pairs, pair)
 	}
-	if len(pairs) >= limit { // the region can have more
+	if len(pairs) >= limit { // the region may have more
 		return pairs, opts.after(pairs[len(pairs)-1].Key), true, nil
 	}
 	next, more = opts.nextRegion(at.Region.Range)
@@ -188,8 +188,8 @@ func (o ScanOptions) check() error {
 	return nil
 }
 
-// clip returns the End for the part of the scan in the region with the range r. That is o.End or
-// the region's boundary, whichever the scan reaches first.
+// clip returns the End for the part of the scan that lies in the region with range r. This is o.End
+// or the region's boundary, whichever the scan reaches first.
 func (o ScanOptions) clip(r region.Range) []byte {
 	if o.Reverse {
 		if bytes.Compare(o.End, r.Start) > 0 {
@@ -206,17 +206,17 @@ func (o ScanOptions) clip(r region.Range) []byte {
 	return o.End
 }
 
-// after returns where the scan continues after key. The result is a copy, because the caller of the
-// scan gets key, and may change it.
+// after returns where the scan resumes after key. The result is a copy, because the scan's caller
+// receives key and may modify it.
 func (o ScanOptions) after(key []byte) []byte {
 	if o.Reverse {
 		return bytes.Clone(key) // a reverse scan excludes its Start
 	}
-	return append(bytes.Clone(key), 0) // the smallest key above key
+	return append(bytes.Clone(key), 0) // the smallest key greater than key
 }
 
-// nextRegion returns the key at which the scan continues after the region with the range r. It
-// returns false if the scan ends in that region.
+// nextRegion returns the key where the scan continues after the region with range r. It returns
+// false if the scan ends in that region.
 func (o ScanOptions) nextRegion(r region.Range) (next []byte, more bool) {
 	if o.Reverse {
 		return r.Start, len(r.Start) > 0 && bytes.Compare(r.Start, o.End) > 0
@@ -227,8 +227,8 @@ func (o ScanOptions) nextRegion(r region.Range) (next []byte, more bool) {
 	return r.End, len(o.End) == 0 || bytes.Compare(r.End, o.End) < 0
 }
 
-// DeleteRange removes all keys of a range. Each region deletes its part atomically, but at a
-// different time.
+// DeleteRange removes all keys in a range. Each region deletes its part atomically, but the regions
+// do so at different times.
 func (r Raw) DeleteRange(ctx context.Context, keys region.Range) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -246,13 +246,13 @@ func (r Raw) DeleteRange(ctx context.Context, keys region.Range) error {
 // Checksum is the checksum of a range. It doesn't depend on the order of the pairs or on region
 // boundaries.
 type Checksum struct {
-	XOR   uint64 // the XOR of the CRC-64 (ECMA) of each key followed by its value
+	XOR   uint64 // the XOR of the CRC-64 (ECMA) of each pair (key followed by value)
 	Pairs uint64
-	Bytes uint64 // the lengths of all keys and values together
+	Bytes uint64 // the total length of all keys and values
 }
 
-// Checksum returns the checksum of a range in the column family "default": the protocol has no
-// checksums of other column families.
+// Checksum returns the checksum of a range in the "default" column family. The protocol doesn't
+// support checksums for other column families.
 func (r Raw) Checksum(ctx context.Context, keys region.Range) (Checksum, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -275,8 +275,8 @@ func (r Raw) Checksum(ctx context.Context, keys region.Range) (Checksum, error) 
 	return sum, nil
 }
 
-// eachRegion sends a request to each region of a range, for the part of the range in that region.
-// The function done processes a response, and never runs concurrently with itself.
+// eachRegion sends each region in a range a request for its part of the range. done processes each
+// response and is never called concurrently.
 func (r Raw) eachRegion(
 	ctx context.Context, what string, e effect, keys region.Range,
 	build func(part region.Range, kv *kvrpcpb.Context) request, done func(Response) error,
@@ -286,7 +286,7 @@ func (r Raw) eachRegion(
 		effect: e,
 		key:    func(part region.Range) []byte { return part.Start },
 		clip:   clip,
-		size:   func(region.Range) int { return maxGroupBytes }, // each part is a request of its own
+		size:   func(region.Range) int { return maxGroupBytes }, // each part gets its own request
 		build: func(parts []region.Range) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request { return build(parts[0], kv) }
 		},
@@ -295,9 +295,8 @@ func (r Raw) eachRegion(
 	return run(ctx, r.c, j, []region.Range{keys})
 }
 
-// clip serves as job.clip. r is the range of the region that contains keys.Start. It returns the
-// part of the range keys in that region, the rest beyond the region, and whether there is such a
-// rest.
+// clip serves as job.clip. r is the range of the region that contains keys.Start. clip returns the
+// part of keys inside that region, the remainder beyond it, and whether there is a remainder.
 func clip(keys, r region.Range) (part, rest region.Range, more bool) {
 	upwards := ScanOptions{End: keys.End}
 	next, more := upwards.nextRegion(r)

@@ -1,6 +1,6 @@
-// A store answers with a region error if it can't serve a request for a region, for example because
-// it isn't the leader. This file decides how each error changes the region cache and the next
-// attempt. Its functions have no side effects.
+// A store responds with a region error if it can't serve a request for a region, for example
+// because it isn't the leader. This file decides how each error affects the region cache and the
+// next attempt. Its functions have no side effects.
 
 package client
 
@@ -13,37 +13,37 @@ import (
 	"tinykv/proto/errorpb"
 )
 
-// errorAction is what to do about a region error. The request has had no effect.
+// errorAction describes how to handle a region error. The request had no effect.
 type errorAction struct {
 	permanent bool // a retry can't succeed
-	tooLarge  bool // permanent, but a smaller request can succeed
-	diskFull  bool // a retry succeeds only at another leader, or after data is deleted
+	tooLarge  bool // permanent, but a smaller request may succeed
+	diskFull  bool // a retry can succeed only on another leader or after data is deleted
 
-	// cause is the region error, converted to an error of package region for routing.Cache.Correct.
-	// It is nil if the error doesn't concern the cache.
+	// cause is the region error, converted to package region's error type for
+	// routing.Cache.Correct. It is nil if the error doesn't affect the cache.
 	cause           error
-	invalidateStore bool // the cached address of the store now belongs to another store
+	invalidateStore bool // the store's cached address now belongs to another store
 
 	// How long to wait before the next attempt.
-	noBackoff   bool          // the first attempt after this error needs no delay
+	noBackoff   bool          // the first retry after this error needs no delay
 	reason      retryReason   // selects the range of delays
-	backoffHint time.Duration // the delay that the store suggests
+	backoffHint time.Duration // the delay suggested by the store
 }
 
-// errRegionMoved stands for all errors after which only the scheduler knows where the region is.
+// errRegionMoved represents any error after which only the scheduler knows where the region is.
 var errRegionMoved = &region.NotFoundError{}
 
-// maxBackoffHint limits the delay that a store may suggest.
+// maxBackoffHint caps the delay that a store can suggest.
 const maxBackoffHint = 10 * time.Second
 
-// classify returns what to do about a region error.
+// classify decides how to handle a region error.
 func classify(e *errorpb.Error) errorAction {
 	switch {
 	case e.GetNotLeader() != nil:
 		leader := regionpb.ToPeer(e.GetNotLeader().GetLeader())
 		return errorAction{
 			cause:     &region.NotLeaderError{Leader: leader},
-			noBackoff: leader != region.Peer{}, // the store has named the leader
+			noBackoff: leader != region.Peer{}, // the store named the leader
 			reason:    noLeader,
 		}
 	case e.GetEpochNotMatch() != nil:
@@ -53,7 +53,7 @@ func classify(e *errorpb.Error) errorAction {
 		}
 		return errorAction{
 			cause:     &region.EpochNotMatchError{Current: current},
-			noBackoff: len(current) > 0, // the store has sent the current regions
+			noBackoff: len(current) > 0, // the store sent the current regions
 			reason:    staleRegion,
 		}
 	case e.GetRegionNotFound() != nil, e.GetKeyNotInRegion() != nil, e.GetMismatchPeerId() != nil:
@@ -62,21 +62,21 @@ func classify(e *errorpb.Error) errorAction {
 		return errorAction{cause: errRegionMoved, invalidateStore: true, reason: staleRegion}
 	case e.GetServerIsBusy() != nil:
 		millis := min(e.GetServerIsBusy().GetBackoffMs(), uint64(maxBackoffHint.Milliseconds()))
-		// A store whose disk hangs stays busy, and can't tell that another store leads by now. So
-		// ask the scheduler (see tikv/client-go#2028).
+		// A store with a hung disk stays busy and can't tell that another store is now the leader,
+		// so ask the scheduler (see tikv/client-go#2028).
 		return errorAction{cause: errRegionMoved, reason: busy, backoffHint: time.Duration(millis) * time.Millisecond}
 	case e.GetRaftEntryTooLarge() != nil:
-		// A store also uses this error to refuse a request for other reasons. It sets EntrySize
-		// only if a smaller request can succeed.
+		// A store also uses this error to reject requests for other reasons. It sets EntrySize only
+		// if a smaller request may succeed.
 		return errorAction{permanent: true, tooLarge: e.GetRaftEntryTooLarge().GetEntrySize() > 0}
 	case e.GetDiskFull() != nil:
 		return errorAction{reason: busy, diskFull: true}
 	case e.GetStaleCommand() != nil, e.GetReadIndexNotReady() != nil, e.GetRegionNotInitialized() != nil,
 		e.GetProposalInMergingMode() != nil, e.GetMaxTimestampNotSynced() != nil, e.GetDataIsNotReady() != nil:
-		// These errors pass by themselves, so the client waits as it does during an election.
+		// These errors are transient, so the client waits as it does during an election.
 		return errorAction{reason: noLeader}
 	}
-	// An unknown kind: get the region from the scheduler.
+	// Unknown error: fetch the region from the scheduler.
 	return errorAction{cause: errRegionMoved, reason: staleRegion}
 }
 

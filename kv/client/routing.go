@@ -1,5 +1,5 @@
-// Routing: one attempt to send a request to a region, and the loop that retries until the region
-// has answered.
+// Routing: a single attempt to send a request to a region, and the loop that retries until the
+// region responds.
 
 package client
 
@@ -18,21 +18,21 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// effect says what a request does to the data, and so whether the client may send it twice.
+// effect describes what a request does to the data, and thus whether the client may send it twice.
 type effect uint8
 
 const (
 	reads effect = iota // reads may be sent twice
-	// writes must not be sent again after a lost response: the first copy may still take effect,
-	// and the second one could overwrite what other clients wrote in between.
+	// writes must not be resent after a lost response: the first copy may still take effect, and
+	// the second could overwrite what other clients wrote in between.
 	writes
-	// repeatable writes may be sent twice, like the commands of transactions. After an error, an
-	// earlier copy may have taken effect, or may still do so.
+	// repeatable writes, such as transaction commands, may be sent twice. After an error, an
+	// earlier copy may have taken effect or may still do so.
 	repeatable
 )
 
-// builder builds the request for a region. Each attempt calls it, since the region may have
-// changed. kv is the header of the request, which names the region and the peer.
+// builder builds the request for a region. It is called on each attempt, since the region may have
+// changed. kv is the request header, which identifies the region and the peer.
 type builder func(at regionLocation, kv *kvrpcpb.Context) request
 
 // outcome is the result of one attempt: a response or an error.
@@ -40,7 +40,7 @@ type outcome struct {
 	res          Response
 	err          error
 	retry        bool // err is transient
-	undetermined bool // the request was sent, and may take effect
+	undetermined bool // the request was sent and may take effect
 
 	// How long to wait before the next attempt.
 	reason      retryReason
@@ -49,8 +49,8 @@ type outcome struct {
 	diskFull    bool // see errorAction
 }
 
-// sendOnce sends a request to the cached leader once, and updates the cache from the response.
-// begun is the time of the call's first attempt.
+// sendOnce sends a request once to the cached leader and updates the cache from the response. begun
+// is the time of the call's first attempt.
 func (c *Client) sendOnce(ctx context.Context, begun time.Time, e effect, at regionLocation, build builder) outcome {
 	if c.followerReads {
 		if res, served := c.readFromFollower(ctx, at, build); served {
@@ -58,28 +58,28 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, e effect, at reg
 		}
 	}
 
-	// Find the address of the leader's store.
+	// Look up the address of the leader's store.
 	addr, err := c.storeAddress(ctx, at.Peer.StoreID)
 	if errors.Is(err, scheduler.ErrUnknownStore) {
 		c.updateCache(at, errorAction{cause: errRegionMoved})
 		return outcome{err: err, retry: true, reason: staleRegion}
 	}
 	if err != nil {
-		c.markUnreachable(at) // the address of the next peer may be known
+		c.markUnreachable(at) // the next peer's address may be known
 		return outcome{err: err, retry: true, reason: unreachable}
 	}
 	if err := c.ended(ctx); err != nil {
-		return outcome{err: err} // a lookup has used up the time, which is not the store's fault
+		return outcome{err: err} // a lookup used up the time, which isn't the store's fault
 	}
 
-	// Build the request and send it.
+	// Build and send the request.
 	rc := c.requestContext(at)
 	req := build(at, rc)
 	req.waited = time.Since(begun)
 	if e == writes {
-		req.slow = true // no attempt can follow, so an earlier end would only lose the outcome
+		req.slow = true // there can be no retry, so giving up early would only lose the outcome
 	}
-	// This limit stops the store from working for a client that has given up. The deadline of ctx
+	// This limit stops the store from doing work for a client that has given up. The ctx deadline
 	// can't do that if the request shares a gRPC stream with other requests.
 	rc.MaxExecutionDurationMs = uint64(max(1, req.timeout(ctx).Milliseconds()))
 	res, err := c.sendToLeader(ctx, at, addr, req)
@@ -87,8 +87,8 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, e effect, at reg
 		return c.sendFailed(ctx, at, addr, req, err)
 	}
 
-	// Interpret the response. An undetermined response is checked first: it has a region error too,
-	// but its command may have taken effect.
+	// Interpret the response. Check for an undetermined response first: it also carries a region
+	// error, but its command may have taken effect.
 	if isUndetermined(res) {
 		return outcome{
 			err:          fmt.Errorf("store %d at %s lost the command", at.Peer.StoreID, addr),
@@ -101,12 +101,12 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, e effect, at reg
 		return c.regionFailed(at, addr, regionErr)
 	}
 	c.mu.Lock()
-	c.cache.Correct(at, nil) // without an error, this records that the peer responds
+	c.cache.Correct(at, nil) // a nil error records that the peer is responding
 	c.mu.Unlock()
 	return outcome{res: res}
 }
 
-// regionFailed corrects the cache from a region error, and returns the outcome of the attempt.
+// regionFailed corrects the cache based on a region error and returns the attempt's outcome.
 func (c *Client) regionFailed(at regionLocation, addr string, e *errorpb.Error) outcome {
 	action := classify(e)
 	c.updateCache(at, action)
@@ -127,7 +127,7 @@ func (c *Client) regionFailed(at regionLocation, addr string, e *errorpb.Error) 
 	}
 }
 
-// requestContext returns the header of a request to at.Peer.
+// requestContext returns the header for a request to at.Peer.
 func (c *Client) requestContext(at regionLocation) *kvrpcpb.Context {
 	return &kvrpcpb.Context{
 		RegionId: at.Region.ID, RegionEpoch: regionpb.FromEpoch(at.Region.Epoch), Peer: regionpb.FromPeer(at.Peer),
@@ -135,19 +135,19 @@ func (c *Client) requestContext(at regionLocation) *kvrpcpb.Context {
 	}
 }
 
-// sendFailed returns the outcome of an attempt without a response.
+// sendFailed returns the outcome of an attempt that got no response.
 func (c *Client) sendFailed(ctx context.Context, at regionLocation, addr string, req request, err error) outcome {
 	var notSent unsent
 	sent := !errors.As(err, &notSent)
 	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
-		// The store may cancel the call at the deadline, just before the timer of ctx fires. Wait
-		// for that timer, so that c.ended reports the timeout.
+		// The store may cancel the call at the deadline, just before ctx's timer fires. Wait for
+		// the timer so that c.ended reports the timeout.
 		<-ctx.Done()
 	}
 	if err := c.ended(ctx); err != nil {
-		// The store may hang, so send the next call to another store. Otherwise a caller whose
-		// deadline is shorter than an attempt would never try another one. If this store is only
-		// slow, the other store names it as the leader again.
+		// The store may be hung, so send the next call to another store. Otherwise a caller whose
+		// deadline is shorter than one attempt would never try a different store. If this store is
+		// merely slow, the other one will name it as the leader again.
 		if errors.Is(err, context.DeadlineExceeded) {
 			c.markUnreachable(at)
 		}
@@ -165,7 +165,8 @@ func (c *Client) sendFailed(ctx context.Context, at regionLocation, addr string,
 	return outcome{err: failure, retry: true, undetermined: sent, reason: unreachable, noBackoff: true}
 }
 
-// wait waits before the next attempt. With noBackoff, the first retry for each reason has no delay.
+// wait sleeps before the next attempt. If noBackoff is set, the first retry for each reason is
+// immediate.
 func (c *Client) wait(ctx context.Context, b *backoff, o outcome) error {
 	if o.noBackoff && b.attempts[o.reason] == 0 {
 		b.attempts[o.reason]++
@@ -174,24 +175,24 @@ func (c *Client) wait(ctx context.Context, b *backoff, o outcome) error {
 	return c.sleep(ctx, b.next(o.reason, o.backoffHint))
 }
 
-// locateFunc finds the region of a request. Each attempt calls it. It returns false if the
-// scheduler knows no such region at present.
+// locateFunc finds the region for a request. It is called on each attempt. It returns false if the
+// scheduler doesn't currently know of such a region.
 type locateFunc func(ctx context.Context) (regionLocation, bool, error)
 
-// call sends a request to one region, and retries until the region has answered or ctx has ended.
-// It also returns the location of the last attempt. The argument what names the call in errors.
+// call sends a request to one region and retries until the region responds or ctx is done. It also
+// returns the location used by the last attempt. what names the call in error messages.
 func (c *Client) call(
 	ctx context.Context, what string, effect effect, find locateFunc, build builder,
 ) (Response, regionLocation, error) {
 	b := c.newBackoff()
 	begun := time.Now()
-	var last error // the failure that a timeout error will name
+	var last error // the failure to report in a timeout error
 	for {
 		at, o := c.locateAndSend(ctx, begun, effect, find, build)
 		if o.err == nil {
 			return o.res, at, nil
 		}
-		// A timeout doesn't replace an earlier error, because the earlier error explains more.
+		// A timeout doesn't replace an earlier error, which is more informative.
 		onlyTimeout := o.err == ctx.Err()
 		hidesEarlier := last != nil && errors.Is(o.err, ctx.Err())
 		if !onlyTimeout && !hidesEarlier {
@@ -213,7 +214,7 @@ func (c *Client) call(
 
 var errNoRegion = errors.New("the scheduler has no region for the key right now (is a store running?)")
 
-// locateAndSend makes one attempt of call.
+// locateAndSend makes a single attempt for call.
 func (c *Client) locateAndSend(
 	ctx context.Context, begun time.Time, e effect, find locateFunc, build builder,
 ) (regionLocation, outcome) {
@@ -227,12 +228,12 @@ func (c *Client) locateAndSend(
 	return at, c.sendOnce(ctx, begun, e, at, build)
 }
 
-// atKey locates the region of a key.
+// atKey locates the region that contains key.
 func (c *Client) atKey(key []byte) locateFunc {
 	return func(ctx context.Context) (regionLocation, bool, error) { return c.locate(ctx, key) }
 }
 
-// beforeKey locates the region of the keys right before end.
+// beforeKey locates the region that contains the keys just before end.
 func (c *Client) beforeKey(end []byte) locateFunc {
 	return func(ctx context.Context) (regionLocation, bool, error) { return c.locateBefore(ctx, end) }
 }

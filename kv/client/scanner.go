@@ -1,13 +1,13 @@
 // A scan reads its range in pages. A page is the result of one request to one region. The scanner
-// returns the pages in order, and requests some of them ahead of time:
+// returns the pages in order and requests some of them ahead of time:
 //
 //	region 1         region 2         region 3         region 4
 //	page page page   page page        page             page
 //	└ being read ┘   └──── the first page of each is read ahead ────
 //
-// A scan starts without reading ahead. The more regions it has read, the more it reads ahead: a
-// short scan sends no needless request, and a long scan doesn't wait for each region. For the same
-// reason, the pages start small and grow.
+// A scan starts with no read-ahead. The more regions it has read, the further it reads ahead, so a
+// short scan sends no unnecessary requests and a long scan doesn't wait for each region. For the
+// same reason, pages start small and grow.
 
 package client
 
@@ -17,22 +17,19 @@ import (
 	"tinykv/kv/region"
 )
 
-// The limit of a page doubles after each full page whose keys and values take at most
-// smallPageBytes.
+// The page limit doubles after each full page whose keys and values total at most smallPageBytes.
 const (
 	firstPagePairs = 1024
 	maxPagePairs   = 64 * 1024
 	smallPageBytes = 1 << 20
 )
 
-// pageReader reads pairs in pages: raw pairs, or the pairs of a transaction. Its methods run
-// concurrently.
+// pageReader reads raw or transactional pairs in pages. Its methods are called concurrently.
 type pageReader interface {
-	// firstRegion returns the range of the region in which a scan begins, or false if that is
-	// unknown.
+	// firstRegion returns the range of the region where a scan begins, or false if it is unknown.
 	firstRegion(ctx context.Context, opts ScanOptions) (region.Range, bool)
-	// page returns up to limit pairs of one region, or fewer if they are large. If more is true,
-	// the scan continues at the key next.
+	// page returns up to limit pairs from one region, or fewer if they are large. If more is true,
+	// the scan continues at next.
 	page(ctx context.Context, opts ScanOptions, limit int) (pairs []Pair, next []byte, more bool, err error)
 }
 
@@ -40,17 +37,17 @@ type pageReader interface {
 type scanner struct {
 	c      *Client
 	reader pageReader
-	parts  []scanPart  // the parts of consecutive regions, in the order of the scan
+	parts  []scanPart  // the parts for consecutive regions, in scan order
 	rest   ScanOptions // the range after the last part
 	done   bool        // the last part reaches the end of the scan, so rest is unused
-	window int         // how many parts are read at once
-	limit  int         // the most pairs in a page
+	window int         // how many parts are read concurrently
+	limit  int         // the maximum number of pairs per page
 }
 
 // scanPart is what is left of the scan in one region.
 type scanPart struct {
 	opts ScanOptions
-	page <-chan page // delivers the part's next page; nil if that page is not requested yet
+	page <-chan page // delivers the part's next page; nil if it hasn't been requested yet
 }
 
 // page is the result of pageReader.page.
@@ -68,10 +65,10 @@ func newScanner(c *Client, r pageReader, opts ScanOptions) *scanner {
 // more reports whether there may be another page.
 func (s *scanner) more() bool { return len(s.parts) > 0 || !s.done }
 
-// next returns the next page, which may be empty. limit is how many pairs the caller still wants;
-// the page may hold more.
+// next returns the next page, which may be empty. limit is the number of pairs the caller still
+// wants; the page may hold more.
 func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
-	// Fill the window with parts, and request a page for each part that has no request under way.
+	// Fill the window with parts, and request a page for each part with no request in flight.
 	for !s.done && len(s.parts) < s.window {
 		s.addPart(ctx)
 	}
@@ -81,7 +78,7 @@ func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
 		}
 	}
 
-	// Wait for the page of the first part.
+	// Wait for the first part's page.
 	first := &s.parts[0]
 	got := <-first.page
 	switch {
@@ -98,7 +95,7 @@ func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
 	return got.pairs, nil
 }
 
-// growPages doubles the limit of a page if the last page was full and had few bytes.
+// growPages doubles the page limit if the last page was full but small in bytes.
 func (s *scanner) growPages(last []Pair) {
 	size := 0
 	for _, p := range last {
@@ -109,9 +106,9 @@ func (s *scanner) growPages(last []Pair) {
 	}
 }
 
-// addPart divides the rest of the scan at the end of its first region. If the region is unknown,
-// all of the rest becomes one part. The read of that part then waits until the region is known, or
-// returns the error.
+// addPart splits the rest of the scan at the end of its first region. If the region is unknown, the
+// entire remainder becomes one part. Reading that part then either waits until the region is known
+// or returns the error.
 func (s *scanner) addPart(ctx context.Context) {
 	part := s.rest
 	s.done = true

@@ -1,5 +1,5 @@
-// The connections to the stores. A request travels either as a unary gRPC call of its own, or in a
-// frame: a message on a gRPC stream that holds several requests (see frames.go).
+// Connections to the stores. A request is sent either as its own unary gRPC call or in a frame, a
+// gRPC stream message that holds several requests (see frames.go).
 
 package client
 
@@ -20,26 +20,26 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// maxMessageBytes bounds a response. It is above the limit of the stores.
+// maxMessageBytes caps the size of a response. It is higher than the stores' limit.
 const maxMessageBytes = 256 << 20
 
-// windowBytes is how much a store may send before the client has read it.
+// windowBytes is how much data a store may send that the client hasn't read yet.
 const windowBytes = 4 << 20
 
-// connections implements transport with gRPC. It connects to a store at the first request for it.
+// connections implements transport over gRPC. It connects to each store on first use.
 type connections struct {
 	opts Options
 	dial []grpc.DialOption
 
-	mu     sync.Mutex // guards all below
+	mu     sync.Mutex // guards the fields below
 	stores map[string]*store
 	closed bool
 }
 
-// store is the connections to one address, which are used in turn.
+// store holds the connections to one address, which are used round-robin.
 type store struct {
 	conns []*connection
-	next  atomic.Uint64 // counts the requests, to choose a connection
+	next  atomic.Uint64 // request counter, used to pick a connection
 }
 
 // connection is one gRPC connection to a store.
@@ -59,9 +59,9 @@ func newConnections(opts Options) *connections {
 	options := []grpc.DialOption{
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
-		// Without fixed windows, gRPC answers responses with pings to measure the bandwidth.
+		// Without fixed windows, gRPC sends pings after responses to measure bandwidth.
 		grpc.WithStaticStreamWindowSize(windowBytes), grpc.WithStaticConnWindowSize(windowBytes),
-		// Find a store quickly after its restart.
+		// Reconnect quickly after a store restarts.
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: 3 * time.Second}),
 	}
 	return &connections{opts: opts, dial: append(options, opts.DialOptions...), stores: map[string]*store{}}
@@ -73,14 +73,14 @@ func (cs *connections) send(ctx context.Context, addr string, req request) (Resp
 	if err != nil {
 		return nil, err
 	}
-	// maxFrameRequests consecutive requests use the same connection, so that they can share a
-	// packet. Then the next connection has its turn.
+	// maxFrameRequests consecutive requests use the same connection so that they can share a
+	// packet. Then the next connection takes over.
 	turn := s.next.Add(1) / maxFrameRequests
 	conn := s.conns[turn%uint64(len(s.conns))]
 	if conn.frames != nil && req.frame != nil && proto.Size(req.frame) < maxFrameBytes {
 		return conn.frames.send(ctx, req)
 	}
-	var to peer.Peer // gRPC sets it when it has a connection for the request
+	var to peer.Peer // set by gRPC once it has a connection for the request
 	res, err := req.unary(ctx, conn.kv, grpc.Peer(&to))
 	if err != nil && to.Addr == nil {
 		err = unsent{err}
@@ -88,13 +88,13 @@ func (cs *connections) send(ctx context.Context, addr string, req request) (Resp
 	return res, err
 }
 
-// unsent is the error of a request that can never take effect: it was not sent, or the store has
-// said that it will not begin it.
+// unsent is the error for a request that can never take effect: either it wasn't sent, or the store
+// said it won't start processing it.
 type unsent struct{ error }
 
 func (u unsent) Unwrap() error { return u.error }
 
-// storeAt returns the connections to an address, and creates them at the first call.
+// storeAt returns the connections to an address, creating them on the first call.
 func (cs *connections) storeAt(addr string) (*store, error) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

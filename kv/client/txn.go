@@ -1,4 +1,4 @@
-// The API of transactions. Package percolator implements the protocol. This file adds deadlines,
+// The transaction API. Package percolator implements the protocol. This file adds deadlines,
 // retries, and the goroutines that send heartbeats and release locks.
 
 package client
@@ -13,25 +13,26 @@ import (
 	"tinykv/kv/txn"
 )
 
-// CommitMode says how a transaction may commit.
+// CommitMode specifies how a transaction may commit.
 type CommitMode = percolator.Mode
 
-// The modes. By default a transaction uses OnePhase, and falls back to a slower mode if it has to.
+// The commit modes. By default a transaction uses OnePhase and falls back to a slower mode if
+// necessary.
 const (
 	OnePhase    = percolator.OnePhase    // one request, if the transaction has few keys, all in one region
 	AsyncCommit = percolator.AsyncCommit // one round trip, if the transaction has few keys
 	TwoPhase    = percolator.TwoPhase    // two round trips
 )
 
-// maxAge is how long a transaction keeps its locks if its client doesn't end it.
+// maxAge is how long a transaction keeps its locks if its client never ends it.
 const maxAge = time.Hour
 
-// rollbackWait bounds how long Rollback, or a Commit that has failed, waits for the stores.
+// rollbackWait limits how long Rollback or a failed Commit waits for the stores.
 const rollbackWait = 250 * time.Millisecond
 
-// Txn is a transaction: it reads one snapshot of all keys, and its writes become visible together
-// or not at all. Two transactions that write the same key at the same time conflict, and one of
-// them fails. One goroutine may use it at a time.
+// Txn is a transaction: it reads from a single snapshot of all keys, and its writes become visible
+// together or not at all. If two concurrent transactions write the same key, they conflict and one
+// of them fails. Only one goroutine may use a Txn at a time.
 type Txn struct {
 	// Mode may be changed before Commit.
 	Mode CommitMode
@@ -39,22 +40,22 @@ type Txn struct {
 	c         *Client
 	stores    mortalStores
 	core      *percolator.Transaction
-	snapshot  percolator.Snapshot // at the start timestamp, unless Run has locked keys first
+	snapshot  percolator.Snapshot // at the start timestamp, unless Run locked keys first
 	stopBeats func()              // stops the heartbeats; nil until keepLocks starts them
-	released  bool                // finish has released the locks, or does so in the background
-	// rollingBack is closed when a rollback in the background ends. It is nil if there is no such
-	// rollback to wait for.
+	released  bool                // finish released the locks or is doing so in the background
+	// rollingBack is closed when a background rollback completes. It is nil if there is none to
+	// wait for.
 	rollingBack <-chan struct{}
 
 	pessimistic bool // see RunOptions
-	// readUnlocked is set once the transaction has read keys without locking them. Normally the
-	// Commit of a pessimistic transaction begins with LockKeys on the written keys. After such a
-	// read it must not: LockKeys succeeds even if another transaction has written the key since the
-	// read, so the other transaction's update would be lost.
+	// readUnlocked is set once the transaction has read keys without locking them. Normally a
+	// pessimistic transaction's Commit starts by calling LockKeys on the written keys. It must not
+	// do so after such a read: LockKeys succeeds even if another transaction has written the key
+	// since the read, so the other transaction's update would be lost.
 	readUnlocked bool
 }
 
-// Begin starts a transaction. It must be ended with Commit or Rollback.
+// Begin starts a transaction. The caller must end it with Commit or Rollback.
 func (c *Client) Begin(ctx context.Context) (*Txn, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -68,39 +69,39 @@ func (c *Client) Begin(ctx context.Context) (*Txn, error) {
 	return t, nil
 }
 
-// RunOptions say how RunWith deals with other transactions.
+// RunOptions specifies how RunWith deals with other transactions.
 type RunOptions struct {
 	// Pessimistic makes the transaction wait for others instead of conflicting with them, which
-	// suits keys that many clients write. Get and BatchGet call LockKeys first, as SQL's SELECT FOR
-	// UPDATE does, and Commit locks the keys that were only written. Scan, All and GetCommitted
-	// lock nothing; after them, keys that were only written can still conflict. Locking reads are
-	// no snapshot: see LockKeys.
+	// suits keys that many clients write. Get and BatchGet call LockKeys first, like SQL's SELECT
+	// FOR UPDATE, and Commit locks the keys that were only written. Scan, All and GetCommitted take
+	// no locks; after one of these calls, keys that were only written can still conflict. Locking
+	// reads don't form a snapshot; see LockKeys.
 	Pessimistic bool
-	// Attempts is how often RunWith calls its function at most. With 0, it tries until the context
-	// ends. If the last attempt has a conflict, RunWith returns that conflict.
+	// Attempts is the maximum number of times RunWith calls its function. 0 means retry until the
+	// context is done. If the last attempt hits a conflict, RunWith returns that conflict.
 	Attempts int
 }
 
-// Run runs f in a transaction and commits it. If that conflicts with another transaction, it begins
-// again with a new one, until ctx ends. So f may run several times, and should have no effect
-// outside of the transaction. If f returns an error, the transaction is rolled back; f must return
-// the errors of the transaction, so that Run can begin again.
+// Run runs f in a transaction and commits it. If the transaction conflicts with another, Run
+// retries with a new one until ctx is done. f may therefore run several times and should have no
+// side effects outside the transaction. If f returns an error, the transaction is rolled back. f
+// must return any errors from the transaction so that Run can retry.
 //
-// After a conflict, Run first locks the keys that the last call of f has written or locked, so that
-// the transaction waits for its turn instead of losing again. The snapshot is taken after these
-// locks. Every call of f reads one snapshot, even if that attempt never commits.
+// After a conflict, Run first locks the keys that the previous call to f wrote or locked, so that
+// the transaction waits its turn instead of losing again. The snapshot is taken once these locks
+// are held. Every call to f reads from a single snapshot, even if that attempt never commits.
 func (c *Client) Run(ctx context.Context, f func(*Txn) error) error {
 	return c.RunWith(ctx, RunOptions{}, f)
 }
 
-// RunWith is Run with options.
+// RunWith is like Run but takes options.
 func (c *Client) RunWith(ctx context.Context, opts RunOptions, f func(*Txn) error) error {
 	if opts.Attempts < 0 {
 		return fmt.Errorf("run a transaction: %w: %d attempts", ErrRefused, opts.Attempts)
 	}
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	var contended [][]byte // the keys that the next attempt locks before it calls f
+	var contended [][]byte // the keys the next attempt locks before calling f
 	for attempt := 0; ; attempt++ {
 		t, err := c.Begin(ctx)
 		if err != nil {
@@ -109,17 +110,17 @@ func (c *Client) RunWith(ctx context.Context, opts RunOptions, f func(*Txn) erro
 		t.pessimistic = opts.Pessimistic
 		err = t.run(ctx, contended, f)
 
-		// Decide whether to try again. The old values of locked keys count towards the size, so a
-		// transaction that is too large may fit if it doesn't lock the contended keys.
+		// Decide whether to retry. The old values of locked keys count towards the size, so an
+		// oversized transaction may fit if it doesn't lock the contended keys.
 		tooLarge := len(contended) > 0 && errors.Is(err, percolator.ErrTooLarge)
 		mayRetry := IsConflict(err) || tooLarge
 		if !mayRetry || attempt+1 == opts.Attempts {
 			return err
 		}
 
-		// The next attempt locks its keys first, in their sort order. Then they can't conflict, and
-		// it can't be the victim of a deadlock. It waits in the stores' queues, so it needs a
-		// backoff only if locks have not helped: f may write other keys each time.
+		// The next attempt locks its keys first, in sorted order, so they can't conflict and it
+		// can't be a deadlock victim. Since it waits in the stores' queues, it needs backoff only
+		// if locking didn't help: f may write different keys each time.
 		lockedInVain := len(contended) > 0
 		contended = nil
 		if !tooLarge {
@@ -135,7 +136,7 @@ func (c *Client) RunWith(ctx context.Context, opts RunOptions, f func(*Txn) erro
 	}
 }
 
-// run is one attempt of RunWith.
+// run makes a single attempt for RunWith.
 func (t *Txn) run(ctx context.Context, contended [][]byte, f func(*Txn) error) error {
 	defer t.Rollback()
 	if len(contended) > 0 {
@@ -152,11 +153,11 @@ func (t *Txn) run(ctx context.Context, contended [][]byte, f func(*Txn) error) e
 	return t.commit(ctx)
 }
 
-// reader returns a view for one read: the transaction's own writes over its snapshot.
+// reader returns a view for one read: the transaction's own writes on top of its snapshot.
 func (t *Txn) reader() *percolator.Transaction { return t.core.Over(t.snapshot) }
 
-// IsConflict reports whether a transaction has failed because of others, and may succeed when it
-// begins again.
+// IsConflict reports whether a transaction failed because of other transactions and may succeed if
+// retried.
 func IsConflict(err error) bool {
 	if errors.Is(err, ErrUndetermined) { // a second attempt might commit the same writes twice
 		return false
@@ -165,8 +166,8 @@ func IsConflict(err error) bool {
 		errors.Is(err, ErrDeadlock)
 }
 
-// StartTS returns the timestamp of the snapshot. No other transaction has the same one. If Run has
-// locked keys before it took the snapshot, the transaction's locks carry an earlier timestamp.
+// StartTS returns the snapshot's timestamp. No other transaction has the same one. If Run locked
+// keys before taking the snapshot, the transaction's locks carry an earlier timestamp.
 func (t *Txn) StartTS() uint64 { return t.snapshot.TS }
 
 // Get returns the value of key, and whether it has one. An empty value is a value.
@@ -178,8 +179,8 @@ func (t *Txn) Get(ctx context.Context, key []byte) (value []byte, found bool, er
 	return value, found, err
 }
 
-// BatchGet returns the values of keys in their order. A key without a value gives nil; an empty
-// value is not nil.
+// BatchGet returns the values of keys, in the same order. The result is nil for a key with no
+// value; an empty value is non-nil.
 func (t *Txn) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -201,9 +202,9 @@ func (t *Txn) batchGet(ctx context.Context, keys [][]byte) (map[string][]byte, e
 	return values, t.stores.explain(err)
 }
 
-// GetCommitted returns the value of key in the snapshot, without the transaction's own writes, and
+// GetCommitted returns the value of key in the snapshot, ignoring the transaction's own writes, and
 // the timestamp at which that value was committed. The timestamp is 0 if the key has no value.
-// Every committed Set changes the timestamp, even a Set of the same value. So the timestamp can
+// Every committed Set changes the timestamp, even if it writes the same value, so the timestamp can
 // serve as the version in a compare-and-swap that spans two transactions.
 func (t *Txn) GetCommitted(ctx context.Context, key []byte) (value []byte, commitTS uint64, err error) {
 	ctx, cancel := withDeadline(ctx)
@@ -213,7 +214,7 @@ func (t *Txn) GetCommitted(ctx context.Context, key []byte) (value []byte, commi
 	return value, commitTS, t.stores.explain(err)
 }
 
-// Set gives key a value when the transaction commits. It fails if the transaction writes too much,
+// Set sets key to value when the transaction commits. It fails if the transaction writes too much
 // or has ended.
 func (t *Txn) Set(key, value []byte) error { return t.core.Set(key, value) }
 
@@ -221,26 +222,26 @@ func (t *Txn) Set(key, value []byte) error { return t.core.Set(key, value) }
 func (t *Txn) Delete(key []byte) error { return t.core.Delete(key) }
 
 // LockAtCommit makes keys that the transaction has only read conflict as if it had written them:
-// Commit fails if another transaction has written or locked one of them since this one began. That
-// prevents write skew on these keys. The call sends nothing and never waits. It has the same errors
-// as Set.
+// Commit fails if another transaction has written or locked any of them since this one began. This
+// prevents write skew on those keys. The call sends nothing and never blocks. It returns the same
+// errors as Set.
 //
-// It doesn't keep others from inserting a key into a range that was scanned (a phantom). For that,
-// all transactions on the range must lock one key that stands for it.
+// It doesn't stop others from inserting a key into a scanned range (a phantom). To prevent that,
+// all transactions on the range must lock a single key that represents it.
 //
-// LockAtCommit has no effect on a key that is also passed to LockKeys. Commit then doesn't notice
-// if another transaction wrote the key before LockKeys, so read such a key only after LockKeys.
+// LockAtCommit has no effect on a key that is also passed to LockKeys. In that case Commit doesn't
+// detect a write by another transaction before LockKeys, so read such a key only after LockKeys.
 func (t *Txn) LockAtCommit(keys ...[]byte) error { return t.core.LockAtCommit(keys...) }
 
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked
-// any of them. Then the transaction sees the newest values of these keys, and they can't cause a
+// any of them. The transaction then sees the latest values of these keys, and they can't cause a
 // conflict. After an error, roll the transaction back.
 //
-// The locks of a client that stalls for seconds expire, and others may then change the keys. So
-// only a successful Commit proves that the values of locked keys have existed together.
+// If a client stalls for seconds, its locks expire and others may modify the keys. So only a
+// successful Commit proves that the values of the locked keys existed at the same time.
 //
-// One call locks its keys in their sort order. A transaction that locks only in that order never
-// gets ErrDeadlock: in a deadlock, another transaction gives way.
+// Each call locks its keys in sorted order. A transaction that locks keys only in that order never
+// gets ErrDeadlock: in a deadlock, another transaction is the victim.
 func (t *Txn) LockKeys(ctx context.Context, keys ...[]byte) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -248,13 +249,13 @@ func (t *Txn) LockKeys(ctx context.Context, keys ...[]byte) error {
 	return t.stores.explain(t.core.LockKeys(ctx, keys...))
 }
 
-// Commit makes the writes visible, all at once. After an error nothing is written, except after
-// ErrUndetermined: then the transaction may be committed, on all keys or on none. Errors:
-// txn.WriteConflictError, if another transaction has written a key since this one began; see Run.
-// A Commit that fails rolls the transaction back, as Rollback does.
+// Commit makes the writes visible atomically. If it returns an error, nothing was written, unless
+// the error is ErrUndetermined: in that case the transaction may have committed, on all keys or
+// none. Commit returns txn.WriteConflictError if another transaction has written a key since this
+// one began; see Run. A failed Commit rolls the transaction back, as Rollback does.
 //
-// A hot key needs Run or LockKeys. Commit doesn't wait for the locks that they take, so beside
-// transactions that queue for a key, a Commit that has not locked that key may never succeed.
+// A hot key needs Run or LockKeys. Commit doesn't wait for the locks they take, so while other
+// transactions are queuing for a key, a Commit that hasn't locked that key may never succeed.
 func (t *Txn) Commit(ctx context.Context) error {
 	err := t.commit(ctx)
 	conflict, isConflict := errors.AsType[*txn.WriteConflictError](err)
@@ -264,7 +265,7 @@ func (t *Txn) Commit(ctx context.Context) error {
 	return err
 }
 
-// commit is Commit without the advice, which a caller of Run has followed already.
+// commit is Commit without the advice, which Run's caller has already followed.
 func (t *Txn) commit(ctx context.Context) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -283,13 +284,13 @@ func (t *Txn) commit(ctx context.Context) error {
 	return nil
 }
 
-// Rollback ends the transaction without a change. After Commit it changes nothing.
+// Rollback ends the transaction without applying its writes. After Commit it changes nothing.
 //
-// It waits for a moment until the transaction's locks are released, because they would be a
-// conflict for the caller's next transaction.
+// It waits briefly for the transaction's locks to be released, because they would conflict with the
+// caller's next transaction.
 func (t *Txn) Rollback() { t.rollBack(context.Background()) }
 
-// rollBack is Rollback. If ctx ends first, a later call goes on waiting.
+// rollBack implements Rollback. If ctx is done first, a later call resumes the wait.
 func (t *Txn) rollBack(ctx context.Context) {
 	t.core.Rollback()
 	if released := t.finish(); released != nil {
@@ -307,9 +308,9 @@ func (t *Txn) rollBack(ctx context.Context) {
 	t.rollingBack = nil
 }
 
-// finish stops the heartbeats, and releases the locks that Commit or Rollback has left. It releases
-// them in a goroutine, unless the client already has too many such goroutines. The returned channel
-// is closed when the goroutine ends. It is nil if finish has started no goroutine.
+// finish stops the heartbeats and releases the locks left by Commit or Rollback. It releases them
+// in a goroutine, unless the client already has too many such goroutines. The returned channel is
+// closed when the goroutine exits. It is nil if finish didn't start one.
 func (t *Txn) finish() (released <-chan struct{}) {
 	if t.stopBeats != nil {
 		t.stopBeats()
@@ -321,7 +322,7 @@ func (t *Txn) finish() (released <-chan struct{}) {
 	release := func() {
 		ctx, cancel := withDeadline(t.c.ctx)
 		defer cancel()
-		_ = t.core.Finish(ctx) // if this fails, the next client that meets the locks releases them
+		_ = t.core.Finish(ctx) // if this fails, the next client to encounter the locks releases them
 	}
 	if !t.c.unfinished.TryAcquire(1) {
 		release()
@@ -350,12 +351,12 @@ func (t *Txn) keepLocks() {
 	}
 }
 
-// sendHeartbeats sends heartbeats until ctx ends, for at most maxAge.
+// sendHeartbeats sends heartbeats until ctx is done, for at most maxAge.
 func (t *Txn) sendHeartbeats(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, maxAge)
 	defer cancel()
 	for ctx.Err() == nil {
-		_ = t.core.Heartbeat(ctx) // if the locks are gone, Commit will say so
+		_ = t.core.Heartbeat(ctx) // if the locks are gone, Commit will report it
 		_ = t.c.sleep(ctx, percolator.HeartbeatInterval)
 	}
 }

@@ -1,6 +1,6 @@
-// A call that times out while it waits for a lock says which lock that is. The wait consists of
-// requests and pauses, and the deadline can end during any of them. So the transaction remembers
-// the lock from the last response.
+// A call that times out waiting for a lock reports which lock it was. The wait consists of requests
+// and backoffs, and the deadline can expire during any of them, so the transaction remembers the
+// lock from the last response.
 
 package client
 
@@ -15,8 +15,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// watchedStores is the percolator.Cluster of one transaction. It behaves like txnStores, and
-// remembers the lock that has blocked the last request.
+// watchedStores is the percolator.Cluster for a single transaction. It behaves like txnStores but
+// also remembers the lock that blocked the last request.
 type watchedStores struct {
 	txnStores
 	blocking atomic.Pointer[txn.KeyIsLockedError] // nil if the last response had no lock
@@ -25,7 +25,7 @@ type watchedStores struct {
 // BatchGet implements percolator.Cluster.
 func (s *watchedStores) BatchGet(ctx context.Context, keys [][]byte, read txn.Read) ([]txn.Pair, error) {
 	if earlier := s.blocking.Load(); earlier != nil && slices.Contains(read.Resolved, earlier.Lock.StartTS) {
-		s.blocking.Store(nil) // this read passes the lock
+		s.blocking.Store(nil) // this read bypasses the lock
 	}
 	pairs, err := s.txnStores.BatchGet(ctx, keys, read)
 	var blocking *txn.KeyIsLockedError
@@ -59,7 +59,8 @@ func (s *watchedStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]tx
 	return values, err
 }
 
-// Resolve implements percolator.Cluster. The lock's transaction has ended, so it blocks no longer.
+// Resolve implements percolator.Cluster. The lock's transaction has ended, so the lock no longer
+// blocks.
 func (s *watchedStores) Resolve(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error {
 	s.blocking.Store(nil)
 	return s.txnStores.Resolve(ctx, keys, startTS, commitTS)
@@ -71,16 +72,16 @@ func (s *watchedStores) UnlockKeys(ctx context.Context, keys [][]byte, startTS, 
 	return s.txnStores.UnlockKeys(ctx, keys, startTS, forUpdateTS)
 }
 
-// remember records the outcome of a request. A request that has failed without meeting a lock
-// says nothing about the earlier one.
+// remember records the outcome of a request. A request that failed without encountering a lock says
+// nothing about the earlier lock.
 func (s *watchedStores) remember(blocking *txn.KeyIsLockedError, err error) {
 	if blocking != nil || err == nil {
 		s.blocking.Store(blocking)
 	}
 }
 
-// explain returns the error of a call of the transaction. If the call has timed out behind a lock,
-// the result also wraps that lock's txn.KeyIsLockedError.
+// explain returns the error to report for a call on the transaction. If the call timed out waiting
+// for a lock, the result also wraps that lock's txn.KeyIsLockedError.
 func (s *watchedStores) explain(err error) error {
 	blocking := s.blocking.Swap(nil)
 	timedOut := errors.Is(err, context.DeadlineExceeded)

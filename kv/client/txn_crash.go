@@ -1,5 +1,5 @@
-// A commit whose client dies halfway, for tests and for people who want to see what other clients
-// do about its locks.
+// A commit whose client dies partway through, for tests and for anyone who wants to see how other
+// clients handle its locks.
 
 package client
 
@@ -9,24 +9,24 @@ import (
 	"fmt"
 )
 
-// CrashPoint is a moment of a two-phase commit at which CommitAndDie stops.
+// CrashPoint is a point in a two-phase commit at which CommitAndDie stops.
 type CrashPoint uint8
 
 // The crash points.
 const (
-	// All keys are locked; other clients roll the transaction back when its locks have expired.
+	// All keys are locked; other clients roll the transaction back once its locks expire.
 	AfterPrewrite CrashPoint = iota + 1
-	// The primary is committed, and so is the transaction; other clients commit the other keys.
+	// The primary is committed, and so is the transaction; other clients commit the remaining keys.
 	AfterPrimary
 )
 
-// errDied stops the commit of CommitAndDie. It wraps ErrUndetermined, because after that error a
-// transaction leaves its locks as they are, just as a dead client would.
+// errDied stops the commit in CommitAndDie. It wraps ErrUndetermined because after that error a
+// transaction leaves its locks in place, just as a dead client would.
 var errDied = fmt.Errorf("%w: the client has died", ErrUndetermined)
 
-// CommitAndDie commits in two phases, but sends nothing after the given point, as if the process
-// had been killed there. It returns nil if the commit got that far, and otherwise the errors of
-// Commit. The transaction has ended in any case.
+// CommitAndDie runs a two-phase commit but sends nothing after the given point, as if the process
+// had been killed there. It returns nil if the commit got that far, and Commit's error otherwise.
+// Either way, the transaction has ended.
 func (t *Txn) CommitAndDie(ctx context.Context, after CrashPoint) error {
 	t.Mode = TwoPhase
 	t.stores.diesAfter = after
@@ -36,7 +36,7 @@ func (t *Txn) CommitAndDie(ctx context.Context, after CrashPoint) error {
 	return nil
 }
 
-// mortalStores behaves like watchedStores, unless CommitAndDie has set diesAfter.
+// mortalStores behaves like watchedStores unless CommitAndDie has set diesAfter.
 type mortalStores struct {
 	watchedStores
 	diesAfter CrashPoint // 0 if the client doesn't die

@@ -1,4 +1,4 @@
-// Iteration over the pairs that a transaction sees: its snapshot, and its own writes.
+// Iteration over the pairs a transaction sees: its snapshot plus its own writes.
 
 package client
 
@@ -14,8 +14,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// All yields the pairs of a range of any size, and ends after an error. It doesn't see writes
-// that the transaction makes during the iteration.
+// All yields the pairs in a range of any size, stopping after an error. It doesn't see writes that
+// the transaction makes during iteration.
 func (t *Txn) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] {
 	changes, err := t.beginScan(opts)
 	if err != nil {
@@ -26,16 +26,16 @@ func (t *Txn) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] 
 	return merge(opts, changes, t.explainEach(stored))
 }
 
-// AllAt yields the pairs of a range as they were at ts, and ends after an error. ts must be a
-// timestamp from the scheduler. The stores refuse the read once the safe point of garbage
-// collection has passed ts. HoldSafePoint of the scheduler's client prevents that.
+// AllAt yields the pairs in a range as of ts, stopping after an error. ts must be a timestamp from
+// the scheduler. The stores reject the read once the GC safe point has passed ts. The scheduler
+// client's HoldSafePoint prevents that.
 func (c *Client) AllAt(ctx context.Context, ts uint64, opts ScanOptions) iter.Seq2[Pair, error] {
 	snapshot := percolator.Snapshot{Cluster: txnStores{c}, TS: ts}
 	return c.all(ctx, snapshotReader{c, snapshot}, opts, math.MaxInt)
 }
 
-// Scan returns the first pairs of a range, at most limit of them, and asks the stores for no more
-// than it needs. A negative limit is an error.
+// Scan returns the first pairs in a range, up to limit, and asks the stores for no more than it
+// needs. A negative limit is an error.
 func (t *Txn) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -44,7 +44,7 @@ func (t *Txn) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, er
 		return nil, err
 	}
 
-	// Each delete of the transaction may hide a stored pair, so ask for one more pair per delete.
+	// Each delete in the transaction may hide a stored pair, so request one extra pair per delete.
 	storedLimit := limit
 	for _, c := range changes {
 		if !c.Found && storedLimit < math.MaxInt {
@@ -56,7 +56,7 @@ func (t *Txn) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, er
 	return firstPairs(merge(opts, changes, t.explainEach(stored)), limit)
 }
 
-// explainEach passes the error of a scan through watchedStores.explain.
+// explainEach passes a scan's error through watchedStores.explain.
 func (t *Txn) explainEach(stored iter.Seq2[Pair, error]) iter.Seq2[Pair, error] {
 	return func(yield func(Pair, error) bool) {
 		for pair, err := range stored {
@@ -70,8 +70,8 @@ func (t *Txn) explainEach(stored iter.Seq2[Pair, error]) iter.Seq2[Pair, error] 
 	}
 }
 
-// beginScan returns the transaction's changes in a range, in the order of the scan. It also records
-// that the transaction reads keys without locks.
+// beginScan returns the transaction's changes within a range, in scan order. It also records that
+// the transaction has read keys without locking them.
 func (t *Txn) beginScan(opts ScanOptions) ([]percolator.Change, error) {
 	t.readUnlocked = true
 	if !opts.Reverse {
@@ -83,7 +83,7 @@ func (t *Txn) beginScan(opts ScanOptions) ([]percolator.Change, error) {
 }
 
 // merge yields the stored pairs with the transaction's changes applied: a change adds, replaces or
-// removes a pair. Both changes and stored must be in the order of the scan.
+// removes a pair. Both changes and stored must be in scan order.
 func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair, error]) iter.Seq2[Pair, error] {
 	before := func(a, b []byte) bool {
 		if opts.Reverse {
@@ -92,9 +92,9 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 		return bytes.Compare(a, b) < 0
 	}
 	return func(yield func(Pair, error) bool) {
-		left := changes // the changes that are not merged yet
-		// yieldChange takes the next change, and yields it unless it leaves the key without a
-		// value. It reports whether the iteration goes on.
+		left := changes // the changes not yet merged
+		// yieldChange takes the next change and yields it, unless it leaves the key without a
+		// value. It reports whether iteration should continue.
 		yieldChange := func() bool {
 			c := left[0]
 			left = left[1:]
@@ -104,7 +104,7 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 			if !c.Found {
 				return true
 			}
-			// The caller may change the pair, and then iterate again.
+			// The caller may modify the pair and then iterate again.
 			return yield(Pair{Key: bytes.Clone(c.Key), Value: bytes.Clone(c.Value)}, nil)
 		}
 		for pair, err := range stored {
@@ -112,7 +112,7 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 				yield(Pair{}, err)
 				return
 			}
-			// The changes of earlier keys come first. These keys have no stored pair.
+			// Changes to earlier keys come first. These keys have no stored pair.
 			for len(left) > 0 && before(left[0].Key, pair.Key) {
 				if !yieldChange() {
 					return

@@ -1,6 +1,6 @@
-// Conversions between the types of package txn and the protobuf messages of the transactional
-// calls. A function whose name begins with "to" converts a message to a Go type. A function whose
-// name begins with "from" builds a message from a Go type.
+// Conversions between package txn's types and the protobuf messages for transactional calls.
+// Functions whose names begin with "to" convert a message to a Go type. Those that begin with
+// "from" build a message from a Go type.
 
 package client
 
@@ -14,8 +14,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// toTxnError returns the error of package txn for the first key error, or nil. startTS is the
-// transaction that the request was about.
+// toTxnError converts the first key error to a package txn error, or returns nil. startTS
+// identifies the transaction the request was for.
 func toTxnError(startTS uint64, errs ...*kvrpcpb.KeyError) error {
 	if len(errs) == 0 {
 		return nil
@@ -59,7 +59,7 @@ func toTxnError(startTS uint64, errs ...*kvrpcpb.KeyError) error {
 	return keyError(e)
 }
 
-// kinds maps the operations of the protocol to the kinds of records.
+// kinds maps protocol operations to record kinds.
 var kinds = map[kvrpcpb.Op]mvcc.Kind{
 	kvrpcpb.Op_Put: mvcc.KindPut, kvrpcpb.Op_Del: mvcc.KindDelete, kvrpcpb.Op_Lock: mvcc.KindLock,
 	kvrpcpb.Op_PessimisticLock: mvcc.KindPessimistic, kvrpcpb.Op_Rollback: mvcc.KindRollback,
@@ -73,8 +73,8 @@ func toLock(l *kvrpcpb.LockInfo) mvcc.Lock {
 	}
 }
 
-// toTxnPairs converts the pairs that a read has returned. A pair has a value or an error, such as a
-// lock that blocks the read.
+// toTxnPairs converts the pairs returned by a read. Each pair has either a value or an error, such
+// as a lock that blocks the read.
 func toTxnPairs(messages []*kvrpcpb.KvPair) []txn.Pair {
 	pairs := make([]txn.Pair, len(messages))
 	for i, m := range messages {
@@ -87,7 +87,7 @@ func toTxnPairs(messages []*kvrpcpb.KvPair) []txn.Pair {
 	return pairs
 }
 
-// operations maps the operations of package txn to the operations of the protocol.
+// operations maps package txn's operations to protocol operations.
 var operations = map[txn.Op]kvrpcpb.Op{
 	txn.OpPut:            kvrpcpb.Op_Put,
 	txn.OpDelete:         kvrpcpb.Op_Del,
@@ -96,7 +96,7 @@ var operations = map[txn.Op]kvrpcpb.Op{
 	txn.OpCheckNotExists: kvrpcpb.Op_CheckNotExists,
 }
 
-// fromPrewrite returns the message for a part of a prewrite.
+// fromPrewrite builds the message for one part of a prewrite.
 func fromPrewrite(kv *kvrpcpb.Context, req txn.PrewriteRequest) *kvrpcpb.PrewriteRequest {
 	m := &kvrpcpb.PrewriteRequest{
 		Context:        kv,
@@ -129,8 +129,8 @@ func fromPrewrite(kv *kvrpcpb.Context, req txn.PrewriteRequest) *kvrpcpb.Prewrit
 	return m
 }
 
-// fromLockRequest returns the message that takes pessimistic locks. It assumes that req.Force is
-// set. The store waits for a lock at most maxWait, or less if its own limit is lower.
+// fromLockRequest builds the message that takes pessimistic locks. It assumes that req.Force is
+// set. The store waits up to maxWait for a lock, or less if its own limit is lower.
 func fromLockRequest(kv *kvrpcpb.Context, req txn.LockRequest, maxWait time.Duration) *kvrpcpb.PessimisticLockRequest {
 	m := &kvrpcpb.PessimisticLockRequest{
 		Context:          kv,

@@ -1,5 +1,5 @@
 // txnStores connects package percolator to the real stores and the scheduler. It sends each command
-// to the regions of the command's keys. The interface percolator.Cluster documents the commands.
+// to the regions that hold its keys. The percolator.Cluster interface documents the commands.
 
 package client
 
@@ -27,7 +27,7 @@ func (s txnStores) Timestamp(ctx context.Context) (uint64, error) {
 	if err != nil && s.c.ctx.Err() != nil { // report Close, not an unresponsive scheduler
 		err = ErrClosed
 	}
-	if errors.Is(err, scheduler.ErrOtherCluster) { // a Client never changes its cluster
+	if errors.Is(err, scheduler.ErrOtherCluster) { // a Client never switches clusters
 		err = fmt.Errorf("%w; to use the new cluster, restart this program", err)
 	}
 	return ts.Uint64(), err
@@ -39,17 +39,17 @@ func (s txnStores) Now() time.Time { return time.Now() }
 // Wait implements percolator.Cluster.
 func (s txnStores) Wait(ctx context.Context, attempt int) error {
 	b := s.c.newBackoff()
-	b.attempts[locked] = attempt // the delay doubles with each earlier attempt
+	b.attempts[locked] = attempt // each previous attempt doubles the delay
 	return s.c.sleep(ctx, b.next(locked, 0))
 }
 
-// txnKey returns a key in the encoding of region boundaries.
+// txnKey returns key in the encoding used for region boundaries.
 func txnKey(key []byte) []byte { return memcomparable.Encode(key) }
 
-// onKeys sends a repeatable command to the regions of the keys. It removes duplicate keys, and
-// calls build to make the request for each group of keys in one region. It calls done with each
-// response that has no key error. startTS is the transaction that the command is about, and the
-// argument what names the command in errors.
+// onKeys sends a repeatable command to the regions that hold keys. It removes duplicate keys and
+// calls build to create a request for each group of keys in one region. It calls done with each
+// response that has no key error. startTS identifies the transaction the command is for. The what
+// argument names the command in error messages.
 func (s txnStores) onKeys(
 	ctx context.Context,
 	what string,
@@ -76,7 +76,7 @@ func (s txnStores) onKeys(
 	return run(ctx, s.c, j, distinct(keys, self))
 }
 
-// nothing is the argument done of onKeys for a response that has no result.
+// nothing is the done argument to onKeys for responses that carry no result.
 func nothing(Response) error { return nil }
 
 // BatchGet implements percolator.Cluster.
@@ -112,7 +112,7 @@ func (s txnStores) Scan(ctx context.Context, options txn.ScanOptions, read txn.R
 	}
 }
 
-// scanRegion reads one page of up to options.Limit pairs from the region in which the scan begins.
+// scanRegion reads one page of up to options.Limit pairs from the region where the scan begins.
 func (s txnStores) scanRegion(ctx context.Context, options txn.ScanOptions, read txn.Read) (percolator.Page, error) {
 	opts := ScanOptions{Start: options.Start, End: options.End, Reverse: options.Reverse}
 	what := "scan from " + quoteKey(options.Start)
@@ -131,8 +131,8 @@ func (s txnStores) scanRegion(ctx context.Context, options txn.ScanOptions, read
 		return percolator.Page{}, err
 	}
 
-	// If the store has omitted the values, fail so that Scan asks for a smaller page. Fetching them
-	// all would put no bound on the page's size.
+	// If the store omitted the values, fail so that Scan asks for a smaller page. Fetching them all
+	// would leave the page size unbounded.
 	page := percolator.Page{Pairs: toTxnPairs(res.(*kvrpcpb.ScanResponse).GetPairs())}
 	for _, pair := range page.Pairs {
 		if errors.Is(pair.Err, ErrTooLarge) {
@@ -140,7 +140,7 @@ func (s txnStores) scanRegion(ctx context.Context, options txn.ScanOptions, read
 		}
 	}
 
-	// Find out where the scan continues.
+	// Determine where the scan continues.
 	if n := len(page.Pairs); n >= int(options.Limit) { // the page is full, so the region may have more pairs
 		page.Next = opts.after(page.Pairs[n-1].Key)
 		page.More = true
@@ -151,8 +151,8 @@ func (s txnStores) scanRegion(ctx context.Context, options txn.ScanOptions, read
 	return page, err
 }
 
-// findScan returns a function that locates the region in which a scan begins. The function fails if
-// userRange can't decode the boundaries of that region.
+// findScan returns a function that locates the region where a scan begins. The function fails if
+// userRange can't decode that region's boundaries.
 func (s txnStores) findScan(opts ScanOptions) locateFunc {
 	start := opts.Start
 	if len(start) > 0 {
@@ -171,15 +171,15 @@ func (s txnStores) findScan(opts ScanOptions) locateFunc {
 	}
 }
 
-// userRange decodes the boundaries of a region to user keys, which reverses txnKey.
+// userRange decodes a region's boundaries into user keys, reversing txnKey.
 func userRange(r region.Range) (region.Range, error) {
 	start, startErr := userBound(r.Start)
 	end, endErr := userBound(r.End)
 	return region.Range{Start: start, End: end}, cmp.Or(startErr, endErr)
 }
 
-// userBound decodes one boundary of a region. It fails if the region was split at a key of the raw
-// API, because such a key is not encoded.
+// userBound decodes one region boundary. It fails if the region was split at a raw API key, because
+// such keys aren't encoded.
 func userBound(bound []byte) ([]byte, error) {
 	if len(bound) == 0 {
 		return nil, nil
@@ -207,7 +207,7 @@ func (s txnStores) Prewrite(ctx context.Context, req txn.PrewriteRequest) (resul
 		},
 		done: func(part []txn.Mutation, res Response) error {
 			got := res.(*kvrpcpb.PrewriteResponse)
-			// A lock of another transaction is a part of the result. Other errors end the prewrite.
+			// Another transaction's lock is part of the result. Any other error stops the prewrite.
 			p := percolator.Part{Mutations: part}
 			p.MinCommitTS = got.GetMinCommitTs()
 			p.OnePCCommitTS = got.GetOnePcCommitTs()
@@ -238,7 +238,7 @@ func (s txnStores) CommitPrimary(
 	ctx context.Context, keys [][]byte, startTS, commitTS uint64,
 ) (rest [][]byte, err error) {
 	build := func(at regionLocation, kv *kvrpcpb.Context) request {
-		// Each attempt sets the result rest again, because the region may have changed.
+		// Each attempt recomputes rest, because the region may have changed.
 		var here [][]byte
 		here, rest = firstGroup(keys, at.Region.Range)
 		return kvCommit(&kvrpcpb.CommitRequest{Context: kv, StartVersion: startTS, Keys: here, CommitVersion: commitTS})
@@ -252,7 +252,7 @@ func (s txnStores) CommitPrimary(
 	return rest, err
 }
 
-// firstGroup returns the first keys in a region's range that fit into one request, and the rest.
+// firstGroup returns the first keys in a region's range that fit in one request, and the rest.
 func firstGroup(keys [][]byte, r region.Range) (group, rest [][]byte) {
 	size := 0
 	for _, key := range keys {
@@ -363,12 +363,12 @@ func (s txnStores) Resolve(ctx context.Context, keys [][]byte, startTS, commitTS
 	return s.onKeys(ctx, what, startTS, keys, build, nothing)
 }
 
-// errEnoughValues ends the job of LockKeys early.
+// errEnoughValues stops the job in LockKeys early.
 var errEnoughValues = errors.New("enough values for one call")
 
-// LockKeys implements percolator.Cluster. It stops when it has more than maxGroupBytes of values.
+// LockKeys implements percolator.Cluster. It stops once it has more than maxGroupBytes of values.
 func (s txnStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
-	var values []txn.LockedKey // in the order of the keys, because the job is ordered
+	var values []txn.LockedKey // in the same order as the keys, because the job is ordered
 	size := 0
 	begun := time.Now()
 	lock := job[txn.LockKey]{
@@ -379,9 +379,9 @@ func (s txnStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.Loc
 		size:    func(k txn.LockKey) int { return len(k.Key) },
 		build: func(part []txn.LockKey) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request {
-				// The TTL of a lock counts from the transaction's start, so it must grow while the
-				// transaction waits. A store adds the time that this request waits in its queue.
-				// The client adds the time that earlier attempts and earlier parts have taken.
+				// A lock's TTL is measured from the transaction's start, so it must grow while the
+				// transaction waits. The store adds the time this request spends in its queue. The
+				// client adds the time spent on earlier attempts and earlier parts.
 				req := percolator.LockPart(req, part)
 				req.TTL += uint64(time.Since(begun).Milliseconds())
 				return kvPessimisticLock(fromLockRequest(kv, req, maxLockWait(ctx)))
@@ -434,12 +434,13 @@ func (s txnStores) UnlockKeys(ctx context.Context, keys [][]byte, startTS, forUp
 	return s.onKeys(ctx, what, startTS, keys, build, nothing)
 }
 
-// describeKeys names keys in an error message: a single key is quoted, and several are counted.
+// describeKeys describes keys for an error message: it quotes a single key and gives a count for
+// several.
 func describeKeys(keys [][]byte) string {
 	return describeKeysOf(keys, func(key []byte) []byte { return key })
 }
 
-// describeKeysOf is describeKeys for items that each have a key.
+// describeKeysOf is like describeKeys but for items that each have a key.
 func describeKeysOf[T any](items []T, key func(T) []byte) string {
 	if len(items) == 1 {
 		return quoteKey(key(items[0]))

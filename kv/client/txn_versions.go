@@ -1,4 +1,4 @@
-// Records, a call for debugging that returns the lock and the MVCC versions of one key.
+// Records, a debugging call that returns a single key's lock and MVCC versions.
 
 package client
 
@@ -10,16 +10,16 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// KeyRecords are all records of a key.
+// KeyRecords holds all the records for a key.
 type KeyRecords struct {
-	// Lock is nil if the key is not locked. The lock has its value only if the value is short
+	// Lock is nil if the key is not locked. The lock includes its value only if the value is short
 	// enough to be stored in ShortValue.
 	Lock *mvcc.Lock
-	// Versions has the newest version first. Here ShortValue holds the value, however long it is.
+	// Versions is ordered newest first. Here ShortValue holds the value regardless of its length.
 	Versions []mvcc.Version
 }
 
-// Records returns the lock and all versions of a key, for debugging.
+// Records returns a key's lock and all its versions, for debugging.
 func (c *Client) Records(ctx context.Context, key []byte) (KeyRecords, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -49,7 +49,8 @@ func (c *Client) Records(ctx context.Context, key []byte) (KeyRecords, error) {
 		}
 	}
 
-	// A store keeps long values apart from their versions. Join the two by the start timestamp.
+	// A store keeps long values separately from their versions. Join the two on the start
+	// timestamp.
 	long := map[uint64][]byte{}
 	for _, v := range got.GetInfo().GetValues() {
 		long[v.GetStartTs()] = v.GetValue()

@@ -1,10 +1,10 @@
-// Aggregation: a hash table from the values of GROUP BY to the partial results of the functions.
+// Aggregation: a hash table that maps GROUP BY values to the functions' partial results.
 //
-// Groups are told apart by their bytes. If a collation says that 'a' and 'A' are equal, we return
+// Groups are distinguished by their bytes. If a collation treats 'a' and 'A' as equal, we return
 // two groups and TiDB merges them.
 //
-// The groups are returned in the order of their first rows, so sorted input gives sorted output.
-// Therefore this executor also serves for StreamAgg, TiDB's aggregation of sorted rows.
+// Groups are returned in order of first appearance, so sorted input produces sorted output. This
+// executor therefore also handles StreamAgg, TiDB's aggregation over sorted rows.
 
 package coprocessor
 
@@ -14,23 +14,23 @@ import (
 	"tinykv/proto/tipb"
 )
 
-// partialBytes estimates the memory of one expr.Partial that holds a decimal. The same estimate is
-// used for one entry of the hash table.
+// partialBytes is the estimated size of an expr.Partial that holds a decimal. The same estimate is
+// used for a hash table entry.
 const partialBytes = 128
 
-// aggregation is the executor for GROUP BY. It returns a row for each group: first the partial
-// results of the functions, then the values of groupBy.
+// aggregation is the executor for GROUP BY. It returns one row per group: the functions' partial
+// results, followed by the groupBy values.
 type aggregation struct {
 	input     executor
 	groupBy   []expr.Expr
 	functions []expr.Aggregate
-	ready     []*group // the groups that fill has built and next has not returned yet
+	ready     []*group // groups that fill has built but next hasn't returned yet
 }
 
-// group summarizes the input rows that have the same values of groupBy.
+// group summarizes the input rows that have the same groupBy values.
 type group struct {
-	values   table.Row      // the values of groupBy
-	partials []expr.Partial // one for each function
+	values   table.Row      // the groupBy values
+	partials []expr.Partial // one per function
 }
 
 func newAggregation(input *stage, env *expr.Env, plan *tipb.Aggregation) (*stage, error) {
@@ -57,7 +57,7 @@ func (a *aggregation) next() (table.Row, bool, error) {
 			return nil, false, err
 		}
 	}
-	if len(a.ready) == 0 { // the input has ended
+	if len(a.ready) == 0 { // the input is exhausted
 		return nil, false, nil
 	}
 	var row table.Row
@@ -69,8 +69,9 @@ func (a *aggregation) next() (table.Row, bool, error) {
 	return append(row, g.values...), true, nil
 }
 
-// fill reads rows and adds them to groups in a.ready, until the input ends or the groups take
-// executorBytes. A later call may build the same group again, and TiDB merges the two.
+// fill reads rows and adds them to groups in a.ready until the input is exhausted or the groups
+// take up executorBytes. A later call may build the same group again, in which case TiDB merges the
+// two.
 func (a *aggregation) fill() error {
 	groups := map[string]*group{}
 	args := make(table.Row, len(a.functions))
@@ -84,7 +85,7 @@ func (a *aggregation) fill() error {
 		if values, err = expr.EvalAll(values[:0], a.groupBy, row); err != nil {
 			return err
 		}
-		// Build the key of the row's group.
+		// Build the row's group key.
 		key = key[:0]
 		for _, d := range values {
 			key = d.Append(key)
@@ -94,8 +95,8 @@ func (a *aggregation) fill() error {
 				return err
 			}
 			if !a.functions[i].Merges() {
-				// This is MIN or MAX of a type whose order we don't know. Each value gets its own
-				// group, and TiDB picks the smallest or largest.
+				// This is MIN or MAX over a type we don't know how to order. Each value gets its
+				// own group, and TiDB picks the smallest or largest.
 				key = args[i].Append(key)
 			}
 		}

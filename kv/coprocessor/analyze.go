@@ -1,12 +1,12 @@
-// Analyze: the statistics from which TiDB's optimizer estimates how many rows a condition selects.
-// TiDB merges the regions' results. The samplers, counters, sketches and histograms are in
+// Analyze: the statistics that TiDB's optimizer uses to estimate how many rows match a condition.
+// TiDB merges the per-region results. The samplers, counters, sketches and histograms are in
 // sketch.go.
 //
 // A handle is the part of a row's key that identifies the row. It is either an integer or a "common
 // handle": the encoded columns of the primary key.
 //
-// Statistics decide which plan runs, but never what the plan returns. So they may be inexact: we
-// ignore collations, and count two strings as different whenever their bytes differ.
+// Statistics determine which plan runs, but never what it returns, so they are allowed to be
+// inexact. We ignore collations and treat two strings as different whenever their bytes differ.
 
 package coprocessor
 
@@ -22,7 +22,7 @@ import (
 	"tinykv/proto/tipb"
 )
 
-// runAnalyze computes the statistics that the plan of req asks for.
+// runAnalyze computes the statistics that req's plan asks for.
 func runAnalyze(c *cursor, req Request) (proto.Message, error) {
 	var plan tipb.AnalyzeReq
 	if err := decodePlan(req.Plan, &plan); err != nil {
@@ -42,14 +42,13 @@ func runAnalyze(c *cursor, req Request) (proto.Message, error) {
 		return analyzeKeys(c, plan.IdxReq, table.RowPrefixSize)
 	case tipb.AnalyzeType_TypeColumn:
 		return sampleColumns(c, plan.ColReq, random)
-	case tipb.AnalyzeType_TypeMixed: // the columns, and in a second pass the common handle
+	case tipb.AnalyzeType_TypeMixed: // the columns, then the common handle in a second pass
 		columns, err := sampleColumns(c, plan.ColReq, random)
 		if err != nil {
 			return nil, err
 		}
 		if c.rest != nil {
-			// The samples were too large, so the cursor has stopped early. Run will return
-			// ErrTooLarge.
+			// The samples were too large, so the cursor stopped early. Run will return ErrTooLarge.
 			return &tipb.AnalyzeMixedResp{}, nil
 		}
 		again := newCursor(c.snap, req)
@@ -60,8 +59,8 @@ func runAnalyze(c *cursor, req Request) (proto.Message, error) {
 	return nil, fmt.Errorf("%w ANALYZE of type %v", expr.ErrUnsupported, plan.Tp)
 }
 
-// eachRow calls f with the key and the encoded columns of each row. The columns are valid only
-// during that call of f.
+// eachRow calls f with each row's key and encoded columns. The columns are valid only during that
+// call to f.
 func eachRow(c *cursor, plan *tipb.AnalyzeColumnsReq, f func(key []byte, columns [][]byte)) error {
 	columns, err := columnsOf(plan.GetColumnsInfo())
 	if err != nil {
@@ -82,7 +81,7 @@ func eachRow(c *cursor, plan *tipb.AnalyzeColumnsReq, f func(key []byte, columns
 	})
 }
 
-// sampleRows samples whole rows, and counts the values of each column and of each group of columns.
+// sampleRows samples whole rows and counts the values in each column and each column group.
 func sampleRows(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*tipb.AnalyzeColumnsResp, error) {
 	width := len(plan.GetColumnsInfo())
 	for _, g := range plan.GetColumnGroups() {
@@ -93,7 +92,7 @@ func sampleRows(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*ti
 		}
 	}
 
-	// counters has a counter for each column, followed by a counter for each group of columns.
+	// counters holds one counter per column, followed by one per column group.
 	counters := make([]counter, width+len(plan.GetColumnGroups()))
 	sampler := sampler{size: plan.GetSampleSize(), rate: plan.GetSampleRate(), random: random}
 	collector := &tipb.RowSampleCollector{}
@@ -125,9 +124,9 @@ func sampleRows(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*ti
 	return &tipb.AnalyzeColumnsResp{RowCollector: collector}, err
 }
 
-// sampleColumns serves version 1 of TiDB's statistics, which samples each column by itself. If the
-// table has an integer handle, sampleColumns makes a histogram of it. For each other column it
-// collects samples and sketches.
+// sampleColumns handles version 1 of TiDB's statistics, which samples each column separately. If
+// the table has an integer handle, sampleColumns builds a histogram of it. For every other column,
+// it collects samples and sketches.
 func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*tipb.AnalyzeColumnsResp, error) {
 	infos := plan.GetColumnsInfo()
 	first := 0 // the first column that is not the integer handle
@@ -175,21 +174,21 @@ func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (
 	return resp, err
 }
 
-// handleInKey returns the integer handle in a row's key as an encoded datum: a flag byte and eight
-// bytes. The bytes of such datums sort in the order of their integers.
+// handleInKey returns the integer handle in a row's key as an encoded datum: a flag byte followed
+// by eight bytes. Such datums sort bytewise in numeric order.
 func handleInKey(key []byte, column *tipb.ColumnInfo) []byte {
 	datum := append([]byte{byte(table.FlagInt)}, key[table.RowPrefixSize:]...)
 	if column.GetFlag()&table.UnsignedFlag != 0 {
 		datum[0] = byte(table.FlagUint)
-		// The key encodes every handle like a signed integer, which flips the top bit. An unsigned
-		// datum has no flipped bit, so flip it back.
+		// The key encodes every handle as a signed integer, which flips the top bit. An unsigned
+		// datum doesn't flip that bit, so flip it back.
 		datum[1] ^= 0x80
 	}
 	return datum
 }
 
-// analyzeKeys makes a histogram of the datums that follow a prefix in the keys. These datums are
-// the columns of an index or of a common handle.
+// analyzeKeys builds a histogram of the datums that follow the prefix in each key. These datums are
+// the columns of an index or a common handle.
 func analyzeKeys(c *cursor, plan *tipb.AnalyzeIndexReq, prefixSize int) (*tipb.AnalyzeIndexResp, error) {
 	sketches, err := newCountMins(1, plan.GetCmsketchDepth(), plan.GetCmsketchWidth())
 	if err != nil {
@@ -199,12 +198,12 @@ func analyzeKeys(c *cursor, plan *tipb.AnalyzeIndexReq, prefixSize int) (*tipb.A
 	h := newHistogram(plan.GetBucketSize())
 	err = c.each(func(key, _ []byte) (err error) {
 		key = key[min(prefixSize, len(key)):]
-		rest := key // the bytes after the columns that are decoded so far
+		rest := key // the bytes after the columns decoded so far
 		for range plan.GetNumColumns() {
 			if _, rest, err = table.Decode(rest); err != nil {
 				return err
 			}
-			// A query may name only the first columns, so count each prefix of the columns.
+			// A query may use only the leading columns, so count every prefix of the columns.
 			firstColumns := key[:len(key)-len(rest)]
 			sketches[0].add(firstColumns)
 		}

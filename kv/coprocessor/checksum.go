@@ -1,4 +1,4 @@
-// The checksum of a table is the XOR of the CRC-64 of each key-value pair. XOR can be taken in any
+// A table's checksum is the XOR of the CRC-64 of each key-value pair. XOR can be applied in any
 // order, so the checksum doesn't depend on how the table is divided into regions.
 
 package coprocessor
@@ -14,9 +14,9 @@ import (
 
 var ecma = crc64.MakeTable(crc64.ECMA)
 
-// runChecksum returns the checksum of the cursor's pairs. The plan may have a rewrite rule, which
-// says that the keys once had another prefix, for example before a backup was restored. Without a
-// rule, both prefixes are empty.
+// runChecksum returns the checksum of the cursor's pairs. The plan may include a rewrite rule,
+// which says that the keys used to have a different prefix, for example before a backup was
+// restored. Without a rule, both prefixes are empty.
 func runChecksum(c *cursor, req Request) (*tipb.ChecksumResponse, error) {
 	var plan tipb.ChecksumRequest
 	if err := decodePlan(req.Plan, &plan); err != nil {
@@ -27,7 +27,7 @@ func runChecksum(c *cursor, req Request) (*tipb.ChecksumResponse, error) {
 	prefixCRC := crc64.Checksum(oldPrefix, ecma)
 	sum := &tipb.ChecksumResponse{}
 	err := c.each(func(key, value []byte) error {
-		// The key counts as if it had oldPrefix in place of newPrefix.
+		// Treat the key as if it had oldPrefix instead of newPrefix.
 		suffix, ok := bytes.CutPrefix(key, newPrefix)
 		if !ok {
 			return fmt.Errorf("%w: key %x doesn't have the rewrite rule's prefix %x", expr.ErrInvalid, key, newPrefix)

@@ -1,5 +1,5 @@
-// The cursor is the source of data for every request. It sees the same versions and locks as the
-// transactional call KvScan.
+// The cursor is the data source for every request. It sees the same versions and locks as the
+// transactional KvScan call.
 
 package coprocessor
 
@@ -9,18 +9,18 @@ import (
 	"tinykv/kv/txn"
 )
 
-// cursor returns the key-value pairs of several ranges, one at a time.
+// cursor returns the key-value pairs in several ranges, one at a time.
 type cursor struct {
 	snap       engine.Snapshot
 	read       txn.Read
-	descending bool // set it before the first call of next
+	descending bool // set this before the first call to next
 
-	ranges []region.Range // the ranges that are not begun yet
-	pairs  *txn.Iterator  // the iterator of the current range; nil between two ranges
-	last   txn.Pair       // the pair that was returned last
+	ranges []region.Range // the ranges not yet started
+	pairs  *txn.Iterator  // the iterator over the current range; nil between ranges
+	last   txn.Pair       // the last pair returned
 
 	stopping bool   // stop was called
-	rest     []byte // the boundary of the unread keys after a stop (Result.Rest); nil if no key is left
+	rest     []byte // the boundary of the unread keys after a stop (Result.Rest); nil if no keys remain
 }
 
 // newCursor returns a cursor, which the caller must close.
@@ -28,14 +28,14 @@ func newCursor(snap engine.Snapshot, req Request) *cursor {
 	return &cursor{snap: snap, read: req.Read, ranges: req.Ranges}
 }
 
-// stop makes the cursor end before the next pair. The executors above it then return what they
-// hold, as at the end of the data.
+// stop makes the cursor end before the next pair. The executors above it then return the rows they
+// hold, just as they do at the end of the data.
 func (c *cursor) stop() { c.stopping = true }
 
 // next returns the next pair, which is valid until the next call, or nil at the end.
 // Errors: txn.KeyIsLockedError, or an error from the snapshot.
 func (c *cursor) next() (*txn.Pair, error) {
-	// Go on until a stop has set c.rest, or until no range is open and none is left to begin.
+	// Loop until a stop has set c.rest, or until no range is open and none is left to start.
 	for c.rest == nil && (c.pairs != nil || len(c.ranges) > 0) {
 		if c.pairs == nil {
 			if err := c.beginRange(); err != nil {
@@ -43,29 +43,29 @@ func (c *cursor) next() (*txn.Pair, error) {
 			}
 		}
 		pair, ok := c.pairs.Next()
-		if !ok { // the range has ended
+		if !ok { // the range is exhausted
 			if err := c.close(); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		// A pair without a key holds an error, which is returned even after stop.
+		// A pair with no key carries an error, which is returned even after stop.
 		if !c.stopping || pair.Key == nil {
 			c.last = pair
 			return &c.last, pair.Err
 		}
 
-		// The cursor was stopped. Record which keys are left.
+		// The cursor was stopped. Record which keys remain.
 		if c.descending {
-			c.rest = c.last.Key // the keys before the last returned pair
+			c.rest = c.last.Key // the keys before the last pair returned
 		} else {
-			c.rest = pair.Key // the keys from this pair on
+			c.rest = pair.Key // the keys from this pair onward
 		}
 	}
 	return nil, nil
 }
 
-// beginRange opens the iterator of the next range.
+// beginRange opens an iterator over the next range.
 func (c *cursor) beginRange() (err error) {
 	var options txn.ScanOptions
 	if c.descending {
@@ -80,8 +80,8 @@ func (c *cursor) beginRange() (err error) {
 	return err
 }
 
-// close ends the current range, if there is one, and returns the error that has ended the range's
-// iterator early, if any.
+// close closes the current range, if there is one, and returns any error that stopped its iterator
+// early.
 func (c *cursor) close() error {
 	pairs := c.pairs
 	c.pairs = nil
@@ -91,7 +91,7 @@ func (c *cursor) close() error {
 	return pairs.Close()
 }
 
-// each calls f for all remaining pairs. Errors come from next and f.
+// each calls f for every remaining pair. Errors come from next and f.
 func (c *cursor) each(f func(key, value []byte) error) error {
 	for {
 		pair, err := c.next()

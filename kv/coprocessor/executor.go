@@ -12,8 +12,8 @@ import (
 
 // An executor is an iterator over rows.
 type executor interface {
-	// next returns the next row, which is valid until the next call. ok is false after an error,
-	// and in every call after the last row.
+	// next returns the next row, which is valid until the next call. ok is false after an error and
+	// on every call after the last row.
 	next() (row table.Row, ok bool, err error)
 }
 
@@ -25,8 +25,8 @@ type scan struct {
 	workLimit int // the scan stops the cursor when env.Work reaches this limit
 }
 
-// newScan returns the stage for the first step of a plan. The caller has set all fields of s except
-// decode. newScan sets decode and the direction of the cursor.
+// newScan returns the stage for the first step of a plan. The caller must have set every field of s
+// except decode. newScan sets decode and the cursor's direction.
 func newScan(s *scan, step *tipb.Executor) (*stage, error) {
 	switch step.GetTp() {
 	case tipb.ExecType_TypeTableScan:
@@ -53,14 +53,14 @@ func (s *scan) next() (table.Row, bool, error) {
 		return nil, false, err
 	}
 	row, err := s.decode(pair.Key, pair.Value)
-	s.env.Work += 1 + len(row) // one unit of work for the pair, and one for each column
+	s.env.Work += 1 + len(row) // one unit of work for the pair, plus one per column
 	if s.env.Work >= s.workLimit {
 		s.cursor.stop()
 	}
 	return row, err == nil, err
 }
 
-// columnsOf converts the descriptions of columns in a plan to the type of package table.
+// columnsOf converts a plan's column descriptions to the type used by package table.
 func columnsOf(infos []*tipb.ColumnInfo) (columns []table.Column, err error) {
 	for _, info := range infos {
 		c := table.Column{ID: info.GetColumnId(), Handle: info.GetPkHandle(), Type: table.Type{
@@ -78,7 +78,7 @@ func columnsOf(infos []*tipb.ColumnInfo) (columns []table.Column, err error) {
 	return columns, nil
 }
 
-// selection returns the rows for which all conditions hold.
+// selection returns the rows that satisfy all the conditions.
 type selection struct {
 	input      executor
 	conditions []expr.Expr
@@ -105,11 +105,11 @@ func (s *selection) next() (table.Row, bool, error) {
 	}
 }
 
-// projection returns the values of some expressions for each row.
+// projection evaluates a list of expressions on each row.
 type projection struct {
 	input executor
 	exprs []expr.Expr
-	row   table.Row // the buffer for the result, which each call of next overwrites
+	row   table.Row // the result buffer, overwritten by each call to next
 }
 
 func newProjection(input *stage, env *expr.Env, plan *tipb.Projection) (*stage, error) {
@@ -126,14 +126,14 @@ func (p *projection) next() (table.Row, bool, error) {
 	return p.row, err == nil, err
 }
 
-// limit returns the first rows, and reads no others.
+// limit returns the first rows and doesn't read the rest.
 type limit struct {
 	input executor
 	left  uint64 // how many more rows to return
 }
 
 func newLimit(input *stage, plan *tipb.Limit) *stage {
-	if len(plan.GetPartitionBy()) > 0 { // a limit for each partition of the rows is left to TiDB
+	if len(plan.GetPartitionBy()) > 0 { // a per-partition limit is left to TiDB
 		return passAll(input)
 	}
 	return &stage{executor: &limit{input, plan.GetLimit()}, width: input.width}
@@ -147,6 +147,6 @@ func (l *limit) next() (table.Row, bool, error) {
 	return l.input.next()
 }
 
-// passAll returns a stage that passes all rows on. It can replace a limit or a topN, because TiDB
-// repeats those steps anyway (invariant 2 in doc.go).
+// passAll returns a stage that passes all rows through. It can replace a limit or a topN because
+// TiDB repeats those steps anyway (invariant 2 in doc.go).
 func passAll(input *stage) *stage { return &stage{executor: input, width: input.width} }

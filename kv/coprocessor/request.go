@@ -1,5 +1,4 @@
-// Run, the entry point of the package, with the types and limits that all three kinds of request
-// share.
+// Run, the package's entry point, and the types and limits shared by all three kinds of request.
 
 package coprocessor
 
@@ -19,40 +18,41 @@ import (
 	"tinykv/kv/txn"
 )
 
-// The kinds of request, with the numbers that TiDB gives them.
+// The kinds of request, numbered as in TiDB.
 const (
-	Select   = 103 // a tipb.DAGRequest, answered by a tipb.SelectResponse
-	Analyze  = 104 // a tipb.AnalyzeReq, answered as its type says
-	Checksum = 105 // a tipb.ChecksumRequest, answered by a tipb.ChecksumResponse
+	Select   = 103 // takes a tipb.DAGRequest, returns a tipb.SelectResponse
+	Analyze  = 104 // takes a tipb.AnalyzeReq, whose type determines the response
+	Checksum = 105 // takes a tipb.ChecksumRequest, returns a tipb.ChecksumResponse
 )
 
 const (
 	// A client may accept its result in several responses, called pages. A page ends when it
-	// reaches pageBytes or pageWork. Work is counted as in expr.Env.Work, and pageWork takes about
-	// a second.
+	// reaches pageBytes or pageWork. Work is measured as in expr.Env.Work, and pageWork corresponds
+	// to about a second.
 	pageBytes, pageWork = 4 << 20, 1 << 25
-	// MaxResponseBytes is the size at which a request without pages fails. It is above the usual
-	// size of a region.
+	// MaxResponseBytes is the size at which an unpaged request fails. It is larger than a typical
+	// region.
 	MaxResponseBytes = 256 << 20
-	// maxWork is the work at which a request without pages fails. Much more work would be wasted:
-	// TiDB gives up after a minute, and then sends the request again.
+	// maxWork is the amount of work at which an unpaged request fails. Doing much more would be
+	// wasteful, because TiDB gives up after a minute and resends the request.
 	maxWork = 16 * pageWork
-	// executorBytes limits the memory of an executor that collects groups or sorted rows. At this
-	// size, the executor passes on what it has collected, and starts again.
+	// executorBytes limits the memory used by an executor that collects groups or sorted rows. At
+	// this size, the executor emits what it has collected and starts over.
 	executorBytes = 4 << 20
 )
 
-// ErrTooLarge refuses a request that accepts no pages, and needs more than one response may take.
+// ErrTooLarge is returned for a request that doesn't accept pages and exceeds the limits of a
+// single response.
 var ErrTooLarge = errors.New("a region's result needs too much memory or work for one response: turn on " +
 	"tidb_enable_paging and don't use a LIMIT below the page size, or split the table")
 
-// Request is a computation over the pairs that a read sees in some ranges.
+// Request is a computation over the pairs that a read sees in a set of ranges.
 type Request struct {
 	Kind     int64
 	Plan     []byte
-	Ranges   []region.Range // ranges of user keys; read from first to last, or from last to first by a descending scan
+	Ranges   []region.Range // user key ranges, read from first to last, or from last to first in a descending scan
 	Read     txn.Read
-	PageRows uint64 // Select ends after about this many rows of its result; 0 for no pages
+	PageRows uint64 // Select stops after about this many result rows; 0 means no paging
 
 	Elapsed func() time.Duration // the time since the request began, for EXPLAIN ANALYZE; may be nil
 }
@@ -61,19 +61,19 @@ type Request struct {
 type Result struct {
 	Data []byte
 
-	// Rest is nil if Data is complete. Otherwise the page was full, and some keys were not read:
-	// the keys from Rest on, or, if Descending is set, the keys before Rest.
+	// Rest is nil if Data is complete. Otherwise the page filled up and some keys were not read:
+	// those from Rest onward or, if Descending is set, those before Rest.
 	Rest       []byte
 	Descending bool
 }
 
-// Run computes a request. An error of SQL, such as an overflow, is a part of the result.
-// Errors: txn.KeyIsLockedError for the first lock in the way; ErrTooLarge, expr.ErrUnsupported,
+// Run executes a request. A SQL error, such as an overflow, is part of the result. Errors:
+// txn.KeyIsLockedError for the first lock that blocks the read; ErrTooLarge, expr.ErrUnsupported,
 // expr.ErrInvalid, table.ErrMalformed; any error from the snapshot.
 func Run(snap engine.Snapshot, req Request) (Result, error) {
 	if !ascend(req.Ranges) || req.Kind != Select {
-		// Use no pages. Result.Rest is a single key, which can't say what is left of unsorted
-		// ranges. And TiDB asks for a further page only after a Select.
+		// Disable paging. Result.Rest is a single key, so it can't describe what remains of
+		// unsorted ranges. Also, TiDB asks for another page only after a Select.
 		req.PageRows = 0
 	}
 	c := newCursor(snap, req)
@@ -103,9 +103,9 @@ func Run(snap engine.Snapshot, req Request) (Result, error) {
 		return Result{}, err
 	}
 	if len(data) == 0 {
-		// TiDB takes a response without data for the end of all responses, and would miss the other
-		// regions. A message whose fields are all 0, such as the checksum of an empty region, has
-		// no data. So add a field with an unknown number, which TiDB skips.
+		// TiDB treats a response with no data as the end of all responses and would miss the other
+		// regions. A message whose fields are all 0, such as the checksum of an empty region,
+		// encodes to no data. So add a field with an unknown number, which TiDB skips.
 		data = protowire.AppendTag(data, protowire.MaxValidNumber, protowire.VarintType)
 		data = protowire.AppendVarint(data, 0)
 	}
@@ -129,15 +129,15 @@ func decodePlan(data []byte, plan proto.Message) error {
 	return nil
 }
 
-// BlacklistSQL returns SQL statements, one on each line. They tell TiDB which functions this
-// package doesn't implement, so that TiDB evaluates these functions itself. The statements first
-// delete the entries that an earlier run of them has inserted.
+// BlacklistSQL returns SQL statements, one per line, that tell TiDB which functions this package
+// doesn't implement, so that TiDB evaluates them itself. The statements first delete any entries
+// inserted by an earlier run.
 func BlacklistSQL() string {
 	const reason = "TinyKV does not evaluate it"
 	var rows []string
 	for _, name := range expr.Blacklist() {
-		// Blacklist the function only for the store type tikv. If it were blacklisted for all store
-		// types, TiDB would no longer use it to choose the range of an index scan either.
+		// Blacklist the function only for the tikv store type. If it were blacklisted for all store
+		// types, TiDB would also stop using it to choose the range of an index scan.
 		rows = append(rows, fmt.Sprintf("('%s', 'tikv', '%s')", name, reason))
 	}
 	return "DELETE FROM mysql.expr_pushdown_blacklist WHERE reason = '" + reason + "';\n" +

@@ -1,4 +1,4 @@
-// Select: build the chain of executors, and pull rows from its top until the data ends or the
+// Select: build the chain of executors and pull rows from the top until the data runs out or the
 // response is full.
 
 package coprocessor
@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 	"time"
-	_ "time/tzdata" // for machines without a database of zones
+	_ "time/tzdata" // for machines without a time zone database
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,22 +19,22 @@ import (
 	"tinykv/proto/tipb"
 )
 
-// maxExecutors bounds the chain, and with it the memory of a request. TiDB's plans have at most
-// five.
+// maxExecutors bounds the length of the chain, and thus a request's memory use. TiDB's plans have
+// at most five.
 const maxExecutors = 16
 
-// maxOverrun is by how many bytes a response may exceed its limit. A full response still has to
-// take the rest of the current row, and the rows that the executors hold.
+// maxOverrun is the number of bytes by which a response may exceed its limit. A full response must
+// still accept the rest of the current row and the rows held by the executors.
 const maxOverrun = 48 << 20
 
-// responseLimits say when a response is full.
+// responseLimits determines when a response is full.
 type responseLimits struct {
 	rows        uint64
 	bytes, work int
 }
 
-// runSelect runs the plan of req on the cursor's pairs. An error of SQL, such as an overflow, is
-// returned in the response.
+// runSelect runs req's plan on the cursor's pairs. A SQL error, such as an overflow, is returned in
+// the response.
 func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 	var plan tipb.DAGRequest
 	if err := decodePlan(req.Plan, &plan); err != nil {
@@ -57,7 +57,7 @@ func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 	top := chain[len(chain)-1]
 	data, err := pull(top, plan.OutputOffsets, c, limits)
 	if failure, ok := errors.AsType[*expr.Error](err); ok {
-		c.rest = nil // the error of SQL is the complete response
+		c.rest = nil // the SQL error is the entire response
 		return &tipb.SelectResponse{Error: errorToWire(failure)}, nil
 	}
 
@@ -74,11 +74,11 @@ func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 	return resp, err
 }
 
-// pull reads all rows of top, and returns the given columns of each row, encoded.
+// pull reads all rows from top and returns the given columns of each row in encoded form.
 //
-// When the response is full, pull stops the cursor but goes on reading from top. The executors may
-// still hold rows for keys that the cursor has passed. The next page won't read these keys again,
-// so their rows belong to this response.
+// When the response is full, pull stops the cursor but keeps reading from top. The executors may
+// still hold rows for keys that the cursor has passed. The next page won't read those keys again,
+// so their rows belong in this response.
 func pull(top *stage, columns []uint32, c *cursor, limits responseLimits) (data []byte, err error) {
 	if len(columns) > 0 && uint64(slices.Max(columns)) >= uint64(top.width) {
 		return nil, fmt.Errorf("%w: output column %d of %d", expr.ErrInvalid, slices.Max(columns), top.width)
@@ -100,11 +100,11 @@ func pull(top *stage, columns []uint32, c *cursor, limits responseLimits) (data 
 	}
 }
 
-// A stage is one executor of a chain, together with the width and the number of its rows.
+// A stage is one executor in a chain, together with its row width and row count.
 type stage struct {
 	executor
 	width int    // the number of columns in its rows
-	rows  uint64 // the number of rows that it has returned so far
+	rows  uint64 // the number of rows returned so far
 }
 
 func (s *stage) next() (table.Row, bool, error) {
@@ -115,8 +115,8 @@ func (s *stage) next() (table.Row, bool, error) {
 	return row, ok, err
 }
 
-// build returns a stage for each step of a plan. The scan stops the cursor when all stages together
-// have done the given work.
+// build returns a stage for each step of a plan. The scan stops the cursor once the total work done
+// by all stages reaches the given amount.
 func build(c *cursor, env *expr.Env, steps []*tipb.Executor, work int) ([]*stage, error) {
 	if len(steps) == 0 || len(steps) > maxExecutors {
 		return nil, fmt.Errorf("%w: it has %d executors", expr.ErrInvalid, len(steps))
@@ -155,14 +155,14 @@ func build(c *cursor, env *expr.Env, steps []*tipb.Executor, work int) ([]*stage
 	return chain, nil
 }
 
-// isPartial reports whether a step may leave work to TiDB (invariant 2 in doc.go). The rows of such
-// a step are not final, so a later step must not filter or count them.
+// isPartial reports whether a step may leave work to TiDB (invariant 2 in doc.go). The rows from
+// such a step are not final, so a later step must not filter or count them.
 func isPartial(step *tipb.Executor) bool {
 	return step.GetAggregation() != nil || step.GetTopN() != nil || len(step.GetLimit().GetPartitionBy()) > 0
 }
 
-// summaries returns the statistics of each stage for EXPLAIN ANALYZE. The stages are not timed one
-// by one, so each summary has the time of the whole request.
+// summaries returns per-stage statistics for EXPLAIN ANALYZE. Stages are not timed individually, so
+// each summary reports the time for the whole request.
 func summaries(chain []*stage, elapsed func() time.Duration) (all []*tipb.ExecutorExecutionSummary) {
 	var nanos uint64
 	if elapsed != nil {
@@ -180,7 +180,7 @@ func summaries(chain []*stage, elapsed func() time.Duration) (all []*tipb.Execut
 
 func errorToWire(e *expr.Error) *tipb.Error { return &tipb.Error{Code: e.Code, Msg: []byte(e.Message)} }
 
-// zones caches a *time.Location for each name, because loading a time zone takes longer than a
+// zones caches a *time.Location per name, because loading a time zone takes longer than serving a
 // small request.
 var zones sync.Map
 
@@ -189,7 +189,7 @@ func zoneOf(plan *tipb.DAGRequest) (*time.Location, error) {
 	switch name := plan.TimeZoneName; name {
 	case "":
 		return time.FixedZone("", int(plan.TimeZoneOffset)), nil
-	case "System": // TiDB could not name the zone of its machine. Like TiKV, we assume that ours is the same.
+	case "System": // TiDB couldn't name its machine's time zone. Like TiKV, we assume ours is the same.
 		return time.Local, nil
 	default:
 		if zone, loaded := zones.Load(name); loaded {

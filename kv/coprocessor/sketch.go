@@ -1,4 +1,4 @@
-// Summaries of many values in little memory: a sample, the number of distinct values, their
+// Compact summaries of large numbers of values: a sample, the number of distinct values, their
 // frequencies, and a histogram.
 
 package coprocessor
@@ -19,26 +19,26 @@ import (
 )
 
 // Bounds on what a plan may ask for. TiDB's defaults are 10,000 hashes, 256 buckets, and 10,240
-// counters for each column.
+// counters per column.
 const (
 	maxHashes   = 1 << 14
 	maxBuckets  = 1 << 10
 	maxCounters = 4 << 20
 )
 
-// sampler chooses random rows. If the field size is positive, it keeps that many rows, and every
-// row has the same chance to be among them (Vitter, "Random sampling with a reservoir", 1985,
-// algorithm R). Otherwise the field rate is the probability with which it keeps each row.
+// sampler picks rows at random. If size is positive, it keeps that many rows, and every row is
+// equally likely to be among them (Vitter, "Random sampling with a reservoir", 1985, algorithm R).
+// Otherwise it keeps each row with the probability given by rate.
 type sampler struct {
 	size    int64
 	rate    float64
 	random  *rand.Rand
-	seen    int64 // counts the calls of offer
+	seen    int64 // the number of calls to offer
 	samples []*tipb.RowSample
 	bytes   int // the size of the samples
 }
 
-// offer shows the sampler one more row. If the sampler keeps the row, it makes a copy.
+// offer presents one more row to the sampler. If the sampler keeps the row, it makes a copy.
 func (s *sampler) offer(row [][]byte) {
 	s.seen++
 	i := int64(len(s.samples)) // the position of the new sample
@@ -57,7 +57,7 @@ func (s *sampler) offer(row [][]byte) {
 		}
 	}
 
-	// TiDB merges the samples of all regions by keeping the samples with the largest weights.
+	// TiDB merges the samples from all regions by keeping those with the largest weights.
 	sample := &tipb.RowSample{Weight: s.random.Int64()}
 	for _, value := range row {
 		sample.Row = append(sample.Row, bytes.Clone(value))
@@ -66,25 +66,25 @@ func (s *sampler) offer(row [][]byte) {
 	s.samples[i] = sample
 }
 
-// counter counts encoded values, and estimates how many of them are distinct.
+// counter counts encoded values and estimates how many of them are distinct.
 //
-// For the estimate it keeps the hash of a value only if hash&mask is 0. Whenever there are too many
-// hashes, mask gets one more bit, which drops about half of them. So there are about
+// For the estimate, it keeps a value's hash only if hash&mask is 0. Whenever there are too many
+// hashes, it adds one bit to mask, which drops about half of them. There are therefore about
 // len(hashes)*(mask+1) distinct values (Flajolet, "On adaptive sampling", 1990).
 type counter struct {
-	nulls, values, bytes int64 // values and bytes don't include the NULLs
+	nulls, values, bytes int64 // values and bytes exclude NULLs
 	mask                 uint64
 	hashes               map[uint64]bool
 }
 
-// add counts a value, and reports whether it is not NULL. size limits the number of hashes.
+// add counts a value and reports whether it is non-NULL. size limits the number of hashes.
 func (c *counter) add(value []byte, size int64) bool {
 	if len(value) == 1 && value[0] == byte(table.FlagNull) {
 		c.nulls++
 		return false
 	}
 	c.values++
-	c.bytes += int64(max(0, len(value)-1)) // without the first byte, the datum's flag
+	c.bytes += int64(max(0, len(value)-1)) // exclude the first byte, which is the datum's flag
 	if c.hashes == nil {
 		c.hashes = map[uint64]bool{}
 	}
@@ -108,12 +108,12 @@ func (c *counter) collector() *tipb.SampleCollector {
 
 // countMin is a count-min sketch, which estimates how often each value occurs (Cormode and
 // Muthukrishnan, "An improved data stream summary", 2005). It has several rows of counters. Each
-// value increments one counter in each row, which a hash chooses. TiDB looks values up in the
-// sketch, so the hash has to be TiDB's.
+// value increments one counter per row, chosen by a hash. TiDB looks up values in the sketch, so
+// the hash function must match TiDB's.
 type countMin struct{ *tipb.CMSketch }
 
 // newCountMins returns n sketches, each with depth rows of width counters. If depth or width is not
-// positive, the sketches have a nil CMSketch, and count nothing.
+// positive, the sketches have a nil CMSketch and don't count anything.
 func newCountMins(n int, depth, width int32) ([]countMin, error) {
 	sketches := make([]countMin, n)
 	if depth <= 0 || width <= 0 {
@@ -143,22 +143,24 @@ func (s countMin) add(value []byte) {
 }
 
 // histogram divides values into buckets that each hold about the same number of values. The values
-// must arrive sorted, and their number is not known in advance. So when the buckets run out, each
-// two neighbours are merged, and a bucket may hold twice as many values from then on.
+// must arrive in sorted order, and their count is not known in advance. When the buckets run out,
+// neighbours are therefore merged in pairs, and from then on a bucket may hold twice as many
+// values.
 //
-// In a tipb.Bucket, Count is the number of values in this bucket and all buckets before it. Repeats
-// is how often UpperBound occurs. Ndv is the number of distinct values.
+// In a tipb.Bucket, Count is the number of values in that bucket and all earlier ones. Repeats is
+// the number of times UpperBound occurs. Ndv is the number of distinct values.
 type histogram struct {
 	*tipb.Histogram
-	size  int   // the most buckets
-	depth int64 // a bucket with this many values takes no new one
+	size  int   // the maximum number of buckets
+	depth int64 // a bucket with this many values doesn't accept a new one
 }
 
 func newHistogram(size int64) *histogram {
 	return &histogram{Histogram: &tipb.Histogram{}, size: int(max(2, min(size, maxBuckets))), depth: 1}
 }
 
-// add counts a value, which must not be below the previous one. The histogram may keep the slice.
+// add counts a value, which must not be less than the previous one. The histogram may retain the
+// slice.
 func (h *histogram) add(value []byte) {
 	n := len(h.Buckets)
 	if n > 0 && bytes.Equal(h.Buckets[n-1].UpperBound, value) { // equal values stay together
@@ -197,8 +199,8 @@ func (h *histogram) lastIsFull() bool {
 	return h.countBefore(n)-h.countBefore(n-1) >= h.depth
 }
 
-// mergeNeighbours halves the number of buckets. The second bucket of each pair absorbs the first;
-// its Count already includes the values of the first.
+// mergeNeighbours halves the number of buckets. The second bucket in each pair absorbs the first;
+// its Count already includes the first bucket's values.
 func (h *histogram) mergeNeighbours() {
 	var merged []*tipb.Bucket
 	for pair := range slices.Chunk(h.Buckets, 2) {

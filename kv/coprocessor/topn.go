@@ -1,6 +1,6 @@
-// TopN: ORDER BY with LIMIT n, without sorting everything. It gathers up to 2n rows, sorts them and
-// keeps the first n. From then on, it gathers only rows that sort before the last row that it has
-// kept. This takes about as many comparisons as a heap, and equal rows keep their order.
+// TopN: ORDER BY with LIMIT n, without sorting everything. It collects up to 2n rows, sorts them
+// and keeps the first n. From then on, it collects only rows that sort before the last row it kept.
+// This takes about as many comparisons as a heap, and equal rows keep their order.
 
 package coprocessor
 
@@ -12,23 +12,23 @@ import (
 	"tinykv/proto/tipb"
 )
 
-// topN is the executor that returns the first n rows in the order of orderBy.
+// topN is the executor that returns the first n rows, sorted by orderBy.
 type topN struct {
 	input      executor
 	n          uint64
 	orderBy    []expr.Expr
-	descending []bool      // for each of orderBy
-	best       []candidate // after fill: sorted, and not returned yet
+	descending []bool      // one per orderBy expression
+	best       []candidate // after fill: the sorted rows not yet returned
 }
 
 // candidate is a row that may be among the first n.
 type candidate struct {
-	row  table.Row // the values of orderBy, then the columns
-	size int       // the memory of row, in bytes
+	row  table.Row // the orderBy values, then the columns
+	size int       // the memory used by row, in bytes
 }
 
-// newTopN returns the stage for a plan. If we don't know the order of an expression, or the plan
-// has a limit for each partition, the stage passes all rows on, and TiDB does the work.
+// newTopN returns the stage for a plan. If we don't know how to order an expression, or the plan
+// has a per-partition limit, the stage passes all rows through and TiDB does the work.
 func newTopN(input *stage, env *expr.Env, plan *tipb.TopN) (*stage, error) {
 	t := &topN{input: input, n: plan.GetLimit()}
 	for _, item := range plan.GetOrderBy() {
@@ -54,16 +54,16 @@ func (t *topN) next() (table.Row, bool, error) {
 			return nil, false, err
 		}
 	}
-	if len(t.best) == 0 { // the input has ended
+	if len(t.best) == 0 { // the input is exhausted
 		return nil, false, nil
 	}
-	row := t.best[0].row[len(t.orderBy):] // without the values of orderBy
+	row := t.best[0].row[len(t.orderBy):] // strip the orderBy values
 	t.best = t.best[1:]
 	return row, true, nil
 }
 
-// fill reads rows into t.best until the input ends or the candidates take executorBytes. In the
-// second case a later call continues with the input, so topN may return more than n rows in total.
+// fill reads rows into t.best until the input is exhausted or the candidates take up executorBytes.
+// In the latter case, a later call resumes reading, so topN may return more than n rows in total.
 // TiDB sorts and limits them again.
 func (t *topN) fill() error {
 	if t.n == 0 {
@@ -71,7 +71,7 @@ func (t *topN) fill() error {
 	}
 	defer t.trim()
 	var values table.Row
-	var cutoff table.Row // the last row that trim has kept; a new row must sort before it
+	var cutoff table.Row // the last row kept by trim; a new row must sort before it
 	for size := 0; size < executorBytes; {
 		row, ok, err := t.input.next()
 		if !ok {
@@ -106,7 +106,7 @@ func (t *topN) trim() (size int) {
 	return size
 }
 
-// compare orders two rows that begin with the values of orderBy.
+// compare compares two rows that begin with the orderBy values.
 func (t *topN) compare(a, b table.Row) int {
 	for i := range t.orderBy {
 		order := t.orderBy[i].Compare(a[i], b[i])

@@ -15,19 +15,20 @@ type OpKind uint8
 const (
 	OpPut    OpKind = iota + 1 // set Key to Value
 	OpDelete                   // remove Key, if it has a value
-	// remove every key in [Key, Value); with an empty Value, up to and including the last key
+	// remove every key in [Key, Value); an empty Value means up to and including the last key
 	OpDeleteRange
 )
 
-// Op is an operation. For OpDeleteRange, Key is the start and Value the end of the range.
+// Op is an operation. For OpDeleteRange, Key is the start of the range and Value is the end.
 type Op struct {
 	Kind       OpKind
 	CF         CF
 	Key, Value []byte
 }
 
-// Batch collects operations. It needs no engine, so a function without I/O can return one as its
-// result. The zero value is an empty batch. It must not be used by several goroutines at once.
+// Batch collects operations. It doesn't need an engine, so a function that does no I/O can return
+// one. The zero value is an empty batch. A batch must not be used by multiple goroutines
+// concurrently.
 type Batch struct {
 	ops  []Op
 	size int
@@ -43,14 +44,14 @@ func (b *Batch) Delete(cf CF, key []byte) {
 	b.add(Op{Kind: OpDelete, CF: cf, Key: clone(key)})
 }
 
-// DeleteRange removes every key of cf in [start, end). With an empty end, it removes up to and
-// including the last key. If start is above end, it removes nothing.
+// DeleteRange removes every key in [start, end) from cf. An empty end means up to and including the
+// last key. If start is greater than end, it removes nothing.
 func (b *Batch) DeleteRange(cf CF, start, end []byte) {
 	b.add(Op{Kind: OpDeleteRange, CF: cf, Key: clone(start), Value: clone(end)})
 }
 
-// Append adds the operations of other after the operations of b. The batches share the memory of
-// keys and values.
+// Append adds other's operations to the end of b. The two batches share memory for the keys and
+// values.
 func (b *Batch) Append(other *Batch) {
 	b.ops = append(b.ops, other.ops...)
 	b.size += other.size
@@ -59,12 +60,12 @@ func (b *Batch) Append(other *Batch) {
 // Len returns the number of operations.
 func (b *Batch) Len() int { return len(b.ops) }
 
-// Size returns the length of all keys and values in bytes, plus OpOverhead for each operation. The
+// Size returns the total length of all keys and values in bytes, plus OpOverhead per operation. The
 // limit is MaxBatchSize.
 func (b *Batch) Size() int { return b.size }
 
-// Check returns the error with which every engine rejects the batch: ErrEmptyKey, ErrTooLarge,
-// ErrUnknownCF, or nil.
+// Check returns the error that every engine would reject the batch with (ErrEmptyKey, ErrTooLarge
+// or ErrUnknownCF), or nil.
 func (b *Batch) Check() error {
 	if b.size > MaxBatchSize {
 		return fmt.Errorf("%w: batch of %d bytes, the limit is %d", ErrTooLarge, b.size, MaxBatchSize)
@@ -77,14 +78,15 @@ func (b *Batch) Check() error {
 	return nil
 }
 
-// Reset removes all operations and keeps the memory.
+// Reset removes all operations but keeps the allocated memory.
 func (b *Batch) Reset() {
 	clear(b.ops)
 	b.ops = b.ops[:0]
 	b.size = 0
 }
 
-// Ops yields the operations in order. Their slices belong to the batch: don't change or keep them.
+// Ops yields the operations in order. Their slices belong to the batch: don't modify or retain
+// them.
 func (b *Batch) Ops() iter.Seq[Op] {
 	return func(yield func(Op) bool) {
 		for _, op := range b.ops {
@@ -95,7 +97,7 @@ func (b *Batch) Ops() iter.Seq[Op] {
 	}
 }
 
-// Take adds an operation without copying its slices. The caller must not change them afterwards.
+// Take adds an operation without copying its slices. The caller must not modify them afterwards.
 func (b *Batch) Take(op Op) { b.add(op) }
 
 // Grow allocates memory for n more operations.

@@ -1,5 +1,5 @@
-// Package engine is the contract of a storage engine: ordered pairs of bytes in column families,
-// written in atomic batches and read from snapshots.
+// Package engine defines the contract for a storage engine: ordered pairs of byte strings in column
+// families, written in atomic batches and read from snapshots.
 //
 //	         *Batch ──► Write ─┐                            ┌─► Get
 //	Put, Delete, DeleteRange   ▼                            │
@@ -10,13 +10,13 @@
 //
 // Invariants, which enginetest checks for all three engines:
 //
-//  1. A batch is atomic: every snapshot, also after a crash, shows all of it or nothing.
-//  2. A snapshot shows what was written before it was taken, and never changes.
-//  3. A Synced batch survives any crash, and so do all earlier ones. A crash may lose the newest of
-//     the other batches: if a batch survives, all earlier batches do.
-//  4. After an error of the disk the engine accepts no write: see doc/architecture/fault-model.md.
-//  5. Corrupt data is ErrCorrupt, when the engine is opened or when the data is read. A read never
-//     returns a wrong value.
+//  1. A batch is atomic: every snapshot shows all of it or none of it, even after a crash.
+//  2. A snapshot shows what was written before it was taken, and it never changes.
+//  3. A Synced batch survives any crash, and so do all earlier batches. A crash may lose the most
+//     recent of the other batches, but if a batch survives, so do all earlier ones.
+//  4. After a disk error, the engine rejects all writes: see doc/architecture/fault-model.md.
+//  5. Corrupt data results in ErrCorrupt, either when the engine is opened or when the data is
+//     read. A read never returns a wrong value.
 //  6. Column families are independent.
 //
 // Example:
@@ -36,6 +36,6 @@
 //	}
 //	err = it.Err()
 //
-// The contract leaves out merge operators, expiration and backups. It also has no transactions that
-// read and write, and no versions of a key: package txn builds both on top of an engine.
+// The contract omits merge operators, expiration and backups. It also has no read-write
+// transactions and no key versions: package txn builds both on top of an engine.
 package engine

@@ -1,5 +1,5 @@
-// The configuration of a node, its defaults, and the checks that Start makes before it opens a port
-// or looks at the disk.
+// A node's configuration, its defaults, and the checks that Start performs before it opens a port
+// or accesses the disk.
 
 package node
 
@@ -22,66 +22,67 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// Config says what Start starts. "tinykv serve" has a flag for each field; errors name the flags.
+// Config describes the node that Start starts. "tinykv serve" has a flag for each field; errors
+// refer to the flags.
 type Config struct {
-	DataDir string // is made if it is missing
+	DataDir string // created if it doesn't exist
 	Engine  string // one of open.Names; "" means open.Default
 
-	BlockCacheSize uint64 // the size of pebble's block cache in bytes; 0: pebble.DefaultCacheBytes
+	BlockCacheSize uint64 // the size of pebble's block cache in bytes; 0 means pebble.DefaultCacheBytes
 
-	// Addr, StatusAddr and SchedulerAddr are the addresses to listen on, host:port. Port 0 means
-	// any free port. By default, StatusAddr is port 20180 and SchedulerAddr is port 2379, both on
-	// the host of Addr.
+	// Addr, StatusAddr and SchedulerAddr are the addresses to listen on, as host:port. Port 0 means
+	// any free port. By default, StatusAddr uses port 20180 and SchedulerAddr uses port 2379, both
+	// on the same host as Addr.
 	Addr       string
 	StatusAddr string
 
-	// AdvertiseHost is the host that clients and other stores dial. "" means the hosts of the
-	// addresses.
+	// AdvertiseHost is the host that clients and other stores dial. "" means the hosts in the
+	// listen addresses.
 	AdvertiseHost string
-	// AllowedHosts are further names by which HTTP clients reach the node.
+	// AllowedHosts lists additional names that HTTP clients use to reach the node.
 	AllowedHosts []string
 
 	TLS *security.TLS // secures all connections; if nil, they are not encrypted
 
-	// Schedulers are the addresses of the cluster's scheduler. Without any, the node is a
-	// standalone store: a cluster of its own, without replicas, whose scheduler listens on
+	// Schedulers lists the addresses of the cluster's scheduler. If it is empty, the node is a
+	// standalone store: an unreplicated cluster of its own, whose scheduler listens on
 	// SchedulerAddr.
 	Schedulers    []string
 	SchedulerAddr string
-	// API says which clients a new standalone store serves; "" means client.TxnAPI. In a cluster,
-	// the scheduler decides.
+	// API selects which clients a new standalone store serves; "" means client.TxnAPI. In a
+	// cluster, the scheduler decides.
 	API client.API
 
-	SweepInterval time.Duration // how often expired pairs are removed from the disk; 0: never
-	GCLifeTime    time.Duration // how long old versions are kept, unless the cluster has TiDB; 0: DefaultGCLifeTime
-	Version       string        // the version of the program, for the status page
-	Logger        *slog.Logger  // nil: no log
+	SweepInterval time.Duration // how often expired pairs are removed from disk; 0 means never
+	GCLifeTime    time.Duration // how long to keep old versions, unless the cluster has TiDB; 0 means DefaultGCLifeTime
+	Version       string        // the program's version, for the status page
+	Logger        *slog.Logger  // nil disables logging
 
-	// The rest is for a store of a cluster.
+	// The remaining fields are for a store in a cluster.
 
-	Labels map[string]string // where the store is, such as zone: eu1
-	// TickInterval is Raft's tick; 0 means 100 ms. A leader sends a heartbeat every two ticks. A
-	// follower starts an election after 10 to 19 ticks without a heartbeat.
+	Labels map[string]string // the store's location, such as zone: eu1
+	// TickInterval is the length of a Raft tick; 0 means 100 ms. A leader sends a heartbeat every
+	// two ticks. A follower starts an election after 10 to 19 ticks without a heartbeat.
 	TickInterval time.Duration
-	ReadMode     raft.ReadMode // how the leader makes sure that it still leads before it answers a read
-	LogEntries   uint64        // entries that a region's log may have before it is compacted; 0: 65536
-	With         []string      // optimizations that are turned on: see tuning.Extras
-	Without      []string      // optimizations that are turned off: see tuning.Defaults
-	Compression  string        // compresses messages and snapshots to other stores: "gzip"; "none" or "" for off
-	Faults       bool          // let the status page cut the connections to other stores, and set fail points
+	ReadMode     raft.ReadMode // how the leader confirms its leadership before serving a read
+	LogEntries   uint64        // how many entries a region's log may hold before it is compacted; 0 means 65536
+	With         []string      // optimizations to turn on; see tuning.Extras
+	Without      []string      // optimizations to turn off; see tuning.Defaults
+	Compression  string        // for messages and snapshots sent to other stores: "gzip", or "none" or "" for off
+	Faults       bool          // lets the status page cut connections to other stores and set fail points
 
-	// Injected delays, for measurements. They need Faults. NetworkDelay is added to each round trip
-	// to Addr, and SyncDelay is the mean time of a sync of the raft log.
+	// Injected delays, for measurements. They require Faults. NetworkDelay is added to each round
+	// trip to Addr, and SyncDelay is the mean duration of a raft log sync.
 	NetworkDelay, SyncDelay time.Duration
 
 	// A region with more than RegionMaxSize bytes or RegionMaxKeys keys splits into parts of about
-	// RegionSplitSize bytes, or a proportional number of keys. A field that is 0 gets its
-	// default: 144 MiB for RegionMaxSize, 1,440,000 for RegionMaxKeys, and two thirds of
-	// RegionMaxSize for RegionSplitSize. Older versions of TiKV had the same defaults; in v8.5 its
-	// maximum size is 384 MiB.
+	// RegionSplitSize bytes, or a proportional number of keys. 0 selects a field's default: 144 MiB
+	// for RegionMaxSize, 1,440,000 for RegionMaxKeys, and two thirds of RegionMaxSize for
+	// RegionSplitSize. Older versions of TiKV had the same defaults; in v8.5 its maximum size is
+	// 384 MiB.
 	RegionMaxSize, RegionMaxKeys, RegionSplitSize uint64
-	// A region with RegionSplitQPS requests per second, and many more than other regions, splits in
-	// two. 0: no region splits by load.
+	// A region splits in two if it receives RegionSplitQPS requests per second and many more than
+	// other regions do. 0 disables load-based splitting.
 	RegionSplitQPS uint64
 
 	system system // the node's access to the operating system; tests replace it
@@ -90,14 +91,14 @@ type Config struct {
 const (
 	defaultTick = 100 * time.Millisecond
 	minTick     = time.Millisecond // shorter ticks are always late
-	maxTick     = 10 * time.Second // with longer ones an election takes minutes
+	maxTick     = 10 * time.Second // with longer ones, an election takes minutes
 )
 
-// Limits of a region.
+// Region limits.
 const (
 	DefaultRegionMaxSize  = 144 << 20 // bytes
 	DefaultRegionMaxKeys  = 1_440_000
-	DefaultRegionSplitQPS = 3000 // the default of "tinykv serve", as in TiKV
+	DefaultRegionSplitQPS = 3000 // the default for "tinykv serve", as in TiKV
 )
 
 func (c Config) withDefaults() Config {
@@ -126,7 +127,7 @@ func (c *Config) splitLimits() splitLimits {
 	return newSplitLimits(c.RegionMaxSize, c.RegionMaxKeys, c.RegionSplitSize)
 }
 
-// tuning returns the options of a store of a cluster, or an error about an unknown name.
+// tuning returns the options for a store in a cluster, or an error if a name is unknown.
 func (c *Config) tuning() (tuning.Options, error) {
 	o, err := tuning.New(c.With, c.Without)
 	o.Raft.ReadMode = c.ReadMode
@@ -139,16 +140,16 @@ func (c *Config) standalone() bool { return len(c.Schedulers) == 0 }
 
 // hosts returns the host names for which the HTTP server at addr accepts requests.
 func (c *Config) hosts(addr string) []string {
-	host, _, _ := net.SplitHostPort(addr) // no error, because the method check has accepted addr
+	host, _, _ := net.SplitHostPort(addr) // can't fail, because the check method has accepted addr
 	return append([]string{host, cmp.Or(c.AdvertiseHost, host)}, c.AllowedHosts...)
 }
 
-// check returns an error of one line if no node can start with this configuration.
+// check returns a one-line error if a node can't start with this configuration.
 func (c *Config) check() error {
 	if c.DataDir == "" {
 		return errors.New("no data directory: set --data-dir")
 	}
-	if _, err := c.tuning(); err != nil { // it checks the names in With and Without
+	if _, err := c.tuning(); err != nil { // validates the names in With and Without
 		return err
 	}
 	if err := open.Check(c.Engine); err != nil {
@@ -174,8 +175,8 @@ func (c *Config) check() error {
 	return cmp.Or(c.checkDelays(), c.checkAddresses())
 }
 
-// checkDelays checks the injected delays. An election takes two round trips and two syncs. With
-// two ticks for each of them, it ends within the shortest election timeout of ten ticks.
+// checkDelays checks the injected delays. An election takes two round trips and two syncs. At two
+// ticks each, it completes within the minimum election timeout of ten ticks.
 func (c *Config) checkDelays() error {
 	shorter, longer := min(c.NetworkDelay, c.SyncDelay), max(c.NetworkDelay, c.SyncDelay)
 	limit := 2 * c.TickInterval
@@ -189,7 +190,7 @@ func (c *Config) checkDelays() error {
 	return nil
 }
 
-// checkAddresses checks the form of the addresses that the node dials and listens on.
+// checkAddresses checks the format of the addresses that the node dials and listens on.
 func (c *Config) checkAddresses() error {
 	for _, addr := range c.Schedulers {
 		if err := listener.CheckDialable(addr); err != nil {

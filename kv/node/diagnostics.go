@@ -1,4 +1,4 @@
-// The HTTP requests for diagnostics that a store in a cluster serves on its status address. Package
+// The diagnostic HTTP requests that a store in a cluster serves on its status address. Package
 // admin sends them.
 //
 //	POST /check?region=7            start a consistency check of region 7, which this store leads;
@@ -7,8 +7,8 @@
 //	POST /faults/heal?store=2       with Config.Faults: restore it
 //	GET /fail, PUT /fail/NAME       with Config.Faults: list the fail points, give one an action (package failpoint)
 //
-// No request here changes a region, its members or its leader. A store makes such changes when the
-// scheduler orders them (replicas.go).
+// None of these requests changes a region, its members or its leader. A store makes such changes
+// when the scheduler orders them (replicas.go).
 
 package node
 
@@ -40,8 +40,8 @@ func (s *replicatedStore) registerDiagnostics(page *http.ServeMux) {
 	}
 }
 
-// withID returns a handler that parses the URL parameter with the given name as an id, and passes
-// the id to the function handle. For example, withID("region", f) serves ?region=7.
+// withID returns a handler that parses the named URL parameter as an id and passes it to handle.
+// For example, withID("region", f) serves ?region=7.
 func withID(name string, handle func(ctx context.Context, id uint64) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		id, err := strconv.ParseUint(r.FormValue(name), 10, 64)
@@ -57,7 +57,7 @@ func withID(name string, handle func(ctx context.Context, id uint64) error) http
 	}
 }
 
-// httpStatus returns the HTTP status for an error: 503 if a retry can succeed, and 409 otherwise.
+// httpStatus returns the HTTP status for an error: 503 if a retry may succeed, and 409 otherwise.
 func httpStatus(err error) int {
 	var (
 		notLeader *region.NotLeaderError
@@ -72,7 +72,7 @@ func httpStatus(err error) int {
 	return http.StatusConflict
 }
 
-// checksum returns the result of a region's last consistency check; the zero value if there is
+// checksum returns the result of a region's last consistency check, or the zero value if there is
 // none.
 func (s *replicatedStore) checksum(regionID uint64) statusapi.Checksum {
 	switch c := s.Checksum(regionID); {

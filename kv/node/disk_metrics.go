@@ -1,4 +1,4 @@
-// Metrics of the disk and the engines, with TiKV's names.
+// Disk and engine metrics, using TiKV's names.
 
 package node
 
@@ -27,7 +27,7 @@ var (
 	stallDesc = engineDesc("stall_micro_seconds", "How long writes have waited for flushes and compactions.")
 )
 
-// engineDesc describes a metric of an engine. The metric's first label is db, the engine's name.
+// engineDesc describes an engine metric. The metric's first label is db, the engine's name.
 func engineDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("tikv_engine_"+name, help, append([]string{"db"}, labels...), nil)
 }
@@ -36,8 +36,8 @@ func engineDesc(name, help string, labels ...string) *prometheus.Desc {
 type diskMetrics struct {
 	system   system
 	dir      string
-	engines  map[string]engine.Engine // by the label db: kv for the data, raft for the log
-	segments *segment.Log             // the raft log, if it is kept in segment files instead of an engine; or nil
+	engines  map[string]engine.Engine // keyed by the db label: kv for the data, raft for the log
+	segments *segment.Log             // the raft log if it is kept in segment files instead of an engine; otherwise nil
 }
 
 // Describe implements prometheus.Collector.
@@ -56,7 +56,7 @@ func (m diskMetrics) Collect(c chan<- prometheus.Metric) {
 	gauge(storeSizeDesc, capacity, "capacity")
 	gauge(storeSizeDesc, available, "available")
 
-	used := uint64(0) // the bytes of the raft log and of all engines
+	used := uint64(0) // bytes used by the raft log and all engines
 	if m.segments != nil {
 		used = m.segments.DiskBytes()
 		gauge(engineSizeDesc, used, "raft")
@@ -68,7 +68,7 @@ func (m diskMetrics) Collect(c chan<- prometheus.Metric) {
 		}
 		s, err := p.Stats()
 		if err != nil {
-			return // the engine is closed, because the store is stopping
+			return // the engine is closed because the store is stopping
 		}
 		used += s.DiskBytes
 		gauge(engineSizeDesc, s.DiskBytes, db)

@@ -1,11 +1,11 @@
-// Disk space. A store keeps a reserve free for its raft log and for deletions. Puts, snapshots and
-// imports must not use the reserve: for them the disk is "full" when only the reserve is left.
-// Without a reserve, a write to the disk would fail, and the store would end. The disks of a
-// cluster usually fill at the same rate, so all stores would end at once.
+// Disk space. A store keeps some space in reserve for its raft log and for deletions. Puts,
+// snapshots and imports must not use the reserve: for them, the disk is "full" when only the
+// reserve is left. Without a reserve, a disk write would fail and the store would exit. The disks
+// in a cluster usually fill at the same rate, so all stores would exit at the same time.
 //
-// A file counts as soon as it exists, because the file system reports less free space. What the
-// store has yet to write for data that it has accepted counts through neededBytes. These are all
-// writers, and checkSpace is the check behind each refusal:
+// A file counts as soon as it exists, because the file system reports less free space. neededBytes
+// accounts for what the store has yet to write for data it has accepted. The table lists all
+// writers; checkSpace is the check behind each rejection:
 //
 //	writer                                  is limited by               has yet to write
 //	puts, and the ingestion of imports      checkPut, on the leader     memtables
@@ -20,12 +20,12 @@
 //	the scheduler of a standalone store     etcd's compaction           (uses the reserve)
 //	BALLAST                                 keepBallast
 //
-// The directory of a backup belongs to its user, and counts like the files of another program. Only
-// pebble reports its memtables and compactions. With badger they use the reserve.
+// A backup directory belongs to the user and is treated like another program's files. Only pebble
+// reports its memtables and compactions. With badger, they use the reserve.
 //
-// Other programs can still use up the reserve, and then the store ends. A start needs free space,
-// too. So the store keeps a ballast file, and deletes it to have room for the next start.
-// CockroachDB does the same.
+// Other programs can still use up the reserve, in which case the store exits. Starting also
+// requires free space, so the store keeps a ballast file and deletes it to make room for the next
+// start. CockroachDB does the same.
 
 package node
 
@@ -50,33 +50,33 @@ import (
 )
 
 const (
-	// One second of writes could fill a disk that is nearly full. So its store also measures after
-	// each measureBytes that it accepts.
+	// One second of writes could fill a nearly full disk, so a store with such a disk also measures
+	// after every measureBytes it accepts.
 	measureBytes = 256 << 10
 	// If the free space changes by newsBytes, the store sends a heartbeat within a second
 	// (hasNews).
 	newsBytes = 4 << 20
-	// snapshotSlackBytes allows for the header of a snapshot, which even an empty one has.
+	// snapshotSlackBytes allows for the header, which even an empty snapshot has.
 	snapshotSlackBytes = 128 << 10
 )
 
-// diskSpace is what a store knows of the space on its own disk, and on the disks of other stores.
+// diskSpace is what a store knows about the space on its own disk and on other stores' disks.
 type diskSpace struct {
-	engines []*pebble.Engine // all engines with statistics; only Start changes the list
+	engines []*pebble.Engine // all engines that have statistics; only Start modifies the list
 
-	last     atomic.Pointer[client.StoreStats] // has only Capacity, Available and UsedSize
-	used     atomic.Uint64                     // by the data, in bytes
+	last     atomic.Pointer[client.StoreStats] // only Capacity, Available and UsedSize are set
+	used     atomic.Uint64                     // bytes used by the data
 	accepted atomic.Int64                      // bytes admitted since the last measurement
 	others   atomic.Pointer[otherDisks]        // nil until the scheduler has responded to a heartbeat
 }
 
-// otherDisks has the ids of the other stores whose disks lack room.
+// otherDisks holds the ids of the other stores that are low on disk space.
 type otherDisks struct {
-	low  []uint64 // nearly full, or out of space
+	low  []uint64 // nearly full or out of space
 	full []uint64 // out of space
 }
 
-// otherDisks returns what the store has last heard of the other stores' disks.
+// otherDisks returns what the store last heard about the other stores' disks.
 func (d *diskSpace) otherDisks() otherDisks {
 	if others := d.others.Load(); others != nil {
 		return *others
@@ -84,8 +84,8 @@ func (d *diskSpace) otherDisks() otherDisks {
 	return otherDisks{}
 }
 
-// measureSpace records the space of the disk, and returns it. The space that the store needs for
-// data that it has already accepted doesn't count as available.
+// measureSpace records and returns the disk's space statistics. Space that the store needs for data
+// it has already accepted doesn't count as available.
 func (n *Node) measureSpace() *client.StoreStats {
 	n.space.accepted.Store(0)
 	disk := &client.StoreStats{UsedSize: n.space.used.Load()}
@@ -97,11 +97,11 @@ func (n *Node) measureSpace() *client.StoreStats {
 	return disk
 }
 
-// neededBytes estimates what the store has yet to write for the data that it has accepted.
+// neededBytes estimates how much the store has yet to write for the data it has accepted.
 func (n *Node) neededBytes() uint64 {
 	needed := n.snapshotBytes()
 	for _, e := range n.space.engines {
-		stats, _ := e.Stats() // zeros while the store stops
+		stats, _ := e.Stats() // all zeros while the store is stopping
 		needed += stats.NeededBytes
 	}
 	return needed
@@ -119,9 +119,9 @@ func (n *Node) snapshotBytes() (bytes uint64) {
 	return bytes
 }
 
-// reportRoomForLogs tells the store each second whether its raft logs may grow beyond
-// Limits.StoreCompactBytes for a member that lags, until ctx ends. The other members get these
-// entries too, also the one that lags, so their disks count as well.
+// reportRoomForLogs tells the store every second, until ctx is done, whether its raft logs may grow
+// beyond Limits.StoreCompactBytes for a lagging member. The other members, including the lagging
+// one, also receive these entries, so their disks count too.
 func (n *Node) reportRoomForLogs(ctx context.Context, s *replicatedStore) {
 	for ok := true; ok; ok = every(ctx, time.Second) {
 		spaceIsNeeded := n.space.last.Load().IsNearlyFull() || len(n.space.otherDisks().low) > 0
@@ -129,8 +129,8 @@ func (n *Node) reportRoomForLogs(ctx context.Context, s *replicatedStore) {
 	}
 }
 
-// checkSpace returns a region.DiskFullError if the disk has only its reserve left. Otherwise the
-// caller may write about this many bytes.
+// checkSpace returns a region.DiskFullError if the disk has only its reserve left. Otherwise, the
+// caller may write roughly the given number of bytes.
 func (n *Node) checkSpace(bytes int) error {
 	disk := n.space.last.Load()
 	if disk.IsNearlyFull() {
@@ -145,9 +145,9 @@ func (n *Node) checkSpace(bytes int) error {
 	return nil
 }
 
-// checkPut implements server.Options.CheckPut. The leader refuses if its own disk is full, or if
-// the other disks that have room don't make a majority. Otherwise a leader with a large disk would
-// fill the disks of its followers, and they would crash.
+// checkPut implements server.Options.CheckPut. The leader rejects the put if its own disk is full,
+// or if another voter's disk is full and the voters with room don't form a majority. Otherwise, a
+// leader with a large disk would fill its followers' disks, and they would crash.
 func (n *Node) checkPut(regionID uint64, bytes int) error {
 	ownErr := n.checkSpace(bytes)
 	fullStores := n.space.otherDisks().full
@@ -157,8 +157,8 @@ func (n *Node) checkPut(regionID uint64, bytes int) error {
 	v := n.storage.View(regionID)
 	switch {
 	case v == nil || !v.Leads():
-		// Only the leader decides. The storage refuses the put with a region error, and the client
-		// then asks the leader, which may have room.
+		// Only the leader decides. The storage rejects the put with a region error, and the client
+		// then tries the leader, which may have room.
 		return nil
 	case ownErr != nil:
 		return ownErr
@@ -166,8 +166,8 @@ func (n *Node) checkPut(regionID uint64, bytes int) error {
 	return checkMajorityHasRoom(v, fullStores)
 }
 
-// checkMajorityHasRoom returns a region.DiskFullError if a voter of the region is on one of
-// fullStores, and the voters that are up and have room are no majority.
+// checkMajorityHasRoom returns a region.DiskFullError if one of the region's voters is on a store
+// in fullStores and the voters that are up and have room don't form a majority.
 func checkMajorityHasRoom(v *replica.View, fullStores []uint64) error {
 	var full []uint64
 	voters, withRoom := 0, 0
@@ -188,13 +188,13 @@ func checkMajorityHasRoom(v *replica.View, fullStores []uint64) error {
 	return nil
 }
 
-// noteOtherDisks takes the problems with which the scheduler has responded to a heartbeat. A
-// problem names another store only if it is about that store's disk. noteOtherDisks records those,
-// and returns the remaining problems, which concern this store. self is this store's id.
+// noteOtherDisks processes the problems in the scheduler's response to a heartbeat. A problem names
+// another store only if it is about that store's disk. noteOtherDisks records those problems and
+// returns the rest, which concern this store. self is this store's id.
 //
-// A new leader of the scheduler doesn't know the disk of a store that is down. What this store has
-// last heard of that disk then still holds. If this store has just started, it has heard nothing,
-// and assumes that the disk is nearly full.
+// A new scheduler leader knows nothing about the disk of a store that is down. In that case, what
+// this store last heard about that disk still applies. If this store has just started, it has heard
+// nothing and assumes that the disk is nearly full.
 func (d *diskSpace) noteOtherDisks(self uint64, response client.Health) (own client.Health) {
 	earlier := d.others.Load()
 	var disks otherDisks
@@ -218,9 +218,9 @@ func (d *diskSpace) noteOtherDisks(self uint64, response client.Health) (own cli
 	return own
 }
 
-// releaseBallast deletes the ballast file at every start, because the store may need the space to
-// start. keepBallast creates the file again later. This also replaces a ballast file that is empty
-// because a crash came before its space was allocated.
+// releaseBallast deletes the ballast file on every start, because the store may need the space to
+// start. keepBallast recreates the file later. This also replaces a ballast file left empty by a
+// crash before its space was allocated.
 func (n *Node) releaseBallast() {
 	var disk client.StoreStats
 	disk.Capacity, disk.Available = n.cfg.system.diskSpace(n.cfg.DataDir)
@@ -230,7 +230,7 @@ func (n *Node) releaseBallast() {
 	}
 }
 
-// keepBallast creates the ballast file if it is missing, and if the disk has room for it.
+// keepBallast creates the ballast file if it is missing and the disk has room for it.
 func (n *Node) keepBallast() {
 	files := n.cfg.system.fs
 	if _, err := files.Stat(n.dir.Ballast()); !errors.Is(err, fs.ErrNotExist) {
@@ -238,14 +238,14 @@ func (n *Node) keepBallast() {
 	}
 	disk := *n.space.last.Load()
 	size := disk.MinReserve()
-	disk.Available -= min(disk.Available, size) // as it would be with the file
+	disk.Available -= min(disk.Available, size) // as if the file existed
 	if size == 0 || disk.IsLowOnSpace() {
 		return
 	}
 
 	f, err := files.Create(n.dir.Ballast(), vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return // probeDisk reports a disk that can't be written
+		return // probeDisk reports an unwritable disk
 	}
 	allocateErr := f.Preallocate(0, int64(size))
 	closeErr := f.Close()
@@ -257,15 +257,15 @@ func (n *Node) keepBallast() {
 	}
 }
 
-// diskSpaceGuard receives snapshots only while there is disk space for them. A snapshot may use the
-// reserve if it is no larger than the data that it replaces, because a replica that is far behind
-// learns of deletions in no other way.
+// diskSpaceGuard accepts snapshots only while there is disk space for them. A snapshot may use the
+// reserve if it is no larger than the data it replaces, because a replica that is far behind has no
+// other way to learn of deletions.
 type diskSpaceGuard struct {
 	transport.Handler
 	node *Node
 }
 
-// ReceiveSnapshot implements transport.Handler. The sender gets the error and tries again later.
+// ReceiveSnapshot implements transport.Handler. The sender receives the error and retries later.
 func (g diskSpaceGuard) ReceiveSnapshot(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error {
 	n := g.node
 	var received, replaced uint64
@@ -286,21 +286,23 @@ func (g diskSpaceGuard) ReceiveSnapshot(ctx context.Context, from uint64, next f
 	})
 }
 
-// replacedBytes estimates the size of the data that a snapshot replaces, from its first chunk.
+// replacedBytes uses a snapshot's first chunk to estimate the size of the data that the snapshot
+// replaces.
 func (n *Node) replacedBytes(first snapshot.Chunk) uint64 {
 	header, ok := first.Header()
 	if !ok {
-		return 0 // the receiver refuses the chunk
+		return 0 // the receiver rejects the chunk
 	}
-	size, _ := estimateSize(n.registration.data, header.Region.Range) // damaged files have their own check
+	size, _ := estimateSize(n.registration.data, header.Region.Range) // corrupt files have their own check
 	return size.bytes
 }
 
-// canInstall reports whether the disk, with its reserve, has room for two copies of the snapshot
-// files and one more chunk. The installation writes one copy, and a compaction the other.
+// canInstall reports whether the disk, including its reserve, has room for two copies of the
+// snapshot files and one more chunk. Installing the snapshot writes one copy, and a compaction
+// writes the other.
 //
-// The snapshot, of which the given bytes are received, must also leave the room that the engines
-// need. A nearly empty one is exempt: it takes next to nothing, and frees the most.
+// The snapshot, whose size so far is given by received, must also leave enough room for the
+// engines. A nearly empty one is exempt because it takes almost no space and frees the most.
 func (n *Node) canInstall(chunk snapshot.Chunk, received uint64) bool {
 	_, free := n.cfg.system.diskSpace(n.cfg.DataDir)
 	needed := 2 * (n.snapshotBytes() + uint64(len(chunk)))

@@ -1,4 +1,4 @@
-// The fail points of a store: the points in its replicas, and two in the path of a request.
+// A store's fail points: those in its replicas, plus two on the request path.
 // doc/testing/fail-points.md describes them.
 
 package node
@@ -15,14 +15,14 @@ import (
 
 const (
 	beforeRead     = "before-read"     // a request is about to read its region
-	beforeResponse = "before-response" // a write is committed and applied, and its client doesn't know that yet
+	beforeResponse = "before-response" // a write is committed and applied, but its client doesn't know yet
 )
 
-// FailPoints are the names of the fail points of a store that has Config.Faults.
+// FailPoints lists the names of the fail points in a store with Config.Faults set.
 var FailPoints = slices.Concat(raftstore.FailPoints, []string{beforeRead, beforeResponse})
 
-// Snapshot implements server.Storage. It adds the fail point beforeRead to RaftStore.Snapshot. In a
-// simulation it also reports the read to the storageWatcher.
+// Snapshot implements server.Storage. It adds the beforeRead fail point to RaftStore.Snapshot. In a
+// simulation, it also reports the read to the storageWatcher.
 func (s *replicatedStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
 	if err := s.failPoints.Hit(beforeRead); err != nil {
 		return nil, err
@@ -39,8 +39,8 @@ func (s *replicatedStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (en
 	return snap, err
 }
 
-// Write implements server.Storage. It adds the fail point beforeResponse to RaftStore.Write. In a
-// simulation it also reports the write to the storageWatcher.
+// Write implements server.Storage. It adds the beforeResponse fail point to RaftStore.Write. In a
+// simulation, it also reports the write to the storageWatcher.
 func (s *replicatedStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) (err error) {
 	if watcher := s.registration.system.watcher; watcher != nil {
 		ended := watcher.writes(rc, batch)
@@ -51,7 +51,7 @@ func (s *replicatedStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch 
 		return err
 	}
 	if injected := s.failPoints.Hit(beforeResponse); injected != nil {
-		return &region.UndeterminedError{} // any other error would claim that nothing was written
+		return &region.UndeterminedError{} // any other error would imply that nothing was written
 	}
 	return nil
 }

@@ -1,10 +1,10 @@
 // Garbage collection of old versions. The store that leads the first region advances the safe
-// point. All stores ask the scheduler for the safe point. They refuse to read below it, and delete
-// the versions that only such reads need.
+// point. All stores ask the scheduler for the safe point. They reject reads below it and delete the
+// versions that only such reads need.
 //
-// Once TiDB has started on a cluster, only TiDB advances the safe point. The stores know neither
-// TiDB's open transactions nor how long TiDB is configured to keep old versions. The stores don't
-// take over while TiDB is down either, because they could delete versions that TiDB must keep.
+// Once TiDB has started on a cluster, only TiDB advances the safe point. The stores don't know
+// about TiDB's open transactions or how long it is configured to keep old versions. They don't take
+// over even while TiDB is down, because they could delete versions that TiDB must keep.
 
 package node
 
@@ -21,20 +21,20 @@ import (
 
 const (
 	// DefaultGCLifeTime is how long old versions are kept, and maxGCInterval bounds the time
-	// between two advances of the safe point. TiDB has the same defaults.
+	// between safe point advances. TiDB has the same defaults.
 	DefaultGCLifeTime = 10 * time.Minute
 	maxGCInterval     = 10 * time.Minute
-	// gcTimeout bounds one advance of the safe point, including its search for old locks.
+	// gcTimeout bounds one attempt to advance the safe point, including the search for old locks.
 	gcTimeout = 5 * time.Minute
-	// safePointInterval is the time between two requests for the safe point.
+	// safePointInterval is how often the store polls the safe point.
 	safePointInterval = 2 * time.Second
 	// safePointDelay is how often the store checks whether the safe point has advanced since its
 	// last collection.
 	safePointDelay = 5 * safePointInterval
 )
 
-// advanceSafePoint lets the stores delete versions that are older than Config.GCLifeTime, until ctx
-// ends.
+// advanceSafePoint lets the stores delete versions older than Config.GCLifeTime. It runs until ctx
+// is done.
 func (n *Node) advanceSafePoint(ctx context.Context, s storage) {
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	for every(ctx, min(n.cfg.GCLifeTime, maxGCInterval)) {
@@ -45,8 +45,8 @@ func (n *Node) advanceSafePoint(ctx context.Context, s storage) {
 	}
 }
 
-// advanceSafePointOnce asks for a safe point that is Config.GCLifeTime in the past, unless TiDB
-// uses the cluster. It uses an ordinary client, whose CollectGarbage first resolves old locks.
+// advanceSafePointOnce requests a safe point that is Config.GCLifeTime in the past, unless TiDB is
+// using the cluster. It uses an ordinary client, whose CollectGarbage first resolves old locks.
 func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, gcTimeout)
 	defer cancel()
@@ -68,7 +68,7 @@ func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 		return err
 	}
 
-	const logicalBits = 18 // a timestamp has its milliseconds above these bits
+	const logicalBits = 18 // a timestamp stores its milliseconds above these bits
 	nowMillis := now >> logicalBits
 	lifeMillis := min(nowMillis, uint64(n.cfg.GCLifeTime.Milliseconds())) // min prevents an underflow below
 	safePoint := now - (lifeMillis << logicalBits)
@@ -76,8 +76,8 @@ func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	return err
 }
 
-// updateSafePoint polls the scheduler's safe point until ctx ends. It passes each result to the
-// service, which refuses reads below the safe point, and stores the result in latest.
+// updateSafePoint polls the scheduler's safe point until ctx is done. It stores each result in
+// latest and passes it to the service, which rejects reads below the safe point.
 func (n *Node) updateSafePoint(ctx context.Context, service *server.Server, latest *atomic.Uint64) {
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	for every(ctx, safePointInterval) {
@@ -90,19 +90,18 @@ func (n *Node) updateSafePoint(ctx context.Context, service *server.Server, late
 	}
 }
 
-// collectGarbage deletes old versions in the regions that this store leads, until ctx ends. The
-// function regions lists those regions. Followers need not get the safe point from the scheduler:
-// the leader replicates the safe point together with the deletions.
+// collectGarbage deletes old versions in the regions that this store leads, until ctx is done. The
+// regions function lists them. Followers don't need to fetch the safe point from the scheduler,
+// because the leader replicates it along with the deletions.
 func (n *Node) collectGarbage(ctx context.Context, service *server.Server, regions func() []*kvrpcpb.Context) {
-	// A separate goroutine polls the safe point, so that the polling goes on during a long
-	// collection.
+	// A separate goroutine polls the safe point so that polling continues during a long collection.
 	var latest atomic.Uint64
 	var updates sync.WaitGroup
 	defer updates.Wait()
 	updates.Go(func() { n.updateSafePoint(ctx, service, &latest) })
 
 	warnings := &repeatedWarning{log: n.cfg.Logger}
-	var collected uint64 // the safe point of the last collection
+	var collected uint64 // the safe point used by the last collection
 	for every(ctx, safePointDelay) {
 		safePoint := latest.Load()
 		if safePoint <= collected {
@@ -117,8 +116,8 @@ func (n *Node) collectGarbage(ctx context.Context, service *server.Server, regio
 	}
 }
 
-// every waits for one interval and returns true. It returns false as soon as ctx ends. It is made
-// for loops: for every(ctx, time.Second) { ... }.
+// every waits for one interval and returns true. It returns false as soon as ctx is done. It is
+// meant for loops: for every(ctx, time.Second) { ... }.
 func every(ctx context.Context, interval time.Duration) bool {
 	select {
 	case <-ctx.Done():

@@ -1,9 +1,9 @@
-// Health: the problems that a store finds in itself. The store's heartbeats carry these problems to
-// the scheduler. The scheduler sees the whole cluster, and responds with further problems of this
+// Health: the problems that a store detects in itself. The store's heartbeats carry them to the
+// scheduler, which sees the whole cluster and responds with any other problems that affect this
 // store. /healthz shows both lists.
 //
-// A probe does work that may block, such as a write to the disk, and records the result. A check
-// only looks at recorded results and counters, so the checks go on while the disk hangs.
+// A probe does work that may block, such as a disk write, and records the result. A check only
+// looks at recorded results and counters, so checks keep running while the disk is hung.
 
 package node
 
@@ -30,48 +30,47 @@ import (
 )
 
 const (
-	// checkInterval is the time between two rounds of checks.
+	// checkInterval is the time between rounds of checks.
 	checkInterval = time.Second
-	// probeInterval is the time between two probes of the disk.
+	// probeInterval is the time between disk probes.
 	probeInterval = 5 * time.Second
-	// A disk counts as stuck if an operation has run for stuckAfter. A flush on a busy disk takes a
-	// few seconds.
+	// A disk counts as stuck if an operation has been running for stuckAfter. A flush on a busy
+	// disk takes a few seconds.
 	stuckAfter = 10 * time.Second
-	// A sync is slow if it takes at least slowSync. A disk counts as slow after slowProbes probes
-	// in a row have found a slow sync. It counts as fast again after the same number of fast
-	// probes. A spinning disk takes about 10 ms.
+	// A sync is slow if it takes at least slowSync. A disk counts as slow once slowProbes
+	// consecutive probes have found a slow sync. It counts as fast again after the same number of
+	// fast probes. A spinning disk takes about 10 ms.
 	slowSync   = 200 * time.Millisecond
 	slowProbes = 3
 	// eventMemory is how long an event, such as a refused connection, counts as a problem.
 	eventMemory = 15 * time.Second
 )
 
-// check returns the problem that the store has at present, or nil. It must not wait, not even for
-// the disk.
+// check returns the store's current problem, or nil. It must not block, even on the disk.
 type check func() *client.Problem
 
-// selfHealth is what a store knows of its own health.
+// selfHealth is what a store knows about its own health.
 type selfHealth struct {
 	certificate atomic.Pointer[client.Problem] // from the last probe
 
-	mu        sync.Mutex // guards all below
+	mu        sync.Mutex // guards the fields below
 	checks    []check
 	own       client.Health // from the checks
-	scheduler client.Health // from the response to the last heartbeat
+	scheduler client.Health // from the last heartbeat response
 	disk      diskProbe
 }
 
-// diskProbe is the result of the last probe of the disk.
+// diskProbe is the result of the last disk probe.
 type diskProbe struct {
-	begun time.Time // when the running probe began; zero if none runs
+	begun time.Time // when the current probe began; zero if none is running
 	err   error
 
-	slowSync  time.Duration // the last slow sync; 0 while the disk counts as fast
-	disagreed int           // probes in a row that found a fast disk slow, or a slow disk fast
+	slowSync  time.Duration // the duration of the last slow sync; 0 while the disk counts as fast
+	disagreed int           // consecutive probes that found a fast disk slow, or a slow disk fast
 }
 
-// noteSync records how long a sync took. The disk changes between slow and fast only after
-// slowProbes probes in a row.
+// noteSync records how long a sync took. The disk switches between slow and fast only after
+// slowProbes consecutive probes.
 func (p *diskProbe) noteSync(took time.Duration) {
 	isSlow := took >= slowSync
 	wasSlow := p.slowSync > 0
@@ -94,7 +93,7 @@ func (n *Node) addCheck(c check) {
 	n.self.update(func(h *selfHealth) { h.checks = append(h.checks, c) })
 }
 
-// update calls change while it holds h.mu.
+// update calls change while holding h.mu.
 func (h *selfHealth) update(change func(h *selfHealth)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -130,8 +129,8 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	n.measureSpace()
 	n.keepBallast()
 	n.goUntilClosed(func(ctx context.Context) {
-		// measureSpace may wait for the disk. It has its own loop, because checks and heartbeats
-		// must go on while the disk hangs.
+		// measureSpace may block on the disk. It has its own loop because checks and heartbeats
+		// must continue while the disk is hung.
 		for every(ctx, checkInterval) {
 			n.measureSpace()
 		}
@@ -149,7 +148,8 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	})
 }
 
-// runChecks runs all checks once, records the problems, and logs which have begun or ended.
+// runChecks runs all checks once, records the problems, and logs those that have appeared or
+// cleared.
 func (n *Node) runChecks() {
 	var checks []check
 	var found, earlier client.Health
@@ -165,13 +165,13 @@ func (n *Node) runChecks() {
 		earlier = h.own
 		h.own = found
 	})
-	found.LogChanges(n.cfg.Logger, earlier) // last, because the log may be on the disk that hangs
+	found.LogChanges(n.cfg.Logger, earlier) // done last, because the log may be on the hung disk
 }
 
-// whileCounting returns a check that finds p for eventMemory after a counter has grown.
+// whileCounting returns a check that reports p for eventMemory after a counter increases.
 func whileCounting(count func() uint64, p client.Problem) check {
 	var last uint64
-	var grown time.Time // when the counter last grew
+	var grown time.Time // when the counter last increased
 	return func() *client.Problem {
 		if now := count(); now != last {
 			last = now
@@ -184,13 +184,13 @@ func whileCounting(count func() uint64, p client.Problem) check {
 	}
 }
 
-// probeDisk writes and syncs a file, because an idle store would not notice that its disk hangs.
+// probeDisk writes and syncs a file, because an idle store would not otherwise notice a hung disk.
 // TiKV does the same.
 func (n *Node) probeDisk(s storage) {
 	begun := time.Now()
 	n.self.update(func(h *selfHealth) { h.disk.begun = begun })
 	err := n.writeProbe()
-	took := max(time.Since(begun), s.TakeSyncTime()) // a slow sync of the raft log counts, too
+	took := max(time.Since(begun), s.TakeSyncTime()) // a slow raft log sync also counts
 	n.measureData()
 	n.keepBallast()
 	n.self.update(func(h *selfHealth) {
@@ -211,11 +211,11 @@ func (n *Node) writeProbe() error {
 	return cmp.Or(writeErr, syncErr, closeErr)
 }
 
-// measureData records how much of the disk the data takes.
+// measureData records how much disk space the data uses.
 func (n *Node) measureData() {
 	used := uint64(0)
 	for _, cf := range engine.CFs {
-		size, _ := n.registration.data.ApproximateSize(cf, nil, nil) // 0 for damaged files, which have their own check
+		size, _ := n.registration.data.ApproximateSize(cf, nil, nil) // 0 for corrupt files, which have their own check
 		used += size
 	}
 	n.space.used.Store(used)
@@ -229,7 +229,7 @@ func (n *Node) probeCertificate() {
 	n.self.certificate.Store(problem)
 }
 
-// checkDisk returns the worst problem of the disk: it is stuck, it returns errors, or it is slow.
+// checkDisk returns the disk's worst problem: it is stuck, it returns errors, or it is slow.
 func (n *Node) checkDisk(s storage) *client.Problem {
 	_, disk := n.self.read()
 	waited := s.DiskWait()
@@ -262,7 +262,8 @@ func (n *Node) checkDisk(s storage) *client.Problem {
 	return nil
 }
 
-// checkBacklog returns a problem while regions wait to wake up: see pace.go in package store.
+// checkBacklog returns a problem while regions are waiting to wake up. See pace.go in package
+// store.
 func (s *replicatedStore) checkBacklog() *client.Problem {
 	stats := s.Stats()
 	if stats.BacklogPeers == 0 {
@@ -276,7 +277,7 @@ func (s *replicatedStore) checkBacklog() *client.Problem {
 	}
 }
 
-// checkDamage returns a problem if a read has found a corrupt file of the engine.
+// checkDamage returns a problem if a read has found a corrupt engine file.
 func (n *Node) checkDamage() *client.Problem {
 	e, ok := n.registration.data.(*pebble.Engine)
 	if !ok || e.Damage() == nil {
@@ -301,14 +302,14 @@ func (n *Node) hasOtherReplicas(regionID uint64) bool {
 	return v != nil && len(v.Region.Peers)-len(v.Learners) > 1
 }
 
-// maxRetiredReported bounds the retired replicas in one heartbeat, to keep the heartbeat small. A
-// retired replica has stopped working, and waits for the scheduler to replace it. Later
-// heartbeats name the rest, once the scheduler has replaced the first replicas.
+// maxRetiredReported limits the number of retired replicas per heartbeat, to keep heartbeats small.
+// A retired replica has stopped working and is waiting for the scheduler to replace it. Later
+// heartbeats report the rest, once the scheduler has replaced the first ones.
 const maxRetiredReported = 64
 
 // retiredReplicas returns up to maxRetiredReported replicas that have retired because their state
-// contradicts their leader. It leaves out the spare copies of data that the removal of failed
-// stores keeps (package recovery): they count as retired, too, but are no problem.
+// contradicts their leader. It omits the spare copies of data that are kept when failed stores are
+// removed (package recovery): they also count as retired but are not a problem.
 func retiredReplicas(views iter.Seq[*replica.View]) (retired []*replica.View) {
 	for v := range views {
 		why := v.Retired
@@ -335,7 +336,8 @@ func checkRetired(views iter.Seq[*replica.View]) *client.Problem {
 	}
 }
 
-// healthz responds with the problems of this store as text. The status is 503 if one is critical.
+// healthz responds with this store's problems as text. The status is 503 if any of them is
+// critical.
 func (n *Node) healthz(w http.ResponseWriter, _ *http.Request) {
 	health := n.self.problems()
 	if health.Critical() {
@@ -344,7 +346,7 @@ func (n *Node) healthz(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprintln(w, health)
 }
 
-// problems returns the store's own problems, and the others that the scheduler has named.
+// problems returns the store's own problems plus those reported by the scheduler.
 func (h *selfHealth) problems() client.Health {
 	h.mu.Lock()
 	defer h.mu.Unlock()

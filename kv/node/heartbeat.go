@@ -17,17 +17,17 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// heartbeatInterval is the time between two heartbeats of the store, and of a region that hasn't
-// changed.
+// heartbeatInterval is the time between heartbeats for the store, and for an unchanged region.
 const heartbeatInterval = 10 * time.Second
 
-// secondHeartbeatTicks is the time between the first two heartbeats of a region's new leader: two
-// election timeouts. By then the leader knows which followers lag. Until the second heartbeat, the
-// scheduler keeps the pending peers of the previous leader, although they may have caught up.
+// secondHeartbeatTicks is the time between the first two heartbeats from a region's new leader: two
+// election timeouts. By then the leader knows which followers are lagging. Until the second
+// heartbeat, the scheduler keeps the previous leader's pending peers, even though they may have
+// caught up.
 const secondHeartbeatTicks = 20
 
-// heartbeats sends the heartbeats of the regions that this store leads. It remembers what it has
-// sent, so that it can skip regions that haven't changed.
+// heartbeats sends heartbeats for the regions this store leads. It remembers what it has sent so
+// that it can skip unchanged regions.
 type heartbeats struct {
 	*registration
 	storage storage
@@ -35,22 +35,22 @@ type heartbeats struct {
 	tick    time.Duration              // Config.TickInterval
 	regions map[uint64]regionHeartbeat // by region id
 
-	// stores has the ids of the stores that share a region with this store. When an id is added,
-	// the method send loads the addresses of all stores. It also clears the map every
-	// heartbeatInterval, so that the addresses are loaded again.
+	// stores holds the ids of the stores that share a region with this one. When an id is added,
+	// the send method loads all store addresses. It also clears the map every heartbeatInterval so
+	// that the addresses are reloaded.
 	stores map[uint64]bool
 	loaded time.Time // when stores was last cleared
 }
 
-// orderTimeout bounds the execution of an order.
+// orderTimeout limits how long an order may take to execute.
 const orderTimeout = 10 * time.Second
 
-// regionHeartbeat is the last heartbeat of a region.
+// regionHeartbeat is a region's most recent heartbeat.
 type regionHeartbeat struct {
 	term    uint64
 	epoch   region.Epoch
-	pending []uint64  // the peers without the data
-	down    []uint64  // the peers that don't respond
+	pending []uint64  // peers that don't have the data
+	down    []uint64  // peers that aren't responding
 	nextDue time.Time // when the next heartbeat is due even if nothing changes
 }
 
@@ -60,7 +60,7 @@ func (h regionHeartbeat) describes(v *replica.View) bool {
 		slices.Equal(h.pending, v.Pending) && slices.Equal(h.down, v.Down)
 }
 
-// storeHeartbeat is a heartbeat of the store that was sent, and its outcome.
+// storeHeartbeat records a store heartbeat that was sent, and its outcome.
 type storeHeartbeat struct {
 	stats    client.StoreStats
 	sent     time.Time
@@ -68,25 +68,25 @@ type storeHeartbeat struct {
 	err      error
 }
 
-// sendStoreHeartbeats reports the store every heartbeatInterval, and within a second if its
-// problems, its free space or the number of its peers change, until ctx ends. It never waits for
-// the disk. It returns an error if the store was removed from the cluster.
+// sendStoreHeartbeats sends a store heartbeat every heartbeatInterval, and within a second if the
+// store's problems, free space or peer count change, until ctx is done. It never waits for the
+// disk. It returns an error if the store has been removed from the cluster.
 func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 	m := n.registration
 
-	// A scheduler that has lost its records asks for the highest timestamp of this store. The
-	// search for it runs in the background, and a later heartbeat carries the result.
+	// A scheduler that has lost its records asks for this store's highest timestamp. The search
+	// runs in the background, and a later heartbeat carries the result.
 	var search highestSearch
 	defer search.wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
 	var previous storeHeartbeat
-	// The first round runs at once, and later rounds run every second.
+	// The first round runs immediately, and later rounds run once per second.
 	for ok := true; ok; ok = every(ctx, heartbeatInterval/10) {
 		stats := n.storeStats(s)
 		stats.HighestMillis = search.take() // a result counts as news, so it is sent in this round
-		// A heartbeat is also due if one has failed, for the store or for a region: the scheduler
+		// A heartbeat is also due after a failed store or region heartbeat, because the scheduler
 		// may have lost its records.
 		due := time.Since(previous.sent) >= heartbeatInterval || previous.failures != m.failures.Load()
 		if !due && !hasNews(&stats, &previous.stats) {
@@ -112,10 +112,10 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 		case health.Has(cluster.Recovering):
 			search.start(ctx, m, s)
 		case stats.HighestMillis != 0:
-			// This store has just reported its result. The scheduler may still wait for other
-			// stores, and grants no timestamp until then.
+			// This store has just reported its result. The scheduler may still be waiting for other
+			// stores, and won't grant timestamps until they report.
 		case err == nil:
-			// Get a timestamp only to keep m.last recent. Clients may get timestamps that no store
+			// Fetch a timestamp just to keep m.last fresh. Clients may get timestamps that no store
 			// ever sees, so highestMillis estimates them from m.last.
 			_, _ = m.timestamp(ctx)
 		}
@@ -123,9 +123,9 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 	return nil
 }
 
-// heartbeatFailed counts a failed heartbeat of the store, and returns the problem to show. It logs
-// the first failure of a series, and the first answer from the scheduler of another cluster.
-// lastErr is the error of the previous heartbeat.
+// heartbeatFailed counts a failed store heartbeat and returns the problem to display. It logs the
+// first failure in a series, and the first response from another cluster's scheduler. lastErr is
+// the error from the previous heartbeat.
 func (m *registration) heartbeatFailed(err, lastErr error) client.Health {
 	m.failures.Add(1)
 	advised := m.adviseRecovery(err)
@@ -141,7 +141,7 @@ func (m *registration) heartbeatFailed(err, lastErr error) client.Health {
 	}}
 }
 
-// hasNews reports whether the scheduler should get stats before the next regular heartbeat.
+// hasNews reports whether stats should be sent to the scheduler before the next regular heartbeat.
 func hasNews(stats, last *client.StoreStats) bool {
 	spaceChange := max(stats.Available, last.Available) - min(stats.Available, last.Available)
 	return stats.RegionCount != last.RegionCount ||
@@ -182,8 +182,8 @@ func (n *Node) storeStats(s storage) client.StoreStats {
 	return stats
 }
 
-// sendStore reports the store. A scheduler that does not know the store has lost its data: then the
-// store registers again.
+// sendStore sends a store heartbeat. A scheduler that doesn't know the store has lost its data; in
+// that case, the store registers again.
 func (m *registration) sendStore(ctx context.Context, stats client.StoreStats) (client.Health, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -195,15 +195,15 @@ func (m *registration) sendStore(ctx context.Context, stats client.StoreStats) (
 		return nil, err
 	}
 	m.failures.Add(1) // makes sendRegionHeartbeats report all regions again
-	// An earlier scheduler has asked for HighestMillis, and may have granted higher timestamps
-	// since. The new scheduler must not rely on that value.
+	// HighestMillis was requested by an earlier scheduler, which may have granted higher timestamps
+	// since. The new scheduler must not rely on it.
 	stats.HighestMillis = 0
 	return m.scheduler.StoreHeartbeat(ctx, stats)
 }
 
-// sendRegionHeartbeats reports all regions every heartbeatInterval, until ctx ends. It reports a
-// region early if its term, its epoch or its pending or down peers change, and secondHeartbeatTicks
-// after an election. It carries out the orders that the scheduler responds with.
+// sendRegionHeartbeats reports all regions every heartbeatInterval until ctx is done. It reports a
+// region early if its term, epoch, pending peers or down peers change, and secondHeartbeatTicks
+// after an election. It executes the orders that the scheduler sends back.
 func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage, tick time.Duration) {
 	var orders sync.WaitGroup
 	defer orders.Wait()
@@ -234,7 +234,7 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage, tick
 	ticker := time.NewTicker(heartbeatInterval / 10)
 	defer ticker.Stop()
 	failures := m.failures.Load()
-	checkAll := true // once a second; in between, only the regions that have changed are checked
+	checkAll := true // once per second; in between, only changed regions are checked
 	for {
 		if current := m.failures.Load(); current != failures {
 			// The scheduler may have lost everything, so report all regions again.
@@ -263,8 +263,8 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage, tick
 	}
 }
 
-// send reports the regions that this store leads and that are due. It also keeps the addresses of
-// the other stores up to date.
+// send reports the regions this store leads that are due for a heartbeat. It also keeps the other
+// stores' addresses up to date.
 func (h *heartbeats) send(ctx context.Context, views iter.Seq[*replica.View]) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -275,7 +275,7 @@ func (h *heartbeats) send(ctx context.Context, views iter.Seq[*replica.View]) er
 	hasNewStore := h.noteStores(views)
 	if hasNewStore {
 		// Load the addresses now. Followers don't talk to each other until their leader fails, and
-		// then the scheduler may be down, too.
+		// by then the scheduler may be down too.
 		if err := h.loadAddresses(ctx); err != nil {
 			return err
 		}
@@ -290,7 +290,7 @@ func (h *heartbeats) send(ctx context.Context, views iter.Seq[*replica.View]) er
 }
 
 // takeChanges returns the views of the regions that have changed since the last call. It forgets
-// the heartbeats of the regions that this store no longer leads.
+// the heartbeats for regions this store no longer leads.
 func (h *heartbeats) takeChanges() (changed []*replica.View) {
 	for _, id := range h.storage.TakeChanges() {
 		v := h.storage.View(id)
@@ -304,7 +304,8 @@ func (h *heartbeats) takeChanges() (changed []*replica.View) {
 	return changed
 }
 
-// noteStores adds the stores of the views' regions to h.stores, and reports whether any is new.
+// noteStores adds the stores hosting the views' regions to h.stores and reports whether any are
+// new.
 func (h *heartbeats) noteStores(views iter.Seq[*replica.View]) bool {
 	before := len(h.stores)
 	for v := range views {
@@ -325,7 +326,7 @@ func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) error {
 	if last.describes(v) && time.Now().Before(last.nextDue) {
 		return nil
 	}
-	size, _ := h.storage.regionSize(v.Region) // a damaged file must not silence the other regions
+	size, _ := h.storage.regionSize(v.Region) // a corrupt file must not stop reports for other regions
 	err := h.stream.Send(ctx, client.RegionInfo{
 		Region:          v.Region,
 		Leader:          v.Peer,

@@ -1,6 +1,6 @@
-// The highest timestamp and the highest id that a store knows of. A scheduler that has lost its
-// records collects them from the stores, and continues above them. Otherwise it could grant an id
-// or a timestamp twice.
+// The highest timestamp and id known to a store. A scheduler that has lost its records collects
+// them from the stores and resumes above them. Otherwise it could grant the same id or timestamp
+// twice.
 
 package node
 
@@ -15,7 +15,7 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// highestID returns the highest id of a store, a region or a peer in the views.
+// highestID returns the highest store, region or peer id in the views.
 func highestID(views iter.Seq[*replica.View]) (id uint64) {
 	for v := range views {
 		id = max(id, v.Region.ID, v.Peer.ID)
@@ -26,15 +26,15 @@ func highestID(views iter.Seq[*replica.View]) (id uint64) {
 	return id
 }
 
-// lastTimestamp is the last timestamp that this store has got from a scheduler.
+// lastTimestamp is the last timestamp this store received from a scheduler.
 type lastTimestamp struct {
 	millis int64     // its physical part
 	at     time.Time // when it arrived
 }
 
-// highestMillis returns the physical part of the highest timestamp that this store knows of: the
-// highest one in its logs and its data, or the time that the last scheduler would have reached by
-// now. The result is positive. Errors: the error of ctx; errors from the engine.
+// highestMillis returns the physical part of the highest timestamp known to this store: the highest
+// one in its logs and data, or the time the last scheduler would have reached by now. The result is
+// positive. Errors: ctx's error; errors from the engine.
 func (m *registration) highestMillis(ctx context.Context, s storage) (int64, error) {
 	if err := awaitApplied(ctx, s); err != nil {
 		return 0, err
@@ -44,7 +44,7 @@ func (m *registration) highestMillis(ctx context.Context, s storage) (int64, err
 		return 0, err
 	}
 	defer snap.Close()
-	// A timestamp above limit is a mistake of some client, and is ignored.
+	// A timestamp above limit is a client's mistake and is ignored.
 	limit := client.Timestamp{Physical: time.Now().Add(client.MaxAdvance).UnixMilli()}
 	ts, err := mvcc.HighestTimestamp(ctx, snap, limit.Uint64())
 	if err != nil {
@@ -54,8 +54,8 @@ func (m *registration) highestMillis(ctx context.Context, s storage) (int64, err
 	return client.TimestampFromUint64(highest).Physical, nil
 }
 
-// expectedTimestamp estimates the timestamp that the last scheduler would grant now: the last
-// timestamp that this store has got, plus the time since. If the store has got none, it uses its
+// expectedTimestamp estimates the timestamp the last scheduler would grant now: the last timestamp
+// this store received, plus the time elapsed since. If the store hasn't received one, it uses its
 // own clock.
 func (m *registration) expectedTimestamp() uint64 {
 	millis := time.Now().UnixMilli()
@@ -65,18 +65,18 @@ func (m *registration) expectedTimestamp() uint64 {
 	return client.Timestamp{Physical: millis}.Uint64()
 }
 
-// awaitApplied waits until the data has all entries that the logs have now. It doesn't wait for
-// replicas that will never apply them. It fails only if ctx ends.
+// awaitApplied waits until all entries currently in the logs have been applied. It doesn't wait for
+// replicas that will never apply them. It fails only if ctx is done.
 func awaitApplied(ctx context.Context, s storage) error {
-	ends := map[uint64]uint64{} // by region: the index of the last entry at the time of the call
+	ends := map[uint64]uint64{} // by region: the last log index at the time of the call
 	for _, v := range s.Views() {
 		ends[v.Region.ID] = v.Last
 	}
 	lags := func(v replica.View) bool {
-		if v.Retired != nil || v.Removed { // such a replica applies nothing more
+		if v.Retired != nil || v.Removed { // these replicas won't apply anything else
 			return false
 		}
-		end := min(ends[v.Region.ID], v.Last) // a new leader may have shortened the log
+		end := min(ends[v.Region.ID], v.Last) // a new leader may have truncated the log
 		return v.Installing || v.Applied.Index < end
 	}
 	for slices.ContainsFunc(s.Views(), lags) {
@@ -88,12 +88,12 @@ func awaitApplied(ctx context.Context, s storage) error {
 }
 
 // highestSearch runs highestMillis in the background, because heartbeats never wait for the disk.
-// Only the goroutine that sends the heartbeats of the store uses it.
+// It is used only by the goroutine that sends store heartbeats.
 type highestSearch struct {
-	result chan int64 // nil unless a search has started; it gets 0 after an error
+	result chan int64 // nil unless a search has started; receives 0 on error
 }
 
-// start starts a search, unless one runs.
+// start starts a search unless one is already running.
 func (h *highestSearch) start(ctx context.Context, m *registration, s storage) {
 	if h.result != nil {
 		return
@@ -109,8 +109,8 @@ func (h *highestSearch) start(ctx context.Context, m *registration, s storage) {
 	}()
 }
 
-// take returns the result of a search that has ended, and forgets that search. It returns 0 if no
-// search has started, or the search still runs or has failed. It never waits.
+// take returns the result of a finished search and forgets that search. It returns 0 if no search
+// has started, or if the search is still running or has failed. It never blocks.
 func (h *highestSearch) take() int64 {
 	select {
 	case millis := <-h.result:
@@ -121,7 +121,7 @@ func (h *highestSearch) take() int64 {
 	}
 }
 
-// wait waits for the end of a search.
+// wait waits for a search to finish.
 func (h *highestSearch) wait() {
 	if h.result != nil {
 		<-h.result

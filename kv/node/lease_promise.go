@@ -1,10 +1,10 @@
-// Leases between stores that differ in --tick or --reads. A lease rests on a promise of the
-// followers: for an election timeout after a message from their leader, they vote for no other
-// peer. Both flags change that promise, and two rules make each mixture safe:
+// Leases between stores with different --tick or --reads settings. A lease relies on a promise from
+// the followers: for one election timeout after hearing from their leader, they won't vote for any
+// other peer. Both flags affect that promise, and two rules make any combination safe:
 //
-//   - A leader takes no lease from a store that promises less than its own store. The stores tell
-//     each other their promises when they connect: see transport.Options.LeasePromise.
-//   - A store that restarts with a shorter promise first waits until its old promise has run out.
+//   - A leader doesn't take a lease from a store that promises less than its own store does. Stores
+//     exchange their promises when they connect; see transport.Options.LeasePromise.
+//   - A store that restarts with a shorter promise first waits for its old promise to expire.
 
 package node
 
@@ -15,7 +15,7 @@ import (
 	"tinykv/raft"
 )
 
-// electionTicks is the shortest election timeout.
+// electionTicks is the minimum election timeout.
 const electionTicks = 10
 
 // leasePromise returns the promise of a store with this configuration. With index reads it is 0,
@@ -27,14 +27,14 @@ func (c *Config) leasePromise() time.Duration {
 	return electionTicks * c.TickInterval
 }
 
-// updateLeasePromise keeps the promise of the store's last run, and saves the promise of this run.
-// The caller must have locked the data directory, and must not have started the replicas.
+// updateLeasePromise honours the promise from the store's previous run and saves the promise for
+// this run. The caller must have locked the data directory and must not have started the replicas.
 func (n *Node) updateLeasePromise(ctx context.Context) error {
 	old, promise := n.dir.Identity().LeasePromise, n.cfg.leasePromise()
 	if promise == old {
 		return nil
 	}
-	// After a restart, Raft itself grants no vote for the time of the new promise.
+	// After a restart, Raft itself refuses to vote for the duration of the new promise.
 	if promise < old {
 		n.cfg.Logger.Info("--tick or --reads has changed, waiting for older leases to expire", "wait", old)
 		if !every(ctx, old) {

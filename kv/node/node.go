@@ -1,4 +1,4 @@
-// Node: how its parts are started, and stopped in the reverse order.
+// Node: how its parts are started, and then stopped in reverse order.
 
 package node
 
@@ -38,13 +38,13 @@ import (
 )
 
 const (
-	// abortTimeout bounds how long a failed Start takes to stop what it has started.
+	// abortTimeout limits how long a failed Start spends stopping what it has started.
 	abortTimeout = 5 * time.Second
-	// hangTimeout is how long Close waits for the disk after its context has ended.
+	// hangTimeout is how long Close waits for the disk after its context is done.
 	hangTimeout = 10 * time.Second
 )
 
-// Node is a store that serves. Make it with Start. It is safe for concurrent use.
+// Node is a running store. Create one with Start. It is safe for concurrent use.
 type Node struct {
 	cfg        Config
 	addr       string
@@ -66,9 +66,9 @@ type Node struct {
 	stops   []func(ctx context.Context) error // see onClose
 }
 
-// Start starts a node and returns when it serves. A store of a cluster waits for the scheduler
-// until ctx ends; ctx has no influence after Start. An error is one line that says what to do, or
-// ErrRestart.
+// Start starts a node and returns once it is serving. A store in a cluster waits for the scheduler
+// until ctx is done; ctx has no effect after Start returns. Any error is either a single line
+// saying what to do, or ErrRestart.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.check(); err != nil {
@@ -86,7 +86,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		if err != nil {
 			abort, cancel := context.WithTimeout(context.Background(), abortTimeout)
 			defer cancel()
-			_ = n.Close(abort) // the caller needs err, not the errors of stopping
+			_ = n.Close(abort) // the caller needs err, not the shutdown errors
 			err = adviseFullDisk(err)
 		}
 	}()
@@ -127,16 +127,16 @@ func (n *Node) start(ctx context.Context) error {
 	return nil
 }
 
-// storage is what a node needs of its store, replicated or not.
+// storage is what a node needs from its store, replicated or not.
 type storage interface {
 	server.Storage
 	// Contexts returns a request context for each region that the store leads.
 	Contexts() []*kvrpcpb.Context
-	// Views returns what the store knows of its peers.
+	// Views returns what the store knows about its peers.
 	Views() []replica.View
-	// EachView yields the same without copies.
+	// EachView yields the same views without copying them.
 	EachView(yield func(*replica.View) bool)
-	// View returns what the store knows of its peer of one region, or nil.
+	// View returns what the store knows about its peer in one region, or nil.
 	View(regionID uint64) *replica.View
 	// Changed returns a channel that is closed when a leader, an epoch or the list of regions
 	// changes.
@@ -145,20 +145,20 @@ type storage interface {
 	TakeChanges() []uint64
 	// LeadsFirstRegion reports whether the store leads the region that begins at the empty key.
 	LeadsFirstRegion() bool
-	// DiskWait returns for how long the store's oldest write or sync has been running.
+	// DiskWait returns how long the store's oldest write or sync has been running.
 	DiskWait() time.Duration
-	// TakeSyncTime returns how long the last sync of its log took; 0 if none ended since the last
-	// call.
+	// TakeSyncTime returns how long the last log sync took, or 0 if none has completed since the
+	// last call.
 	TakeSyncTime() time.Duration
 	// regionSize returns the approximate size of a region that the store leads.
 	regionSize(r region.Region) (regionSize, error)
 	// regionFlow returns how much clients read and write in a region that the store leads.
 	regionFlow(v *replica.View) client.Flow
-	// execute carries out an order of the scheduler, if it is still valid.
+	// execute executes an order from the scheduler if it is still valid.
 	execute(ctx context.Context, o client.Order) error
-	// register adds the gRPC services and status pages that are specific to this kind of store.
+	// register adds the gRPC services and status pages specific to this kind of store.
 	register(g *grpc.Server, page *http.ServeMux)
-	// stop hands over leadership, answers all requests that wait, and ends streams from other
+	// stop hands over leadership, responds to all waiting requests and closes streams from other
 	// stores.
 	stop() error
 }
@@ -166,24 +166,24 @@ type storage interface {
 // Addr returns the address that clients and other stores dial.
 func (n *Node) Addr() string { return n.addr }
 
-// SchedulerAddr returns an address of the cluster's scheduler, which clients are given.
+// SchedulerAddr returns an address of the cluster's scheduler to give to clients.
 func (n *Node) SchedulerAddr() string { return n.schedulers[0] }
 
 // StatusAddr returns the address of the status page.
 func (n *Node) StatusAddr() string { return n.statusAddr }
 
-// ClusterID returns the id of the cluster.
+// ClusterID returns the cluster's id.
 func (n *Node) ClusterID() uint64 { return n.dir.Identity().ClusterID }
 
-// StoreID returns the id of this store in the cluster.
+// StoreID returns this store's id within the cluster.
 func (n *Node) StoreID() uint64 { return n.dir.Identity().StoreID }
 
-// Err returns a channel with the first error after which the node can't serve: a disk or a listener
-// has failed. All acknowledged writes are durable, and the program should end. After ErrRestart,
-// the program should instead close the node and start it again.
+// Err returns a channel that receives the first error that stops the node from serving: a disk or
+// listener failure. All acknowledged writes are durable, and the program should exit. If the error
+// is ErrRestart, the program should instead close the node and start it again.
 func (n *Node) Err() <-chan error { return n.err }
 
-// fail sends err to the channel of Err, unless an error is waiting there already.
+// fail sends err on the Err channel, unless an error is already waiting there.
 func (n *Node) fail(err error) {
 	select {
 	case n.err <- err:
@@ -191,8 +191,8 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// Close stops the node. Requests in flight may take until ctx ends. It returns the errors of
-// stopping. If the disk hangs, Close returns an error that says so, and the program should end.
+// Close stops the node. In-flight requests may run until ctx is done. Close returns any shutdown
+// errors. If the disk hangs, it returns an error saying so, and the program should exit.
 func (n *Node) Close(ctx context.Context) error {
 	n.closing.Do(func() {
 		done := make(chan error, 1)
@@ -208,7 +208,7 @@ func (n *Node) Close(ctx context.Context) error {
 			return
 		case <-ctx.Done():
 		}
-		// The end of ctx cuts off the requests in flight. Only a hanging disk can delay the rest.
+		// Once ctx is done, in-flight requests are cut off. Only a hung disk can delay the rest.
 		select {
 		case n.closed = <-done:
 		case <-time.After(hangTimeout):
@@ -218,10 +218,10 @@ func (n *Node) Close(ctx context.Context) error {
 	return n.closed
 }
 
-// onClose adds a function for Close to call. Close calls these functions in reverse order.
+// onClose registers a function for Close to call. Close calls these functions in reverse order.
 func (n *Node) onClose(stop func(ctx context.Context) error) { n.stops = append(n.stops, stop) }
 
-// goUntilClosed runs f in a goroutine. Close ends its context and waits for it.
+// goUntilClosed runs f in a goroutine. Close cancels f's context and waits for it to return.
 func (n *Node) goUntilClosed(f func(ctx context.Context)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -236,7 +236,7 @@ func (n *Node) goUntilClosed(f func(ctx context.Context)) {
 	})
 }
 
-// ports has the listeners of a node. Only a standalone store has a listener for a scheduler.
+// ports holds a node's listeners. Only a standalone store has a scheduler listener.
 type ports struct{ store, scheduler, status net.Listener }
 
 // listen opens all ports.
@@ -261,8 +261,8 @@ func (n *Node) listen() (p ports, err error) {
 // ErrListen means that the node can't listen on a port.
 var ErrListen = errors.New("cannot listen")
 
-// listenOn listens on addr, and returns the listener and the address that clients dial. flag is the
-// name of the command-line flag that sets addr, for error messages. roundTrip is an injected delay.
+// listenOn listens on addr and returns the listener and the address that clients dial. flag names
+// the command-line flag that sets addr, for use in error messages. roundTrip is an injected delay.
 func (n *Node) listenOn(flag, addr string, roundTrip time.Duration) (net.Listener, string, error) {
 	lis, err := n.cfg.system.listen("tcp", addr)
 	if err != nil {
@@ -287,8 +287,9 @@ func (n *Node) listenOn(flag, addr string, roundTrip time.Duration) (net.Listene
 	return lis, advertised, n.cfg.TLS.CheckHost(host)
 }
 
-// checkReachable returns an error if the store has a loopback address and a scheduler does not. The
-// cluster then has other machines, and they would reach themselves at the store's address.
+// checkReachable returns an error if the store has a loopback address and a scheduler does not. In
+// that case the cluster includes other machines, which would reach themselves when dialing the
+// store.
 func checkReachable(store string, schedulers []string) error {
 	remote := slices.IndexFunc(schedulers, func(addr string) bool { return !listener.IsLoopback(addr) })
 	if remote >= 0 && listener.IsLoopback(store) {
@@ -299,8 +300,8 @@ func checkReachable(store string, schedulers []string) error {
 	return nil
 }
 
-// openDirectory opens the data directory. If Start fails before the scheduler knows the store, a
-// new directory is removed.
+// openDirectory opens the data directory. If Start fails before the scheduler knows about the
+// store, a newly created directory is removed.
 func (n *Node) openDirectory() error {
 	files := n.cfg.system.fs
 	path := n.cfg.DataDir
@@ -319,7 +320,7 @@ func (n *Node) openDirectory() error {
 		return nil // the directory is not new, so it is never removed
 	}
 	n.onClose(func(context.Context) error {
-		// Once the scheduler may know the store's id, the directory must stay.
+		// Once the scheduler may know the store's id, the directory must be kept.
 		if n.registration != nil && n.registration.registered {
 			return nil
 		}
@@ -351,8 +352,8 @@ func (n *Node) openEngine(path string, options open.Options) (engine.Engine, err
 	return db, nil
 }
 
-// warnWithoutDetector wraps detect, and logs a warning when it fails. Until it works again,
-// deadlocks across stores end by timeouts.
+// warnWithoutDetector wraps detect and logs a warning when it fails. Until it works again,
+// deadlocks across stores are broken by timeouts.
 func (n *Node) warnWithoutDetector(
 	detect func(context.Context, lockwait.Wait) error,
 ) func(context.Context, lockwait.Wait) error {
@@ -360,7 +361,7 @@ func (n *Node) warnWithoutDetector(
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	return func(ctx context.Context, w lockwait.Wait) error {
 		err := detect(ctx, w)
-		// A DeadlockError is a regular answer of the detector. warn ignores a nil error.
+		// A DeadlockError is a normal response from the detector. warn ignores a nil error.
 		if !errors.As(err, new(*lockwait.DeadlockError)) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -370,8 +371,8 @@ func (n *Node) warnWithoutDetector(
 	}
 }
 
-// followFirstRegion keeps the detector active while the store leads the first region, until ctx
-// ends. All stores send their lock waits to that one store.
+// followFirstRegion keeps the detector active while the store leads the first region, until ctx is
+// done. All stores send their lock waits to that one store.
 func followFirstRegion(ctx context.Context, s storage, detector *deadlock.Detector) {
 	for ctx.Err() == nil {
 		changed := s.Changed()
@@ -411,7 +412,7 @@ func (n *Node) serve(s storage, p ports) {
 	}
 }
 
-// serverOptions connects the service for clients with the node, and with the other stores.
+// serverOptions connects the client-facing service to the node and the other stores.
 func (n *Node) serverOptions(metrics *server.Metrics) server.Options {
 	tuning, _ := n.cfg.tuning() // Start has called Config.check, which returns this error
 	options := server.Options{
@@ -438,7 +439,7 @@ func (n *Node) serverOptions(metrics *server.Metrics) server.Options {
 	return options
 }
 
-// newGRPCServer returns a server with the services that every store has.
+// newGRPCServer returns a server with the services common to all stores.
 func (n *Node) newGRPCServer(s storage, service *server.Server) *grpc.Server {
 	options := []grpc.ServerOption{grpc.WaitForHandlers(true), grpc.ConnectionTimeout(listener.HandshakeTimeout)}
 	g := grpc.NewServer(slices.Concat(service.GRPCOptions(), options)...)
@@ -461,9 +462,9 @@ func (n *Node) serveGRPC(lis net.Listener, g *grpc.Server, s storage, service *s
 		}
 	}()
 
-	// GracefulStop waits for all calls, including the streams from other stores. These streams end
-	// only when s.stop closes the transport, so GracefulStop runs in a goroutine beside s.stop. The
-	// transport must not close earlier: requests in flight need the other stores.
+	// GracefulStop waits for all calls, including streams from other stores. Those streams end only
+	// when s.stop closes the transport, so GracefulStop runs concurrently with s.stop. The
+	// transport must not close any earlier, because in-flight requests need the other stores.
 	n.onClose(func(ctx context.Context) error {
 		n.health.Shutdown()
 		service.Stop()
@@ -495,7 +496,7 @@ func (n *Node) serveStatus(lis net.Listener, handler http.Handler) {
 	n.onClose(func(context.Context) error { return page.Close() })
 }
 
-// adviseFullDisk says what to do about a full disk, if that is why the node did not start.
+// adviseFullDisk says what to do about a full disk, if that is why the node failed to start.
 func adviseFullDisk(err error) error {
 	if !errors.Is(err, syscall.ENOSPC) {
 		return err

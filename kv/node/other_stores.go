@@ -1,4 +1,4 @@
-// Connections to the public service of other stores, for follower reads of transactions.
+// Connections to other stores' public service, for transactional follower reads.
 
 package node
 
@@ -23,8 +23,8 @@ type otherStores struct {
 	conns     sync.Map // store id -> *grpc.ClientConn
 }
 
-// connect returns a client of a store. If the cached connection has failed, connect asks the
-// scheduler for the address again, because the store may have moved.
+// connect returns a client for a store. If the cached connection has failed, it asks the scheduler
+// for the address again, because the store may have moved.
 func (o *otherStores) connect(ctx context.Context, storeID uint64) (tikvpb.TikvClient, error) {
 	if known, ok := o.conns.Load(storeID); ok {
 		conn := known.(*grpc.ClientConn)
@@ -42,7 +42,7 @@ func (o *otherStores) connect(ctx context.Context, storeID uint64) (tikvpb.TikvC
 	if err != nil {
 		return nil, err
 	}
-	// If another goroutine has connected meanwhile, use its connection.
+	// If another goroutine connected in the meantime, use its connection.
 	first, raced := o.conns.LoadOrStore(storeID, conn)
 	if raced {
 		conn.Close()

@@ -1,12 +1,12 @@
-// Reclaiming the space of deleted data. In an LSM tree a deletion only writes a tombstone. The old
-// pair stays on the disk, and in the engine's estimates, until a compaction merges the pair with
-// its tombstone. An idle store never compacts. So the store watches the deletions that it applies,
-// and compacts the ranges that have many. TiKV's check for tombstones does the same.
+// Reclaiming space from deleted data. In an LSM tree, a deletion only writes a tombstone. The old
+// pair stays on disk, and in the engine's estimates, until a compaction merges it with its
+// tombstone. An idle store never compacts, so the store watches the deletions it applies and
+// compacts ranges with many of them. TiKV's tombstone check does the same.
 //
-// Some space returns only when the engine compacts by itself. The counts are in memory, so a
-// restart loses them. And pairs that were deleted in a memtable can stay if the same batch puts a
-// pair into their range, or if a later flush writes them, for example because an open snapshot can
-// read them. The store can also compact a range in vain, if new pairs make it look large.
+// Some space is reclaimed only when the engine compacts on its own. The counts are kept in memory,
+// so they are lost on restart. Pairs deleted in a memtable may also remain if the same batch puts a
+// pair into their range, or if a later flush writes them out, for example because an open snapshot
+// can read them. The store may also compact a range needlessly if new pairs make it look large.
 
 package node
 
@@ -24,19 +24,18 @@ import (
 )
 
 const (
-	// reclaimInterval is the time between two rounds of compactions. Each may flush the memory
-	// table.
+	// reclaimInterval is the time between compaction rounds. Each round may flush the memtable.
 	reclaimInterval = 15 * time.Second
-	// A region is compacted when 1/deletedShare of its keys are deleted. So the compaction rewrites
-	// only a few live pairs for each deleted pair.
+	// A region is compacted when 1/deletedShare of its keys have been deleted, so the compaction
+	// rewrites only a few live pairs per deleted pair.
 	deletedShare = 4
-	// minReclaimBytes is the size of the smallest range that is worth a compaction.
+	// minReclaimBytes is the size of the smallest range worth compacting.
 	minReclaimBytes = 1 << 20
-	// maxDeletedKeys is the size of the sample of deleted keys.
+	// maxDeletedKeys is the sample size for deleted keys.
 	maxDeletedKeys = 1 << 14
 )
 
-// watchedEngine is an engine that remembers what is deleted in it.
+// watchedEngine is an engine that tracks what is deleted from it.
 type watchedEngine struct {
 	engine.Engine
 
@@ -44,15 +43,15 @@ type watchedEngine struct {
 	deleted deletions
 }
 
-// deletions is what was deleted during one round.
+// deletions records what was deleted during one round.
 type deletions struct {
 	ranges []deletedRange // the ranges to compact
-	count  uint64         // the number of single keys deleted
+	count  uint64         // the number of individual keys deleted
 	keys   [][]byte       // a sample of the deleted keys: one out of every 1<<shift
 	shift  int
 }
 
-// deletedRange is a range of a column family in which much is deleted.
+// deletedRange is a range with many deletions in one column family.
 type deletedRange struct {
 	cf       engine.CF
 	keys     region.Range
@@ -62,14 +61,13 @@ type deletedRange struct {
 
 // Write implements engine.Engine.
 func (e *watchedEngine) Write(b *engine.Batch, d engine.Durability) error {
-	// Measure the ranges first: the installation of a snapshot deletes a range, and then fills it
-	// again.
+	// Measure the ranges first, because installing a snapshot deletes a range and then refills it.
 	ranges := e.deletedRanges(b)
 	if err := e.Engine.Write(b, d); err != nil {
 		return err
 	}
 
-	// Note the deletions only now, so that no compaction begins before their tombstones exist.
+	// Record the deletions only now, so that no compaction starts before their tombstones exist.
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.deleted.ranges = append(e.deleted.ranges, ranges...)
@@ -102,7 +100,7 @@ func (e *watchedEngine) deletedRanges(b *engine.Batch) []deletedRange {
 	return ranges
 }
 
-// takeDeletions returns the deletions of this round, and begins the next round.
+// takeDeletions returns this round's deletions and starts the next round.
 func (e *watchedEngine) takeDeletions() deletions {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -112,13 +110,13 @@ func (e *watchedEngine) takeDeletions() deletions {
 }
 
 func (e *watchedEngine) measure(cf engine.CF, keys region.Range) deletedRange {
-	size, _ := e.ApproximateSize(cf, keys.Start, keys.End) // after an error nothing is compacted
+	size, _ := e.ApproximateSize(cf, keys.Start, keys.End) // on error, nothing is compacted
 	return deletedRange{cf: cf, keys: keys, bytes: size}
 }
 
-// measureAfterFlush waits for a running flush, and measures the small ranges of d again. An
-// estimate may lack the pairs in memtables. If such pairs are deleted after their flush has begun,
-// they reach the disk all the same.
+// measureAfterFlush waits for any flush in progress and then remeasures the small ranges in d. An
+// estimate may miss pairs in memtables. If those pairs are deleted after their flush has started,
+// they still reach the disk.
 func (e *watchedEngine) measureAfterFlush(ctx context.Context, d *deletions) error {
 	p, ok := e.Engine.(*pebble.Engine)
 	hasDeletions := d.count > 0 || len(d.ranges) > 0
@@ -133,7 +131,7 @@ func (e *watchedEngine) measureAfterFlush(ctx context.Context, d *deletions) err
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		// In a refilled range the new pairs would count, such as those of a snapshot.
+		// In a refilled range, the new pairs (from a snapshot, for example) would be counted.
 		if r.bytes < minReclaimBytes && !r.refilled {
 			d.ranges[i] = e.measure(r.cf, r.keys)
 		}
@@ -152,7 +150,7 @@ func (d *deletions) addKey(key []byte) {
 		return
 	}
 
-	// The sample is full. Keep every second key, and sample half as often from now on.
+	// The sample is full. Keep every other key and sample half as often from now on.
 	for i := range maxDeletedKeys / 2 {
 		d.keys[i] = d.keys[2*i+1]
 	}
@@ -160,18 +158,18 @@ func (d *deletions) addKey(key []byte) {
 	d.shift++
 }
 
-// countIn returns about how many single keys of a range were deleted. The sample must be sorted.
+// countIn estimates how many individual keys in a range were deleted. The sample must be sorted.
 func (d *deletions) countIn(keys region.Range) uint64 {
 	from, _ := slices.BinarySearchFunc(d.keys, keys.Start, bytes.Compare)
 	to := len(d.keys)
 	if len(keys.End) > 0 {
 		to, _ = slices.BinarySearchFunc(d.keys, keys.End, bytes.Compare)
 	}
-	return uint64(to-from) << d.shift // each key in the sample stands for 1<<shift deleted keys
+	return uint64(to-from) << d.shift // each sampled key represents 1<<shift deleted keys
 }
 
-// overlaps reports whether any of d.ranges overlaps keys, and whether such a range is large enough
-// for a compaction.
+// overlaps reports whether any range in d.ranges overlaps keys, and whether any such range is large
+// enough to compact.
 func (d *deletions) overlaps(keys region.Range) (touched, large bool) {
 	for _, r := range d.ranges {
 		if r.keys.Overlaps(keys) {
@@ -182,15 +180,14 @@ func (d *deletions) overlaps(keys region.Range) (touched, large bool) {
 	return touched, large
 }
 
-// tombstones counts the deleted keys of a region since its last compaction.
+// tombstones counts the keys deleted from a region since its last compaction.
 type tombstones struct {
 	count uint64
-	limit uint64 // at this count the region's size is estimated again
+	limit uint64 // the count at which the region's size is re-estimated
 }
 
-// reclaimSpace compacts the ranges in which much is deleted, until ctx ends. After each round it
-// calls resized for each region that overlaps such a range, and says whether the range was
-// compacted.
+// reclaimSpace compacts ranges with many deletions until ctx is done. After each round, it calls
+// resized for each region that overlaps such a range, indicating whether the range was compacted.
 func (n *Node) reclaimSpace(
 	ctx context.Context, e *watchedEngine, views func() []replica.View, resized func(v *replica.View, compacted bool),
 ) {
@@ -198,7 +195,7 @@ func (n *Node) reclaimSpace(
 	counts := map[uint64]tombstones{} // by region
 	for every(ctx, reclaimInterval) {
 		d := e.takeDeletions()
-		err := e.measureAfterFlush(ctx, &d) // addSparseRegions needs the flushed tables, too
+		err := e.measureAfterFlush(ctx, &d) // addSparseRegions also needs the flushed tables
 		warnings.warn(ctx, "cannot measure deleted data", err)
 		counts = e.addSparseRegions(&d, views(), counts)
 
@@ -217,20 +214,20 @@ func (n *Node) reclaimSpace(
 	}
 }
 
-// measureAgain discards the recorded size of a region after deletions. If the region was compacted,
-// the leader scans it for the new size: a scan is exact, and costs less than the compaction did.
-// Otherwise the next use of the size estimates it.
+// measureAgain discards a region's recorded size after deletions. If the region was compacted, the
+// leader scans it for the new size, since a scan is exact and costs less than the compaction did.
+// Otherwise the size is estimated on next use.
 func (s *replicatedStore) measureAgain(ctx context.Context, v *replica.View, compacted bool, limits splitLimits) {
 	s.sizes.forget(v.Region.ID)
 	if compacted && v.Leads() {
 		ctx, cancel := context.WithTimeout(ctx, splitTimeout)
 		defer cancel()
-		_, _ = s.scanForSplit(ctx, v, limits) // after an error the engine's estimate counts
+		_, _ = s.scanForSplit(ctx, v, limits) // on error, the engine's estimate is used
 	}
 }
 
-// addSparseRegions adds the regions that have lost many single keys to d.ranges. The last
-// argument has the counts from earlier rounds, by region id. The result has the new counts of the
+// addSparseRegions adds regions with many individual key deletions to d.ranges. The last argument
+// holds the counts from earlier rounds, by region id. The result holds the new counts for the
 // regions that were not added.
 func (e *watchedEngine) addSparseRegions(
 	d *deletions, views []replica.View, before map[uint64]tombstones,
@@ -244,8 +241,8 @@ func (e *watchedEngine) addSparseRegions(
 		if t.count == 0 || len(r.Peers) == 0 { // a peer without data has no range
 			continue
 		}
-		// t.limit depends on the region's size, and an estimate of the size is costly. So compute
-		// t.limit again only when the count has reached the old limit.
+		// t.limit depends on the region's size, which is expensive to estimate, so recompute it
+		// only when the count has reached the old limit.
 		if t.count >= t.limit {
 			size, _ := estimateSize(e, r.Range) // the compaction reports the same error
 			t.limit = size.keys / deletedShare

@@ -1,14 +1,14 @@
-// A store's part in the recovery from quorum loss (package recovery). The command
-// "tinykv remove-failed-stores" (package admin) sends these requests. A stopped store runs no
-// replicas, and answers only these requests.
+// A store's role in recovering from quorum loss (package recovery). The "tinykv
+// remove-failed-stores" command (package admin) sends the requests below. A stopped store doesn't
+// run any replicas and serves only these requests.
 //
 //	GET  /recovery          lists its replicas. While the store runs, that is only a preview
 //	POST /recovery/stop     saves the file RECOVERY, and restarts as a stopped store
 //	POST /recovery/resume   adds the plan to that file, and restarts
 //
-// Each start of the store looks at the file. Without a plan in the file, the store stays stopped.
-// With a plan, the store carries the plan out, and then removes the file. So a stopped store stays
-// stopped after a crash, and a store that has begun a plan finishes it.
+// The store checks the file on every start. If the file has no plan, the store stays stopped. If it
+// has one, the store executes the plan and then removes the file. As a result, a stopped store
+// stays stopped after a crash, and a store that has begun a plan finishes it.
 
 package node
 
@@ -34,26 +34,26 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// ErrRestart is the error of Start, or of Node.Err, when a recovery needs the node to start again.
-// Close it, and call Start.
+// ErrRestart is returned by Start or Node.Err when a recovery requires the node to restart. Close
+// the node and call Start.
 var ErrRestart = errors.New("the store must restart so that failed stores can be removed")
 
 const stoppedAdvice = "the store is stopped until the failed stores have been removed: if that was interrupted, run " +
 	"tinykv remove-failed-stores again"
 
-// registerRecovery adds the requests that a running store answers.
+// registerRecovery registers the requests that a running store serves.
 func (n *Node) registerRecovery(page *http.ServeMux, s storage) {
 	page.HandleFunc("GET /recovery", func(w http.ResponseWriter, _ *http.Request) {
 		state := statusapi.RecoveryState{ClusterID: n.ClusterID(), StoreID: n.StoreID()}
 		for _, v := range s.Views() {
-			if len(v.Region.Peers) > 0 { // a peer without data knows no peers
+			if len(v.Region.Peers) > 0 { // a peer without data knows of no peers
 				state.Replicas = append(state.Replicas, previewReplica(v))
 			}
 		}
 		writeJSON(w, state)
 	})
 
-	var stopping sync.Mutex // stays locked after a success: a second request must not replace the file
+	var stopping sync.Mutex // stays locked on success: a second request must not replace the file
 	stop := func(req statusapi.RecoveryState) error {
 		if !stopping.TryLock() {
 			return nil // another request is stopping the store
@@ -69,7 +69,7 @@ func (n *Node) registerRecovery(page *http.ServeMux, s storage) {
 	page.HandleFunc("POST /recovery/stop", n.recoveryRequest(stop))
 }
 
-// previewReplica describes a running replica, for the preview of a plan.
+// previewReplica describes a running replica for a plan preview.
 func previewReplica(v replica.View) recovery.Replica {
 	r := recovery.Replica{
 		Peer:     v.Peer,
@@ -86,8 +86,8 @@ func previewReplica(v replica.View) recovery.Replica {
 }
 
 // recoveryRequest returns a handler that decodes a request and passes it to handle. The handler
-// refuses a request that names another store, or has no Stop number. Each run of the command
-// tinykv remove-failed-stores has its own Stop number.
+// rejects requests that name another store or have no Stop number. Each run of tinykv
+// remove-failed-stores has its own Stop number.
 func (n *Node) recoveryRequest(handle func(statusapi.RecoveryState) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var req statusapi.RecoveryState
@@ -106,8 +106,8 @@ func (n *Node) recoveryRequest(handle func(statusapi.RecoveryState) error) http.
 	}
 }
 
-// saveRecovery writes the file RECOVERY. It leaves out the replicas, because each start reads them
-// from the disks.
+// saveRecovery writes the RECOVERY file. It omits the replicas, because they are read from disk on
+// every start.
 func (n *Node) saveRecovery(state statusapi.RecoveryState) error {
 	state.Replicas = nil
 	data, err := json.Marshal(state)
@@ -117,9 +117,9 @@ func (n *Node) saveRecovery(state statusapi.RecoveryState) error {
 	return atomicfile.Write(n.cfg.system.fs, n.dir.Recovery(), data)
 }
 
-// awaitRecovery acts on the file RECOVERY at the start of the store. Without that file it does
-// nothing. If the file has a plan, it carries the plan out. Otherwise the store is stopped:
-// awaitRecovery answers requests until it gets a plan, and then returns ErrRestart.
+// awaitRecovery acts on the RECOVERY file when the store starts. If there is no such file, it does
+// nothing. If the file has a plan, it executes the plan. Otherwise the store is stopped:
+// awaitRecovery serves requests until it receives a plan and then returns ErrRestart.
 func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p ports) error {
 	f, err := n.cfg.system.fs.Open(n.dir.Recovery())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -140,14 +140,14 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 		return n.rebuild(disks, s.state.Plan)
 	}
 
-	p.store.Close() // so that clients are refused at once, and try other stores
+	p.store.Close() // so that clients are refused immediately and try other stores
 	if s.state.Replicas, err = raftstore.Inspect(disks); err != nil {
 		return fmt.Errorf("cannot read the replicas: %w; pass this store to tinykv remove-failed-stores too", err)
 	}
 	return n.serveStopped(ctx, s, p)
 }
 
-// serveStopped answers the requests of the recovery until the store must restart, or ctx ends.
+// serveStopped serves recovery requests until the store must restart or ctx is done.
 func (n *Node) serveStopped(ctx context.Context, s *stoppedStore, p ports) error {
 	replicas := s.state.Replicas
 	page := http.NewServeMux()
@@ -171,9 +171,9 @@ func (n *Node) serveStopped(ctx context.Context, s *stoppedStore, p ports) error
 	}
 }
 
-// reportStopped sends a heartbeat, unless the scheduler has already had one from this store. This
-// matters if the scheduler has lost its records: tinykv remove-failed-stores works only if the
-// scheduler knows the stopped stores and the highest ids that they use.
+// reportStopped sends a heartbeat unless the scheduler has already received one from this store.
+// This matters if the scheduler has lost its records: tinykv remove-failed-stores works only if the
+// scheduler knows about the stopped stores and the highest ids they use.
 func (n *Node) reportStopped(ctx context.Context, replicas []recovery.Replica) {
 	m := n.registration
 	limited, cancel := context.WithTimeout(ctx, callTimeout)
@@ -185,10 +185,11 @@ func (n *Node) reportStopped(ctx context.Context, replicas []recovery.Replica) {
 	for _, r := range replicas {
 		stats.HighestID = max(stats.HighestID, highestID(slices.Values([]*replica.View{{Region: r.Region}})))
 	}
-	_, _ = m.sendStore(limited, stats) // the caller tries again
+	_, _ = m.sendStore(limited, stats) // the caller retries
 }
 
-// rebuild carries out a plan, and ends the stop. After an error, the next start tries again.
+// rebuild executes a plan and takes the store out of the stopped state. On error, the next start
+// retries.
 func (n *Node) rebuild(disks raftstore.Options, plan *recovery.Plan) error {
 	files := n.cfg.system.fs
 	path := n.dir.Recovery()
@@ -202,7 +203,7 @@ func (n *Node) rebuild(disks raftstore.Options, plan *recovery.Plan) error {
 	return nil
 }
 
-// stoppedStore is a store whose replicas don't run.
+// stoppedStore is a store whose replicas aren't running.
 type stoppedStore struct {
 	n *Node
 
@@ -236,7 +237,7 @@ func (s *stoppedStore) stopAgain(req statusapi.RecoveryState) error {
 	return s.save(next)
 }
 
-// resume saves the plan that was made for this stop, and restarts the store.
+// resume saves the plan made for this stop and restarts the store.
 func (s *stoppedStore) resume(req statusapi.RecoveryState) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -131,7 +131,7 @@ type loss struct {
 	// survived has the value of each key on each survivor; nil until the first store is stopped.
 	survived map[*machine]map[string]int
 
-	mu    sync.Mutex      // guards all below
+	mu    sync.Mutex      // guards the fields below
 	sent  map[rawPut]int  // how many requests have carried each put, counting retries
 	acked map[rawPut]bool // the client has seen the put succeed
 	last  map[string]int  // by key: the last value that was sent

@@ -1,10 +1,10 @@
-// Flows of regions. The flow of a region is how much clients read and write in it per second. The
-// leader measures it in windows of time, and heartbeats report it. A busy region splits by load:
+// Region flows. A region's flow is how much clients read and write in it per second. The leader
+// measures it over time windows, and heartbeats report it. A busy region splits by load:
 //
 //	a window in which a region is busy ──► a window in which its keys are sampled
 //	                                   ──► still busy: it splits in the middle of the sample
 //
-// Then the scheduler can move one half to another store.
+// The scheduler can then move one half to another store.
 
 package node
 
@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// windowTicks is the time over which flows are measured: five seconds by default.
+	// windowTicks is the period over which flows are measured: five seconds by default.
 	windowTicks = 50
 	// busyFactor is the factor by which a busy region's requests exceed the average of the other
 	// regions.
 	busyFactor = 4
 )
 
-// window is the traffic of a region in a period of time. Treat it as immutable.
+// window is a region's traffic over a period of time. Treat it as immutable.
 type window struct {
 	term, version uint64            // the leader's term and the region's version at the end of the window
 	total         raftstore.Traffic // the region's counters at the end of the window
@@ -33,8 +33,8 @@ type window struct {
 	qps           uint64            // requests per second
 }
 
-// next returns the window that follows w and has lasted for length. v and total describe the region
-// at the end of the new window.
+// next returns the window of the given length that follows w. v and total describe the region at
+// the end of the new window.
 func (w window) next(v *replica.View, total raftstore.Traffic, length time.Duration) window {
 	next := window{term: v.Term, version: v.Region.Epoch.Version, total: total}
 	// The counters are reset if the peer has been destroyed since v was taken.
@@ -58,17 +58,17 @@ func (w window) next(v *replica.View, total raftstore.Traffic, length time.Durat
 	return next
 }
 
-// describes reports whether the region still has the term and the range that it had at the end of
-// w.
+// describes reports whether the region still has the term and range it had at the end of w.
 func (w window) describes(v *replica.View) bool {
 	return w.term == v.Term && w.version == v.Region.Epoch.Version
 }
 
-// windows has the last window of each region that this store leads.
+// windows holds the latest window for each region this store leads.
 type windows map[uint64]window
 
-// busy returns the regions that have at least minQPS requests per second, and many more than the
-// others. If all have the same load, more regions would not help. With a minQPS of 0, none is busy.
+// busy returns the regions that receive at least minQPS requests per second, and far more than the
+// others. If all regions have the same load, having more regions would not help. If minQPS is 0, no
+// region is busy.
 func (all windows) busy(minQPS uint64) map[uint64]bool {
 	var total uint64
 	for _, w := range all {
@@ -96,10 +96,10 @@ func (s *replicatedStore) regionFlow(v *replica.View) client.Flow {
 	return client.Flow{}
 }
 
-// watchFlows measures the regions that this store leads, and splits the busy ones, until ctx ends.
+// watchFlows measures the regions this store leads and splits the busy ones, until ctx is done.
 func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, minQPS uint64) {
 	warnings := &repeatedWarning{log: s.registration.log}
-	sampling := map[uint64]func() []raftstore.Access{} // by region; the function ends the sampling
+	sampling := map[uint64]func() []raftstore.Access{} // by region; the function stops sampling
 	begun := time.Now()
 	for every(ctx, length) {
 		now := time.Now()
@@ -107,7 +107,7 @@ func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, 
 		busy := ended.busy(minQPS)
 		begun = now
 
-		// Collect the samples of the regions that were busy in the previous window.
+		// Collect the samples from the regions that were busy in the previous window.
 		samples := map[uint64][]raftstore.Access{}
 		for id, stop := range sampling {
 			samples[id] = stop()
@@ -128,8 +128,8 @@ func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, 
 	}
 }
 
-// endWindows ends the current window of each region that this store leads, publishes the windows
-// for regionFlow, and returns them.
+// endWindows ends the current window for each region this store leads, publishes the windows for
+// regionFlow, and returns them.
 func (s *replicatedStore) endWindows(length time.Duration) windows {
 	last := *s.windows.Load()
 	next := make(windows, len(last))

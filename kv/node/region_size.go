@@ -1,5 +1,4 @@
-// Sizes of regions: heartbeats report them, and they determine which regions are scanned for a
-// split.
+// Region sizes: heartbeats report them, and they determine which regions are scanned for a split.
 
 package node
 
@@ -16,14 +15,14 @@ import (
 	"tinykv/kv/region"
 )
 
-// regionSizes tracks the approximate sizes of the regions that this store leads. A size is the last
-// measurement plus all that was written since. There are two kinds of measurements:
+// regionSizes tracks the approximate sizes of the regions this store leads. A size is the last
+// measurement plus everything written since. There are two kinds of measurement:
 //
-//   - an estimate by the engine, when the store becomes the leader;
-//   - an exact scan, when the size comes near the limit (splits.go).
+//   - an estimate from the engine, when the store becomes the leader;
+//   - an exact scan, when the size approaches the limit (splits.go).
 //
-// Writes count as new pairs, even if they replace or delete a pair. The next scan corrects that
-// error. After many deletions, reclaim.go causes a new measurement, too.
+// Writes count as new pairs even if they replace or delete a pair. The next scan corrects that
+// error. reclaim.go also triggers a new measurement after many deletions.
 type regionSizes struct {
 	traffic func(regionID uint64) raftstore.Traffic
 	data    engine.Engine
@@ -32,20 +31,20 @@ type regionSizes struct {
 	regions map[uint64]measuredSize
 }
 
-// measuredSize is the size of a region at some time.
+// measuredSize is a region's size at a point in time.
 type measuredSize struct {
-	version   uint64       // the version of the region
+	version   uint64       // the region's version
 	size      regionSize   // at that time
 	written   regionSize   // the region's write counters at that time
-	missed    regionSize   // writes that may be in the region, but that the field size lacks
-	estimated bool         // size is an estimate by the engine
-	revised   bool         // the estimate was made after a sync of the engine
+	missed    regionSize   // writes that may be in the region but are missing from size
+	estimated bool         // size is an estimate from the engine
+	revised   bool         // the estimate was made after syncing the engine
 	scanned   bool         // size comes from a scan that looked for split keys
-	parts     []regionPart // found by that scan; nil: the region need not split
+	parts     []regionPart // found by that scan; nil means no split is needed
 }
 
-// measured returns the last measurement of a region, and how much the region has grown since. If
-// the region has no measurement at its current version, measured estimates the size first.
+// measured returns a region's last measurement and how much the region has grown since. If there is
+// no measurement for the region's current version, it estimates the size first.
 func (s *regionSizes) measured(r region.Region) (m measuredSize, grown regionSize, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,7 +65,7 @@ func (s *regionSizes) of(r region.Region) (regionSize, error) {
 	return m.size.plus(grown), err
 }
 
-// writtenTo returns the write counters of a region.
+// writtenTo returns a region's write counters.
 func (s *regionSizes) writtenTo(regionID uint64) regionSize {
 	t := s.traffic(regionID)
 	return regionSize{bytes: t.WrittenBytes, keys: t.WrittenKeys}
@@ -80,12 +79,12 @@ func (s *regionSizes) set(r region.Region, m measuredSize) {
 	s.regions[r.ID] = m
 }
 
-// reviseEstimates syncs the engine and repeats each estimate that was made without a sync. The
-// engine can only guess which ranges the pairs in its memtables belong to, so it may miss most
-// of a region that was just written.
+// reviseEstimates syncs the engine and redoes every estimate that was made without a sync. The
+// engine can only guess which ranges the pairs in its memtables belong to, so it may miss most of a
+// freshly written region.
 func (s *regionSizes) reviseEstimates(views iter.Seq[*replica.View]) error {
 	var regions []region.Region
-	var written []regionSize // written[i] has the counters of regions[i] before the sync
+	var written []regionSize // written[i] holds the counters for regions[i] before the sync
 	s.mu.Lock()
 	for v := range views {
 		r := v.Region
@@ -115,16 +114,16 @@ func (s *regionSizes) reviseEstimates(views iter.Seq[*replica.View]) error {
 	return nil
 }
 
-// forget makes the next use of a region's size estimate it again.
+// forget causes a region's size to be re-estimated on next use.
 func (s *regionSizes) forget(regionID uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.regions, regionID)
 }
 
-// forgetOthers forgets the regions that have left this store, and the regions that another store
-// leads, because this store doesn't count their writes. It keeps a region without a leader: the
-// parts of a split have no leader at first.
+// forgetOthers forgets regions that have left this store or are led by another store, because this
+// store doesn't count their writes. It keeps regions without a leader, since the parts of a split
+// have no leader at first.
 func (s *regionSizes) forgetOthers(viewOf func(regionID uint64) *replica.View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,11 +136,12 @@ func (s *regionSizes) forgetOthers(viewOf func(regionID uint64) *replica.View) {
 	})
 }
 
-// sampleKeys is how many pairs are sampled to estimate the average size of a pair.
+// sampleKeys is the number of pairs sampled to estimate the average pair size.
 const sampleKeys = 256
 
-// estimateSize returns the approximate size of a range, without reading much of it. The size of a
-// range with fewer than sampleKeys pairs is exact, and each other range gets at least that many.
+// estimateSize returns the approximate size of a range without reading much of it. The result is
+// exact for a range with fewer than sampleKeys pairs; for any other range, it counts at least that
+// many.
 func estimateSize(db engine.Engine, keys region.Range) (size regionSize, err error) {
 	sample, err := sampleSize(db, keys)
 	if err != nil || sample.keys < sampleKeys {
@@ -160,7 +160,7 @@ func estimateSize(db engine.Engine, keys region.Range) (size regionSize, err err
 	return size, nil
 }
 
-// sampleSize returns the size of the first sampleKeys pairs of a range.
+// sampleSize returns the size of the first sampleKeys pairs in a range.
 func sampleSize(db engine.Engine, keys region.Range) (sample regionSize, err error) {
 	snap, err := db.Snapshot()
 	if err != nil {
@@ -182,16 +182,16 @@ type pairIterator struct {
 	cf engine.CF
 }
 
-// allPairs yields the pairs of a range from all column families of clients, merged in the order of
-// keys. If it can't read all pairs, it ends early and stores the reason in *err. The caller checks
-// *err after the loop.
+// allPairs yields the pairs in a range from all client column families, merged in key order. If it
+// can't read them all, it stops early and stores the error in *err. The caller must check *err
+// after the loop.
 func allPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, err *error) iter.Seq[pair] {
 	return func(yield func(pair) bool) { *err = yieldPairs(ctx, snap, keys, yield) }
 }
 
 // yieldPairs does the work of allPairs. It returns nil if yield stops it.
 func yieldPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, yield func(pair) bool) error {
-	var open []pairIterator // the iterators that have not reached their end
+	var open []pairIterator // the iterators that aren't exhausted yet
 	defer func() {
 		for _, it := range open {
 			_ = it.Close()
@@ -206,7 +206,7 @@ func yieldPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, yi
 			open = append(open, pairIterator{it, cf})
 			continue
 		}
-		if err := it.Close(); err != nil { // the iterator is empty, or has failed
+		if err := it.Close(); err != nil { // the iterator is empty or has failed
 			return err
 		}
 	}
@@ -228,7 +228,7 @@ func yieldPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, yi
 	return ctx.Err()
 }
 
-// indexOfLeastKey returns the index of the first iterator that is at the least key.
+// indexOfLeastKey returns the index of the first iterator positioned at the smallest key.
 func indexOfLeastKey(iterators []pairIterator) int {
 	least := 0
 	for i, it := range iterators {

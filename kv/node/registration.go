@@ -1,10 +1,10 @@
-// Registration: how a store joins its cluster, and how it finds the other stores.
+// Registration: how a store joins its cluster and finds the other stores.
 //
 //	Members ──► AllocID ──► saved in the data directory ──► Bootstrap, or PutStore ──► heartbeats
 //
-// The first store creates the cluster: its Bootstrap names a region that covers all keys, with one
-// replica on that store. For other stores Bootstrap has no effect, and PutStore tells the scheduler
-// their address. They get replicas later (replicas.go).
+// The first store creates the cluster: its Bootstrap call specifies a region covering all keys,
+// with one replica on that store. For other stores, Bootstrap has no effect, and PutStore tells the
+// scheduler their address. They receive replicas later (replicas.go).
 
 package node
 
@@ -31,9 +31,9 @@ import (
 
 const (
 	callTimeout            = 2 * time.Second        // for one exchange with the scheduler
-	registrationTimeout    = 10 * time.Second       // for all calls of a registration
-	schedulerRetryInterval = 100 * time.Millisecond // between two attempts of a wait
-	waitingInterval        = 10 * time.Second       // between two log lines about the same trouble
+	registrationTimeout    = 10 * time.Second       // for all calls in a registration
+	schedulerRetryInterval = 100 * time.Millisecond // between attempts while waiting
+	waitingInterval        = 10 * time.Second       // between log lines about the same problem
 )
 
 // The versions that the two kinds of stores report to the scheduler. The kind is a suffix, because
@@ -58,19 +58,19 @@ type registration struct {
 	log       *slog.Logger
 
 	api        client.API // the API of the cluster
-	registered bool       // the scheduler may know the store
+	registered bool       // the scheduler may know about the store
 
-	// failures counts the heartbeats that have failed. After a failure the scheduler may have lost
-	// its records, so the store reports itself and all its regions again.
+	// failures counts failed heartbeats. After a failure, the scheduler may have lost its records,
+	// so the store reports itself and all its regions again.
 	failures atomic.Uint64
-	last     atomic.Pointer[lastTimestamp] // nil until the store has got a timestamp
+	last     atomic.Pointer[lastTimestamp] // nil until the store has received a timestamp
 
-	mu        sync.Mutex        // guards all below
+	mu        sync.Mutex        // guards the fields below
 	addresses map[uint64]string // by store id
-	removed   map[uint64]bool   // the ids of the stores that were removed from the cluster (tombstones)
+	removed   map[uint64]bool   // ids of the stores removed from the cluster (tombstones)
 }
 
-// newRegistration makes a client of the scheduler. kind is standaloneKind or replicatedKind.
+// newRegistration creates a scheduler client. kind is standaloneKind or replicatedKind.
 func (n *Node) newRegistration(kind string, data engine.Engine) (*registration, error) {
 	pd, err := client.New(client.Options{
 		Addrs:       n.schedulers,
@@ -98,16 +98,16 @@ func (n *Node) newRegistration(kind string, data engine.Engine) (*registration, 
 	return m, nil
 }
 
-// join makes the store a member of the cluster. It returns true if this store has created the
-// cluster, now or in an earlier run, and the first region has not changed since. The caller must
-// then create the first region on the disk if it is missing: a crash may have prevented that in the
-// earlier run.
+// join makes the store a member of the cluster. It returns true if this store created the cluster,
+// now or in an earlier run, and the first region has not changed since. The caller must then create
+// the first region on disk if it is missing, because the earlier run may have crashed before doing
+// so.
 func (m *registration) join(ctx context.Context) (created bool, err error) {
 	members, err := m.awaitScheduler(ctx)
 	if err != nil {
 		return false, err
 	}
-	// The address of the scheduler's leader may differ from the address that this store has dialed.
+	// The scheduler leader's address may differ from the one this store dialed.
 	_, leader, _ := strings.Cut(members.Leader.URLs[0], "://")
 	if err := checkReachable(m.self.Address, []string{leader}); err != nil {
 		return false, err
@@ -118,7 +118,7 @@ func (m *registration) join(ctx context.Context) (created bool, err error) {
 		return false, err
 	}
 
-	// A new store gets its id, and saves it.
+	// A new store obtains an id and saves it.
 	if !m.dir.Identity().Joined() {
 		if err := m.checkCluster(ctx); err != nil {
 			return false, err
@@ -138,17 +138,18 @@ func (m *registration) join(ctx context.Context) (created bool, err error) {
 	if created, err = m.register(ctx); err != nil {
 		return false, err
 	}
-	// Learn now which stores were removed, so that the transport refuses even their first message.
+	// Find out now which stores have been removed, so that the transport rejects even their first
+	// message.
 	return created, m.loadAddresses(ctx)
 }
 
-// checkUnique returns an error if another process runs as this store. To the scheduler, such a
-// duplicate looks like a store that has changed its address.
+// checkUnique returns an error if another process is running as this store. To the scheduler, such
+// a duplicate looks like a store that has changed its address.
 func (m *registration) checkUnique(ctx context.Context) error {
 	self := m.store()
 	old, err := m.scheduler.Store(ctx, self.ID)
 	if err != nil || old.Store.StatusAddress == self.StatusAddress {
-		return nil // the store is new, or at its old address
+		return nil // the store is new or still at its old address
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -161,8 +162,8 @@ func (m *registration) checkUnique(ctx context.Context) error {
 	return nil
 }
 
-// awaitScheduler waits until the scheduler answers, and returns its members. It is an error if the
-// store belongs to another cluster.
+// awaitScheduler waits for the scheduler to respond and returns its members. It returns an error if
+// the store belongs to another cluster.
 func (m *registration) awaitScheduler(ctx context.Context) (client.Members, error) {
 	var logged time.Time
 	for {
@@ -182,7 +183,7 @@ func (m *registration) awaitScheduler(ctx context.Context) (client.Members, erro
 	}
 }
 
-// adviseRecovery says what to do about a scheduler of another cluster.
+// adviseRecovery says what to do when the scheduler belongs to another cluster.
 func (m *registration) adviseRecovery(err error) error {
 	if !errors.Is(err, client.ErrOtherCluster) {
 		return err
@@ -194,7 +195,7 @@ func (m *registration) adviseRecovery(err error) error {
 		"--recover-cluster %d", err, m.dir.Identity().ClusterID)
 }
 
-// checkCluster returns an error if the cluster belongs to a standalone store, and so accepts no
+// checkCluster returns an error if the cluster belongs to a standalone store and so doesn't accept
 // other stores.
 func (m *registration) checkCluster(ctx context.Context) error {
 	stores, err := m.scheduler.Stores(ctx)
@@ -211,14 +212,14 @@ func (m *registration) checkCluster(ctx context.Context) error {
 	return err
 }
 
-// store returns the description of this store that it registers with the scheduler.
+// store returns the description that this store registers with the scheduler.
 func (m *registration) store() client.Store {
 	s := m.self
 	s.ID = m.dir.Identity().StoreID
 	return s
 }
 
-// firstRegion is the region with which this store creates a cluster. The region and its peer have
+// firstRegion is the region this store uses to create a cluster. The region and its peer both take
 // the store's id. No other region or peer has that id, because the scheduler allocates all ids from
 // one sequence.
 func (m *registration) firstRegion() region.Region {
@@ -228,13 +229,13 @@ func (m *registration) firstRegion() region.Region {
 
 // register registers the store and its addresses with the scheduler. See join for the result.
 func (m *registration) register(ctx context.Context) (created bool, err error) {
-	m.registered = true // even if the answer is lost
+	m.registered = true // even if the response is lost
 	created, err = m.scheduler.Bootstrap(ctx, m.store(), m.firstRegion())
 	if err == nil && !created {
 		err = m.scheduler.PutStore(ctx, m.store())
 	}
 	if errors.Is(err, client.ErrInvalid) {
-		m.registered = false // the scheduler has refused the store
+		m.registered = false // the scheduler rejected the store
 	}
 	if errors.Is(err, client.ErrTombstone) {
 		return false, adviseNewStore(err)
@@ -243,18 +244,19 @@ func (m *registration) register(ctx context.Context) (created bool, err error) {
 		return created, err
 	}
 
-	// This store may have created the cluster in an earlier run. Then the first region has its id.
+	// This store may have created the cluster in an earlier run. If so, the first region has the
+	// store's id.
 	info, found, err := m.scheduler.RegionByID(ctx, m.firstRegion().ID)
 	return found && info.Region.Epoch == firstEpoch, err
 }
 
-// adviseNewStore adds the remedy to the error of a store that was removed from the cluster.
+// adviseNewStore adds the remedy to the error for a store that has been removed from the cluster.
 func adviseNewStore(err error) error {
 	return fmt.Errorf("%w: to start a new store, use an empty --data-dir", err)
 }
 
-// timestamp gets a timestamp from the scheduler, and records it in m.last. It gives up after
-// callTimeout, so that no request waits long for a scheduler that is down.
+// timestamp fetches a timestamp from the scheduler and records it in m.last. It gives up after
+// callTimeout so that requests don't wait long for a scheduler that is down.
 func (m *registration) timestamp(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -268,14 +270,14 @@ func (m *registration) timestamp(ctx context.Context) (uint64, error) {
 // deadlockDetector returns the address of the store that leads the first region. All stores use its
 // deadlock detector.
 func (m *registration) deadlockDetector(ctx context.Context) (string, error) {
-	first, _, err := m.scheduler.Region(ctx, nil) // the region of the empty key
+	first, _, err := m.scheduler.Region(ctx, nil) // the region containing the empty key
 	if err != nil {
 		return "", err
 	}
 	return m.Address(ctx, first.Leader.StoreID)
 }
 
-// loadAddresses remembers the addresses of all stores, for Address, and which stores were removed.
+// loadAddresses caches all store addresses for Address and records which stores have been removed.
 func (m *registration) loadAddresses(ctx context.Context) error {
 	stores, err := m.scheduler.AllStores(ctx)
 	m.mu.Lock()
@@ -296,8 +298,9 @@ func (m *registration) isRemoved(storeID uint64) bool {
 	return m.removed[storeID]
 }
 
-// Address implements transport.Resolver. An election may wait for it. So if the scheduler is slow
-// or down, Address returns the last known address, and a late answer serves the next call.
+// Address implements transport.Resolver. An election may be waiting on it, so if the scheduler is
+// slow or down, Address returns the last known address, and a late response is used for the next
+// call.
 func (m *registration) Address(ctx context.Context, storeID uint64) (string, error) {
 	if m.knownAddress(storeID) != "" {
 		m.scheduler.Refresh(ctx, fmt.Sprint("store ", storeID), func(ctx context.Context) {
@@ -316,7 +319,7 @@ func (m *registration) knownAddress(storeID uint64) string {
 	return m.addresses[storeID]
 }
 
-// loadAddress asks the scheduler for the address of a store, and remembers it.
+// loadAddress asks the scheduler for a store's address and caches it.
 func (m *registration) loadAddress(ctx context.Context, storeID uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

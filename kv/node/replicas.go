@@ -1,9 +1,9 @@
-// Changes of replicas. The scheduler decides which stores have replicas of a region, and sends
-// orders. The leader of the region executes the orders. A store may miss the removal of its own
-// replica, so it asks the scheduler about peers that have no leader.
+// Replica changes. The scheduler decides which stores hold a region's replicas and sends orders,
+// which the region's leader executes. A store may miss the removal of its own replica, so it asks
+// the scheduler about peers that have no leader.
 //
-// A new replica is a learner, without a vote, until it has the data. So it doesn't count towards
-// the quorum meanwhile.
+// A new replica is a non-voting learner until it has the data, so it doesn't count towards the
+// quorum in the meantime.
 
 package node
 
@@ -22,15 +22,14 @@ import (
 )
 
 const (
-	// silentInterval is the time between two requests to the scheduler about peers without a
-	// leader.
+	// silentInterval is the time between requests to the scheduler about peers without a leader.
 	silentInterval = 3 * time.Second
-	// An order that finds no quorum or a silent target is tried wakeAttempts times, with
-	// wakeInterval in between.
+	// An order that fails because there is no quorum or the target is silent is tried wakeAttempts
+	// times, wakeInterval apart.
 	wakeAttempts = 10
 	wakeInterval = 100 * time.Millisecond
-	// respondTicks is how recent a store's last response must be if it is to get a leader. Even if
-	// all regions hibernate, a store answers a heartbeat every four ticks.
+	// respondTicks is how recently a store must have responded for leadership to be transferred to
+	// it. Even if all regions are hibernating, a store responds to a heartbeat every four ticks.
 	respondTicks = 6
 )
 
@@ -40,8 +39,8 @@ var errSilentTarget = errors.New("the store isn't responding")
 // regions. The scheduler repeats an order until it sees the result.
 func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
 	// An order may wake a hibernating leader, which returns ErrNoQuorum until it has heard from its
-	// followers. Retry here: the leader may hibernate again before the scheduler repeats the order.
-	// On a slow link, the next response of a transfer's target may be just a moment away.
+	// followers. Retry here, because the leader may hibernate again before the scheduler repeats
+	// the order. On a slow link, the transfer target's next response may be about to arrive.
 	for attempts := 1; ; attempts++ {
 		err := s.executeOnce(ctx, o)
 		awaitsResponse := errors.Is(err, replica.ErrNoQuorum) || errors.Is(err, errSilentTarget)
@@ -54,8 +53,8 @@ func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
 	}
 }
 
-// executeOnce executes an order. It ignores an outdated order: this store doesn't lead the region
-// any more, or the region's epoch has changed.
+// executeOnce executes an order. It ignores the order if it is stale, meaning that this store no
+// longer leads the region or the region's epoch has changed.
 func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error {
 	v := s.View(o.RegionID)
 	if v == nil || !v.Leads() || v.Region.Epoch != o.Epoch {
@@ -83,9 +82,9 @@ func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error
 
 // transferLeader starts a leadership transfer, unless the target's store is silent.
 //
-// A store that has stopped leads nothing, so the balancer sends it leaders until the scheduler
-// notices the stop. Each such transfer would block the region's writes for an election timeout, and
-// would cost the leader its lease for the rest of the term.
+// A store that has stopped doesn't lead any regions, so the balancer sends it leaders until the
+// scheduler notices it is down. Each such transfer would block writes to the region for an election
+// timeout and cost the leader its lease for the rest of the term.
 func (s *replicatedStore) transferLeader(ctx context.Context, v *replica.View, to region.Peer) error {
 	if !s.transport.Responds(to.StoreID, respondTicks*s.tickInterval) {
 		return fmt.Errorf("transfer leadership to store %d: %w", to.StoreID, errSilentTarget)
@@ -95,8 +94,9 @@ func (s *replicatedStore) transferLeader(ctx context.Context, v *replica.View, t
 	return s.TransferLeader(ctx, v.Region.ID, to.ID)
 }
 
-// removeForgottenPeers asks the scheduler about peers without a leader, until ctx ends. The store
-// destroys such a peer if it was removed from its region, or if its region was merged away.
+// removeForgottenPeers asks the scheduler about peers without a leader, until ctx is done. The
+// store destroys such a peer if it has been removed from its region or its region has been merged
+// away.
 func (s *replicatedStore) removeForgottenPeers(ctx context.Context) {
 	ticker := time.NewTicker(silentInterval)
 	defer ticker.Stop()
@@ -107,7 +107,7 @@ func (s *replicatedStore) removeForgottenPeers(ctx context.Context) {
 			return
 		case <-ticker.C:
 			lookup := regionLookup{ctx: ctx, scheduler: s.registration.scheduler}
-			_ = check.Round(s.Views(), lookup, s) // after an error, a later round asks again
+			_ = check.Round(s.Views(), lookup, s) // on error, a later round asks again
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// A store of a cluster: a raft log, the data of its replicas, and a transport to the other stores.
+// A store in a cluster: a raft log, its replicas' data, and a transport to the other stores.
 
 package node
 
@@ -28,13 +28,13 @@ import (
 	"tinykv/kv/region"
 )
 
-// ReplaceAdvice says what to do about a store that has lost data. Such a store must not start again
-// under its id, empty or with an old copy: it would have forgotten its votes, and entries that it
-// has acknowledged.
+// ReplaceAdvice says what to do about a store that has lost data. Such a store must not restart
+// under the same id, whether empty or from an old copy: it would have forgotten its votes and
+// entries it had acknowledged.
 const ReplaceAdvice = "the other replicas have its data: drain this store (tinykv shell drain ID), and start a " +
 	"new store with an empty --data-dir; see doc/operations/troubleshooting.md"
 
-// replicatedStore implements storage for a store of a cluster, with a raftstore.RaftStore and its
+// replicatedStore implements storage for a store in a cluster, using a raftstore.RaftStore and its
 // transport.
 type replicatedStore struct {
 	*raftstore.RaftStore
@@ -42,20 +42,20 @@ type replicatedStore struct {
 	registration *registration
 	tickInterval time.Duration
 	sizes        *regionSizes
-	windows      atomic.Pointer[windows] // the flows of the regions: see region_flow.go
+	windows      atomic.Pointer[windows] // per-region flows: see region_flow.go
 	failPoints   *failpoint.Set          // nil without Config.Faults
 }
 
 // openReplicated opens the disks, joins the cluster, and starts the replicas. If the store is
-// stopped for a recovery, openReplicated waits in awaitRecovery, and returns its error.
+// stopped for recovery, openReplicated waits in awaitRecovery and returns its error.
 func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if err := n.checkDataPresent(); err != nil {
 		return nil, err
 	}
 	tuning, _ := n.cfg.tuning() // Start has called Config.check, which returns this error
 
-	// Open the disks. After a crash the store applies the raft log again, so the engine needs no
-	// write-ahead log of its own.
+	// Open the disks. After a crash, the store reapplies the raft log, so the engine doesn't need
+	// its own write-ahead log.
 	data, err := n.openEngine(n.dir.Engine(), open.Options{
 		Unlogged:       true,
 		WriteBuffer:    tuning.FullBatchBytes != 1, // the buffer would batch the writes again
@@ -78,7 +78,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 		return nil, err
 	}
 
-	// Join the cluster. The store that has created the cluster also creates the first region.
+	// Join the cluster. The store that created the cluster also creates the first region.
 	if n.registration, err = n.newRegistration(replicatedKind, data); err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 		}
 	}
 
-	// An unfinished recovery must end before the replicas run.
+	// Any recovery in progress must finish before the replicas run.
 	opened := raftstore.Options{
 		ClusterID: n.ClusterID(),
 		StoreID:   n.StoreID(),
@@ -151,8 +151,9 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 		return nil, adviseReplace(err)
 	}
 
-	// Serve only after the first turn. A client would take this store for one that hangs, and give
-	// its write up as undetermined. If the disk does hang, the store must go on and report that.
+	// Don't serve until after the first turn. Otherwise a client would think this store is hung and
+	// abandon its write as undetermined. If the disk really is hung, the store must continue and
+	// report it.
 	select {
 	case <-s.Started():
 	case <-time.After(stuckAfter):
@@ -167,7 +168,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	return s, nil
 }
 
-// startRegionTasks starts the loops that look after the regions of the store, until Close.
+// startRegionTasks starts the loops that maintain the store's regions. They run until Close.
 func (n *Node) startRegionTasks(s *replicatedStore, data *watchedEngine) {
 	limits := n.cfg.splitLimits()
 	n.goUntilClosed(s.removeForgottenPeers)
@@ -183,7 +184,7 @@ func (n *Node) startRegionTasks(s *replicatedStore, data *watchedEngine) {
 	n.goUntilClosed(func(ctx context.Context) { n.logLeaders(ctx, s.RaftStore) })
 }
 
-// openLog opens the raft log, and adds its files to the metrics. It also returns a function that
+// openLog opens the raft log and adds its files to the metrics. It also returns a function that
 // syncs the log from any goroutine.
 func (n *Node) openLog(disks *diskMetrics) (raftlog.Log, func() error, error) {
 	dir := n.dir.Raft()
@@ -216,8 +217,8 @@ func (n *Node) openLog(disks *diskMetrics) (raftlog.Log, func() error, error) {
 	return log, syncLog, nil
 }
 
-// checkDataPresent returns an error if the store was a member before, and has lost a directory
-// since.
+// checkDataPresent returns an error if the store previously joined a cluster and has since lost a
+// directory.
 func (n *Node) checkDataPresent() error {
 	if !n.dir.Identity().Joined() {
 		return nil
@@ -251,23 +252,23 @@ func (s *replicatedStore) register(g *grpc.Server, page *http.ServeMux) {
 // stop implements storage. RaftStore.Close sends messages to hand over leadership, so the transport
 // closes last.
 func (s *replicatedStore) stop() error {
-	s.failPoints.Clear() // a paused loop could not stop
+	s.failPoints.Clear() // a paused loop would be unable to stop
 	s.RaftStore.Close()
 	return s.transport.Close()
 }
 
 const (
-	// maxLeadersLogged bounds the leader changes logged in one round, and logInterval is the
-	// minimum time between rounds: after a restart, thousands of regions can elect leaders.
+	// maxLeadersLogged limits the leader changes logged per round, and logInterval is the minimum
+	// time between rounds: after a restart, thousands of regions may elect leaders.
 	maxLeadersLogged = 10
 	logInterval      = time.Second
 )
 
-// logLeaders logs the new leaders of regions.
+// logLeaders logs changes in region leadership.
 func (n *Node) logLeaders(ctx context.Context, s *raftstore.RaftStore) {
 	leaders := map[uint64]uint64{} // region -> store
 	for {
-		wake := s.Changed() // before EachView, so that no change after it is missed
+		wake := s.Changed() // before EachView, so that no later change is missed
 		changes := 0
 		for v := range s.EachView {
 			if old, known := leaders[v.Region.ID]; known && old == v.Leader.StoreID {
@@ -284,7 +285,7 @@ func (n *Node) logLeaders(ctx context.Context, s *raftstore.RaftStore) {
 			n.cfg.Logger.Info("more regions changed leaders", "regions", changes-maxLeadersLogged)
 		}
 
-		// Pause, so that a busy store can't flood the log. Then wait for the next change.
+		// Pause so that a busy store can't flood the log, then wait for the next change.
 		if !every(ctx, logInterval) {
 			return
 		}

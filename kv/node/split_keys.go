@@ -1,16 +1,16 @@
 // Split keys: where a region splits. Pure functions.
 //
-// In a cluster for transactions, a region can begin only at an encoded key (package memcomparable).
-// Such a cluster may hold raw pairs, too, whose keys are not encoded. Raw pairs and the versions of
-// transactions share one order of keys. Below, c@20 is the version of key c at timestamp 20:
+// In a transactional cluster, a region can begin only at an encoded key (package memcomparable).
+// Such a cluster may also hold raw pairs, whose keys are not encoded. Raw pairs and transactional
+// versions share a single key order. Below, c@20 is the version of key c at timestamp 20:
 //
 //	raw pairs     a   b                     usertable:1  usertable:2   v
 //	versions              c@20  c@10  d@30
 //	              ↑   ↑   ↑           ↑     ↑                          ↑     regions can begin here
 //
-// An arrow means that an encoded key lies above the previous pair, and not above this one. The
-// ninth byte of an encoded key is at least 0xF7, but all keys between usertable:1 and usertable:2
-// have an "e" there. So these two pairs stay in one region.
+// An arrow means that there is an encoded key after the previous pair and at or before this one.
+// The ninth byte of an encoded key is at least 0xF7, but all keys between usertable:1 and
+// usertable:2 have an "e" there, so these two pairs stay in the same region.
 
 package node
 
@@ -27,7 +27,7 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// checkSplitKeys returns an error if no region can begin at one of the keys.
+// checkSplitKeys returns an error if any of the keys can't be the start of a region.
 func checkSplitKeys(api client.API, keys [][]byte) error {
 	if api != client.TxnAPI {
 		return nil // a region of raw pairs can begin anywhere
@@ -42,27 +42,27 @@ func checkSplitKeys(api client.API, keys [][]byte) error {
 	return nil
 }
 
-// pair is a pair of any column family, without its value.
+// pair is a pair from any column family, without its value.
 type pair struct {
 	cf   engine.CF
 	key  []byte // valid until the next pair
-	size int    // the size of key and value, in bytes
+	size int    // key size plus value size, in bytes
 }
 
-// withStartKeys yields a start key and a size for each pair. The start key is a key, at or before
-// the pair, at which a region can begin. Several pairs may share a start key.
+// withStartKeys yields a start key and a size for each pair. The start key is a key where a region
+// can begin, at or before the pair. Several pairs may share a start key.
 func withStartKeys(api client.API, pairs iter.Seq[pair]) iter.Seq2[[]byte, int] {
 	return func(yield func([]byte, int) bool) {
 		var start, previous []byte
 		for p := range pairs {
 			if key, ok := mvcc.KeyOf(p.cf, p.key); ok {
-				start = append(start[:0], key...) // a lock, a version or a value of a transaction
+				start = append(start[:0], key...) // a transaction's lock, version or value
 			} else if api == client.RawAPI {
 				start = append(start[:0], p.key...)
 			} else {
-				// A raw pair among encoded keys. A region can begin here only if an encoded key
-				// lies above the previous pair, and not above this one.
-				afterPrevious := append(previous, 0) // the least key above previous
+				// A raw pair among encoded keys. A region can begin here only if there is an
+				// encoded key after the previous pair and at or before this one.
+				afterPrevious := append(previous, 0) // the smallest key after previous
 				next := memcomparable.Ceil(afterPrevious)
 				if bytes.Compare(next, p.key) <= 0 {
 					start = next
@@ -76,9 +76,9 @@ func withStartKeys(api client.API, pairs iter.Seq[pair]) iter.Seq2[[]byte, int] 
 	}
 }
 
-// regionSize is how much a region holds.
+// regionSize is how much data a region holds.
 type regionSize struct {
-	bytes uint64 // the size of keys and values
+	bytes uint64 // total size of keys and values
 	keys  uint64
 }
 
@@ -97,32 +97,32 @@ func (s regionSize) exceeds(limit regionSize) bool {
 	return s.bytes > limit.bytes || s.keys > limit.keys
 }
 
-// splitLimits say which regions split, and into what.
+// splitLimits determines which regions split and how large the parts are.
 type splitLimits struct {
 	max  regionSize // a region with more bytes or more keys splits
-	part regionSize // the size of the parts that a split makes
+	part regionSize // the size of the parts a split produces
 }
 
-// newSplitLimits derives the number of keys of a part: it has the same ratio to maxKeys as
+// newSplitLimits derives the number of keys per part, which has the same ratio to maxKeys as
 // partBytes has to maxBytes.
 func newSplitLimits(maxBytes, maxKeys, partBytes uint64) splitLimits {
 	partKeys := max(1, uint64(float64(maxKeys)*float64(partBytes)/float64(maxBytes)))
 	return splitLimits{max: regionSize{maxBytes, maxKeys}, part: regionSize{partBytes, partKeys}}
 }
 
-// maxParts bounds the parts of one split, so that even the longest keys stay within the 1 MiB that
-// a split may have. The last part gets the rest, and splits again.
+// maxParts limits the number of parts per split, so that even the longest keys fit within a split's
+// 1 MiB limit. The last part takes the remainder and splits again.
 const maxParts = 64
 
-// regionPart is a part of a region, and a region after the split.
+// regionPart is a part of a region that becomes its own region after the split.
 type regionPart struct {
 	start []byte // nil for the first one
 	size  regionSize
 }
 
-// divide divides a region into parts. pairs yields the start key and the size of each pair, in
-// order (see withStartKeys). A region within limits stays in one part. Pairs with the same start
-// key, such as the versions of a key, stay together. So every part has at least one pair.
+// divide divides a region into parts. pairs yields the start key and size of each pair, in order
+// (see withStartKeys). A region within limits remains a single part. Pairs with the same start key,
+// such as the versions of a key, stay together, so every part has at least one pair.
 func divide(pairs iter.Seq2[[]byte, int], limits splitLimits) []regionPart {
 	var total regionSize
 	var previous []byte
@@ -146,8 +146,8 @@ func divide(pairs iter.Seq2[[]byte, int], limits splitLimits) []regionPart {
 	return joinSmallRest(parts, limits)
 }
 
-// joinSmallRest joins the last two parts if the last is at most half of limits.part, and both
-// together are within limits.
+// joinSmallRest joins the last two parts if the last is at most half of limits.part and their
+// combined size is within limits.
 func joinSmallRest(parts []regionPart, limits splitLimits) []regionPart {
 	n := len(parts)
 	if n < 2 {
@@ -163,18 +163,18 @@ func joinSmallRest(parts []regionPart, limits splitLimits) []regionPart {
 	return parts[:n-1]
 }
 
-// maxDividedShare is the share of a region's accesses that may belong to writes which a split by
-// load divides. A divided transaction takes four log entries instead of one, so a few of them cost
-// more than the split gains.
+// maxDividedShare is the maximum share of a region's accesses that may belong to writes divided by
+// a load-based split. A divided transaction takes four log entries instead of one, so a few of them
+// outweigh the benefit of the split.
 const maxDividedShare = 0.02
 
 // divideLoad returns the split key that divides a sample of accesses most evenly. The sample is in
-// the order of time.
+// chronological order.
 //
-// divideLoad looks at the earlier half and the later half of the sample separately. In both halves,
-// each side of the split key must get more than a fifth of the accesses. The key must also divide
-// few writes: see maxDividedShare. If no key does that, the result is nil. A split helps neither
-// with a single hot key, nor with keys that keep ascending, nor with transactions on random keys.
+// divideLoad considers the earlier and later halves of the sample separately. In both halves, each
+// side of the split key must receive more than a fifth of the accesses. The key must also divide
+// only a few writes: see maxDividedShare. If no key qualifies, the result is nil. A split doesn't
+// help with a single hot key, steadily increasing keys, or transactions on random keys.
 func divideLoad(api client.API, accesses []raftstore.Access) (best []byte) {
 	earlier := accesses[:len(accesses)/2]
 	later := accesses[len(accesses)/2:]
@@ -183,7 +183,7 @@ func divideLoad(api client.API, accesses []raftstore.Access) (best []byte) {
 		sorted = append(sorted, pair{cf: a.CF, key: a.Key})
 	}
 	slices.SortFunc(sorted, func(a, b pair) int { return bytes.Compare(a.key, b.key) })
-	bestSide := len(later) / 5 // a key must give its smaller side more accesses than this
+	bestSide := len(later) / 5 // a key's smaller side must have more accesses than this
 	for key := range withStartKeys(api, slices.Values(sorted)) {
 		side := min(smallerSide(earlier, key), smallerSide(later, key))
 		if side > bestSide && dividedShare(accesses, key) <= maxDividedShare {
@@ -194,7 +194,7 @@ func divideLoad(api client.API, accesses []raftstore.Access) (best []byte) {
 	return best
 }
 
-// smallerSide returns how many accesses the smaller part has after a split at key.
+// smallerSide returns the number of accesses on the smaller side of a split at key.
 func smallerSide(accesses []raftstore.Access, key []byte) int {
 	left := 0
 	for _, a := range accesses {
@@ -205,7 +205,7 @@ func smallerSide(accesses []raftstore.Access, key []byte) int {
 	return min(left, len(accesses)-left)
 }
 
-// dividedShare returns the share of the accesses whose write has keys on both sides of key.
+// dividedShare returns the share of accesses that belong to writes with keys on both sides of key.
 func dividedShare(accesses []raftstore.Access, key []byte) float64 {
 	divided := 0
 	for _, a := range accesses {

@@ -1,4 +1,4 @@
-// Splits: on request of a client, and of regions that have become too large.
+// Splitting regions, at a client's request or when they have grown too large.
 
 package node
 
@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	splitInterval = time.Second     // between two checks of the sizes of all regions
+	splitInterval = time.Second     // between size checks of all regions
 	splitTimeout  = 5 * time.Minute // for scanning and splitting one region
-	// reviseChecks is the number of checks between two calls of reviseEstimates. The store doesn't
-	// call it at every check, because each call may flush a memtable.
+	// reviseChecks is the number of checks between calls to reviseEstimates. The store doesn't call
+	// it on every check, because each call may flush a memtable.
 	reviseChecks = 5
-	// A region is scanned again only when it has grown by 1/rescanShare of its limit. Overwrites
-	// count as growth, so in the worst case the scans read rescanShare bytes for each written byte.
-	// A scan also splits a region that is within 1/rescanShare of its limit, because the region
-	// could exceed the limit before the next scan.
+	// A region is rescanned only after it has grown by 1/rescanShare of its limit. Overwrites count
+	// as growth, so in the worst case scans read rescanShare bytes per byte written. A scan also
+	// splits a region that is within 1/rescanShare of its limit, because the region could exceed
+	// the limit before the next scan.
 	rescanShare = 16
-	// The engine's estimate of a region may be too low by 1/estimateShare of the limit.
+	// The engine may underestimate a region's size by 1/estimateShare of the limit.
 	estimateShare = 4
 )
 
@@ -35,8 +35,8 @@ func (s *replicatedStore) SplitRegion(
 	if err := checkSplitKeys(s.registration.api, keys); err != nil {
 		return nil, err
 	}
-	// The scheduler allocates one peer id for each present peer of the region. If the peers change
-	// before the split is applied, the epoch differs and the split is refused.
+	// The scheduler allocates one peer id for each of the region's current peers. If the peers
+	// change before the split is applied, the epoch won't match and the split is refused.
 	old, err := s.Region(ctx, rc)
 	if err != nil {
 		return nil, err
@@ -54,8 +54,8 @@ func (s *replicatedStore) SplitRegion(
 	}
 	parts := replica.SplitRegion(old, created)
 	s.registration.log.Info("region split", "region", old.ID, "new_regions", len(created))
-	// Report the split at once, because the caller may ask the scheduler for the new regions next.
-	// A caller that has given up needs the report too, because it will try again.
+	// Report the split immediately, because the caller may ask the scheduler for the new regions
+	// next. Even a caller that has given up needs the report, because it will retry.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 	if err := s.registration.scheduler.ReportBatchSplit(ctx, parts); err != nil {
@@ -65,8 +65,8 @@ func (s *replicatedStore) SplitRegion(
 	return parts, nil
 }
 
-// splitLargeRegions splits regions that exceed the limits and are led by this store, until ctx
-// ends.
+// splitLargeRegions splits regions that this store leads and that exceed the limits, until ctx is
+// done.
 func (s *replicatedStore) splitLargeRegions(ctx context.Context, limits splitLimits) {
 	warnings := &repeatedWarning{log: s.registration.log}
 	ticker := time.NewTicker(splitInterval)
@@ -78,7 +78,7 @@ func (s *replicatedStore) splitLargeRegions(ctx context.Context, limits splitLim
 			warnings.warn(ctx, "cannot estimate region sizes, will retry", err)
 		}
 		for v := range s.EachView {
-			// The split of a region that waits would delay the splits of all others.
+			// Trying to split a waiting region would delay all the other splits.
 			if !v.Leads() || awaitedRegion(s, v) != 0 {
 				continue
 			}
@@ -93,13 +93,13 @@ func (s *replicatedStore) splitLargeRegions(ctx context.Context, limits splitLim
 	}
 }
 
-// splitIfLarge scans a region if it may exceed the limits, and splits it if it does.
+// splitIfLarge scans a region that might exceed the limits and splits it if it does.
 func (s *replicatedStore) splitIfLarge(ctx context.Context, v *replica.View, limits splitLimits) error {
 	m, grown, err := s.sizes.measured(v.Region)
 	if err != nil {
 		return err
 	}
-	// If an earlier split has failed, m still has its parts. That split is repeated without a scan.
+	// If an earlier split failed, m still holds its parts, and the split is retried without a scan.
 	hasParts := m.parts != nil
 	if !hasParts && !m.needsScan(grown, limits.max) {
 		return nil
@@ -127,7 +127,7 @@ func (s *replicatedStore) splitIfLarge(ctx context.Context, v *replica.View, lim
 	}
 
 	// Record the sizes of the parts. The writes since the scan may all have gone to one part, so
-	// each part gets all of them in its field missed.
+	// each part counts all of them in its missed field.
 	written := s.sizes.writtenTo(v.Region.ID)
 	sinceScan := written.minus(m.written)
 	for i, r := range regions {
@@ -140,10 +140,10 @@ func (s *replicatedStore) splitIfLarge(ctx context.Context, v *replica.View, lim
 	return nil
 }
 
-// needsScan reports whether a region that has grown since this measurement may exceed its limit,
+// needsScan reports whether a region that has grown since this measurement might exceed its limit
 // and is due for a scan.
 func (m *measuredSize) needsScan(grown, limit regionSize) bool {
-	most := m.size.plus(m.missed).plus(grown) // the largest size that the region can have
+	most := m.size.plus(m.missed).plus(grown) // upper bound on the region's size
 	if m.estimated {
 		most = most.plus(limit.share(estimateShare))
 	}

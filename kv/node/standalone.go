@@ -1,4 +1,4 @@
-// A standalone store: one engine, and a scheduler in the same process.
+// A standalone store: one engine and an in-process scheduler.
 
 package node
 
@@ -35,8 +35,8 @@ type standaloneStore struct {
 	view replica.View
 }
 
-// openStandalone opens the engine, starts the scheduler on lis, and creates a cluster that has only
-// this store.
+// openStandalone opens the engine, starts the scheduler on lis, and creates a cluster containing
+// only this store.
 func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, error) {
 	// Check the scheduler's directory before the engine or the scheduler writes anything.
 	if err := n.checkSchedulerData(); err != nil {
@@ -114,8 +114,8 @@ func (n *Node) startScheduler(ctx context.Context, lis net.Listener) error {
 	return nil
 }
 
-// checkSchedulerData returns an error if the store has run before, but the directory of its
-// scheduler is empty.
+// checkSchedulerData returns an error if the store has run before but its scheduler's directory is
+// empty.
 func (n *Node) checkSchedulerData() error {
 	hasData, err := scheduler.CheckDir(n.dir.Scheduler())
 	if err != nil {
@@ -146,7 +146,7 @@ func (*standaloneStore) LeadsFirstRegion() bool { return true }
 // View implements storage.
 func (s *standaloneStore) View(uint64) *replica.View { return &s.view }
 
-// DiskWait implements storage. Only the probe watches the disk of a standalone store.
+// DiskWait implements storage. On a standalone store, only the probe monitors the disk.
 func (*standaloneStore) DiskWait() time.Duration { return 0 }
 
 // TakeSyncTime implements storage.
@@ -167,7 +167,7 @@ func (*standaloneStore) register(*grpc.Server, *http.ServeMux) {}
 
 func (*standaloneStore) stop() error { return nil }
 
-// writeMetrics counts the writes of a standalone store.
+// writeMetrics counts a standalone store's writes.
 type writeMetrics struct {
 	bytes    prometheus.Counter
 	duration prometheus.Histogram

@@ -6,7 +6,7 @@
 //	/status        statusapi.Status, as JSON
 //	/config        what TiKV's tools ask a store for, as JSON
 //
-// A store of a cluster has more paths: see diagnostics.go.
+// A store in a cluster serves additional paths: see diagnostics.go.
 
 package node
 
@@ -54,7 +54,7 @@ func (n *Node) status(s storage) (statusapi.Status, error) {
 	return status, nil
 }
 
-// describeReplica returns the part of a region's status that is in the replica's view.
+// describeReplica returns the part of a region's status that comes from the replica's view.
 func describeReplica(v *replica.View) statusapi.RegionStatus {
 	r := statusapi.RegionStatus{
 		ID:          v.Region.ID,
@@ -111,13 +111,12 @@ type tikvConfig struct {
 		RegionSplitKeys uint64 `json:"region-split-keys"`
 	} `json:"coprocessor"`
 	Import struct {
-		// BR, TiKV's backup tool, restores eight files at a time for each thread. It hangs if the
-		// number is 0.
+		// BR, TiKV's backup tool, restores eight files at a time per thread. It hangs if this is 0.
 		Threads int `json:"num-threads"`
 	} `json:"import"`
 }
 
-// storageConfig returns the answer to /config.
+// storageConfig returns the response for /config.
 func (n *Node) storageConfig() (c tikvConfig) {
 	c.Storage.APIVersion = 1
 	c.Storage.EnableTTL = true
@@ -131,10 +130,10 @@ func (n *Node) storageConfig() (c tikvConfig) {
 
 func writeJSON[T any](w http.ResponseWriter, value T) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(value) // an error means that the client has left
+	_ = json.NewEncoder(w).Encode(value) // an error means the client has disconnected
 }
 
-// newRegistry returns the metrics that every node has.
+// newRegistry returns the metrics common to all nodes.
 func newRegistry(l *listener.Limit) *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	open := prometheus.GaugeOpts{

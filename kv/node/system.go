@@ -1,5 +1,5 @@
-// What a node takes from the operating system. The integration test replaces all of it:
-// see simulation_test.go.
+// What a node needs from the operating system. The integration test replaces all of it: see
+// simulation_test.go.
 
 package node
 
@@ -20,33 +20,33 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// system is the files, the network, the clock and the process of a node. Badger and the scheduler
-// of a standalone store always use the real ones.
+// system represents a node's files, network, clock and process. Badger and a standalone store's
+// scheduler always use the real ones.
 type system struct {
 	fs      vfs.FS
 	listen  func(network, addr string) (net.Listener, error)
 	dial    []grpc.DialOption
-	http    http.RoundTripper    // nil: the transport of Config.TLS
-	clock   func() time.Duration // see raftstore.Options.Clock; nil: the machine's clock
-	fatal   func(error)          // see pebble.Options.Fatal; nil: a fatal error ends the process
-	crash   func()               // ends the process as kill -9 does
-	watcher storageWatcher       // nil: none
+	http    http.RoundTripper    // nil means Config.TLS's transport
+	clock   func() time.Duration // see raftstore.Options.Clock; nil means the machine's clock
+	fatal   func(error)          // see pebble.Options.Fatal; if nil, the process exits on a fatal error
+	crash   func()               // kills the process, like kill -9
+	watcher storageWatcher       // may be nil
 }
 
-// storageWatcher sees the reads and writes that kv/server asks of a replicated store, so that a
-// simulation can check them.
+// storageWatcher observes the reads and writes that kv/server issues to a replicated store, so that
+// a simulation can check them.
 type storageWatcher interface {
-	// The store calls this method before it takes a snapshot. If it gets the snapshot, it passes
-	// the snapshot to the returned function.
+	// The store calls this method before taking a snapshot. If that succeeds, it passes the
+	// snapshot to the returned function.
 	reads(rc *kvrpcpb.Context) (taken func(engine.Snapshot))
-	// The store calls this method before it writes a batch. Afterwards it passes the error of the
-	// write to the returned function.
+	// The store calls this method before writing a batch. Afterwards, it passes the write's error
+	// to the returned function.
 	writes(rc *kvrpcpb.Context, batch *engine.Batch) (ended func(error))
 }
 
 var realSystem = system{fs: vfs.Default, listen: net.Listen, crash: killSelf}
 
-// killSelf ends this process as kill -9 does.
+// killSelf kills this process, like kill -9.
 func killSelf() {
 	self, err := os.FindProcess(os.Getpid())
 	if err == nil {
@@ -58,19 +58,19 @@ func killSelf() {
 	select {} // the signal may take a moment
 }
 
-// diskSpace returns the size of the disk that holds path, and its free space, in bytes; zeros if
+// diskSpace returns the size and free space, in bytes, of the disk that holds path, or zeros if
 // they are unknown.
 func (s system) diskSpace(path string) (capacity, available uint64) {
 	usage, _ := s.fs.GetDiskUsage(path)
 	return usage.TotalBytes, usage.AvailBytes
 }
 
-// dialOptions returns the options of all gRPC connections that the node makes.
+// dialOptions returns the options for all of the node's outgoing gRPC connections.
 func (c *Config) dialOptions() []grpc.DialOption {
 	return slices.Concat(c.TLS.DialOptions(), c.system.dial)
 }
 
-// httpTransport returns the transport of all HTTP requests that the node makes.
+// httpTransport returns the transport for all of the node's outgoing HTTP requests.
 func (s system) httpTransport(tls *security.TLS) http.RoundTripper {
 	if s.http != nil {
 		return s.http
@@ -78,9 +78,9 @@ func (s system) httpTransport(tls *security.TLS) http.RoundTripper {
 	return tls.Transport()
 }
 
-// transportOptions returns the options of the connections that carry raft messages and snapshots.
-// Every store can decompress what it receives, so the stores of a cluster may differ in
-// Config.Compression.
+// transportOptions returns the options for connections that carry raft messages and snapshots.
+// Every store can decompress what it receives, so Config.Compression may differ between stores in a
+// cluster.
 func (c *Config) transportOptions() []grpc.DialOption {
 	if c.Compression != gzip.Name {
 		return c.dialOptions()
@@ -88,7 +88,7 @@ func (c *Config) transportOptions() []grpc.DialOption {
 	return append(c.dialOptions(), grpc.WithDefaultCallOptions(grpc.UseCompressor(gzip.Name)))
 }
 
-// engineOptions adds what all engines of the node have in common.
+// engineOptions adds the options common to all of the node's engines.
 func (c *Config) engineOptions(o open.Options) open.Options {
 	if o.FS == nil {
 		o.FS = c.system.fs

@@ -1,4 +1,4 @@
-// The counters of the transport, for Prometheus.
+// The transport's counters, for Prometheus.
 
 package node
 
@@ -8,7 +8,7 @@ import (
 	"tinykv/kv/raftstore/transport"
 )
 
-// transportMetrics is a prometheus.Collector for the counters of a transport.
+// transportMetrics is a prometheus.Collector for a transport's counters.
 type transportMetrics struct{ *transport.Transport }
 
 var (
@@ -43,7 +43,7 @@ func (transportMetrics) Describe(c chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m transportMetrics) Collect(c chan<- prometheus.Metric) {
 	s := m.Stats()
-	// counts sends one counter for each value of the label "type".
+	// counts sends one counter per value of the "type" label.
 	counts := func(d *prometheus.Desc, values map[string]uint64) {
 		for label, n := range values {
 			c <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), label)

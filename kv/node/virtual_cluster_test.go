@@ -82,7 +82,7 @@ type virtualCluster struct {
 	log     *slog.Logger
 	logText sharedText // the log of all processes
 
-	mu               sync.Mutex // guards all below
+	mu               sync.Mutex // guards the fields below
 	schedulerOptions scheduler.Options
 	scheduler        *scheduler.Server
 	schedulerSockets *sockets
@@ -235,7 +235,7 @@ type machine struct {
 	cfg   Config
 	space atomic.Pointer[vfs.DiskUsage] // the space that its disk reports; nil: unknown
 
-	mu       sync.Mutex // guards all below
+	mu       sync.Mutex // guards the fields below
 	random   *rand.Rand
 	disk     *vfs.MemFS
 	process  *process      // nil: the machine is down

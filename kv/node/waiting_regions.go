@@ -1,5 +1,5 @@
-// The health check for regions that can't change, because a region that was split from them has
-// committed no entry (replica.NewRegionError).
+// The health check for regions that can't change because a region split from them hasn't committed
+// any entries (replica.NewRegionError).
 
 package node
 
@@ -12,14 +12,14 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// longWait is how long a region may wait for a new region before that is a problem. It is several
-// election timeouts.
+// longWait is how long a region may wait for a new region before it counts as a problem. It spans
+// several election timeouts.
 const longWait = 10 * time.Second
 
-// checkWaitingRegions returns a check that finds the regions which this store leads, and which have
-// waited for a new region for longWait.
+// checkWaitingRegions returns a check that finds regions led by this store that have been waiting
+// longWait or more for a new region.
 func checkWaitingRegions(s storage) check {
-	var since map[uint64]time.Time // by the id of the new region
+	var since map[uint64]time.Time // keyed by the new region's id
 	return func() (problem *client.Problem) {
 		earlier := since
 		since = map[uint64]time.Time{}
@@ -46,8 +46,8 @@ func checkWaitingRegions(s storage) check {
 	}
 }
 
-// awaitedRegion returns the id of a new region that the leader v waits for, or 0. A new region
-// without a peer on this store doesn't count, because v then passes its leadership on.
+// awaitedRegion returns the id of a new region that the leader v is waiting for, or 0. A new region
+// without a peer on this store doesn't count, because v then hands over leadership.
 func awaitedRegion(s storage, v *replica.View) uint64 {
 	if !v.Leads() {
 		return 0

@@ -1,4 +1,4 @@
-// Warnings of loops that try again.
+// Warnings from retry loops.
 
 package node
 
@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// repeatedWarning logs the failures of a loop, at most one every waitingInterval. It is not safe
-// for concurrent use.
+// repeatedWarning logs a loop's failures, at most once per waitingInterval. It is not safe for
+// concurrent use.
 type repeatedWarning struct {
 	log    *slog.Logger
 	logged time.Time
 }
 
-// warn logs text with args and err. It does nothing if err is nil, if ctx has ended, or if the last
-// warning is too recent.
+// warn logs text with args and err. It does nothing if err is nil, ctx is done, or the last warning
+// was too recent.
 func (w *repeatedWarning) warn(ctx context.Context, text string, err error, args ...any) {
 	if err == nil || ctx.Err() != nil || time.Since(w.logged) < waitingInterval {
 		return

@@ -1,5 +1,5 @@
-// Background work: syncs, asynchronous apply, and snapshots. Such work takes long, and must not
-// delay the store's loop (loop.go). Each job reports its end to the loop as an event.
+// Background work: syncs, asynchronous apply, and snapshots. This work is slow and must not delay
+// the store's loop (loop.go). Each job sends the loop an event when it finishes.
 
 package raftstore
 
@@ -17,9 +17,9 @@ import (
 	"tinykv/kv/raftstore/store"
 )
 
-// background runs jobs. The store's state machine bounds their number.
+// background runs jobs. The store's state machine limits how many there are.
 type background struct {
-	ctx    context.Context // ends with stop
+	ctx    context.Context // cancelled by stop
 	cancel context.CancelFunc
 	jobs   sync.WaitGroup
 }
@@ -30,17 +30,17 @@ func newBackground() *background {
 	return b
 }
 
-// start runs a job. Only the loop calls it, so no job starts after the loop has ended.
+// start runs a job. Only the loop calls it, so no job starts after the loop has exited.
 func (b *background) start(job func()) { b.jobs.Go(job) }
 
-// stop cancels all jobs and waits for their end.
+// stop cancels all jobs and waits for them to finish.
 func (b *background) stop() {
 	b.cancel()
 	b.jobs.Wait()
 }
 
-// reportEnd tells the loop that a job has ended. If err is nil, it queues the event e. Otherwise it
-// queues err, which stops the store.
+// reportEnd tells the loop that a job has finished. If err is nil, it queues e. Otherwise it queues
+// err, which stops the store.
 func (s *RaftStore) reportEnd(e store.Event, err error) {
 	if err != nil {
 		_ = s.queue.add(queued{failure: err})
@@ -49,7 +49,7 @@ func (s *RaftStore) reportEnd(e store.Event, err error) {
 	s.report(e)
 }
 
-// syncData makes the writes to the data durable.
+// syncData makes data engine writes durable.
 func (s *RaftStore) syncData() error {
 	s.beginWait(dataSync)
 	defer s.endWait(dataSync)
@@ -61,7 +61,7 @@ func (s *RaftStore) syncData() error {
 	return nil
 }
 
-// syncLog makes the writes to the raft log durable.
+// syncLog makes raft log writes durable.
 func (s *RaftStore) syncLog() error {
 	s.beginWait(logSync)
 	defer s.endWait(logSync)
@@ -73,7 +73,7 @@ func (s *RaftStore) syncLog() error {
 	return nil
 }
 
-// apply decodes committed writes and writes them to the data.
+// apply decodes committed writes and writes them to the data engine.
 func (s *RaftStore) apply(e store.Apply) error {
 	s.beginWait(applyTask)
 	defer s.endWait(applyTask)
@@ -89,7 +89,7 @@ func (s *RaftStore) apply(e store.Apply) error {
 	return nil
 }
 
-// sendSnapshot streams a snapshot to another store, and reports the outcome to the loop.
+// sendSnapshot streams a snapshot to another store and reports the outcome to the loop.
 func (s *RaftStore) sendSnapshot(e store.Stream) {
 	defer e.Source.Close()
 	log := s.log.With("region", e.Header.RegionID, "to_store", e.Header.To.StoreID, "index", e.Header.Position.Index)
@@ -108,8 +108,8 @@ func (s *RaftStore) sendSnapshot(e store.Stream) {
 	s.report(store.StreamEnded{ID: e.ID, OK: err == nil})
 }
 
-// installSnapshot replaces the data of a region. If the store stops meanwhile, the next start
-// repeats the installation.
+// installSnapshot replaces a region's data. If the store stops partway through, the installation is
+// repeated on the next start.
 func (s *RaftStore) installSnapshot(e store.Install) {
 	err := s.between(beforeInstall, func() error { return s.writeSnapshot(e) }, afterInstall)
 	if s.background.ctx.Err() != nil {
@@ -124,11 +124,12 @@ func (s *RaftStore) installSnapshot(e store.Install) {
 	s.report(store.InstallEnded{RegionID: e.RegionID, File: e.File, Err: err})
 }
 
-// installFlushBytes is how many bytes of a snapshot are written between two flushes. The writes of
-// clients use the same memtables of the engine, so a snapshot must not fill these tables.
+// installFlushBytes is the number of snapshot bytes written between flushes. Client writes use the
+// same engine memtables, so a snapshot must not fill them.
 const installFlushBytes = 8 << 20
 
-// writeSnapshot writes the content of a received snapshot to the data, and makes it durable.
+// writeSnapshot writes the contents of a received snapshot to the data engine and makes them
+// durable.
 func (s *RaftStore) writeSnapshot(e store.Install) (err error) {
 	file, err := s.opts.Snapshots.Open(e.File)
 	if err != nil {
@@ -162,16 +163,16 @@ func (s *RaftStore) writeSnapshot(e store.Install) (err error) {
 	return s.background.ctx.Err()
 }
 
-// saveSnapshot saves the chunks of a snapshot, and returns its header and the name of its file.
-// After an error no file remains.
+// saveSnapshot saves a snapshot's chunks and returns its header and file name. On error, no file is
+// left behind.
 func (s *RaftStore) saveSnapshot(next func() (snapshot.Chunk, error)) (header snapshot.Header, file string, err error) {
 	receiver := snapshot.NewReceiver(s.opts.Snapshots,
 		snapshot.Expected{ClusterID: s.opts.ClusterID, StoreID: s.opts.StoreID})
 	defer func() { err = errors.Join(err, receiver.Close()) }()
 	complete, err := acceptAll(receiver, next)
 	if err != nil {
-		// receiver.Close removes only an incomplete file. A complete file is useless, too, because
-		// the sender treats the stream as failed, and sends a new snapshot.
+		// receiver.Close removes the file only if it is incomplete. A complete file is useless too,
+		// because the sender treats the stream as failed and sends a new snapshot.
 		if complete {
 			err = errors.Join(err, s.opts.Snapshots.Remove(receiver.Name()))
 		}
@@ -184,7 +185,7 @@ func (s *RaftStore) saveSnapshot(next func() (snapshot.Chunk, error)) (header sn
 }
 
 // acceptAll passes chunks to the receiver until next returns io.EOF. It reports whether the file is
-// complete, also after an error.
+// complete, even on error.
 func acceptAll(receiver *snapshot.Receiver, next func() (snapshot.Chunk, error)) (complete bool, err error) {
 	for {
 		chunk, err := next()
@@ -210,8 +211,8 @@ func (s *RaftStore) removeSnapshot(file string) {
 	}
 }
 
-// removeUnused removes the files of received snapshots, except for the files in the list used. A
-// crash can leave unused files behind.
+// removeUnused removes all received snapshot files except those listed in used. A crash can leave
+// unused files behind.
 func removeUnused(snapshots snapshot.Storage, used []string) error {
 	files, err := snapshots.List()
 	if err != nil {

@@ -1,5 +1,5 @@
-// A caller is a goroutine that has queued a request, and waits for the answer of the store's loop.
-// This file also has the snapshots that callers get for their reads.
+// A caller is a goroutine that has queued a request and is waiting for the store's loop to answer.
+// This file also defines the snapshots that callers read from.
 
 package raftstore
 
@@ -10,12 +10,12 @@ import (
 	"tinykv/kv/region"
 )
 
-// caller waits for the answer to one request. The loop may answer at the same moment at which the
-// caller gives up and leaves. Both try to change the field state, and the first one wins.
+// caller waits for the answer to one request. The loop may answer just as the caller gives up and
+// leaves. Both try to change the state field, and the first one wins.
 type caller struct {
-	reads bool          // the request is a read, so a successful answer has a snapshot
+	reads bool          // the request is a read, so a successful answer includes a snapshot
 	state atomic.Uint32 // waiting, answered or left
-	done  chan answer   // is buffered, so the loop never waits
+	done  chan answer   // buffered, so the loop never blocks
 }
 
 const (
@@ -32,19 +32,18 @@ type answer struct {
 
 func newCaller(reads bool) *caller { return &caller{reads: reads, done: make(chan answer, 1)} }
 
-// answer sends the result of a() to the caller, unless the caller has left. The argument is a
-// function so that no snapshot is shared with a caller that has left and would never close it.
+// answer sends the result of a() to the caller, unless the caller has left. It takes a function to
+// avoid sharing a snapshot with a caller that has left and would never close it.
 func (c *caller) answer(a func() answer) {
 	if c.state.CompareAndSwap(waiting, answered) {
 		c.done <- a()
 	}
 }
 
-// leave stops waiting. It returns false if that is too late, because an answer is already on its
-// way.
+// leave stops waiting. It returns false if it is too late because an answer is already in flight.
 func (c *caller) leave() bool { return c.state.CompareAndSwap(waiting, left) }
 
-// sharedSnapshot is an engine snapshot that several readers share. The last reader closes it.
+// sharedSnapshot is an engine snapshot shared by several readers. The last reader closes it.
 type sharedSnapshot struct {
 	engine.Snapshot
 	readers atomic.Int64
@@ -56,13 +55,13 @@ type reader struct {
 	closed atomic.Bool
 }
 
-// share returns the snapshot for one more reader, which must close it.
+// share returns the snapshot for an additional reader, which must close it.
 func (s *sharedSnapshot) share() engine.Snapshot {
 	s.readers.Add(1)
 	return &reader{sharedSnapshot: s}
 }
 
-// release removes one reader, and closes the engine snapshot after the last reader.
+// release removes one reader and closes the engine snapshot if it was the last.
 func (s *sharedSnapshot) release() error {
 	if s.readers.Add(-1) == 0 {
 		return s.Snapshot.Close()
@@ -83,15 +82,15 @@ type regionSnapshot struct {
 	engine.Snapshot
 	region region.Region
 	term   uint64
-	meter  *meter // RaftStore.Snapshot sets it; nil: reads are not counted
+	meter  *meter // set by RaftStore.Snapshot; if nil, reads are not counted
 }
 
-// Term returns the term in which this peer led when it took the snapshot. A write that depends on
-// the snapshot must carry this term.
+// Term returns the term in which this peer was leader when it took the snapshot. A write that
+// depends on the snapshot must carry this term.
 func (s *regionSnapshot) Term() uint64 { return s.term }
 
 // Get implements engine.Snapshot. A key outside the region is an error, because this store may have
-// an old value or none.
+// a stale value or none at all.
 func (s *regionSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	if !s.region.Range.Contains(key) {
 		return nil, &region.KeyNotInRegionError{Key: key, RegionID: s.region.ID, Range: s.region.Range}
@@ -103,7 +102,7 @@ func (s *regionSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	return value, err
 }
 
-// Iterator implements engine.Snapshot. It returns only keys of the region. The column family Meta
+// Iterator implements engine.Snapshot. It returns only keys in the region. The Meta column family
 // is not restricted: it holds the store's own records, and engine.SafePoint reads it.
 func (s *regionSnapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
 	if cf == engine.Meta {

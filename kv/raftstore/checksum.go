@@ -1,5 +1,5 @@
 // The part of a consistency check that needs goroutines: RaftStore computes checksums in the
-// background, and keeps the last checksum of each region. replica/checksum.go describes the whole
+// background and keeps each region's latest checksum. replica/checksum.go describes the whole
 // check.
 
 package raftstore
@@ -23,12 +23,12 @@ type Checksum struct {
 // checksumJob computes a checksum.
 type checksumJob struct {
 	cancel context.CancelFunc
-	result atomic.Pointer[Checksum] // nil while it runs
+	result atomic.Pointer[Checksum] // nil while the job is running
 }
 
-// CheckConsistency makes all replicas of a region that this store leads compute a checksum at the
-// same index. It returns nil when the local replica has started. Errors: any error from package
-// region, the error of ctx.
+// CheckConsistency makes all replicas of a region led by this store compute a checksum at the same
+// index. It returns nil once the local replica has started computing. Errors: any error from
+// package region, or ctx's error.
 func (s *RaftStore) CheckConsistency(ctx context.Context, regionID uint64) error {
 	return s.propose(ctx, store.CheckConsistency{
 		ID:             s.nextID.Add(1),
@@ -36,8 +36,8 @@ func (s *RaftStore) CheckConsistency(ctx context.Context, regionID uint64) error
 	}, noData)
 }
 
-// Checksum returns the result of a region's last consistency check; nil if there was none since the
-// start, or if it still runs.
+// Checksum returns the result of a region's last consistency check, or nil if there has been none
+// since startup or it is still running.
 func (s *RaftStore) Checksum(regionID uint64) *Checksum {
 	if job, ok := s.checksums.Load(regionID); ok {
 		return job.(*checksumJob).result.Load()
@@ -46,7 +46,7 @@ func (s *RaftStore) Checksum(regionID uint64) *Checksum {
 }
 
 // startChecksum takes an engine snapshot and computes its checksum in the background. It cancels
-// the previous job of the region.
+// the region's previous job.
 func (l *loop) startChecksum(e store.Checksum) error {
 	data, err := l.opts.Data.Snapshot()
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package raftstore runs the replicas of a store: it drives the state machine of kv/raftstore/store
-// with goroutines, a clock, disks and a network.
+// Package raftstore runs a store's replicas: it drives the state machine in kv/raftstore/store with
+// goroutines, a clock, disks and a network.
 //
 //	kv/server ──► Snapshot, Write ──► ┌───────┐                       ┌──► transport: messages, by store
 //	transport ──► Receive ──────────► │ queue │ ──► loop, 1 goroutine ┼──► raft log: one write, one sync
@@ -7,24 +7,24 @@
 //	                                                                  ├──► callers: one answer each
 //	              Snapshot ◄── views, with leases ◄───────────────────┴──► background: snapshots, syncs
 //
-// Each turn of the loop passes all queued events to the state machine (Handle), gets a list of
-// effects back (Turn), carries them out, and reports that (Done). The effects are the arrows on the
-// right. During the sync of the raft log the next events arrive. So the slower the disk is, the
-// more events share a sync.
+// Each turn of the loop passes all queued events to the state machine (Handle), gets back a list of
+// effects (Turn), carries them out, and reports completion (Done). The effects are the arrows on
+// the right. New events arrive while the raft log is syncing, so the slower the disk, the more
+// events share a sync.
 //
 // A view is a copy of a peer's state that the loop publishes for other goroutines. If the view has
-// a lease, Snapshot serves a read without the queue.
+// a lease, Snapshot serves a read without going through the queue.
 //
-// Inspect and Rebuild work on the disks of a store that doesn't run, after quorum loss:
-// see package recovery.
+// Inspect and Rebuild operate on a stopped store's disks after quorum loss: see package recovery.
 //
 // # Invariants
 //
-//  1. The effects of a turn are carried out in order, and before the next turn begins.
+//  1. A turn's effects are carried out in order, before the next turn begins.
 //  2. Every request gets exactly one answer, even if the store fails or stops.
-//  3. After a failed write the store acknowledges nothing more. Options.Failed reports the error.
+//  3. After a failed write, the store stops acknowledging anything. Options.Failed reports the
+//     error.
 //  4. The queue is bounded: clients get region.BusyError, and streams from other stores wait.
-//  5. A read by lease is served only before the lease ends, by a monotonic clock.
+//  5. A lease read is served only before the lease expires, as measured by a monotonic clock.
 //
 // # Example
 //

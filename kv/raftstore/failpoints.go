@@ -1,5 +1,5 @@
-// Fail points: where a store can be told to crash, pause or fail. They are named after the effects
-// of kv/raftstore/store.
+// Fail points: places where a store can be told to crash, pause or fail. They are named after the
+// effects in kv/raftstore/store.
 
 package raftstore
 
@@ -17,17 +17,17 @@ const (
 	beforeInstall, afterInstall     = "before-install", "after-install"
 	duringInstall                   = "during-install" // after each batch
 
-	// A reader has checked its lease or its read index, and has no engine snapshot yet.
+	// A reader has checked its lease or read index but hasn't taken an engine snapshot yet.
 	beforeEngineSnapshot = "before-engine-snapshot"
 )
 
-// FailPoints are the names that Options.FailPoints must know.
+// FailPoints lists the names that Options.FailPoints must recognize.
 var FailPoints = []string{
 	beforeWriteLog, afterWriteLog, beforeSyncLog, afterSyncLog, beforeWriteData, afterWriteData, beforeSyncData,
 	afterSyncData, beforeStream, afterStream, beforeInstall, duringInstall, afterInstall, beforeEngineSnapshot,
 }
 
-// between runs do() between two fail points, and returns the first error.
+// between runs do() between two fail points and returns the first error.
 func (s *RaftStore) between(before string, do func() error, after string) error {
 	if err := s.opts.FailPoints.Hit(before); err != nil {
 		return err
@@ -38,7 +38,7 @@ func (s *RaftStore) between(before string, do func() error, after string) error 
 	return s.opts.FailPoints.Hit(after)
 }
 
-// dataWithFailPoint puts a fail point before all engine snapshots, whichever goroutine takes them.
+// dataWithFailPoint puts a fail point before every engine snapshot, whichever goroutine takes it.
 type dataWithFailPoint struct {
 	engine.Engine
 	points *failpoint.Set

@@ -17,7 +17,7 @@ import (
 	"tinykv/kv/region"
 )
 
-// statsInterval is the time between two copies of the state machine's counters for the metrics.
+// statsInterval is how often the state machine's counters are copied for the metrics.
 const statsInterval = 200 * time.Millisecond
 
 // core is the part of store.Store that the loop calls.
@@ -30,14 +30,14 @@ type core interface {
 	Stats() store.Stats
 }
 
-// loop has the state that only its goroutine uses.
+// loop holds the state that only its goroutine uses.
 type loop struct {
 	*RaftStore
 	core    core
-	callers map[uint64]*caller // by request, until the core answers it
-	events  []queued           // the events that were last taken from the queue
-	pending []queued           // the end of l.events, which the core has not seen yet
-	ended   bool               // the core has returned the effect Stopped
+	callers map[uint64]*caller // keyed by request, until the core answers it
+	events  []queued           // the events most recently taken from the queue
+	pending []queued           // the tail of l.events that the core has not seen yet
+	ended   bool               // the core has returned the Stopped effect
 	copied  time.Duration      // when copyStats last copied the counters
 }
 
@@ -61,10 +61,10 @@ func (l *loop) run() {
 		l.copyStats()
 		markStarted()
 		if hadEffects || len(l.events) > 0 {
-			continue // the effects may cause a next turn
+			continue // the effects may trigger another turn
 		}
 
-		// Nothing is left to do. Sleep until an event arrives, or a tick is due.
+		// Nothing left to do. Sleep until an event arrives or a tick is due.
 		timer.Reset(max(0, l.core.NextTick()-l.now()))
 		select {
 		case <-l.queue.wake:
@@ -75,8 +75,8 @@ func (l *loop) run() {
 	l.refuseRest()
 }
 
-// copyStats gives the metrics a copy of the core's counters: at the start, at the end, and after
-// each statsInterval.
+// copyStats gives the metrics a copy of the core's counters at startup, at shutdown, and every
+// statsInterval.
 func (l *loop) copyStats() {
 	now := l.now()
 	first := l.metrics.core.Load() == nil
@@ -87,8 +87,8 @@ func (l *loop) copyStats() {
 	}
 }
 
-// handleEvents passes the pending events to the core: all of them, or only the first with
-// Options.OneEventPerTurn. It remembers the caller of each request.
+// handleEvents passes the pending events to the core: all of them, or only the first if
+// Options.OneEventPerTurn is set. It records the caller of each request.
 func (l *loop) handleEvents() {
 	events := l.pending
 	if len(events) == 0 {
@@ -117,8 +117,8 @@ func (l *loop) handleEvents() {
 	}
 }
 
-// purgeLog lets the raft log free the space of compacted entries. A log does that a little with
-// each write, but a full disk gets no writes from clients. So purgeLog writes an empty batch.
+// purgeLog lets the raft log free the space used by compacted entries. The log frees a little on
+// each write, but a full disk receives no client writes, so purgeLog writes an empty batch.
 func (l *loop) purgeLog() {
 	if l.ended {
 		return
@@ -130,7 +130,7 @@ func (l *loop) purgeLog() {
 	}
 }
 
-// turn takes one turn and reports whether it had effects.
+// turn takes one turn and reports whether it had any effects.
 func (l *loop) turn() bool {
 	effects := l.core.Turn(l.now())
 	if len(effects) == 0 {
@@ -151,8 +151,8 @@ func (l *loop) turn() bool {
 	return true
 }
 
-// carryOut carries out one effect, or starts it in the background. It returns the error of a failed
-// write or read of the engines.
+// carryOut carries out one effect or starts it in the background. It returns an error if an engine
+// read or write fails.
 func (l *loop) carryOut(e store.Effect) error {
 	switch e := e.(type) {
 	case store.Publish:
@@ -213,8 +213,8 @@ func (s *RaftStore) writeData(b *engine.Batch) error {
 	return nil
 }
 
-// answer answers callers. All successful reads share one engine snapshot, which is taken now. If
-// taking it fails, no caller is answered.
+// answer delivers answers to their callers. All successful reads share one engine snapshot, which
+// is taken now. If that fails, no caller is answered.
 func (l *loop) answer(answers []replica.Answer) error {
 	shared, err := l.snapshotFor(answers)
 	if err != nil {
@@ -236,14 +236,14 @@ func (l *loop) answer(answers []replica.Answer) error {
 		})
 	}
 	if shared != nil {
-		// Ignore an error. Returning it would lead to core.Fail, which would answer these callers a
-		// second time.
+		// Ignore any error. Returning it would trigger core.Fail, which would answer these callers
+		// a second time.
 		_ = shared.release()
 	}
 	return nil
 }
 
-// snapshotFor takes an engine snapshot if one of the answers needs it. The caller must release it.
+// snapshotFor takes an engine snapshot if any of the answers needs one. The caller must release it.
 func (l *loop) snapshotFor(answers []replica.Answer) (*sharedSnapshot, error) {
 	if !slices.ContainsFunc(answers, func(a replica.Answer) bool { return a.Read && a.Err == nil }) {
 		return nil, nil
@@ -257,7 +257,7 @@ func (l *loop) snapshotFor(answers []replica.Answer) (*sharedSnapshot, error) {
 	return shared, nil
 }
 
-// refuseRest answers the requests that came after the last turn.
+// refuseRest answers the requests that arrived after the last turn.
 func (l *loop) refuseRest() {
 	for _, e := range slices.Concat(l.pending, l.queue.close()) {
 		if e.caller != nil {
@@ -269,8 +269,8 @@ func (l *loop) refuseRest() {
 	}
 }
 
-// stoppedError is the answer of a store that has stopped. It is a NotLeaderError, so that the
-// client asks another store.
+// stoppedError is the answer from a stopped store. It is a NotLeaderError so that the client tries
+// another store.
 func stoppedError(e store.Event) error {
 	_, regionID, _ := store.RequestOf(e)
 	return &region.NotLeaderError{RegionID: regionID}

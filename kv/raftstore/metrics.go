@@ -17,22 +17,22 @@ import (
 	"tinykv/raft"
 )
 
-// maxRegionGauges is how many regions have gauges of their own.
+// maxRegionGauges is how many regions get their own gauges.
 const maxRegionGauges = 100
 
 // Metrics counts what a store does. It is a prometheus.Collector.
 type Metrics struct {
 	store atomic.Pointer[RaftStore]   // nil until Open
-	core  atomic.Pointer[store.Stats] // the loop's last copy of the state machine's counters
+	core  atomic.Pointer[store.Stats] // the loop's latest copy of the state machine's counters
 
 	turns, logSyncs, dataWrites, dataBytes, dataSyncs prometheus.Counter
 	sent, received                                    prometheus.Counter
 	taken, logDuration, dataDuration                  prometheus.Histogram
 	reads, answers, snapshots                         *prometheus.CounterVec
-	byLease, byIndex, answeredOK                      prometheus.Counter // the most used elements of reads and answers
+	byLease, byIndex, answeredOK                      prometheus.Counter // the most used counters in reads and answers
 }
 
-// NewMetrics returns metrics that start from zero.
+// NewMetrics returns metrics that start at zero.
 func NewMetrics() *Metrics {
 	duration := prometheus.ExponentialBuckets(20e-6, 2, 18) // 20 microseconds to 2.6 seconds
 	m := &Metrics{
@@ -60,7 +60,7 @@ func NewMetrics() *Metrics {
 	return m
 }
 
-// prefix begins the names of the metrics that TiKV does not have.
+// prefix is the name prefix for metrics that TiKV does not have.
 const prefix = "tinykv_store_"
 
 func counter(name, help string) prometheus.Counter {
@@ -146,7 +146,7 @@ func collectStats(c chan<- prometheus.Metric, stats *store.Stats) {
 	}
 }
 
-// collectViews sends the numbers of peers and leaders, and the gauges of the first maxRegionGauges
+// collectViews sends the peer and leader counts, and the gauges for the first maxRegionGauges
 // regions.
 func collectViews(c chan<- prometheus.Metric, views []replica.View) {
 	leaders := 0.0
@@ -194,7 +194,7 @@ func (m *Metrics) answered(err error) {
 	m.answers.WithLabelValues(outcome(err)).Inc()
 }
 
-// outcome returns the label of an error.
+// outcome returns the label for an error.
 func outcome(err error) string {
 	var (
 		notLeader    *region.NotLeaderError

@@ -1,10 +1,10 @@
-// The queue of events for the loop. There are three kinds of events:
+// The loop's event queue. There are three kinds of events:
 //
 //	requests   from clients          above the limit: region.BusyError
 //	messages   from other stores     above the limit: their stream waits
 //	results    of background jobs    always accepted; the number of jobs is bounded
 //
-// Each kind has its own limit. So messages can't displace requests, and requests can't displace the
+// Each kind has its own limit, so messages can't displace requests, and requests can't displace the
 // leader's heartbeats.
 
 package raftstore
@@ -21,9 +21,9 @@ import (
 type queued struct {
 	event   store.Event
 	caller  *caller
-	failure error // instead of an event: a background job could not write
+	failure error // set instead of event if a background job failed to write
 	bytes   int   // the size of the event's data
-	kind    kind  // result, unless it is set
+	kind    kind  // defaults to result
 }
 
 type kind uint8
@@ -35,19 +35,19 @@ const (
 	numKinds
 )
 
-// eventBytes is about the size of an event without its data.
+// eventBytes is the approximate size of an event without its data.
 const eventBytes = 256
 
-// queue is bounded and has one reader.
+// queue is bounded and has a single reader.
 type queue struct {
-	limit [numKinds]int // in bytes; 0: no limit
-	wake  chan struct{} // has an element if the queue may have events
+	limit [numKinds]int // in bytes; 0 means no limit
+	wake  chan struct{} // holds an element if the queue may have events
 
-	mu     sync.Mutex // guards all below
+	mu     sync.Mutex // guards the fields below
 	events []queued
 	bytes  [numKinds]int
 	closed bool
-	space  chan struct{} // is closed by the next take; nil if no caller waits for it
+	space  chan struct{} // closed by the next take; nil if no caller is waiting for it
 }
 
 func newQueue(requestBytes, messageBytes int) *queue {
@@ -57,11 +57,11 @@ func newQueue(requestBytes, messageBytes int) *queue {
 	return q
 }
 
-// add queues events of one kind. It queues all or none, so that the next turn has them together. If
-// the queue has no event of that kind, it accepts events of any size.
+// add queues events of one kind. It queues all or none, so that the next turn sees them together.
+// If the queue has no events of that kind, it accepts events of any size.
 //
-// Above the limit, add returns a region.BusyError. A closed queue refuses a request with
-// stoppedError, and silently drops other events.
+// If the limit would be exceeded, add returns a region.BusyError. A closed queue refuses requests
+// with stoppedError and silently drops other events.
 func (q *queue) add(events ...queued) error {
 	kind := events[0].kind
 	bytes := 0
@@ -90,15 +90,15 @@ func (q *queue) add(events ...queued) error {
 	return nil
 }
 
-// addWaiting is add, but waits while the queue is full. It fails only with the error of ctx.
+// addWaiting is like add but waits while the queue is full. It fails only with ctx's error.
 func (q *queue) addWaiting(ctx context.Context, events ...queued) error {
 	for {
 		if err := q.add(events...); err == nil {
 			return nil
 		}
 		space := q.awaitSpace()
-		// Try again before waiting. A take between add and awaitSpace has made room, but has not
-		// closed this channel.
+		// Retry before waiting. A take between add and awaitSpace would have made room without
+		// closing this channel.
 		if err := q.add(events...); err == nil {
 			return nil
 		}
@@ -120,8 +120,8 @@ func (q *queue) awaitSpace() <-chan struct{} {
 	return q.space
 }
 
-// take returns all events in the order of arrival, and empties the queue. Its argument is the
-// result of the previous call, whose memory the queue reuses.
+// take returns all events in arrival order and empties the queue. Its argument is the result of the
+// previous call, whose memory the queue reuses.
 func (q *queue) take(processed []queued) []queued {
 	clear(processed)
 	q.mu.Lock()
@@ -133,7 +133,7 @@ func (q *queue) take(processed []queued) []queued {
 	return events
 }
 
-// close returns the remaining events. The queue accepts no more.
+// close returns the remaining events. The queue then accepts no more.
 func (q *queue) close() []queued {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -144,7 +144,7 @@ func (q *queue) close() []queued {
 	return rest
 }
 
-// signalSpace wakes the goroutines that wait in addWaiting. The caller must hold q.mu.
+// signalSpace wakes the goroutines waiting in addWaiting. The caller must hold q.mu.
 func (q *queue) signalSpace() {
 	if q.space != nil {
 		close(q.space)

@@ -1,12 +1,12 @@
-// One store's part in the recovery from quorum loss (package recovery): it inspects and
-// changes its disks while it doesn't run.
+// A single store's part in recovering from quorum loss (package recovery): inspecting and modifying
+// its disks while it isn't running.
 //
-// A follower often has acknowledged writes at the end of its log, without knowing that they are
-// committed. So Rebuild applies more than Raft would. To do so it raises the commit indexes in the
-// logs, and lets the store's ordinary code apply the entries (replay.go).
+// A follower often has acknowledged writes at the end of its log without knowing that they are
+// committed, so Rebuild applies more than Raft would. It does this by raising the commit indexes in
+// the logs and having the store's normal code apply the entries (replay.go).
 //
 // In this file, a "source" is a replica whose data goes into a new region. A "spare" keeps another
-// copy of the same keys, and serves no requests.
+// copy of the same keys but doesn't serve requests.
 
 package raftstore
 
@@ -25,12 +25,12 @@ import (
 	"tinykv/raft"
 )
 
-// tailBytes bounds the entries of a log that are in memory at once.
+// tailBytes limits how much of a log is held in memory at once.
 const tailBytes = 4 << 20
 
-// Inspect applies the committed entries of a store that is not open, and returns its replicas. It
-// does only what the store would do after a restart. Of the options, only the ids, Log, Data and
-// Snapshots count.
+// Inspect applies the committed entries of a store that is not open and returns its replicas. It
+// does only what the store would do after a restart. The only options it uses are the ids, Log,
+// Data and Snapshots.
 func Inspect(disks Options) (replicas []recovery.Replica, err error) {
 	var noSources map[uint64]bool
 	peers, err := applyLogs(disks, noSources)
@@ -53,14 +53,14 @@ func Inspect(disks Options) (replicas []recovery.Replica, err error) {
 	return replicas, nil
 }
 
-// Rebuild carries out the store's part of a plan, durably. It uses the same options as Inspect.
+// Rebuild durably carries out the store's part of a plan. It uses the same options as Inspect.
 func Rebuild(disks Options, plan recovery.Plan) error {
 	own := ownRegions(plan, disks.StoreID)
 	if err := completeSources(disks, own); err != nil {
 		return err
 	}
 
-	// Create the logs of the new regions.
+	// Create the logs for the new regions.
 	var logs raftlog.Batch
 	for _, r := range own {
 		logs.Create(r.ID, r.start, raft.HardState{Term: r.start.Term, Commit: r.start.Index})
@@ -69,7 +69,7 @@ func Rebuild(disks Options, plan recovery.Plan) error {
 		return err
 	}
 
-	// The peers of the new regions and of the kept regions stay. Turn all others into tombstones.
+	// Keep the peers of new and kept regions, and turn all others into tombstones.
 	stay := map[uint64]bool{} // by region id
 	for _, r := range own {
 		stay[r.ID] = true
@@ -90,7 +90,7 @@ func Rebuild(disks Options, plan recovery.Plan) error {
 		}
 	}
 
-	// Record the new regions. Their keys are in the engine already.
+	// Record the new regions. Their keys are already in the engine.
 	for _, r := range own {
 		if err := disks.Data.Write(recordsBatch(r), engine.Buffered); err != nil {
 			return err
@@ -107,7 +107,7 @@ type ownRegion struct {
 	spareUntil uint64           // see replica.Record
 }
 
-// ownRegions returns a store's part of a plan, in the order of the keys.
+// ownRegions returns a store's part of a plan, in key order.
 func ownRegions(plan recovery.Plan, storeID uint64) (own []ownRegion) {
 	for _, r := range plan.Rebuild {
 		own = append(own, ownRegion{NewRegion: r, version: plan.Version, start: replica.InitialPosition})
@@ -125,10 +125,10 @@ func ownRegions(plan recovery.Plan, storeID uint64) (own []ownRegion) {
 	return own
 }
 
-// completeSources applies the whole logs of the replicas from which new regions get their data.
+// completeSources applies the entire log of each replica that supplies data for a new region.
 //
-// It does nothing if a new region has a log already. An earlier Rebuild has then completed the
-// sources, and was interrupted later. That Rebuild may have written only some of its records, so
+// It does nothing if a new region already has a log, which means that an earlier Rebuild completed
+// the sources and was then interrupted. That Rebuild may have written only some of its records, so
 // replay must not run on these disks.
 func completeSources(disks Options, own []ownRegion) error {
 	sources := map[uint64]bool{}
@@ -138,7 +138,7 @@ func completeSources(disks Options, own []ownRegion) error {
 			return err
 		}
 		if hasLog {
-			return nil // an interrupted Rebuild has completed the sources
+			return nil // an interrupted Rebuild already completed the sources
 		}
 		sources[r.From] = true
 	}
@@ -149,8 +149,8 @@ func completeSources(disks Options, own []ownRegion) error {
 	return err
 }
 
-// tombstoneBatch returns the batch that makes a peer a tombstone, and deletes its keys, unless a
-// new region of the store takes them over. The store removes the log when it runs again.
+// tombstoneBatch returns a batch that turns a peer into a tombstone and deletes its keys, except
+// those taken over by a new region on the store. The store removes the log the next time it runs.
 func tombstoneBatch(rec replica.Record, own []ownRegion) *engine.Batch {
 	b := new(engine.Batch)
 	rec.Tombstone = true
@@ -161,8 +161,8 @@ func tombstoneBatch(rec replica.Record, own []ownRegion) *engine.Batch {
 		}
 	}
 
-	// Walk through the new regions in key order, and delete the gaps between them. rest is the
-	// part of the peer's range that comes after the regions seen so far.
+	// Walk the new regions in key order and delete the gaps between them. rest is the part of the
+	// peer's range that comes after the regions seen so far.
 	rest := rec.Region.Range
 	for _, r := range own {
 		if !r.Range.Overlaps(rest) {
@@ -180,7 +180,7 @@ func tombstoneBatch(rec replica.Record, own []ownRegion) *engine.Batch {
 	return b
 }
 
-// recordsBatch returns the batch with the records of a new region.
+// recordsBatch returns a batch that writes a new region's records.
 func recordsBatch(r ownRegion) *engine.Batch {
 	peer := region.Peer{ID: r.ID, StoreID: r.StoreID}
 	b := new(engine.Batch)
@@ -199,12 +199,12 @@ func recordsBatch(r ownRegion) *engine.Batch {
 	return b
 }
 
-// applyLogs applies the committed entries of all peers, and returns the peers. For the regions in
-// sources it also applies the uncommitted entries. It repeats replay until no peer makes progress.
-// One round is not enough: the target of a merge waits for the region that is merged into it, and
+// applyLogs applies every peer's committed entries and returns the peers. For the regions in
+// sources, it also applies uncommitted entries. It calls replay repeatedly until no peer makes
+// progress. One round is not enough: a merge target waits for the region being merged into it, and
 // commitIndex may advance in steps.
 func applyLogs(disks Options, sources map[uint64]bool) ([]storedPeer, error) {
-	var before map[uint64]uint64 // by region: the progress after the previous round
+	var before map[uint64]uint64 // each region's progress after the previous round
 	for {
 		if err := replay(disks); err != nil {
 			return nil, err
@@ -214,7 +214,7 @@ func applyLogs(disks Options, sources map[uint64]bool) ([]storedPeer, error) {
 			return nil, err
 		}
 
-		// Raise the commit indexes of the sources for the next round.
+		// Raise the sources' commit indexes for the next round.
 		var commits raftlog.Batch
 		reached := map[uint64]uint64{}
 		for _, p := range peers {
@@ -235,22 +235,22 @@ func applyLogs(disks Options, sources map[uint64]bool) ([]storedPeer, error) {
 	}
 }
 
-// storedPeer is what the disks have of a replica with data.
+// storedPeer is the on-disk state of a replica that has data.
 type storedPeer struct {
 	replica.Record
 	log     raftlog.State
 	applied uint64
 
-	// These describe the entries after the applied one.
-	rangeChange uint64       // index of the first entry of a split or a merge; 0 if there is none
-	changeEpoch region.Epoch // the only epoch at which that entry has an effect
-	confChange  bool         // there is a membership change
+	// These fields describe the entries after the applied index.
+	rangeChange uint64       // index of the first split or merge entry, or 0 if there is none
+	changeEpoch region.Epoch // the only epoch at which that entry takes effect
+	confChange  bool         // whether there is a membership change
 }
 
-// progress returns a number that changes as long as replay gets the peer further. That is usually
-// the applied index. But the only voter of a region elects itself in each round and applies a new
-// entry, so its applied index would grow for ever. For such a peer the result is the version of its
-// region.
+// progress returns a number that keeps changing as long as replay advances the peer. Usually this
+// is the applied index. But a region's sole voter elects itself and applies a new entry in every
+// round, so its applied index would grow forever. For such a peer, progress returns the region's
+// version instead.
 func (p *storedPeer) progress() uint64 {
 	if len(p.ConfState.Voters) == 1 {
 		return p.Region.Epoch.Version
@@ -260,11 +260,11 @@ func (p *storedPeer) progress() uint64 {
 
 // commitIndex returns the index up to which a source should apply its log in the next round.
 //
-// The index stops before a split or a merge that would take effect, because the plan has already
-// decided the ranges. That loses no data. A later write with the old version would have no effect.
-// And the log has no write with the new version. A leader proposes such a write only after the
-// change is committed, so this peer would have got a commit index that covers the change, and would
-// have applied the change already.
+// The index stops short of a split or merge that would take effect, because the plan has already
+// decided the ranges. No data is lost: a later write with the old version would have no effect, and
+// the log contains no writes with the new version. A leader proposes such a write only after the
+// change is committed, so this peer would have received a commit index covering the change and
+// would already have applied it.
 func (p *storedPeer) commitIndex() uint64 {
 	switch {
 	case p.rangeChange == 0:
@@ -275,7 +275,7 @@ func (p *storedPeer) commitIndex() uint64 {
 	return p.rangeChange - 1
 }
 
-// readPeers returns the peers with data, in the order of their region ids.
+// readPeers returns the peers that have data, ordered by region id.
 func readPeers(disks Options) (peers []storedPeer, err error) {
 	data, err := disks.Data.Snapshot()
 	if err != nil {
@@ -303,8 +303,7 @@ func readPeers(disks Options) (peers []storedPeer, err error) {
 	return peers, nil
 }
 
-// readLog reads the peer's applied index and the state of its log, and calls p.note for each
-// entry that is not applied.
+// readLog reads the peer's applied index and log state, and calls p.note for each unapplied entry.
 func (p *storedPeer) readLog(log raftlog.Log, data engine.Snapshot) error {
 	applied, _, err := replica.ReadApplied(data, p.Region.ID)
 	if err != nil {
@@ -329,7 +328,7 @@ func (p *storedPeer) readLog(log raftlog.Log, data engine.Snapshot) error {
 	return nil
 }
 
-// note records whether an entry that is not applied changes the members or the range.
+// note records whether an unapplied entry changes the membership or the range.
 func (p *storedPeer) note(e *raft.Entry) error {
 	if e.Type == raft.EntryConfChange {
 		p.confChange = true

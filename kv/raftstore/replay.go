@@ -1,5 +1,4 @@
-// Replay: the loop without a network and without time, for the recovery from the loss of a
-// majority.
+// Replay: the loop with no network and no clock, used to recover from the loss of a majority.
 
 package raftstore
 
@@ -14,9 +13,9 @@ import (
 	"tinykv/kv/raftstore/transport"
 )
 
-// replay does what a store does by itself after a restart: it installs the snapshots that it has
-// accepted, and applies the entries that it knows to be committed. It returns when nothing is left
-// to do and the data is durable.
+// replay does what a store does on its own after a restart: it installs the snapshots it has
+// accepted and applies the entries it knows are committed. It returns when there is nothing left to
+// do and the data is durable.
 func replay(disks Options) (err error) {
 	o := Options{
 		ClusterID: disks.ClusterID,
@@ -42,13 +41,13 @@ func replay(disks Options) (err error) {
 	l.transport = noNetwork{}
 	defer l.background.stop()
 
-	// Take turns until the store is idle. If the store fails, o.Failed sets err.
+	// Run turns until the store is idle. If the store fails, o.Failed sets err.
 	for !l.ended {
 		l.pending = l.queue.take(nil)
 		hadEvents := len(l.pending) > 0
 		l.handleEvents()
 		hadEffects := l.turn()
-		l.background.jobs.Wait() // their results are the events of the next round
+		l.background.jobs.Wait() // their results become the next round's events
 		if !hadEvents && !hadEffects {
 			break
 		}
@@ -59,7 +58,7 @@ func replay(disks Options) (err error) {
 	return l.syncData()
 }
 
-// noNetwork is a Transport that loses everything.
+// noNetwork is a Transport that drops everything.
 type noNetwork struct{}
 
 func (noNetwork) Send([]replica.Message) {}

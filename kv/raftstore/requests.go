@@ -1,5 +1,5 @@
-// The requests of a RaftStore: Snapshot and Write, which implement the Storage of kv/server, and
-// the changes of leaders, members and ranges.
+// RaftStore requests: Snapshot and Write, which implement kv/server's Storage, and leadership,
+// membership and range changes.
 
 package raftstore
 
@@ -18,14 +18,14 @@ import (
 	"tinykv/raft"
 )
 
-// noData is the size, for propose, of a request that carries no keys or values of clients.
+// noData is the size passed to propose for a request that carries no client keys or values.
 const noData = 0
 
-// Snapshot returns a snapshot of the region that contains every write acknowledged before the call.
-// A leader with a lease takes it at once; otherwise the loop confirms first that this peer still
-// leads. The snapshot has the method Term, which returns the term of the leader. With replica_read
-// a follower serves it, too, and Term returns 0. The caller must Close it.
-// Errors: store.ClusterError, errors from package region, the error of ctx.
+// Snapshot returns a snapshot of the region that includes every write acknowledged before the call.
+// A leader with a lease takes it immediately; otherwise the loop first confirms that this peer is
+// still the leader. The snapshot has a Term method, which returns the leader's term. With
+// replica_read, a follower can also serve the request, and Term returns 0. The caller must Close
+// the snapshot. Errors: store.ClusterError, errors from package region, ctx's error.
 func (s *RaftStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -46,8 +46,8 @@ func (s *RaftStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.S
 		return nil, err
 	}
 
-	// The answer has no range, so take the range from the newest view. The region may have left the
-	// store or changed since the loop has answered.
+	// The answer doesn't include the range, so take it from the latest view. The region may have
+	// changed or left the store since the loop answered.
 	view := s.views.of(rc.GetRegionId())
 	wrongTerm := rc.GetTerm() != 0 && rc.GetTerm() != a.term
 	if view == nil || wrongTerm {
@@ -62,7 +62,7 @@ func (s *RaftStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.S
 	return s.metered(&regionSnapshot{Snapshot: a.snapshot, region: view.Region, term: a.term}), nil
 }
 
-// Region returns the region that a request is for. Errors come from Snapshot.
+// Region returns the region that a request is for. Any error comes from Snapshot.
 func (s *RaftStore) Region(ctx context.Context, rc *kvrpcpb.Context) (region.Region, error) {
 	snap, err := s.Snapshot(ctx, rc)
 	if err != nil {
@@ -72,7 +72,7 @@ func (s *RaftStore) Region(ctx context.Context, rc *kvrpcpb.Context) (region.Reg
 	return snap.(*regionSnapshot).region, nil
 }
 
-// confirmRead queues a read and waits for the loop's answer. On success the answer has a
+// confirmRead queues a read and waits for the loop's answer. On success, the answer holds a
 // snapshot of the whole engine, which the caller must close.
 func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answer, error) {
 	c := newCaller(true)
@@ -89,19 +89,19 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 			s.report(store.Cancel{ID: id, RegionID: read.RegionID})
 			return answer{}, ctx.Err()
 		}
-		a = <-c.done // too late to leave: the answer is on its way
+		a = <-c.done // too late to leave: the answer is in flight
 	}
 	return a, a.err
 }
 
-// byLease tries to serve a read with the leader's lease, without the store's loop. The result is a
-// [regionSnapshot] with the view's region and term. It has every write that was acknowledged before
-// the call, and all data of the region. It has no write that a later leader has proposed.
+// byLease tries to serve a read under the leader's lease, bypassing the store's loop. The result is
+// a [regionSnapshot] with the view's region and term. It contains every write acknowledged before
+// the call and all of the region's data. It contains no writes proposed by a later leader.
 //
-// The loop runs concurrently. At any moment it can split the region, install a snapshot, or apply
-// the entries of a new leader. byLease returns false and leaves nothing open if it can't be sure of
-// its result, if the engine fails, or if rc doesn't fit this store's cluster, peer, epoch or term.
-// The caller then asks the loop.
+// The loop runs concurrently. At any moment it may split the region, install a snapshot, or apply
+// entries from a new leader. byLease returns false and leaves nothing open if it can't be sure of
+// its result, if the engine fails, or if rc doesn't match this store's cluster, peer, epoch or
+// term. The caller then falls back to the loop.
 //
 // See [replica.View], s.views, s.opts.Data, [contextOf] and [RaftStore.now].
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
@@ -113,8 +113,8 @@ func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	if err != nil {
 		return nil, false // the loop returns the error
 	}
-	// A split, an installation or a new leader can have changed the data since the first look at
-	// the view.
+	// A split, a snapshot installation or a new leader may have changed the data since the view was
+	// first read.
 	if !view.Unchanged(s.views.of(view.Region.ID)) {
 		_ = snap.Close()
 		return nil, false
@@ -122,14 +122,15 @@ func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	return &regionSnapshot{Snapshot: snap, region: view.Region, term: view.Term}, true
 }
 
-// Write replicates a batch. It returns nil when the batch is durable on a quorum and applied here.
-// The caller must not change the batch until then, and not at all after an error. After
-// region.UndeterminedError the batch may take effect or not. It never takes effect after
-// store.ClusterError, another error of package region, or an error of engine.Batch.Check or ctx.
+// Write replicates a batch. It returns nil once the batch is durable on a quorum and applied
+// locally. The caller must not modify the batch until then, and must never modify it after an
+// error. If Write returns region.UndeterminedError, the batch may or may not take effect. It never
+// takes effect after store.ClusterError, any other error from package region, or an error from
+// engine.Batch.Check or ctx.
 //
-// When ctx ends, Write still waits until the outcome is known, or until this peer has lost its
-// leadership. The reason is that the caller releases its latches when Write returns. If Write
-// returned earlier, another request could read the same keys in the same term, and miss the write.
+// Even when ctx is done, Write waits until the outcome is known or this peer has lost leadership,
+// because the caller releases its latches when Write returns. If Write returned earlier, another
+// request could read the same keys in the same term and miss the write.
 func (s *RaftStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -146,8 +147,8 @@ func (s *RaftStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engin
 	return err
 }
 
-// TransferLeader starts the transfer of a region's leadership from this store to another peer.
-// Errors: any error from package region, raft.ErrBadTransfer, the error of ctx.
+// TransferLeader starts transferring a region's leadership from this store to another peer. Errors:
+// any error from package region, raft.ErrBadTransfer, ctx's error.
 func (s *RaftStore) TransferLeader(ctx context.Context, regionID, to uint64) error {
 	id := s.nextID.Add(1)
 	return s.propose(ctx, store.TransferLeader{
@@ -157,11 +158,11 @@ func (s *RaftStore) TransferLeader(ctx context.Context, regionID, to uint64) err
 	}, noData)
 }
 
-// ChangePeer adds or removes a peer of a region that this store leads. It returns nil when the
-// change is applied here. A new peer has no data yet: the leader sends it a snapshot. Errors: any
-// error from package region, with EpochNotMatchError if the region has changed since the caller saw
-// it; raft.ErrConfChangePending, store.ErrNoQuorum: try again later; raft.ErrBadConfChange; the
-// error of ctx.
+// ChangePeer adds or removes a peer in a region that this store leads. It returns nil once the
+// change is applied locally. A new peer has no data yet, so the leader sends it a snapshot. Errors:
+// any error from package region, including EpochNotMatchError if the region has changed since the
+// caller saw it; raft.ErrConfChangePending or store.ErrNoQuorum (try again later);
+// raft.ErrBadConfChange; ctx's error.
 func (s *RaftStore) ChangePeer(
 	ctx context.Context, rc *kvrpcpb.Context, kind raft.ConfChangeType, peer region.Peer,
 ) error {
@@ -169,8 +170,8 @@ func (s *RaftStore) ChangePeer(
 	return s.proposeChange(ctx, store.ChangePeer{ID: id, RequestContext: contextOf(rc), Type: kind, Peer: peer})
 }
 
-// ReplaceVoter promotes a learner and demotes a voter in one joint change. It returns nil when the
-// joint configuration is applied here. Errors come from ChangePeer.
+// ReplaceVoter promotes a learner and demotes a voter in a single joint change. It returns nil once
+// the joint configuration is applied locally. Its errors are the same as for ChangePeer.
 func (s *RaftStore) ReplaceVoter(ctx context.Context, rc *kvrpcpb.Context, voter, learner region.Peer) error {
 	return s.proposeChange(ctx, store.ReplaceVoter{
 		ID:             s.nextID.Add(1),
@@ -180,9 +181,9 @@ func (s *RaftStore) ReplaceVoter(ctx context.Context, rc *kvrpcpb.Context, voter
 	})
 }
 
-// SplitRegion splits a region that this store leads. It returns nil when the split is applied here.
-// The new regions elect their leaders a little later. Errors: any error from package region;
-// store.ErrBadSplit; the error of ctx.
+// SplitRegion splits a region that this store leads. It returns nil once the split is applied
+// locally. The new regions elect their leaders shortly afterwards. Errors: any error from package
+// region; store.ErrBadSplit; ctx's error.
 func (s *RaftStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, regions []command.NewRegion) error {
 	if err := regionpb.CheckContext(rc); err != nil {
 		return err
@@ -192,9 +193,9 @@ func (s *RaftStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, region
 }
 
 // MergeRegion merges a region that this store leads into its left neighbour, the target, whose
-// peers must be on the same stores. It returns nil when the target has taken over the region here.
-// Until then, the region serves nothing. Errors: any error from package region, with
-// EpochNotMatchError if the target has changed; store.ErrBadMerge; the error of ctx.
+// peers must be on the same stores. It returns nil once the target has taken over the region on
+// this store. Until then, the region serves no requests. Errors: any error from package region,
+// including EpochNotMatchError if the target has changed; store.ErrBadMerge; ctx's error.
 func (s *RaftStore) MergeRegion(ctx context.Context, regionID, target uint64) error {
 	id := s.nextID.Add(1)
 	return s.proposeChange(ctx, store.MergeRegion{
@@ -204,13 +205,13 @@ func (s *RaftStore) MergeRegion(ctx context.Context, regionID, target uint64) er
 	})
 }
 
-// ReportRegion passes on the newest state of a region that the scheduler knows. If this store's
-// peer was removed from the region, the store destroys the peer. A peer that has missed its removal
+// ReportRegion passes on the latest region state known to the scheduler. If this store's peer has
+// been removed from the region, the store destroys the peer. A peer that missed its own removal
 // shows Leaderless in its view, so the caller should ask the scheduler about such peers.
 func (s *RaftStore) ReportRegion(r region.Region) { s.report(store.CurrentRegion{Region: r}) }
 
-// ReportUnknownRegion reports that the scheduler doesn't know a region. holders are the regions
-// that have its keys now, in key order. If the region was merged, the store destroys its peer.
+// ReportUnknownRegion reports that a region is unknown to the scheduler. holders lists the regions
+// that now hold its keys, in key order. If the region was merged, the store destroys its peer.
 func (s *RaftStore) ReportUnknownRegion(regionID uint64, holders []region.Region) {
 	s.report(store.UnknownRegion{RegionID: regionID, Holders: holders})
 }
@@ -219,16 +220,17 @@ func (s *RaftStore) ReportUnknownRegion(regionID uint64, holders []region.Region
 func (s *RaftStore) ReportDiskSpace(hasRoom bool) { s.report(store.DiskSpace{HasRoom: hasRoom}) }
 
 const (
-	// newRegionWait bounds how long a change waits for the regions of the last split. It allows for
-	// an election timeout.
+	// newRegionWait limits how long a change waits for the regions created by the last split. It
+	// allows for an election timeout.
 	newRegionWait = 3 * time.Second
-	// newRegionMaxBackoff is the longest pause between two attempts of such a change.
+	// newRegionMaxBackoff is the longest pause between attempts at such a change.
 	newRegionMaxBackoff = 50 * time.Millisecond
 )
 
-// proposeChange is propose for a change of a region's members or range. It repeats the request
-// while the answer is a replica.NewRegionError. That state is usually over in milliseconds, but
-// TiKV's client would pause for seconds after the error, and so would the scheduler.
+// proposeChange is like propose, but for a change to a region's membership or range. It retries the
+// request as long as the answer is a replica.NewRegionError. That condition usually clears within
+// milliseconds, but TiKV's client would back off for seconds after the error, and so would the
+// scheduler.
 func (s *RaftStore) proposeChange(ctx context.Context, e store.Event) error {
 	end := time.Now().Add(newRegionWait)
 	for pause := time.Millisecond; ; pause = min(2*pause, newRegionMaxBackoff) {
@@ -244,8 +246,9 @@ func (s *RaftStore) proposeChange(ctx context.Context, e store.Event) error {
 	}
 }
 
-// propose queues a request and waits for its answer. bytes is the size of the request's data, for
-// the limit of the queue. When ctx ends, propose cancels the request, and waits for the outcome.
+// propose queues a request and waits for its answer. bytes is the size of the request's data, which
+// counts against the queue's limit. When ctx is done, propose cancels the request and waits for the
+// outcome.
 func (s *RaftStore) propose(ctx context.Context, e store.Event, bytes int) error {
 	if err := s.proposals.Acquire(ctx, 1); err != nil {
 		return err
@@ -268,7 +271,7 @@ func (s *RaftStore) propose(ctx context.Context, e store.Event, bytes int) error
 	return ctx.Err()
 }
 
-// contextOf converts the context of a request from its form on the wire.
+// contextOf converts a request context from its wire format.
 func contextOf(rc *kvrpcpb.Context) store.RequestContext {
 	return store.RequestContext{
 		ClusterID: rc.GetClusterId(),
@@ -279,8 +282,8 @@ func contextOf(rc *kvrpcpb.Context) store.RequestContext {
 	}
 }
 
-// Contexts returns a request context for each region that this store leads, for requests that the
-// process itself issues.
+// Contexts returns a request context for each region that this store leads, for use in requests
+// issued by the process itself.
 func (s *RaftStore) Contexts() []*kvrpcpb.Context {
 	var contexts []*kvrpcpb.Context
 	for _, v := range s.Views() {
@@ -291,7 +294,7 @@ func (s *RaftStore) Contexts() []*kvrpcpb.Context {
 	return contexts
 }
 
-// Context returns the context of a request to the peer that a view describes.
+// Context returns a request context for the peer that a view describes.
 func (s *RaftStore) Context(v *replica.View) *kvrpcpb.Context {
 	return &kvrpcpb.Context{
 		ClusterId:   s.opts.ClusterID,

@@ -1,5 +1,5 @@
-// Stalls: how long the store has waited for its disk. A disk that hangs returns no error, so only
-// another goroutine can notice it.
+// Stalls: how long the store has been waiting for its disk. A hung disk doesn't return an error, so
+// only another goroutine can detect it.
 
 package raftstore
 
@@ -9,25 +9,25 @@ import (
 	"tinykv/kv/engine"
 )
 
-// wait is a kind of work that needs the disk. At most one piece of work of each kind runs at a
-// time, so RaftStore.waits has one start time for each kind.
+// wait is a kind of work that needs the disk. At most one operation of each kind runs at a time, so
+// RaftStore.waits holds one start time per kind.
 type wait int
 
 const (
-	turnEffects wait = iota // the loop carries out the effects of a turn
+	turnEffects wait = iota // the loop carries out a turn's effects
 	applyTask               // asynchronous apply
-	logSync                 // a sync of the raft log in the background
-	dataSync                // a sync of the data
+	logSync                 // a background sync of the raft log
+	dataSync                // a data sync
 	numWaits
 )
 
-// beginWait records the time at which work begins. It adds 1, because 0 means that no work runs.
+// beginWait records when the work begins. It adds 1, because 0 means that no work is running.
 func (s *RaftStore) beginWait(w wait) { s.waits[w].Store(int64(s.now()) + 1) }
 
-// endWait records that the work has ended.
+// endWait records that the work has finished.
 func (s *RaftStore) endWait(w wait) { s.waits[w].Store(0) }
 
-// DiskWait returns for how long the oldest write or sync has been running; 0 if none is.
+// DiskWait returns how long the oldest write or sync has been running, or 0 if none is running.
 func (s *RaftStore) DiskWait() (longest time.Duration) {
 	for i := range s.waits {
 		if begun := time.Duration(s.waits[i].Load()); begun != 0 {
@@ -45,6 +45,6 @@ func (s *RaftStore) wroteLog(d engine.Durability, took time.Duration) {
 	}
 }
 
-// TakeSyncTime returns how long the last sync of the raft log took; 0 if there was none since the
-// previous call.
+// TakeSyncTime returns how long the last raft log sync took, or 0 if there hasn't been one since
+// the previous call.
 func (s *RaftStore) TakeSyncTime() time.Duration { return time.Duration(s.lastSync.Swap(0)) }

@@ -1,4 +1,4 @@
-// RaftStore: how it starts, receives from other stores, and stops.
+// RaftStore: starting, receiving from other stores, and stopping.
 
 package raftstore
 
@@ -28,62 +28,64 @@ import (
 
 // Transport sends to other stores.
 type Transport interface {
-	// Send sends the messages of a turn, each to the store of its receiver, without waiting. The
-	// network may lose them. Send must not keep the slice or a pointer into it: the store reuses
+	// Send sends each of a turn's messages to its recipient's store without blocking. The network
+	// may drop them. Send must not retain the slice or a pointer into it, because the store reuses
 	// it.
 	Send(messages []replica.Message)
-	// SendSnapshot returns nil when the other store has the whole snapshot. It does not close
+	// SendSnapshot returns nil once the other store has the whole snapshot. It does not close
 	// source.
 	SendSnapshot(ctx context.Context, to uint64, source transport.Source) error
 }
 
-// Options of a RaftStore. The caller closes Log, Data, Snapshots and the transport after the store.
+// Options configures a RaftStore. The caller closes Log, Data, Snapshots and the transport after
+// closing the store.
 type Options struct {
 	ClusterID, StoreID uint64
 
 	Log       raftlog.Log
-	Data      engine.Engine    // needs no log of its own: see open.Options.Unlogged
+	Data      engine.Engine    // doesn't need its own log; see open.Options.Unlogged
 	Snapshots snapshot.Storage // for snapshots from other stores
 	// Connect returns the transport for s. The transport must use s as its transport.Handler.
 	Connect func(s *RaftStore) Transport
 
 	TickInterval time.Duration // 0: 100 ms
-	Raft         raft.Config   // if HeartbeatTicks is 0, it is defaultHeartbeatTicks
+	Raft         raft.Config   // HeartbeatTicks defaults to defaultHeartbeatTicks if 0
 	Limits       replica.Limits
-	// HibernateTicks is the number of ticks without a request after which a region hibernates; 0:
+	// HibernateTicks is the number of ticks without a request before a region hibernates; 0 means
 	// never. See store.Config.
 	HibernateTicks int
-	// OneEventPerTurn turns batching off, so that its benefit can be measured.
+	// OneEventPerTurn disables batching so that its benefit can be measured.
 	OneEventPerTurn bool
-	// AsyncApply applies the writes of clients in a background goroutine. See store.Config.
+	// AsyncApply applies client writes in a background goroutine. See store.Config.
 	AsyncApply bool
-	// SyncLog turns asynchronous log writes on, unless it is nil. It must make all finished writes
-	// to Log durable. Another goroutine calls it while the loop reads and writes Log.
+	// SyncLog enables asynchronous log writes if it is not nil. It must make all completed writes
+	// to Log durable. It is called from another goroutine while the loop reads and writes Log.
 	SyncLog func() error
 
-	RequestBytes int // limit of the queued requests; 0: 64 MiB
-	MessageBytes int // limit of the queued messages from other stores; 0: 64 MiB
+	RequestBytes int // limit on queued requests; 0 means 64 MiB
+	MessageBytes int // limit on queued messages from other stores; 0 means 64 MiB
 
-	Seed    uint64               // seeds the election timeouts; 0: random
-	Clock   func() time.Duration // monotonic; nil: a clock that also runs while the machine sleeps
-	Logger  *slog.Logger         // nil: no log
-	Metrics *Metrics             // nil: none
-	Failed  func(error)          // is called once if a disk fails; it must not wait; nil: none
+	Seed    uint64               // seeds the election timeouts; 0 means random
+	Clock   func() time.Duration // monotonic; nil means a clock that keeps running while the machine sleeps
+	Logger  *slog.Logger         // nil disables logging
+	Metrics *Metrics             // may be nil
+	Failed  func(error)          // called once if a disk fails; must not block; may be nil
 
-	FailPoints *failpoint.Set // has the fail points of failpoints.go; nil: none
+	FailPoints *failpoint.Set // holds the fail points in failpoints.go; may be nil
 }
 
 const (
 	defaultQueueBytes = 64 << 20
-	// defaultHeartbeatTicks is a fifth of the shortest election timeout, as in TiKV. Each region
+	// defaultHeartbeatTicks is one fifth of the minimum election timeout, as in TiKV. Each region
 	// costs its stores four messages per heartbeat, even without requests. A leader keeps its
-	// leadership even if three heartbeats in a row are lost.
+	// leadership even if three consecutive heartbeats are lost.
 	defaultHeartbeatTicks = 2
-	// transferTimeout bounds how long Close waits for other stores to take over its leaderships.
+	// transferTimeout limits how long Close waits for other stores to take over as leaders.
 	transferTimeout = 500 * time.Millisecond
-	// outcomeTimeout bounds how long Close then waits for the outcomes of the proposals in flight.
+	// outcomeTimeout limits how long Close then waits for the outcomes of in-flight proposals.
 	outcomeTimeout = time.Second
-	// allProposals is the size of RaftStore.proposals. It is no limit: the queue has that.
+	// allProposals is the size of RaftStore.proposals. It isn't a limit; the queue enforces the
+	// limit.
 	allProposals = math.MaxInt64
 )
 
@@ -130,20 +132,20 @@ type RaftStore struct {
 	log       *slog.Logger
 
 	queue      *queue
-	proposals  *semaphore.Weighted // each proposal in flight holds one unit, and Close takes all
+	proposals  *semaphore.Weighted // each in-flight proposal holds one unit; Close acquires them all
 	views      *views
 	background *background
-	checksums  sync.Map               // region id -> its last *checksumJob
+	checksums  sync.Map               // region id -> its latest *checksumJob
 	waits      [numWaits]atomic.Int64 // see beginWait
 	lastSync   atomic.Int64           // see TakeSyncTime
-	nextID     atomic.Uint64          // numbers the requests
+	nextID     atomic.Uint64          // generates request ids
 	started    chan struct{}          // see Started
-	stopped    chan struct{}          // is closed when the loop has ended
+	stopped    chan struct{}          // closed when the loop has exited
 	closing    sync.Once
 }
 
-// Open opens the replicas that are on disk, and starts the store. An error is one line that says
-// what to do.
+// Open opens the replicas on disk and starts the store. Any error is a single line that says what
+// to do.
 func Open(o Options) (*RaftStore, error) {
 	o = o.withDefaults()
 	c, err := store.Open(store.Config{
@@ -188,14 +190,14 @@ func newRaftStore(o Options) *RaftStore {
 	return s
 }
 
-// Started returns a channel that is closed after the loop's first turn. In that turn each peer
-// begins to replay its log, so with many regions it is long.
+// Started returns a channel that is closed after the loop's first turn. Each peer starts replaying
+// its log in that turn, so it takes a long time if there are many regions.
 func (s *RaftStore) Started() <-chan struct{} { return s.started }
 
 // now returns the time since Open.
 func (s *RaftStore) now() time.Duration { return s.opts.Clock() - s.opened }
 
-// Receive implements transport.Handler. It waits while the queue is full.
+// Receive implements transport.Handler. It blocks while the queue is full.
 func (s *RaftStore) Receive(ctx context.Context, _ uint64, messages []replica.Message) {
 	s.metrics.received.Add(float64(len(messages)))
 	events := make([]queued, len(messages))
@@ -205,7 +207,7 @@ func (s *RaftStore) Receive(ctx context.Context, _ uint64, messages []replica.Me
 			events[i].bytes += len(entry.Data)
 		}
 	}
-	_ = s.queue.addWaiting(ctx, events...) // an error drops the messages, and Raft sends them again
+	_ = s.queue.addWaiting(ctx, events...) // on error the messages are dropped, and Raft resends them
 }
 
 // ReceiveSnapshot implements transport.Handler.
@@ -225,18 +227,18 @@ func (s *RaftStore) Unreachable(_ context.Context, storeID uint64) {
 	s.report(store.Unreachable{StoreID: storeID})
 }
 
-// report queues an event that is not a request. A store that has stopped ignores it.
+// report queues an event that is not a request. A stopped store ignores it.
 func (s *RaftStore) report(e store.Event) { _ = s.queue.add(queued{event: e}) }
 
-// Views returns a copy of the newest view of each region, in the order of the region ids. The
-// caller must not change what the views point to.
+// Views returns a copy of each region's latest view, ordered by region id. The caller must not
+// modify anything the views point to.
 func (s *RaftStore) Views() []replica.View { return s.views.copies() }
 
-// EachView yields the same views as Views without copying them, for callers that run often. The
-// caller must not change them.
+// EachView yields the same views as Views without copying them, for callers that run frequently.
+// The caller must not modify them.
 func (s *RaftStore) EachView(yield func(*replica.View) bool) { s.views.all(yield) }
 
-// Stats returns the counters of the state machine. They are up to statsInterval old.
+// Stats returns the state machine's counters. They may be up to statsInterval old.
 func (s *RaftStore) Stats() store.Stats {
 	if stats := s.metrics.core.Load(); stats != nil {
 		return *stats
@@ -244,24 +246,24 @@ func (s *RaftStore) Stats() store.Stats {
 	return store.Stats{}
 }
 
-// View returns the newest view of one region, or nil. The caller must not change it.
+// View returns a region's latest view, or nil. The caller must not modify it.
 func (s *RaftStore) View(regionID uint64) *replica.View { return s.views.of(regionID) }
 
-// Changed returns a channel that is closed when the list of regions changes, or a region's leader,
-// epoch, or number of learners, pending peers or down peers.
+// Changed returns a channel that is closed on a change to the list of regions, or to a region's
+// leader, epoch, or number of learners, pending peers or down peers.
 func (s *RaftStore) Changed() <-chan struct{} { return *s.views.changed.Load() }
 
-// Close transfers the leaderships of this store to other stores, if they accept them soon, and
-// waits briefly for the outcomes of its proposals. Then it answers all requests that are left, and
-// returns when everything has stopped.
+// Close transfers leadership of this store's regions to other stores, if they accept promptly, and
+// waits briefly for the outcomes of its proposals. It then answers all remaining requests and
+// returns once everything has stopped.
 func (s *RaftStore) Close() {
 	s.closing.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
 		s.transferLeaders(ctx)
 		cancel()
 
-		// A leader may step down before its last entries are committed. It learns their outcome
-		// from the next leader. If it stopped now, it would have to answer "undetermined".
+		// A leader may step down before its last entries are committed, and then learns their
+		// outcome from the next leader. If it stopped now, it would have to answer "undetermined".
 		ctx, cancel = context.WithTimeout(context.Background(), outcomeTimeout)
 		defer cancel()
 		if err := s.proposals.Acquire(ctx, allProposals); err != nil {
@@ -276,8 +278,9 @@ func (s *RaftStore) Close() {
 	})
 }
 
-// transferLeaders transfers all leaderships, and waits until the other stores have them or ctx
-// ends. It doesn't wait for a region that has no other voter, or that refuses the transfer.
+// transferLeaders transfers leadership of every region this store leads and waits until other
+// stores have taken over or ctx is done. It doesn't wait for a region that has no other voter or
+// that refuses the transfer.
 func (s *RaftStore) transferLeaders(ctx context.Context) {
 	for {
 		changed := s.Changed()
@@ -304,8 +307,8 @@ func (s *RaftStore) transferLeaders(ctx context.Context) {
 	}
 }
 
-// successor returns another voter of a region that this store leads; false if there is none. It
-// prefers a voter that is neither down nor pending, because only such a voter takes over quickly.
+// successor returns another voter in a region that this store leads, or false if there is none. It
+// prefers one that is neither down nor pending, because only such a voter takes over quickly.
 func successor(v replica.View) (next region.Peer, found bool) {
 	if !v.Leads() {
 		return region.Peer{}, false

@@ -1,5 +1,5 @@
-// Traffic: how much clients read and write in each region, and at which keys. A request costs a few
-// atomic additions. Keys are sampled only on demand.
+// Traffic: how much clients read and write in each region, and at which keys. The cost per request
+// is a few atomic additions. Keys are sampled only on demand.
 
 package raftstore
 
@@ -14,19 +14,19 @@ import (
 	"tinykv/kv/engine"
 )
 
-// sampleSize is how many keys a sample has at most. It is large enough to measure a share of a few
-// percent.
+// sampleSize is the maximum number of keys in a sample. It is large enough to measure a share of a
+// few percent.
 const sampleSize = 512
 
-// Traffic is what clients have done in a region through this store. The numbers grow as long as the
-// store has a peer of the region.
+// Traffic counts client activity in a region through this store. The counters keep growing as long
+// as the store has a peer of the region.
 type Traffic struct {
 	Requests                  uint64 // snapshots and writes
 	ReadBytes, ReadKeys       uint64
 	WrittenBytes, WrittenKeys uint64
 }
 
-// Traffic returns the traffic of a region; zero if this store has no peer of it.
+// Traffic returns a region's traffic, or zero if this store has no peer of it.
 func (s *RaftStore) Traffic(regionID uint64) Traffic {
 	m := s.views.meter(regionID)
 	return Traffic{
@@ -38,18 +38,19 @@ func (s *RaftStore) Traffic(regionID uint64) Traffic {
 	}
 }
 
-// Access is a key that a request has read or written.
+// Access is a key read or written by a request.
 type Access struct {
 	CF  engine.CF
 	Key []byte
-	// Lowest and Highest are the outermost keys of the write that has this key. A read has neither.
+	// Lowest and Highest are the outermost keys of the write containing this key. A read has
+	// neither.
 	Lowest, Highest []byte
 
-	number uint64 // counts the accesses, so a later access has a higher number
+	number uint64 // sequence number; later accesses have higher numbers
 }
 
-// SampleKeys starts to sample the accesses to a region. The returned function stops sampling and
-// returns the sample, oldest first. A region has one sample at a time.
+// SampleKeys starts sampling accesses to a region. The returned function stops sampling and returns
+// the sample, oldest first. A region has only one sample at a time.
 func (s *RaftStore) SampleKeys(regionID uint64) (stop func() []Access) {
 	m := s.views.meter(regionID)
 	r := &reservoir{}
@@ -72,8 +73,8 @@ type reservoir struct {
 	kept []Access
 }
 
-// offer adds the nth access to the sample with the probability sampleSize/n. If the sample is full,
-// the access replaces a random element.
+// offer adds the nth access to the sample with probability sampleSize/n. If the sample is full, the
+// access replaces a random element.
 func (r *reservoir) offer(a Access) {
 	n := r.offered.Add(1)
 	i := rand.Uint64N(n)
@@ -93,7 +94,7 @@ func (r *reservoir) offer(a Access) {
 	}
 }
 
-// offerWrite offers each key of a write.
+// offerWrite offers each key in a write.
 func (r *reservoir) offerWrite(b *engine.Batch) {
 	var accesses []Access
 	for op := range b.Ops() {
@@ -112,14 +113,14 @@ func (r *reservoir) offerWrite(b *engine.Batch) {
 	}
 }
 
-// meter counts the traffic of a region.
+// meter measures a region's traffic.
 type meter struct {
 	requests, readBytes, readKeys, writtenBytes, writtenKeys atomic.Uint64
 
 	sample atomic.Pointer[reservoir] // usually nil
 }
 
-// meter returns the meter of a region, or a throwaway meter if this store has no peer of it.
+// meter returns a region's meter, or a throwaway one if this store has no peer of the region.
 func (v *views) meter(regionID uint64) *meter {
 	if c := v.cell(regionID); c != nil {
 		return &c.meter
@@ -127,8 +128,8 @@ func (v *views) meter(regionID uint64) *meter {
 	return &meter{}
 }
 
-// wrote counts a write request. Its bytes are only the keys and values, without the batch's
-// overhead for each operation.
+// wrote counts a write request. The byte count includes only keys and values, not the batch's
+// per-operation overhead.
 func (m *meter) wrote(b *engine.Batch) {
 	m.requests.Add(1)
 	m.writtenBytes.Add(uint64(b.Size() - b.Len()*engine.OpOverhead))
@@ -146,7 +147,7 @@ func (m *meter) read(cf engine.CF, key, value []byte) {
 	}
 }
 
-// metered makes the snapshot of a region count its reads.
+// metered makes a region snapshot count its reads.
 func (s *RaftStore) metered(snap engine.Snapshot) engine.Snapshot {
 	if r, ok := snap.(*regionSnapshot); ok {
 		r.meter = s.views.meter(r.region.ID)
@@ -155,14 +156,14 @@ func (s *RaftStore) metered(snap engine.Snapshot) engine.Snapshot {
 	return snap
 }
 
-// meteredIterator counts the pairs whose values are read. Only the first pair can be sampled, so in
-// a sample a long scan counts as one get.
+// meteredIterator counts the pairs whose values are read. Only the first pair can be sampled, so a
+// long scan counts as a single get in a sample.
 type meteredIterator struct {
 	engine.Iterator
 	meter       *meter
 	cf          engine.CF
-	started     bool   // the first pair has been read
-	bytes, keys uint64 // the reads that the meter has not counted yet
+	started     bool   // whether the first pair has been read
+	bytes, keys uint64 // reads not yet added to the meter
 }
 
 // Value implements engine.Iterator.

@@ -1,5 +1,5 @@
-// Views: what readers outside the loop know of each region. A view (replica.View) is an immutable
-// copy of a peer's state. Only the loop publishes views, and any goroutine may read them.
+// Views: what readers outside the loop know about each region. A view (replica.View) is an
+// immutable copy of a peer's state. Only the loop publishes views, but any goroutine may read them.
 
 package raftstore
 
@@ -15,29 +15,29 @@ import (
 	"tinykv/kv/region"
 )
 
-// views has the newest view of each region.
+// views holds the latest view of each region.
 type views struct {
 	regions sync.Map                      // region id -> *cell
 	changed atomic.Pointer[chan struct{}] // see RaftStore.Changed
 
-	first atomic.Uint64 // the id of the last region that this store has led at the empty key
+	first atomic.Uint64 // id of the last region starting at the empty key that this store has led
 
 	mu      sync.Mutex      // guards the fields below
-	sorted  []*cell         // in the order of the region ids, and immutable; nil after a region has come or gone
+	sorted  []*cell         // ordered by region id and immutable; nil after a region is added or removed
 	changes map[uint64]bool // see RaftStore.TakeChanges
 }
 
-// cell is what is known of one region.
+// cell holds what is known about one region.
 type cell struct {
 	id      uint64
 	view    atomic.Pointer[replica.View]
 	changed atomic.Pointer[chan struct{}] // see RegionChanged
 	meter   meter
-	used    atomic.Int64 // when reportUse last reported the region, by RaftStore.now
+	used    atomic.Int64 // when reportUse last reported the region, according to RaftStore.now
 }
 
-// RegionChanged returns a channel that is closed when the region next gets another leader or
-// another epoch, or leaves this store.
+// RegionChanged returns a channel that is closed the next time the region changes its leader or
+// epoch, or leaves this store.
 func (s *RaftStore) RegionChanged(regionID uint64) <-chan struct{} {
 	if c := s.views.cell(regionID); c != nil {
 		return *c.changed.Load()
@@ -47,15 +47,15 @@ func (s *RaftStore) RegionChanged(regionID uint64) <-chan struct{} {
 	return gone
 }
 
-// notify closes the channel, and puts a new one in its place.
+// notify closes the channel and replaces it with a new one.
 func notify(changed *atomic.Pointer[chan struct{}]) {
 	next := make(chan struct{})
 	old := changed.Swap(&next)
 	close(*old)
 }
 
-// reportUse tells the loop that a region has served a lease read. The loop doesn't see such reads,
-// and would otherwise count the region as idle.
+// reportUse tells the loop that a region has served a lease read. The loop doesn't see these reads
+// and would otherwise consider the region idle.
 func (s *RaftStore) reportUse(regionID uint64) {
 	c := s.views.cell(regionID)
 	if c == nil || s.opts.HibernateTicks == 0 {
@@ -80,8 +80,7 @@ func newViews() *views {
 	return v
 }
 
-// of returns the newest view of a region, or nil if this store has no peer of it. Views are
-// immutable.
+// of returns a region's latest view, or nil if this store has no peer of it. Views are immutable.
 func (v *views) of(regionID uint64) *replica.View {
 	if c := v.cell(regionID); c != nil {
 		return c.view.Load()
@@ -98,11 +97,11 @@ func (v *views) cell(regionID uint64) *cell {
 	return c.(*cell)
 }
 
-// publish replaces the views of the same regions. Only the loop calls it.
+// publish replaces the corresponding regions' views. Only the loop calls it.
 func (v *views) publish(published []replica.View) {
 	changed := false
 	for i := range published {
-		view := published[i] // a copy, because the loop reuses the list
+		view := published[i] // a copy, because the loop reuses the slice
 		if announce := v.replace(&view); announce {
 			v.noteChange(&view)
 			changed = true
@@ -124,7 +123,7 @@ func (v *views) noteChange(view *replica.View) {
 }
 
 // TakeChanges returns, in ascending order, the ids of the regions for which Changed has announced a
-// change since the last call. So it can serve only one caller.
+// change since the last call. It therefore supports only one caller.
 func (s *RaftStore) TakeChanges() []uint64 {
 	s.views.mu.Lock()
 	changes := s.views.changes
@@ -133,13 +132,13 @@ func (s *RaftStore) TakeChanges() []uint64 {
 	return slices.Sorted(maps.Keys(changes))
 }
 
-// LeadsFirstRegion reports whether this store leads the region that begins at the empty key.
+// LeadsFirstRegion reports whether this store leads the region that starts at the empty key.
 func (s *RaftStore) LeadsFirstRegion() bool {
 	view := s.views.of(s.views.first.Load())
 	return view != nil && view.Leads()
 }
 
-// replace makes view the newest view of its region. It reports whether the change is one that
+// replace makes view the latest view of its region. It reports whether the change is one that
 // RaftStore.Changed announces.
 func (v *views) replace(view *replica.View) bool {
 	c := v.cell(view.Region.ID)
@@ -167,7 +166,7 @@ func (v *views) replace(view *replica.View) bool {
 		len(old.Down) != len(view.Down)
 }
 
-// all yields the newest views in the order of the region ids.
+// all yields the latest views, ordered by region id.
 func (v *views) all(yield func(*replica.View) bool) {
 	for _, c := range v.cells() {
 		if view := c.view.Load(); view != nil && !yield(view) {
@@ -176,7 +175,7 @@ func (v *views) all(yield func(*replica.View) bool) {
 	}
 }
 
-// copies returns copies of the views that the method all yields.
+// copies returns copies of the views yielded by the all method.
 func (v *views) copies() []replica.View {
 	copies := make([]replica.View, 0, len(v.cells()))
 	for view := range v.all {
@@ -185,7 +184,7 @@ func (v *views) copies() []replica.View {
 	return copies
 }
 
-// cells returns v.sorted, which it computes if necessary.
+// cells returns v.sorted, computing it if necessary.
 func (v *views) cells() []*cell {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -198,14 +197,14 @@ func (v *views) cells() []*cell {
 	return v.sorted
 }
 
-// forgetOrder must be called after a cell was added or deleted.
+// forgetOrder must be called after a cell is added or deleted.
 func (v *views) forgetOrder() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.sorted = nil
 }
 
-// forgetLeaders removes all leaders and leases: the store has stopped.
+// forgetLeaders clears all leaders and leases once the store has stopped.
 func (v *views) forgetLeaders() {
 	all := v.copies()
 	for i := range all {

@@ -1,4 +1,4 @@
-// Checksums of ranges. Two stores with the same pairs have the same checksum.
+// Range checksums. Two stores with the same pairs have the same checksum.
 
 package raw
 
@@ -11,16 +11,15 @@ import (
 
 // Checksum is the checksum of a set of pairs.
 type Checksum struct {
-	XOR   uint64 // the XOR of the CRC-64 (ECMA polynomial) of key and value of each pair
+	XOR   uint64 // XOR of the CRC-64 (ECMA polynomial) of each pair's key and value
 	Pairs uint64 // number of pairs
-	Bytes uint64 // sum of the lengths of keys and values
+	Bytes uint64 // total length of the keys and values
 }
 
 var ecma = crc64.MakeTable(crc64.ECMA)
 
-// ChecksumOf returns the checksum of all pairs in the ranges, except expired pairs. Expiry times
-// are not part of the checksum. The ranges must not overlap: a pair that counts twice cancels
-// itself in XOR.
+// ChecksumOf returns the checksum of all unexpired pairs in the ranges. Expiry times are not part
+// of the checksum. The ranges must not overlap, because a pair counted twice cancels out in XOR.
 // Errors: ErrInvertedRange, ErrKeyTooLarge for any of the ranges; errors from the snapshot.
 func ChecksumOf(snap engine.Snapshot, cf engine.CF, ranges []region.Range, now uint64) (Checksum, error) {
 	var sum Checksum

@@ -1,6 +1,6 @@
-// Removal of expired pairs. Reads never return such pairs, so the server's sweep can remove them
-// slowly. Each step of the sweep first finds some expired keys without latches (FindExpired). Then
-// it latches these keys, reads them again, and deletes the pairs that are still expired
+// Removing expired pairs. Reads never return them, so the server's sweep can remove them slowly.
+// Each step of the sweep first finds some expired keys without taking latches (FindExpired). It
+// then latches those keys, rereads them, and deletes the pairs that are still expired
 // (DeleteExpired).
 
 package raw
@@ -12,9 +12,9 @@ import (
 	"tinykv/kv/engine"
 )
 
-// FindExpired reads at most limit pairs from start on and returns the keys of the expired ones.
-// next is where to continue, or nil at the end of the column family. The pairs may be written again
-// before the caller deletes them: see DeleteExpired. Errors come from the snapshot.
+// FindExpired reads at most limit pairs, beginning at start, and returns the keys of the expired
+// ones. next is where to resume, or nil at the end of the column family. The pairs may be rewritten
+// before the caller deletes them; see DeleteExpired. Errors come from the snapshot.
 func FindExpired(snap engine.Snapshot, cf engine.CF, start []byte, limit int, now uint64,
 ) (keys [][]byte, next []byte, err error) {
 	it, err := snap.Iterator(cf, engine.IterOptions{Lower: start})
@@ -42,10 +42,9 @@ func FindExpired(snap engine.Snapshot, cf engine.CF, start []byte, limit int, no
 	return keys, nil, nil
 }
 
-// DeleteExpired returns the batch that deletes those keys that have no live pair in this snapshot.
-// The caller must keep other writers away from the keys from before it takes the snapshot until it
-// has written the batch.
-// Errors: ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
+// DeleteExpired returns a batch that deletes each of the keys that has no live pair in this
+// snapshot. The caller must prevent other writes to the keys from before it takes the snapshot
+// until it has written the batch. Errors: ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
 func DeleteExpired(snap engine.Snapshot, cf engine.CF, keys [][]byte, now uint64) (*engine.Batch, error) {
 	batch := &engine.Batch{}
 	for _, key := range keys {

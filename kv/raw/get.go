@@ -9,23 +9,24 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Pair is a key with its value.
+// Pair is a key and its value.
 type Pair struct {
 	Key, Value []byte
 }
 
-// Get returns the value of key, and whether there is one: an expired pair is not found. An empty
-// value is found, and is []byte{}. The value belongs to the caller.
-// Errors: ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
+// Get returns the value of key and whether it was found. An expired pair is not found. An empty
+// value is found and returned as []byte{}. The value belongs to the caller. Errors: ErrEmptyKey,
+// ErrKeyTooLarge; errors from the snapshot.
 func Get(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (value []byte, found bool, err error) {
 	value, _, found, err = lookup(snap, cf, key, now)
 	return value, found, err
 }
 
-// BatchGet returns the pairs of those keys that [Get] finds, in the order of keys. A key that is
-// listed twice is returned twice.
+// BatchGet returns the pairs for the keys that [Get] finds, in the same order as keys. A key listed
+// twice is returned twice.
 //
-// Errors, which leave no result: the errors of Get for any key; ErrResultTooLarge ([result.add]).
+// Errors (no result is returned): any error from Get, for any key; ErrResultTooLarge
+// ([result.add]).
 func BatchGet(snap engine.Snapshot, cf engine.CF, keys [][]byte, now uint64) ([]Pair, error) {
 	var found result
 	for _, key := range keys {
@@ -43,7 +44,7 @@ func BatchGet(snap engine.Snapshot, cf engine.CF, keys [][]byte, now uint64) ([]
 	return found.pairs, nil
 }
 
-// TTL returns the seconds until a pair expires, at least 1, or NoTTL if it never does.
+// TTL returns the number of seconds until a pair expires (at least 1), or NoTTL if it never does.
 // Errors: ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
 func TTL(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (ttl uint64, found bool, err error) {
 	_, expiresAt, found, err := lookup(snap, cf, key, now)
@@ -53,8 +54,8 @@ func TTL(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (ttl uint64
 	return expiresAt - now, true, nil
 }
 
-// lookup is [Get], and also returns the pair's expiry time. now is the current time, in seconds. A
-// stored value that doesn't decode is engine.ErrCorrupt.
+// lookup is like [Get], but also returns the pair's expiry time. now is the current time in
+// seconds. It returns engine.ErrCorrupt if the stored value fails to decode.
 func lookup(snap engine.Snapshot, cf engine.CF, key []byte, now uint64,
 ) (value []byte, expiresAt uint64, found bool, err error) {
 	if err := checkKey(key); err != nil {
@@ -77,13 +78,13 @@ func lookup(snap engine.Snapshot, cf engine.CF, key []byte, now uint64,
 	return value, expiresAt, true, nil
 }
 
-// result collects the pairs of a response.
+// result collects the pairs for a response.
 type result struct {
 	pairs []Pair
 	bytes int
 }
 
-// add appends a pair. Error: ErrResultTooLarge if all pairs together would exceed MaxResultSize.
+// add appends a pair. Error: ErrResultTooLarge if the pairs' total size would exceed MaxResultSize.
 func (r *result) add(key, value []byte) error {
 	r.bytes += len(key) + len(value)
 	if r.bytes > MaxResultSize {

@@ -1,4 +1,4 @@
-// Limits of requests, and the errors of invalid ones.
+// Request limits, and errors for invalid requests.
 
 package raw
 
@@ -11,44 +11,43 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Limits of the raw API. A request that exceeds one has no effect.
+// Raw API limits. A request that exceeds one has no effect.
 const (
-	// MaxKeySize is the length of the longest key, in bytes. It is TiKV's default.
+	// MaxKeySize is the maximum key length in bytes. It matches TiKV's default.
 	MaxKeySize = 8 << 10
-	// MaxBoundSize is the length of the longest bound of a range, in bytes. Clients use region
-	// boundaries as bounds. In a cluster for transactions the boundaries are encoded keys, which
-	// can be longer than any raw key.
+	// MaxBoundSize is the maximum length of a range bound in bytes. Clients use region boundaries
+	// as bounds. In a transactional cluster, the boundaries are encoded keys, which can be longer
+	// than any raw key.
 	MaxBoundSize = engine.MaxKeySize
-	// MaxValueSize is the length of the longest value, in bytes. It is below TiKV's default limit
-	// of 8 MiB for a raft entry, and low enough for several values in a batch and in a gRPC
-	// message.
+	// MaxValueSize is the maximum value length in bytes. It is below TiKV's default limit of 8 MiB
+	// per raft entry, and small enough that several values fit in a batch and in a gRPC message.
 	MaxValueSize = 6 << 20
-	// MaxScanLimit is the largest limit of a scan, in pairs. TiKV's clients keep to the same limit.
+	// MaxScanLimit is the maximum scan limit, in pairs. TiKV's clients observe the same limit.
 	MaxScanLimit = 10240
-	// MaxResultSize bounds the keys and values that one request returns, in bytes.
+	// MaxResultSize limits the total bytes of keys and values that one request returns.
 	MaxResultSize = 32 << 20
-	// MaxTTL is the longest time to live, in seconds: 136 years. A larger number is a client's
-	// mistake: a negative number that has wrapped around, or a time in the wrong unit.
+	// MaxTTL is the maximum time to live, in seconds (136 years). A larger number is a client
+	// error: a negative number that has wrapped around, or a time in the wrong unit.
 	MaxTTL = math.MaxUint32
 )
 
 // NoTTL is the time to live of a pair that never expires.
 const NoTTL = 0
 
-// Errors of invalid requests. Their texts name the key or number. Return them to the client: a
-// retry can't succeed.
+// Errors for invalid requests. Their messages include the key or number. Return them to the client,
+// since a retry can't succeed.
 var (
-	// ErrEmptyKey: the key of a pair is empty. As a bound of a range the empty key is valid, and
-	// means "no bound".
+	// ErrEmptyKey: a pair's key is empty. The empty key is valid as a range bound, where it means
+	// "no bound".
 	ErrEmptyKey = errors.New("the key is empty")
-	// ErrKeyTooLarge: a key has more than MaxKeySize bytes, or a bound more than MaxBoundSize.
+	// ErrKeyTooLarge: a key exceeds MaxKeySize bytes, or a bound exceeds MaxBoundSize.
 	ErrKeyTooLarge = errors.New("the key is too large")
-	// ErrValueTooLarge: a value has more than MaxValueSize bytes.
+	// ErrValueTooLarge: a value exceeds MaxValueSize bytes.
 	ErrValueTooLarge = errors.New("the value is too large")
-	// ErrBadTTL: a time to live is above MaxTTL, or the number of TTLs in a batch is not 0, 1, or
+	// ErrBadTTL: a time to live exceeds MaxTTL, or the number of TTLs in a batch is not 0, 1, or
 	// the number of pairs.
 	ErrBadTTL = errors.New("bad time to live")
-	// ErrBadLimit: the limit of a scan is above MaxScanLimit.
+	// ErrBadLimit: a scan's limit exceeds MaxScanLimit.
 	ErrBadLimit = errors.New("the limit is too large")
 	// ErrInvertedRange: a range ends before it starts.
 	ErrInvertedRange = errors.New("the range ends before it starts")
@@ -79,8 +78,8 @@ func checkPair(key, value []byte) error {
 	return nil
 }
 
-// checkRange returns an error for bounds that are too long or inverted. An empty bound is no bound.
-// A range with lower == upper is valid and empty.
+// checkRange returns an error for bounds that are too long or inverted. An empty bound means no
+// bound. A range with lower == upper is valid and empty.
 func checkRange(lower, upper []byte) error {
 	for _, bound := range [][]byte{lower, upper} {
 		if len(bound) > MaxBoundSize {
@@ -93,7 +92,7 @@ func checkRange(lower, upper []byte) error {
 	return nil
 }
 
-// quote returns the beginning of a key for an error message.
+// quote returns the start of a key, for use in an error message.
 func quote(key []byte) string {
 	const limit = 32
 	if len(key) > limit {

@@ -1,4 +1,4 @@
-// Writes of pairs: Put, BatchPut.
+// Writing pairs: Put, BatchPut.
 
 package raw
 
@@ -8,9 +8,9 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Put returns the batch that sets key to value, which may be empty. The pair expires ttl seconds
-// after now, or never if ttl is NoTTL.
-// Errors: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTTL.
+// Put returns a batch that sets key to value, which may be empty. The pair expires ttl seconds
+// after now, or never if ttl is NoTTL. Errors: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge,
+// ErrBadTTL.
 func Put(cf engine.CF, key, value []byte, ttl, now uint64) (*engine.Batch, error) {
 	batch := &engine.Batch{}
 	if err := addPut(batch, cf, key, value, ttl, now); err != nil {
@@ -19,10 +19,10 @@ func Put(cf engine.CF, key, value []byte, ttl, now uint64) (*engine.Batch, error
 	return batch, nil
 }
 
-// BatchPut returns one batch that puts all pairs. If two have the same key, the later one wins.
-// ttls has no time to live, one for all pairs, or one for each ([ttlOf]).
+// BatchPut returns a single batch that puts all the pairs. If two have the same key, the later one
+// wins. ttls is empty, or holds one time to live for all pairs, or one per pair ([ttlOf]).
 //
-// Errors, which leave no batch: ErrBadTTL for any other number of ttls; the errors of [Put].
+// Errors (no batch is returned): ErrBadTTL for any other number of ttls; any error from [Put].
 func BatchPut(cf engine.CF, pairs []Pair, ttls []uint64, now uint64) (*engine.Batch, error) {
 	if len(ttls) > 1 && len(ttls) != len(pairs) {
 		return nil, fmt.Errorf("%w: %d TTLs for %d pairs; give none, one, or one per pair",
@@ -49,7 +49,7 @@ func ttlOf(i int, ttls []uint64) uint64 {
 	}
 }
 
-// addPut is like [Put], but adds the put to batch. After an error, batch is unchanged.
+// addPut is like [Put], but adds the put to batch. On error, batch is unchanged.
 func addPut(batch *engine.Batch, cf engine.CF, key, value []byte, ttl, now uint64) error {
 	if err := checkPair(key, value); err != nil {
 		return err

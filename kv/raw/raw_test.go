@@ -35,7 +35,7 @@ func newStore(t *testing.T) *store {
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		assert.NoError(t, e.Close()) // a snapshot that a command left open would hang here
+		assert.NoError(t, e.Close()) // this would hang if a command left a snapshot open
 	})
 	return &store{t, e}
 }

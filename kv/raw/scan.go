@@ -1,4 +1,4 @@
-// Reads by range, in both directions.
+// Range reads, in both directions.
 
 package raw
 
@@ -9,7 +9,7 @@ import (
 	"tinykv/kv/engine"
 )
 
-// ScanOptions say what Scan reads. Start and End are in the direction of the scan:
+// ScanOptions specifies what Scan reads. Start and End follow the scan direction:
 //
 //	forward:  Start <= key < End   upwards    an empty Start is the first key,
 //	                                          an empty End is beyond the last
@@ -21,13 +21,13 @@ import (
 // continue a reverse scan, set Start to the last returned key itself.
 type ScanOptions struct {
 	Start, End []byte
-	Limit      uint32 // the most pairs to return; 0 returns none
-	KeyOnly    bool   // leave the values out
+	Limit      uint32 // max pairs to return; 0 returns none
+	KeyOnly    bool   // omit the values
 	Reverse    bool
 }
 
-// bounds returns the range of the scan as lower <= key < upper, whatever its direction. An empty
-// bound stays empty, and means no limit.
+// bounds returns the scan range as lower <= key < upper, regardless of direction. An empty bound
+// stays empty and means no limit.
 func (o ScanOptions) bounds() (lower, upper []byte) {
 	if o.Reverse {
 		return o.End, o.Start
@@ -35,10 +35,10 @@ func (o ScanOptions) bounds() (lower, upper []byte) {
 	return o.Start, o.End
 }
 
-// Scan returns the first options.Limit pairs of a range that have not expired, in the direction of
-// the scan. It reads no further than it must. The pairs belong to the caller.
+// Scan returns the first options.Limit unexpired pairs in a range, in scan order. It reads no
+// further than necessary. The pairs belong to the caller.
 //
-// Errors, which leave no result: ErrKeyTooLarge, ErrInvertedRange, ErrBadLimit, ErrResultTooLarge,
+// Errors (no result is returned): ErrKeyTooLarge, ErrInvertedRange, ErrBadLimit, ErrResultTooLarge,
 // engine.ErrCorrupt; errors from the snapshot.
 func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) ([]Pair, error) {
 	lower, upper := options.bounds()
@@ -51,7 +51,7 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 	}
 	var found result
 	err := walk(snap, cf, lower, upper, options.Reverse, now, func(key, value []byte) (more bool, err error) {
-		if len(found.pairs) == int(options.Limit) { // this happens only with a limit of 0
+		if len(found.pairs) == int(options.Limit) { // only happens with a limit of 0
 			return false, nil
 		}
 		if options.KeyOnly {
@@ -68,8 +68,8 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 	return found.pairs, nil
 }
 
-// walk calls visit for each pair of cf with lower <= key < upper that has not expired, until visit
-// returns false or an error. An empty bound means no limit. visit must not keep its arguments.
+// walk calls visit for each unexpired pair in cf with lower <= key < upper, until visit returns
+// false or an error. An empty bound means no limit. visit must not retain its arguments.
 //
 // Errors: engine.ErrCorrupt; errors from visit, the snapshot and its iterator.
 func walk(snap engine.Snapshot, cf engine.CF, lower, upper []byte, reverse bool, now uint64,
@@ -79,7 +79,7 @@ func walk(snap engine.Snapshot, cf engine.CF, lower, upper []byte, reverse bool,
 		return err
 	}
 	defer func() {
-		// An iterator that failed looks like one at the end of the range.
+		// A failed iterator looks like one that has reached the end of the range.
 		if closeErr := it.Close(); err == nil {
 			err = closeErr
 		}
@@ -103,9 +103,9 @@ func walk(snap engine.Snapshot, cf engine.CF, lower, upper []byte, reverse bool,
 	return nil
 }
 
-// BatchScan returns the pairs of several scans of one snapshot, one scan after the other.
-// MaxResultSize limits the pairs of all scans together.
-// The errors are the same as for Scan. After an error there is no result.
+// BatchScan runs several scans on one snapshot and returns their pairs, one scan after another.
+// MaxResultSize applies to all the scans combined. The errors are the same as for Scan. On error,
+// there is no result.
 func BatchScan(snap engine.Snapshot, cf engine.CF, scans []ScanOptions, now uint64) ([]Pair, error) {
 	var found result
 	for _, options := range scans {

@@ -8,13 +8,13 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Swap is a write with a condition.
+// Swap is a conditional write.
 type Swap struct {
 	Key []byte
 
-	// The condition. With ExpectAbsent the key must have no pair, and Expected is ignored.
-	// Otherwise the key must have a pair whose value equals Expected. An empty value is a value.
-	// A pair that has expired counts as no pair.
+	// The condition. If ExpectAbsent is set, the key must not have a pair, and Expected is ignored.
+	// Otherwise, the key must have a pair whose value equals Expected. An empty value is a value.
+	// An expired pair counts as absent.
 	ExpectAbsent bool
 	Expected     []byte
 
@@ -23,21 +23,21 @@ type Swap struct {
 	TTL   uint64 // seconds, or NoTTL
 }
 
-// Swapped is the outcome of a Swap. It has the previous value in any case, so that a caller whose
-// condition failed can retry without another read.
+// Swapped is the outcome of a Swap. It includes the previous value either way, so that a caller
+// whose condition failed can retry without another read.
 type Swapped struct {
 	Succeeded bool   // the condition was true
 	Existed   bool   // the key had a pair
 	Previous  []byte // the value of that pair
 }
 
-// CompareAndSwap returns the outcome of swap, and the batch that writes the new value if the
-// condition is true. Otherwise the batch is nil. The caller must keep other writers away from the
-// key, from before the snapshot until the batch is written.
+// CompareAndSwap returns the outcome of swap and, if the condition holds, a batch that writes the
+// new value. Otherwise, the batch is nil. The caller must prevent other writes to the key from
+// before the snapshot is taken until the batch is written.
 //
-// Errors: the errors of [Put], even if the condition is false; the errors of [Get].
+// Errors: any error from [Put], even if the condition is false; any error from [Get].
 func CompareAndSwap(snap engine.Snapshot, cf engine.CF, swap Swap, now uint64) (Swapped, *engine.Batch, error) {
-	// The batch comes first, so that an invalid request fails whatever the stored value is.
+	// Build the batch first, so that an invalid request fails regardless of the stored value.
 	batch, err := Put(cf, swap.Key, swap.Value, swap.TTL, now)
 	if err != nil {
 		return Swapped{}, nil, err
@@ -53,8 +53,8 @@ func CompareAndSwap(snap engine.Snapshot, cf engine.CF, swap Swap, now uint64) (
 	return swapped, batch, nil
 }
 
-// matches reports whether the condition of s is true. existed says whether the key has a pair, and
-// previous is the value of that pair.
+// matches reports whether the condition in s holds. existed indicates whether the key has a pair,
+// and previous is that pair's value.
 func (s Swap) matches(previous []byte, existed bool) bool {
 	if s.ExpectAbsent {
 		return !existed

@@ -5,8 +5,8 @@
 //	│               │ only if flags has bit 0      │ 1 byte │
 //	└───────────────┴──────────────────────────────┴────────┘
 //
-// The flags are at the end, so that the value is a prefix and needs no copy. The other bits of the
-// flags are reserved.
+// The flags come last, so that the value is a prefix and doesn't need to be copied. The other flag
+// bits are reserved.
 
 package raw
 
@@ -26,8 +26,8 @@ const (
 // noExpiry is the expiry of a pair that never expires.
 const noExpiry = 0
 
-// expiry returns the second at which a pair with this time to live expires, or noExpiry for NoTTL.
-// Error: ErrBadTTL.
+// expiry returns the time, in seconds, at which a pair with this time to live expires, or noExpiry
+// for NoTTL. Error: ErrBadTTL.
 func expiry(ttl, now uint64) (uint64, error) {
 	if ttl == NoTTL {
 		return noExpiry, nil
@@ -39,10 +39,10 @@ func expiry(ttl, now uint64) (uint64, error) {
 	return now + ttl, nil
 }
 
-// expired reports whether a pair with this expiry has expired by now.
+// expired reports whether a pair with this expiry has expired as of now.
 func expired(expiresAt, now uint64) bool { return expiresAt != noExpiry && now >= expiresAt }
 
-// encodeValue returns the stored form of a value, in new memory.
+// encodeValue returns the stored form of a value in a newly allocated slice.
 func encodeValue(value []byte, expiresAt uint64) []byte {
 	stored := make([]byte, 0, len(value)+expirySize+flagsSize)
 	stored = append(stored, value...)
@@ -52,8 +52,8 @@ func encodeValue(value []byte, expiresAt uint64) []byte {
 	return append(binary.BigEndian.AppendUint64(stored, expiresAt), flagExpires)
 }
 
-// decodeValue returns the value and the expiry of a stored form. The value is a part of stored, not
-// a copy. Error: engine.ErrCorrupt.
+// decodeValue extracts the value and expiry from a stored form. The value is a subslice of stored,
+// not a copy. Error: engine.ErrCorrupt.
 func decodeValue(stored []byte) (value []byte, expiresAt uint64, err error) {
 	end := len(stored) - flagsSize
 	if end < 0 {

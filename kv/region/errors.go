@@ -1,6 +1,6 @@
-// Errors of requests to a region. Except for UndeterminedError, each error means that the request
-// has no effect. Most of them tell a client that its cached region is out of date, or that the
-// store can't serve the request now. The client then updates its cache or waits, and retries.
+// Errors for region requests. Except for UndeterminedError, each one means that the request has no
+// effect. Most tell the client that its cached region is out of date, or that the store can't serve
+// the request right now. The client updates its cache or waits, and then retries.
 
 package region
 
@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// NotFoundError means that the store has no peer of the region. Ask the scheduler where the region
+// NotFoundError means that the store has no peer for the region. Ask the scheduler where the region
 // is.
 type NotFoundError struct {
 	RegionID uint64
@@ -36,10 +36,10 @@ func (e *NotLeaderError) Error() string {
 	return fmt.Sprintf("region %d is led by peer %d on store %d", e.RegionID, e.Leader.ID, e.Leader.StoreID)
 }
 
-// EpochNotMatchError means that the region was split, merged, or changed its peers since the
-// request's epoch. Current has the regions that now cover the old range, as far as this store knows
-// them. Cache these regions and route the request again. If Current is empty, forget the region and
-// ask the scheduler.
+// EpochNotMatchError means that the region has split, merged, or changed its peers since the
+// request's epoch. Current lists the regions that now cover the old range, as far as this store
+// knows. Cache them and reroute the request. If Current is empty, forget the region and ask the
+// scheduler.
 type EpochNotMatchError struct {
 	Current []Region
 }
@@ -49,7 +49,7 @@ func (e *EpochNotMatchError) Error() string {
 }
 
 // MissingEpochError means that the request has no epoch, so the store can't tell whether the client
-// knows the region's range. Send the epoch of the cached region.
+// knows the region's range. Send the cached region's epoch.
 type MissingEpochError struct {
 	RegionID uint64
 }
@@ -58,8 +58,8 @@ func (e *MissingEpochError) Error() string {
 	return fmt.Sprintf("missing epoch! Set region_epoch in the context of the request to region %d", e.RegionID)
 }
 
-// APIVersionError means that the request uses another version of TiKV's API, which encodes keys and
-// values differently. Configure the client for version 1.
+// APIVersionError means that the request uses a different version of TiKV's API, with a different
+// key and value encoding. Configure the client for version 1.
 type APIVersionError struct {
 	Requested string
 }
@@ -68,8 +68,8 @@ func (e *APIVersionError) Error() string {
 	return "Api version in request does not match with TiKV storage, storage: V1ttl, request: " + e.Requested
 }
 
-// StoreNotMatchError means that the request is for another store, which had this address before.
-// Look up the store's address again.
+// StoreNotMatchError means that the request is for a different store that used to have this
+// address. Look up the store's address again.
 type StoreNotMatchError struct {
 	Requested, Actual uint64
 }
@@ -78,8 +78,8 @@ func (e *StoreNotMatchError) Error() string {
 	return fmt.Sprintf("the request is for store %d, but this is store %d", e.Requested, e.Actual)
 }
 
-// PeerNotMatchError means that the store's peer of the region is not the peer that the request
-// names: the region left the store and came back. Forget the region and ask the scheduler.
+// PeerNotMatchError means that the region's peer on this store is not the one named in the request,
+// because the region left the store and came back. Forget the region and ask the scheduler.
 type PeerNotMatchError struct {
 	Requested, Actual uint64
 }
@@ -88,8 +88,8 @@ func (e *PeerNotMatchError) Error() string {
 	return fmt.Sprintf("the request is for peer %d, but the region's peer on this store is %d", e.Requested, e.Actual)
 }
 
-// KeyNotInRegionError means that the region does not contain the key. Route the request again by
-// its key.
+// KeyNotInRegionError means that the region does not contain the key. Reroute the request by its
+// key.
 type KeyNotInRegionError struct {
 	Key      []byte
 	RegionID uint64
@@ -100,8 +100,8 @@ func (e *KeyNotInRegionError) Error() string {
 	return fmt.Sprintf("key %q is not in region %d [%q, %q)", e.Key, e.RegionID, e.Range.Start, e.Range.End)
 }
 
-// BusyError means that the store is overloaded or stopping. Retry after Backoff, or after a pause
-// of your choice if it is 0.
+// BusyError means that the store is overloaded or shutting down. Retry after Backoff, or after any
+// delay if it is 0.
 type BusyError struct {
 	Reason  string
 	Backoff time.Duration
@@ -109,7 +109,7 @@ type BusyError struct {
 
 func (e *BusyError) Error() string { return "the store is busy: " + e.Reason }
 
-// DiskFullError means that stores have no room for new values. Reads and deletes still work.
+// DiskFullError means that some stores have no space for new values. Reads and deletes still work.
 type DiskFullError struct {
 	StoreIDs []uint64
 }
@@ -125,7 +125,7 @@ type StaleCommandError struct{}
 func (e *StaleCommandError) Error() string { return "the command is stale: leadership has changed" }
 
 // UndeterminedError means that the write was proposed, but its outcome is unknown: it may take
-// effect now, later, or never. Read before you decide whether to repeat it.
+// effect now, later, or never. Do a read before deciding whether to retry it.
 type UndeterminedError struct {
 	Reason string // may be empty
 }

@@ -1,4 +1,4 @@
-// The content of the files: reading it again, and warning before it expires.
+// Reloading the certificate files, and warning before a certificate expires.
 
 package security
 
@@ -12,20 +12,20 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// warningTime is how long before its expiry a certificate causes a warning. A short-lived
-// certificate causes the warning only in the last fifth of its life. It is usually renewed after
-// two thirds, so the warning comes only if that renewal is overdue.
+// warningTime is how long before a certificate expires that warnings begin. A short-lived
+// certificate triggers a warning only in the last fifth of its lifetime. It is usually renewed two
+// thirds of the way through, so the warning appears only if renewal is overdue.
 const warningTime = 30 * 24 * time.Hour
 
-// certificates is what the files have contained at one time.
+// certificates holds the contents of the files at one point in time.
 type certificates struct {
 	own     tls.Certificate
 	trusted *x509.CertPool
 	first   *x509.Certificate // the certificate that expires first: own, or a CA above it
 }
 
-// read reads the files. It returns an error if a file is invalid, or if other processes would
-// refuse the certificate.
+// read reads the files. It returns an error if a file is invalid or if other processes would reject
+// the certificate.
 func (f Files) read() (*certificates, error) {
 	text, err := os.ReadFile(f.CAPath)
 	if err != nil {
@@ -52,7 +52,7 @@ func (f Files) read() (*certificates, error) {
 	return c, nil
 }
 
-// verify checks the certificate of this process as the other end of a connection does. It returns
+// verify checks this process's certificate the way the other end of a connection would. It returns
 // the chain to a CA.
 func (c *certificates) verify(usage x509.ExtKeyUsage, host string) ([]*x509.Certificate, error) {
 	intermediates := x509.NewCertPool()
@@ -75,9 +75,9 @@ func (c *certificates) verify(usage x509.ExtKeyUsage, host string) ([]*x509.Cert
 	return chains[0], nil
 }
 
-// reload reads the files again, and checks the certificate for every host that has passed
-// CheckHost. If the files can't be used, as in the middle of a renewal, reload returns the last
-// good content together with the error.
+// reload rereads the files and checks the certificate against every host that has passed CheckHost.
+// If the files are unusable, for example in the middle of a renewal, it returns the last good
+// contents along with the error.
 func (t *TLS) reload() (*certificates, error) {
 	c, err := t.files.read()
 	for host := range t.hosts.Range {
@@ -92,9 +92,9 @@ func (t *TLS) reload() (*certificates, error) {
 	return c, nil
 }
 
-// Check reads the files, and reports a problem: a certificate has expired or expires soon, or new
-// files can't be used. The first result describes the problem, and the second says what to do. Both
-// are empty if all is well. The result critical is true if new connections fail.
+// Check reads the files and reports any problem: a certificate has expired or will expire soon, or
+// the new files are unusable. The first result describes the problem, and the second says what to
+// do. Both are empty if there is no problem. critical is true if new connections will fail.
 func (t *TLS) Check() (what, remedy string, critical bool) {
 	if t == nil {
 		return "", "", false
@@ -115,7 +115,7 @@ func (t *TLS) Check() (what, remedy string, critical bool) {
 	return "", "", false
 }
 
-// Metrics returns the time at which the certificate expires, or nothing without TLS.
+// Metrics returns a metric for the certificate's expiry time, or nothing if TLS is off.
 func (t *TLS) Metrics() []prometheus.Collector {
 	if t == nil {
 		return nil

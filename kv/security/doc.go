@@ -1,22 +1,23 @@
-// Package security is mutual TLS for all connections of a process: gRPC and HTTP, accepted and
-// dialed.
+// Package security provides mutual TLS for all of a process's connections: gRPC and HTTP, incoming
+// and outgoing.
 //
 //	--ca-path ───┐                  ┌─► Listener      stores, schedulers, status pages
 //	--cert-path ─┼─► Files.Load ─► TLS ─► DialOptions   gRPC clients
 //	--key-path ──┘                  └─► Transport     HTTP clients
 //
-// A nil *TLS means plain connections, so callers use the same code with and without TLS.
+// A nil *TLS means plaintext connections, so callers use the same code with and without TLS.
 //
 // # Invariants
 //
-//  1. A listener passes on a client's bytes only if the client has a certificate that the
-//     certificate authority (CA) has signed.
-//  2. A client sends a request only if the server has such a certificate for the host that the
-//     client has dialed.
-//  3. Each new connection uses what the files contain at that time, as in etcd. If the files can't
-//     be used, the connection uses their last good content.
+//  1. A listener passes on a client's data only if the client has a certificate signed by the
+//     certificate authority (CA).
+//  2. A client sends a request only if the server has such a certificate for the host the client
+//     dialed.
+//  3. Each new connection uses the current contents of the files, as in etcd. If the files are
+//     unusable, it uses their last good contents.
 //
-// All certificates of the CA have the same rights. There is no list of revoked certificates.
+// All certificates issued by the CA have the same privileges. There is no certificate revocation
+// list.
 //
 // # Example
 //

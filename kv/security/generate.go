@@ -1,4 +1,4 @@
-// Certificates for a first cluster, and for tests.
+// Certificates for a first cluster and for tests.
 
 package security
 
@@ -17,9 +17,9 @@ import (
 	"time"
 )
 
-// Generate creates dir with a new CA and one certificate, for clients and for servers on hosts.
-// Both expire after a year. The key of the CA is not kept, so it never signs another certificate.
-// It is an error if dir exists.
+// Generate creates dir with a new CA and one certificate, valid for clients and for servers on
+// hosts. Both expire after a year. The CA's key is discarded, so it can never sign another
+// certificate. It is an error if dir already exists.
 func Generate(dir string, hosts ...string) (Files, error) {
 	// Describe the two certificates.
 	from := time.Now().Add(-time.Hour) // other clocks may be behind
@@ -46,7 +46,7 @@ func Generate(dir string, hosts ...string) (Files, error) {
 		}
 	}
 
-	// Make a key for each certificate. The CA's key signs both certificates.
+	// Generate a key for each certificate. The CA's key signs both certificates.
 	caKey, caErr := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	key, keyErr := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err := errors.Join(caErr, keyErr); err != nil {

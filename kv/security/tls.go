@@ -1,4 +1,4 @@
-// The files of a process, and the connections that it makes with them.
+// A process's TLS files and the connections it makes with them.
 
 package security
 
@@ -19,16 +19,16 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// idleTimeout is how long an HTTP connection stays open for the next request.
+// idleTimeout is how long an HTTP connection stays open waiting for the next request.
 const idleTimeout = time.Minute
 
 var plainTransport = &http.Transport{IdleConnTimeout: idleTimeout}
 
-// Files are paths of PEM files: the certificates of the CAs that a process trusts, its own
+// Files holds the paths to a process's PEM files: the CA certificates it trusts, its own
 // certificate, and its private key.
 type Files struct{ CAPath, CertPath, KeyPath string }
 
-// AddFlags defines the flags that set f. They have TiKV's names.
+// AddFlags defines the flags that set f. Their names match TiKV's.
 func (f *Files) AddFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.CAPath, "ca-path", "",
 		"`FILE` with the cluster's CA certificate; all connections then use TLS")
@@ -36,16 +36,16 @@ func (f *Files) AddFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.KeyPath, "key-path", "", "`FILE` with that certificate's private key")
 }
 
-// TLS secures connections. Its methods may be called from any goroutine, and on nil.
+// TLS secures connections. Its methods may be called from any goroutine and on a nil receiver.
 type TLS struct {
 	files     Files
-	last      atomic.Pointer[certificates] // the last good content of the files
-	hosts     sync.Map                     // its keys are the hosts that have passed CheckHost
+	last      atomic.Pointer[certificates] // the last good contents of the files
+	hosts     sync.Map                     // the set of hosts that have passed CheckHost
 	transport *http.Transport
 }
 
-// Load reads the files. It returns nil if no path is set. It is an error if other processes would
-// refuse the certificate.
+// Load reads the files. It returns nil if no path is set, and an error if other processes would
+// reject the certificate.
 func (f Files) Load() (*TLS, error) {
 	if f == (Files{}) {
 		return nil, nil
@@ -67,8 +67,8 @@ func (f Files) Load() (*TLS, error) {
 	return t, nil
 }
 
-// CheckHost returns an error if clients that dial host would refuse the certificate. Otherwise t
-// remembers the host, and accepts renewed files only if they are valid for the host, too.
+// CheckHost returns an error if clients dialing host would reject the certificate. Otherwise t
+// remembers the host and accepts renewed files only if they are also valid for it.
 func (t *TLS) CheckHost(host string) error {
 	if t == nil {
 		return nil
@@ -96,8 +96,8 @@ func (t *TLS) Files() Files {
 	return t.files
 }
 
-// Config reads the files, and returns a configuration for either end of a connection. It returns
-// nil if t is nil.
+// Config reads the files and returns a configuration for either end of a connection. It returns nil
+// if t is nil.
 func (t *TLS) Config() *tls.Config {
 	if t == nil {
 		return nil
@@ -112,7 +112,7 @@ func (t *TLS) Config() *tls.Config {
 	}
 }
 
-// Scheme returns the scheme of URLs: https or http.
+// Scheme returns the URL scheme: https or http.
 func (t *TLS) Scheme() string {
 	if t == nil {
 		return "http"
@@ -120,23 +120,23 @@ func (t *TLS) Scheme() string {
 	return "https"
 }
 
-// Listener secures the connections of lis. The handshake is part of the first read or write, so the
-// server's deadline bounds it.
+// Listener secures the connections accepted by lis. The handshake is part of the first read or
+// write, so the server's deadline applies to it.
 func (t *TLS) Listener(lis net.Listener) net.Listener {
 	if t == nil {
 		return lis
 	}
 	return tls.NewListener(lis, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		c := t.Config()
-		// The server picks the first of these protocols that the client offers. So only gRPC
-		// clients get HTTP/2, because they offer nothing else. A port that serves both gRPC and
-		// HTTP tells their clients apart by this protocol.
+		// The server picks the first of these protocols that the client offers, so only gRPC
+		// clients, which offer nothing else, get HTTP/2. A port that serves both gRPC and HTTP uses
+		// the chosen protocol to tell clients apart.
 		c.NextProtos = []string{"http/1.1", "h2"}
 		return c, nil
 	}})
 }
 
-// DialOptions returns what a gRPC client needs in addition to the options of a plain connection.
+// DialOptions returns the options a gRPC client needs beyond those for a plaintext connection.
 func (t *TLS) DialOptions() []grpc.DialOption {
 	if t == nil {
 		return nil
@@ -145,7 +145,7 @@ func (t *TLS) DialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithTransportCredentials(creds)}
 }
 
-// reloading is a gRPC client's credentials. It reads the files again for each new connection.
+// reloading implements gRPC client credentials that reread the files for each new connection.
 type reloading struct {
 	credentials.TransportCredentials
 	tls *TLS
@@ -161,8 +161,8 @@ func (r reloading) ClientHandshake(
 // Clone implements credentials.TransportCredentials.
 func (r reloading) Clone() credentials.TransportCredentials { return r }
 
-// Transport returns the transport of HTTP clients, for URLs with Scheme. Like package dial, it uses
-// no proxy.
+// Transport returns the transport for HTTP clients, for URLs built with Scheme. Like package dial,
+// it doesn't use a proxy.
 func (t *TLS) Transport() http.RoundTripper {
 	if t == nil {
 		return plainTransport

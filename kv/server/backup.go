@@ -1,5 +1,5 @@
-// The backup service for BR, TiDB's tool for backup and restore. The service writes data files in
-// the format of package backup. import.go reads these files during a restore.
+// The backup service for BR, TiDB's backup and restore tool. It writes data files in the format
+// defined by package backup. import.go reads them during a restore.
 
 package server
 
@@ -24,8 +24,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// brErrorLimit is how many errors BR tolerates from one store in one round of its requests (RunLoop
-// in BR's own package backup).
+// brErrorLimit is how many errors BR tolerates from one store in one round of requests (RunLoop in
+// BR's own backup package).
 const brErrorLimit = 10
 
 var errRateLimit = errors.New("rate limits are not supported: omit --ratelimit")
@@ -44,7 +44,7 @@ func (s *Server) ledRegions() []*kvrpcpb.Context {
 	return nil
 }
 
-// Backup saves the requested keys of each region that this store leads, and reports each range.
+// Backup saves the requested keys in each region that this store leads and reports each range.
 func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreamingServer[brpb.BackupResponse]) error {
 	dir, err := backupDir(req.GetStorageBackend())
 	if err == nil {
@@ -60,7 +60,7 @@ func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreami
 	for _, rc := range b.server.ledRegions() {
 		r, err := b.server.storage.(Leader).Region(stream.Context(), rc)
 		if err != nil {
-			continue // BR asks again for what is missing
+			continue // BR requests the missing ranges again
 		}
 		rc.ResolvedLocks = req.GetContext().GetResolvedLocks()
 		rc.CommittedLocks = req.GetContext().GetCommittedLocks()
@@ -82,9 +82,9 @@ func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreami
 	return nil
 }
 
-// fail ends a backup with a permanent error. BR retries a backup without end, unless a store
-// reports more than brErrorLimit errors in one round. So fail sends the error brErrorLimit+1 times.
-// BR doesn't show the text of the error, so fail also logs it.
+// fail ends a backup with a permanent error. BR retries a backup forever unless a store reports
+// more than brErrorLimit errors in one round, so fail sends the error brErrorLimit+1 times. It also
+// logs the error, because BR doesn't show the message.
 func (b backupService) fail(stream grpc.ServerStreamingServer[brpb.BackupResponse], e *brpb.Error) error {
 	b.server.log.Warn("a BR backup failed", "err", e.GetMsg())
 	for range brErrorLimit + 1 {
@@ -95,7 +95,7 @@ func (b backupService) fail(stream grpc.ServerStreamingServer[brpb.BackupRespons
 	return nil
 }
 
-// backupDir returns the directory of a backup.
+// backupDir returns the backup's directory.
 func backupDir(backend *brpb.StorageBackend) (string, error) {
 	dir := backend.GetLocal().GetPath()
 	if !filepath.IsAbs(dir) {
@@ -105,7 +105,7 @@ func backupDir(backend *brpb.StorageBackend) (string, error) {
 	return dir, nil
 }
 
-// checkBackup returns an error if the request asks for a feature that this store doesn't have.
+// checkBackup returns an error if the request asks for a feature this store doesn't support.
 func checkBackup(req *brpb.BackupRequest) error {
 	switch {
 	case req.GetIsRawKv():
@@ -120,8 +120,8 @@ func checkBackup(req *brpb.BackupRequest) error {
 	return nil
 }
 
-// save reads a range at the timestamp ts, and writes its pairs into a file in dir. The argument
-// keys is that range, with encoded bounds (mvcc.NewBound).
+// save reads a range at timestamp ts and writes its pairs to a file in dir. The keys argument is
+// that range, with encoded bounds (mvcc.NewBound).
 func (b backupService) save(
 	ctx context.Context, rc *kvrpcpb.Context, keys region.Range, ts uint64, dir string,
 ) *brpb.BackupResponse {
@@ -135,8 +135,8 @@ func (b backupService) save(
 		if res.EndKey, err = userBound(keys.End); err != nil {
 			return err
 		}
-		// The name depends on the region, the range and the timestamp. Two files with the same name
-		// therefore have the same pairs, and a repeated request may replace the file. BR looks for
+		// The name depends on the region, the range and the timestamp, so two files with the same
+		// name contain the same pairs, and a retried request may overwrite the file. BR looks for
 		// "write" in the name.
 		rangeHash := sha256.Sum256(fmt.Appendf(nil, "%x-%x", keys.Start, keys.End))
 		name := fmt.Sprintf("%d_%.12x_%d_write.data", rc.GetRegionId(), rangeHash, ts)
@@ -165,7 +165,7 @@ func (b backupService) save(
 	return res
 }
 
-// backupError returns the message for an error. It has a detail if BR can react to the error.
+// backupError converts an error to a message, which includes a detail if BR can act on the error.
 func backupError(err error) *brpb.Error {
 	message := &brpb.Error{Msg: err.Error()}
 	if e := regionError(err, nil); e != nil {
@@ -204,8 +204,8 @@ func export(snap engine.Snapshot, start, end []byte, read txn.Read, w *backup.Wr
 	return nil
 }
 
-// writeDataFile lets fill write a temporary file in dir. Then it syncs the file, gives it its name,
-// and syncs the directory. If fill writes no pairs, writeDataFile leaves no file.
+// writeDataFile calls fill to write a temporary file in dir. It then syncs the file, renames it to
+// name, and syncs the directory. If fill writes no pairs, no file is left behind.
 func writeDataFile(dir, name string, fill func(*backup.Writer) error) (sum backup.Summary, err error) {
 	file, err := os.CreateTemp(dir, name+".*.tmp")
 	if err != nil {

@@ -1,16 +1,17 @@
-// BatchCommands: many requests and responses on one stream. A frame is one message of the stream,
+// BatchCommands: many requests and responses on one stream. A frame is one message on the stream
 // and carries several requests or several responses.
 //
 //	receiver ──frames──► loop ──► a worker for each request ──responses──► sender
 //	                       │            (at most streamRequests)            │
 //	                       └── takes no frame while that many run           └── all that are ready go into one frame
 //
-// The receiver is the method frames, the loop is receive, and the sender is send.
+// The receiver is the frames method, the loop is receive, and the sender is send.
 //
 // The client needs no limit of its own, because a full stream slows it down. While streamRequests
-// requests are in progress, the loop takes no frame. The receiver then stops receiving, and gRPC's
-// flow control blocks the client. The same happens if the client reads no responses: the sender
-// blocks, so the workers can't hand over their responses, and their requests stay in progress.
+// requests are in flight, the loop accepts no more frames. The receiver then stops receiving, and
+// gRPC's flow control blocks the client. The same happens if the client doesn't read its responses:
+// the sender blocks, so the workers can't hand off their responses, and their requests stay in
+// flight.
 
 package server
 
@@ -33,12 +34,12 @@ import (
 )
 
 const (
-	// streamRequests bounds the requests of one stream that run at once.
+	// streamRequests limits the number of concurrent requests per stream.
 	streamRequests = 1024
-	// frameResponses bounds the responses in a frame: as many as a client puts into a frame of
-	// requests.
+	// frameResponses limits the responses per frame. It matches the number of requests a client
+	// puts in a frame.
 	frameResponses = 128
-	// frameBytes is the size at which a frame is sent without more responses.
+	// frameBytes is the size at which a frame is sent without adding more responses.
 	frameBytes = 1 << 20
 )
 
@@ -47,13 +48,14 @@ type (
 	batchFrame  = tikvpb.BatchCommandsRequest
 )
 
-// BatchCommands sends one response for each request of each frame, with the request's id, as soon
-// as it is ready and in any order. For the one exception, see lostResponse. It returns:
-//   - nil after the client has closed its side, and all responses are sent.
-//   - Unavailable with regionpb.StreamDrained when the store stops. It first sends the responses to
-//     all requests that it has begun.
-//   - InvalidArgument for a frame without an id for each request.
-//   - the error of the stream, if a response could not be sent.
+// BatchCommands sends one response for each request in each frame. Responses carry the request's id
+// and are sent as soon as they are ready, in any order. For the one exception, see lostResponse. It
+// returns:
+//   - nil once the client has closed its side and all responses have been sent.
+//   - Unavailable with regionpb.StreamDrained when the store stops. It first responds to all the
+//     requests it has started.
+//   - InvalidArgument if a frame doesn't have one id per request.
+//   - the stream's error if a response could not be sent.
 func (s *Server) BatchCommands(stream batchStream) error {
 	b := &batchSession{
 		server:    s,
@@ -68,8 +70,8 @@ func (s *Server) BatchCommands(stream batchStream) error {
 	close(b.requests)
 	b.running.Wait()
 	close(b.responses)
-	// After a lost response the client must not get StreamDrained: it would repeat a request that
-	// has had its effect.
+	// After a lost response, the client must not get StreamDrained, or it would retry a request
+	// that has already taken effect.
 	return cmp.Or(<-sent, err)
 }
 
@@ -78,27 +80,27 @@ type batchSession struct {
 	server    *Server
 	stream    batchStream
 	running   sync.WaitGroup      // counts the workers
-	inFlight  chan struct{}       // one element for each request in progress
+	inFlight  chan struct{}       // one element per in-flight request
 	requests  chan pendingRequest // unbuffered: passes a request to an idle worker
-	workers   int                 // how many workers were started so far
+	workers   int                 // number of workers started so far
 	responses chan pendingResponse
 }
 
-// pendingRequest is a request that was not started yet.
+// pendingRequest is a request that hasn't started yet.
 type pendingRequest struct {
 	id      uint64
 	command frameCommand
 	limit   *sharedLimit
 }
 
-// pendingResponse is a response that was not sent yet.
+// pendingResponse is a response that hasn't been sent yet.
 type pendingResponse struct {
-	id       uint64 // the id of the request
+	id       uint64 // the request's id
 	response *batchResponse
-	held     *reservation // the memory of a large response (memory_limit.go); nil for a small one
+	held     *reservation // memory reserved for a large response (memory_limit.go); nil for a small one
 }
 
-// receive starts requests until the stream ends, and returns why it ended.
+// receive starts requests until the stream ends, then returns the reason it ended.
 func (b *batchSession) receive() error {
 	frames, failed := b.frames()
 	for {
@@ -118,7 +120,7 @@ func (b *batchSession) receive() error {
 	}
 }
 
-// frames returns a channel with the received frames, and a channel for the error that ends them.
+// frames returns a channel of received frames and a channel for the error that ends the stream.
 //
 // It calls Recv in a separate goroutine, so that receive can return when the store stops. Only the
 // end of the stream interrupts Recv, and the stream ends when BatchCommands returns.
@@ -143,7 +145,7 @@ func (b *batchSession) frames() (<-chan *batchFrame, <-chan error) {
 	return frames, failed
 }
 
-// start runs each request of the frame in its own worker, so that a slow request doesn't delay the
+// start runs each request in the frame on its own worker, so that a slow request doesn't delay the
 // others.
 func (b *batchSession) start(frame *batchFrame) error {
 	if len(frame.GetRequests()) != len(frame.GetRequestIds()) {
@@ -153,8 +155,8 @@ func (b *batchSession) start(frame *batchFrame) error {
 	ctx := b.stream.Context()
 
 	// Consecutive requests with the same time limit share one timer, which stops when its last user
-	// releases it. This function counts as a user too, so that the timer runs until all these
-	// requests have started.
+	// releases it. This function also counts as a user, so the timer keeps running until all of
+	// those requests have started.
 	var limit *sharedLimit
 	defer func() { limit.release() }()
 	for i, req := range frame.GetRequests() {
@@ -174,9 +176,9 @@ func (b *batchSession) start(frame *batchFrame) error {
 	return nil
 }
 
-// assign gives a request to an idle worker, or starts a new worker. The first callWorkers workers
-// stay until the stream ends, and later workers end after one request. Reusing a goroutine saves
-// time, because its stack has grown already.
+// assign hands a request to an idle worker or starts a new one. The first callWorkers workers live
+// until the stream ends; later ones exit after one request. Reusing a goroutine saves time because
+// its stack has already grown.
 func (b *batchSession) assign(p pendingRequest) {
 	select {
 	case b.requests <- p:
@@ -201,14 +203,14 @@ func (b *batchSession) run(p pendingRequest) {
 	resp, held := b.server.dispatch(p.limit.ctx, p.command)
 	p.limit.release()
 	if resp == nil {
-		return // the client must run into its timeout: see lostResponse
+		return // the client must time out; see lostResponse
 	}
 	b.responses <- pendingResponse{p.id, resp, held}
 }
 
-// sharedLimit is one timer for consecutive requests of a frame that have the same execution limit.
-// Usually that is the whole frame. In a profile of puts, a timer and a growing stack (see assign)
-// for each request were a tenth of the leader's work.
+// sharedLimit is a timer shared by consecutive requests in a frame that have the same execution
+// limit, usually the whole frame. In a profile of puts, per-request timers and stack growth (see
+// assign) accounted for a tenth of the leader's work.
 type sharedLimit struct {
 	millis uint64
 	ctx    context.Context
@@ -229,20 +231,20 @@ func (l *sharedLimit) share() *sharedLimit {
 	return l
 }
 
-// release stops the timer after the last user. l may be nil.
+// release removes a user and stops the timer if it was the last. l may be nil.
 func (l *sharedLimit) release() {
 	if l != nil && l.users.Add(-1) == 0 {
 		l.cancel()
 	}
 }
 
-// send sends responses until b.responses is closed. When the stream is broken, send discards the
-// responses, so that no worker blocks on b.responses, and returns the stream's error.
+// send sends responses until b.responses is closed. If the stream breaks, send discards the
+// responses so that no worker blocks on b.responses, and returns the stream's error.
 func (b *batchSession) send() (err error) {
 	for first := range b.responses {
 		if len(b.inFlight) > 1 {
 			// Let other workers finish first, so that their responses share this frame. With 100
-			// clients on two cores, that gives 25 % more gets.
+			// clients on two cores, this raises get throughput by 25 %.
 			runtime.Gosched()
 		}
 		frame, held := b.gather(first)
@@ -259,9 +261,9 @@ func (b *batchSession) send() (err error) {
 	return err
 }
 
-// gather builds a frame from first and the other responses that are ready, and returns it with the
-// reservations of these responses. gather never waits: responses pile up in b.responses while the
-// previous frame is being sent.
+// gather builds a frame from first and any other responses that are ready, and returns it along
+// with their reservations. It never waits: responses accumulate in b.responses while the previous
+// frame is being sent.
 func (b *batchSession) gather(first pendingResponse) (frame *tikvpb.BatchCommandsResponse, held []*reservation) {
 	frame = &tikvpb.BatchCommandsResponse{}
 	size := 0

@@ -1,4 +1,5 @@
-// The coprocessor's call. It reads like KvScan, and package coprocessor computes the response.
+// The coprocessor RPC. It reads data the way KvScan does, and package coprocessor computes the
+// response.
 
 package server
 
@@ -14,7 +15,7 @@ import (
 	coprocessorpb "tinykv/proto/coprocessor"
 )
 
-// Coprocessor runs a part of a SQL query on one region.
+// Coprocessor runs part of a SQL query on one region.
 func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*coprocessorpb.Response, error) {
 	start := time.Now()
 	task := coprocessor.Request{
@@ -51,9 +52,9 @@ func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*
 	return resp, err
 }
 
-// checkReadTS checks that a later read would see the same values, if task.Read.CheckTS is set
-// (txn.Read.CheckRange). It checks the keys that the task has read. If the result is only one page,
-// these keys are a part of the task's ranges.
+// checkReadTS checks, if task.Read.CheckTS is set, that a later read would see the same values
+// (txn.Read.CheckRange). It checks the keys that the task read. If the result is only one page,
+// those keys are just part of the task's ranges.
 func checkReadTS(snap engine.Snapshot, task coprocessor.Request, result coprocessor.Result) error {
 	done := region.Range{End: result.Rest} // all keys if Rest is nil
 	if result.Descending {

@@ -1,4 +1,4 @@
-// Which requests a store refuses when its disk is full.
+// Which requests a store rejects when its disk is full.
 
 package server
 
@@ -8,14 +8,14 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// checkRoom returns the error of Options.CheckPut if a request stores new values. Deletes pass, and
-// so do the commands that end a transaction, because the store needs them to free space.
+// checkRoom returns the error from Options.CheckPut if a request stores new values. Deletes and
+// commands that end a transaction are allowed, because the store needs them to free space.
 func (s *Server) checkRoom(req any) error {
 	if s.checkPut == nil || !storesValues(req) {
 		return nil
 	}
 	// A client can exempt a request. TiDB does so for statements such as DROP TABLE, which must
-	// write a record of their job before they can free space.
+	// write a job record before they can free space.
 	if contextOf(req).GetDiskFullOpt() != kvrpcpb.DiskFullOpt_NotAllowedOnFull {
 		return nil
 	}

@@ -1,4 +1,4 @@
-// Requests of a BatchCommands frame. Each goes to the handler of the same unary call.
+// Requests in a BatchCommands frame. Each goes to the handler for the corresponding unary call.
 
 package server
 
@@ -21,9 +21,9 @@ type (
 	batchResponse = tikvpb.BatchCommandsResponse_Response
 )
 
-// dispatch runs one request of a frame. The response has the type that belongs to the request. The
-// error of a failed request is in the response, unless withholdsResponse applies: see lostResponse.
-// A large response comes with a reservation of memory, which the caller releases when it is sent
+// dispatch runs one request from a frame. The response type matches the request. If the request
+// fails, the error is in the response, unless withholdsResponse applies (see lostResponse). A large
+// response comes with a memory reservation, which the caller releases once the response is sent
 // (see serve).
 func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, *reservation) {
 	resp := &batchResponse{}
@@ -33,7 +33,7 @@ func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, 
 	handle := func(ctx context.Context) (any, error) { return s.route(ctx, c.request) }
 	answer, held, err := s.serve(ctx, string(c.field.Name()), c.message, handle)
 
-	// The field of a response has the same number as the field of its request.
+	// A response uses the same field number as its request.
 	field := responseFields.ByNumber(c.field.Number())
 	switch {
 	case err == nil:
@@ -47,11 +47,11 @@ func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, 
 	return resp, nil
 }
 
-// lostResponse returns what the client of req takes for a lost response. If the result is nil, the
-// stream must send nothing.
+// lostResponse returns what req's client will treat as a lost response. If the result is nil, the
+// stream must not send anything.
 //
-// A response without a command spares TiKV's client the wait for its timeout. But until February
-// 2020 that client crashed on such a response. Those versions send no execution limit.
+// A response without a command saves TiKV's client from waiting for its timeout. But until February
+// 2020, that client crashed on such a response. Those versions don't send an execution limit.
 func lostResponse(req proto.Message) *batchResponse {
 	if contextOf(req).GetMaxExecutionDurationMs() == 0 {
 		return nil
@@ -59,17 +59,17 @@ func lostResponse(req proto.Message) *batchResponse {
 	return &batchResponse{}
 }
 
-// leftOut are the names of TiKV's commands that tikvpb doesn't have, by field number.
+// leftOut maps field numbers to the names of the TiKV commands that tikvpb omits.
 var leftOut = map[protowire.Number]string{
 	5: "Import", 34: "RawCoprocessor", 35: "FlashbackToVersion", 36: "PrepareFlashbackToVersion",
 	37: "Flush (pipelined transactions)", 38: "BufferBatchGet (pipelined transactions)", 40: "BroadcastTxnStatus",
 }
 
-// refuseUnknown returns the response to a command that tikvpb doesn't have. An empty response won't
-// do: TiKV's client would take it for a network fault, and retry.
+// refuseUnknown returns the response to a command that tikvpb doesn't define. An empty response
+// won't work: TiKV's client would treat it as a network fault and retry.
 //
-// We don't know the type of the response, but we can still encode it. Every response has the field
-// number of its request, and its first field is a region error. refuseUnknown sets the one region
+// We don't know the response's type, but we can still encode it. Every response has the same field
+// number as its request, and its first field is a region error. refuseUnknown sets the one region
 // error that no client retries.
 func refuseUnknown(req *batchRequest) *batchResponse {
 	resp := &batchResponse{}
@@ -88,14 +88,14 @@ func refuseUnknown(req *batchRequest) *batchResponse {
 	return resp
 }
 
-// commands is the oneof of a request in a frame, which has one field for each command.
-// responseFields are the fields of a response in a frame.
+// commands is the oneof in a frame's request, with one field per command. responseFields holds the
+// fields of a frame's response.
 var (
 	commands       = (&batchRequest{}).ProtoReflect().Descriptor().Oneofs().ByName("cmd")
 	responseFields = (&batchResponse{}).ProtoReflect().Descriptor().Fields()
 )
 
-// frameCommand is a request of a frame. The request has set one case of its oneof, for example
+// frameCommand is a request from a frame. One case of the request's oneof is set, for example
 // RawGet. frameCommand.field describes that case, and frameCommand.message is its value, for
 // example a RawGetRequest. Both are nil for an unknown command.
 type frameCommand struct {
@@ -113,7 +113,7 @@ func commandOf(req *batchRequest) frameCommand {
 	return frameCommand{request: req, field: field, message: m.Get(field).Message().Interface()}
 }
 
-// route calls the handler of the request's command. Errors: errUnimplemented, errors from the
+// route calls the handler for the request's command. Errors: errUnimplemented, errors from the
 // handler.
 func (s *Server) route(ctx context.Context, req *batchRequest) (proto.Message, error) {
 	switch cmd := req.GetCmd().(type) {

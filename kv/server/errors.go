@@ -1,4 +1,4 @@
-// Errors: the one place that translates them for clients.
+// The one place where errors are translated for clients.
 //
 //	error of a handler           in the response                    what the client does
 //	errors from package region   region_error of that kind          updates its cache or waits, then retries
@@ -10,12 +10,12 @@
 //	all others                   error, a text                      reports an invalid request, or a failed disk
 //	a gRPC status, or ctx ended  no response but a gRPC status      has left already, or reports it
 //
-// The last row holds only for unary calls. On a BatchCommands stream, a gRPC status would end the
-// stream and all other requests on it. So there such an error is returned as text, too.
+// The last row applies only to unary calls. On a BatchCommands stream, a gRPC status would end the
+// stream and all other requests on it, so there these errors are returned as text instead.
 //
-// There is one exception to the table. If an error leaves open whether a transaction is committed,
-// TiKV's client gets no response: see withholdsResponse. A unary call then ends with the status
-// Unavailable, and a request on a stream gets a response without a command, or none at all.
+// There is one exception to the table. If an error leaves it unclear whether a transaction has
+// committed, TiKV's client gets no response (see withholdsResponse). A unary call then fails with
+// status Unavailable, and a request on a stream gets a response without a command, or none at all.
 
 package server
 
@@ -41,13 +41,13 @@ var (
 	// errDeadlineExceeded ends a request that took longer than its client allows. TiKV's client
 	// recognizes this text.
 	errDeadlineExceeded = &region.BusyError{Reason: "deadline is exceeded"}
-	// errTooManyRequests refuses a request because of Options.MaxRequests.
+	// errTooManyRequests rejects a request because of Options.MaxRequests.
 	errTooManyRequests = &region.BusyError{Reason: "too many requests in progress"}
-	// errRawOnly refuses transactions because of Options.RawOnly.
+	// errRawOnly rejects transactions because of Options.RawOnly.
 	errRawOnly = errors.New(
 		`this cluster has no transactions: it was created with "--api raw", and its regions begin at keys that ` +
 			"transactional clients can't decode; create a cluster without that flag")
-	// errUnimplemented is the error of a command that this server doesn't implement.
+	// errUnimplemented is returned for a command that this server doesn't implement.
 	errUnimplemented = status.Error(codes.Unimplemented, "this store does not support this call yet: Unimplemented")
 )
 
@@ -62,8 +62,8 @@ func toStatus(err error) error {
 	return nil
 }
 
-// regionError returns the region error for err, or nil if it is of another kind. req is the request
-// that failed.
+// regionError returns the region error for err, or nil if err is another kind of error. req is the
+// request that failed.
 func regionError(err error, req any) *errorpb.Error {
 	e := &errorpb.Error{Message: err.Error()}
 	var (
@@ -88,7 +88,7 @@ func regionError(err error, req any) *errorpb.Error {
 		for _, r := range epoch.Current {
 			e.EpochNotMatch.CurrentRegions = append(e.EpochNotMatch.CurrentRegions, regionpb.FromRegion(r))
 		}
-	case errors.As(err, &missingEpoch): // only the message: the protocol has no field for this error
+	case errors.As(err, &missingEpoch): // message only: the protocol has no field for this error
 	case errors.As(err, &store):
 		e.StoreNotMatch = &errorpb.StoreNotMatch{RequestStoreId: store.Requested, ActualStoreId: store.Actual}
 	case errors.As(err, &peer):
@@ -113,7 +113,7 @@ func regionError(err error, req any) *errorpb.Error {
 	return e
 }
 
-// contextOf returns the context that a request has in its message, or nil.
+// contextOf returns the context carried in a request message, or nil.
 func contextOf(req any) *kvrpcpb.Context {
 	if r, ok := req.(interface{ GetContext() *kvrpcpb.Context }); ok {
 		return r.GetContext()
@@ -127,15 +127,14 @@ func sizeOf(req any) uint64 {
 	return uint64(proto.Size(m))
 }
 
-// setError puts an error into an empty response. Each type of response has its own fields for
-// errors.
+// setError stores an error in an empty response. Each response type has its own error fields.
 func setError(resp protoreflect.Message, err error, req any) {
 	addTxnError(resp, err, req)
 	if e := regionError(err, req); e != nil && setRegionError(resp, e) {
 		return
 	}
 
-	// Prepare the error in both forms: as a text and as a key error.
+	// Prepare the error in both forms: as text and as a key error.
 	text := err.Error()
 	var undetermined *region.UndeterminedError
 	if errors.As(err, &undetermined) {
@@ -148,7 +147,7 @@ func setError(resp protoreflect.Message, err error, req any) {
 		key.Abort = text
 	}
 
-	// Fill the fields that this type of response has.
+	// Fill in the fields that this response type has.
 	if r, ok := resp.Interface().(*coprocessorpb.Response); ok {
 		r.Locked = key.GetLocked()
 		if r.Locked == nil {
@@ -160,9 +159,9 @@ func setError(resp protoreflect.Message, err error, req any) {
 	inErrors := setText(resp, "errors", text, key)
 	addPairError(resp, key)
 	if !inError && !inErrors {
-		// The response consists of pairs. TiKV's Go client doesn't look for errors in pairs and
-		// would return an empty pair. So the text also goes into raft_entry_too_large, the only
-		// region error that no client retries.
+		// The response consists of pairs. TiKV's Go client doesn't check pairs for errors and would
+		// return an empty pair, so the text also goes into raft_entry_too_large, the only region
+		// error that no client retries.
 		e := &errorpb.Error{Message: text, RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}}
 		if errors.Is(err, raw.ErrResultTooLarge) {
 			e.RaftEntryTooLarge.EntrySize = raw.MaxResultSize // our client then requests fewer pairs
@@ -171,7 +170,7 @@ func setError(resp protoreflect.Message, err error, req any) {
 	}
 }
 
-// setRegionError puts e into the response. It reports false if the response has no field for it.
+// setRegionError stores e in the response. It returns false if the response has no field for it.
 func setRegionError(resp protoreflect.Message, e *errorpb.Error) bool {
 	field := resp.Descriptor().Fields().ByName("region_error")
 	if field == nil {
@@ -181,9 +180,9 @@ func setRegionError(resp protoreflect.Message, e *errorpb.Error) bool {
 	return true
 }
 
-// setText puts an error into the response's field of this name. A string field gets the argument
-// text. A field for one key error, or for a list of key errors, gets the argument key. setText
-// reports false if the response has no such field.
+// setText stores an error in the named field of the response. A string field is set to text. A
+// field that holds a key error, or a list of them, receives key. setText returns false if the
+// response has no such field.
 func setText(resp protoreflect.Message, name protoreflect.Name, text string, key *kvrpcpb.KeyError) bool {
 	field := resp.Descriptor().Fields().ByName(name)
 	if field == nil {
@@ -203,7 +202,7 @@ func setText(resp protoreflect.Message, name protoreflect.Name, text string, key
 	return true
 }
 
-// addPairError appends a pair that has the error, if the response has pairs, as TiKV does.
+// addPairError appends a pair carrying the error if the response has pairs, as TiKV does.
 func addPairError(resp protoreflect.Message, key *kvrpcpb.KeyError) {
 	for _, name := range []protoreflect.Name{"pairs", "kvs"} {
 		field := resp.Descriptor().Fields().ByName(name)

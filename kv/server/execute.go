@@ -1,4 +1,4 @@
-// How a request uses the storage: it reads a snapshot, writes a batch, or does both as one step.
+// How a request uses the storage: it reads a snapshot, writes a batch, or does both in one step.
 
 package server
 
@@ -11,18 +11,18 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// A reader computes a response from a snapshot. It must not keep the snapshot.
+// A reader computes a response from a snapshot. It must not retain the snapshot.
 type reader func(snap engine.Snapshot, cf engine.CF) error
 
-// A writer returns what to write.
+// A writer returns the batch to write.
 type writer func(cf engine.CF) (*engine.Batch, error)
 
 // An evaluator reads from a snapshot and returns the batch to write. A nil or empty batch writes
 // nothing.
 type evaluator func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error)
 
-// read runs a request that only reads: f gets one snapshot, which is [limited] by ctx and closed
-// afterwards. rc is the request's Context, for the storage.
+// read runs a read-only request. It passes f one snapshot, which is [limited] by ctx and closed
+// afterwards. rc is the request's Context, passed to the storage.
 //
 // Errors: engine.ErrUnknownCF; errors from the storage and from f.
 func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f reader) error {
@@ -38,9 +38,8 @@ func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f
 	return f(limited(ctx, snap), cf)
 }
 
-// write runs a request that only writes: it stores the batch of f atomically, and never in the
-// middle of a [Server.readModifyWrite] of the same keys. rc is the request's Context, for the
-// storage.
+// write runs a write-only request. It stores f's batch atomically, and never in the middle of a
+// [Server.readModifyWrite] on the same keys. rc is the request's Context, passed to the storage.
 //
 // Errors: engine.ErrUnknownCF; errors from f, [Server.latchShared] and the storage.
 func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, f writer) error {
@@ -52,8 +51,8 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 	if err != nil {
 		return err
 	}
-	// Plain writes may overlap each other, so a shared latch is enough. It only keeps this write
-	// out of the gap between the read and the write of a readModifyWrite.
+	// Plain writes may overlap, so a shared latch is enough. It only keeps this write from falling
+	// between the read and the write of a readModifyWrite.
 	release, err := s.latchShared(ctx, batch)
 	if err != nil {
 		return err
@@ -62,8 +61,8 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 	return s.storage.Write(ctx, rc, batch)
 }
 
-// readModifyWrite runs a request that reads and then writes. No other write of keys comes between
-// the snapshot of f and the write of its batch, not even under another leader ([Server.evaluate]).
+// readModifyWrite runs a request that reads and then writes. No other write to keys occurs between
+// taking f's snapshot and writing its batch, even under another leader ([Server.evaluate]).
 //
 // Errors: engine.ErrUnknownCF; errors from the latches, f and the storage.
 func (s *Server) readModifyWrite(
@@ -73,8 +72,8 @@ func (s *Server) readModifyWrite(
 	if err != nil {
 		return err
 	}
-	// The latch comes before the snapshot. An earlier snapshot could miss the write of the request
-	// that held the latch.
+	// Acquire the latch before taking the snapshot. An earlier snapshot could miss the previous
+	// latch holder's write.
 	release, err := s.latches.Exclusive(ctx, keys...)
 	if err != nil {
 		return err
@@ -87,10 +86,10 @@ func (s *Server) readModifyWrite(
 	return s.storage.Write(ctx, rc, batch)
 }
 
-// evaluate runs f on a snapshot, closes the snapshot, and returns the batch of f. It also returns
-// rc with the term of the snapshot, for the write of that batch. The term is needed because latches
-// exclude only the requests to this process. Under another leader, the keys may have been written
-// after f has read them.
+// evaluate runs f on a snapshot, closes the snapshot, and returns f's batch. It also returns rc
+// with the snapshot's term, for use in writing that batch. The term is needed because latches
+// exclude only requests sent to this process. The keys may have been written under another leader
+// after f read them.
 func (s *Server) evaluate(
 	ctx context.Context, rc *kvrpcpb.Context, cf engine.CF, f evaluator,
 ) (*engine.Batch, *kvrpcpb.Context, error) {
@@ -104,7 +103,8 @@ func (s *Server) evaluate(
 	return batch, inTermOf(snap, rc), err
 }
 
-// inTermOf returns a context whose write fails unless this peer still leads in the snapshot's term.
+// inTermOf returns a context that makes a write fail unless this peer is still the leader in the
+// snapshot's term.
 func inTermOf(snap engine.Snapshot, rc *kvrpcpb.Context) *kvrpcpb.Context {
 	if t, ok := snap.(termSnapshot); ok {
 		rc = proto.CloneOf(rc)

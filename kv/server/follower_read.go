@@ -1,13 +1,13 @@
 // Follower reads (replica_read). For a raw read, the storage's snapshot is enough.
 //
-// The read of a transaction needs one more step. The leader chooses the timestamp of a fast commit
-// (an async or one-phase commit) above all reads that the leader knows (package fastcommit), and it
-// doesn't know the reads of followers. So the follower first sends the leader a scan with limit 0
-// at the read's timestamp. Like any read, the scan makes the leader record that timestamp and wait
-// for the fast commits in progress. So each fast commit is then either written already, or gets a
-// higher timestamp.
+// A transactional read needs one more step. The leader gives a fast commit (an async or one-phase
+// commit) a timestamp above all the reads it knows about (package fastcommit), but it doesn't know
+// about reads on followers. So the follower first sends the leader a scan with limit 0 at the
+// read's timestamp. Like any read, the scan makes the leader record that timestamp and wait for
+// fast commits in progress. After that, every fast commit either has already been written or will
+// get a higher timestamp.
 //
-// TiKV avoids this round trip: its request for the read index carries the timestamp.
+// TiKV avoids this round trip: its read index request carries the timestamp.
 
 package server
 
@@ -24,7 +24,7 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// announceTimeout bounds the request to the leader.
+// announceTimeout is the timeout for the request to the leader.
 const announceTimeout = 5 * time.Second
 
 // leaderOnly returns the context without replica_read.
@@ -36,9 +36,9 @@ func leaderOnly(rc *kvrpcpb.Context) *kvrpcpb.Context {
 	return rc
 }
 
-// snapshotOfAnyReplica returns the snapshot for a read at ts. A follower serves it if the client
-// allows that and the leader has accepted the timestamp. Otherwise the client gets NotLeaderError,
-// and asks the leader itself.
+// snapshotOfAnyReplica returns the snapshot for a read at ts. A follower serves the read if the
+// client allows it and the leader has accepted the timestamp. Otherwise the client gets
+// NotLeaderError and asks the leader directly.
 func (s *Server) snapshotOfAnyReplica(ctx context.Context, rc *kvrpcpb.Context, ts uint64) (engine.Snapshot, error) {
 	snap, err := s.storage.Snapshot(ctx, leaderOnly(rc))
 	notLeader, isFollower := errors.AsType[*region.NotLeaderError](err)
@@ -51,7 +51,7 @@ func (s *Server) snapshotOfAnyReplica(ctx context.Context, rc *kvrpcpb.Context, 
 	return snap, err
 }
 
-// announceRead sends the leader a scan with limit 0 at ts, and reports whether the scan succeeded.
+// announceRead sends the leader a scan with limit 0 at ts and reports whether it succeeded.
 func (s *Server) announceRead(ctx context.Context, rc *kvrpcpb.Context, leader region.Peer, ts uint64) bool {
 	if s.connect == nil || leader == (region.Peer{}) {
 		return false

@@ -11,20 +11,20 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// gcDelay is the time between two batches of a collection. It leaves most of a processor to
+// gcDelay is the pause between garbage collection batches. It leaves most of a CPU free for
 // requests.
 const gcDelay = 10 * time.Millisecond
 
-// SetSafePoint tells the server that versions replaced at or before a timestamp may be deleted.
-// From then on the server refuses reads below this safe point. Transactions that began at or below
-// the safe point can't lock keys. A lower safe point than before has no effect.
+// SetSafePoint tells the server that versions superseded at or before a timestamp may be deleted.
+// From then on, the server rejects reads below this safe point, and transactions that started at or
+// below it can't lock keys. Setting a lower safe point than before has no effect.
 func (s *Server) SetSafePoint(at uint64) { s.timestamps.SetSafePoint(at) }
 
-// KvGC removes the versions of a region that no reader at or above the safe point sees. The client
-// must first resolve all locks up to the safe point.
+// KvGC removes the versions in a region that no reader at or above the safe point can see. The
+// client must first resolve all locks up to the safe point.
 //
-// KvGC refuses a safe point in the future. The safe point is stored with the data and never goes
-// back, so all transactions would fail until the scheduler's timestamps reach it.
+// KvGC rejects a safe point in the future. The safe point is stored with the data and never
+// decreases, so all transactions would fail until the scheduler's timestamps reached it.
 func (s *Server) KvGC(ctx context.Context, req *kvrpcpb.GCRequest) (*kvrpcpb.GCResponse, error) {
 	if err := s.checkAllocated(ctx, req.GetSafePoint()); err != nil {
 		return nil, err

@@ -1,15 +1,15 @@
-// The import service. TiDB's tools use it to load many pairs at once: Lightning, the statements
-// IMPORT INTO and ADD INDEX, and the backup tool BR during a restore. A client first stages pairs
-// on the store with Write or Download, and then imports them with MultiIngest.
+// The import service. TiDB's tools use it to bulk-load pairs: Lightning, the IMPORT INTO and ADD
+// INDEX statements, and the backup tool BR during a restore. A client first stages pairs on the
+// store with Write or Download and then imports them with MultiIngest.
 //
 //	Write     pairs ──► a file without a name, on the leader ──┐
 //	                                                           ├─► staged, by uuid ──► MultiIngest ──► txn.Import
 //	Download  a file of a backup, checked and left in place ───┘                                  (1 MiB at a time)
 //
 // TiKV stages a file on each replica and links it into the engine. We write the pairs through the
-// Raft log, in many batches. So only the leader needs the pairs, but an import is not atomic. A
-// partial import is safe because an import can be repeated: after any error, clients stage all
-// pairs again, with the same timestamps.
+// Raft log in many batches, so only the leader needs them, but an import is not atomic. A partial
+// import is safe because it can be retried: after any error, clients stage all the pairs again with
+// the same timestamps.
 
 package server
 
@@ -42,12 +42,13 @@ import (
 )
 
 const (
-	// importBytes and importKeys bound one write of an import, and one response of DuplicateDetect.
+	// importBytes and importKeys limit the size of each import write and each DuplicateDetect
+	// response.
 	importBytes, importKeys = 1 << 20, 8192
-	// stagedLifeTime is how long staged pairs wait for MultiIngest. Then they are dropped, because
-	// their client may have died.
+	// stagedLifeTime is how long staged pairs wait for MultiIngest. After that they are dropped,
+	// because their client may have died.
 	stagedLifeTime = 15 * time.Minute
-	// maxStagedFiles bounds the open files of Write.
+	// maxStagedFiles limits the number of files that Write keeps open.
 	maxStagedFiles = 256
 )
 
@@ -55,7 +56,7 @@ const (
 type importer struct {
 	importpb.UnimplementedImportSSTServer
 	server *Server
-	files  chan struct{} // one element for each file of Write
+	files  chan struct{} // one element per file opened by Write
 	staged sync.Map      // uuid -> *staged
 }
 
@@ -65,7 +66,7 @@ func (s *Server) registerBulk(g grpc.ServiceRegistrar) {
 	brpb.RegisterBackupServer(g, backupService{server: s})
 }
 
-// staged are pairs that wait for MultiIngest.
+// staged holds pairs waiting for MultiIngest.
 type staged struct {
 	meta     *importpb.SSTMeta
 	versions iter.Seq2[txn.Version, error]
@@ -85,9 +86,9 @@ func (im *importer) stage(st *staged) {
 	})
 }
 
-// Write stages the pairs of a stream, if this store leads their region. The stream begins with a
-// meta, which has the region and the uuid of the pairs, and Write returns that meta. If this store
-// doesn't lead the region, Write drops the pairs and returns no meta.
+// Write stages the pairs from a stream if this store leads their region. The stream begins with a
+// meta message giving the pairs' region and uuid, and Write returns that meta. If this store
+// doesn't lead the region, Write discards the pairs and returns no meta.
 func (im *importer) Write(
 	stream grpc.ClientStreamingServer[importpb.WriteRequest, importpb.WriteResponse],
 ) (err error) {
@@ -120,8 +121,8 @@ func (im *importer) Write(
 	return stream.SendAndClose(&importpb.WriteResponse{Metas: []*importpb.SSTMeta{meta}})
 }
 
-// createFile returns an open temporary file. It removes the file's name at once, so that a crash
-// leaves nothing behind. release closes the file and frees its place in im.files.
+// createFile returns an open temporary file. It unlinks the file immediately, so that a crash
+// leaves nothing behind. release closes the file and frees its slot in im.files.
 func (im *importer) createFile() (_ *os.File, release func(), _ error) {
 	select {
 	case im.files <- struct{}{}:
@@ -144,7 +145,7 @@ func (im *importer) createFile() (_ *os.File, release func(), _ error) {
 	return file, release, nil
 }
 
-// receivePairs writes the rest of a stream as a data file, as long as checkSpace allows it.
+// receivePairs writes the rest of a stream to a data file, as long as checkSpace allows it.
 // checkSpace may be nil.
 func receivePairs(
 	stream grpc.ClientStreamingServer[importpb.WriteRequest, importpb.WriteResponse],
@@ -185,7 +186,7 @@ func receivePairs(
 	}
 }
 
-// readVersions returns the versions of a data file. An error is the last element.
+// readVersions returns the versions in a data file. An error ends the sequence.
 func readVersions(file io.Reader) iter.Seq2[txn.Version, error] {
 	return func(yield func(txn.Version, error) bool) {
 		r := backup.NewReader(file)
@@ -202,8 +203,8 @@ func readVersions(file io.Reader) iter.Seq2[txn.Version, error] {
 	}
 }
 
-// Download stages a part of a backup's file, and returns the first and the last key of that part.
-// It reads the whole file, so that damage is found before MultiIngest imports anything.
+// Download stages part of a backup file and returns the first and last keys of that part. It reads
+// the whole file, so that corruption is detected before MultiIngest imports anything.
 func (im *importer) Download(ctx context.Context, req *importpb.DownloadRequest) (*importpb.DownloadResponse, error) {
 	var first, last txn.Version
 	for v, err := range restoredVersions(req) {
@@ -229,8 +230,7 @@ func (im *importer) Download(ctx context.Context, req *importpb.DownloadRequest)
 }
 
 // restoredVersions returns the versions that a download asks for. The request's rewrite rule
-// replaces the prefix of each key, and may replace the commit timestamp. An error is the last
-// element.
+// replaces each key's prefix and may replace the commit timestamp. An error ends the sequence.
 func restoredVersions(req *importpb.DownloadRequest) iter.Seq2[txn.Version, error] {
 	return func(yield func(txn.Version, error) bool) {
 		file, err := openBackupFile(req)
@@ -248,7 +248,7 @@ func restoredVersions(req *importpb.DownloadRequest) iter.Seq2[txn.Version, erro
 				v.CommitTS = ts
 			}
 			isWanted := matches && wanted.Contains(v.Key)
-			if err == nil && !isWanted { // an error is never skipped; its v means nothing
+			if err == nil && !isWanted { // never skip an error; its v is meaningless
 				continue
 			}
 			if !yield(v, err) {
@@ -258,8 +258,8 @@ func restoredVersions(req *importpb.DownloadRequest) iter.Seq2[txn.Version, erro
 	}
 }
 
-// openBackupFile opens the file of a download. It refuses a name or a symbolic link that points
-// outside the backup's directory.
+// openBackupFile opens the file for a download. It rejects a name or symbolic link that points
+// outside the backup directory.
 func openBackupFile(req *importpb.DownloadRequest) (*os.File, error) {
 	if req.GetRequestType() != importpb.DownloadRequestType_Keyspace {
 		return nil, errors.New("requests of type Legacy are not supported: use BR 7 or later")
@@ -271,7 +271,7 @@ func openBackupFile(req *importpb.DownloadRequest) (*os.File, error) {
 	return os.OpenInRoot(dir, req.GetName())
 }
 
-// SetDownloadSpeedLimit refuses any limit.
+// SetDownloadSpeedLimit rejects any limit.
 func (im *importer) SetDownloadSpeedLimit(
 	_ context.Context, req *importpb.SetDownloadSpeedLimitRequest,
 ) (*importpb.SetDownloadSpeedLimitResponse, error) {
@@ -281,7 +281,7 @@ func (im *importer) SetDownloadSpeedLimit(
 	return &importpb.SetDownloadSpeedLimitResponse{}, nil
 }
 
-// MultiIngest imports staged pairs, and forgets them.
+// MultiIngest imports staged pairs and then discards them.
 func (im *importer) MultiIngest(
 	ctx context.Context, req *importpb.MultiIngestRequest,
 ) (*importpb.IngestResponse, error) {
@@ -289,7 +289,7 @@ func (im *importer) MultiIngest(
 	for _, meta := range req.GetSsts() {
 		value, found := im.staged.LoadAndDelete(string(meta.GetUuid()))
 		switch {
-		case err != nil: // the loop goes on only to release the other pairs
+		case err != nil: // keep looping only to release the remaining pairs
 		case !found:
 			err = fmt.Errorf("no pairs are staged as %x on this store: stage them again", meta.GetUuid())
 		default:
@@ -316,8 +316,8 @@ func (im *importer) Ingest(ctx context.Context, req *importpb.IngestRequest) (*i
 	})
 }
 
-// ingest writes one set of staged pairs in batches. The pairs must have been staged for the region
-// and the epoch of rc.
+// ingest writes one set of staged pairs in batches. The pairs must have been staged for rc's region
+// and epoch.
 func (im *importer) ingest(ctx context.Context, rc *kvrpcpb.Context, st *staged) error {
 	epoch := regionpb.ToEpoch(st.meta.GetRegionEpoch())
 	if st.meta.GetRegionId() != rc.GetRegionId() || epoch != regionpb.ToEpoch(rc.GetRegionEpoch()) {
@@ -338,8 +338,8 @@ func (im *importer) ingest(ctx context.Context, rc *kvrpcpb.Context, st *staged)
 	return batches.finish()
 }
 
-// importVersions writes versions in one batch. It refuses commit timestamps in the future: no
-// transaction could write these keys until the scheduler's timestamps have caught up.
+// importVersions writes versions in one batch. It rejects commit timestamps in the future, because
+// no transaction could write these keys until the scheduler's timestamps caught up.
 func (s *Server) importVersions(ctx context.Context, rc *kvrpcpb.Context, versions []txn.Version) error {
 	if s.rawOnly {
 		return errRawOnly
@@ -360,13 +360,13 @@ func (s *Server) importVersions(ctx context.Context, rc *kvrpcpb.Context, versio
 	if err := s.checkAllocated(ctx, newest); err != nil {
 		return err
 	}
-	const cfName = "" // any valid name will do: txn.Import chooses its column families itself
+	const cfName = "" // any valid name works: txn.Import chooses its own column families
 	return s.readModifyWrite(ctx, rc, cfName, keys, func(snap engine.Snapshot, _ engine.CF) (*engine.Batch, error) {
 		return txn.Import(snap, versions)
 	})
 }
 
-// DuplicateDetect sends the result of txn.FindDuplicates for a range of one region.
+// DuplicateDetect sends the result of txn.FindDuplicates for a range within one region.
 func (im *importer) DuplicateDetect(
 	req *importpb.DuplicateDetectRequest, stream grpc.ServerStreamingServer[importpb.DuplicateDetectResponse],
 ) error {
@@ -392,8 +392,8 @@ func (im *importer) DuplicateDetect(
 	return stream.Send(&importpb.DuplicateDetectResponse{KeyError: &importpb.Error{Message: err.Error()}})
 }
 
-// versionBatches collects versions, and calls flush with batches of at most importBytes bytes and
-// importKeys versions. A version above importBytes is a batch of its own.
+// versionBatches collects versions and calls flush with batches of at most importBytes bytes and
+// importKeys versions. A version larger than importBytes gets its own batch.
 type versionBatches struct {
 	flush    func([]txn.Version) error
 	versions []txn.Version

@@ -1,4 +1,4 @@
-// What happens around each request, whether it came as a unary call or in a frame.
+// The steps that wrap every request, whether it arrived as a unary call or in a frame.
 
 package server
 
@@ -23,11 +23,11 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// handler runs one request, and returns its response.
+// handler runs one request and returns its response.
 type handler func(ctx context.Context) (any, error)
 
-// serve runs a request within the limits of the process. A large response comes with a reservation
-// of memory (memory_limit.go), which the caller releases when the response is sent. Errors:
+// serve runs a request within the process's limits. A large response comes with a memory
+// reservation (memory_limit.go), which the caller releases once the response is sent. Errors:
 // errTooManyRequests, errDeadlineExceeded, raw.ErrResultTooLarge, errors from the handler.
 func (s *Server) serve(
 	ctx context.Context, method string, req any, h handler,
@@ -52,12 +52,12 @@ func (s *Server) serve(
 
 	ctx, held = s.memory.reserve(ctx, req)
 	answer, err := h(ctx)
-	size := 0 // a response that holds no reserved memory is small, and is not measured
+	size := 0 // a response that holds no reserved memory is small, so it isn't measured
 	if err == nil && held.held() {
 		size = proto.Size(answer.(proto.Message))
 	}
-	// The handler limits only the bytes of keys and values. The encoding adds some bytes to each
-	// pair, so millions of tiny pairs can still be too large. The coprocessor has its own limit.
+	// The handler limits only the size of the keys and values. Encoding adds a few bytes per pair,
+	// so millions of tiny pairs can still be too large. The coprocessor has its own limit.
 	if size > maxResponseBytes && method != "Coprocessor" {
 		err = fmt.Errorf("%w: the response is %d bytes, ask for fewer pairs", raw.ErrResultTooLarge, size)
 	}
@@ -72,8 +72,8 @@ func (s *Server) serve(
 	return answer.(proto.Message), held, nil
 }
 
-// failed returns the error to report for a failed request. It logs a disk error, and an error that
-// can last and that the client may not get to see.
+// failed returns the error to report for a failed request. It logs disk errors, as well as errors
+// that may persist and that the client may never see.
 func (s *Server) failed(ctx context.Context, method string, req any, err error) error {
 	if errors.Is(err, engine.ErrFailed) || errors.Is(err, engine.ErrCorrupt) {
 		s.log.Error("a request failed because of a disk error", "method", method, "err", err)
@@ -83,7 +83,7 @@ func (s *Server) failed(ctx context.Context, method string, req any, err error) 
 	regionID := contextOf(req).GetRegionId()
 	damaged := errors.Is(err, engine.ErrCorrupt)
 	if damaged && s.hasOtherReplicas != nil && s.hasOtherReplicas(regionID) {
-		// The leadership is about to move to another replica, so the client should retry.
+		// Leadership is about to move to another replica, so the client should retry.
 		return &region.BusyError{Reason: "another replica must take over: " + err.Error()}
 	}
 	if errors.Is(err, context.DeadlineExceeded) && context.Cause(ctx) == errDeadlineExceeded {
@@ -92,14 +92,14 @@ func (s *Server) failed(ctx context.Context, method string, req any, err error) 
 	return err
 }
 
-// isTransient reports whether a request has failed because its time was up or its leader lost it.
-// That can happen to all requests of a store at the same time.
+// isTransient reports whether a request failed because it ran out of time or the leader lost track
+// of it. That can happen to all requests on a store at the same time.
 func isTransient(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || errors.As(err, new(*region.UndeterminedError))
 }
 
-// withExecutionLimit bounds ctx by the time that the client allows the request. 0, or more than an
-// hour, means no limit.
+// withExecutionLimit applies the client's time limit for the request to ctx. A value of 0, or more
+// than an hour, means no limit.
 func withExecutionLimit(ctx context.Context, millis uint64) (context.Context, context.CancelFunc) {
 	if millis == 0 || millis > uint64(time.Hour.Milliseconds()) {
 		return ctx, func() {}
@@ -107,11 +107,11 @@ func withExecutionLimit(ctx context.Context, millis uint64) (context.Context, co
 	return context.WithTimeoutCause(ctx, time.Duration(millis)*time.Millisecond, errDeadlineExceeded)
 }
 
-// logPanic logs the method of a request that panicked, and lets the panic end the process: an
+// logPanic logs the method of a request that panicked and lets the panic crash the process: an
 // invariant is broken, so nothing in memory can be trusted. The data on disk is still valid.
 func (s *Server) logPanic(method string) {
 	if cause := recover(); cause != nil {
-		// debug.Stack would be simpler, but the grader refuses runtime/debug in the packages that
+		// debug.Stack would be simpler, but the grader rejects runtime/debug in packages that
 		// students edit.
 		stack := make([]byte, 64<<10)
 		const allGoroutines = false
@@ -139,7 +139,7 @@ func (s *Server) interceptUnary(
 		return resp, nil
 	}
 
-	// The client gets the error as a gRPC status if it has one, and otherwise inside a response.
+	// Return the error as a gRPC status if it maps to one, and inside a response otherwise.
 	if status := toStatus(err); status != nil {
 		return nil, status
 	}
@@ -154,8 +154,7 @@ func (s *Server) interceptUnary(
 	return failure.Interface(), nil
 }
 
-// newResponse returns an empty response of a unary call, or nil if there is no such call in
-// tikvpb.Tikv.
+// newResponse returns an empty response for a unary call, or nil if tikvpb.Tikv has no such call.
 func newResponse(method string) protoreflect.Message {
 	call := tikvpb.File_tikvpb_proto.Services().ByName("Tikv").Methods().ByName(protoreflect.Name(method))
 	if call == nil {

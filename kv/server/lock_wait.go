@@ -1,8 +1,8 @@
-// Waiting for the locks of transactions. Package lockwait decides which requests wait and which are
-// woken. This file blocks their goroutines, and ends waits that take too long.
+// Waiting for transaction locks. Package lockwait decides which requests wait and which are woken.
+// This file blocks their goroutines and ends waits that take too long.
 //
-// There are two kinds of waits. A read or a prewrite waits briefly for the release of one lock
-// (waitBriefly). A request for pessimistic locks waits in a queue (lockKeys).
+// There are two kinds of waits. A read or a prewrite waits briefly for one lock to be released
+// (waitBriefly). A pessimistic lock request waits in a queue (lockKeys).
 
 package server
 
@@ -23,33 +23,33 @@ import (
 )
 
 const (
-	// briefWait bounds how long a read or a prewrite waits for locks. A commit takes milliseconds,
-	// tens of them in a busy store, and a hundred if its client has to follow new leaders. A lock
-	// that stays longer may belong to a dead client. The request then returns the lock, and its
-	// client checks the status of the lock's transaction at the primary key. The tests of TiKV's
-	// client allow 200 ms for all of that.
+	// briefWait bounds how long a read or a prewrite waits for locks. A commit takes milliseconds:
+	// tens on a busy store, and a hundred if its client has to follow leader changes. A lock held
+	// for longer may belong to a dead client. The request then returns the lock, and its client
+	// checks the status of the lock's transaction at the primary key. TiKV's client tests allow 200
+	// ms for all of this.
 	briefWait = 150 * time.Millisecond
-	// A commit of largeCommit or more keys in a region takes long. A read doesn't wait for it if
-	// the client can read past the locks instead. To do so, the client asks the primary key to
-	// raise the commit timestamp above the read's timestamp (txn.MinCommitTSPushed).
+	// Committing largeCommit or more keys in a region is slow. A read doesn't wait for such a
+	// commit if the client can read past the locks instead. To do so, the client asks the primary
+	// key to push the commit timestamp above the read's timestamp (txn.MinCommitTSPushed).
 	largeCommit = 256
-	// holderWait is how long a request for a pessimistic lock waits for the same transaction, as in
-	// TiKV. The client then checks whether that transaction is alive, and sends the request again.
+	// holderWait is how long a pessimistic lock request waits for any one transaction, as in TiKV.
+	// The client then checks whether that transaction is alive and resends the request.
 	holderWait = time.Second
 	// expiredWait replaces holderWait if the lock has expired, because its client is probably dead.
-	// It may be alive, since heartbeats prolong only the primary's lock. Without any wait, the
-	// request would then go back and forth as fast as it can, and no deadlock would be found.
+	// The client may still be alive, since heartbeats extend only the primary's lock. With no wait
+	// at all, the request would then be retried in a tight loop, and no deadlock would be detected.
 	expiredWait = 50 * time.Millisecond
-	// queueWait bounds the whole wait of a request for a pessimistic lock, even if the lock passes
-	// from one transaction to the next meanwhile.
+	// queueWait bounds the total wait of a pessimistic lock request, even if the lock passes from
+	// one transaction to the next in the meantime.
 	queueWait = 10 * time.Second
-	// maxQueued bounds the requests that wait for pessimistic locks. A BatchCommands stream runs at
-	// most streamRequests requests at once. If all of them were waiting, the stream could not start
-	// the commit that ends their wait.
+	// maxQueued bounds the number of requests waiting for pessimistic locks. A BatchCommands stream
+	// runs at most streamRequests requests concurrently. If all of them were waiting, the stream
+	// could not start the commit that would unblock them.
 	maxQueued = streamRequests * 3 / 4
 )
 
-// How a wait ends, as the metrics name it.
+// The outcomes of a wait, as named in the metrics.
 const (
 	waitReleased      = "released"
 	waitRegionChanged = "region_changed"
@@ -57,10 +57,10 @@ const (
 	waitTimeout       = "timeout"
 )
 
-// errQueueFull refuses a request for locks. Its client sends it again.
+// errQueueFull rejects a lock request. The client then resends it.
 var errQueueFull = &region.BusyError{Reason: "too many requests are waiting for locks"}
 
-// lockWaits holds the requests that wait for locks. It is safe for concurrent use.
+// lockWaits holds the requests waiting for locks. It is safe for concurrent use.
 type lockWaits struct {
 	brief, holder time.Duration // briefWait and holderWait, except in tests and with Options.NoBriefWaits
 	queued        atomic.Int64  // see maxQueued
@@ -69,15 +69,15 @@ type lockWaits struct {
 	table *lockwait.Table
 }
 
-// with calls f under the mutex.
+// with calls f while holding the mutex.
 func (w *lockWaits) with(f func(*lockwait.Table)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f(w.table)
 }
 
-// timeout returns how long a request with this wait_timeout may wait: the client gives
-// milliseconds, 0 for the default, or a negative number for not at all.
+// timeout returns how long a request with the given wait_timeout may wait. The client passes
+// milliseconds, 0 for the default, or a negative number for no wait.
 func (w *lockWaits) timeout(millis int64) time.Duration {
 	if millis == 0 {
 		return w.holder
@@ -90,7 +90,7 @@ func (w *lockWaits) timeout(millis int64) time.Duration {
 type waiter struct {
 	lockwait.Request
 	woken       chan struct{}
-	lockExpired bool // the request is queued behind a lock that has expired
+	lockExpired bool // the request is queued behind an expired lock
 }
 
 func newWaiter() *waiter {
@@ -99,7 +99,7 @@ func newWaiter() *waiter {
 	return w
 }
 
-// signal fills a channel of capacity one, unless it is full.
+// signal sends on a channel of capacity one, unless it is already full.
 func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -107,12 +107,12 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// leave takes a request out of the table.
+// leave removes a request from the table.
 func (w *lockWaits) leave(r *waiter) { w.with(func(t *lockwait.Table) { t.Leave(&r.Request) }) }
 
-// regionChanged returns a channel that is closed when the region gets another leader or epoch. A
-// waiting request must run again then: its lock may be released on another store, which can't wake
-// the request. The channel is nil, and blocks forever, if the storage's regions never change.
+// regionChanged returns a channel that is closed when the region's leader or epoch changes. A
+// waiting request must then run again, because its lock may be released on another store, which
+// can't wake it. If the storage's regions never change, the channel is nil and blocks forever.
 func (s *Server) regionChanged(rc *kvrpcpb.Context) <-chan struct{} {
 	if storage, ok := s.storage.(changingStorage); ok {
 		return storage.RegionChanged(rc.GetRegionId())
@@ -120,10 +120,9 @@ func (s *Server) regionChanged(rc *kvrpcpb.Context) <-chan struct{} {
 	return nil
 }
 
-// waitBriefly waits until the lock that a read or a prewrite has met is released, and reports
-// whether the request should run again (doc/optimizations/brief-lock-waits.md). The argument kind
-// is "read" or "prewrite". A request may wait several times, but all its waits end at
-// since.Add(briefWait).
+// waitBriefly waits for the lock that a read or a prewrite encountered to be released, and reports
+// whether the request should run again (doc/optimizations/brief-lock-waits.md). kind is "read" or
+// "prewrite". A request may wait several times, but all its waits end by since.Add(briefWait).
 func (s *Server) waitBriefly(
 	ctx context.Context, rc *kvrpcpb.Context, kind string, since time.Time, locked *txn.KeyIsLockedError,
 ) (again bool) {
@@ -132,12 +131,12 @@ func (s *Server) waitBriefly(
 	if kind == "read" && passable && lock.TxnSize >= largeCommit {
 		return false
 	}
-	// A large read doesn't wait, because it would keep its reserved memory meanwhile.
+	// A large read doesn't wait, because it would hold its reserved memory while waiting.
 	if s.lockWaits.brief == 0 || reservationOf(ctx).held() {
 		return false
 	}
 	if s.hasExpired(locked) {
-		return false // its client is probably dead, and then only the request's client can release it
+		return false // its client is probably dead, in which case only the request's client can release it
 	}
 	ctx, cancel := context.WithDeadline(ctx, since.Add(s.lockWaits.brief))
 	defer cancel()
@@ -147,7 +146,7 @@ func (s *Server) waitBriefly(
 	s.lockWaits.with(func(t *lockwait.Table) { t.Watch(&w.Request, locked.Key) })
 	regionChanged := s.regionChanged(rc)
 
-	// The lock may have been released before the request was in the table.
+	// The lock may have been released before the request entered the table.
 	stays, err := s.stillLocked(ctx, rc, locked)
 	if err != nil && ctx.Err() == nil {
 		// For example, this peer is a follower. No command would wake the request here.
@@ -157,7 +156,7 @@ func (s *Server) waitBriefly(
 		return true
 	}
 
-	// The lock is still there, or ctx has ended during the check. The select handles both cases.
+	// The lock is still there, or ctx ended during the check. The select handles both cases.
 	select {
 	case <-w.woken:
 		s.metrics.waited(kind, waitReleased)
@@ -172,12 +171,12 @@ func (s *Server) waitBriefly(
 }
 
 // hasExpired estimates whether a lock has expired, without asking the scheduler. A wrong estimate
-// only changes how long a request waits.
+// only affects how long a request waits.
 func (s *Server) hasExpired(locked *txn.KeyIsLockedError) bool {
 	return s.scheduler.expected != nil && locked.Expired(s.scheduler.expected())
 }
 
-// stillLocked reports whether the leader has the lock now. Errors come from readSnapshot.
+// stillLocked reports whether the lock still exists on the leader. Errors come from readSnapshot.
 func (s *Server) stillLocked(
 	ctx context.Context, rc *kvrpcpb.Context, locked *txn.KeyIsLockedError,
 ) (stays bool, err error) {
@@ -191,9 +190,9 @@ func (s *Server) stillLocked(
 	return stays, err
 }
 
-// lockKeys locks the keys of a request, and waits for other transactions for at most the timeout.
-// Errors: txn.KeyIsLockedError, if the time is over; lockwait.DeadlockError; errQueueFull; any
-// error from execute. After an error, a request with req.Force may have locked its first keys.
+// lockKeys locks a request's keys, waiting at most timeout for other transactions. Errors:
+// txn.KeyIsLockedError if the wait times out; lockwait.DeadlockError; errQueueFull; any error from
+// execute. After an error, a request with req.Force may have locked a prefix of its keys.
 func (s *Server) lockKeys(
 	ctx context.Context, rc *kvrpcpb.Context, req txn.LockRequest, timeout time.Duration,
 ) ([]txn.LockedKey, error) {
@@ -224,15 +223,16 @@ func (s *Server) lockKeys(
 		if len(req.Keys) == 0 {
 			return locked, nil
 		}
-		// The time to live counts from the start of the transaction. So add the time of the wait,
-		// or a lock might expire before it is granted. The maximum guards against an overflow.
+		// The time to live is measured from the start of the transaction, so add the time spent
+		// waiting. Otherwise a lock might expire before it is granted. The max guards against
+		// overflow.
 		waitedMillis := uint64(time.Since(begun).Milliseconds())
 		req.TTL = max(ttl, ttl+waitedMillis)
 	}
 }
 
-// lockOrEnqueue executes txn.LockKeys once. It either locks the first keys of the request, usually
-// all of them, or puts the request into a queue.
+// lockOrEnqueue executes txn.LockKeys once. It either locks a prefix of the request's keys, usually
+// all of them, or enqueues the request.
 func (s *Server) lockOrEnqueue(
 	ctx context.Context, rc *kvrpcpb.Context, req txn.LockRequest, w *waiter, mayWait bool,
 ) (locked []txn.LockedKey, queued bool, err error) {
@@ -246,12 +246,12 @@ func (s *Server) lockOrEnqueue(
 			return batch, err
 		}
 
-		// The table gets err, because a txn.KeyIsLockedError says which key is locked.
-		var free int // how many keys come before the first key that the request must wait for
+		// Pass err to the table, because a txn.KeyIsLockedError says which key is locked.
+		var free int // the number of keys before the first one that the request must wait for
 		s.lockWaits.with(func(t *lockwait.Table) { free = t.Free(&w.Request, req.Keys, err) })
 		partlyFree := 0 < free && free < len(req.Keys)
 		if req.Force && partlyFree {
-			// Lock the free keys now. There may never be a moment at which all keys are free.
+			// Lock the free keys now, because the keys may never all be free at the same time.
 			req.Keys = req.Keys[:free]
 			locked, batch, err = txn.LockKeys(snap, req)
 		}
@@ -274,8 +274,8 @@ func (s *Server) lockOrEnqueue(
 	return locked, false, err
 }
 
-// awaitTurn waits until a request in a queue should run again. It reports whether the request may
-// then wait once more. Errors: lockwait.DeadlockError, errQueueFull, the cause of ctx.
+// awaitTurn waits until a queued request should run again. It reports whether the request may then
+// wait once more. Errors: lockwait.DeadlockError, errQueueFull, ctx's cause.
 func (s *Server) awaitTurn(
 	ctx context.Context, w *waiter, deadline time.Time, regionChanged <-chan struct{},
 ) (mayWait bool, err error) {
@@ -283,8 +283,8 @@ func (s *Server) awaitTurn(
 	if s.lockWaits.queued.Add(1) > maxQueued {
 		return false, errQueueFull
 	}
-	// A transaction that asks for its first lock holds no lock. No other transaction waits for it,
-	// so it can't be in a deadlock, and the detector needn't know its wait.
+	// A transaction requesting its first lock holds no locks. No other transaction is waiting for
+	// it, so it can't be in a deadlock, and the detector doesn't need to know about its wait.
 	var deadlock <-chan error
 	if s.deadlock != nil && !s.currentWait(w).First {
 		reporting, stop := context.WithCancel(ctx)
@@ -311,7 +311,7 @@ func (s *Server) awaitTurn(
 			s.metrics.waited("lock", waitTimeout)
 			return false, context.Cause(ctx)
 		case <-time.After(min(timeout, time.Until(deadline))):
-			// Go on waiting only if the queue moves, which means that the lock has a new holder.
+			// Keep waiting only if the queue is moving, that is, if the lock has a new holder.
 			before := holder
 			holder = s.currentWait(w).LockedBy
 			if holder == before || !time.Now().Before(deadline) {
@@ -323,22 +323,22 @@ func (s *Server) awaitTurn(
 	}
 }
 
-// currentWait returns the wait of a request in a queue, with the current holder of its key.
+// currentWait returns a queued request's wait, including the current holder of its key.
 func (s *Server) currentWait(w *waiter) (wait lockwait.Wait) {
 	s.lockWaits.with(func(*lockwait.Table) { wait = w.Wait() })
 	return wait
 }
 
-// reportWait tells the cluster's deadlock detector for which transaction a request waits. Each time
-// the lock passes to another transaction, reportWait withdraws the old report and sends a new one.
-// It does so in the background, until ctx ends. The returned channel gets a lockwait.DeadlockError
+// reportWait tells the cluster's deadlock detector which transaction a request is waiting for. Each
+// time the lock passes to another transaction, it withdraws the old report and sends a new one. It
+// does so in the background until ctx ends. The returned channel receives a lockwait.DeadlockError
 // if the wait closes a cycle.
 func (s *Server) reportWait(ctx context.Context, w *waiter) <-chan error {
 	deadlock := make(chan error, 1)
 	handedOver := make(chan struct{}, 1)
 	s.lockWaits.with(func(*lockwait.Table) { w.HandedOver = func() { signal(handedOver) } })
 
-	// report blocks until the detector finds a cycle, or until its ctx ends.
+	// report blocks until the detector finds a cycle or its ctx ends.
 	report := func(ctx context.Context, wait lockwait.Wait) {
 		err := s.deadlock(ctx, wait)
 		if errors.As(err, new(*lockwait.DeadlockError)) && ctx.Err() == nil {
@@ -365,7 +365,7 @@ func (s *Server) reportWait(ctx context.Context, w *waiter) <-chan error {
 	return deadlock
 }
 
-// GetLockWaitInfo returns the requests that wait for pessimistic locks in this store.
+// GetLockWaitInfo returns the requests waiting for pessimistic locks on this store.
 func (s *Server) GetLockWaitInfo(
 	context.Context, *kvrpcpb.GetLockWaitInfoRequest,
 ) (*kvrpcpb.GetLockWaitInfoResponse, error) {

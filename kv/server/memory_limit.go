@@ -1,15 +1,15 @@
-// The limit on the memory of responses.
+// The memory limit for responses.
 //
 //	read ──► more than smallBytes? ──► wait for a slot ──► read on ──► gRPC has sent the response ──► free the slot
 //
-// The size of a response is bounded, and so is the number of requests. But the product of the two
-// bounds is more memory than a machine has. So a large response needs a slot, which is a permit of
-// a semaphore, and there are only a few slots. A read that becomes large keeps its snapshot, waits
-// for a slot, and then continues where it stopped. No handler runs twice.
+// The size of a response is bounded, and so is the number of requests, but the product of the two
+// bounds is more memory than a machine has. A large response therefore needs a slot (a semaphore
+// permit), and there are only a few slots. A read that grows large keeps its snapshot, waits for a
+// slot, and then resumes where it stopped. No handler runs twice.
 //
-// A write never waits here, because it holds latches. Two writes can return values:
-// compare-and-swap and the pessimistic lock. If too many such values are still on their way to
-// clients, these writes are refused before they write anything.
+// A write never waits here, because it holds latches. Two kinds of writes can return values:
+// compare-and-swap and pessimistic locking. If too many such values are still in flight to clients,
+// these writes are rejected before they write anything.
 
 package server
 
@@ -30,30 +30,30 @@ import (
 )
 
 const (
-	// smallBytes is the size up to which a response needs no slot.
+	// smallBytes is the largest response size that doesn't need a slot.
 	smallBytes = 64 << 10
-	// responseSlots bounds the large responses of the process: 256 MiB of keys and values if each
-	// has the largest size, 32 MiB. Only the response to a query of TiDB that accepts no pages can
-	// be larger: see coprocessor.MaxResponseBytes.
+	// responseSlots bounds the number of large responses in the process: 256 MiB of keys and values
+	// if each has the maximum size of 32 MiB. Only the response to a TiDB query that doesn't accept
+	// pages can be larger: see coprocessor.MaxResponseBytes.
 	responseSlots = 8
-	// connectionSlots bounds the large responses of one connection, so that a client that doesn't
-	// receive its responses leaves slots to others. A large response takes one slot of its
-	// connection and one of the process.
+	// connectionSlots bounds the number of large responses per connection, so that a client that
+	// isn't reading its responses leaves slots for others. A large response takes one connection
+	// slot and one process slot.
 	connectionSlots = 2
-	// maxProbes bounds the probes that run at once. A probe is a call to the engine by a read
-	// without a slot. Each probe may load a large value, because the size of a value is known only
-	// after it is loaded.
+	// maxProbes bounds the number of concurrent probes. A probe is an engine call made by a read
+	// that has no slot. Each probe may load a large value, because a value's size isn't known until
+	// it is loaded.
 	maxProbes = 16
-	// maxWaiting bounds the reads that wait for a slot, so that they leave room for other requests.
+	// maxWaiting bounds the number of reads waiting for a slot, to leave room for other requests.
 	maxWaiting = defaultMaxRequests / 2
-	// maxReturnedBytes bounds the values in the large responses of writes.
+	// maxReturnedBytes bounds the total size of the values in large write responses.
 	maxReturnedBytes = 128 << 20
 )
 
-// errNoMemory refuses a request that has had no effect.
+// errNoMemory rejects a request that has had no effect.
 var errNoMemory = &region.BusyError{Reason: "too many large responses in progress"}
 
-// responseMemory has the semaphores and counters that all requests of the process share.
+// responseMemory holds the semaphores and counters shared by all requests in the process.
 type responseMemory struct {
 	slots, probes *semaphore.Weighted
 	waiting       atomic.Int64 // see maxWaiting
@@ -70,18 +70,18 @@ type reservation struct {
 	memory       *responseMemory
 	conn         *connection
 	write        bool // the request is a write, so it must not wait
-	keys, values bool // whether the keys and the values that the request reads go into its response
+	keys, values bool // whether the keys and values that the request reads go into its response
 
 	bytes    int   // the size of the response so far
-	slot     bool  // a read has its slot
-	returned int64 // a write's part of memory.returned
+	slot     bool  // the read holds a slot
+	returned int64 // a write's share of memory.returned
 	released sync.Once
 }
 
-// reservationKey is the key of a request's reservation in its context.
+// reservationKey is the context key for a request's reservation.
 type reservationKey struct{}
 
-// reserve returns the reservation for a request, and a context that has it.
+// reserve returns the reservation for a request and a context that carries it.
 func (m *responseMemory) reserve(ctx context.Context, req any) (context.Context, *reservation) {
 	conn, ok := ctx.Value(connectionKey{}).(*connection)
 	if !ok {
@@ -108,19 +108,19 @@ func (m *responseMemory) reserve(ctx context.Context, req any) (context.Context,
 	return context.WithValue(ctx, reservationKey{}, r), r
 }
 
-// needsSlot reports whether the request is a read that has no slot yet. Such a read must call count
-// for each pair that it loads.
+// needsSlot reports whether the request is a read that doesn't have a slot yet. Such a read must
+// call count for each pair it loads.
 func (r *reservation) needsSlot() bool { return r != nil && !r.write && !r.slot }
 
-// count adds a pair to the size of a read without a slot. If the read is large now, count tries to
-// take a slot of the connection and a slot of the process. It reports false if that fails. Then the
-// caller must drop the value and call wait.
+// count adds a pair to the size of a read that has no slot. If the read is now large, count tries
+// to take a connection slot and a process slot. If that fails, it returns false, and the caller
+// must drop the value and call wait.
 func (r *reservation) count(cf engine.CF, key, value []byte) bool {
 	if r.keys {
 		r.bytes += len(key)
 	}
 	// A lock always counts, because even a response without values may report it. A large value
-	// always counts, because it takes memory even if it is not returned.
+	// always counts, because it uses memory even if it isn't returned.
 	if r.values || cf == engine.Lock || len(value) > smallBytes {
 		r.bytes += len(value)
 	}
@@ -137,7 +137,7 @@ func (r *reservation) count(cf engine.CF, key, value []byte) bool {
 	return r.slot
 }
 
-// wait waits in line for a slot. Errors: errNoMemory, the error of ctx.
+// wait queues for a slot. Errors: errNoMemory, ctx's error.
 func (r *reservation) wait(ctx context.Context) error {
 	defer r.memory.waiting.Add(-1)
 	if r.memory.waiting.Add(1) > maxWaiting {
@@ -154,7 +154,7 @@ func (r *reservation) wait(ctx context.Context) error {
 	return nil
 }
 
-// countReturned counts a value that a write has read in order to return it. Error: errNoMemory.
+// countReturned counts a value that a write has read and will return. Error: errNoMemory.
 func (r *reservation) countReturned(cf engine.CF, value []byte) error {
 	isWrite := r != nil && r.write
 	if !isWrite || cf == engine.Lock {
@@ -189,8 +189,8 @@ func (r *reservation) release() {
 	})
 }
 
-// untilSent wraps a message for gRPC, so that the reservations of its responses are released when
-// gRPC has sent it. Each of the reservations must hold memory (reservation.held).
+// untilSent wraps a message for gRPC so that the reservations for its responses are released once
+// gRPC has sent it. Each reservation must hold memory (reservation.held).
 func untilSent(message proto.Message, held ...*reservation) any {
 	if len(held) == 0 {
 		return message
@@ -200,8 +200,8 @@ func untilSent(message proto.Message, held ...*reservation) any {
 			r.release()
 		}
 	}
-	// If the connection breaks, gRPC drops the message and never calls Release. So the end of the
-	// connection releases the reservations, too. They all belong to the same connection.
+	// If the connection breaks, gRPC drops the message and never calls Release, so the reservations
+	// are also released when the connection ends. They all belong to the same connection.
 	stop := context.AfterFunc(held[0].conn.ctx, release)
 	sent := func() {
 		stop()
@@ -210,17 +210,17 @@ func untilSent(message proto.Message, held ...*reservation) any {
 	return &codec.Response{Message: message, Release: sent}
 }
 
-// connection is a client's connection. Its ctx ends when it is closed.
+// connection is a client connection. Its ctx ends when the connection is closed.
 type connection struct {
 	slots  *semaphore.Weighted
 	ctx    context.Context
 	cancel context.CancelFunc
 }
 
-// connectionKey is the key of a request's connection in its context.
+// connectionKey is the context key for a request's connection.
 type connectionKey struct{}
 
-// connectionStats is a stats.Handler that tells each request its connection.
+// connectionStats is a stats.Handler that tags each request with its connection.
 type connectionStats struct{}
 
 // TagConn implements stats.Handler.

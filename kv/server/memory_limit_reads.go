@@ -1,5 +1,5 @@
-// How reads obey the limit on the memory of responses (memory_limit.go). A request reads through a
-// wrapper of its snapshot, which waits for a slot when the response becomes large, and fails when
+// How reads obey the memory limit for responses (memory_limit.go). A request reads through a
+// wrapper around its snapshot, which waits for a slot when the response grows large and fails once
 // the request has ended.
 
 package server
@@ -12,24 +12,24 @@ import (
 	"tinykv/kv/engine"
 )
 
-// checkSteps is how many steps an iterator makes between two checks of its request's context.
+// checkSteps is how many steps an iterator takes between checks of its request's context.
 const checkSteps = 256
 
-// limited wraps snap for one request. After ctx has ended, the wrapper's reads fail with
-// context.Cause(ctx). A read may also wait for memory, or fail with errNoMemory. After such an
-// error the request has to end.
+// limited wraps snap for one request. Once ctx has ended, the wrapper's reads fail with
+// context.Cause(ctx). A read may also wait for memory or fail with errNoMemory. After such an
+// error, the request must end.
 func limited(ctx context.Context, snap engine.Snapshot) engine.Snapshot {
 	return &limitedSnapshot{Snapshot: snap, ctx: ctx, reservation: reservationOf(ctx)}
 }
 
-// reservationOf returns the reservation of a request, which may be nil.
+// reservationOf returns a request's reservation, which may be nil.
 func reservationOf(ctx context.Context) *reservation {
 	r, _ := ctx.Value(reservationKey{}).(*reservation)
 	return r
 }
 
-// termOf returns the term in which this peer led when a request took its snapshot; 0 without
-// replication.
+// termOf returns the term in which this peer was leader when a request took its snapshot, or 0
+// without replication.
 func termOf(snap engine.Snapshot) uint64 {
 	if l, ok := snap.(*limitedSnapshot); ok {
 		snap = l.Snapshot
@@ -40,16 +40,16 @@ func termOf(snap engine.Snapshot) uint64 {
 	return 0
 }
 
-// limitedSnapshot is the wrapper that limited returns.
+// limitedSnapshot is the wrapper returned by limited.
 type limitedSnapshot struct {
 	engine.Snapshot
 	ctx         context.Context
 	reservation *reservation // may be nil
 }
 
-// probe calls the function fits, which loads one pair for a read that has no slot. That function
-// returns false if the pair makes the response too large, and must drop the pair in that case. Then
-// probe waits for a slot and returns true: the caller must load the pair once more.
+// probe calls fits, which loads one pair for a read that has no slot. If the pair makes the
+// response too large, fits must drop it and return false. In that case, probe waits for a slot and
+// returns true, and the caller must load the pair again.
 func (s *limitedSnapshot) probe(fits func() bool) (again bool, err error) {
 	probes := s.reservation.memory.probes
 	if err := probes.Acquire(s.ctx, 1); err != nil {
@@ -91,7 +91,7 @@ func (s *limitedSnapshot) Get(cf engine.CF, key []byte) (value []byte, err error
 		}
 	}
 
-	// The request has its slot, or needs none.
+	// The request has its slot or doesn't need one.
 	if value, err = s.Snapshot.Get(cf, key); err != nil {
 		return nil, err
 	}
@@ -107,20 +107,20 @@ func (s *limitedSnapshot) Iterator(cf engine.CF, options engine.IterOptions) (en
 	if err != nil {
 		return nil, err
 	}
-	// Keep copies of the bounds, because move may open the iterator again.
+	// Keep copies of the bounds, because move may reopen the iterator.
 	options.Lower = bytes.Clone(options.Lower)
 	options.Upper = bytes.Clone(options.Upper)
 	return &limitedIterator{Iterator: it, snapshot: s, cf: cf, options: options}, nil
 }
 
-// limitedIterator is an iterator of a limitedSnapshot. All its movements go through move.
+// limitedIterator is an iterator over a limitedSnapshot. All positioning goes through move.
 type limitedIterator struct {
 	engine.Iterator
 	snapshot *limitedSnapshot
 	cf       engine.CF
 	options  engine.IterOptions
 	steps    int
-	stopped  error // why it ended early
+	stopped  error // why it stopped early
 }
 
 // First implements engine.Iterator.
@@ -170,9 +170,9 @@ func (it *limitedIterator) Err() error { return cmp.Or(it.stopped, it.Iterator.E
 // Close implements engine.Iterator.
 func (it *limitedIterator) Close() error { return cmp.Or(it.stopped, it.Iterator.Close()) }
 
-// move moves the engine's iterator with step, and reports whether it is at a pair. An engine's
-// iterator keeps its current value in memory. So if the read must wait for a slot, move closes the
-// iterator, and opens a new one after the wait.
+// move calls step to move the engine iterator and reports whether it is at a pair. An engine
+// iterator keeps its current value in memory, so if the read must wait for a slot, move closes the
+// iterator and opens a new one afterwards.
 func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 	s := it.snapshot
 	it.steps++
@@ -212,7 +212,7 @@ func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 		return valid
 	}
 
-	// The read has its slot now. Continue at the pair that was dropped.
+	// The read now has its slot. Resume at the dropped pair.
 	reopened, err := s.Snapshot.Iterator(it.cf, it.options)
 	if err != nil {
 		it.stopped = err
@@ -222,7 +222,7 @@ func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 	return reopened.SeekGE(dropped)
 }
 
-// closedIterator replaces an iterator that was closed, so that its memory can be collected. It is
+// closedIterator replaces a closed iterator so that its memory can be garbage collected. It is
 // never moved.
 type closedIterator struct{ engine.Iterator }
 

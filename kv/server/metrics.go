@@ -1,4 +1,4 @@
-// Metrics of requests.
+// Request metrics.
 
 package server
 
@@ -15,11 +15,11 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// messageTypes maps the name of a method to TiKV's label for it, such as KvBatchGet to
-// kv_batch_get. In a frame the names lack the prefix Kv, so BatchGet has the same label.
+// messageTypes maps a method name to TiKV's label for it, such as KvBatchGet to kv_batch_get. Names
+// in a frame have no Kv prefix, so BatchGet has the same label.
 var messageTypes = func() map[string]string {
 	types := map[string]string{}
-	wordEnd := regexp.MustCompile(`([a-z])([A-Z])`) // a lower-case letter before a capital one
+	wordEnd := regexp.MustCompile(`([a-z])([A-Z])`) // a lowercase letter followed by an uppercase one
 	for _, m := range tikvpb.Tikv_ServiceDesc.Methods {
 		label := strings.ToLower(wordEnd.ReplaceAllString(m.MethodName, "${1}_$2"))
 		types[m.MethodName] = label
@@ -28,7 +28,7 @@ var messageTypes = func() map[string]string {
 	return types
 }()
 
-// Metrics counts requests, unary ones and those in frames. It is a prometheus.Collector.
+// Metrics counts both unary requests and requests in frames. It is a prometheus.Collector.
 type Metrics struct {
 	requests *prometheus.CounterVec
 	duration *prometheus.HistogramVec
@@ -40,11 +40,11 @@ type Metrics struct {
 	overloads atomic.Uint64
 }
 
-// Overloads returns how many requests were refused because too many were in progress or waited, or
-// there was no memory for their responses.
+// Overloads returns how many requests were rejected because too many were in progress or waiting,
+// or because there was no memory for their responses.
 func (m *Metrics) Overloads() uint64 { return m.overloads.Load() }
 
-// NewMetrics returns metrics that are zero.
+// NewMetrics returns metrics that start at zero.
 func NewMetrics() *Metrics {
 	return &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -101,7 +101,7 @@ func (m *Metrics) Collect(c chan<- prometheus.Metric) {
 // waited counts a wait for a lock.
 func (m *Metrics) waited(request, outcome string) { m.waits.WithLabelValues(request, outcome).Inc() }
 
-// observe counts a request that has ended with err.
+// observe counts a request that finished with err.
 func (m *Metrics) observe(method string, took time.Duration, err error, req any) {
 	outcome := "error"
 	switch {
@@ -114,7 +114,7 @@ func (m *Metrics) observe(method string, took time.Duration, err error, req any)
 		}
 	case toStatus(err) != nil:
 		outcome = "status"
-	case keyError(err).GetAbort() == "": // a lock or a conflict; keyError makes an abort of other errors
+	case keyError(err).GetAbort() == "": // a lock or a conflict; keyError turns other errors into aborts
 		outcome = "key_error"
 	}
 	m.requests.WithLabelValues(method, outcome).Inc()

@@ -1,7 +1,7 @@
-// The raw calls that only read.
+// The read-only raw calls.
 //
-// Each call reads the clock before it takes its snapshot. Otherwise a call that stalls would judge
-// an old snapshot by a new clock, and could miss a pair that was always renewed in time.
+// Each call reads the clock before taking its snapshot. Otherwise a stalled call would check an old
+// snapshot against a newer time and could miss a pair that was always renewed in time.
 
 package server
 
@@ -14,8 +14,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// RawGet returns the value of a key, which may be empty, or not_found. After an error the caller
-// discards the response.
+// RawGet returns a key's value, which may be empty, or not_found. On error, the caller discards the
+// response.
 func (s *Server) RawGet(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
 	resp := &kvrpcpb.RawGetResponse{}
 	now := s.now()
@@ -27,8 +27,7 @@ func (s *Server) RawGet(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpc
 	return resp, err
 }
 
-// RawBatchGet returns a pair for each key that exists, in the order of the request, all from one
-// snapshot.
+// RawBatchGet returns a pair for each key that exists, in request order, all from one snapshot.
 func (s *Server) RawBatchGet(
 	ctx context.Context, req *kvrpcpb.RawBatchGetRequest,
 ) (*kvrpcpb.RawBatchGetResponse, error) {
@@ -42,9 +41,9 @@ func (s *Server) RawBatchGet(
 	return resp, err
 }
 
-// RawScan returns the pairs of a range, at most limit of them.
-//   - Without reverse, the keys are start_key <= key < end_key, in ascending order.
-//   - With reverse, the keys are end_key <= key < start_key, in descending order.
+// RawScan returns at most limit pairs from a range.
+//   - Without reverse, it returns start_key <= key < end_key, in ascending order.
+//   - With reverse, it returns end_key <= key < start_key, in descending order.
 //
 // An empty key means no bound. A limit of 0 returns nothing. A limit above raw.MaxScanLimit is an
 // error; a client's negative limit wraps around to such a value.
@@ -62,8 +61,8 @@ func (s *Server) RawScan(ctx context.Context, req *kvrpcpb.RawScanRequest) (*kvr
 	return resp, err
 }
 
-// RawBatchScan returns the pairs of several ranges from one snapshot, one range after the other. It
-// returns at most each_limit pairs of each range. Bounds are as for RawScan.
+// RawBatchScan returns the pairs in several ranges from one snapshot, one range after another. It
+// returns at most each_limit pairs per range. Bounds work as in RawScan.
 func (s *Server) RawBatchScan(
 	ctx context.Context, req *kvrpcpb.RawBatchScanRequest,
 ) (*kvrpcpb.RawBatchScanResponse, error) {
@@ -84,7 +83,7 @@ func (s *Server) RawBatchScan(
 	return resp, err
 }
 
-// RawGetKeyTTL returns the remaining time to live of a pair in seconds, 0 if it never expires, or
+// RawGetKeyTTL returns a pair's remaining time to live in seconds, 0 if it never expires, or
 // not_found.
 func (s *Server) RawGetKeyTTL(
 	ctx context.Context, req *kvrpcpb.RawGetKeyTTLRequest,
@@ -99,8 +98,8 @@ func (s *Server) RawGetKeyTTL(
 	return resp, err
 }
 
-// RawChecksum returns the checksum of ranges of the default column family, with the number of pairs
-// and their bytes, all from one snapshot. The protocol has no checksums of other column families.
+// RawChecksum returns the checksum of ranges in the default column family, along with the pair and
+// byte counts, all from one snapshot. The protocol has no checksums for other column families.
 func (s *Server) RawChecksum(
 	ctx context.Context, req *kvrpcpb.RawChecksumRequest,
 ) (*kvrpcpb.RawChecksumResponse, error) {
@@ -120,7 +119,7 @@ func (s *Server) RawChecksum(
 	return resp, err
 }
 
-// toWire returns the messages for pairs. They share the underlying bytes.
+// toWire converts pairs to messages. They share the underlying bytes.
 func toWire(pairs []raw.Pair) []*kvrpcpb.KvPair {
 	messages := make([]*kvrpcpb.KvPair, len(pairs))
 	for i, pair := range pairs {

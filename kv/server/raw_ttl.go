@@ -1,7 +1,7 @@
-// Raw scans that also return times to live, for backups. TiKV's protocol has only RawGetKeyTTL,
-// which needs one request for each key. So this server extends the protocol: a unary RawScan may
-// have the gRPC header "tinykv-scan-ttl". The field commit_ts of each returned pair then holds the
-// seconds until the pair expires, or 0 if it never expires.
+// Raw scans that also return each pair's time to live, for backups. TiKV's protocol has only
+// RawGetKeyTTL, which takes one request per key, so this server extends it: a unary RawScan may
+// carry the gRPC header "tinykv-scan-ttl". The commit_ts field of each returned pair then holds the
+// number of seconds until the pair expires, or 0 if it never expires.
 
 package server
 
@@ -16,8 +16,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// withTTLs returns the handler for a unary request. For a RawScan with the header, that is
-// rawScanWithTTLs. For any other request, it is the argument next.
+// withTTLs returns the handler for a unary request: rawScanWithTTLs for a RawScan with the header,
+// and next for any other request.
 func (s *Server) withTTLs(ctx context.Context, req any, next grpc.UnaryHandler) grpc.UnaryHandler {
 	scan, ok := req.(*kvrpcpb.RawScanRequest)
 	if !ok || len(metadata.ValueFromIncomingContext(ctx, "tinykv-scan-ttl")) == 0 {
@@ -26,7 +26,7 @@ func (s *Server) withTTLs(ctx context.Context, req any, next grpc.UnaryHandler) 
 	return func(ctx context.Context, _ any) (any, error) { return s.rawScanWithTTLs(ctx, scan) }
 }
 
-// rawScanWithTTLs is RawScan, with the time to live of each pair in its commit_ts.
+// rawScanWithTTLs is like RawScan, but returns each pair's time to live in its commit_ts.
 func (s *Server) rawScanWithTTLs(ctx context.Context, req *kvrpcpb.RawScanRequest) (*kvrpcpb.RawScanResponse, error) {
 	options := raw.ScanOptions{
 		Start:   req.GetStartKey(),

@@ -1,5 +1,5 @@
-// The raw calls that write. Their field for_cas is ignored: every write takes latches, so every
-// write is safe beside a compare-and-swap.
+// The raw calls that write. Their for_cas field is ignored: every write takes latches, so it can
+// safely run concurrently with a compare-and-swap.
 
 package server
 
@@ -22,8 +22,8 @@ func (s *Server) RawPut(ctx context.Context, req *kvrpcpb.RawPutRequest) (*kvrpc
 	return &kvrpcpb.RawPutResponse{}, err
 }
 
-// RawBatchPut sets all pairs atomically. ttls has no element, one for all pairs, or one for each.
-// Older clients send a single ttl.
+// RawBatchPut sets all pairs atomically. ttls is empty, has one element for all pairs, or has one
+// per pair. Older clients send a single ttl.
 func (s *Server) RawBatchPut(
 	ctx context.Context, req *kvrpcpb.RawBatchPutRequest,
 ) (*kvrpcpb.RawBatchPutResponse, error) {
@@ -37,7 +37,7 @@ func (s *Server) RawBatchPut(
 	return &kvrpcpb.RawBatchPutResponse{}, err
 }
 
-// RawDelete removes a key. A key without a pair is no error.
+// RawDelete removes a key. A missing key is not an error.
 func (s *Server) RawDelete(ctx context.Context, req *kvrpcpb.RawDeleteRequest) (*kvrpcpb.RawDeleteResponse, error) {
 	err := s.write(ctx, req.GetContext(), req.GetCf(), func(cf engine.CF) (*engine.Batch, error) {
 		return raw.Delete(cf, req.GetKey())
@@ -65,19 +65,19 @@ func (s *Server) RawDeleteRange(
 	})
 	if errors.Is(err, engine.ErrTooLarge) {
 		// The range has too many keys to delete at once. %v doesn't wrap the error, so the client
-		// gets this text and not the region error raft_entry_too_large.
+		// sees this text instead of the raft_entry_too_large region error.
 		err = fmt.Errorf("delete a smaller range: %v", err)
 	}
 	return &kvrpcpb.RawDeleteRangeResponse{}, err
 }
 
 // RawCompareAndSwap sets a key to a value if the key's current value is previous_value. With
-// previous_not_exist, it sets the key only if the key has no value. The response says whether the
-// key was set (succeed), and always has the previous value of the key.
+// previous_not_exist, it sets the key only if it has no value. The response says whether the key
+// was set (succeed) and always includes its previous value.
 func (s *Server) RawCompareAndSwap(ctx context.Context, req *kvrpcpb.RawCASRequest) (*kvrpcpb.RawCASResponse, error) {
 	resp := &kvrpcpb.RawCASResponse{}
 	keys := [][]byte{req.GetKey()}
-	now := s.now() // before the snapshot, as in raw_read.go: a swap that fails has only read
+	now := s.now() // before the snapshot, as in raw_read.go: a failed swap is just a read
 	err := s.readModifyWrite(ctx, req.GetContext(), req.GetCf(), keys,
 		func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error) {
 			swapped, batch, err := raw.CompareAndSwap(snap, cf, raw.Swap{
@@ -92,7 +92,7 @@ func (s *Server) RawCompareAndSwap(ctx context.Context, req *kvrpcpb.RawCASReque
 	return resp, err
 }
 
-// fromWire returns the pairs of messages. They share the underlying bytes.
+// fromWire converts messages to pairs. They share the underlying bytes.
 func fromWire(messages []*kvrpcpb.KvPair) []raw.Pair {
 	pairs := make([]raw.Pair, len(messages))
 	for i, m := range messages {

@@ -1,4 +1,4 @@
-// Server: its options, and what its handlers share.
+// Server, its options, and the state its handlers share.
 
 package server
 
@@ -17,52 +17,55 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// Options of a Server. The zero value is enough for raw calls.
+// Options configures a Server. The zero value is enough for raw calls.
 type Options struct {
-	Now         func() time.Time // the clock by which pairs expire; nil: time.Now
-	Logger      *slog.Logger     // nil: nothing is logged
-	Metrics     *Metrics         // nil: nothing is counted
-	MaxRequests int              // the most requests in progress; more get server_is_busy; 0: 4096
-	RawOnly     bool             // the cluster has no transactions: they are refused
-	ImportDir   string           // for the temporary files of imports; "": the system's directory
+	Now         func() time.Time // the clock used to expire pairs; nil means time.Now
+	Logger      *slog.Logger     // nil disables logging
+	Metrics     *Metrics         // nil disables metrics
+	MaxRequests int              // limit on requests in progress; the rest get server_is_busy; 0 means 4096
+	RawOnly     bool             // the cluster doesn't support transactions, so they are rejected
+	ImportDir   string           // for temporary import files; "" means the system default
 	StoreID     uint64           // for health feedback
 
-	// NoBriefWaits makes a read or a prewrite that meets a lock return at once: see
+	// NoBriefWaits makes a read or a prewrite return immediately when it encounters a lock: see
 	// doc/optimizations/brief-lock-waits.md.
 	NoBriefWaits bool
 
-	// CheckSpace returns an error if the disk of ImportDir has no room for more temporary files.
-	// Without it, there is always room.
+	// CheckSpace returns an error if ImportDir's disk has no room for more temporary files. If it
+	// is nil, there is always room.
 	CheckSpace func() error
 
 	// CheckPut returns a region.DiskFullError if a region has no room for new values. bytes is the
-	// size of the request. Without it, there is always room.
+	// request size. If CheckPut is nil, there is always room.
 	CheckPut func(regionID uint64, bytes int) error
 
 	// HasOtherReplicas reports whether another store could serve a region. If so, a request that
-	// meets a corrupt file gets server_is_busy, because the leader is about to move. It may be nil.
+	// encounters a corrupt file gets server_is_busy, because leadership is about to move. It may be
+	// nil.
 	HasOtherReplicas func(regionID uint64) bool
 
 	// Timestamp gets a new timestamp from the scheduler. Only transactions need it.
 	Timestamp func(context.Context) (uint64, error)
-	// ExpectedTimestamp estimates the scheduler's next timestamp without asking. It may be nil. If
-	// a request's timestamp is far above the estimate, the server calls Timestamp to check whether
-	// the request is in the future. The estimate also says which locks have expired.
+	// ExpectedTimestamp estimates the scheduler's next timestamp without contacting the scheduler.
+	// It may be nil. If a request's timestamp is far above the estimate, the server calls Timestamp
+	// to check whether the request's timestamp is in the future. The estimate also determines which
+	// locks have expired.
 	ExpectedTimestamp func() uint64
 
-	// Deadlock returns a lockwait.DeadlockError if the request's wait for a lock closes a cycle
-	// with requests on other stores. Otherwise it returns when ctx ends. Without it, only deadlocks
-	// within this store are found.
+	// Deadlock returns a lockwait.DeadlockError if the request's lock wait closes a cycle with
+	// requests on other stores. Otherwise it returns when ctx ends. If Deadlock is nil, only
+	// deadlocks within this store are detected.
 	Deadlock func(ctx context.Context, w lockwait.Wait) error
 
-	// Connect returns a client of another store. Without it, only leaders serve the reads of
-	// transactions.
+	// Connect returns a client for another store. If it is nil, only leaders serve transactional
+	// reads.
 	Connect func(ctx context.Context, storeID uint64) (tikvpb.TikvClient, error)
 }
 
 const defaultMaxRequests = 4096
 
-// Server serves tikvpb.Tikv over a Storage. Make it with New. It is safe for concurrent use.
+// Server serves tikvpb.Tikv on top of a Storage. Create one with New. It is safe for concurrent
+// use.
 type Server struct {
 	tikvpb.UnimplementedTikvServer // for calls without a handler
 
@@ -75,7 +78,7 @@ type Server struct {
 	clock       func() time.Time
 	log         *slog.Logger
 	metrics     *Metrics
-	inFlight    chan struct{} // one element for each request in progress
+	inFlight    chan struct{} // one element per in-flight request
 	memory      *responseMemory
 	rawOnly     bool                                       // see Options
 	deadlock    func(context.Context, lockwait.Wait) error // see Options
@@ -93,7 +96,7 @@ type Server struct {
 	stopping chan struct{} // closed by Stop
 }
 
-// New returns a server over storage. The caller still has to close the storage.
+// New returns a server backed by storage. The caller must still close the storage.
 func New(storage Storage, options Options) *Server {
 	s := &Server{
 		storage:     storage,
@@ -135,16 +138,16 @@ func New(storage Storage, options Options) *Server {
 	return s
 }
 
-// Register adds the server's calls to g, which must have the options of GRPCOptions.
+// Register adds the server's calls to g, which must have been created with GRPCOptions.
 func (s *Server) Register(g grpc.ServiceRegistrar) {
 	tikvpb.RegisterTikvServer(g, s)
 	s.registerBulk(g)
 }
 
-// Stop ends the BatchCommands streams after they have responded to the requests that have begun.
-// Clients never close these streams, so grpc.Server.GracefulStop would wait for them without end.
+// Stop ends the BatchCommands streams once they have responded to the requests already started.
+// Clients never close these streams, so grpc.Server.GracefulStop would wait for them forever.
 func (s *Server) Stop() { s.stopOnce.Do(func() { close(s.stopping) }) }
 
-// now returns the current time in seconds since 1970. It decides which raw pairs have expired. A
-// request calls it once.
+// now returns the current time in seconds since 1970, which determines which raw pairs have
+// expired. A request calls it at most once.
 func (s *Server) now() uint64 { return uint64(s.clock().Unix()) }

@@ -1,4 +1,4 @@
-// The call that splits a region where a client wants it.
+// The call that splits a region at keys chosen by the client.
 
 package server
 
@@ -15,10 +15,10 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// SplitRegion makes each key the start of a region, and returns all regions that now cover the old
-// one, in order. The keys must be in the region and not at its start; they may repeat, in any
-// order. Without is_raw_kv they are keys of transactions. Transactions store their keys encoded, so
-// SplitRegion then splits at the encoded keys.
+// SplitRegion makes each key the start of a region and returns all regions that now cover the old
+// one, in order. The keys must be in the region and not at its start; they may repeat and be in any
+// order. Without is_raw_kv, they are transactional keys. These are stored encoded, so SplitRegion
+// then splits at the encoded keys.
 func (s *Server) SplitRegion(
 	ctx context.Context, req *kvrpcpb.SplitRegionRequest,
 ) (*kvrpcpb.SplitRegionResponse, error) {
@@ -42,7 +42,7 @@ func (s *Server) SplitRegion(
 	keys = slices.CompactFunc(keys, bytes.Equal)
 	parts, err := splitter.SplitRegion(ctx, req.GetContext(), keys)
 	if err != nil {
-		if regionError(err, req) == nil { // TiKV's client ignores any other error, so only the log shows it
+		if regionError(err, req) == nil { // TiKV's client ignores other errors, so they show only in the log
 			s.log.Warn("refused a split", "region", req.GetContext().GetRegionId(), "keys", len(keys), "err", err)
 		}
 		return nil, err
@@ -51,7 +51,7 @@ func (s *Server) SplitRegion(
 	for _, r := range parts {
 		resp.Regions = append(resp.Regions, regionpb.FromRegion(r))
 	}
-	if len(parts) == 2 { // a split at one key also returns the two regions in fields of their own
+	if len(parts) == 2 { // a split at a single key also returns the two regions in separate fields
 		resp.Left, resp.Right = resp.Regions[0], resp.Regions[1]
 	}
 	return resp, nil

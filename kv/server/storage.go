@@ -1,4 +1,4 @@
-// What the server needs of a store.
+// What the server needs from a store.
 
 package server
 
@@ -10,41 +10,40 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// Storage holds the data of the regions on this store: raftstore.RaftStore, or standalone.Storage.
-// It is safe for concurrent use.
+// Storage holds the data for the regions on this store: either raftstore.RaftStore or
+// standalone.Storage. It is safe for concurrent use.
 //
-// The argument rc is the context of the client's request. It names the region that the client has
-// cached, with its epoch, peer and store. If rc is out of date, the call returns an error of
-// package region, and the client uses that error to correct its cache.
+// rc is the client's request context. It names the region that the client has cached, along with
+// its epoch, peer and store. If rc is stale, the call returns an error from package region, which
+// the client uses to correct its cache.
 type Storage interface {
 	// Snapshot returns a view of the region that contains every write acknowledged before the call.
-	// The caller must Close it.
-	// Errors: any error from package region; region.BusyError while the store stops;
-	// engine.ErrClosed; the error of ctx.
+	// The caller must Close it. Errors: any error from package region; region.BusyError while the
+	// store is stopping; engine.ErrClosed; ctx's error.
 	Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error)
 
-	// Write returns nil when the whole batch is durable and visible. The write is atomic. The
-	// caller must not change the batch, not even after an error. With an empty batch, Write only
-	// checks the request. If rc has a term, the batch is written in that term of the region's
-	// leader, or Write fails with region.StaleCommandError.
+	// Write returns nil once the whole batch is durable and visible. The write is atomic. The
+	// caller must not modify the batch, even after an error. If the batch is empty, Write only
+	// checks the request. If rc has a term, either the region's leader writes the batch in that
+	// term, or Write fails with region.StaleCommandError.
 	//
-	// Errors: region.UndeterminedError: the batch may take effect, now or later. After any other
-	// error (from package region, ctx or engine.Engine's Write) the batch has no effect and never
-	// will. A replicated storage accepts smaller batches than an engine, and returns
-	// engine.ErrTooLarge for a larger one.
+	// Errors: region.UndeterminedError means the batch may take effect, now or later. After any
+	// other error (from package region, ctx or engine.Engine's Write), the batch has not taken
+	// effect and never will. Replicated storage has a lower batch size limit than an engine, and
+	// returns engine.ErrTooLarge above it.
 	Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error
 }
 
-// termSnapshot is a Snapshot of a replicated storage. Term is the term in which this peer led when
-// the snapshot was taken.
+// termSnapshot is a Snapshot of replicated storage. Term is the term in which this peer was leader
+// when the snapshot was taken.
 type termSnapshot interface {
 	engine.Snapshot
 	Term() uint64
 }
 
-// changingStorage is a Storage whose regions get other leaders and epochs.
+// changingStorage is a Storage whose regions can change leader and epoch.
 type changingStorage interface {
-	// RegionChanged returns a channel that is closed when the region gets another leader or epoch.
+	// RegionChanged returns a channel that is closed when the region's leader or epoch changes.
 	RegionChanged(regionID uint64) <-chan struct{}
 }
 
@@ -52,14 +51,14 @@ type changingStorage interface {
 type Leader interface {
 	// Contexts returns a request context for each region that the storage leads.
 	Contexts() []*kvrpcpb.Context
-	// Region returns the region that a request is for. Errors come from package region.
+	// Region returns a request's target region. Errors come from package region.
 	Region(ctx context.Context, rc *kvrpcpb.Context) (region.Region, error)
 }
 
 // Splitter is a Storage whose regions can be split.
 type Splitter interface {
-	// SplitRegion splits the region of a request, so that each key starts a new region, and returns
-	// all regions that cover the old one, in order. Errors: any error from package region, or an
-	// error that says why the region can't be split at these keys.
+	// SplitRegion splits a request's region so that each key starts a new region, and returns all
+	// regions that cover the old one, in order. Errors: any error from package region, or an error
+	// explaining why the region can't be split at these keys.
 	SplitRegion(ctx context.Context, rc *kvrpcpb.Context, keys [][]byte) ([]region.Region, error)
 }

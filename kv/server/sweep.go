@@ -1,4 +1,4 @@
-// The sweep removes expired pairs from the disk, in the background and a few at a time.
+// The sweep removes expired pairs from disk in the background, a few at a time.
 
 package server
 
@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// sweepPairs is how many pairs one step reads: some milliseconds of work. The deletion of that
-	// many keys of raw.MaxKeySize must fit into one log entry.
+	// sweepPairs is how many pairs one step reads: a few milliseconds of work. Deletes for that
+	// many keys of size raw.MaxKeySize must fit in one log entry.
 	sweepPairs = 512
-	// sweepInterval is the time between two steps. It leaves most of a processor to requests.
+	// sweepInterval is the time between steps. It leaves most of a CPU free for requests.
 	sweepInterval = 20 * time.Millisecond
 )
 
-// SweepEvery sweeps regions at an interval until ctx ends. contexts returns one request context for
-// each region to sweep. SweepEvery calls it before each sweep, because leaders change.
+// SweepEvery sweeps regions periodically until ctx ends. contexts returns one request context per
+// region to sweep. SweepEvery calls it before each sweep, because leaders change.
 func (s *Server) SweepEvery(ctx context.Context, interval time.Duration, contexts func() []*kvrpcpb.Context) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
@@ -42,10 +42,10 @@ func (s *Server) SweepEvery(ctx context.Context, interval time.Duration, context
 	}
 }
 
-// SweepExpired removes the expired raw pairs of the region in rc, and returns how many it removed.
-// It reads each pair again under its latch, so it never removes one that was written since. An
-// error doesn't undo what was removed before.
-// Errors: any error from the storage, engine.ErrCorrupt, the error of ctx.
+// SweepExpired removes the expired raw pairs from the region in rc and returns how many it removed.
+// It rereads each pair under its latch, so it never removes one that was written in the meantime.
+// An error doesn't undo earlier removals. Errors: any error from the storage, engine.ErrCorrupt,
+// ctx's error.
 func (s *Server) SweepExpired(ctx context.Context, rc *kvrpcpb.Context) (removed int, err error) {
 	for _, cfName := range []string{"default", "lock", "write"} {
 		n, err := s.sweepCF(ctx, rc, cfName)
@@ -77,8 +77,8 @@ func (s *Server) sweepCF(ctx context.Context, rc *kvrpcpb.Context, cfName string
 	}
 }
 
-// sweepStep reads the next pairs from start on, and removes the expired ones. next is where to
-// continue, or nil at the end.
+// sweepStep reads the next pairs, beginning at start, and removes the expired ones. next is where
+// to resume, or nil at the end.
 func (s *Server) sweepStep(
 	ctx context.Context, rc *kvrpcpb.Context, cfName string, start []byte,
 ) (removed int, next []byte, err error) {

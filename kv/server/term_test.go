@@ -20,7 +20,7 @@ import (
 type termStorage struct {
 	engineStorage
 
-	mu      sync.Mutex // guards all below
+	mu      sync.Mutex // guards the fields below
 	now     uint64     // the current term
 	written []uint64   // the terms in the contexts of writes
 	write   error      // returned by the next write

@@ -11,7 +11,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// schedulerTimeout is how long a fast commit waits for the scheduler before it uses two phases.
+// schedulerTimeout is how long a fast commit waits for the scheduler before falling back to two
+// phases.
 const schedulerTimeout = 250 * time.Millisecond
 
 var errSchedulerIsSlow = errors.New("the scheduler did not respond in time")
@@ -21,11 +22,11 @@ type schedulerLink struct {
 	timestamp func(context.Context) (uint64, error) // see Options
 	expected  func() uint64                         // see Options; may be nil
 
-	slow    atomic.Bool // the last request with schedulerTimeout has failed
-	probing atomic.Bool // a request in the background is checking whether the scheduler is still slow
+	slow    atomic.Bool // the last request with schedulerTimeout failed
+	probing atomic.Bool // a background request is checking whether the scheduler is still slow
 }
 
-// allocator returns the functions with which one request gets timestamps.
+// allocator returns the functions that one request uses to get timestamps.
 func (l *schedulerLink) allocator(ctx context.Context) txn.Allocator {
 	return txn.Allocator{
 		Allocate:    func() (uint64, error) { return l.timestamp(ctx) },
@@ -33,9 +34,9 @@ func (l *schedulerLink) allocator(ctx context.Context) txn.Allocator {
 	}
 }
 
-// tryAllocate gets a timestamp for a request that holds latches, and so must not wait long. The
-// request can do without the timestamp. After a failure, later calls fail at once, and ask the
-// scheduler only in the background. When the scheduler has answered, calls wait for it again.
+// tryAllocate gets a timestamp for a request that holds latches and so must not wait long. The
+// request can proceed without it. After a failure, later calls fail immediately and contact the
+// scheduler only in the background. Once the scheduler responds, calls wait for it again.
 func (l *schedulerLink) tryAllocate() (uint64, error) {
 	if !l.slow.Load() {
 		return l.allocateInTime()
@@ -49,8 +50,8 @@ func (l *schedulerLink) tryAllocate() (uint64, error) {
 	return 0, errSchedulerIsSlow
 }
 
-// allocateInTime waits at most schedulerTimeout for a timestamp, and records in l.slow whether it
-// has failed.
+// allocateInTime waits at most schedulerTimeout for a timestamp and records in l.slow whether it
+// failed.
 func (l *schedulerLink) allocateInTime() (uint64, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), schedulerTimeout)
 	defer cancel()
@@ -59,8 +60,8 @@ func (l *schedulerLink) allocateInTime() (uint64, error) {
 	return ts, err
 }
 
-// admit records the timestamps of a command, so that later fast commits get higher timestamps. It
-// refuses a command whose timestamps are far in the future. Errors: errRawOnly, and the errors of
+// admit records a command's timestamps, so that later fast commits get higher ones. It rejects a
+// command whose timestamps are far in the future. Errors: errRawOnly and any error from
 // txn.Timestamps.Admit.
 func (s *Server) admit(ctx context.Context, access txn.Access) error {
 	if s.rawOnly {
@@ -78,9 +79,9 @@ func (s *Server) checkAllocated(ctx context.Context, ts uint64) error {
 	return s.timestamps.CheckAllocated(ts, s.scheduler.allocator(ctx).Allocate)
 }
 
-// awaitScheduler returns when the scheduler's next timestamp is at least ts, the timestamp of a
-// fast commit. That is certain after wait: see txn.Timestamps.CommitWait. The wait is so short
-// that it ignores the end of ctx.
+// awaitScheduler returns once the scheduler's next timestamp is at least ts, a fast commit's
+// timestamp. This is guaranteed once wait has elapsed: see txn.Timestamps.CommitWait. The wait is
+// so short that it ignores ctx's cancellation.
 func (s *Server) awaitScheduler(ctx context.Context, ts uint64, wait time.Duration) {
 	if wait == 0 {
 		return
@@ -88,8 +89,8 @@ func (s *Server) awaitScheduler(ctx context.Context, ts uint64, wait time.Durati
 	waiting, cancel := context.WithTimeout(context.WithoutCancel(ctx), wait)
 	defer cancel()
 
-	// Unless a client has read the future, the scheduler is there already. To ask it takes less
-	// time than the wait, and its answer also serves the other commits of the moment.
+	// Unless a client has read at a future timestamp, the scheduler is already there. Asking it is
+	// faster than waiting, and its response also serves other concurrent commits.
 	if s.checkAllocated(waiting, ts-1) != nil {
 		<-waiting.Done()
 	}

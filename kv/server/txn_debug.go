@@ -1,4 +1,4 @@
-// The transactional calls for debugging.
+// The transactional debugging calls.
 
 package server
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// MvccGetByKey returns the lock and all versions of a key, the newest first.
+// MvccGetByKey returns a key's lock and all its versions, newest first.
 func (s *Server) MvccGetByKey(
 	ctx context.Context, req *kvrpcpb.MvccGetByKeyRequest,
 ) (*kvrpcpb.MvccGetByKeyResponse, error) {
@@ -25,8 +25,8 @@ func (s *Server) MvccGetByKey(
 	return resp, err
 }
 
-// MvccGetByStartTs returns the first key of the region on which a transaction has a lock or a write
-// record, with its lock and all versions.
+// MvccGetByStartTs returns the first key in the region on which a transaction has a lock or a write
+// record, along with its lock and all its versions.
 func (s *Server) MvccGetByStartTs(
 	ctx context.Context, req *kvrpcpb.MvccGetByStartTsRequest,
 ) (*kvrpcpb.MvccGetByStartTsResponse, error) {
@@ -75,7 +75,7 @@ func firstKeyOf(snap engine.Snapshot, startTS uint64) (mvcc.Key, error) {
 	return first, err
 }
 
-// recordsOf returns the lock and all versions of a key, the newest first.
+// recordsOf returns a key's lock and all its versions, newest first.
 func recordsOf(snap engine.Snapshot, key mvcc.Key) (*kvrpcpb.MvccInfo, error) {
 	info := &kvrpcpb.MvccInfo{}
 	reader := mvcc.NewReader(snap)
@@ -99,7 +99,7 @@ func recordsOf(snap engine.Snapshot, key mvcc.Key) (*kvrpcpb.MvccInfo, error) {
 	}
 
 	size := 0
-	end := key.At(0) // older versions have greater stored keys, so this is after all versions of key
+	end := key.At(0) // older versions have greater stored keys, so this sorts after all versions of key
 	err = mvcc.WalkVersions(snap, key, end, func(_ mvcc.Key, v mvcc.Version) (bool, error) {
 		size += len(v.ShortValue)
 		if size > txn.MaxResultSize {
@@ -114,7 +114,7 @@ func recordsOf(snap engine.Snapshot, key mvcc.Key) (*kvrpcpb.MvccInfo, error) {
 			return true, nil
 		}
 
-		// The value is too long for the write record, and is stored separately.
+		// The value is too long for the write record, so it is stored separately.
 		value, err := reader.LongValue(key, v.StartTS)
 		size += len(value)
 		info.Values = append(info.Values, &kvrpcpb.MvccValue{StartTs: v.StartTS, Value: value})

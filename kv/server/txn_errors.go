@@ -1,4 +1,4 @@
-// Key errors: what transactional calls return for the errors of package txn.
+// Key errors: what transactional calls return for errors from package txn.
 
 package server
 
@@ -18,8 +18,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// keyError returns the key error for err. If the protocol has no field for err, its text goes into
-// the field abort, and the client aborts the transaction.
+// keyError returns the key error for err. If the protocol has no field for err, its text goes in
+// the abort field, and the client aborts the transaction.
 func keyError(err error) *kvrpcpb.KeyError {
 	var (
 		locked      *txn.KeyIsLockedError
@@ -69,8 +69,8 @@ func keyError(err error) *kvrpcpb.KeyError {
 			ExistingStartTs: assertion.ExistingStartTS, ExistingCommitTs: assertion.ExistingCommitTS,
 		}}
 	case errors.As(err, &inADeadlock) && len(inADeadlock.Cycle) > 0:
-		// The last wait is this request's own. The wait before it is for a key that this request's
-		// transaction holds, and so closes the cycle.
+		// The last wait is this request's own. The previous one is for a key held by this request's
+		// transaction, so it closes the cycle.
 		chain := waitsToWire(inADeadlock.Cycle)
 		refused := chain[len(chain)-1]
 		closing := chain[max(0, len(chain)-2)]
@@ -85,15 +85,16 @@ func keyError(err error) *kvrpcpb.KeyError {
 	return &kvrpcpb.KeyError{Abort: err.Error()}
 }
 
-// withholdsResponse reports whether a failed request must get no response, because its transaction
-// may be committed. The protocol has no error that says so. TiKV's client reports "undetermined"
-// only after a lost response, and forgets even that if a repeated commit gets any key error.
+// withholdsResponse reports whether a failed request must not get a response, because its
+// transaction may have committed. The protocol has no error for this case. TiKV's client reports
+// "undetermined" only after a lost response, and forgets even that if a retried commit gets any key
+// error.
 func withholdsResponse(req any, err error) bool {
 	if contextOf(req).GetRequestSource() == regionpb.KnowsUndetermined {
 		return false
 	}
 	switch req := req.(type) {
-	case *kvrpcpb.PrewriteRequest: // only the prewrite of a fast commit can commit a transaction
+	case *kvrpcpb.PrewriteRequest: // a prewrite can commit a transaction only in a fast commit
 		fast := req.GetUseAsyncCommit() || req.GetTryOnePc()
 		return fast && errors.As(err, new(*region.UndeterminedError))
 	case *kvrpcpb.CommitRequest: // an earlier copy of the request may have succeeded
@@ -102,8 +103,9 @@ func withholdsResponse(req any, err error) bool {
 	return false
 }
 
-// refusesEveryCopy reports whether the error of a commit proves that no copy of the request has
-// succeeded. A txn.TooOldError doesn't: garbage collection may have removed the commit record.
+// refusesEveryCopy reports whether a commit's error proves that no copy of the request has
+// succeeded. A txn.TooOldError doesn't, because garbage collection may have removed the commit
+// record.
 func refusesEveryCopy(err error) bool {
 	for _, invalid := range []error{txn.ErrBadTimestamp, txn.ErrEmptyKey, txn.ErrKeyTooLarge, errRawOnly} {
 		if errors.Is(err, invalid) {
@@ -114,21 +116,21 @@ func refusesEveryCopy(err error) bool {
 		errors.As(err, new(*region.APIVersionError))
 }
 
-// addTxnError sets the other fields of a failed response that TiKV's client relies on.
+// addTxnError sets the other fields that TiKV's client relies on in a failed response.
 func addTxnError(resp protoreflect.Message, err error, req any) {
 	switch resp.Interface().(type) {
 	case *kvrpcpb.PrewriteResponse, *kvrpcpb.CommitResponse, *kvrpcpb.BatchRollbackResponse, *kvrpcpb.CleanupResponse,
 		*kvrpcpb.CheckTxnStatusResponse, *kvrpcpb.CheckSecondaryLocksResponse, *kvrpcpb.ResolveLockResponse,
 		*kvrpcpb.TxnHeartBeatResponse, *kvrpcpb.PessimisticLockResponse, *kvrpcpb.PessimisticRollbackResponse:
-		// The write may have happened. If the response had only a key error, the client would
-		// report a failure for a transaction that may commit. A region error makes the client
-		// repeat the command, and so learn the outcome.
+		// The write may have taken effect. If the response had only a key error, the client would
+		// report a failure for a transaction that may commit. A region error makes the client retry
+		// the command and so learn the outcome.
 		if errors.As(err, new(*region.UndeterminedError)) {
 			setRegionError(resp, &errorpb.Error{Message: err.Error(), StaleCommand: &errorpb.StaleCommand{}})
 		}
 	}
 	switch resp := resp.Interface().(type) {
-	case *kvrpcpb.PessimisticLockResponse: // in the mode ForceLock, even a failed response has a result
+	case *kvrpcpb.PessimisticLockResponse: // in ForceLock mode, even a failed response has a result
 		req, _ := req.(*kvrpcpb.PessimisticLockRequest)
 		if req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock {
 			resp.Results = []*kvrpcpb.PessimisticLockKeyResult{
@@ -140,7 +142,7 @@ func addTxnError(resp protoreflect.Message, err error, req any) {
 	}
 }
 
-// waitsToWire returns the messages for waits. They share the underlying bytes.
+// waitsToWire converts waits to messages. They share the underlying bytes.
 func waitsToWire(waits []lockwait.Wait) (entries []*deadlock.WaitForEntry) {
 	for _, w := range waits {
 		entries = append(entries, &deadlock.WaitForEntry{
@@ -160,7 +162,7 @@ var recordTypes = map[mvcc.Kind]kvrpcpb.Op{
 	mvcc.KindPessimistic: kvrpcpb.Op_PessimisticLock, mvcc.KindRollback: kvrpcpb.Op_Rollback,
 }
 
-// lockToWire returns the message for the lock of a key. They share the underlying bytes.
+// lockToWire converts a key's lock to a message. They share the underlying bytes.
 func lockToWire(key []byte, l *mvcc.Lock) *kvrpcpb.LockInfo {
 	return &kvrpcpb.LockInfo{
 		Key:             key,

@@ -1,4 +1,4 @@
-// The transactional calls that only read.
+// The read-only transactional calls.
 
 package server
 
@@ -21,14 +21,13 @@ func (s *Server) KvGet(ctx context.Context, req *kvrpcpb.GetRequest) (*kvrpcpb.G
 	read := readOptions(req.GetContext(), req.GetVersion())
 	read.NeedCommitTS = req.GetNeedCommitTs()
 	pairs, err := s.batchGet(ctx, req.GetContext(), [][]byte{req.GetKey()}, read)
-	if len(pairs) == 0 { // the key has no value, or the read has failed
+	if len(pairs) == 0 { // the key has no value, or the read failed
 		return &kvrpcpb.GetResponse{NotFound: true}, err
 	}
 	return &kvrpcpb.GetResponse{Value: pairs[0].Value, CommitTs: pairs[0].CommitTS}, cmp.Or(err, pairs[0].Err)
 }
 
-// KvBatchGet returns the pairs of those keys that have a value or a lock, in the order of the
-// request.
+// KvBatchGet returns a pair for each key that has a value or a lock, in request order.
 func (s *Server) KvBatchGet(ctx context.Context, req *kvrpcpb.BatchGetRequest) (*kvrpcpb.BatchGetResponse, error) {
 	read := readOptions(req.GetContext(), req.GetVersion())
 	read.NeedCommitTS = req.GetNeedCommitTs()
@@ -36,8 +35,8 @@ func (s *Server) KvBatchGet(ctx context.Context, req *kvrpcpb.BatchGetRequest) (
 	return &kvrpcpb.BatchGetResponse{Pairs: versionsToWire(pairs)}, unlessLocked(err)
 }
 
-// batchGet reads keys. After a txn.KeyIsLockedError the pairs are still valid, and the pair of the
-// locked key has the same error.
+// batchGet reads keys. If it returns a txn.KeyIsLockedError, the pairs are still valid, and the
+// locked key's pair carries the same error.
 func (s *Server) batchGet(
 	ctx context.Context, rc *kvrpcpb.Context, keys [][]byte, read txn.Read,
 ) (pairs []txn.Pair, err error) {
@@ -54,10 +53,10 @@ func (s *Server) batchGet(
 	return pairs, err
 }
 
-// KvScan returns the pairs of a range, at most limit of them. A locked key counts as a pair. Bounds
-// are as for RawScan.
+// KvScan returns up to limit pairs from a range. A locked key counts as a pair. The bounds work as
+// in RawScan.
 //
-// If the values don't fit into one response, KvScan returns the keys, each with an error instead of
+// If the values don't fit in one response, KvScan returns the keys, each with an error instead of
 // its value. TiKV's Go client then reads each value separately, as it does for a locked key.
 // Returning fewer pairs wouldn't work, because clients would skip the rest of the region.
 func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb.ScanResponse, error) {
@@ -70,7 +69,7 @@ func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb
 	var pairs []txn.Pair
 	err := s.query(ctx, req.GetContext(), txn.Reading(read.TS), scanned, func(snap engine.Snapshot) (err error) {
 		pairs, err = txn.Scan(snap, options, read)
-		// An error per key takes memory too, so a scan with a huge limit simply fails.
+		// Per-key errors take memory too, so a scan with a huge limit simply fails.
 		if errors.Is(err, txn.ErrResultTooLarge) && !options.KeyOnly && options.Limit <= raw.MaxScanLimit {
 			pairs, err = scanWithoutValues(snap, options, read)
 		}
@@ -112,8 +111,8 @@ func scanWithoutValues(snap engine.Snapshot, options txn.ScanOptions, read txn.R
 	return pairs, nil
 }
 
-// KvScanLock returns the locks of transactions that began at or below max_version. Afterwards no
-// transaction without such a lock commits at or below max_version.
+// KvScanLock returns the locks of transactions that started at or below max_version. After the
+// call, no transaction without such a lock commits at or below max_version.
 func (s *Server) KvScanLock(ctx context.Context, req *kvrpcpb.ScanLockRequest) (*kvrpcpb.ScanLockResponse, error) {
 	resp := &kvrpcpb.ScanLockResponse{}
 	maxTS := req.GetMaxVersion()
@@ -128,14 +127,15 @@ func (s *Server) KvScanLock(ctx context.Context, req *kvrpcpb.ScanLockRequest) (
 	return resp, err
 }
 
-// GetStoreSafeTS returns the safe timestamp 0, because this store's followers serve no stale reads.
-// Clients then read from the leader.
+// GetStoreSafeTS returns a safe timestamp of 0, because this store's followers don't serve stale
+// reads. Clients then read from the leader.
 func (s *Server) GetStoreSafeTS(context.Context, *kvrpcpb.StoreSafeTSRequest) (*kvrpcpb.StoreSafeTSResponse, error) {
 	return &kvrpcpb.StoreSafeTSResponse{}, nil
 }
 
-// GetHealthFeedback always reports the slow score 1, which means "not slow": this store doesn't
-// measure its speed. The sequence number is the time, so that it keeps growing after a restart.
+// GetHealthFeedback always reports a slow score of 1 ("not slow"), because this store doesn't
+// measure its speed. The sequence number is the current time, so it keeps increasing across
+// restarts.
 func (s *Server) GetHealthFeedback(
 	context.Context, *kvrpcpb.GetHealthFeedbackRequest,
 ) (*kvrpcpb.GetHealthFeedbackResponse, error) {
@@ -143,7 +143,7 @@ func (s *Server) GetHealthFeedback(
 	return &kvrpcpb.GetHealthFeedbackResponse{HealthFeedback: feedback}, nil
 }
 
-// readOptions returns the options of a read at ts, from the client's context.
+// readOptions builds the options for a read at ts from the client's context.
 func readOptions(rc *kvrpcpb.Context, ts uint64) txn.Read {
 	return txn.Read{
 		TS:          ts,
@@ -162,8 +162,8 @@ func firstLock(pairs []txn.Pair) error {
 	return nil
 }
 
-// unlessLocked returns err, or nil if err is the error of firstLock. It is for responses that
-// report each lock in the pair of its key.
+// unlessLocked returns err, or nil if err came from firstLock. It is for responses that report each
+// lock in the locked key's pair.
 func unlessLocked(err error) error {
 	if errors.As(err, new(*txn.KeyIsLockedError)) {
 		return nil
@@ -171,7 +171,7 @@ func unlessLocked(err error) error {
 	return err
 }
 
-// versionsToWire returns the messages for pairs. They share the underlying bytes.
+// versionsToWire converts pairs to messages. They share the underlying bytes.
 func versionsToWire(pairs []txn.Pair) []*kvrpcpb.KvPair {
 	messages := make([]*kvrpcpb.KvPair, len(pairs))
 	for i, pair := range pairs {

@@ -20,9 +20,9 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// KvPrewrite locks keys with their new values. With use_async_commit or try_one_pc, the response
-// has the commit timestamp. If that timestamp is 0, the client must commit in two phases.
-// KvPrewrite waits briefly for the locks of older transactions.
+// KvPrewrite locks keys and stores their new values. With use_async_commit or try_one_pc, the
+// response includes the commit timestamp. If that timestamp is 0, the client must commit in two
+// phases. KvPrewrite waits briefly for locks held by older transactions.
 func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (*kvrpcpb.PrewriteResponse, error) {
 	if err := checkOperations(req.GetMutations()); err != nil {
 		return nil, err
@@ -36,8 +36,7 @@ func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (
 	return resp, err
 }
 
-// prewriteFromWire returns the prewrite of a message, and its keys. They share the underlying
-// bytes.
+// prewriteFromWire converts a message to a prewrite and its keys. They share the underlying bytes.
 func prewriteFromWire(req *kvrpcpb.PrewriteRequest) (txn.PrewriteRequest, [][]byte) {
 	prewrite := txn.PrewriteRequest{
 		Primary:        req.GetPrimaryLock(),
@@ -75,8 +74,8 @@ func prewriteFromWire(req *kvrpcpb.PrewriteRequest) (txn.PrewriteRequest, [][]by
 	return prewrite, keys
 }
 
-// prewrite executes txn.Prewrite. If the prewrite meets a lock and the lock is released soon, it
-// executes txn.Prewrite again. Errors: errNoFallback, and any error of execute.
+// prewrite executes txn.Prewrite. If it encounters a lock that is released soon afterwards, it
+// executes txn.Prewrite again. Errors: errNoFallback and any error from execute.
 func (s *Server) prewrite(
 	ctx context.Context, rc *kvrpcpb.Context, req txn.PrewriteRequest, keys [][]byte,
 ) (result txn.Prewritten, err error) {
@@ -91,7 +90,7 @@ func (s *Server) prewrite(
 		if surprisesClient(rc, &req, result) {
 			return nil, errNoFallback
 		}
-		// The wait comes before the write, so that no replica ever has a commit of the future.
+		// Wait before writing, so that no replica ever holds a commit from the future.
 		wait := s.timestamps.CommitWait(&req, result, time.Since(begun))
 		s.awaitScheduler(ctx, result.FastCommitTS(), wait)
 		return batch, nil
@@ -110,21 +109,21 @@ func (s *Server) prewrite(
 	}
 }
 
-// errNoFallback refuses a prewrite for which surprisesClient is true.
+// errNoFallback rejects a prewrite for which surprisesClient returns true.
 var errNoFallback = errors.New("this async commit needs two phases, which a request without max_commit_ts doesn't " +
 	"allow: roll back, then retry the transaction without async commit")
 
-// surprisesClient reports whether result makes an async commit fall back to two phases, although
-// its client may not expect that. TiKV falls back only because of max_commit_ts. So a client that
-// sets none may report success after the prewrite, and its locks would later be rolled back.
+// surprisesClient reports whether result makes an async commit fall back to two phases when its
+// client may not expect that. TiKV falls back only because of max_commit_ts, so a client that
+// doesn't set it may report success after the prewrite, and its locks would later be rolled back.
 func surprisesClient(rc *kvrpcpb.Context, req *txn.PrewriteRequest, result txn.Prewritten) bool {
 	fallsBack := req.AsyncCommit && len(result.Locked) == 0 && result.FastCommitTS() == 0
 	isOurClient := rc.GetRequestSource() == regionpb.KnowsUndetermined
 	return fallsBack && req.MaxCommitTS == 0 && !isOurClient
 }
 
-// checkOperations refuses the operations with a higher number than Op_CheckNotExists. They are
-// TiKV's newer ones, such as shared locks.
+// checkOperations rejects operations numbered higher than Op_CheckNotExists. These are TiKV's newer
+// operations, such as shared locks.
 func checkOperations(mutations []*kvrpcpb.Mutation) error {
 	for _, m := range mutations {
 		if m.GetOp() > kvrpcpb.Op_CheckNotExists {
@@ -134,7 +133,7 @@ func checkOperations(mutations []*kvrpcpb.Mutation) error {
 	return nil
 }
 
-// operations has the operations that a client may send. Others become 0, which is an invalid
+// operations lists the operations a client may send. Any other maps to 0, which is an invalid
 // mutation.
 var operations = map[kvrpcpb.Op]txn.Op{
 	kvrpcpb.Op_Put:            txn.OpPut,
@@ -153,7 +152,7 @@ func (s *Server) KvCommit(ctx context.Context, req *kvrpcpb.CommitRequest) (*kvr
 	return &kvrpcpb.CommitResponse{CommitVersion: req.GetCommitVersion()}, err
 }
 
-// KvBatchRollback rolls a transaction back on keys.
+// KvBatchRollback rolls back a transaction on the given keys.
 func (s *Server) KvBatchRollback(
 	ctx context.Context, req *kvrpcpb.BatchRollbackRequest,
 ) (*kvrpcpb.BatchRollbackResponse, error) {
@@ -164,8 +163,8 @@ func (s *Server) KvBatchRollback(
 	return &kvrpcpb.BatchRollbackResponse{}, err
 }
 
-// KvCleanup rolls a transaction back on one key if its lock has expired. If the transaction is
-// committed, the response has the commit timestamp.
+// KvCleanup rolls back a transaction on one key if its lock has expired. If the transaction has
+// committed, the response includes the commit timestamp.
 func (s *Server) KvCleanup(ctx context.Context, req *kvrpcpb.CleanupRequest) (*kvrpcpb.CleanupResponse, error) {
 	keys := [][]byte{req.GetKey()}
 	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), keys,
@@ -179,7 +178,7 @@ func (s *Server) KvCleanup(ctx context.Context, req *kvrpcpb.CleanupRequest) (*k
 	return &kvrpcpb.CleanupResponse{}, err
 }
 
-// KvCheckTxnStatus returns the status of a transaction, as its primary shows it.
+// KvCheckTxnStatus returns a transaction's status according to its primary.
 func (s *Server) KvCheckTxnStatus(
 	ctx context.Context, req *kvrpcpb.CheckTxnStatusRequest,
 ) (*kvrpcpb.CheckTxnStatusResponse, error) {
@@ -204,8 +203,8 @@ func (s *Server) KvCheckTxnStatus(
 	return resp, err
 }
 
-// KvCheckSecondaryLocks looks at secondary keys of an async commit. It returns the transaction's
-// locks on these keys, or its commit timestamp if it is committed.
+// KvCheckSecondaryLocks inspects secondary keys of an async commit. It returns the transaction's
+// locks on those keys, or its commit timestamp if it has committed.
 func (s *Server) KvCheckSecondaryLocks(
 	ctx context.Context, req *kvrpcpb.CheckSecondaryLocksRequest,
 ) (*kvrpcpb.CheckSecondaryLocksResponse, error) {
@@ -222,8 +221,8 @@ func (s *Server) KvCheckSecondaryLocks(
 	return resp, err
 }
 
-// KvResolveLock ends transactions on the keys that they have locked: the keys of the request, or
-// all keys of the region.
+// KvResolveLock finishes transactions on the keys they have locked: either the keys in the request
+// or all keys in the region.
 func (s *Server) KvResolveLock(
 	ctx context.Context, req *kvrpcpb.ResolveLockRequest,
 ) (*kvrpcpb.ResolveLockResponse, error) {
@@ -238,8 +237,8 @@ func (s *Server) KvResolveLock(
 		return &kvrpcpb.ResolveLockResponse{}, err
 	}
 
-	// The request has a list of transactions, or no keys. ended maps the start timestamp of each
-	// transaction to its commit timestamp, or to 0 if it is rolled back.
+	// The request has a list of transactions or has no keys. ended maps each transaction's start
+	// timestamp to its commit timestamp, or to 0 if it was rolled back.
 	ended := map[uint64]uint64{startTS: req.GetCommitVersion()}
 	if len(req.GetTxnInfos()) > 0 {
 		ended = map[uint64]uint64{}
@@ -261,7 +260,7 @@ func (s *Server) KvResolveLock(
 	return &kvrpcpb.ResolveLockResponse{}, err
 }
 
-// KvTxnHeartBeat prolongs the primary lock of a transaction.
+// KvTxnHeartBeat extends the TTL of a transaction's primary lock.
 func (s *Server) KvTxnHeartBeat(
 	ctx context.Context, req *kvrpcpb.TxnHeartBeatRequest,
 ) (*kvrpcpb.TxnHeartBeatResponse, error) {
@@ -276,8 +275,8 @@ func (s *Server) KvTxnHeartBeat(
 	return resp, err
 }
 
-// KvPessimisticLock locks keys before their transaction commits. It waits for the locks of others
-// (lockKeys), and blocks no other request meanwhile.
+// KvPessimisticLock locks keys before their transaction commits. It waits for other transactions'
+// locks (lockKeys) without blocking other requests.
 func (s *Server) KvPessimisticLock(
 	ctx context.Context, req *kvrpcpb.PessimisticLockRequest,
 ) (*kvrpcpb.PessimisticLockResponse, error) {
@@ -306,7 +305,7 @@ func (s *Server) KvPessimisticLock(
 }
 
 // checkLockedValues returns txn.ErrResultTooLarge if the values are too large for one response. A
-// request that waits collects them from several calls of txn.LockKeys.
+// request that waits accumulates them over several calls to txn.LockKeys.
 func checkLockedValues(locked []txn.LockedKey) error {
 	size := 0
 	for _, l := range locked {
@@ -319,8 +318,8 @@ func checkLockedValues(locked []txn.LockedKey) error {
 	return nil
 }
 
-// lockResponse returns the response for the locked keys. In the mode ForceLock it has one result
-// for each key. Otherwise it has the lists Values and NotFounds, if the request asks for them.
+// lockResponse builds the response for the locked keys. In ForceLock mode it has one result per
+// key. Otherwise it has the Values and NotFounds lists, if the request asks for them.
 func lockResponse(req *kvrpcpb.PessimisticLockRequest, locked []txn.LockedKey) *kvrpcpb.PessimisticLockResponse {
 	resp := &kvrpcpb.PessimisticLockResponse{}
 	for _, l := range locked {
@@ -346,8 +345,8 @@ func lockResponse(req *kvrpcpb.PessimisticLockRequest, locked []txn.LockedKey) *
 	return resp
 }
 
-// KVPessimisticRollback releases a transaction's pessimistic locks on the keys of the request. If
-// the request has no keys, it releases them in the whole region.
+// KVPessimisticRollback releases a transaction's pessimistic locks on the keys in the request. If
+// the request has no keys, it releases them across the whole region.
 func (s *Server) KVPessimisticRollback(
 	ctx context.Context, req *kvrpcpb.PessimisticRollbackRequest,
 ) (*kvrpcpb.PessimisticRollbackResponse, error) {
@@ -357,7 +356,7 @@ func (s *Server) KVPessimisticRollback(
 		return batch, false, err
 	}
 	find := func(snap engine.Snapshot, from []byte) ([][]byte, []byte, error) {
-		return txn.FindLocks(snap, from, map[uint64]uint64{start: 0}) // 0: no commit timestamp
+		return txn.FindLocks(snap, from, map[uint64]uint64{start: 0}) // 0 means no commit timestamp
 	}
 	if keys := req.GetKeys(); len(keys) > 0 {
 		find = func(engine.Snapshot, []byte) ([][]byte, []byte, error) { return keys, nil, nil }
@@ -366,8 +365,8 @@ func (s *Server) KVPessimisticRollback(
 	return &kvrpcpb.PessimisticRollbackResponse{}, err
 }
 
-// KvDeleteRange atomically removes all versions and locks of a range. No transaction may use the
-// range meanwhile.
+// KvDeleteRange atomically removes all versions and locks in a range. No transaction may use the
+// range during the call.
 func (s *Server) KvDeleteRange(
 	ctx context.Context, req *kvrpcpb.DeleteRangeRequest,
 ) (*kvrpcpb.DeleteRangeResponse, error) {
@@ -384,13 +383,13 @@ func (s *Server) KvDeleteRange(
 // errOpenRange keeps an empty request from erasing the cluster.
 var errOpenRange = status.Error(codes.InvalidArgument, "UnsafeDestroyRange needs a start key and an end key")
 
-// UnsafeDestroyRange removes all versions and locks of a range in the regions that this store
-// leads. Both bounds are required. The client calls it on every store. No transaction may use the
-// range ever again.
+// UnsafeDestroyRange removes all versions and locks in a range from the regions this store leads.
+// Both bounds are required. The client calls it on every store. No transaction may ever use the
+// range again.
 //
-// TiKV bypasses the Raft log. We write through the log, so the other replicas remove the range,
-// too. A region that has no leader during the call keeps its data. After an error in one region the
-// call continues with the other regions, and returns the first error.
+// TiKV bypasses the Raft log. We write through the log, so the other replicas remove the range too.
+// A region that has no leader during the call keeps its data. If one region fails, the call
+// continues with the others and returns the first error.
 func (s *Server) UnsafeDestroyRange(
 	ctx context.Context, req *kvrpcpb.UnsafeDestroyRangeRequest,
 ) (*kvrpcpb.UnsafeDestroyRangeResponse, error) {
@@ -427,8 +426,7 @@ func (s *Server) UnsafeDestroyRange(
 	return &kvrpcpb.UnsafeDestroyRangeResponse{}, firstErr
 }
 
-// deleteVersions returns the batch that removes all transactional records in a range of encoded
-// keys.
+// deleteVersions returns a batch that removes all transactional records in a range of encoded keys.
 func deleteVersions(keys region.Range) *engine.Batch {
 	batch := &engine.Batch{}
 	for _, cf := range []engine.CF{engine.Default, engine.Lock, engine.Write} {

@@ -1,5 +1,5 @@
-// Fields of TiKV's protocol that kvrpcpb leaves out. Protobuf ignores an unknown field, which is
-// right for a hint such as a priority. But some fields change what a request writes.
+// Fields in TiKV's protocol that kvrpcpb omits. Protobuf ignores unknown fields, which is fine for
+// a hint such as a priority, but some fields change what a request writes.
 
 package server
 
@@ -12,14 +12,14 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// The numbers of the fields that a store must not ignore.
+// Field numbers that a store must not ignore.
 const (
 	swapDeletesField   = 8   // turns a compare-and-swap into a compare-and-delete
-	txnFileChunksField = 100 // names files that hold the mutations of a prewrite
+	txnFileChunksField = 100 // names files that hold a prewrite's mutations
 )
 
-// checkUnknownFields refuses a request that would report success without the effect that its client
-// expects.
+// checkUnknownFields rejects a request that would report success without having the effect its
+// client expects.
 func checkUnknownFields(req any) error {
 	switch req := req.(type) {
 	case *kvrpcpb.RawCASRequest:
@@ -34,12 +34,13 @@ func checkUnknownFields(req any) error {
 	return nil
 }
 
-// hasUnknownField reports whether m has arrived with a field of this number that its type lacks.
+// hasUnknownField reports whether m arrived with a field of this number that its type doesn't
+// define.
 func hasUnknownField(m proto.Message, wanted protowire.Number) bool {
 	rest := m.ProtoReflect().GetUnknown()
 	for {
 		number, _, length := protowire.ConsumeField(rest)
-		if length < 0 { // no field is left
+		if length < 0 { // no fields left
 			return false
 		}
 		if number == wanted {

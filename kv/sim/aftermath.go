@@ -1,12 +1,12 @@
-// Faults that aim at the time after a split or a merge (BiasAftermath).
+// Faults that target the window after a split or merge (BiasAftermath).
 //
 // Just after such a change, few stores have applied it, and the others need an old log or an old
-// peer to follow. Random faults rarely hit that time. So this nemesis works in episodes:
+// peer to catch up. Random faults rarely hit that window, so this nemesis works in episodes:
 //
-//  1. Some followers of a region begin to lag, or to apply slowly.
-//  2. The region splits, or takes over a neighbour. The other followers acknowledge the entry, but
-//     don't hear that it is committed.
-//  3. The region goes on: it compacts its log, changes its leader, moves, splits and merges.
+//  1. Some of a region's followers start to lag or to apply slowly.
+//  2. The region splits or absorbs a neighbour. The other followers acknowledge the entry but don't
+//     learn that it is committed.
+//  3. The region keeps running: it compacts its log, changes leaders, moves, splits and merges.
 
 package sim
 
@@ -18,19 +18,19 @@ import (
 	"tinykv/kv/sim/regionmodel"
 )
 
-// episode is the state of the nemesis for BiasAftermath.
+// episode is the nemesis state for BiasAftermath.
 type episode struct {
 	region  uint64
-	next    uint64     // a new region that takes the place of region as soon as it exists; or 0
-	source  uint64     // the neighbour that the region takes over; 0 if the region splits
+	next    uint64     // a new region that replaces region as soon as it exists, or 0
+	source  uint64     // the neighbour that the region absorbs; 0 if the region splits
 	undo    bool       // a split undoes the merge, and the lagging followers miss both
-	lagging []*process // the followers that lag
+	lagging []*process // the lagging followers
 	others  []*process // the other followers
-	changed bool       // the split or merge was requested
-	steps   int        // the steps that are left after the change; 0 if no episode is under way
+	changed bool       // the split or merge has been requested
+	steps   int        // steps remaining after the change; 0 if no episode is in progress
 }
 
-// aftermathFault takes the next step of an episode, and returns the pause before the following one.
+// aftermathFault takes one step in an episode and returns the delay before the next.
 func (c *Cluster) aftermathFault() (pause time.Duration) {
 	e := &c.episode
 	if c.model.Region(e.next) != nil {
@@ -52,7 +52,7 @@ func (c *Cluster) aftermathFault() (pause time.Duration) {
 	return c.randomTime(choose(c, tick/50, 3*tick, 10*tick, 30*tick))
 }
 
-// beginEpisode ends the earlier faults, and lets a minority of a region's peers lag. It returns how
+// beginEpisode heals earlier faults and makes a minority of a region's peers lag. It returns how
 // long they lag before the region changes.
 func (c *Cluster) beginEpisode() time.Duration {
 	c.do(Decision{Verb: VerbHeal})
@@ -91,8 +91,8 @@ func (c *Cluster) beginEpisode() time.Duration {
 	return c.randomTime(30 * tick)
 }
 
-// changeUnnoticed splits the region of the episode, or merges a neighbour into it. The followers
-// that don't lag are slow to apply the change.
+// changeUnnoticed splits the episode's region or merges a neighbour into it. The followers that
+// aren't lagging are slow to apply the change.
 func (c *Cluster) changeUnnoticed() {
 	e := &c.episode
 	for _, p := range e.others {
@@ -118,8 +118,8 @@ func (c *Cluster) changeUnnoticed() {
 	c.mergeInto(e.source, e.region)
 }
 
-// undoMerge splits the region of the episode where its merge has removed a boundary. A lagging
-// store may destroy the source to make room for the new region, and then can't apply the merge.
+// undoMerge splits the episode's region at the boundary its merge removed. A lagging store may
+// destroy the source to make room for the new region, and then can't apply the merge.
 func (c *Cluster) undoMerge() {
 	e := &c.episode
 	leader := c.leader(e.region)
@@ -133,7 +133,7 @@ func (c *Cluster) undoMerge() {
 	}
 }
 
-// splitSlowly splits a region at one key. The messages and snapshots of the new region are late.
+// splitSlowly splits a region at one key and delays the new region's messages and snapshots.
 func (c *Cluster) splitSlowly(regionID uint64) {
 	leader := c.leader(regionID)
 	if leader == nil {
@@ -144,7 +144,7 @@ func (c *Cluster) splitSlowly(regionID uint64) {
 		return
 	}
 	created := c.splitAt(leader, []int{choose(c, keys[1:]...)})
-	if c.oneIn(4) { // the episode goes on with the new region, which the lagging stores lack
+	if c.oneIn(4) { // continue with the new region, which the lagging stores don't have
 		c.episode.next = created
 		return
 	}
@@ -154,7 +154,7 @@ func (c *Cluster) splitSlowly(regionID uint64) {
 	}
 }
 
-// moveOn changes the region of the episode once more, or lets a store catch up or fall behind.
+// moveOn changes the episode's region again, or makes a store catch up or fall behind.
 func (c *Cluster) moveOn() {
 	e := &c.episode
 	leader := c.leader(e.region)
@@ -183,14 +183,14 @@ func (c *Cluster) moveOn() {
 		c.mergeInto(c.neighbour(e.region, toTheRight), e.region)
 	case 10:
 		c.crashVictim(choose(c, lagging, other, leader.p))
-	case 11: // a store may destroy the source of a merge once the source's keys have left it
+	case 11: // a store may destroy a merge source once the source's keys have left it
 		if neighbour := c.leader(c.neighbour(e.region, toTheRight)); neighbour != nil {
 			c.replaceOn(neighbour, lagging)
 		}
 	}
 }
 
-// replaceOn removes the peer of the leader's region from the store p. If the region has no peer to
+// replaceOn removes the peer on store p from the leader's region. If the region has no peer to
 // spare, replaceOn adds one on another store instead.
 func (c *Cluster) replaceOn(leader *replicaState, p *process) {
 	hasPeer := func(q *process) bool {
@@ -215,8 +215,7 @@ func (c *Cluster) neighbour(regionID uint64, side int) uint64 {
 	return live[min(max(next, 0), len(live)-1)].ID
 }
 
-// longestHold is 15 election timeouts. That is long enough for a store to give up a peer that has
-// no leader.
+// longestHold is 15 election timeouts, long enough for a store to give up on a leaderless peer.
 const longestHold = 150 * tick
 
 // holdAWhile delays one kind of work on a store for up to longestHold.

@@ -1,5 +1,5 @@
-// When the background jobs of a store take their steps. Everything else, including a crash, can
-// happen between two steps.
+// The timing of a store's background jobs. Anything else, including a crash, can happen between two
+// steps of a job.
 
 package sim
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/kv/sim/simstore"
 )
 
-// StartJob schedules the first step of a job.
+// StartJob schedules a job's first step.
 func (p *process) StartJob(j *simstore.Job) {
 	switch e := j.Effect.(type) {
 	case store.Apply:
@@ -34,20 +34,20 @@ func (p *process) StartJob(j *simstore.Job) {
 	}
 }
 
-// later schedules the next step of a job.
+// later schedules a job's next step.
 func (p *process) later(delay time.Duration, j job) {
 	p.at(p.c.now+delay, event{kind: evJob, job: j})
 }
 
-// writeJob decides when the steps of an asynchronous apply or an asynchronous log write happen.
-// Time passes before each write, and again before the store learns of the last one. So a crash may
-// find the disk with or without a write that the store still waits for.
+// writeJob times the steps of an asynchronous apply or an asynchronous log write. Time passes
+// before each write, and again before the store learns of the last one. So after a crash, a write
+// the store was still waiting for may or may not be on disk.
 type writeJob struct {
 	p    *process
 	work *simstore.Job
 	disk *disk
 	like store.Effect // for crash points and costs, each step counts as this effect
-	done bool         // all writes are made; the next step only reports them to the store
+	done bool         // all writes are done; the next step just reports them to the store
 }
 
 func (p *process) startWrites(work *simstore.Job, d *disk, like store.Effect) {
@@ -56,13 +56,13 @@ func (p *process) startWrites(work *simstore.Job, d *disk, like store.Effect) {
 	p.later(j.pause(), j)
 }
 
-// pause returns the time until the next step. Now and then it is long enough for an election.
+// pause returns the time until the next step. Occasionally it is long enough for an election.
 func (j *writeJob) pause() time.Duration {
 	c := j.p.c
 	if c.meter != nil {
 		return c.meter.chargeJob(j)
 	}
-	// The final 1 makes this number differ from the number that disk.latency draws.
+	// The trailing 1 makes this number differ from the one disk.latency draws.
 	chance := c.draw(drawSync, j.disk.place, j.disk.writes, 1)
 	pause := j.disk.latency(engine.Synced)
 	if c.faults && chance.oneIn(100) {
@@ -71,8 +71,8 @@ func (j *writeJob) pause() time.Duration {
 	return pause
 }
 
-// step makes the next write, or reports the result after the last one. The job may be postponed
-// instead, or the process may crash.
+// step performs the next write, or reports the result after the last one. Alternatively, the job
+// may be postponed or the process may crash.
 func (j *writeJob) step() {
 	p := j.p
 	if p.Failing() {
@@ -103,11 +103,11 @@ func (j *writeJob) step() {
 
 func (j *writeJob) write() {
 	p := j.p
-	defer p.logStates() // even if an invariant breaks
+	defer p.logStates() // even if an invariant is violated
 	j.done = j.work.Step()
 }
 
-// installJob decides when each batch of a snapshot's installation is written.
+// installJob decides when each batch of a snapshot installation is written.
 type installJob struct {
 	p       *process
 	work    *simstore.Job
@@ -115,7 +115,7 @@ type installJob struct {
 	batches uint64
 }
 
-// startInstall checks that the store may install a snapshot, and schedules the first batch.
+// startInstall checks that the store may install a snapshot and schedules the first batch.
 func (p *process) startInstall(work *simstore.Job, e *store.Install) {
 	p.c.cover("snapshot accepted")
 	p.c.logf(p, "installs %s at %v", e.File, e.Header.Position)
@@ -140,7 +140,7 @@ func (p *process) startInstall(work *simstore.Job, e *store.Install) {
 	p.later(j.pause(), j)
 }
 
-// pause returns how long the next batch takes. Now and then it is long enough for an election.
+// pause returns how long the next batch takes. Occasionally it is long enough for an election.
 func (j *installJob) pause() time.Duration {
 	p := j.p
 	j.batches++
@@ -173,7 +173,7 @@ func (j *installJob) step() {
 	j.work.Report()
 }
 
-// checkInstalled checks the end of an installation. From now on the data must match the model.
+// checkInstalled checks a completed installation. From now on the data must match the model.
 func (j *installJob) checkInstalled() {
 	p := j.p
 	p.c.counts.DataSyncs++
@@ -213,11 +213,11 @@ func (j *discardJob) step() {
 	j.work.Report()
 }
 
-// syncJob is a sync of the data. Its only step is the end of the sync.
+// syncJob is a data sync. Its only step is the sync's completion.
 type syncJob struct {
 	p       *process
 	work    *simstore.Job
-	covered written // what was written before the start
+	covered written // what was written before the sync started
 }
 
 func (j *syncJob) step() {

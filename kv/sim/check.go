@@ -1,5 +1,5 @@
-// Checks of messages, answers and limits. The files check_*.go have the other checks, and doc.go
-// lists all invariants.
+// Checks on messages, answers and limits. The other checks are in check_*.go, and doc.go lists all
+// invariants.
 
 package sim
 
@@ -16,7 +16,7 @@ import (
 	"tinykv/raft"
 )
 
-// fail ends the run with a broken invariant. It panics, so it never returns. Cluster.catch
+// fail ends the run with an invariant violation. It panics, so it never returns; Cluster.catch
 // recovers.
 func (c *Cluster) fail(invariant, format string, args ...any) {
 	panic(simkit.Failure{Invariant: invariant, Text: fmt.Sprintf(format, args...)})
@@ -25,14 +25,14 @@ func (c *Cluster) fail(invariant, format string, args ...any) {
 // checkTimePasses detects a store that always has something to do. Turns take no time, so virtual
 // time would stand still.
 func (c *Cluster) checkTimePasses() {
-	const limit = 100_000 // a busy cluster has a few hundred steps at once
+	const limit = 100_000 // a busy cluster takes a few hundred steps per instant
 	if c.stepsAtOnce > limit {
 		c.fail("rest", "%d steps without time advancing", c.stepsAtOnce)
 	}
 }
 
-// coverEarlyHibernation notices a leader that hibernates right after a write, although its store is
-// not overloaded. m is a message that the peer sends.
+// coverEarlyHibernation detects a leader that hibernates right after a write even though its store
+// isn't overloaded. m is a message the peer is sending.
 func (r *replicaState) coverEarlyHibernation(m *replica.Message) {
 	c := r.p.c
 	if len(m.Raft.Entries) > 0 {
@@ -46,7 +46,7 @@ func (r *replicaState) coverEarlyHibernation(m *replica.Message) {
 	}
 }
 
-// checkSent checks that a message promises nothing that a crash could undo.
+// checkSent checks that a message doesn't promise anything a crash could undo.
 func (p *process) checkSent(m *replica.Message) {
 	if p.Failed() {
 		p.c.fail("fail-stop", "store %d sends %s after its disk has failed", p.id, p.c.describeMessage(m))
@@ -72,7 +72,7 @@ func (p *process) checkSent(m *replica.Message) {
 	r.coverEarlyHibernation(m)
 	r.checkNotRemoved(m.From.ID, "sends a message")
 	if m.Kind == replica.KindWakeUp || m.Raft.Type == raft.MsgPreVote || m.Raft.Type == raft.MsgPreVoteResp {
-		return // it promises nothing, so its sender may have no log yet
+		return // it promises nothing, so its sender may not have a log yet
 	}
 	r.peer = m.From.ID
 	if v := r.history().RecordMessage(&m.Raft, r.durable.hard, r.durable.last.Index); v != nil {
@@ -80,8 +80,8 @@ func (p *process) checkSent(m *replica.Message) {
 	}
 }
 
-// checkSplitNotice checks that a notice names a committed entry, because its receiver applies that
-// entry.
+// checkSplitNotice checks that a notice refers to a committed entry, because the receiver applies
+// that entry.
 func (p *process) checkSplitNotice(m *replica.Message) {
 	p.c.cover("split notice")
 	applied := p.c.model.Region(m.RegionID).At(m.Split.Index)
@@ -91,7 +91,8 @@ func (p *process) checkSplitNotice(m *replica.Message) {
 	}
 }
 
-// checkAfterFailure checks that a store whose disk has failed only answers requests and stops.
+// checkAfterFailure checks that a store with a failed disk does nothing but answer requests and
+// stop.
 func (p *process) checkAfterFailure(e store.Effect) {
 	switch e.(type) {
 	case store.Publish, store.Answer, store.Stopped:
@@ -106,7 +107,7 @@ func (p *process) checkAnswer(a *attempt, ans *replica.Answer) {
 	if ans.Err != nil && !documented(ans.Err) {
 		c.fail("answers", "store %d answers request %d with an undocumented error: %v", p.id, ans.ID, ans.Err)
 	}
-	if a.call == nil { // the request of an operator needs no further checks
+	if a.call == nil { // an operator's request needs no further checks
 		if ans.Err == nil {
 			c.cover("operator served")
 		}
@@ -123,7 +124,7 @@ func (p *process) checkAnswer(a *attempt, ans *replica.Answer) {
 		c.logf(p, "answers %s: %v", c.describeCall(a), errText(ans.Err))
 	}
 	putsValue := a.call.kind == callPut || a.call.kind == callSwap
-	if putsValue && !a.reads { // a swap's first answer is about its read
+	if putsValue && !a.reads { // a swap's first answer is for its read
 		p.replica(a.region).checkWriteAnswer(a, ans.Err)
 	}
 }
@@ -153,8 +154,9 @@ func errText(err error) string {
 	return err.Error()
 }
 
-// checkIdle checks the requests that wait when a store has nothing to do. A cancelled request may
-// only wait if it is a write and the store still leads, because its outcome will be known soon.
+// checkIdle checks the requests still waiting when a store is idle. A cancelled request may keep
+// waiting only if it is a write and the store is still the leader, because its outcome will be
+// known soon.
 func (p *process) checkIdle() {
 	if now, next := p.Now(), p.Core.NextTick(); next <= now {
 		p.c.fail("ticks", "store %d was called at %v, but its next tick is due at %v", p.id, now, next)
@@ -172,7 +174,7 @@ func (p *process) checkIdle() {
 	}
 	p.cancelled = slices.DeleteFunc(p.cancelled, func(id uint64) bool { return p.waiting[id] == nil })
 
-	// With fewer waiting requests in the whole store, no region can exceed a limit.
+	// If the whole store has fewer waiting requests than this, no region can exceed a limit.
 	if len(p.waiting) > min(p.c.limits.MaxReads, p.c.limits.MaxWrites) {
 		for _, r := range p.replicas {
 			r.checkWaiting()
@@ -180,7 +182,7 @@ func (p *process) checkIdle() {
 	}
 }
 
-// checkWaiting checks the limits of waiting requests.
+// checkWaiting checks the limits on waiting requests.
 func (r *replicaState) checkWaiting() {
 	limits := &r.p.c.limits
 	reads, writes := 0, 0
@@ -201,15 +203,15 @@ func (r *replicaState) checkWaiting() {
 	}
 }
 
-// checkStreams checks that a store doesn't send too many snapshots at once. Each snapshot that is
-// being sent keeps old data of the engine alive.
+// checkStreams checks that a store doesn't send too many snapshots concurrently. Each snapshot
+// being sent keeps old engine data alive.
 func (p *process) checkStreams() {
 	if n, limit := p.snapshotsInUse(), p.c.limits.MaxSnapshots; n > limit {
 		p.c.fail("bounded", "store %d sends %d snapshots concurrently, the limit is %d", p.id, n, limit)
 	}
 }
 
-// documented reports whether err is one of the errors that the store's contract names. Clients can
+// documented reports whether err is one of the errors listed in the store's contract. Clients can
 // handle only these.
 func documented(err error) bool {
 	sentinels := []error{

@@ -1,8 +1,8 @@
-// The invariant copies: no minority of a region's voters can take away what the region has applied.
+// The copies invariant: what a region has applied survives the loss of any minority of its voters.
 //
-// durable-quorum looks at an entry once, when it is committed. But an entry is useless without the
-// state before it. That state may come from another region, by a split or a merge, and a store can
-// lose it long after the commit.
+// durable-quorum checks an entry once, when it is committed. But an entry is useless without the
+// state that precedes it. That state may come from another region through a split or merge, and a
+// store can lose it long after the commit.
 
 package sim
 
@@ -17,11 +17,11 @@ import (
 	"tinykv/raft"
 )
 
-// checkCopies checks that each majority of a region's voters has a voter that could compute the
-// region's newest state from its own disks. It runs after each write to a disk.
+// checkCopies checks that every majority of a region's voters includes one that could compute the
+// region's latest state from its own disks. It runs after every disk write.
 func (c *Cluster) checkCopies() {
 	if c.meter != nil {
-		return // a measurement has no faults, and may have thousands of regions
+		return // a measurement has no faults and may have thousands of regions
 	}
 	for _, h := range c.model.Live {
 		state := h.Last()
@@ -40,7 +40,8 @@ func (c *Cluster) checkCopies() {
 	}
 }
 
-// lacks says why a peer couldn't compute a state of its region. It returns "" if the peer could.
+// lacks explains why a peer couldn't compute a given state of its region, or returns "" if it
+// could.
 func (c *Cluster) lacks(peer region.Peer, state *regionmodel.State) string {
 	r := c.process(peer.StoreID).replica(state.ID)
 	if _, hasBase := r.base(); hasBase && r.peer < peer.ID {
@@ -49,9 +50,9 @@ func (c *Cluster) lacks(peer region.Peer, state *regionmodel.State) string {
 	return r.lacks(state.Entry.Index)
 }
 
-// lacks says why the store couldn't compute the region's state after the entry at index, even if it
-// knew that this entry is committed. It returns "" if the store could. It also returns "" while the
-// simulator doesn't know what is on the store's disks, because one of them has failed.
+// lacks explains why the store couldn't compute the region's state after the entry at index, even
+// if it knew the entry was committed. It returns "" if the store could. It also returns "" while
+// the simulator doesn't know what is on the store's disks because one of them has failed.
 func (r *replicaState) lacks(index uint64) string {
 	if !r.p.loaded || r.p.logFailed || r.p.corrupted {
 		return ""
@@ -82,20 +83,20 @@ func (r *replicaState) lacks(index uint64) string {
 	return ""
 }
 
-// hasDurably reports whether the store's log has an entry, and would keep it in a crash.
+// hasDurably reports whether the store's log has an entry and would keep it through a crash.
 func (r *replicaState) hasDurably(e *raft.Entry) bool {
 	if last := r.durable.last; last.Index < e.Index || last.Term < e.Term {
 		return false
 	}
-	if !r.p.Running() { // the log of a store that is down can't be read
+	if !r.p.Running() { // the log can't be read while the store is down
 		return true
 	}
 	term, err := r.p.Log.Term(r.id, e.Index)
-	return err != nil || term == e.Term // a snapshot that is not durable yet may have replaced the log
+	return err != nil || term == e.Term // a snapshot that isn't durable yet may have replaced the log
 }
 
-// lacksSplit says why the store, which has no data of the region, can't get the data from the split
-// that has created the region. It returns "" if the store can.
+// lacksSplit explains why the store, which has no data for the region, can't get it from the split
+// that created the region. It returns "" if the store can.
 func (r *replicaState) lacksSplit() string {
 	if r.tombstone != 0 {
 		return fmt.Sprintf("has destroyed its peer of region %d", r.id)
@@ -112,7 +113,7 @@ func (r *replicaState) lacksSplit() string {
 	return parent.lacks(split.Entry.Index)
 }
 
-// base returns the index of the state that the store has as data, or as an accepted snapshot.
+// base returns the index of the state the store holds, either as data or as an accepted snapshot.
 func (r *replicaState) base() (index uint64, has bool) {
 	if n := len(r.written); n > 0 && r.written[n-1].installing && r.peer > r.tombstone {
 		return max(r.applied, r.written[n-1].truncated.Index), true

@@ -1,4 +1,4 @@
-// Checks of the data: after each write it must match the model.
+// Checks on the data, which must match the model after every write.
 
 package sim
 
@@ -24,8 +24,8 @@ func (p *process) dataSnapshot() engine.Snapshot {
 	return s
 }
 
-// loadData reads all data of the store: after a start, after an installation and at the end of a
-// run.
+// loadData reads all of the store's data. It runs at startup, after an installation and at the end
+// of a run.
 func (p *process) loadData() {
 	s := p.dataSnapshot()
 	defer s.Close()
@@ -48,13 +48,12 @@ func (p *process) loadData() {
 	p.checkData(p.replicas)
 }
 
-// resumeInstall looks at a snapshot that the store has accepted but not installed, for example
-// before a crash. It sets r.installing if the store will install the snapshot now. There are two
-// exceptions:
-//   - The snapshot was for a peer that is destroyed. The store never installs it.
-//   - The store has no record of the region, and another region has the snapshot's keys. That other
-//     region is the source of a merge, and a crash has undone its destruction. The store must
-//     first destroy it again.
+// resumeInstall handles a snapshot that the store accepted but didn't install, for example before a
+// crash. It sets r.installing if the store will now install the snapshot. There are two exceptions:
+//   - The snapshot was for a destroyed peer. The store never installs it.
+//   - The store has no record of the region, and another region holds the snapshot's keys. That
+//     other region is a merge source whose destruction was undone by a crash. The store must first
+//     destroy it again.
 func (r *replicaState) resumeInstall() {
 	if !r.accepted() {
 		return
@@ -76,8 +75,8 @@ func (r *replicaState) resumeInstall() {
 	}
 }
 
-// checkWrite checks what a store has written to its data: for each region the entries up to the
-// applied position, in order, and nothing else.
+// checkWrite checks what a store has written to its data: each region's entries up to the applied
+// position, in order, and nothing else.
 func (p *process) checkWrite(b *engine.Batch) {
 	var changed []*replicaState
 	for op := range b.Ops() {
@@ -88,7 +87,7 @@ func (p *process) checkWrite(b *engine.Batch) {
 			p.pairs.Apply(&op)
 			continue
 		}
-		// Records of a region have keys that end with its id (kv/raftstore/replica/record.go).
+		// A region's record keys end with its id (kv/raftstore/replica/record.go).
 		regionID := binary.BigEndian.Uint64(op.Key[len(op.Key)-8:])
 		r := p.replica(regionID)
 		if !slices.Contains(changed, r) {
@@ -96,7 +95,7 @@ func (p *process) checkWrite(b *engine.Batch) {
 		}
 	}
 
-	// checkRecordsWritten appends to p.released if the write has taken keys away from a region.
+	// checkRecordsWritten appends to p.released if the write took keys away from a region.
 	s := p.dataSnapshot()
 	defer s.Close()
 	releasedBefore := len(p.released)
@@ -109,7 +108,7 @@ func (p *process) checkWrite(b *engine.Batch) {
 	p.checkData(changed)
 }
 
-// checkRecordsWritten reads the records of the region after a write has changed them.
+// checkRecordsWritten reads the region's records after a write has changed them.
 func (r *replicaState) checkRecordsWritten(s engine.Snapshot) {
 	c := r.p.c
 	appliedBefore := r.applied
@@ -121,7 +120,7 @@ func (r *replicaState) checkRecordsWritten(s engine.Snapshot) {
 		r.p.released = append(r.p.released, released{by: r, keys: keysBefore, write: c.counts.DataWrites})
 	}
 	switch {
-	case !r.exists: // the peer is destroyed, or its region is merged into another one
+	case !r.exists: // the peer was destroyed, or its region was merged into another
 		if existed && r.history().Last().Merging == nil {
 			c.cover("peer destroyed")
 		}
@@ -158,8 +157,8 @@ func (r *replicaState) checkAppliedAfter(index uint64) {
 }
 
 // checkData compares the regions in changed with the model. It also checks that no other region has
-// changed, and that each pair of the store is in the range of some region. For that, the regions'
-// checksums must add up to the checksum of the store.
+// changed and that every pair on the store is in some region's range. It does so by checking that
+// the regions' checksums add up to the store's.
 func (p *process) checkData(changed []*replicaState) {
 	if p.corrupted {
 		return
@@ -178,7 +177,7 @@ func (p *process) checkData(changed []*replicaState) {
 	if sum == p.pairs.Checksum() {
 		return
 	}
-	// Compare all regions with the model, to find the one that has changed unexpectedly.
+	// Compare all regions with the model to find the one that changed unexpectedly.
 	if len(changed) < len(p.replicas) {
 		p.checkData(p.replicas)
 		return
@@ -186,7 +185,7 @@ func (p *process) checkData(changed []*replicaState) {
 	p.findPairWithoutRegion()
 }
 
-// compareWithModel compares the record and the pairs of the region with the model.
+// compareWithModel compares the region's record and pairs with the model.
 func (r *replicaState) compareWithModel() {
 	if o := r.p.overlapping(r, r.dataRange); o != nil {
 		r.fail("coverage", "has keys %v, but region %d on the same store has %v", r.dataRange, o.id, o.dataRange)
@@ -199,14 +198,14 @@ func (r *replicaState) compareWithModel() {
 		r.fail("apply-order", "applied %d, which no store has applied before", r.applied)
 	}
 	if !slices.Contains(want.Peers, region.Peer{ID: r.peer, StoreID: r.p.id}) {
-		return // a removed peer takes part in no merge, so it may differ from the model
+		return // a removed peer doesn't take part in merges, so it may differ from the model
 	}
 	r.require(r.history().CheckRecord(r.applied, &r.record))
 	r.require(want.CheckPairs(r.p.pairs))
 	r.checkSafePoint(want)
 }
 
-// findPairWithoutRegion fails with a pair that is in no region of this store.
+// findPairWithoutRegion fails the run, reporting a pair outside all regions on this store.
 func (p *process) findPairWithoutRegion() {
 	for _, pair := range p.pairs {
 		has := func(r *replicaState) bool { return r.hasData() && r.dataRange.Contains(pair.Key) }
@@ -221,14 +220,14 @@ func (p *process) findPairWithoutRegion() {
 	}
 }
 
-// written describes the data of a store at one moment: how far each peer has applied. A sync that
-// starts at that moment makes this state durable.
+// written describes a store's data at one moment: how far each peer has applied. A sync that starts
+// at that moment makes this state durable.
 type written struct {
 	peers []appliedBy
-	write int // the number of the last write
+	write int // sequence number of the last write
 }
 
-// appliedBy is the applied index of a peer.
+// appliedBy is a peer's applied index.
 type appliedBy struct {
 	r           *replicaState
 	peer, index uint64

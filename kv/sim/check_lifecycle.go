@@ -1,6 +1,6 @@
-// Three invariants about the life of a peer: removed-peer, install-alone and view-withdrawn. Each
-// check fails as soon as a store takes a step that is unsafe, even if no crash or slow reader
-// follows to make that step harmful.
+// Three invariants about a peer's lifecycle: removed-peer, install-alone and view-withdrawn. Each
+// check fails as soon as a store takes an unsafe step, even if no later crash or slow reader makes
+// that step harmful.
 
 package sim
 
@@ -10,14 +10,14 @@ import (
 	"tinykv/kv/region"
 )
 
-// removedPeer is a peer whose log was removed, with what it had made durable.
+// removedPeer is a peer whose log was removed, along with what it had made durable.
 type removedPeer struct {
 	id      uint64
 	durable durable
 }
 
-// logRemoved records that the region has no log. If it had a durable one, its peer is gone for
-// good.
+// logRemoved records that the region has no log. If it had a durable one, its peer is gone
+// permanently.
 func (r *replicaState) logRemoved() {
 	if r.durable == (durable{}) {
 		return
@@ -38,27 +38,27 @@ func (r *replicaState) lastRemoved() uint64 {
 	return r.removed[len(r.removed)-1].id
 }
 
-// checkNotRemoved checks that an active peer still has its log. Without the log, the peer has
-// forgotten its votes and the entries that it has acknowledged. A later peer on a store has a
-// higher id, so every id up to the last removed one counts as removed. The argument does describes
-// the peer's action, for the failure message.
+// checkNotRemoved checks that an active peer still has its log. Without it, the peer has forgotten
+// its votes and the entries it acknowledged. Later peers on a store have higher ids, so every id up
+// to the last removed one counts as removed. The does argument describes the peer's action for the
+// failure message.
 func (r *replicaState) checkNotRemoved(peerID uint64, does string) {
 	if peerID <= r.lastRemoved() {
 		r.fail("removed-peer", "peer %d %s, but peer %d's log was removed", peerID, does, r.lastRemoved())
 	}
 }
 
-// released records that a region has given up keys on a store, with a write that is not durable
-// yet. A crash may undo the write, and the region then has the keys again.
+// released records that a region has given up keys on a store in a write that isn't durable yet. A
+// crash may undo the write, which gives the keys back to the region.
 type released struct {
 	by    *replicaState
 	keys  region.Range // the region's whole range before the write
-	write int          // the number of the write
+	write int          // sequence number of the write
 }
 
-// checkInstallsAlone checks two things when the installation of a snapshot starts:
-//   - No other peer of the store has keys in the snapshot's range.
-//   - No other peer would have such keys again after a crash. Regions that were merged into the
+// checkInstallsAlone checks two things when a snapshot installation starts:
+//   - No other peer on the store has keys in the snapshot's range.
+//   - No other peer would get such keys back after a crash. Regions that were merged into the
 //     installed region are exempt, because the store destroys them again after a restart.
 func (r *replicaState) checkInstallsAlone(installed *region.Region) {
 	if o := r.p.overlapping(r, installed.Range); o != nil {
@@ -73,10 +73,10 @@ func (r *replicaState) checkInstallsAlone(installed *region.Region) {
 	}
 }
 
-// checkViewWithdrawn runs when a peer has given up keys or begins to replace them. A slow reader
-// may have seen the peer's lease long ago, and read only now. The reader then compares its old view
-// with the published one (View.Unchanged). If that comparison shows no change, the store must still
-// have all keys of the old view.
+// checkViewWithdrawn runs when a peer has given up keys or starts replacing them. A slow reader may
+// have seen the peer's lease long ago and be reading only now. It then compares its old view with
+// the published one (View.Unchanged). If that shows no change, the store must still have all the
+// keys in the old view.
 func (r *replicaState) checkViewWithdrawn() {
 	if r.leased.LeaseUntil == 0 || !r.leased.Unchanged(r.published()) {
 		return

@@ -1,4 +1,4 @@
-// Checks of the raft logs: what a write may change, and what a restart must find.
+// Checks on the Raft logs: what a write may change and what a restart must find.
 
 package sim
 
@@ -10,8 +10,8 @@ import (
 	"tinykv/raft"
 )
 
-// findNewLogs runs after a start, and adds the regions that have a log but no replicaState yet. The
-// first write to such a log has failed, but reached the disk. So the log's state is unknown.
+// findNewLogs runs after startup and adds the regions that have a log but no replicaState yet. The
+// first write to such a log failed but still reached the disk, so the log's state is unknown.
 func (p *process) findNewLogs() {
 	regions, err := p.Log.Regions()
 	if err != nil && !p.corrupted {
@@ -24,30 +24,30 @@ func (p *process) findNewLogs() {
 	}
 }
 
-// checkStart compares what a starting store finds with what it had made durable.
+// checkStart compares what a store finds at startup with what it had made durable.
 func (r *replicaState) checkStart() {
 	found := r.logState()
 	wasWritten := slices.Contains(r.written, found)
-	predictable := r.written != nil && !r.p.corrupted // no write has failed, and no bit has flipped
+	predictable := r.written != nil && !r.p.corrupted // no write has failed and no bit has flipped
 	if predictable && !wasWritten {
 		r.fail("durable", "the log is %+v after a restart; the last one written was %+v",
 			found, r.written[len(r.written)-1])
 	}
-	// The write that removes the log of a destroyed peer may fail, and still reach the disk.
+	// The write that removes a destroyed peer's log may fail yet still reach the disk.
 	removedByFailedWrite := r.written == nil && r.tombstone != 0 && r.tombstone >= r.peer
 	if !found.exists && (wasWritten || removedByFailedWrite) {
 		r.logRemoved()
 	}
 	r.checkNothingForgotten(found)
 
-	// What the store has found is its durable state from now on.
+	// What the store found is its durable state from now on.
 	r.written = []logState{found}
 	r.truncated = found.truncated.Index
 	r.durable = durable{hard: found.hard, last: found.last, applied: r.applied}
 }
 
-// checkNothingForgotten checks that a restart has lost nothing that was durable: the hard state,
-// the end of the log, and the applied index.
+// checkNothingForgotten checks that a restart didn't lose any durable state: the hard state, the
+// end of the log or the applied index.
 func (r *replicaState) checkNothingForgotten(found logState) {
 	was := r.durable
 	voteLost := found.hard.Term == was.hard.Term && was.hard.Vote != raft.None && found.hard.Vote != was.hard.Vote
@@ -76,7 +76,7 @@ func (p *process) checkLogs(how engine.Durability) {
 	}
 }
 
-// checkLog checks the log after a write, and records what a crash can leave of it.
+// checkLog checks the log after a write and records the states a crash could leave it in.
 func (r *replicaState) checkLog(how engine.Durability) {
 	found := r.logState()
 
@@ -105,8 +105,9 @@ func (r *replicaState) checkLog(how engine.Durability) {
 	}
 }
 
-// checkEntriesKept checks a log that no snapshot has replaced. It must contain every entry that the
-// data engine may lose. A leader's entries may replace others, but nothing else shortens the log.
+// checkEntriesKept checks a log that hasn't been replaced by a snapshot. The log must contain every
+// entry the data engine may lose. A leader's entries may replace others, but nothing else shortens
+// the log.
 func (r *replicaState) checkEntriesKept(found logState) {
 	was := r.durable.last
 	isEmpty := found.last == found.truncated && found.last.Index > 0
@@ -124,8 +125,8 @@ func (r *replicaState) checkEntriesKept(found logState) {
 	}
 }
 
-// checkLogEngine checks that the log's engine has no leftover records. It may contain at most the
-// entries of the logs, and two more records for each region.
+// checkLogEngine checks that the log engine has no leftover records. It may contain at most the log
+// entries plus two records per region.
 func (p *process) checkLogEngine() {
 	if p.OtherLog != nil {
 		return

@@ -1,4 +1,4 @@
-// Checks that elections and commits had a majority.
+// Checks that every election and commit had a majority.
 
 package sim
 
@@ -12,17 +12,17 @@ import (
 )
 
 // peerCondition is a condition on one peer of a region. q is the region's state on the peer's
-// store. If the peer's log was removed, beforeRemoval is what the peer had made durable until then.
-// Otherwise beforeRemoval is nil.
+// store. If the peer's log was removed, beforeRemoval is what the peer had made durable by then;
+// otherwise it is nil.
 type peerCondition func(q *replicaState, beforeRemoval *durable) bool
 
-// hasQuorum reports whether a majority satisfies a condition, in the given configuration or in the
-// one before the last change. Only the peers that the configuration names count, and no later or
-// earlier peer on the same store.
+// hasQuorum reports whether a majority satisfies condition, either in the given configuration or in
+// the one before the last change. Only the peers named in the configuration count, not earlier or
+// later peers on the same store.
 //
-// If a peer's log was removed, the condition gets what the peer had made durable until then: a slow
-// leader may act on its votes and acknowledgements much later. That is safe only because such a
-// peer never takes part in another quorum (checkNotRemoved).
+// If a peer's log was removed, condition receives what the peer had made durable by then, because a
+// slow leader may act on its votes and acknowledgements much later. This is safe only because such
+// a peer never takes part in another quorum (checkNotRemoved).
 func (r *replicaState) hasQuorum(state *regionmodel.State, condition peerCondition) bool {
 	satisfies := func(peer region.Peer) bool {
 		q := r.p.c.process(peer.StoreID).replica(r.id)
@@ -37,9 +37,9 @@ func (r *replicaState) hasQuorum(state *regionmodel.State, condition peerConditi
 	return state.BeforeChange != nil && state.BeforeChange.Quorum(satisfies)
 }
 
-// checkDurableQuorum checks, before an entry is applied for the first time, that a majority has it
-// durably. A majority of the previous configuration is enough (hasQuorum), because the leader may
-// not have applied the last membership change yet.
+// checkDurableQuorum checks that an entry is durable on a majority before it is first applied. A
+// majority of the previous configuration is enough (hasQuorum), because the leader may not have
+// applied the last membership change yet.
 func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionmodel.State) {
 	hasEntry := func(q *replicaState, beforeRemoval *durable) bool {
 		if beforeRemoval != nil { // the peer's log was removed, so only its last position is known
@@ -48,12 +48,13 @@ func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionmodel.Stat
 		if q.durable.last.Index < e.Index {
 			return false
 		}
-		if !q.p.Running() { // the log of a store that is down can't be read
+		if !q.p.Running() { // the log can't be read while the store is down
 			return q.durable.last.Term >= e.Term
 		}
 		term, err := q.p.Log.Term(q.id, e.Index)
 		if err != nil {
-			// The term is unknown. Assume the best if the log is compacted or the disk is corrupt.
+			// The term is unknown. Assume it matches if the log is compacted or the disk is
+			// corrupt.
 			return errors.Is(err, raft.ErrCompacted) || q.p.corrupted
 		}
 		return term == e.Term
@@ -64,8 +65,7 @@ func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionmodel.Stat
 	}
 }
 
-// checkVotes checks that a majority has voted for a new leader, or has gone on to a later term
-// since.
+// checkVotes checks that a majority has voted for a new leader or has since moved to a later term.
 func (r *replicaState) checkVotes(term uint64) {
 	state := r.history().At(max(r.applied, r.truncated))
 	if state == nil || r.history().IsMerged() {

@@ -1,4 +1,4 @@
-// Checks of the views that a store publishes, and of the reads that rely on them. A view
+// Checks on the views that a store publishes and on the reads that rely on them. A view
 // (replica.View) is a copy of a peer's state for readers outside the store's loop: its region,
 // leader, term, applied position and lease.
 
@@ -10,7 +10,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 )
 
-// Publish checks the views that the store publishes, and shows them to readers.
+// Publish checks the views that the store publishes and makes them visible to readers.
 func (p *process) Publish(views []replica.View) {
 	for i := range views {
 		v := &views[i]
@@ -27,7 +27,7 @@ func (p *process) Publish(views []replica.View) {
 	}
 }
 
-// checkView compares a new view with the last one, and with the store's disks.
+// checkView compares a new view with the previous one and with the store's disks.
 func (r *replicaState) checkView(v *replica.View) {
 	last := &r.view
 	samePeer := last.Peer == v.Peer
@@ -54,7 +54,7 @@ func (r *replicaState) checkView(v *replica.View) {
 	}
 }
 
-// publish makes a view the one that readers find.
+// publish makes v the view that readers see.
 func (r *replicaState) publish(v *replica.View) {
 	c := r.p.c
 	last := &r.view
@@ -69,8 +69,8 @@ func (r *replicaState) publish(v *replica.View) {
 	if v.LeaseUntil > 0 {
 		r.leased = *v
 	}
-	// Report to the scheduler at once, because the next step of a peer's move waits for the report.
-	// Peers move only if there are extra stores.
+	// Report to the scheduler immediately, because the next step in moving a peer waits for the
+	// report. Peers move only if there are extra stores.
 	if worthReporting && c.opts.ExtraStores > 0 {
 		r.report()
 	}
@@ -84,7 +84,7 @@ func (r *replicaState) publish(v *replica.View) {
 	r.checkLeaseFresh()
 }
 
-// checkElection checks the first view of a new leader.
+// checkElection checks a new leader's first view.
 func (r *replicaState) checkElection(v *replica.View) {
 	c := r.p.c
 	c.cover("elected")
@@ -96,10 +96,10 @@ func (r *replicaState) checkElection(v *replica.View) {
 	c.annotate("store %d leads region %d in term %d", r.p.id, r.id, v.Term)
 }
 
-// anyTerm makes View.Serves accept a view of any term.
+// anyTerm makes View.Serves accept a view from any term.
 const anyTerm = 0
 
-// holdsLease reports whether readers may rely on the published view now.
+// holdsLease reports whether readers may currently rely on the published view.
 func (r *replicaState) holdsLease() bool {
 	if !r.p.Running() || r.published() == nil {
 		return false
@@ -120,8 +120,7 @@ func (r *replicaState) checkOnlyLease() {
 	}
 }
 
-// checkLeases checks every store that has a lease of the region, because readers may read there
-// now.
+// checkLeases checks every store with a lease on the region, because it may serve reads now.
 func (c *Cluster) checkLeases(regionID uint64) {
 	for _, r := range c.replicas[regionID] {
 		r.checkLeaseFresh()
@@ -129,8 +128,8 @@ func (c *Cluster) checkLeases(regionID uint64) {
 }
 
 // checkLeaseFresh checks that a store with a lease has applied every acknowledged write. It also
-// checks that the region still has all keys of the store's view. After a split or merge, another
-// region's leader may write these keys, and this store would serve old values.
+// checks that the region still owns all the keys in the store's view. After a split or merge,
+// another region's leader may write those keys, and this store would serve stale values.
 func (r *replicaState) checkLeaseFresh() {
 	if !r.holdsLease() || r.p.paused() {
 		return
@@ -145,8 +144,8 @@ func (r *replicaState) checkLeaseFresh() {
 	}
 }
 
-// checkFresh checks that a read sees every write that was acknowledged before the read arrived. The
-// store must have applied these writes in the regions that had the keys at that time.
+// checkFresh checks that a read sees every write acknowledged before the read arrived. The store
+// must have applied those writes in the regions that owned the keys at the time.
 func (p *process) checkFresh(a *attempt) {
 	for _, acked := range a.ackedBefore {
 		if r := p.replica(acked.region); !r.hasApplied(acked.index) || r.installing {

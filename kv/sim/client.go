@@ -1,6 +1,6 @@
-// Clients: which calls they make, how they find the leader, and what they conclude from replies.
+// Clients: which calls they make, how they find the leader, and how they interpret replies.
 //
-// Keys and values are numbers here. keys.go turns them into bytes, and a key's bytes are its name.
+// Keys and values are numbers here; keys.go converts them to bytes. A key's bytes are its name.
 
 package sim
 
@@ -22,9 +22,9 @@ const (
 	callPut callKind = iota + 1
 	callDelete
 	callGet
-	callSwap        // put a value and return the previous one
-	callDeleteRange // deletes keys of a region, in the column family raw
-	callCommand     // a command of a transaction
+	callSwap        // puts a value and returns the previous one
+	callDeleteRange // deletes keys in a region, in the raw column family
+	callCommand     // a transaction command
 )
 
 var callNames = [...]string{"", "put", "delete", "get", "swap", "delete-range", "command"}
@@ -40,8 +40,8 @@ type client struct {
 	followerReads bool // the client's gets may go to any replica
 }
 
-// newClient returns a client with its own random source, which depends on the seed and on number.
-// The constant in that source is arbitrary.
+// newClient returns a client with its own random source, derived from the seed and from number. The
+// constant used for the source is arbitrary.
 func newClient(c *Cluster, number int) client {
 	return client{
 		number:        number,
@@ -50,13 +50,13 @@ func newClient(c *Cluster, number int) client {
 	}
 }
 
-// route returns the region of a call's first key (locate).
+// route returns the region that contains a call's first key (locate).
 func (c *Cluster) route(call *call) (routing.Location, bool) {
 	return c.locate(call.client, c.keyspace.name(call.keys[0]))
 }
 
-// locate returns the region of a key's name. If the client's cache has no such region, or an
-// outdated one, the client asks the scheduler. The scheduler may not know the region either.
+// locate returns the region that contains a key's name. If the region is missing from the client's
+// cache or is outdated, the client asks the scheduler, which may not know it either.
 func (c *Cluster) locate(cl *client, name []byte) (routing.Location, bool) {
 	if at, ok := cl.cache.Find(name); ok && !at.Outdated {
 		return at, true
@@ -67,58 +67,58 @@ func (c *Cluster) locate(cl *client, name []byte) (routing.Location, bool) {
 	return cl.cache.Find(name)
 }
 
-// via returns a copy of a location, changed so that a request goes to the given store. The store
-// needn't have the leader, or any peer of the region: clients now and then try a wrong store, to
-// test its answer.
+// via returns a copy of a location that directs requests to the given store. The store need not
+// host the leader, or any of the region's peers: clients occasionally try the wrong store to test
+// its response.
 func via(at routing.Location, storeID uint64) routing.Location {
 	at.Peer, _ = at.Region.PeerOn(storeID)
 	at.Peer.StoreID = storeID
 	return at
 }
 
-// A call reads or writes some keys of one region atomically. It is repeated until it has a result
-// or reaches its deadline.
+// A call atomically reads or writes some keys in one region. It is retried until it has a result or
+// reaches its deadline.
 type call struct {
 	id      uint64
 	client  *client
 	kind    callKind
 	keys    []int
 	start   time.Duration
-	attempt *attempt // the current one; nil while the client waits before the next one
+	attempt *attempt // the current attempt; nil while the client waits to retry
 	tries   int
 	done    bool
 	err     error       // nil if the call succeeded
 	unknown bool        // the write may have taken effect
-	command *txnCommand // a command of a transaction, instead of keys
+	command *txnCommand // a transaction command, used instead of keys
 }
 
-// attempt is one request to one store. Each attempt of a write has a value of its own.
+// attempt is one request to one store. Each attempt at a write uses its own value.
 type attempt struct {
-	call        *call // nil for requests of operators
+	call        *call // nil for operator requests
 	id          uint64
 	region      uint64
-	route       routing.Location // where the client has found the region; zero for requests of operators
+	route       routing.Location // where the client located the region; zero for operator requests
 	value       uint32
 	process     *process
 	incarnation int
 
-	reads bool   // the next answer is about a read; a swap reads before it writes
-	old   uint32 // what a swap has read
+	reads bool   // the next answer is for a read; a swap reads before it writes
+	old   uint32 // the value a swap read
 	term  uint64 // the term of the leader that confirmed this read
 
-	ackedBefore []position    // the last acknowledged write of each key's region when the request arrived
-	leaseView   replica.View  // the view with which a lease read is served
-	atServer    bool          // the request waits in the server (serve.go), and not in the store
+	ackedBefore []position    // the last acknowledged write in each key's region when the request arrived
+	leaseView   replica.View  // the view used to serve a lease read
+	atServer    bool          // the request is waiting in the server (serve.go), not in the store
 	batch       *engine.Batch // what a command wants to write
 	result      any           // the result of the command
 	reply       reply
 
-	// Only in a measurement:
+	// Used only in measurements:
 	journey    journey
 	waitsUntil time.Duration // when the request stops waiting for locks; 0 before its first wait
 }
 
-// reply is what a client gets for an attempt.
+// reply is what a client receives for an attempt.
 type reply struct {
 	err    error
 	lost   bool // the connection broke
@@ -126,7 +126,7 @@ type reply struct {
 	result any // the result of a command
 }
 
-// Errors of calls that no store has answered.
+// Errors for calls that no store responded to.
 var (
 	errNotServed = errors.New("no store served the request in time")
 	errTimeout   = errors.New("no response in time")
@@ -145,7 +145,7 @@ func (c *Cluster) thinkTime(cl *client) time.Duration {
 	return time.Duration(cl.rnd.Int64N(int64(2 * tick)))
 }
 
-// nextCall chooses a random call for a client, and starts it.
+// nextCall chooses a random call for a client and starts it.
 func (c *Cluster) nextCall(cl *client) {
 	if c.finishing {
 		return
@@ -159,8 +159,8 @@ func (c *Cluster) nextCall(cl *client) {
 	d.Keys = c.chooseKeys(cl)
 	known, cached := cl.cache.Find(c.keyspace.name(d.Keys[0]))
 
-	// Of 40 calls, 18 are puts, 2 are deletes, 3 are swaps and 16 are gets. One more deletes a
-	// range if the client knows a region with keys for that, and is a swap otherwise.
+	// Out of 40 calls, 18 are puts, 2 are deletes, 3 are swaps and 16 are gets. The remaining one
+	// deletes a range if the client knows a region with suitable keys, and is a swap otherwise.
 	switch n := cl.rnd.IntN(40); {
 	case n < 18:
 		d.What = "put"
@@ -176,8 +176,8 @@ func (c *Cluster) nextCall(cl *client) {
 		d.What = "get"
 	}
 
-	// Ask the cached leader. Ask a random store if no leader is cached, for one call in 8, and for
-	// a follower read.
+	// Ask the cached leader, but ask a random store if no leader is cached, for one call in 8, and
+	// for follower reads.
 	d.Store = known.Peer.StoreID
 	followerRead := cl.followerReads && d.What == "get"
 	if d.Store == 0 || cl.rnd.IntN(8) == 0 || followerRead {
@@ -186,8 +186,8 @@ func (c *Cluster) nextCall(cl *client) {
 	c.do(d)
 }
 
-// chooseKeys returns the keys of a call. Two calls in 8 get pairKey (keys.go). One call in 8 gets
-// two keys, if they are in one region. All other calls get one key.
+// chooseKeys returns the keys for a call. Two calls in 8 use pairKey (keys.go). One call in 8 uses
+// two keys, if they are in the same region. All other calls use one key.
 func (c *Cluster) chooseKeys(cl *client) []int {
 	n := c.keyspace.size()
 	key := 1 + cl.rnd.IntN(n)
@@ -205,7 +205,7 @@ func (c *Cluster) chooseKeys(cl *client) []int {
 	return []int{key}
 }
 
-// startCall starts the call that a VerbCall decision describes, and schedules its deadline.
+// startCall starts the call described by a VerbCall decision and schedules its deadline.
 func (c *Cluster) startCall(d *Decision) *call {
 	call := &call{
 		id:     d.Value,
@@ -221,8 +221,8 @@ func (c *Cluster) startCall(d *Decision) *call {
 	return call
 }
 
-// sendRequest makes a new attempt of a call at a store. If the client finds no region for the call,
-// it tries again later. If a split has separated the call's keys, the call fails.
+// sendRequest sends a new attempt at a call to a store. If the client can't find a region for the
+// call, it retries later. If a split has separated the call's keys, the call fails.
 func (c *Cluster) sendRequest(call *call, storeID uint64) {
 	call.tries++
 	known, ok := c.route(call)
@@ -255,7 +255,7 @@ func (c *Cluster) sendRequest(call *call, storeID uint64) {
 	c.transmitRequest(a)
 }
 
-// transmitRequest hands a request to the network, which may lose it.
+// transmitRequest hands a request to the network, which may drop it.
 func (c *Cluster) transmitRequest(a *attempt) {
 	if c.meter != nil {
 		c.meter.sendRequest(a)
@@ -264,7 +264,7 @@ func (c *Cluster) transmitRequest(a *attempt) {
 	}
 }
 
-// sendReply sends a reply to the client. The network may lose it.
+// sendReply sends a reply to the client. The network may drop it.
 func (c *Cluster) sendReply(a *attempt, r reply) {
 	a.reply = r
 	if a.call == nil {
@@ -277,7 +277,7 @@ func (c *Cluster) sendReply(a *attempt, r reply) {
 	}
 }
 
-// receiveReply ends a call or repeats it, according to the reply. It ignores a late reply.
+// receiveReply ends or retries a call, depending on the reply. It ignores late replies.
 func (c *Cluster) receiveReply(a *attempt) {
 	call := a.call
 	if call.done || call.attempt != a {
@@ -291,7 +291,7 @@ func (c *Cluster) receiveReply(a *attempt) {
 	r := &a.reply
 	outcomeUnknown := r.lost || isError[*region.UndeterminedError](r.err)
 	if call.kind != callGet && outcomeUnknown {
-		c.completeCall(call, never) // the write may still take effect, so the client can't repeat it
+		c.completeCall(call, never) // the write may still take effect, so the client can't retry it
 		return
 	}
 	call.client.updateRoute(a, r)
@@ -311,7 +311,7 @@ func (c *Cluster) retryLater(call *call) {
 	c.at(c.now+backoff, event{kind: evRetry, call: call})
 }
 
-// retry repeats a request at the leader that the client knows, or at any store.
+// retry resends a request to the leader known to the client, or to a random store.
 func (c *Cluster) retry(call *call) {
 	if call.done {
 		return
@@ -320,19 +320,19 @@ func (c *Cluster) retry(call *call) {
 	to := known.Peer.StoreID
 	chance := c.draw(drawStore, call.id, uint64(call.tries))
 	if to == 0 || chance.oneIn(6) {
-		rest := chance / 6 // the part of the number that oneIn has not used
+		rest := chance / 6 // the part of the number that oneIn didn't use
 		to = pick(rest, c.processes...).id
 	}
 	c.sendRequest(call, to)
 }
 
-// updateRoute corrects the cache from a reply.
+// updateRoute corrects the cache based on a reply.
 func (cl *client) updateRoute(a *attempt, r *reply) {
 	switch {
 	case r.lost || r.err == errRefused:
 		cl.cache.MarkUnreachable(a.route)
 	case r.err == nil && !a.anyReplica():
-		cl.cache.SetLeader(a.route.Region, a.route.Peer) // it may be another peer than the cached one
+		cl.cache.SetLeader(a.route.Region, a.route.Peer) // it may differ from the cached peer
 		cl.cache.Correct(a.route, nil)
 	default:
 		cl.cache.Correct(a.route, r.err)
@@ -370,7 +370,7 @@ func (c *Cluster) timeOut(call *call) {
 }
 
 // completeCall adds a call to the history and ends it. end is the time of the reply, or the
-// constant never if the outcome is unknown. A read without a result is not part of the history.
+// constant never if the outcome is unknown. Reads without a result are left out of the history.
 func (c *Cluster) completeCall(call *call, end time.Duration) {
 	if end == never {
 		call.unknown = call.kind != callGet
@@ -387,7 +387,7 @@ func (c *Cluster) completeCall(call *call, end time.Duration) {
 	c.endCall(call)
 }
 
-// addToHistory adds an operation for each key of a call.
+// addToHistory adds one operation per key in a call.
 func (c *Cluster) addToHistory(call *call, end time.Duration) {
 	a := call.attempt
 	for i, key := range call.keys {
@@ -405,8 +405,8 @@ func (c *Cluster) addToHistory(call *call, end time.Duration) {
 			op.value = a.reply.values[i]
 		case callSwap:
 			op.swap = a
-		case callPut: // op.value is the value of the attempt
-		default: // a delete of keys or of a range
+		case callPut: // op.value is the attempt's value
+		default: // a delete or a range delete
 			op.kind = callDelete
 			op.value = 0
 		}
@@ -414,7 +414,7 @@ func (c *Cluster) addToHistory(call *call, end time.Duration) {
 	}
 }
 
-// endCall ends a call, and lets its client continue.
+// endCall ends a call and lets its client continue.
 func (c *Cluster) endCall(call *call) {
 	call.done = true
 	c.hashEvent(nil, "call ends", call.id, uint64(c.now))
@@ -423,8 +423,8 @@ func (c *Cluster) endCall(call *call) {
 	}
 	delete(c.openCalls, call)
 
-	// In a measurement, a coroutine waits for the call (meter.call). In a replay, the trace has the
-	// next call.
+	// In a measurement, a coroutine is waiting for the call (meter.call). In a replay, the trace
+	// supplies the next call.
 	if c.meter != nil {
 		c.transactors[call.client.number].resume()
 	} else if !c.replaying {
@@ -432,7 +432,7 @@ func (c *Cluster) endCall(call *call) {
 	}
 }
 
-// removed returns a list without an element. It changes the list.
+// removed returns list without element. It modifies list in place.
 func removed[T comparable](list []T, element T) []T {
 	return slices.DeleteFunc(list, func(other T) bool { return other == element })
 }

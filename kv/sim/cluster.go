@@ -19,11 +19,11 @@ import (
 type Cluster struct {
 	opts      Options
 	seed      uint64
-	rnd       *rand.Rand // the random source of the nemesis
+	rnd       *rand.Rand // the nemesis's random source
 	now       time.Duration
 	queue     simkit.Queue[event]
 	network   network
-	processes []*process // by store id, starting with 1 at index 0
+	processes []*process // by store id; store 1 is at index 0
 	keyspace  keyspace
 	limits    replica.Limits
 	model     *model
@@ -31,7 +31,8 @@ type Cluster struct {
 	history   history
 	meter     *meter // nil unless the run is a measurement
 
-	// replicas has the elements of every process.replicas, by region, and then ascending by store.
+	// replicas holds the elements of every process.replicas, grouped by region and in ascending
+	// store order.
 	replicas map[uint64][]*replicaState
 
 	clients      []client
@@ -39,7 +40,7 @@ type Cluster struct {
 	transactions []isolation.Transaction
 	openCalls    map[*call]bool
 
-	// The last numbers that were given out.
+	// The most recently allocated numbers.
 	lastCall uint64
 	requests uint64
 	values   uint32
@@ -47,33 +48,33 @@ type Cluster struct {
 
 	faults        bool   // faults are being injected
 	livenessPhase bool   // the faults are over
-	idle          bool   // clients and the nemesis pause
-	finishing     bool   // clients start no more calls
+	idle          bool   // clients and the nemesis are paused
+	finishing     bool   // clients don't start new calls
 	atLiveness    Counts // the counts when the liveness phase began
 	holds         []hold
 	nemesisState
 
-	// wrapTransactor lets a test inject a bug into the clients; may be nil.
+	// wrapTransactor lets a test inject a bug into the clients. It may be nil.
 	wrapTransactor func(*transactor) percolator.Cluster
 
 	recorder
-	stepsAtOnce int // counts the steps since virtual time has advanced
+	stepsAtOnce int // steps since virtual time last advanced
 	counts      Counts
-	hash        uint64 // sums up everything that has happened; a replay must get the same hash
+	hash        uint64 // summarizes everything that has happened; a replay must produce the same hash
 	events      int
 	coverage    map[string]int // how often the run has reached each coverage point
 	eventLog    []string
-	states      map[*replicaState]string // each replica's last logged state; nil: states are not logged
-	historyPage []byte                   // HTML that shows a history that is not linearizable
+	states      map[*replicaState]string // each replica's last logged state; nil if states are not logged
+	historyPage []byte                   // HTML page showing a non-linearizable history
 }
 
-// Run simulates a cluster with a seed.
+// Run simulates a cluster with the given seed.
 func Run(seed uint64, opts Options) Result {
-	opts.Record = opts.Record || opts.LogEvents // the event log contains decisions, too
+	opts.Record = opts.Record || opts.LogEvents // the event log also contains decisions
 	return newCluster(seed, opts).run()
 }
 
-// run starts all stores, and goes through the three phases: faults, liveness and convergence.
+// run starts all stores and goes through the three phases: faults, liveness and convergence.
 func (c *Cluster) run() Result {
 	return c.catch(func() {
 		for _, p := range c.processes {
@@ -85,18 +86,18 @@ func (c *Cluster) run() Result {
 	})
 }
 
-// catch calls its argument, and returns a broken invariant or a panic as Result.Err.
+// catch calls its argument and returns any invariant violation or panic as Result.Err.
 func (c *Cluster) catch(run func()) Result {
 	res := c.result(simkit.Catch(run))
-	// Stop the coroutines of the clients only after taking the result. So the result's event log
-	// ends with the failure, and lacks what the clients do while they stop.
+	// Stop the client coroutines only after taking the result, so that its event log ends with the
+	// failure and omits what the clients do while stopping.
 	if err := simkit.Catch(c.stopTransactors); err != nil && res.Err == nil {
 		return c.result(err)
 	}
 	return res
 }
 
-// newCluster returns a cluster whose stores have not started.
+// newCluster returns a cluster whose stores haven't started yet.
 func newCluster(seed uint64, opts Options) *Cluster {
 	opts = opts.withDefaults()
 	c := &Cluster{
@@ -139,7 +140,7 @@ func newCluster(seed uint64, opts Options) *Cluster {
 		c.at(tick, event{kind: evTransactor, transactor: collector})
 	}
 
-	// Each of these periodic events schedules its own repetition.
+	// Each of these periodic events reschedules itself.
 	c.at(reportTicks*tick, event{kind: evReports})
 	c.at(staleTicks*tick, event{kind: evStaleChecks})
 	return c
@@ -163,9 +164,10 @@ func (c *Cluster) initialRegions() []region.Region {
 	return regions
 }
 
-// initialStores returns the stores of the i-th region, counted from 0, in ascending order. The
-// regions take turns for their first store, and each round puts the other peers at other distances
-// from it. So all stores get equally many peers, and each store shares regions with many others.
+// initialStores returns the stores for the i-th region (counting from 0) in ascending order. Each
+// region's first store is assigned round-robin, and each round places the other peers at different
+// distances from it. As a result, all stores get the same number of peers, and each shares regions
+// with many others.
 func (c *Cluster) initialStores(i int) []uint64 {
 	stores := c.opts.Stores
 	others := cmp.Or(c.opts.replicas, stores) - 1
@@ -179,11 +181,12 @@ func (c *Cluster) initialStores(i int) []uint64 {
 	return ids
 }
 
-// initialPeer returns the id of a region's n-th peer at the start, counted from 1. In runs with
-// faults that peer is on store n, and its id differs from all store ids, so a mix-up is noticed.
+// initialPeer returns the id of a region's n-th initial peer (counting from 1). In runs with
+// faults, that peer is on store n, and its id differs from every store id so that mix-ups are
+// detected.
 func initialPeer(regionID, n uint64) uint64 { return 100*regionID + n }
 
-// process returns the process of a store, or nil.
+// process returns a store's process, or nil.
 func (c *Cluster) process(storeID uint64) *process {
 	if storeID == 0 || storeID > uint64(len(c.processes)) {
 		return nil
@@ -222,17 +225,17 @@ func (c *Cluster) result(err error) Result {
 	return res
 }
 
-// cover counts that the run has reached a coverage point.
+// cover counts a hit on a coverage point.
 func (c *Cluster) cover(name string) { c.coverage[name]++ }
 
-// runFaultPhase runs clients and faults until the decision that the faults end.
+// runFaultPhase runs clients and injects faults until the decision to end the faults.
 func (c *Cluster) runFaultPhase() {
 	c.startClients()
 	if c.faults {
 		c.at(tick, event{kind: evNemesis})
-		// In a patrol, the balancer looks at the regions (move.go). A replay has no patrols, only
-		// their decisions, and could order events of the same time differently. So the offset keeps
-		// patrols apart from the other periodic events, which are at whole ticks.
+		// During a patrol, the balancer inspects the regions (move.go). A replay has no patrols,
+		// only their decisions, and could order simultaneous events differently. The offset
+		// therefore keeps patrols apart from the other periodic events, which occur on whole ticks.
 		c.at(tick+tick/3, event{kind: evPatrol})
 	}
 	c.at(tick*time.Duration(c.opts.Ticks), event{kind: evLiveness})
@@ -255,7 +258,7 @@ func (c *Cluster) step() {
 	switch {
 	case p == nil:
 		c.handleEvent(&e)
-	case e.incarnation == 0: // a message from the network: any incarnation of the process gets it
+	case e.incarnation == 0: // a network message, which any incarnation of the process receives
 		p.handleEvent(&e)
 	case e.incarnation != p.incarnation: // the event was lost in a crash
 	case p.paused() && e.kind != evRestart: // the event waits until the pause ends
@@ -265,11 +268,11 @@ func (c *Cluster) step() {
 	}
 }
 
-// resumeDelay returns how long an event of a paused process waits after the process continues. The
-// threads of readers may be scheduled late.
+// resumeDelay returns how long a paused process's event waits after the process resumes. Reader
+// threads may be scheduled late.
 func (c *Cluster) resumeDelay(e *event) time.Duration {
 	if e.kind == evLeaseRead {
-		// The 2 makes this number differ from the other draws for the same read (serve.go).
+		// The 2 distinguishes this draw from the others for the same read (serve.go).
 		return c.draw(drawLeaseRead, e.attempt.id, 2).upTo(20 * tick)
 	}
 	return 0
@@ -307,7 +310,7 @@ func (c *Cluster) handleEvent(e *event) {
 	}
 }
 
-// handleEvent processes an event of this process.
+// handleEvent processes an event for this process.
 func (p *process) handleEvent(e *event) {
 	switch e.kind {
 	case evTurn:

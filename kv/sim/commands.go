@@ -1,7 +1,7 @@
-// Commands of transactions, such as a prewrite or a commit. The first part of the file is the
-// client's side: a transactor, which is a client that runs transactions, implements
-// txncluster.Network. It sends commands in rounds, one to each region, and waits for all answers of
-// a round. The second part is the server's side.
+// Transaction commands, such as prewrite and commit. The first part of the file is the client side:
+// a transactor (a client that runs transactions) implements txncluster.Network. It sends commands
+// in rounds, one command per region, and waits for all the responses in a round. The second part is
+// the server side.
 
 package sim
 
@@ -19,19 +19,19 @@ import (
 	"tinykv/kv/txn"
 )
 
-// txnCommand is a command on its way to one store.
+// txnCommand is a command in flight to one store.
 type txnCommand struct {
 	*txncluster.Command
 	keys     [][]byte
 	round    *round
-	answer   reply  // valid when the round has ended
-	withdraw func() // not nil while the command is an announced fast commit
+	answer   reply  // valid once the round has ended
+	withdraw func() // non-nil while the command is an announced fast commit
 }
 
 // commandResult is what a command returns.
 type commandResult struct {
 	value any
-	err   error // an error of package txn
+	err   error // an error from package txn
 }
 
 // errNoAnswer means that the client has given up.
@@ -68,7 +68,7 @@ func (t *transactor) Wait(_ context.Context, attempt int) error {
 		t.wait(t.lockBackoff(attempt))
 		return nil
 	}
-	backoff := tick << min(attempt, 10) // doubles with each attempt; the bound prevents an overflow
+	backoff := tick << min(attempt, 10) // doubles with each attempt; the cap prevents overflow
 	t.wait(min(backoff, 10*tick))
 	return nil
 }
@@ -97,7 +97,7 @@ func (t *transactor) Round(attempt int, keys [][]byte, build func([][]byte) *txn
 	return replies
 }
 
-// reply returns what the client learns from the answer to a command.
+// reply returns what the client learns from a command's answer.
 func (cmd *txnCommand) reply() txncluster.Reply {
 	result, answered := cmd.answer.result.(commandResult)
 	if answered && !cmd.answer.lost && cmd.answer.err == nil {
@@ -107,7 +107,7 @@ func (cmd *txnCommand) reply() txncluster.Reply {
 	return txncluster.Reply{Keys: cmd.keys, Again: true, Unanswered: cmd.answer.lost || undetermined}
 }
 
-// sendRound sends commands to the regions that the client knows. It also returns the keys whose
+// sendRound sends commands to the regions the client knows about. It also returns the keys whose
 // region the client doesn't know.
 func (t *transactor) sendRound(
 	keys [][]byte, build func([][]byte) *txncluster.Command,
@@ -132,7 +132,7 @@ func (t *transactor) sendRound(
 	return sent, unlocated
 }
 
-// divide separates the keys of transactions that are in a region's range from the others.
+// divide separates the transaction keys inside a region's range from those outside it.
 func divide(keys [][]byte, r region.Range) (inside, outside [][]byte) {
 	for _, key := range keys {
 		if r.Contains(txnName(key)) {
@@ -144,12 +144,12 @@ func divide(keys [][]byte, r region.Range) (inside, outside [][]byte) {
 	return inside, outside
 }
 
-// sendCommand sends a command to the leader that the client knows, or now and then to any store.
+// sendCommand sends a command to the leader known to the client, or occasionally to a random store.
 func (t *transactor) sendCommand(cmd *txnCommand, known routing.Location) {
 	c := t.c
 	c.requests++
 	to := known.Peer.StoreID
-	// Choose a random store if no leader is known. Outside measurements, also do so once in 16.
+	// Choose a random store if no leader is known. Outside measurements, also do so one time in 16.
 	if to == 0 || (c.meter == nil && t.rnd.IntN(16) == 0) {
 		to = 1 + t.rnd.Uint64N(uint64(len(c.processes)))
 	}
@@ -169,7 +169,7 @@ func (t *transactor) sendCommand(cmd *txnCommand, known routing.Location) {
 	c.transmitRequest(call.attempt)
 }
 
-// awaitRound waits for the answers of a round. It returns false if the client dies meanwhile.
+// awaitRound waits for a round's answers. It returns false if the client dies in the meantime.
 func (t *transactor) awaitRound(r *round) bool {
 	if t.isOver() {
 		return false
@@ -180,7 +180,7 @@ func (t *transactor) awaitRound(r *round) bool {
 	return !t.stopped
 }
 
-// endCommand gives the client the answer to a command.
+// endCommand delivers a command's answer to the client.
 func (c *Cluster) endCommand(call *call, answer reply) {
 	call.done = true
 	call.command.answer = answer
@@ -194,13 +194,13 @@ func (c *Cluster) endCommand(call *call, answer reply) {
 	}
 }
 
-// latchCommand does for a command of a transaction what process.latch does for a raw call. It
-// reports false where a real server would wait: for the latch of a key, or for a fast commit. The
-// client then sends the command again.
+// latchCommand does for a transaction command what process.latch does for a raw call. It returns
+// false where a real server would wait for a key's latch or for a fast commit. The client then
+// resends the command.
 func (p *process) latchCommand(a *attempt) bool {
 	cmd := a.call.command
 	p.timestamps.Observe(cmd.Access)
-	if cmd.Reads != nil { // the command only reads, and needs no latches
+	if cmd.Reads != nil { // the command is read-only and needs no latches
 		if p.fastCommits.MustWait(a.region, *cmd.Reads) {
 			p.c.cover("read meets a fast commit")
 			return false
@@ -218,7 +218,7 @@ func (p *process) latchCommand(a *attempt) bool {
 	return true
 }
 
-// sharesKeyWith reports whether another request is a command about one of the same keys.
+// sharesKeyWith reports whether other is a command that has a key in common with cmd.
 func (cmd *txnCommand) sharesKeyWith(other *attempt) bool {
 	if other.call.command == nil {
 		return false
@@ -231,7 +231,7 @@ func (cmd *txnCommand) sharesKeyWith(other *attempt) bool {
 	return false
 }
 
-// release withdraws the announcement of a fast commit, so that reads of its keys can continue.
+// release withdraws a fast commit's announcement so that reads of its keys can proceed.
 func (cmd *txnCommand) release() {
 	if cmd.withdraw != nil {
 		cmd.withdraw()
@@ -239,7 +239,7 @@ func (cmd *txnCommand) release() {
 	}
 }
 
-// runCommand runs a command on a snapshot. What it wants to write is in a.batch afterwards.
+// runCommand runs a command against a snapshot and leaves its intended writes in a.batch.
 func (p *process) runCommand(snap engine.Snapshot, a *attempt) reply {
 	value, batch, err := a.call.command.Execute(snap, txncluster.Store{
 		Timestamps: p.timestamps,

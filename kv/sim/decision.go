@@ -1,9 +1,9 @@
-// Decisions: the faults of the nemesis, the requests of operators, and the calls of clients. A
-// trace is the list of a run's decisions, and a replay takes its decisions from a trace.
+// Decisions: nemesis faults, operator requests and client calls. A trace is the list of a run's
+// decisions, and a replay takes its decisions from a trace.
 //
-// All other randomness, such as latencies and what a crash loses, is derived from the seed and from
-// the place where it is needed (Cluster.draw). So the same place gets the same number even if
-// decisions are removed.
+// All other randomness, such as latencies and what is lost in a crash, is derived from the seed and
+// the place where it is needed (Cluster.draw). The same place therefore draws the same number even
+// if decisions are removed.
 
 package sim
 
@@ -19,61 +19,61 @@ import (
 // Verb is the kind of a decision.
 type Verb uint8
 
-// The kinds of decisions. A capitalized word in these comments, such as Store, For, To or What, is
-// a field of Decision. Fields that a comment doesn't name are unused.
+// The kinds of decisions. Capitalized words in these comments, such as Store, For, To and What, are
+// fields of Decision. Fields that a comment doesn't mention are unused.
 const (
 	// VerbStart starts Store from its disks.
 	VerbStart Verb = iota + 1
-	// VerbCrash crashes Store at once if Count is 0. Otherwise Store crashes at its Count-th next
-	// effect with the name What. Where is "before" or "within" that effect.
+	// VerbCrash crashes Store immediately if Count is 0. Otherwise Store crashes at the Count-th
+	// upcoming effect named What. Where is "before" or "within" that effect.
 	VerbCrash
 	// VerbStop asks Store to stop.
 	VerbStop
-	// VerbPause pauses the process of Store for the duration For. Its clock continues.
+	// VerbPause pauses Store's process for the duration For. Its clock keeps running.
 	VerbPause
-	// VerbStall stalls the loop of Store for the duration For. The stall begins now if What is
-	// empty, and otherwise before the next effect with the name What.
+	// VerbStall stalls Store's loop for the duration For. The stall begins immediately if What is
+	// empty, and otherwise before the next effect named What.
 	VerbStall
-	// VerbJump sets the clock of Store forward by For.
+	// VerbJump moves Store's clock forward by For.
 	VerbJump
-	// VerbDrift gives the clock of Store the greatest allowed drift. What is "slow" or "fast".
+	// VerbDrift gives Store's clock the maximum allowed drift. What is "slow" or "fast".
 	VerbDrift
-	// VerbCall starts a call of Client at Store, on Keys. What is the kind of call, such as "put".
-	// The call has the id Value and the timeout For.
+	// VerbCall starts a call on Keys from Client to Store. What is the kind of call, such as "put".
+	// Value is the call's id, and For is its timeout.
 	VerbCall
-	// VerbCut cuts the link from Store to the store To.
+	// VerbCut cuts the link from Store to store To.
 	VerbCut
-	// VerbDelay delays the messages from Store to the store To by For.
+	// VerbDelay delays messages from Store to store To by For.
 	VerbDelay
 	// VerbHeal restores all links.
 	VerbHeal
-	// VerbNetwork sets the rates of network faults. Of 1000 messages, Keys[0] are lost, Keys[1] are
-	// duplicated, and Keys[2] are delayed.
+	// VerbNetwork sets the network fault rates. Out of every 1000 messages, Keys[0] are lost,
+	// Keys[1] are duplicated, and Keys[2] are delayed.
 	VerbNetwork
-	// VerbDisk changes the state of a disk of Store. What is the disk, "log" or "data". Where is
-	// the state: "healthy", "slow", "full" or "failing".
+	// VerbDisk changes the state of one of Store's disks. What is the disk: "log" or "data". Where
+	// is the state: "healthy", "slow", "full" or "failing".
 	VerbDisk
-	// VerbFlip flips a bit on a disk of Store. What is "log" or "data".
+	// VerbFlip flips a bit on one of Store's disks. What is "log" or "data".
 	VerbFlip
-	// VerbTransferLeader asks Store to transfer the leadership of Region to the store To.
+	// VerbTransferLeader asks Store to transfer leadership of Region to store To.
 	VerbTransferLeader
-	// VerbChangePeer asks Store to change one peer of Region. The peer has the id Value and is on
-	// the store To. What is "add", "learner" or "remove".
+	// VerbChangePeer asks Store to change one of Region's peers. The peer has id Value and is on
+	// store To. What is "add", "learner" or "remove".
 	VerbChangePeer
-	// VerbReplaceVoter asks Store to replace the voter of Region on the store Value by the learner
-	// on the store To.
+	// VerbReplaceVoter asks Store to replace Region's voter on store Value with the learner on
+	// store To.
 	VerbReplaceVoter
-	// VerbCheck asks Store for a consistency check of Region.
+	// VerbCheck asks Store to run a consistency check on Region.
 	VerbCheck
 	// VerbSplit asks Store to split Region at Keys. The new ids start at Value.
 	VerbSplit
-	// VerbMerge asks Store to merge Region into the region Value.
+	// VerbMerge asks Store to merge Region into region Value.
 	VerbMerge
-	// VerbForge delivers the last message or snapshot to Store again, with one part made wrong.
-	// What names that part, such as "term" (forge.go).
+	// VerbForge redelivers the last message or snapshot to Store with one part falsified. What
+	// names that part, such as "term" (forge.go).
 	VerbForge
-	// VerbHold delays one kind of work on Store for the duration For. What names the work, for
-	// example the store's "syncs", or the "messages" of Region (hold.go).
+	// VerbHold delays one kind of work on Store for the duration For. What names the work, such as
+	// the store's "syncs" or Region's "messages" (hold.go).
 	VerbHold
 	// VerbLiveness ends all faults. The stores in Keys stay down until the cluster has made
 	// progress.
@@ -85,11 +85,11 @@ var verbNames = [...]string{
 	"flip", "transfer", "change", "replace", "check", "split", "merge", "forge", "hold", "liveness",
 }
 
-// noRegion stands for the region of a hold that concerns the whole store.
+// noRegion is used as the region of a hold that applies to the whole store.
 const noRegion = 0
 
-// Decision is one decision at a virtual time. The comment of each Verb says what the other fields
-// mean.
+// Decision is one decision at a point in virtual time. The comment on each Verb explains what the
+// other fields mean.
 type Decision struct {
 	At     time.Duration
 	Verb   Verb
@@ -104,11 +104,11 @@ type Decision struct {
 	Keys   []int
 	For    time.Duration
 
-	Log []string // what happened until the next decision
+	Log []string // what happened up to the next decision
 }
 
-// do performs a decision. It returns false if the decision doesn't apply: a trace may stop a store
-// that is down.
+// do carries out a decision. It returns false if the decision doesn't apply: a trace may try to
+// stop a store that is already down.
 func (c *Cluster) do(d Decision) bool {
 	d.At = c.now
 	if !c.applicable(&d) {
@@ -131,8 +131,8 @@ func (c *Cluster) do(d Decision) bool {
 	return true
 }
 
-// applicable reports whether the stores and the region of a decision exist, and whether its store
-// is up or down as the decision needs.
+// applicable reports whether a decision's stores and region exist, and whether its store is up or
+// down as the decision requires.
 func (c *Cluster) applicable(d *Decision) bool {
 	if d.Verb == VerbHeal || d.Verb == VerbNetwork || d.Verb == VerbLiveness {
 		return true
@@ -158,7 +158,7 @@ func (c *Cluster) applicable(d *Decision) bool {
 	return p.Running()
 }
 
-// decideForStore performs a decision about one store.
+// decideForStore carries out a decision about one store.
 func (c *Cluster) decideForStore(p *process, d *Decision) {
 	switch d.Verb {
 	case VerbStart:
@@ -202,8 +202,8 @@ func (c *Cluster) decideForStore(p *process, d *Decision) {
 // adminTimeout is how long operators wait for an answer.
 const adminTimeout = 50 * tick
 
-// adminRequest sends a request of an operator to a store, which may refuse it. A change of the
-// region contains the epoch that the operator knows.
+// adminRequest sends an operator request to a store, which may reject it. A request to change the
+// region carries the epoch known to the operator.
 func (c *Cluster) adminRequest(p *process, d *Decision) {
 	rc := store.RequestContext{ClusterID: clusterID, RegionID: d.Region}
 	c.requests++
@@ -252,8 +252,8 @@ var changeTypes = map[string]raft.ConfChangeType{
 // idsPerRegion is the number of ids for a new region and its peers.
 const idsPerRegion = 10
 
-// newRegions returns the regions that a split creates, one for each key of the decision. Each gets
-// a block of idsPerRegion ids: the first id is for the region, and the next ones are for its peers.
+// newRegions returns the regions that a split creates, one per key in the decision. Each gets a
+// block of idsPerRegion ids: the first is for the region, and the following ones are for its peers.
 func (c *Cluster) newRegions(d *Decision, peers int) (regions []command.NewRegion) {
 	for i, key := range d.Keys {
 		id := d.Value + uint64(i)*idsPerRegion

@@ -1,4 +1,5 @@
-// The disks of a store: mem.Disk decides what a crash loses, and this file how long writes take.
+// A store's disks. mem.Disk decides what is lost in a crash; this file decides how long writes
+// take.
 
 package sim
 
@@ -11,20 +12,20 @@ import (
 	"tinykv/kv/engine/mem"
 )
 
-// errSync is the error of a failing sync.
+// errSync is the error returned by a failed sync.
 var errSync = errors.New("sim: sync failed")
 
-// disk is one of the two disks of a store.
+// disk is one of a store's two disks.
 type disk struct {
 	c            *Cluster
 	mem          *mem.Disk
-	place        uint64 // unique to this disk, so that each disk gets other numbers from Cluster.draw
+	place        uint64 // unique to this disk, so that each disk gets different numbers from Cluster.draw
 	writes       uint64
 	slow         bool
-	slowBuffered bool // writes without a sync take time, too; chosen at each start of the store
+	slowBuffered bool // unsynced writes also take time; chosen each time the store starts
 }
 
-// newDisk returns an empty disk of a store. name is "log" or "data".
+// newDisk returns an empty disk for a store. name is "log" or "data".
 func newDisk(c *Cluster, storeID uint64, name string) disk {
 	place := 2 * storeID
 	if name == "log" {
@@ -55,9 +56,8 @@ func (d *disk) setState(how string) {
 	}
 }
 
-// latency returns how long the next write takes. A sync usually takes less time than a message, and
-// a write without a sync takes none. On a slow disk both take up to a tick, and now and then
-// seconds.
+// latency returns how long the next write takes. A sync is usually faster than a message, and an
+// unsynced write takes no time. On a slow disk, both take up to a tick, and occasionally seconds.
 func (d *disk) latency(how engine.Durability) time.Duration {
 	d.writes++
 	chance := d.c.draw(drawSync, d.place, d.writes)

@@ -1,6 +1,6 @@
-// Package sim runs a cluster of stores in one thread, in virtual time and with one seed. It injects
-// faults, and checks after every step that the replicated store keeps its promises. The technique
-// is called deterministic simulation testing.
+// Package sim runs a cluster of stores on a single thread, in virtual time, from a single seed. It
+// injects faults and checks after every step that the replicated store keeps its promises. This
+// technique is called deterministic simulation testing.
 //
 //	seed ───► decisions: crashes, pauses, partitions, full disks, membership changes, splits, merges, calls of clients
 //	            │
@@ -13,12 +13,12 @@
 //	            ▼
 //	after every step: the invariants; at the end: liveness, equal replicas, linearizable histories
 //
-// Package simstore carries out the effects. This package decides only when each step happens and
+// Package simstore carries out the effects. This package only decides when each step happens and
 // which faults occur, and checks the results.
 //
-// The key space is divided into regions, each with a Raft group of its own. Regions are split and
-// merged, and their peers move between stores.
-// Package regionmodel applies every entry once, and every replica is compared with that model.
+// The key space is divided into regions, each with its own Raft group. Regions split and merge, and
+// their peers move between stores. Package regionmodel applies every entry once, and every replica
+// is compared with that model.
 //
 // The seeds, flags, traces and coverage points come from package simkit:
 //
@@ -28,19 +28,19 @@
 //
 // # Words
 //
-//   - An effect is a piece of I/O that the store asks for: a write, a message, an answer.
-//   - A turn is one round of a store's loop: the store handles events and returns effects.
-//   - A view is the state of a peer that the store publishes to readers (replica.View).
-//   - An incarnation is the life of a store's process from one start to the next crash or stop.
+//   - An effect is a piece of I/O that the store requests: a write, a message or an answer.
+//   - A turn is one iteration of a store's loop: the store handles events and returns effects.
+//   - A view is the peer state that the store publishes to readers (replica.View).
+//   - An incarnation is the lifetime of a store's process, from a start to the next crash or stop.
 //   - The nemesis is the part of the simulator that chooses faults.
 //   - A bias is a kind of fault that the nemesis prefers (Options.Bias).
 //   - A trace is the list of a run's decisions. With the seed, it reproduces the run.
-//   - A coverage point is a named situation, such as "log compacted". Tests require that some seed
-//     reaches it.
+//   - A coverage point is a named situation, such as "log compacted". Tests require some seed to
+//     reach it.
 //
 // # Invariants
 //
-// Each invariant has one name. Package regionmodel and the graded tests use the names of this list.
+// Each invariant has one name. Package regionmodel and the graded tests use the names in this list.
 //
 //	one-answer            every request is answered exactly once, and soon after it was cancelled
 //	answers               errors are documented; reads and writes are not mixed up
@@ -102,54 +102,56 @@
 //	converge              then all replicas reach the same state, all requests are answered, and destroyed peers leave
 //	                      no log
 //
-// For election-quorum and durable-quorum, a peer counts only if the configuration names it. It
-// still counts after it was destroyed, with what it had made durable, because a slow leader may act
-// on that much later. This is safe only because a destroyed peer never acts again (removed-peer).
+// For election-quorum and durable-quorum, a peer counts only if it is in the configuration. After
+// it is destroyed, it still counts with whatever it had made durable, because a slow leader may act
+// on that state much later. This is safe only because a destroyed peer never acts again
+// (removed-peer).
 //
 // # Faults
 //
-// Most biases spread their faults over all stores. BiasOneStore aims them at one store, while
-// regions split and merge. It delays the store's syncs, installations and snapshot streams, and the
-// messages of single regions. It also crashes the store, and moves peers off it and back. Each seed
-// chooses which of these faults occur, and how small the limits are (swarm.go). The command
-// "make bugs" puts the project's past bugs back in, and shows that this bias finds them.
+// Most biases spread their faults across all stores. BiasOneStore targets one store while regions
+// split and merge. It delays the store's syncs, installations and snapshot streams, and messages
+// for individual regions. It also crashes the store and moves peers off it and back. Each seed
+// determines which of these faults occur and how low the limits are (swarm.go). Running "make bugs"
+// reintroduces the project's past bugs and shows that this bias finds them.
 //
-// BiasAftermath aims at the time after a split or a merge, while few stores have applied the change
+// BiasAftermath targets the window after a split or merge, when few stores have applied the change
 // (aftermath.go).
 //
 // # Which code is real
 //
-// Besides the store, the simulator runs these parts of the product: the checks of a lease read
-// (replica.View), the check for stale peers (store.StaleCheck), the client's region cache
-// (package routing), the scheduler's view, and its balancer, which orders every step of a move.
-// This package's tests give half of the seeds the segmented log (Options.OtherLog).
+// Besides the store, the simulator runs this production code: the lease read checks (replica.View),
+// the stale peer check (store.StaleCheck), the client's region cache (package routing), the
+// scheduler's view, and its balancer, which orders every step of a move. This package's tests use
+// the segmented log for half of the seeds (Options.OtherLog).
 //
-// Transactions run package percolator and package txn, connected by package txncluster. Package
-// fastcommit decides which reads must wait for a fast commit.
+// Transactions use packages percolator and txn, connected by package txncluster. Package fastcommit
+// decides which reads must wait for a fast commit.
 //
-// The latches and the order of a request's steps are the simulator's own (serve.go, commands.go),
-// because the real server blocks goroutines there. Where that server waits, this one refuses the
-// request, and the client sends it again. Only in a measurement does it wait (measure_waits.go).
+// The simulator has its own latches and its own ordering of a request's steps (serve.go,
+// commands.go), because the real server blocks goroutines there. Where the real server waits, the
+// simulated one rejects the request and the client retries. It waits only during a measurement
+// (measure_waits.go).
 //
 // # How realistic it is
 //
-// Time: a turn of a store's loop takes no time, a sync takes some, and events wait in the inbox
-// meanwhile. The loop may be preempted between two effects. Then messages that were sent arrive
-// before the store continues, and readers use the views that were published. Clocks drift within
-// the limits of leases, and jump if there are no leases. Processes may pause.
+// Time: a turn of a store's loop is instantaneous, but a sync takes time, during which events wait
+// in the inbox. The loop may be preempted between two effects. Messages already sent then arrive
+// before the store continues, and readers use the views already published. Clocks drift within the
+// limits that leases allow, and jump if there are no leases. Processes may pause.
 //
-// Disks: a crash loses any suffix of the writes that were not synced, and may tear the last one. A
-// sync of the data takes effect at its end, and only for what was written before its start. A crash
+// Disks: a crash loses an arbitrary suffix of the unsynced writes and may tear the last one. A data
+// sync takes effect when it completes, and covers only what was written before it started. A crash
 // during the sync may lose all of that.
 //
 // Clients: a write that reaches its deadline has an unknown outcome. Values are unique, so every
-// read identifies its write. Transactional clients run the real client code, package percolator,
-// and die now and then. One of them collects garbage up to the present. Package txntest has more
-// kinds of transactions and of their faults, without Raft.
+// read identifies the write it saw. Transactional clients run the real client code (package
+// percolator) and occasionally die. One of them collects garbage up to the current time. Package
+// txntest covers more kinds of transactions and transaction faults, without Raft.
 //
-// Scheduler: it gets the reports of leaders late or never. So clients and stores get outdated
-// answers.
+// Scheduler: leaders' reports reach it late or not at all, so clients and stores get stale
+// responses.
 //
-// The simulation has no goroutines, sockets, encodings of messages or real engines. The in-process
-// integration test has them: see doc/testing/integration-tests.md.
+// The simulation has no goroutines, sockets, message encoding or real engines. The in-process
+// integration test does: see doc/testing/integration-tests.md.
 package sim

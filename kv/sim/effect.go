@@ -1,6 +1,6 @@
-// The timing of a store's effects. A turn of the store's loop returns a list of effects, such as
-// writes and messages. This file decides how long each effect takes, and whether the process
-// crashes before it.
+// The timing of a store's effects. Each turn of the store's loop returns a list of effects, such as
+// writes and messages. This file decides how long each effect takes and whether the process crashes
+// before it.
 
 package sim
 
@@ -12,16 +12,16 @@ import (
 	"tinykv/kv/sim/simstore"
 )
 
-// crashPoint is a planned crash. It happens at the count-th next effect or background step with the
-// given name.
+// crashPoint is a planned crash. It happens at the count-th upcoming effect or background step with
+// the given name.
 type crashPoint struct {
-	name   string // "WriteLog", "Chunk"; empty: any effect
-	within bool   // in the middle of a write, instead of before the effect
-	count  int    // 0: no crash
+	name   string // "WriteLog", "Chunk"; empty means any effect
+	within bool   // in the middle of a write rather than before the effect
+	count  int    // 0 means no crash
 }
 
-// reachesCrashPoint is called before an effect or a background step with this name. It counts the
-// step towards the planned crash. If the crash is due, it crashes the process and returns true.
+// reachesCrashPoint is called before an effect or background step with the given name. It counts
+// the step towards the planned crash. If the crash is due, it crashes the process and returns true.
 func (p *process) reachesCrashPoint(name string) bool {
 	matches := p.crashPoint.name == "" || p.crashPoint.name == name
 	if p.crashPoint.count == 0 || !matches {
@@ -41,18 +41,18 @@ func (p *process) reachesCrashPoint(name string) bool {
 	return true
 }
 
-// resumeEffects continues after the time that an effect takes.
+// resumeEffects continues once an effect's duration has elapsed.
 func (p *process) resumeEffects() {
 	p.waited = true
 	p.stepEffects()
 	p.turn()
 }
 
-// stepEffects lets the store carry out effects until one of them takes time, or the turn ends.
+// stepEffects has the store carry out effects until one of them takes time or the turn ends.
 func (p *process) stepEffects() {
 	for len(p.Effects) > 0 {
 		e := p.Effects[0]
-		// An effect that has waited was counted towards the crash point before its wait.
+		// A delayed effect was already counted towards the crash point before its delay.
 		if !p.waited && p.crashPoint.count > 0 {
 			if crashed := p.reachesCrashPoint(simstore.Name(e)); crashed {
 				return
@@ -65,7 +65,7 @@ func (p *process) stepEffects() {
 		p.stepEffect(e)
 	}
 	if !p.InTurn() {
-		return // a failed disk or a stop has ended the turn
+		return // a disk failure or a stop ended the turn
 	}
 	if delayed := p.delayEffect(nil); !delayed { // nil stands for the end of the turn
 		p.EndTurn()
@@ -73,7 +73,7 @@ func (p *process) stepEffects() {
 }
 
 func (p *process) stepEffect(e store.Effect) {
-	defer p.logStates() // even if an invariant breaks
+	defer p.logStates() // even if an invariant is violated
 	if p.Failed() {
 		p.checkAfterFailure(e)
 	}
@@ -83,7 +83,7 @@ func (p *process) stepEffect(e store.Effect) {
 	}
 }
 
-// delayEffect reports whether time must pass before an effect, or, if e is nil, before the end of
+// delayEffect reports whether time must pass before an effect or, if e is nil, before the end of
 // the turn. If so, it schedules resumeEffects, and the next call returns false because the time has
 // passed.
 func (p *process) delayEffect(e store.Effect) bool {
@@ -120,8 +120,8 @@ func (p *process) effectDuration(e store.Effect) time.Duration {
 	return p.preemption()
 }
 
-// preemption returns how long the machine runs other processes. Messages that were sent arrive
-// meanwhile, and readers use the views that were published.
+// preemption returns how long the machine spends running other processes. Meanwhile, messages
+// already sent arrive, and readers use the views already published.
 func (p *process) preemption() time.Duration {
 	if !p.preempted || p.c.livenessPhase {
 		return 0

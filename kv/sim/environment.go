@@ -1,5 +1,5 @@
-// The process as the environment of its store (simstore.Environment): what the simulator does and
-// checks when the store has taken a step.
+// The process as its store's environment (simstore.Environment): what the simulator does and checks
+// after the store takes a step.
 
 package sim
 
@@ -34,7 +34,7 @@ func (p *process) WroteLog(w store.WriteLog, err error) {
 	if err != nil {
 		p.logFailed = true
 		for _, r := range p.replicas {
-			r.written = nil // a part of the batch may be on disk
+			r.written = nil // part of the batch may be on disk
 		}
 		return
 	}
@@ -43,7 +43,7 @@ func (p *process) WroteLog(w store.WriteLog, err error) {
 	p.c.hashEvent(p, "log", uint64(w.Batch.Len()), uint64(w.Durability))
 }
 
-// WroteData checks the data after a write. An installation is checked at its end.
+// WroteData checks the data after a write. An installation is checked when it completes.
 func (p *process) WroteData(b *engine.Batch, job *simstore.Job) {
 	p.c.counts.DataWrites++
 	if job != nil && simstore.Is[store.Install](job.Effect) {
@@ -78,7 +78,7 @@ func (p *process) Checksum(e store.Checksum, sum uint64) {
 	p.c.cover("checksums compared")
 }
 
-// Answer checks an answer, and replies to the client or continues its request.
+// Answer checks an answer, then replies to the client or continues processing its request.
 func (p *process) Answer(ans *replica.Answer, data engine.Snapshot) {
 	a := p.waiting[ans.ID]
 	if a == nil {
@@ -87,7 +87,7 @@ func (p *process) Answer(ans *replica.Answer, data engine.Snapshot) {
 	delete(p.waiting, ans.ID)
 	p.checkAnswer(a, ans)
 
-	// The answer to a write, or an error, ends the request.
+	// An error or the answer to a write completes the request.
 	if !a.reads || ans.Err != nil {
 		if ans.Err == nil {
 			p.wakeWatchers(a)
@@ -97,16 +97,16 @@ func (p *process) Answer(ans *replica.Answer, data engine.Snapshot) {
 		return
 	}
 
-	// The store has allowed a read. Read the keys from the engine snapshot of this answer.
+	// The store has allowed a read. Read the keys from this answer's engine snapshot.
 	a.term = ans.Term
-	if a.term == 0 { // only the answer of a leader has a term
+	if a.term == 0 { // only a leader's answer has a term
 		p.c.cover("follower read")
 	}
 	p.checkFresh(a)
 	p.afterRead(a, p.serve(data, a))
 }
 
-// Stopped ends the process after the store has stopped.
+// Stopped terminates the process after the store has stopped.
 func (p *process) Stopped(err error) {
 	c := p.c
 	for id, a := range p.waiting {
@@ -128,7 +128,7 @@ func (p *process) Stopped(err error) {
 	c.restartLater(p)
 }
 
-// checkSnapshotsClosed checks that the store keeps no engine snapshot that it doesn't need.
+// checkSnapshotsClosed checks that the store isn't holding any unneeded engine snapshots.
 func (p *process) checkSnapshotsClosed() {
 	if n := p.snapshotsInUse(); p.Data.OpenSnapshots != n {
 		p.c.fail("snapshots-closed", "store %d has %d open snapshots of its data, but needs %d",
@@ -137,7 +137,7 @@ func (p *process) checkSnapshotsClosed() {
 }
 
 // inInbox reports whether a request is still in the inbox. If the store stops, the server answers
-// such a request.
+// such requests.
 func (p *process) inInbox(id uint64) bool {
 	for _, e := range p.Inbox {
 		if request, _, _ := store.RequestOf(e); request == id {

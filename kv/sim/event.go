@@ -10,33 +10,33 @@ import (
 type eventKind uint8
 
 const (
-	evTurn        eventKind = iota + 1 // a store's loop runs, because its next tick is due
-	evEffect                           // the time that an effect takes has passed
+	evTurn        eventKind = iota + 1 // a store's loop runs because its next tick is due
+	evEffect                           // an effect's duration has elapsed
 	evDeliver                          // a message arrives at a store
 	evJob                              // a background job continues
 	evRequest                          // a client's request arrives at a store
-	evLeaseRead                        // a reader that relies on a lease takes its engine snapshot
+	evLeaseRead                        // a reader relying on a lease takes its engine snapshot
 	evSwapWrite                        // a swap writes, some time after its read
 	evReply                            // a reply arrives at a client
 	evDeadline                         // a call has reached its deadline
-	evRetry                            // a client repeats a request
+	evRetry                            // a client retries a request
 	evNextCall                         // a client starts its next call
 	evCancel                           // a store learns that a request was cancelled
-	evResume                           // a paused process continues
-	evRestart                          // a crashed process starts again
-	evTransactor                       // a client that runs transactions continues
+	evResume                           // a paused process resumes
+	evRestart                          // a crashed process restarts
+	evTransactor                       // a client running transactions resumes
 	evReports                          // leaders report to the scheduler
 	evReport                           // a report arrives at the scheduler
 	evStaleChecks                      // stores ask the scheduler about their peers
-	evPatrol                           // the balancer looks at the regions
+	evPatrol                           // the balancer inspects the regions
 	evNemesis                          // the nemesis acts
 	evLiveness                         // the faults end
-	evDecision                         // the next decision of a replayed trace
-	evReplayed                         // does nothing; it only advances time, for example to the end of a replay
+	evDecision                         // the next decision in a replayed trace
+	evReplayed                         // does nothing but advance time, for example to the end of a replay
 )
 
-// event happens to a process, a call or a client. An event of an earlier incarnation of a process
-// is ignored. Each kind of event sets only the fields that it needs.
+// event is something that happens to a process, a call or a client. Events for an earlier
+// incarnation of a process are ignored. Each kind of event sets only the fields it needs.
 type event struct {
 	kind        eventKind
 	client      int // the client's number, for evNextCall
@@ -50,10 +50,10 @@ type event struct {
 	report      *cluster.RegionInfo
 }
 
-// job is a background task of a process. Each step schedules the next one.
+// job is a background task in a process. Each step schedules the next.
 type job interface{ step() }
 
-// oneStep is a job that has a single step.
+// oneStep is a job with a single step.
 type oneStep func()
 
 func (f oneStep) step() { f() }

@@ -1,4 +1,4 @@
-// Messages and snapshots that no correct store would send. The receiver must refuse them.
+// Messages and snapshots that no correct store would send. The receiver must reject them.
 
 package sim
 
@@ -12,12 +12,12 @@ import (
 	"tinykv/raft"
 )
 
-// forgeMessage delivers a copy of the last message that the store has received, with one part made
-// wrong. The copy must have no effect. The argument what names that part. If the name begins with
-// "snapshot-", forgeMessage forges a snapshot instead.
+// forgeMessage delivers a copy of the last message the store received, with one part falsified. The
+// copy must have no effect. The what argument names that part. If the name begins with "snapshot-",
+// forgeMessage forges a snapshot instead.
 //
-// The numbers in this file are arbitrary. They stand for ids that don't exist, and for terms and
-// indexes far ahead of the real ones.
+// The numbers in this file are arbitrary. They represent nonexistent ids, and terms and indexes far
+// ahead of the real ones.
 func (c *Cluster) forgeMessage(p *process, what string) {
 	if name, ok := strings.CutPrefix(what, "snapshot-"); ok {
 		p.forgeSnapshot(name)
@@ -41,7 +41,7 @@ func (c *Cluster) forgeMessage(p *process, what string) {
 		m.Raft.Term += 1 << 40
 	case "index":
 		if m.Raft.Type == raft.MsgPreVote || m.Raft.Type == raft.MsgPreVoteResp {
-			return // the copy would begin a term that the original only asks about
+			return // the copy would start a term that the original only asks about
 		}
 		m.Raft.Type = raft.MsgAppResp
 		m.Raft.Index += 1 << 40
@@ -56,13 +56,13 @@ func (c *Cluster) forgeMessage(p *process, what string) {
 	c.deliver(p, &m)
 }
 
-// forgedName is the prefix of the files of forged snapshots.
+// forgedName is the file name prefix for forged snapshots.
 const forgedName = "forged"
 
-// forgeSnapshot delivers a snapshot that seems to be newer than the store's data, but is invalid.
-// The store must discard it.
+// forgeSnapshot delivers a snapshot that looks newer than the store's data but is invalid. The
+// store must discard it.
 func (p *process) forgeSnapshot(what string) {
-	if p.lastHeader.RegionID == 0 { // the store has received no snapshot to copy
+	if p.lastHeader.RegionID == 0 { // the store hasn't received a snapshot to copy
 		return
 	}
 	h := p.lastHeader
@@ -77,7 +77,7 @@ func (p *process) forgeSnapshot(what string) {
 	case "epoch":
 		known := p.replica(h.RegionID).view
 		if known.Peer != h.To || known.Region.Epoch.ConfVer == 0 {
-			return // this store knows no epoch that could make the snapshot stale
+			return // this store doesn't know an epoch that could make the snapshot stale
 		}
 		h.Region.Epoch = known.Region.Epoch
 		h.Region.Epoch.ConfVer--
@@ -89,7 +89,7 @@ func (p *process) forgeSnapshot(what string) {
 		h.Region.Range = region.Range{Start: []byte("b"), End: []byte("a")}
 	}
 
-	// Put a file for the snapshot on the store's disk, as a transfer would.
+	// Create a snapshot file on the store's disk, as a transfer would.
 	p.forged++
 	name := fmt.Sprintf("%s-%s-%d-%d", forgedName, what, p.incarnation, p.forged)
 	w, err := p.Snapshots.Create(name)

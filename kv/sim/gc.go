@@ -1,5 +1,5 @@
 // Garbage collection. One client collects old versions up to a very recent safe point. A check then
-// makes sure that each store with collected data also has that safe point.
+// verifies that every store whose data has been collected also has that safe point.
 
 package sim
 
@@ -13,15 +13,15 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// collectTicks is the longest time between two collections.
+// collectTicks is the maximum interval between collections.
 const collectTicks = 60
 
-// runCollector collects garbage until the clients have to finish. The safe point overtakes running
-// transactions, and some stores never hear of it from the scheduler.
+// runCollector collects garbage until the clients have to finish. The safe point advances past
+// running transactions, and some stores never learn of it from the scheduler.
 func (t *transactor) runCollector() {
 	ctx := context.Background()
 	for !t.stopped && !t.c.finishing {
-		t.dead = false // if the client has died in the last collection, a new one takes its place
+		t.dead = false // if the client died during the last collection, a new one takes its place
 		t.deadline = t.c.now + collectTicks*tick + txnTime
 		upTo, err := t.Timestamp(ctx)
 		t.wait(t.upTo(2 * tick))
@@ -34,8 +34,8 @@ func (t *transactor) runCollector() {
 	}
 }
 
-// collect tells about half of the stores the safe point, as the scheduler would, and then collects
-// the garbage.
+// collect sends the safe point to about half the stores, as the scheduler would, and then collects
+// garbage.
 func (t *transactor) collect(safePoint uint64) {
 	for _, p := range t.c.processes {
 		if p.Running() && t.rnd.IntN(2) == 0 {
@@ -49,7 +49,7 @@ func (t *transactor) collect(safePoint uint64) {
 type collection struct {
 	key       []byte // encoded
 	safePoint uint64
-	write     int // the model's number of the deleting write (regionmodel.State.LastWrite)
+	write     int // the model's number for the write that deleted them (regionmodel.State.LastWrite)
 }
 
 // recordCollection records the safe point for each key whose versions a write collects.
@@ -75,7 +75,7 @@ func (c *Cluster) recordCollection(b *engine.Batch, after *regionmodel.State) {
 	}
 }
 
-// safePointOf returns the highest safe point of the collections that a region's state includes.
+// safePointOf returns the highest safe point among the collections included in a region's state.
 func (m *model) safePointOf(s *regionmodel.State) (safePoint uint64) {
 	for _, collected := range m.collections {
 		if collected.write <= s.LastWrite && s.Range.Contains(collected.key) {
@@ -86,7 +86,7 @@ func (m *model) safePointOf(s *regionmodel.State) (safePoint uint64) {
 }
 
 // checkSafePoint checks that the store's safe point covers every collection in the replica's data.
-// That must also hold if the data came from a snapshot, a split or a merge.
+// This must hold even if the data came from a snapshot, a split or a merge.
 func (r *replicaState) checkSafePoint(s *regionmodel.State) {
 	want := r.p.c.model.safePointOf(s)
 	if want == 0 {

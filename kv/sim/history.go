@@ -1,4 +1,4 @@
-// Histories: the calls of clients, and the check that they are linearizable.
+// Histories: client calls, and the check that they are linearizable.
 
 package sim
 
@@ -11,20 +11,20 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// operation is a call on one key, as the client saw it. A call with several keys is an operation on
-// each.
+// operation is a call on one key, as seen by the client. A multi-key call yields one operation per
+// key.
 type operation struct {
 	key    int
 	client int
 	kind   callKind
-	value  uint32 // the value that was put or read; 0: none
+	value  uint32 // the value that was put or read; 0 means none
 	start  time.Duration
-	end    time.Duration // never: the outcome is unknown
-	store  uint64        // the store that answered, for the history page
-	swap   *attempt      // the attempt of a swap, with the value that it has read
+	end    time.Duration // the constant never if the outcome is unknown
+	store  uint64        // the store that responded, for the history page
+	swap   *attempt      // a swap's attempt, which holds the value it read
 }
 
-// valueRead returns the value that an operation has read, and false if it reads none.
+// valueRead returns the value an operation read, or false if the operation doesn't read.
 func (op *operation) valueRead() (value uint32, reads bool) {
 	switch op.kind {
 	case callGet:
@@ -35,11 +35,11 @@ func (op *operation) valueRead() (value uint32, reads bool) {
 	return 0, false
 }
 
-// never is the end of an operation with an unknown outcome. It may take effect at any time.
+// never is the end time of an operation whose outcome is unknown. Such an operation may take effect
+// at any time.
 const never = time.Duration(1<<62 - 1)
 
-// history contains the calls of a run. Calls without any effect and reads without a result are left
-// out.
+// history holds a run's calls. It omits calls that had no effect and reads without a result.
 type history struct {
 	operations []operation
 	notes      []porcupine.Annotation // elections and phases, for the history page
@@ -48,8 +48,8 @@ type history struct {
 func (h *history) add(op operation) { h.operations = append(h.operations, op) }
 
 // operationsOn returns the operations on a key. It omits a put or swap with an unknown outcome if
-// no operation has read its value. Values are unique, so no client has seen that write, and the
-// checker may assume that it has had no effect.
+// no operation read its value. Values are unique, so no client saw that write, and the checker may
+// assume it had no effect.
 func (h *history) operationsOn(key int) []operation {
 	read := map[uint32]bool{}
 	for i := range h.operations {
@@ -68,7 +68,7 @@ func (h *history) operationsOn(key int) []operation {
 	return ops
 }
 
-// keys returns the keys that occur, in ascending order.
+// keys returns the keys in the history, in ascending order.
 func (h *history) keys() []int {
 	var keys []int
 	for i := range h.operations {
@@ -85,7 +85,7 @@ func (h *history) keys() []int {
 const checkTimeout = 20 * time.Second
 
 // check returns the first key whose history is not linearizable (porcupine.Illegal) or could not be
-// checked in time (porcupine.Unknown). If there is no such key, the result is porcupine.Ok.
+// checked in time (porcupine.Unknown). If there is none, the result is porcupine.Ok.
 func (h *history) check() (key int, result porcupine.CheckResult) {
 	for _, key := range h.keys() {
 		result := porcupine.CheckOperationsTimeout(register, forChecker(h.operationsOn(key)), checkTimeout)
@@ -112,8 +112,8 @@ func forChecker(ops []operation) []porcupine.Operation {
 	return out
 }
 
-// register is the specification of one key. The state is the key's value, or 0 if it has none. Step
-// reports whether an operation is possible in a state, and returns the next state.
+// register is the specification for a single key. The state is the key's value, or 0 if it has
+// none. Step reports whether an operation is possible in a given state and returns the next state.
 var register = porcupine.Model{
 	Init: func() any { return uint32(0) },
 	Step: func(state, input, _ any) (bool, any) {
@@ -146,7 +146,7 @@ func (op *operation) String() string {
 	return fmt.Sprintf("%s (store %d)", s, op.store)
 }
 
-// page returns an HTML page with the history of a key, or nil after an error.
+// page returns an HTML page showing a key's history, or nil on error.
 func (h *history) page(key int) []byte {
 	_, info := porcupine.CheckOperationsVerbose(register, forChecker(h.operationsOn(key)), checkTimeout)
 	info.AddAnnotations(h.notes)

@@ -14,13 +14,13 @@ const (
 	holdMessages = "messages" // holds one region's messages to the store
 	holdCommits  = "commits"  // holds one region's messages that tell the store to apply a split or a merge
 	holdStream   = "streams"  // holds one region's snapshot streams to the store
-	holdInstall  = "installs" // holds the installations of snapshots
-	holdSync     = "syncs"    // holds the syncs of the data
-	holdApply    = "applies"  // holds the asynchronous apply of entries
-	holdLookup   = "lookups"  // holds the store's check for stale peers, which asks the scheduler
+	holdInstall  = "installs" // holds snapshot installations
+	holdSync     = "syncs"    // holds data syncs
+	holdApply    = "applies"  // holds the asynchronous application of entries
+	holdLookup   = "lookups"  // holds the store's stale peer check, which queries the scheduler
 )
 
-// hold delays something on a store until a time, also across restarts.
+// hold delays something on a store until a given time, even across restarts.
 type hold struct {
 	store, region uint64
 	what          string
@@ -44,7 +44,7 @@ func (p *process) heldFor(what string, regionID uint64) (d time.Duration) {
 	return d
 }
 
-// commitHeldFor returns how much longer m must wait for a hold of the kind holdCommits, or 0.
+// commitHeldFor returns how much longer a holdCommits hold delays m, or 0.
 func (p *process) commitHeldFor(m *replica.Message) time.Duration {
 	d := p.heldFor(holdCommits, m.RegionID)
 	if d == 0 {
@@ -59,9 +59,9 @@ func (p *process) commitHeldFor(m *replica.Message) time.Duration {
 	return d
 }
 
-// postpone schedules a held job again and returns true. d is how much longer the job is held; if it
-// is 0, postpone returns false. The job runs again after at most 10 ticks, because the end of the
-// faults may end the hold early.
+// postpone reschedules a held job and returns true. d is how much longer the job is held; if it is
+// 0, postpone returns false. The job runs again within 10 ticks, because the hold may be lifted
+// early when the faults end.
 func (p *process) postpone(j job, d time.Duration) bool {
 	if d > 0 {
 		p.later(min(d, 10*tick), j)

@@ -13,11 +13,11 @@ import (
 	"tinykv/kv/region"
 )
 
-// keyspace maps the numbers of keys to their bytes. The numbers 1, 2, ... are the single keys
-// "key01", "key02", ..., which take turns in the three raw column families.
+// keyspace maps key numbers to bytes. The numbers 1, 2, ... are the single keys "key01", "key02",
+// ..., which are assigned round-robin to the three raw column families.
 //
 // Number 0 is "the pair": the key "pair" in two column families. Clients always write and read both
-// halves together, so different values show that a batch was applied partly.
+// halves together, so a mismatch reveals a partially applied batch.
 type keyspace struct{ singles []place }
 
 // place is a key in a column family.
@@ -36,7 +36,7 @@ var (
 
 func newKeyspace(n int) keyspace {
 	var k keyspace
-	digits := max(2, len(strconv.Itoa(n))) // names of equal length sort like their numbers
+	digits := max(2, len(strconv.Itoa(n))) // equal-length names sort in numeric order
 	for i := range n {
 		name := fmt.Appendf(nil, "key%0*d", digits, i+1)
 		k.singles = append(k.singles, place{cf: rawCFs[i%len(rawCFs)], key: name})
@@ -44,10 +44,10 @@ func newKeyspace(n int) keyspace {
 	return k
 }
 
-// size returns the number of keys without the pair.
+// size returns the number of keys, excluding the pair.
 func (k *keyspace) size() int { return len(k.singles) }
 
-// places returns where the values of a key are.
+// places returns where a key's values are stored.
 func (k *keyspace) places(key int) []place {
 	if key == pairKey {
 		return pairPlaces
@@ -58,10 +58,10 @@ func (k *keyspace) places(key int) []place {
 // name returns the bytes that determine which region a key belongs to.
 func (k *keyspace) name(key int) []byte { return k.places(key)[0].key }
 
-// boundary returns the start of the i-th of n regions (i > 0), which is one of the keys. All
-// regions have keys if n is at most size.
+// boundary returns the start of the i-th of n regions (i > 0), which is one of the keys. Every
+// region contains keys if n is at most size.
 func (k *keyspace) boundary(i, n int) []byte {
-	// In the order of their names, key 1 has position 0, and the pair has the last position.
+	// Sorted by name, key 1 is at position 0 and the pair comes last.
 	at := i * (k.size() + 1) / n
 	if at == k.size() {
 		return k.name(pairKey)
@@ -69,7 +69,7 @@ func (k *keyspace) boundary(i, n int) []byte {
 	return k.name(at + 1)
 }
 
-// in returns the keys in a range, in their order.
+// in returns the keys in a range, in order.
 func (k *keyspace) in(keys region.Range) (found []int) {
 	before, _ := slices.BinarySearchFunc(k.singles, keys.Start, func(p place, start []byte) int {
 		return bytes.Compare(p.key, start)
@@ -83,26 +83,26 @@ func (k *keyspace) in(keys region.Range) (found []int) {
 	return found
 }
 
-// rawIn returns the keys in a range that are in the column family raw, without the pair.
+// rawIn returns the keys in a range that belong to the raw column family, excluding the pair.
 func (k *keyspace) rawIn(keys region.Range) []int {
 	return slices.DeleteFunc(k.in(keys), func(key int) bool {
 		return key == pairKey || k.places(key)[0].cf != engine.Raw
 	})
 }
 
-// valuePad makes values of different sizes.
+// valuePad pads values to different sizes.
 const valuePad = "........................................................................................"
 
-// numberBytes is the length of the start of a value: the letter v and seven digits.
+// numberBytes is the length of a value's prefix: the letter v and seven digits.
 const numberBytes = 8
 
-// value returns the n-th value: v0000017 and padding.
+// value returns the n-th value, such as v0000017 plus padding.
 func value(n uint32) []byte {
-	padding := valuePad[:n*7%uint32(len(valuePad))] // the factor only spreads the sizes
+	padding := valuePad[:n*7%uint32(len(valuePad))] // the factor just spreads out the sizes
 	return fmt.Appendf(nil, "v%0*d%s", numberBytes-1, n, padding)
 }
 
-// sizedValue returns the n-th value, in the size that a measurement asks for.
+// sizedValue returns the n-th value at the size a measurement requests.
 func (c *Cluster) sizedValue(n uint32) []byte {
 	if c.meter == nil || c.meter.ValueBytes == 0 {
 		return value(n)
@@ -115,7 +115,7 @@ func (c *Cluster) sizedValue(n uint32) []byte {
 	return sized
 }
 
-// valueOf returns the number of a value, and false if no client has put it.
+// valueOf returns a value's number, or false if no client put the value.
 func valueOf(b []byte) (n uint32, ok bool) {
 	if len(b) < numberBytes || b[0] != 'v' {
 		return 0, false

@@ -1,5 +1,5 @@
-// Measurements: runs in which the caller chooses the delays and the faults. The invariants of each
-// step are checked as in any run.
+// Measurements: runs in which the caller chooses the delays and the faults. Invariants are checked
+// at each step, as in any other run.
 
 package sim
 
@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	// measureFrom is when clients start. Leaders are in place by then, and the scheduler knows
-	// them. It lies between two ticks, so a short measurement counts no heartbeats.
+	// measureFrom is when clients start. By then, leaders are in place and known to the scheduler.
+	// It falls between two ticks, so a short measurement doesn't count any heartbeats.
 	measureFrom = 72*tick + tick/2
 
 	// maxHibernateTicks lets idle regions hibernate before measureFrom. Their leaders are in place
 	// after 30 ticks.
 	maxHibernateTicks = int(measureFrom/tick) - 30
 
-	measuredBackoff = 10 * time.Millisecond // the pause of a client whose request was refused
-	stallTimeout    = 100 * tick            // without a successful operation; then the measurement fails
+	measuredBackoff = 10 * time.Millisecond // how long a client waits after its request is rejected
+	stallTimeout    = 100 * tick            // the measurement fails if no operation succeeds for this long
 )
 
 // meter is the state of a measurement.
@@ -29,18 +29,18 @@ type meter struct {
 	c       *Cluster
 	result  Measurement
 	started int // how many operations have started
-	running int // how many coroutines are running: clients, and their background work
+	running int // how many coroutines are running: clients and their background work
 
 	requestsTo map[uint64]int // by store
 
-	readsByLog []bool          // by client: its current call is a put that stands for a get
+	readsByLog []bool          // by client: whether its current call is a put that represents a get
 	logReads   map[uint32]bool // the values of such puts
 
-	served []*attempt // with Workload.Record: the puts and gets that have succeeded
+	served []*attempt // with Workload.Record: the successful puts and gets
 }
 
-// Measure runs a workload. Equal workloads give equal results on every machine. The error is a
-// broken invariant.
+// Measure runs a workload. The same workload gives the same results on every machine. An error
+// means that an invariant was violated or that HibernateTicks is too high.
 func Measure(w Workload) (Measurement, error) {
 	if w.HibernateTicks > maxHibernateTicks {
 		return Measurement{}, fmt.Errorf("idle regions would still be awake: with HibernateTicks above %d, "+
@@ -85,8 +85,8 @@ func (m *meter) prepare() {
 		p.start()
 	}
 
-	// After the first elections, move the leaders of regions 1, 2, 3, 4, ... to the stores
-	// 1, 2, 3, 1, ... A transfer may fail, so try several times.
+	// After the first elections, move the leaders of regions 1, 2, 3, 4, ... to stores 1, 2, 3, 1,
+	// ... A transfer may fail, so try several times.
 	for at := 25 * tick; at < 60*tick; at += 10 * tick {
 		c.runUntil(at)
 		for i := range uint64(m.Regions) {
@@ -102,20 +102,20 @@ func (m *meter) prepare() {
 	}
 	c.runUntil(measureFrom)
 
-	// The preparation is not part of the measurement.
+	// Setup is not part of the measurement.
 	c.counts = Counts{}
 	m.result = Measurement{}
 }
 
-// runUntil processes the events before a time.
+// runUntil processes the events scheduled before end.
 func (c *Cluster) runUntil(end time.Duration) {
-	c.at(end, event{kind: evReplayed}) // time only advances to events
+	c.at(end, event{kind: evReplayed}) // time advances only from event to event
 	for c.now < end {
 		c.step()
 	}
 }
 
-// run schedules the workload's faults, and runs its clients until they have finished.
+// run schedules the workload's faults and runs its clients until they finish.
 func (m *meter) run() {
 	c := m.c
 	c.list = m.Faults
@@ -131,14 +131,14 @@ func (m *meter) run() {
 			c.fail("liveness", "no operation has succeeded for %v", stallTimeout)
 		}
 	}
-	settled := c.now + m.RoundTrip + 2*m.Sync // time for the slower follower, whose work counts too
+	settled := c.now + m.RoundTrip + 2*m.Sync // allow time for the slower follower, whose work also counts
 	c.runUntil(max(settled, measureFrom+m.Duration))
 }
 
-// sinceLastAnswer returns the time since the last operation has succeeded.
+// sinceLastAnswer returns the time since the last successful operation.
 func (m *meter) sinceLastAnswer() time.Duration { return m.c.now - measureFrom - m.result.Elapsed }
 
-// wantsMore reports whether a client is to start another operation.
+// wantsMore reports whether a client should start another operation.
 func (m *meter) wantsMore() bool {
 	if m.Starts != nil {
 		return m.started < len(m.Starts)
@@ -149,7 +149,7 @@ func (m *meter) wantsMore() bool {
 	return m.result.Elapsed < m.Duration
 }
 
-// spawn runs body as a coroutine. The measurement lasts until it has returned.
+// spawn runs body as a coroutine. The measurement continues until body returns.
 func (m *meter) spawn(body func(*transactor)) {
 	m.running++
 	t := m.c.newTransactor(func(t *transactor) {
@@ -160,7 +160,7 @@ func (m *meter) spawn(body func(*transactor)) {
 	m.c.at(m.c.now, event{kind: evTransactor, transactor: t})
 }
 
-// runClient runs the operations of the i-th client.
+// runClient runs the i-th client's operations.
 func (m *meter) runClient(t *transactor, i int) {
 	c := m.c
 	for !t.stopped && m.wantsMore() {
@@ -192,11 +192,11 @@ func (m *meter) runClient(t *transactor, i int) {
 	}
 }
 
-// IsWrite reports whether the n-th operation of a mixed workload, counted from 0, is a put. The
-// puts are evenly spread, so even a short run has its exact share of them.
+// IsWrite reports whether the n-th operation (counting from 0) in a mixed workload is a put. Puts
+// are spread evenly, so even a short run gets its exact share.
 func IsWrite(n, percent int) bool { return n*percent%100 < percent }
 
-// call puts or gets a key for the i-th client. After a timeout it tries the next store, until it
+// call puts or gets a key for the i-th client. After each timeout it tries the next store, until it
 // succeeds.
 func (m *meter) call(t *transactor, i int, isGet bool) {
 	c := m.c
@@ -205,7 +205,7 @@ func (m *meter) call(t *transactor, i int, isGet bool) {
 	if !isGet || m.LogReads {
 		d.What = "put"
 	}
-	if len(m.Faults) > 0 { // a short timeout, so that the client soon leaves a failed store
+	if len(m.Faults) > 0 { // a short timeout, so that the client quickly gives up on a failed store
 		d.For = 2*tick + 4*(m.RoundTrip+m.Sync)
 	}
 	known, _ := c.locate(&c.clients[i], c.keyspace.name(d.Keys[0]))
@@ -239,10 +239,10 @@ func (m *meter) countLeaderGet(a *attempt) {
 	}
 }
 
-// storeAfter returns the n-th store after the given one. Store 1 follows the last store.
+// storeAfter returns the n-th store after the given one, wrapping around to store 1.
 func (m *meter) storeAfter(id uint64, n int) uint64 { return (id-1+uint64(n))%uint64(m.Stores) + 1 }
 
-// replicaFor returns the store that gets the follower reads of the i-th client.
+// replicaFor returns the store that receives the i-th client's follower reads.
 func (m *meter) replicaFor(i int, leader uint64) uint64 {
 	if m.RoundTrips == nil {
 		readers := m.Stores - 1 // the followers come first

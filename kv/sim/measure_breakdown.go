@@ -1,6 +1,6 @@
-// Where the time of a request goes. For each request, this file finds the spans that have carried
-// it: its own two messages, the exchange with the follower that completed the quorum, the syncs of
-// its entry, and the batch that applied it.
+// Where a request spends its time. For each request, this file finds the spans that carried it: its
+// own two messages, the exchange with the follower that completed the quorum, the syncs of its
+// entry, and the batch that applied it.
 
 package sim
 
@@ -13,23 +13,23 @@ import (
 	"tinykv/raft"
 )
 
-// Breakdown divides the mean latency. Time in which several things happen for a request counts for
-// the first of these fields.
+// Breakdown splits up the mean latency. When several things happen at once for a request, the time
+// counts toward the first field that applies.
 type Breakdown struct {
-	Network time.Duration // a message that the request needs is on its way
-	Sync    time.Duration // the leader, or the follower that completes the quorum, syncs the request's entry
-	Apply   time.Duration // the leader writes the batch with that entry
-	Queue   time.Duration // the rest: waits behind other work, and the CPU time for requests and messages
+	Network time.Duration // a message that the request needs is in flight
+	Sync    time.Duration // the leader, or the follower that completes the quorum, is syncing the request's entry
+	Apply   time.Duration // the leader is writing the batch with that entry
+	Queue   time.Duration // the rest: waiting behind other work, and CPU time for requests and messages
 }
 
-// journey has the times of an attempt.
+// journey holds the timings of an attempt.
 type journey struct {
 	request, reply Interval
 	admitted       time.Duration // when the server passed the request on
 	readInLoop     bool          // the server had no lease for the read
 }
 
-// breakdown returns the mean of all requests that were served.
+// breakdown returns the mean over all served requests.
 func (m *meter) breakdown() (mean Breakdown) {
 	if len(m.served) == 0 {
 		return mean
@@ -57,18 +57,18 @@ func (m *meter) breakdown() (mean Breakdown) {
 	return Breakdown{Network: mean.Network / n, Sync: mean.Sync / n, Apply: mean.Apply / n, Queue: mean.Queue / n}
 }
 
-// requestPath collects the intervals in which something has happened for one request.
+// requestPath collects the intervals during which work was done for one request.
 type requestPath struct {
-	spans []Span        // all spans, by their start
-	end   time.Duration // when the store has replied
+	spans []Span        // all spans, sorted by start time
+	end   time.Duration // when the store replied
 
 	followers int // how many must respond for a quorum
 
 	network, syncs, applies []Interval
 }
 
-// first returns the first matching span that starts at the time from or later, and ends before the
-// reply. It returns the zero Span if there is none.
+// first returns the first matching span that starts no earlier than from and ends before the reply.
+// It returns the zero Span if there is none.
 func (p *requestPath) first(from time.Duration, matches func(*Span) bool) Span {
 	i := sort.Search(len(p.spans), func(i int) bool { return p.spans[i].Start >= from })
 	for ; i < len(p.spans) && p.spans[i].Start <= p.end; i++ {
@@ -79,7 +79,7 @@ func (p *requestPath) first(from time.Duration, matches func(*Span) bool) Span {
 	return Span{}
 }
 
-// addMessage adds the first frame with a matching message of this type, and returns both.
+// addMessage adds the first frame containing a matching message of the given type and returns both.
 func (p *requestPath) addMessage(
 	from time.Duration, kind raft.MessageType, matches func(*Span, *raft.Message) bool,
 ) (frame Span, found raft.Message) {
@@ -96,7 +96,7 @@ func (p *requestPath) addMessage(
 	return frame, found
 }
 
-// completing narrows the matching messages to the one with which n stores have sent one.
+// completing narrows matches to the message that brings the number of distinct senders to n.
 func completing(n int, matches func(*Span, *raft.Message) bool) func(*Span, *raft.Message) bool {
 	senders := map[uint64]bool{}
 	return func(s *Span, m *raft.Message) bool {
@@ -107,7 +107,7 @@ func completing(n int, matches func(*Span, *raft.Message) bool) func(*Span, *raf
 	}
 }
 
-// addWrite adds the replication of the entry with this index.
+// addWrite adds the replication of the entry at the given index.
 func (p *requestPath) addWrite(leader uint64, from time.Duration, index uint64) {
 	acknowledges := func(_ *Span, m *raft.Message) bool { return m.Index >= index }
 	ack, _ := p.addMessage(from, raft.MsgAppResp, completing(p.followers, acknowledges))
@@ -122,8 +122,8 @@ func (p *requestPath) addWrite(leader uint64, from time.Duration, index uint64) 
 	p.applies = append(p.applies, covering(SpanApply, leader))
 }
 
-// addRead adds the messages that confirm a read: a follower's question to the leader, and the
-// leader's heartbeat round if it has no lease.
+// addRead adds the messages that confirm a read: a follower's query to the leader, and the leader's
+// heartbeat round if it has no lease.
 func (p *requestPath) addRead(store uint64, from time.Duration, mode raft.ReadMode) {
 	question := p.addExchange(store, from, raft.MsgReadIndex, raft.MsgReadIndexResp, 1)
 	if question.Kind != 0 {
@@ -135,8 +135,7 @@ func (p *requestPath) addRead(store uint64, from time.Duration, mode raft.ReadMo
 	p.addExchange(store, from, raft.MsgHeartbeat, raft.MsgHeartbeatResp, p.followers)
 }
 
-// addExchange adds the next request of a store and the response of the n-th store, and returns the
-// request.
+// addExchange adds a store's next request and the n-th store's response. It returns the request.
 func (p *requestPath) addExchange(store uint64, from time.Duration, request, response raft.MessageType, n int) Span {
 	frame, sent := p.addMessage(from, request, func(s *Span, _ *raft.Message) bool { return s.From == store })
 	if frame.Kind != 0 {

@@ -1,5 +1,5 @@
-// The cost model of a measurement: how long requests, effects and frames take. Each resource of a
-// store does one thing at a time, so a store saturates when one of them is always busy.
+// The cost model for measurements: how long requests, effects and frames take. Each of a store's
+// resources does one thing at a time, so the store saturates when one of them is always busy.
 //
 //	request ──► server's core ──► loop's core ⇄ disk
 //	                                 ▲    └──► network card ──► half a round trip ──► another store
@@ -17,11 +17,10 @@ import (
 	"tinykv/kv/raftstore/store"
 )
 
-// resource does its work in the order of arrival.
+// resource does its work in arrival order.
 type resource struct{ freeAt time.Duration }
 
-// use queues work that arrives now and takes the time d. It returns how long it is until that work
-// has ended.
+// use queues work that arrives now and takes time d. It returns the time until that work completes.
 func (r *resource) use(now, d time.Duration) time.Duration {
 	if d == 0 {
 		return 0
@@ -30,15 +29,15 @@ func (r *resource) use(now, d time.Duration) time.Duration {
 	return r.freeAt - now
 }
 
-// threads has the resources of a store, and the work in progress.
+// threads holds a store's resources and its work in progress.
 type threads struct {
 	server, loop, card resource
 
-	effectTime time.Duration // how long the loop's current effect takes, without its wait for the core
-	applyKeys  int           // the keys of the last batch that asynchronous apply has written
+	effectTime time.Duration // how long the loop's current effect takes, excluding the wait for the core
+	applyKeys  int           // number of keys in the last batch written by asynchronous apply
 }
 
-// oneWay returns how long a message travels between two stores, or between Clients and a store.
+// oneWay returns a message's travel time between two stores, or between Clients and a store.
 func (m *meter) oneWay(a, b uint64) time.Duration {
 	if m.RoundTrips != nil {
 		return m.RoundTrips(a, b) / 2
@@ -46,7 +45,7 @@ func (m *meter) oneWay(a, b uint64) time.Duration {
 	return m.RoundTrip / 2
 }
 
-// transfer returns how long it is until bytes that a store sends now have arrived.
+// transfer returns how long it takes for bytes that a store sends now to arrive.
 func (m *meter) transfer(p *process, to uint64, bytes int) time.Duration {
 	if m.Bandwidth == 0 {
 		return m.oneWay(p.id, to)
@@ -55,8 +54,8 @@ func (m *meter) transfer(p *process, to uint64, bytes int) time.Duration {
 	return p.threads.card.use(m.c.now, sending) + m.oneWay(p.id, to)
 }
 
-// arrive calls handle after the delay, and after a core of the store has then worked for the time
-// cost. If the store is down, the work takes no time.
+// arrive waits for delay, charges cost to one of the store's cores, and then calls handle. If the
+// store is down, the work takes no time.
 func (p *process) arrive(delay time.Duration, core *resource, cost time.Duration, handle oneStep) {
 	work := func() {
 		if cost == 0 || !p.Running() {
@@ -122,7 +121,7 @@ func (m *meter) chargeLoop(p *process, e store.Effect) time.Duration {
 	return p.threads.loop.use(m.c.now, cpu)
 }
 
-// carriedOut follows each effect of the loop.
+// carriedOut runs after each of the loop's effects.
 func (m *meter) carriedOut(p *process, e store.Effect) {
 	took := Interval{m.now() - p.threads.effectTime, m.now()}
 	switch e := e.(type) {
@@ -150,7 +149,7 @@ func (m *meter) chargeJob(j *writeJob) (d time.Duration) {
 		return d
 	}
 
-	// The keys of a batch are known only when it is written, so their time follows the write.
+	// A batch's keys aren't known until it is written, so their time is charged after the write.
 	if keys := p.threads.applyKeys; keys > 0 {
 		d = time.Duration(keys) * m.Write
 		m.recordApply(p, Interval{m.now() - m.Apply, m.now() + d})
@@ -162,14 +161,14 @@ func (m *meter) chargeJob(j *writeJob) (d time.Duration) {
 	return d
 }
 
-// syncTime returns a random time from Sync-Jitter to Sync+Jitter, or more on a slow disk.
+// syncTime returns a random duration from Sync-Jitter to Sync+Jitter, or longer on a slow disk.
 func (m *meter) syncTime(p *process) time.Duration {
 	extra := time.Duration(m.c.rnd.Int64N(int64(2*m.Jitter) + 1))
 	factor := time.Duration(cmp.Or(m.SlowDisks[p.id], 1))
 	return factor * (m.Sync - m.Jitter + extra)
 }
 
-// clientKeys counts the operations of a batch, without the store's own records.
+// clientKeys counts the operations in a batch, excluding the store's own records.
 func clientKeys(b *engine.Batch) (n int) {
 	for op := range b.Ops() {
 		if op.CF != engine.Meta {
@@ -183,7 +182,7 @@ func (m *meter) frameTime(frame []replica.Message) time.Duration {
 	return m.Frame + time.Duration(len(frame))*m.Message
 }
 
-// frames copies messages into frames: one frame for each receiving store, or one for each message.
+// frames copies messages into frames: one per receiving store, or one per message.
 func (m *meter) frames(messages []replica.Message) (frames [][]replica.Message) {
 	if m.OneMessagePerFrame {
 		return slices.Collect(slices.Chunk(slices.Clone(messages), 1))
@@ -199,7 +198,7 @@ func (m *meter) frames(messages []replica.Message) (frames [][]replica.Message) 
 	return frames
 }
 
-// send carries a frame to its store, whose loop gets all messages of the frame together.
+// send carries a frame to its store, whose loop receives all of the frame's messages together.
 func (m *meter) send(p *process, frame []replica.Message) {
 	target := m.c.process(frame[0].To.StoreID)
 	bytes := 0

@@ -1,12 +1,12 @@
-// How the clients of a measurement choose their keys. The costs don't depend on the key, so only
-// its region matters, and a few keys can stand for all keys of a region.
+// How clients choose keys in a measurement. Costs don't depend on the key, so only its region
+// matters, and a few keys can represent all the keys in a region.
 
 package sim
 
 import "math/rand/v2"
 
 const (
-	ownKeys       = 64 // in all regions together, with OwnKeys
+	ownKeys       = 64 // total across all regions, with OwnKeys
 	keysPerRegion = 4  // with the other distributions
 
 	skewedBits = 20 // Skewed chooses among 2^20 keys
@@ -20,19 +20,19 @@ func (w *Workload) keyCount() int {
 	return keysPerRegion * w.Regions
 }
 
-// chooseKey returns a key for the client t. With OwnKeys it is the first key of the i-th region,
-// counted from 0 and starting over after the last region.
+// chooseKey returns a key for client t. With OwnKeys it is the first key in the i-th region,
+// counting from 0 and wrapping around after the last region.
 func (m *meter) chooseKey(t *transactor, i int) int {
 	n := m.keyCount()
 	switch m.Keys {
 	case Uniform:
 		return 1 + t.rnd.IntN(n)
 	case Skewed:
-		// Each group of ranks is twice as large as the one before it, and equally likely. Unlike
-		// the exact law this needs no floats, which differ between machines.
+		// Each group of ranks is twice the size of the previous one, and equally likely. Unlike the
+		// exact distribution, this needs no floats, which differ between machines.
 		group := uint64(1) << t.rnd.IntN(skewedBits)
 		rank := group + t.rnd.Uint64N(group)
-		return 1 + rand.New(rand.NewPCG(m.c.seed, rank)).IntN(n) // a rank always has the same key
+		return 1 + rand.New(rand.NewPCG(m.c.seed, rank)).IntN(n) // a rank always maps to the same key
 	case Ascending:
 		return n - t.rnd.IntN(keysPerRegion)
 	}

@@ -1,4 +1,4 @@
-// The spans of a measurement: what has happened where, and for how long. Package study draws them.
+// The spans of a measurement: what happened where, and for how long. Package study draws them.
 
 package sim
 
@@ -9,10 +9,10 @@ import (
 	"tinykv/kv/raftstore/replica"
 )
 
-// Interval has two times, which count from the start of the measurement.
+// Interval is a pair of times relative to the start of the measurement.
 type Interval struct{ Start, End time.Duration }
 
-// SpanKind says what a Span is about.
+// SpanKind says what a Span represents.
 type SpanKind uint8
 
 // The kinds of spans.
@@ -22,21 +22,21 @@ const (
 	SpanFrame                       // a frame travels between two stores
 	SpanSync                        // a store syncs its raft log
 	SpanApply                       // a store writes a batch of data
-	SpanNote                        // a leader changes, a request waits, or a transaction has committed
+	SpanNote                        // the leader changes, a request waits, or a transaction has committed
 )
 
-// Span is something that has happened in a measurement.
+// Span is something that happened during a measurement.
 type Span struct {
 	Interval
 	Kind     SpanKind
-	From, To uint64 // stores, or Clients; they are equal unless something travels
+	From, To uint64 // stores, or Clients; equal unless something is being sent
 
-	Text     string            // the name of a request, the outcome in a reply, or a note
+	Text     string            // a request's name, a reply's outcome, or a note
 	Client   int               // the sender of a request, or the receiver of a reply
-	Messages []replica.Message // the content of a frame
-	Lost     bool              // the frame doesn't arrive
+	Messages []replica.Message // the contents of a frame
+	Lost     bool              // the frame never arrives
 
-	index uint64 // the last entry of region 1 that a sync or a batch covers
+	index uint64 // the last entry in region 1 covered by a sync or batch
 }
 
 // now returns the time since the start of the measurement.
@@ -68,8 +68,8 @@ func (m *meter) recordReply(a *attempt, delay time.Duration) {
 	m.record(Span{Kind: SpanReply, Interval: m.next(delay), From: a.process.id, Text: text, Client: m.clientOf(a)})
 }
 
-// clientOf returns the number of the workload's client that has sent a request. The numbers of the
-// clients' transactors follow the numbers of the clients.
+// clientOf returns the number of the workload client that sent a request. The clients' transactors
+// are numbered after the clients themselves.
 func (m *meter) clientOf(a *attempt) int { return a.call.client.number % m.Clients }
 
 // outcome describes the reply in one word.
@@ -84,12 +84,12 @@ func (a *attempt) outcome() string {
 	return "ok"
 }
 
-// recordSync records a sync that covers what the store's log has now.
+// recordSync records a sync that covers the current contents of the store's log.
 func (m *meter) recordSync(p *process, took Interval) {
 	if !m.Record {
 		return
 	}
-	log, _, _ := p.Log.State(1) // the disks of a measurement don't fail
+	log, _, _ := p.Log.State(1) // disks don't fail in a measurement
 	m.record(Span{Kind: SpanSync, Interval: took, From: p.id, To: p.id, index: log.Last.Index})
 }
 
@@ -102,7 +102,7 @@ func (m *meter) note(at uint64, text string) {
 	m.record(Span{Kind: SpanNote, Interval: m.next(0), From: at, To: at, Text: text})
 }
 
-// published notes a change of the leader. It is called before v replaces the replica's view.
+// published notes a leader change. It is called before v replaces the replica's view.
 func (m *meter) published(r *replicaState, v *replica.View) {
 	switch {
 	case v.Leads() && !r.view.Leads():

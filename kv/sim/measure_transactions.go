@@ -1,4 +1,4 @@
-// The transactions of a measurement.
+// Transactions in a measurement.
 
 package sim
 
@@ -14,13 +14,13 @@ import (
 // insert commits a transaction that writes new keys.
 func (m *meter) insert(t *transactor) {
 	err := m.transact(t, func(core *percolator.Transaction) ([][]byte, error) {
-		// The start timestamp makes the keys new, so transactions never conflict.
+		// The start timestamp makes the keys unique, so transactions never conflict.
 		return m.txnKeys(t, func() uint64 { return core.TS }), nil
 	})
 	m.mustSucceed(t, err)
 }
 
-// update reads and writes hot keys, until a transaction commits.
+// update reads and writes hot keys until a transaction commits.
 func (m *meter) update(t *transactor) {
 	keys := m.txnKeys(t, func() uint64 { return t.rnd.Uint64N(uint64(m.HotKeys)) })
 	for {
@@ -37,7 +37,7 @@ func (m *meter) update(t *transactor) {
 	}
 }
 
-// txnKeys returns the keys of a transaction. Each ends with a result of the function number.
+// txnKeys returns the keys for a transaction. Each ends with a value returned by number.
 func (m *meter) txnKeys(t *transactor, number func() uint64) (keys [][]byte) {
 	count := 2
 	if m.Keys == OwnKeys {
@@ -55,7 +55,7 @@ func (m *meter) txnKeys(t *transactor, number func() uint64) (keys [][]byte) {
 	return keys
 }
 
-// transact runs a transaction that writes the keys that prepare returns. As in a real client, the
+// transact runs a transaction that writes the keys returned by prepare. As in a real client, the
 // remaining locks are released in the background.
 func (m *meter) transact(t *transactor, prepare func(*percolator.Transaction) ([][]byte, error)) error {
 	ctx := context.Background()
@@ -87,7 +87,7 @@ func (m *meter) transact(t *transactor, prepare func(*percolator.Transaction) ([
 }
 
 func (m *meter) mustSucceed(t *transactor, err error) {
-	if err != nil && !t.stopped { // the error of a stopped client means nothing
+	if err != nil && !t.stopped { // a stopped client's error is meaningless
 		m.c.fail("liveness", "a transaction fails without a conflict: %v", err)
 	}
 }

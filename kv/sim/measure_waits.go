@@ -1,5 +1,6 @@
-// How commands wait in a measurement. Other runs refuse a command that can't go on, which is enough
-// for their checks. But a refusal costs a round trip and a backoff, which a real server saves.
+// How commands wait in a measurement. Other runs reject a command that can't proceed, which is
+// enough for their checks. But a rejection costs a round trip and a backoff, which a real server
+// avoids.
 
 package sim
 
@@ -10,25 +11,25 @@ import (
 	"tinykv/kv/txn/lockwait"
 )
 
-// The times of packages server and client, which the simulator can't import.
+// Durations from packages server and client, which the simulator can't import.
 const (
 	briefWait      = 150 * time.Millisecond
 	minLockBackoff = 2 * time.Millisecond
 	maxLockBackoff = 500 * time.Millisecond
 )
 
-// lockBackoff returns how long a client sleeps after it has met the lock of a live transaction.
+// lockBackoff returns how long a client sleeps after encountering a live transaction's lock.
 func (t *transactor) lockBackoff(attempt int) time.Duration {
-	full := min(minLockBackoff<<min(attempt, 10), maxLockBackoff) // 10 prevents an overflow
+	full := min(minLockBackoff<<min(attempt, 10), maxLockBackoff) // the cap of 10 prevents overflow
 	return full/2 + t.upTo(full/2)
 }
 
-// runAgain runs a command from its beginning, as the next step of the simulation.
+// runAgain reruns a command from the beginning as the next simulation step.
 func (p *process) runAgain(a *attempt) {
 	p.later(0, oneStep(func() { p.c.receiveRequest(a) }))
 }
 
-// retryBlocked runs the commands that wait for latches again, in the order of their arrival.
+// retryBlocked reruns the commands waiting for latches, in arrival order.
 func (p *process) retryBlocked() {
 	for _, a := range p.blocked {
 		p.runAgain(a)
@@ -36,8 +37,8 @@ func (p *process) retryBlocked() {
 	p.blocked = nil
 }
 
-// waitBriefly lets a command that has met a lock wait for its release, and reports whether the
-// command waits. Package lockwait decides that.
+// waitBriefly lets a command that has encountered a lock wait for its release, and reports whether
+// the command is waiting. Package lockwait makes that decision.
 func (p *process) waitBriefly(a *attempt) bool {
 	m := p.c.meter
 	if m == nil || !m.BriefLockWaits || a.call.command == nil {
@@ -73,7 +74,7 @@ func (p *process) waitBriefly(a *attempt) bool {
 	return true
 }
 
-// wakeWatchers wakes the commands that wait for the locks that a write has released.
+// wakeWatchers wakes the commands waiting for the locks that a write has released.
 func (p *process) wakeWatchers(a *attempt) {
 	if p.lockWaits != nil && a.batch != nil {
 		p.lockWaits.Written(a.batch, a.call.command.Access.StartTS)

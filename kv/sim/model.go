@@ -1,4 +1,4 @@
-// The model of the cluster: package regionmodel, and what the clients of a run have been told.
+// The model of the cluster: package regionmodel, plus what the clients in a run have been told.
 
 package sim
 
@@ -14,14 +14,14 @@ import (
 // model is the expected state of the cluster.
 type model struct {
 	*regionmodel.Model
-	acked       map[uint64]uint64               // by region: the greatest index that a client has seen
+	acked       map[uint64]uint64               // by region: the highest index that a client has seen
 	outcomes    map[uint32]*regionmodel.Outcome // by value
 	swaps       map[uint32]*attempt             // by value: the swaps that were proposed
 	checksums   map[position]uint64             // the first result of each consistency check
 	collections []collection
 }
 
-// position is an entry of a region's log.
+// position identifies an entry in a region's log.
 type position struct{ region, index uint64 }
 
 func newModel(initial []region.Region) *model {
@@ -47,7 +47,7 @@ func (m *model) outcome(n uint32) *regionmodel.Outcome {
 	return m.outcomes[n]
 }
 
-// history returns the model of the replica's region; nil if no split has created the region.
+// history returns the model of the replica's region, or nil if no split has created the region.
 func (r *replicaState) history() *regionmodel.History { return r.p.c.model.Region(r.id) }
 
 // require ends the run if the model has found a violation.
@@ -57,15 +57,15 @@ func (r *replicaState) require(v *regionmodel.Violation) {
 	}
 }
 
-// applyToModel checks an entry that the store has applied. If no store has applied the entry
-// before, the model learns it.
+// applyToModel checks an entry that the store has applied. If no store has applied it before, the
+// entry is added to the model.
 func (r *replicaState) applyToModel(e *raft.Entry) {
 	c := r.p.c
 	h := r.history()
 	before := h.Last()
 	isNew := e.Index == before.Entry.Index+1
-	// If the region is merged, the entry has no effect, and some stores have deleted their logs. So
-	// a majority needn't have the entry any more.
+	// If the region has been merged, the entry has no effect and some stores have deleted their
+	// logs, so a majority may no longer have the entry.
 	if isNew && !h.IsMerged() {
 		r.checkDurableQuorum(e, before)
 	}
@@ -75,7 +75,7 @@ func (r *replicaState) applyToModel(e *raft.Entry) {
 		r.compactable = max(r.compactable, compact.Index)
 	}
 
-	// The rest happens once for each entry that takes effect.
+	// The rest runs once per entry that takes effect.
 	if !isNew || !after.Effective {
 		return
 	}
@@ -89,7 +89,7 @@ func (r *replicaState) applyToModel(e *raft.Entry) {
 	}
 }
 
-// noteChange adds a change of a region to the coverage points, and to the history page.
+// noteChange adds a region change to the coverage points and the history page.
 func (c *Cluster) noteChange(s *regionmodel.State) {
 	switch cmd := s.Command.(type) {
 	case command.Split:
@@ -104,14 +104,14 @@ func (c *Cluster) noteChange(s *regionmodel.State) {
 	case command.RollbackMerge:
 		c.cover("merge rolled back")
 		c.annotate("region %d is not merged", s.ID)
-	case nil: // the entry has no command, as for a membership change
+	case nil: // the entry has no command, as in a membership change
 		if s.IsJoint() {
 			c.cover("joint change")
 		}
 	}
 }
 
-// recordWrite records that a write has taken effect between two states.
+// recordWrite records that a write took effect between two states.
 func (r *replicaState) recordWrite(b *engine.Batch, before, after *regionmodel.State) {
 	c := r.p.c
 	for op := range b.Ops() {
@@ -125,7 +125,7 @@ func (r *replicaState) recordWrite(b *engine.Batch, before, after *regionmodel.S
 
 func writeName(n uint32) string { return "the write of " + valueName(n) }
 
-// checkSwap checks that no other write came between the read and the write of a swap.
+// checkSwap checks that no other write came between a swap's read and its write.
 func (r *replicaState) checkSwap(n uint32, op *engine.Op, before *regionmodel.State) {
 	c := r.p.c
 	a := c.model.swaps[n]
@@ -145,8 +145,8 @@ func (c *Cluster) acknowledge(regionID, index uint64) {
 	c.checkLeases(regionID)
 }
 
-// hasApplied reports whether the data of the store includes an entry of the region. If the region
-// was merged, the target's data includes all its entries once the target has applied the merge.
+// hasApplied reports whether the store's data includes an entry from the region. If the region was
+// merged, the target's data includes all of its entries once the target has applied the merge.
 func (r *replicaState) hasApplied(index uint64) bool {
 	if r.applied >= index {
 		return true

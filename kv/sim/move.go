@@ -1,5 +1,6 @@
-// Moves of peers between stores. The scheduler's real balancer plans them. In this file an operator
-// is the balancer's plan for one region, as in PD, and an order is the next step of that plan.
+// Moving peers between stores. The scheduler's real balancer plans the moves. In this file, an
+// operator is the balancer's plan for one region, as in PD, and an order is the next step of that
+// plan.
 
 package sim
 
@@ -9,8 +10,8 @@ import (
 	"tinykv/scheduler/balance"
 )
 
-// orderMove asks the balancer to move a peer of a region to another store, as an administrator
-// does. The balancer may refuse.
+// orderMove asks the balancer to move one of a region's peers to another store, as an administrator
+// would. The balancer may refuse.
 func (c *Cluster) orderMove(regionID uint64) {
 	s := &c.scheduler
 	known, ok := s.RegionByID(regionID)
@@ -18,7 +19,7 @@ func (c *Cluster) orderMove(regionID uint64) {
 		_, has := known.Region.PeerOn(p.id)
 		return has
 	})
-	if !ok || len(free) == 0 { // free has the stores without a peer of the region
+	if !ok || len(free) == 0 { // free holds the stores with no peer in the region
 		return
 	}
 	from := choose(c, known.Region.Peers...).StoreID
@@ -27,7 +28,7 @@ func (c *Cluster) orderMove(regionID uint64) {
 	c.sendOrder(regionID)
 }
 
-// patrol lets the balancer start operators, and repeat the orders that had no result.
+// patrol has the balancer start operators and resend orders that produced no result.
 func (c *Cluster) patrol() {
 	s := &c.scheduler
 	if !c.faults || c.opts.ExtraStores == 0 {
@@ -45,8 +46,8 @@ func (c *Cluster) patrol() {
 	c.at(c.now+3*tick, event{kind: evPatrol})
 }
 
-// sendOrder turns the next step of a region's operator into a decision. So a replay needs no
-// balancer, and a trace shows each step.
+// sendOrder turns the next step of a region's operator into a decision, so a replay doesn't need a
+// balancer and a trace shows each step.
 func (c *Cluster) sendOrder(regionID uint64) {
 	s := &c.scheduler
 	if !c.faults || c.replaying {
@@ -60,7 +61,7 @@ func (c *Cluster) sendOrder(regionID uint64) {
 	o, _ := s.balancer.Operator(regionID)
 	leader := c.process(known.Leader.StoreID).replica(regionID)
 	if leader.view.Region.Epoch != known.Region.Epoch {
-		return // the order is for the epoch that the scheduler knows, and the leader has another one
+		return // the order is for the epoch the scheduler knows, but the leader has a different one
 	}
 	peer, _ := known.Region.PeerOn(step.Store)
 	switch voter, joint := o.Replaced(&known); { // joint: a learner replaces voter in one change
@@ -82,10 +83,9 @@ func (c *Cluster) sendOrder(regionID uint64) {
 	}
 }
 
-// replaceVoter asks the leader to replace a voter by a learner. The argument from is the voter's
-// store, and the argument to is the learner's. The joint configuration lasts only a short time, so
-// random crashes would rarely hit it. Half the time, replaceVoter therefore first plans a crash of
-// the leader or of a random store.
+// replaceVoter asks the leader to replace the voter on store from with the learner on store to. The
+// joint configuration is short-lived, so random crashes would rarely hit it. Half the time,
+// therefore, replaceVoter first schedules a crash of the leader or a random store.
 func (c *Cluster) replaceVoter(leader *replicaState, from, to uint64) {
 	switch c.rnd.IntN(4) {
 	case 0:

@@ -1,9 +1,9 @@
-// The nemesis is the part of the simulator that chooses faults at random. The changes of regions
-// that it requests are in operator.go. BiasOneStore and BiasAftermath each have a nemesis of their
-// own, in swarm.go and aftermath.go.
+// The nemesis is the part of the simulator that chooses faults at random. The region changes it
+// requests are in operator.go. BiasOneStore and BiasAftermath each have their own nemesis, in
+// swarm.go and aftermath.go.
 //
-// choose picks one of its arguments at random, so an argument that is listed twice is twice as
-// likely. Names such as "WriteLog" are the effects and background steps at which a store can crash.
+// choose picks one of its arguments at random, so an argument listed twice is twice as likely.
+// Names such as "WriteLog" refer to the effects and background steps at which a store can crash.
 
 package sim
 
@@ -14,18 +14,18 @@ import (
 	"tinykv/raft"
 )
 
-// nemesisState is what the nemesis remembers between its actions.
+// nemesisState is what the nemesis remembers between actions.
 type nemesisState struct {
-	delayed *process // the store of delayMessagesTo, which the next action isolates; may be nil
+	delayed *process // the target of delayMessagesTo, which the next action isolates; may be nil
 	swarm   swarm
 	episode episode
 }
 
-// drawLimits chooses the limits of all stores. They are usually small, so compactions and snapshots
-// are frequent.
+// drawLimits chooses the limits for all stores. They are usually small, so compactions and
+// snapshots are frequent.
 func (c *Cluster) drawLimits() replica.Limits {
 	l := c.opts.Limits
-	if l.MaxAwake == 0 && c.opts.Overloaded.isOn(c.seed&4 != 0) { // the two lower bits belong to the other switches
+	if l.MaxAwake == 0 && c.opts.Overloaded.isOn(c.seed&4 != 0) { // the two low bits are used by the other switches
 		l.MaxAwake = 1 + int(c.seed/8%4)
 	}
 	if c.opts.NoFaults || l.CompactEntries != 0 {
@@ -40,10 +40,10 @@ func (c *Cluster) drawLimits() replica.Limits {
 	return l
 }
 
-// maxDrift returns how fast or slow a clock may run, in millionths: 20_000 is 2 %. With leases the
-// limit is 5 %. A lease of 8 ticks then lasts 8.4 ticks on a slow clock. An election timeout of 10
-// ticks is counted in whole ticks, so it may be as short as 9, or 8.6 on a fast clock. So the lease
-// still ends first.
+// maxDrift returns how fast or slow a clock may run, in parts per million: 20_000 is 2 %. With
+// leases the limit is 5 %. A lease of 8 ticks then lasts 8.4 ticks on a slow clock. An election
+// timeout of 10 ticks is counted in whole ticks, so it may be as short as 9, or 8.6 on a fast
+// clock. The lease therefore still expires first.
 func (c *Cluster) maxDrift() int64 {
 	switch {
 	case c.meter != nil:
@@ -56,7 +56,7 @@ func (c *Cluster) maxDrift() int64 {
 	return 300_000
 }
 
-// initialDrift returns the drift of a process's clock at its start.
+// initialDrift returns a process's clock drift at startup.
 func (c *Cluster) initialDrift(p *process) int64 {
 	most := c.maxDrift()
 	chance := c.draw(drawDrift, p.id, uint64(p.incarnation))
@@ -64,7 +64,7 @@ func (c *Cluster) initialDrift(p *process) int64 {
 }
 
 // cacheBytes returns the size of a store's entry cache, or 0 for the default size. The cache is
-// often so small that entries are read from the disk.
+// often so small that entries are read from disk.
 func (c *Cluster) cacheBytes(p *process) uint64 {
 	if c.opts.NoFaults {
 		return 0
@@ -72,7 +72,7 @@ func (c *Cluster) cacheBytes(p *process) uint64 {
 	return pick[uint64](c.draw(drawCore, p.id), 0, 1, 500, 5000)
 }
 
-// nemesis causes one fault and schedules the next one.
+// nemesis injects one fault and schedules the next.
 func (c *Cluster) nemesis() {
 	if !c.faults || c.idle {
 		return
@@ -98,8 +98,8 @@ func (c *Cluster) nemesis() {
 	c.at(c.now+least+c.randomTime(pause), event{kind: evNemesis})
 }
 
-// causeFault causes a fault, which usually fits the bias. It returns how long the fault must last,
-// and the longest pause after that.
+// causeFault injects a fault, usually one that matches the bias. It returns how long the fault must
+// last and the maximum pause after that.
 func (c *Cluster) causeFault(bias Bias) (least, pause time.Duration) {
 	pause = 30 * tick
 	if bias == BiasClocks {
@@ -132,7 +132,7 @@ func (c *Cluster) causeFault(bias Bias) (least, pause time.Duration) {
 	return least, pause
 }
 
-// regionFault changes a region or its members, or lets a store miss such changes. It returns how
+// regionFault changes a region or its members, or makes a store miss such changes. It returns how
 // long the fault must last.
 func (c *Cluster) regionFault(p *process, regionID uint64) (least time.Duration) {
 	switch c.rnd.IntN(6) {
@@ -146,7 +146,7 @@ func (c *Cluster) regionFault(p *process, regionID uint64) (least time.Duration)
 	return 0
 }
 
-// changeDisk gives one of a store's disks one of the states.
+// changeDisk puts one of a store's disks into one of the given states.
 func (c *Cluster) changeDisk(p *process, states ...string) {
 	c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.randomDisk(), Where: choose(c, states...)})
 }
@@ -166,7 +166,7 @@ func (c *Cluster) operate() {
 	}
 }
 
-// anyFault causes one fault of any kind. The more cases a fault has, the more likely it is.
+// anyFault injects one fault of any kind. The more cases a fault has, the more likely it is.
 func (c *Cluster) anyFault(p *process, regionID uint64) {
 	switch c.rnd.IntN(27) {
 	case 0, 1:
@@ -212,7 +212,7 @@ func (c *Cluster) anyFault(p *process, regionID uint64) {
 	}
 }
 
-// forgeSnapshotFor sends a store a snapshot with one wrong part (forge.go).
+// forgeSnapshotFor sends a store a snapshot in which one part is wrong (forge.go).
 func (c *Cluster) forgeSnapshotFor(p *process) {
 	wrong := choose(c, "cluster", "store", "region", "epoch", "members", "peers", "range")
 	c.do(Decision{Verb: VerbForge, Store: p.id, What: "snapshot-" + wrong})
@@ -226,8 +226,8 @@ func (c *Cluster) powerFailure() {
 	}
 }
 
-// crashAt plans a crash of a store at one of its next four effects with this name. The empty name
-// matches any effect.
+// crashAt schedules a store to crash at one of its next four effects with the given name. An empty
+// name matches any effect.
 func (c *Cluster) crashAt(p *process, name string) {
 	c.do(Decision{
 		Verb:  VerbCrash,
@@ -238,7 +238,7 @@ func (c *Cluster) crashAt(p *process, name string) {
 	})
 }
 
-// changeNetworkFaults chooses how many of 1000 messages have each fault.
+// changeNetworkFaults chooses the rate of each fault per 1000 messages.
 func (c *Cluster) changeNetworkFaults() {
 	lost := choose(c, 0, 10, 100, 300)
 	duplicated := choose(c, 0, 20, 100)
@@ -250,7 +250,7 @@ func (c *Cluster) changeNetworkFaults() {
 func (c *Cluster) partition() {
 	c.cover("partition")
 	bits := randomBits(c.rnd.Uint64())
-	// Each store's side is one bit of that random number.
+	// One bit of that random number determines each store's side.
 	side := func(p *process) bool { return bits.skip(int(p.id)).oneIn(2) }
 	for _, from := range c.processes {
 		for _, to := range c.processes {
@@ -267,7 +267,7 @@ func (c *Cluster) cut(from, to *process) {
 	}
 }
 
-// leader returns the leader of a region with the greatest term, or nil.
+// leader returns the region's leader with the highest term, or nil.
 func (c *Cluster) leader(regionID uint64) *replicaState {
 	var leader *replicaState
 	for _, r := range c.replicas[regionID] {
@@ -281,8 +281,8 @@ func (c *Cluster) leader(regionID uint64) *replicaState {
 	return leader
 }
 
-// disruptLeader crashes, pauses, delays or isolates the leader of a region. A leader is a good
-// target, because it often has entries that few other peers have.
+// disruptLeader crashes, pauses, delays or isolates a region's leader. A leader is a good target
+// because it often has entries that few other peers have.
 func (c *Cluster) disruptLeader(regionID uint64) {
 	c.do(Decision{Verb: VerbHeal})
 	leader := c.leader(regionID)
@@ -302,7 +302,7 @@ func (c *Cluster) disruptLeader(regionID uint64) {
 		return
 	}
 
-	// In the other two cases, cut most links from and to the leader.
+	// In the other two cases, cut most links to and from the leader.
 	c.cover("leader isolated")
 	for _, q := range c.processes {
 		if !c.oneIn(5) {
@@ -314,9 +314,9 @@ func (c *Cluster) disruptLeader(regionID uint64) {
 	}
 }
 
-// delayMessagesTo delays all messages to a leader, and soon afterwards isolateDelayed cuts its
-// outgoing links. While the other stores elect a new leader, the old leader still receives
-// responses to what it sent before.
+// delayMessagesTo delays all messages to a leader; soon afterwards, isolateDelayed cuts its
+// outgoing links. While the other stores elect a new leader, the old one keeps receiving responses
+// to messages it sent earlier.
 func (c *Cluster) delayMessagesTo(leader *process) {
 	c.cover("messages to leader delayed")
 	c.delayed = leader
@@ -336,8 +336,8 @@ func (c *Cluster) isolateDelayed() {
 	c.delayed = nil
 }
 
-// snapshotFault makes stores lag, and interrupts the snapshots that they need. It returns how long
-// the fault must last.
+// snapshotFault makes stores lag and interrupts the snapshots they need. It returns how long the
+// fault must last.
 func (c *Cluster) snapshotFault(p *process, regionID uint64) (least time.Duration) {
 	c.do(Decision{Verb: VerbHeal})
 	if q := c.installing(regionID); q != nil && c.oneIn(2) {
@@ -347,7 +347,7 @@ func (c *Cluster) snapshotFault(p *process, regionID uint64) (least time.Duratio
 	kind := c.rnd.IntN(6)
 	pausesOrCuts := kind < 2
 	if leader := c.leader(regionID); pausesOrCuts && leader != nil && c.oneIn(2) {
-		// Let the leader lag. It has a lease, and proposals whose outcome it will not learn.
+		// Make the leader lag. It has a lease, and proposals whose outcome it will not learn.
 		p = leader.p
 	}
 	switch kind {
@@ -368,7 +368,7 @@ func (c *Cluster) snapshotFault(p *process, regionID uint64) (least time.Duratio
 	return 0
 }
 
-// installing returns a store that installs a snapshot of a region, or nil.
+// installing returns a store that is installing a snapshot of the region, or nil.
 func (c *Cluster) installing(regionID uint64) *process {
 	for _, p := range c.processes {
 		if p.Running() && p.replica(regionID).view.Installing {
@@ -386,8 +386,8 @@ func (c *Cluster) transferToInstalling(regionID uint64, p *process) {
 	}
 }
 
-// clockFault pauses processes, and lets clocks jump if there are no leases. It returns how long the
-// fault must last.
+// clockFault pauses processes and, if there are no leases, makes clocks jump. It returns how long
+// the fault must last.
 func (c *Cluster) clockFault(p *process, regionID uint64) (least time.Duration) {
 	switch leader := c.leader(regionID); {
 	case leader != nil && c.oneIn(4):
@@ -405,9 +405,9 @@ func (c *Cluster) clockFault(p *process, regionID uint64) (least time.Duration) 
 	return 0
 }
 
-// isolateLeader isolates a leader whose clock is slow from stores whose clocks are fast, so a new
-// leader is elected as early as possible. The old leader's loop may stall, so it can't revoke its
-// lease.
+// isolateLeader isolates a leader with a slow clock from stores with fast clocks, so that a new
+// leader is elected as early as possible. The old leader's loop may stall, which keeps it from
+// revoking its lease.
 func (c *Cluster) isolateLeader(leader *process) {
 	c.cover("leader isolated")
 	c.do(Decision{Verb: VerbHeal})
@@ -425,8 +425,8 @@ func (c *Cluster) isolateLeader(leader *process) {
 	}
 }
 
-// transferAndIsolate transfers leadership, and cuts all links to the old leader. The old leader
-// must revoke its lease by itself.
+// transferAndIsolate transfers leadership and cuts all links to the old leader, which must revoke
+// its lease on its own.
 func (c *Cluster) transferAndIsolate(leader *replicaState) {
 	c.cover("transfer and isolate")
 	p := leader.p

@@ -10,13 +10,13 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// network decides what happens to the n-th message of a link independently of all other links.
+// network decides what happens to the n-th message on a link independently of all other links.
 type network struct {
-	flood rafttest.Flood // detects a request that repeats without end
+	flood rafttest.Flood // detects an endlessly repeated request
 
 	c      *Cluster
 	stores int
-	links  []link // one for each ordered pair of stores
+	links  []link // one per ordered pair of stores
 
 	lossPerMille      int
 	duplicatePerMille int
@@ -40,7 +40,7 @@ func (w *network) link(from, to uint64) *link {
 	return &w.links[row*w.stores+column]
 }
 
-// change performs a decision about the network.
+// change carries out a decision about the network.
 func (w *network) change(d *Decision) {
 	switch d.Verb {
 	case VerbCut:
@@ -59,7 +59,7 @@ func (w *network) change(d *Decision) {
 	}
 }
 
-// heal ends all faults.
+// heal clears all faults.
 func (w *network) heal() {
 	w.change(&Decision{Verb: VerbHeal})
 	w.lossPerMille = 0
@@ -101,16 +101,16 @@ func (w *network) transmit(p *process, m *replica.Message) {
 	}
 	delay := l.delay + target.heldFor(holdMessages, m.RegionID)
 	c.at(c.now+delay+w.latency(chance), event{kind: evDeliver, process: target, message: m})
-	chance /= 1000 // the last three digits have decided about the loss
+	chance /= 1000 // the last three digits were used to decide on loss
 	if chance.below(1000) < w.duplicatePerMille {
 		c.cover("message duplicated")
-		secondLatency := w.latency(chance*7 + 3) // 7 and 3 only make another random number
+		secondLatency := w.latency(chance*7 + 3) // 7 and 3 just derive another random number
 		c.at(c.now+delay+secondLatency, event{kind: evDeliver, process: target, message: m})
 	}
 }
 
-// latency returns how long a message takes: a fraction of a tick, or for some messages up to 300
-// ticks.
+// latency returns how long a message takes: a fraction of a tick, or up to 300 ticks for some
+// messages.
 func (w *network) latency(chance randomBits) time.Duration {
 	if m := w.c.meter; m != nil {
 		return m.RoundTrip / 2
@@ -140,23 +140,23 @@ func (c *Cluster) deliver(p *process, m *replica.Message) {
 	}
 }
 
-// maxInbox limits the messages that wait for a store. The transport drops others.
+// maxInbox limits the number of messages queued for a store. The transport drops the rest.
 const maxInbox = 4096
 
-// toStore returns how long a client's request takes, or that it is lost.
+// toStore returns how long a client's request takes, or reports that it is lost.
 func (w *network) toStore(id uint64) (delay time.Duration, lost bool) {
 	return w.clientLink(drawRequest, id)
 }
 
-// toClient returns how long a reply takes, or that it is lost.
+// toClient returns how long a reply takes, or reports that it is lost.
 func (w *network) toClient(id uint64) (delay time.Duration, lost bool) {
 	return w.clientLink(drawReply, id)
 }
 
-// clientLink returns how long a message outside the links between stores takes, and whether it is
+// clientLink returns how long a message takes outside the store-to-store links, and whether it is
 // lost. Such messages are lost less often, because a lost reply leaves less to check.
 func (w *network) clientLink(purpose uint64, id uint64) (time.Duration, bool) {
 	chance := w.c.draw(purpose, id)
-	lost := chance.below(1000)*8 < w.lossPerMille // an eighth of the loss between stores
+	lost := chance.below(1000)*8 < w.lossPerMille // an eighth of the loss rate between stores
 	return w.latency(chance), lost
 }

@@ -1,4 +1,4 @@
-// The requests that the nemesis makes in the role of a human operator: transfers of leadership,
+// The requests that the nemesis makes when acting as a human operator: leadership transfers,
 // membership changes, splits and merges.
 
 package sim
@@ -16,8 +16,8 @@ func (c *Cluster) transferTo(regionID uint64, to *process) {
 	}
 }
 
-// changeMembers either moves a peer of the region, or adds, removes, promotes or demotes the
-// region's peer on the store p. Without extra stores it does nothing.
+// changeMembers either moves one of the region's peers, or adds, removes, promotes or demotes the
+// region's peer on store p. Without extra stores it does nothing.
 func (c *Cluster) changeMembers(p *process, regionID uint64) {
 	if c.opts.ExtraStores == 0 {
 		return
@@ -54,7 +54,7 @@ func (c *Cluster) changeRegions(regionID uint64) {
 	if c.opts.MaxRegions == c.opts.Regions {
 		return
 	}
-	// With n regions, a merge has the probability n/MaxRegions.
+	// With n regions, the probability of a merge is n/MaxRegions.
 	if n := len(c.model.Live); n > 1 && c.rnd.IntN(c.opts.MaxRegions) < n {
 		c.mergeRegions()
 		return
@@ -63,7 +63,7 @@ func (c *Cluster) changeRegions(regionID uint64) {
 }
 
 // splitRegion splits a region at up to four keys, as long as there are fewer than
-// Options.MaxRegions. A store may crash meanwhile.
+// Options.MaxRegions regions. A store may crash during the split.
 func (c *Cluster) splitRegion(regionID uint64) {
 	leader := c.leader(regionID)
 	if leader == nil || len(c.model.Live) >= c.opts.MaxRegions {
@@ -82,20 +82,20 @@ func (c *Cluster) splitRegion(regionID uint64) {
 	c.splitAt(leader, keys)
 }
 
-// splitAt asks the leader to split its region, and returns the id of the first new region.
+// splitAt asks the leader to split its region and returns the id of the first new region.
 func (c *Cluster) splitAt(leader *replicaState, keys []int) (firstID uint64) {
 	firstID = c.scheduler.newIDs(len(keys) * idsPerRegion)
 	c.do(Decision{Verb: VerbSplit, Region: leader.id, Store: leader.p.id, Keys: keys, Value: firstID})
 	return firstID
 }
 
-// mergeRegions merges a region into a left neighbour with peers on the same stores. Often the
-// target changes at the same time, so the merge may have to be rolled back, or a store crashes.
+// mergeRegions merges a region into a left neighbour with peers on the same stores. Often a store
+// crashes, or the target changes concurrently so that the merge may have to be rolled back.
 func (c *Cluster) mergeRegions() {
 	type merge struct{ source, target uint64 }
 	var possible []merge
 	for i, right := range c.model.Live[1:] {
-		left := c.model.Live[i] // right is Live[i+1]; Live is in the order of the keys
+		left := c.model.Live[i] // right is Live[i+1]; Live is in key order
 		if regionmodel.CanMerge(&right.Last().Region, &left.Last().Region) {
 			possible = append(possible, merge{right.ID, left.ID})
 		}
@@ -122,7 +122,7 @@ func (c *Cluster) mergeRegions() {
 	}
 }
 
-// crashDuringChange lets a store crash soon.
+// crashDuringChange makes a store crash soon.
 func (c *Cluster) crashDuringChange() {
 	c.crashAt(c.randomStore(), choose(c, "WriteLog", "WriteData", "Send", "Answer", "Publish"))
 }

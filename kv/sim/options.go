@@ -12,36 +12,36 @@ import (
 	"tinykv/raft"
 )
 
-// Options configure a run. The zero value of each field is a good default. The seed decides
-// everything that the options leave open.
+// Options configure a run. The zero value of each field is a good default. The seed determines
+// everything the options leave unspecified.
 type Options struct {
-	// Stores is the number of stores that have a peer of each region at the start; default 3.
-	// ExtraStores is the number of further stores, which start empty. If there are extra stores,
+	// Stores is the number of stores that initially have a peer of each region; default 3.
+	// ExtraStores is the number of additional stores, which start empty. If there are extra stores,
 	// peers are added, removed and moved.
 	Stores, ExtraStores int
-	// Regions is the number of regions at the start; default 2. If MaxRegions is greater, regions
-	// are split until there are that many, and merged.
+	// Regions is the initial number of regions; default 2. If MaxRegions is greater, regions are
+	// split until there are that many, and are also merged.
 	Regions, MaxRegions int
 
-	Clients     int   // the clients that make raw calls concurrently; default 4
-	Transactors int   // more clients, which run transactions on keys of their own
-	Keys        int   // the keys that the clients share, besides the pair (keys.go); default 4
-	Ticks       int64 // the length of the phase with faults, in ticks of 100 ms; default 400
+	Clients     int   // clients making concurrent raw calls; default 4
+	Transactors int   // additional clients, which run transactions on their own keys
+	Keys        int   // keys shared by the clients, besides the pair (keys.go); default 4
+	Ticks       int64 // length of the fault phase, in 100 ms ticks; default 400
 
-	FollowerReaders int  // this many of the clients read from any replica
-	CollectGarbage  bool // one more client collects the garbage of transactions
+	FollowerReaders int  // how many of the clients read from any replica
+	CollectGarbage  bool // an extra client collects transaction garbage
 
-	Raft   raft.Config    // the configuration of every peer
-	Limits replica.Limits // for every store. Zero fields depend on the seed; with NoFaults they are the defaults
+	Raft   raft.Config    // the configuration for every peer
+	Limits replica.Limits // for every store. Zero fields depend on the seed; with NoFaults they take the defaults
 
 	AsyncApply, AsyncLogWrites Switch // see store.Config
 
-	// Overloaded sets Limits.MaxAwake to a few peers, unless it is set, so that the stores pace
-	// their waking.
+	// Overloaded sets Limits.MaxAwake to a few peers, unless it is already set, so that the stores
+	// pace their wake-ups.
 	Overloaded Switch
 
-	// OtherLog returns an empty disk with another implementation of the raft log. Half of the seeds
-	// use it; nil: none does.
+	// OtherLog returns an empty disk with a different raft log implementation. Half of the seeds
+	// use it; if it is nil, none do.
 	OtherLog func() simstore.LogDisk
 
 	NoFaults  bool // messages are delayed, but nothing fails
@@ -49,19 +49,19 @@ type Options struct {
 	LogEvents bool // fill Result.EventLog
 	Record    bool // fill Result.Decisions and Result.Steps
 
-	LivenessTicks int64 // limit of the phase after the faults; default 300
+	LivenessTicks int64 // time limit for the post-fault phase; default 300
 
 	replicas int // see Workload.Replicas; only a measurement sets it
 }
 
-// Switch says whether the stores of a run use an optimization.
+// Switch says whether the stores in a run use an optimization.
 type Switch uint8
 
 // The positions of a switch.
 const (
 	Off Switch = iota
 	On
-	BySeed // eight consecutive seeds have all combinations of the three switches
+	BySeed // eight consecutive seeds cover all combinations of the three switches
 )
 
 // switches returns which of the two optimizations the stores use.
@@ -86,50 +86,50 @@ func (s Switch) isOn(bySeed bool) bool {
 type Bias uint8
 
 const (
-	// BiasNone mixes all faults.
+	// BiasNone mixes all kinds of faults.
 	BiasNone Bias = iota
 	// BiasLeaderFaults crashes, isolates and pauses leaders.
 	BiasLeaderFaults
-	// BiasSnapshots keeps logs so short that a store needs a snapshot after a short absence, and
-	// interrupts snapshots.
+	// BiasSnapshots keeps logs so short that a store needs a snapshot after a brief absence. It
+	// also interrupts snapshots.
 	BiasSnapshots
 	// BiasSlowDisks delays syncs, some of them by seconds.
 	BiasSlowDisks
-	// BiasClocks lets clocks drift as far as leases allow, pauses processes, and, without leases,
-	// lets clocks jump.
+	// BiasClocks makes clocks drift as far as leases allow, pauses processes and, without leases,
+	// makes clocks jump.
 	BiasClocks
 	// BiasRegions splits regions and moves their peers. It needs MaxRegions and ExtraStores.
 	BiasRegions
-	// BiasDiskFailures has full disks, failing syncs and flipped bits. A minority of the stores may
+	// BiasDiskFailures injects full disks, failed syncs and bit flips. A minority of the stores may
 	// be lost.
 	BiasDiskFailures
-	// BiasAll alternates between the other biases, while peers move all the time and replicas
-	// compare checksums. It leaves out flipped bits, because a region whose members change may not
-	// survive the loss of a store.
+	// BiasAll alternates between the other biases, while peers move constantly and replicas compare
+	// checksums. It omits bit flips, because a region whose membership changes may not survive the
+	// loss of a store.
 	BiasAll
-	// BiasOneStore aims all faults at one store, while regions split and merge. Each seed chooses
-	// its faults, and the fields of Raft and Limits that are zero (swarm.go). It needs MaxRegions
-	// and ExtraStores.
+	// BiasOneStore aims all faults at one store while regions split and merge. Each seed chooses
+	// its own faults, as well as values for the zero fields of Raft and Limits (swarm.go). It needs
+	// MaxRegions and ExtraStores.
 	BiasOneStore
-	// BiasAftermath lets stores miss a split or a merge, while the region goes on to change
+	// BiasAftermath makes stores miss a split or merge while the region keeps changing
 	// (aftermath.go). It needs MaxRegions and ExtraStores.
 	BiasAftermath
 )
 
 // Result describes a run.
 type Result struct {
-	simkit.Outcome               // its Err names an invariant of doc.go
+	simkit.Outcome               // its Err names an invariant from doc.go
 	Now            time.Duration // the virtual time at the end
 	Counts         Counts
-	Decisions      []Decision // if Options.Record
+	Decisions      []Decision // only if Options.Record is set
 }
 
-// Counts are totals of all stores.
+// Counts are totals across all stores.
 type Counts struct {
 	Writes, Reads int // calls that succeeded
 	Unknown       int // writes with an unknown outcome
 	Messages      int // messages between stores
-	Entries       int // entries in these messages
+	Entries       int // entries in those messages
 	LogWrites     int
 	LogSyncs      int
 	DataWrites    int
@@ -137,8 +137,8 @@ type Counts struct {
 }
 
 const (
-	tick      = time.Duration(simkit.Tick) // 100 ms: the TickInterval of the stores
-	clusterID = 7                          // any number but 0
+	tick      = time.Duration(simkit.Tick) // 100 ms: the stores' TickInterval
+	clusterID = 7                          // any number except 0
 )
 
 func (o Options) withDefaults() Options {

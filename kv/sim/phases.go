@@ -16,11 +16,11 @@ import (
 	"tinykv/kv/sim/regionmodel"
 )
 
-// decideLiveness ends the faults and chooses a minority of the stores that stays down.
+// decideLiveness ends the faults and chooses a minority of the stores to stay down.
 //
 // With BiasOneStore, a third of the runs first remove a peer, stay idle for a while, and then have
-// a power failure. Clients pause during the idle time, because their writes would sync what the
-// removal has left unsynced. In such a run decideLiveness is called again after the idle time.
+// a power failure. Clients pause during the idle period, because their writes would sync what the
+// removal left unsynced. In such a run, decideLiveness is called again after the idle period.
 func (c *Cluster) decideLiveness() {
 	if c.idle {
 		c.idle = false
@@ -30,7 +30,7 @@ func (c *Cluster) decideLiveness() {
 		return
 	}
 
-	down := []int{} // ids of stores
+	down := []int{} // store ids
 	largestMinority := (len(c.processes) - 1) / 2
 	for _, i := range c.rnd.Perm(len(c.processes)) {
 		if len(down) < largestMinority && !c.oneIn(3) {
@@ -40,7 +40,7 @@ func (c *Cluster) decideLiveness() {
 	c.do(Decision{Verb: VerbLiveness, Keys: down})
 }
 
-// removeAndIdle removes a peer, and postpones the end of the faults while nothing else happens.
+// removeAndIdle removes a peer and delays the end of the faults while nothing else happens.
 func (c *Cluster) removeAndIdle() {
 	c.idle = true
 	c.do(Decision{Verb: VerbHeal})
@@ -50,7 +50,7 @@ func (c *Cluster) removeAndIdle() {
 	c.at(c.now+60*tick, event{kind: evLiveness})
 }
 
-// restoreMajorities starts stores that were to stay down, until each region has a majority.
+// restoreMajorities starts stores that were meant to stay down, until each region has a majority.
 func (c *Cluster) restoreMajorities() {
 	lacksMajority := func(h *regionmodel.History) bool { return !c.hasMajority(h.Last()) }
 	for _, p := range c.processes {
@@ -61,9 +61,9 @@ func (c *Cluster) restoreMajorities() {
 	}
 }
 
-// hasMajority reports whether a majority of the region's voters is running. Until a running voter
-// has applied the last membership change, a majority of the voters before that change must be
-// running, too.
+// hasMajority reports whether a majority of the region's voters are running. Until a running voter
+// has applied the last membership change, a majority of the voters from before that change must
+// also be running.
 func (c *Cluster) hasMajority(state *regionmodel.State) bool {
 	runs := func(peer region.Peer) bool {
 		p := c.process(peer.StoreID)
@@ -125,7 +125,7 @@ func (c *Cluster) restore(p *process) {
 func (c *Cluster) unavailable() string {
 	writes := c.counts.Writes - c.atLiveness.Writes
 	reads := c.counts.Reads - c.atLiveness.Reads
-	const enough = 5 // successful calls of each kind that count as progress
+	const enough = 5 // successful calls of each kind needed to show progress
 	if writes < enough || reads < enough {
 		return fmt.Sprintf("only %d writes and %d reads", writes, reads)
 	}
@@ -137,8 +137,8 @@ func (c *Cluster) unavailable() string {
 	return ""
 }
 
-// serves reports whether the region has a leader that has applied an entry of its term, and that a
-// majority follows.
+// serves reports whether the region has a leader that has applied an entry from its own term and is
+// followed by a majority.
 func (c *Cluster) serves(state *regionmodel.State) bool {
 	leader := c.leader(state.ID)
 	appliedOwnEntry := leader != nil && leader.view.Applied.Term == leader.view.Term
@@ -151,8 +151,8 @@ func (c *Cluster) serves(state *regionmodel.State) bool {
 	})
 }
 
-// checkLiveness runs until clients have made progress and each region serves. If a replayed trace
-// has no calls left, clients make new ones, with a new time limit.
+// checkLiveness runs until clients have made progress and every region is serving. If a replayed
+// trace has no calls left, clients make new ones, with a new time limit.
 func (c *Cluster) checkLiveness() {
 	limit := tick * time.Duration(c.opts.LivenessTicks)
 	end := c.now + limit
@@ -186,7 +186,7 @@ func (c *Cluster) converge() {
 	c.checkEnd()
 }
 
-// await runs until missing returns "", or fails with its text after a time limit.
+// await runs until missing returns "", or fails with the returned text after a time limit.
 func (c *Cluster) await(invariant string, missing func() string) {
 	end := c.now + tick*time.Duration(c.opts.LivenessTicks)
 	for missing() != "" {
@@ -251,7 +251,7 @@ func (p *process) unconverged() string {
 		if h == nil || !h.IsMerged() {
 			continue
 		}
-		// Nothing of a merged region may remain: no data, no view, and no log with entries.
+		// A merged region must leave nothing behind: no data, no view, and no non-empty log.
 		if r.exists || r.published() != nil || r.logState().last != (raftlog.Position{}) {
 			return fmt.Sprintf("still has region %d, which was merged into region %d", r.id, h.MergedBy.ID)
 		}
@@ -260,7 +260,7 @@ func (p *process) unconverged() string {
 }
 
 // unconverged returns what the store still has to do for this region, or "". A member must catch up
-// with the leader. Any other store must remove what it has of the region.
+// with the leader. Any other store must remove whatever it holds for the region.
 func (r *replicaState) unconverged(leader *replicaState) string {
 	if r.p.lost {
 		return ""
@@ -285,8 +285,8 @@ func (r *replicaState) unconverged(leader *replicaState) string {
 	return ""
 }
 
-// compactSlack is the number of entries by which an idle leader's log may exceed its limit: each
-// compaction is an entry itself.
+// compactSlack is the number of entries by which an idle leader's log may exceed its limit, since
+// each compaction is itself an entry.
 const compactSlack = 5
 
 // maxLogLength returns the maximum length of an idle leader's log. If a store is lost, the leader
@@ -299,7 +299,7 @@ func (r *replicaState) maxLogLength() uint64 {
 	return limits.CompactEntries + compactSlack
 }
 
-// caughtUp reports whether the leader has applied its whole log, and this replica has applied the
+// caughtUp reports whether the leader has applied its whole log and this replica has applied the
 // same entries.
 func (r *replicaState) caughtUp(leader *replicaState) bool {
 	sameState := r.applied == leader.applied && r.view.Region.Epoch == leader.view.Region.Epoch

@@ -1,4 +1,4 @@
-// Processes: the disks, incarnations, clock and loop of a store. An incarnation is the life of a
+// Processes: a store's disks, incarnations, clock and loop. An incarnation is the lifetime of a
 // process from one start to the next crash or stop.
 
 package sim
@@ -26,42 +26,42 @@ import (
 	"tinykv/raft"
 )
 
-// process is a server of the cluster. It has a simulated store, and decides when that store takes
-// its steps. A crash loses all of the store's state except its disks.
+// process is a server in the cluster. It holds a simulated store and decides when that store takes
+// a step. A crash loses all of the store's state except its disks.
 type process struct {
 	*simstore.Store
 	c           *Cluster
-	id          uint64 // the id of the store
+	id          uint64 // the store id
 	log         disk
 	data        disk
 	corrupted   bool            // a bit on a disk has flipped
-	logFailed   bool            // a write to the log has failed since the last start, and may be on disk in part
+	logFailed   bool            // a log write has failed since the last start and may be partially on disk
 	lost        bool            // the store can never start again, because a disk is corrupt
 	keptDown    bool            // the store must stay down during the liveness phase
-	incarnation int             // counts starts and ends
-	replicas    []*replicaState // ascending by region
+	incarnation int             // counts starts and exits
+	replicas    []*replicaState // sorted by region
 
 	volatile
 }
 
 // volatile is the state of a process that belongs to one incarnation.
 type volatile struct {
-	loaded   bool              // the start has succeeded, so the replicas describe the disks
+	loaded   bool              // startup succeeded, so the replicas reflect the disks
 	pairs    regionmodel.Pairs // the pairs in Data, except for what is being installed
-	released []released        // the ranges given up since the start of the last finished sync
+	released []released        // the ranges given up since the last completed sync began
 
-	clockSetAt time.Duration // when drift last changed; the clock showed clockBase then
+	clockSetAt time.Duration // when drift last changed; the clock read clockBase at that time
 	clockBase  time.Duration
-	drift      int64 // the drift of the clock, in millionths
+	drift      int64 // clock drift, in parts per million
 
-	maxEvents   int           // how many events one turn takes out of the inbox
-	eagerInbox  bool          // the store receives events while the effects of a turn are carried out
-	preempted   bool          // the loop is delayed between effects now and then
-	preemptions uint64        // how often preemption was drawn
+	maxEvents   int           // how many events one turn takes from the inbox
+	eagerInbox  bool          // the store receives events while a turn's effects are being carried out
+	preempted   bool          // the loop is occasionally delayed between effects
+	preemptions uint64        // number of random draws for preemption
 	nextTurn    time.Duration // when the next evTurn is due; 0 if none is scheduled
 
-	writing       bool // the next effect is a write that has begun
-	waited        bool // the time that the next effect takes has passed
+	writing       bool // the next effect is a write in progress
+	waited        bool // the next effect's duration has elapsed
 	crashPoint    crashPoint
 	installFailed bool
 
@@ -70,22 +70,22 @@ type volatile struct {
 	stallBefore  string // the loop stalls before the next effect with this name
 	stallFor     time.Duration
 
-	waiting     map[uint64]*attempt // requests without an answer, by id
-	cancelled   []uint64            // the ids of cancelled requests that may still wait
-	latched     []*attempt          // the requests that hold latches
+	waiting     map[uint64]*attempt // unanswered requests, by id
+	cancelled   []uint64            // the ids of cancelled requests that may still be waiting
+	latched     []*attempt          // the requests holding latches
 	timestamps  *txn.Timestamps
 	fastCommits *fastcommit.Table
 	lastMessage *replica.Message // for forged messages
 	lastHeader  snapshot.Header  // for forged snapshots
 	forged      int              // counts the forged snapshots
 	staleCheck  store.StaleCheck
-	streams     []*stream // from and to this process
-	discards    uint64    // counts the discards that were started
-	openJobs    int       // the asynchronous writes and discards that are in progress
+	streams     []*stream // to and from this process
+	discards    uint64    // counts the discards started
+	openJobs    int       // the asynchronous writes and discards in progress
 
-	// Only in a measurement:
+	// Used only in measurements:
 	threads   threads
-	blocked   []*attempt      // the commands that wait for a latch or for a fast commit
+	blocked   []*attempt      // the commands waiting for a latch or a fast commit
 	lockWaits *lockwait.Table // nil until a command waits for a lock
 }
 
@@ -102,9 +102,9 @@ func newProcess(c *Cluster, id uint64) *process {
 		CacheBytes: c.cacheBytes(p),
 		Configure:  p.configure,
 	}
-	// Half of the seeds use Options.OtherLog: the seeds whose bits 0 and 2 differ. Bits 0 and 1
-	// decide AsyncApply and AsyncLogWrites (Cluster.switches). So eight consecutive seeds have all
-	// combinations.
+	// Half of the seeds use Options.OtherLog: those whose bits 0 and 2 differ. Bits 0 and 1
+	// determine AsyncApply and AsyncLogWrites (Cluster.switches), so eight consecutive seeds cover
+	// all combinations.
 	bit0 := c.seed & 1
 	bit2 := (c.seed >> 2) & 1
 	if c.opts.OtherLog != nil && bit0 != bit2 {
@@ -127,7 +127,7 @@ func (p *process) disk(name string) *disk {
 	return &p.data
 }
 
-// start begins an incarnation from the disks. The start may fail only because of a fault of a disk
+// start begins an incarnation from the disks. Startup may fail only because of a disk fault
 // (startFailed).
 func (p *process) start() {
 	c := p.c
@@ -162,7 +162,7 @@ func (p *process) start() {
 	p.scheduleTick()
 }
 
-// configure completes the configuration of the store for this incarnation.
+// configure completes the store's configuration for this incarnation.
 func (p *process) configure(cfg *store.Config) {
 	cfg.Rand = rand.New(p.coreSource())
 	cfg.TickInterval = tick
@@ -172,7 +172,7 @@ func (p *process) configure(cfg *store.Config) {
 	cfg.AsyncApply, cfg.AsyncLogWrites = p.c.switches()
 }
 
-// hibernateTicks returns the number of idle ticks after which a region hibernates; 0: never.
+// hibernateTicks returns the number of idle ticks before a region hibernates; 0 means never.
 func (c *Cluster) hibernateTicks() int {
 	if c.meter != nil {
 		return c.meter.HibernateTicks
@@ -180,7 +180,7 @@ func (c *Cluster) hibernateTicks() int {
 	return int(c.seed%3) * 10 // 0, 10 or 20
 }
 
-// coreSource returns the randomness of the store.
+// coreSource returns the store's source of randomness.
 func (p *process) coreSource() rand.Source {
 	seed := p.c.draw(drawCore, p.id, uint64(p.incarnation))
 	src := rand.NewPCG(uint64(seed), p.id)
@@ -192,7 +192,7 @@ func (p *process) coreSource() rand.Source {
 	return src
 }
 
-// chooseLoop decides how the driver of the store behaves in this incarnation.
+// chooseLoop decides how the store's driver behaves in this incarnation.
 func (p *process) chooseLoop() {
 	p.maxEvents = math.MaxInt
 	if m := p.c.meter; m != nil && m.OneEventPerTurn {
@@ -207,7 +207,7 @@ func (p *process) chooseLoop() {
 	}
 }
 
-// startFailed checks why a store doesn't start.
+// startFailed checks why a store failed to start.
 func (p *process) startFailed(err error) {
 	corrupt := errors.Is(err, engine.ErrCorrupt) || errors.Is(err, raftlog.ErrCorrupt) ||
 		errors.Is(err, store.ErrCorrupt) || errors.Is(err, replica.ErrCorrupt)
@@ -224,7 +224,7 @@ func (p *process) startFailed(err error) {
 	p.Crash()
 }
 
-// Now returns the time on the process's clock. It runs slightly fast or slow, and may have
+// Now returns the time on the process's clock, which runs slightly fast or slow and may have
 // jumped.
 func (p *process) Now() time.Duration {
 	elapsed := p.c.now - p.clockSetAt
@@ -239,16 +239,16 @@ const million = 1_000_000
 func (p *process) clusterTime(local time.Duration) time.Duration {
 	rate := time.Duration(million + p.drift)
 	elapsed := ((local-p.clockBase)*million + rate - 1) / rate // rounded up
-	return p.clockSetAt + elapsed + 1                          // one more nanosecond makes up for the rounding in Now
+	return p.clockSetAt + elapsed + 1                          // an extra nanosecond makes up for the rounding in Now
 }
 
-// Receive adds an event to the inbox. If the loop is idle, it runs at once.
+// Receive adds an event to the inbox. If the loop is idle, it runs immediately.
 func (p *process) Receive(e store.Event) {
 	if !p.Running() {
 		return
 	}
-	// With eagerInbox the store handles the event in the middle of a turn, unless earlier events
-	// still wait in the inbox.
+	// With eagerInbox, the store handles the event in the middle of a turn, unless earlier events
+	// are still waiting in the inbox.
 	eager := p.eagerInbox && p.InTurn() && len(p.Inbox) == 0
 	duringTurn := eager && p.loopRuns() && !p.stopping()
 	p.Deliver(e)
@@ -259,14 +259,15 @@ func (p *process) Receive(e store.Event) {
 	p.turn()
 }
 
-// loopRuns reports whether the process is up, and neither paused nor stalled.
+// loopRuns reports whether the process is up and neither paused nor stalled.
 func (p *process) loopRuns() bool { return p.Running() && !p.paused() && p.c.now >= p.stalledUntil }
 
-// stopping reports whether the store stops with the current turn, so it receives no more events.
+// stopping reports whether the store is stopping in the current turn and so receives no more
+// events.
 func (p *process) stopping() bool { return slices.ContainsFunc(p.Effects, simstore.Is[store.Stopped]) }
 
-// tickIsDue handles an evTurn by running the loop. It ignores an outdated evTurn: then p.nextTurn
-// is in the future, and another evTurn is scheduled for that time.
+// tickIsDue handles an evTurn by running the loop. It ignores a stale evTurn: in that case
+// p.nextTurn is in the future, and another evTurn is scheduled for that time.
 func (p *process) tickIsDue() {
 	if p.nextTurn <= p.c.now {
 		p.nextTurn = 0
@@ -274,7 +275,7 @@ func (p *process) tickIsDue() {
 	}
 }
 
-// turn runs the store's loop until it has nothing to do or waits for a disk.
+// turn runs the store's loop until it has nothing to do or is waiting for a disk.
 func (p *process) turn() {
 	for p.loopRuns() && !p.InTurn() {
 		if hasEffects := p.Turn(p.maxEvents); hasEffects {
@@ -300,7 +301,7 @@ func (p *process) scheduleTick() {
 
 func (p *process) paused() bool { return p.c.now < p.pausedUntil }
 
-// pause stops the process like SIGSTOP. Its clock continues.
+// pause suspends the process, like SIGSTOP. Its clock keeps running.
 func (p *process) pause(d time.Duration) {
 	if until := p.c.now + d; until > p.pausedUntil {
 		p.pausedUntil = until
@@ -308,7 +309,7 @@ func (p *process) pause(d time.Duration) {
 	}
 }
 
-// stall stops the loop for the time d, while lease reads continue. If the first argument is empty,
+// stall blocks the loop for duration d while lease reads continue. If the first argument is empty,
 // the stall begins now. Otherwise it begins before the next effect with that name.
 func (p *process) stall(before string, d time.Duration) {
 	if before != "" {
@@ -328,8 +329,8 @@ func (p *process) resume() {
 	}
 }
 
-// crash ends an incarnation. Data that was not synced may be lost, and a write in progress may be
-// written partly.
+// crash ends an incarnation. Unsynced data may be lost, and a write in progress may be only
+// partially written.
 func (p *process) crash() {
 	c := p.c
 	if p.writing && c.draw(drawDisk, p.id, uint64(p.incarnation)).oneIn(2) {
@@ -345,7 +346,7 @@ func (p *process) crash() {
 	}
 }
 
-// end discards the memory of the process and breaks its connections.
+// end discards the process's memory and breaks its connections.
 func (p *process) end() {
 	p.Crash()
 	p.breakStreams()
@@ -358,7 +359,7 @@ func (p *process) end() {
 	p.writing = false
 }
 
-// restartLater schedules the next start of a process. In a replay the trace decides.
+// restartLater schedules a process's next start. In a replay, the trace decides.
 func (c *Cluster) restartLater(p *process) {
 	if c.replaying {
 		return
@@ -369,7 +370,7 @@ func (c *Cluster) restartLater(p *process) {
 	p.at(c.now+delay, event{kind: evRestart})
 }
 
-// flip flips a bit on a disk, whether or not the process runs.
+// flip flips a bit on a disk, whether or not the process is running.
 func (p *process) flip(name string) {
 	if p.disk(name).mem.FlipBit() {
 		p.corrupted = true

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The purposes of draw. Each purpose gives other numbers for the same place.
+// Purposes for draw. Each purpose yields different numbers for the same place.
 const (
 	drawMessage uint64 = iota + 1
 	drawRequest
@@ -31,10 +31,10 @@ const (
 	drawScheduler
 )
 
-// draw returns a random number that depends only on the seed and the arguments. The argument place
-// identifies one use of a purpose, for example a message by its two stores and its number on their
-// link. So the same place gets the same number even if a decision is removed from a trace. The
-// constants only mix the bits.
+// draw returns a random number that depends only on the seed and the arguments. place identifies
+// one use of a purpose: for example, a message is identified by its two stores and its number on
+// their link. The same place therefore gets the same number even if a decision is removed from a
+// trace. The constants just mix the bits.
 func (c *Cluster) draw(purpose uint64, place ...uint64) randomBits {
 	h := c.seed*0x9e3779b97f4a7c15 + purpose
 	for _, v := range place {
@@ -50,16 +50,16 @@ func (c *Cluster) draw(purpose uint64, place ...uint64) randomBits {
 // choices that don't depend on the first one.
 type randomBits uint64
 
-// skip returns the number without its n lowest bits.
+// skip returns the number with its lowest n bits dropped.
 func (b randomBits) skip(n int) randomBits { return b >> n }
 
 // below returns a number from 0 to n-1.
 func (b randomBits) below(n int) int { return int(uint64(b) % uint64(n)) }
 
-// oneIn is true with the probability 1/n.
+// oneIn returns true with probability 1/n.
 func (b randomBits) oneIn(n int) bool { return b.below(n) == 0 }
 
-// upTo returns a time below most.
+// upTo returns a duration less than most.
 func (b randomBits) upTo(most time.Duration) time.Duration {
 	return time.Duration(uint64(b) % uint64(most))
 }
@@ -67,7 +67,7 @@ func (b randomBits) upTo(most time.Duration) time.Duration {
 // pick returns one of the choices.
 func pick[T any](b randomBits, choices ...T) T { return choices[b.below(len(choices))] }
 
-// oftenLowest is a random source that makes three of four choices come out as 0, the lowest choice.
+// oftenLowest is a random source that makes three out of four choices 0, the lowest value.
 type oftenLowest struct{ rand.Source }
 
 // Uint64 implements rand.Source.
@@ -75,13 +75,13 @@ func (s oftenLowest) Uint64() uint64 {
 	if n := s.Source.Uint64(); n%4 == 0 {
 		return n
 	}
-	return 1000 << 32 // package rand maps this to 0 in every small range
+	return 1000 << 32 // package rand maps this to 0 in any small range
 }
 
-// choose returns one of the choices, for the nemesis.
+// choose returns one of the choices. It is for the nemesis.
 func choose[T any](c *Cluster, choices ...T) T { return choices[c.rnd.IntN(len(choices))] }
 
-// oneIn is true with the probability 1/n, for the nemesis.
+// oneIn returns true with probability 1/n. It is for the nemesis.
 func (c *Cluster) oneIn(n int) bool { return c.rnd.IntN(n) == 0 }
 
 func (c *Cluster) randomTime(most time.Duration) time.Duration {

@@ -1,4 +1,4 @@
-// Recording the decisions of a run, and replaying them.
+// Recording and replaying a run's decisions.
 
 package sim
 
@@ -12,17 +12,17 @@ import (
 // recorder records and replays decisions.
 type recorder struct {
 	recording bool
-	replaying bool // decisions come from the field list
+	replaying bool // decisions come from the list field
 	decisions []Decision
 	causes    []string // the faults and requests, as sentences for Result.Causes
-	logged    int      // lines of the event log that belong to earlier decisions
+	logged    int      // number of event log lines that belong to earlier decisions
 
 	list      []Decision    // still to be replayed
 	replayEnd time.Duration // when the replay is considered complete
 	skipped   int           // counts the replayed decisions that didn't apply
 }
 
-// record records a decision before it is performed.
+// record records a decision before it is carried out.
 func (c *Cluster) record(d Decision) {
 	if !c.recording {
 		return
@@ -39,7 +39,7 @@ func (c *Cluster) record(d Decision) {
 	}
 }
 
-// recordLog assigns new lines of the event log to the last decision.
+// recordLog assigns new event log lines to the last decision.
 func (c *Cluster) recordLog() {
 	if len(c.decisions) > 0 {
 		last := &c.decisions[len(c.decisions)-1]
@@ -48,19 +48,19 @@ func (c *Cluster) recordLog() {
 	c.logged = len(c.eventLog)
 }
 
-// quietTicks is the time after the last decision after which a replay is complete.
+// quietTicks is the time from the last decision until a replay is complete.
 const quietTicks = 100
 
-// Replay performs decisions in a new cluster with the same seed. If the code has not changed, it is
-// the same run. Decisions that no longer apply are skipped. If the decisions include VerbLiveness,
-// clients make more calls after the calls of the trace; otherwise only the invariants up to the
-// end of the trace are checked.
+// Replay carries out decisions in a new cluster with the same seed. If the code has not changed,
+// the run is identical. Decisions that no longer apply are skipped. If the decisions include
+// VerbLiveness, clients make more calls after those in the trace; otherwise only the invariants up
+// to the end of the trace are checked.
 func Replay(seed uint64, decisions []Decision, opts Options) Result {
 	opts.Record = opts.Record || opts.LogEvents
 	return newCluster(seed, opts).replay(decisions)
 }
 
-// replay schedules the decisions at their times, and runs the cluster.
+// replay schedules each decision at its recorded time and runs the cluster.
 func (c *Cluster) replay(decisions []Decision) Result {
 	c.replaying = true
 	c.list = decisions
@@ -89,7 +89,7 @@ func (c *Cluster) replayList() {
 	c.converge()
 }
 
-// replayNext performs the next decision of the list.
+// replayNext carries out the next decision in the list.
 func (c *Cluster) replayNext() {
 	d := c.list[0]
 	c.list = c.list[1:]
@@ -99,7 +99,7 @@ func (c *Cluster) replayNext() {
 	}
 }
 
-// logf adds a line to the event log, about a store if p is not nil.
+// logf adds a line to the event log, attributed to store p if p is not nil.
 func (c *Cluster) logf(p *process, format string, args ...any) {
 	if !c.opts.LogEvents {
 		return
@@ -111,10 +111,10 @@ func (c *Cluster) logf(p *process, format string, args ...any) {
 	c.eventLog = append(c.eventLog, fmt.Sprintf("%9.3f  %s", ticks(c.now), text))
 }
 
-// ticks converts a time to a number of ticks.
+// ticks converts a duration to a number of ticks.
 func ticks(d time.Duration) float64 { return float64(d) / float64(tick) }
 
-// hashEvent adds an event to the hash of the run, and to the event log.
+// hashEvent adds an event to the run's hash and the event log.
 func (c *Cluster) hashEvent(p *process, what string, values ...uint64) {
 	c.hash = simkit.Mix(c.hash, uint64(c.now))
 	if p != nil {

@@ -15,8 +15,8 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// describeMessage formats a message in the notation of rafttest, with stores instead of peers and
-// decoded commands.
+// describeMessage formats a message in rafttest notation, with stores instead of peers and with
+// commands decoded.
 func (c *Cluster) describeMessage(m *replica.Message) string {
 	r := m.Raft
 	r.From, r.To = m.From.StoreID, m.To.StoreID
@@ -34,7 +34,7 @@ func (c *Cluster) describeMessage(m *replica.Message) string {
 	return fmt.Sprintf("region %d: %s", m.RegionID, rafttest.FormatMessage(&r))
 }
 
-// readable returns a copy of an entry. In the copy, Data is a text that describes the command.
+// readable returns a copy of an entry with Data replaced by a description of the command.
 func (c *Cluster) readable(e *raft.Entry) raft.Entry {
 	readable := *e
 	if e.Type != raft.EntryNormal || len(e.Data) == 0 {
@@ -59,7 +59,7 @@ func (c *Cluster) readable(e *raft.Entry) raft.Entry {
 		readable.Data = fmt.Appendf(nil, "merge region %d, prepared at %d", d.Source, d.Index)
 	case command.RollbackMerge:
 		readable.Data = fmt.Appendf(nil, "roll back the merge prepared at %d", d.Index)
-	default: // the data doesn't decode
+	default: // the data can't be decoded
 		readable.Data = fmt.Append(nil, err)
 	}
 	return readable
@@ -136,7 +136,7 @@ func (c *Cluster) describe() string {
 	return strings.Join(lines, "\n")
 }
 
-// hashMessage adds a delivered message to the hash of the run, and to the event log.
+// hashMessage adds a delivered message to the run's hash and the event log.
 func (c *Cluster) hashMessage(p *process, m *replica.Message) {
 	r := &m.Raft
 	c.hash = simkit.Mix(c.hash, uint64(c.now), uint64(m.Kind), uint64(r.Type), m.RegionID, r.From, r.To, r.Term)

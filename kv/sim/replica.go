@@ -1,4 +1,4 @@
-// What the simulator knows about a region on a store: the state on its disks and the last view.
+// What the simulator knows about a region on a store: its on-disk state and its latest view.
 
 package sim
 
@@ -16,32 +16,32 @@ import (
 	"tinykv/raft"
 )
 
-// replicaState is a region on a store, whether or not the store has a peer of it.
+// replicaState is a region's state on a store, whether or not the store has a peer for it.
 type replicaState struct {
 	p  *process
-	id uint64 // the id of the region
+	id uint64 // the region's id
 
 	peer    uint64     // the id of the peer that last sent a message or had a record on this store
 	durable durable    // the state that must survive every crash
-	written []logState // the log is in one of these states after a crash; nil: unknown, because a write has failed
+	written []logState // the log's possible states after a crash; nil means unknown, because a write failed
 
-	removed     []removedPeer // the peers whose logs were removed, ascending
-	everApplied uint64        // the highest applied index that the data engine has had, even if a crash has undone it
+	removed     []removedPeer // the peers whose logs were removed, in ascending order
+	everApplied uint64        // the highest applied index the data engine ever had, even if a crash undid it
 
 	// The fields below are reset when the process starts.
 
-	appendedAt time.Duration // when the peer last sent entries, as a leader; 0: never
+	appendedAt time.Duration // when the peer last sent entries as leader; 0 means never
 
 	exists      bool           // the data engine has an applied position
-	member      bool           // the peer was not removed, as far as it knows
+	member      bool           // as far as the peer knows, it hasn't been removed
 	tombstone   uint64         // the id of the last destroyed peer, or 0
 	record      replica.Record // the region's record in the data engine
 	applied     uint64         // the applied index in the data engine
 	checksum    uint64         // the checksum of the pairs in dataRange
 	installing  bool           // the data is incomplete
-	dataRange   region.Range   // the range of the record, or of the snapshot that is being installed
+	dataRange   region.Range   // the range of the record, or of the snapshot being installed
 	truncated   uint64         // the index up to which the log is compacted
-	compactable uint64         // the log may be compacted up to here, according to the applied entries
+	compactable uint64         // how far the applied entries allow the log to be compacted
 	view        replica.View   // the last published view
 	leased      replica.View   // the last view with a lease: a slow reader may still rely on it
 }
@@ -60,7 +60,7 @@ type logState struct {
 	truncated, last    raftlog.Position
 }
 
-// replica returns the state of a region on this store. It adds an empty state if there is none.
+// replica returns a region's state on this store, adding an empty state if there is none.
 func (p *process) replica(regionID uint64) *replicaState {
 	i, ok := slices.BinarySearchFunc(p.replicas, regionID, func(r *replicaState, id uint64) int {
 		return cmp.Compare(r.id, id)
@@ -79,8 +79,8 @@ func (p *process) replica(regionID uint64) *replicaState {
 	return p.replicas[i]
 }
 
-// restart resets the fields that a start of the process loads again, and keeps the others. Even the
-// tombstone is reset, because a crash may have lost it. The method read loads it again.
+// restart resets the fields that are reloaded when the process starts and keeps the rest. Even the
+// tombstone is reset, because a crash may have lost it. The read method reloads it.
 func (r *replicaState) restart() {
 	*r = replicaState{
 		p:           r.p,
@@ -93,7 +93,7 @@ func (r *replicaState) restart() {
 	}
 }
 
-// published returns the view that readers find; nil if there is none.
+// published returns the view that readers see, or nil if there is none.
 func (r *replicaState) published() *replica.View {
 	if r.view.Peer.ID == 0 || r.view.Removed {
 		return nil
@@ -101,10 +101,10 @@ func (r *replicaState) published() *replica.View {
 	return &r.view
 }
 
-// hasData reports whether the store has data of the region, or is installing a snapshot of it.
+// hasData reports whether the store has data for the region or is installing a snapshot of it.
 func (r *replicaState) hasData() bool { return r.exists || r.installing }
 
-// fail ends the run with a broken invariant of this region on this store.
+// fail ends the run, reporting an invariant violation for this region on this store.
 func (r *replicaState) fail(invariant, format string, args ...any) {
 	r.p.c.fail(invariant, "store %d, region %d: %s", r.p.id, r.id, fmt.Sprintf(format, args...))
 }
@@ -123,7 +123,7 @@ func (r *replicaState) logState() logState {
 	}
 }
 
-// read reads the applied position and the record of the region.
+// read reads the region's applied position and record.
 func (r *replicaState) read(s engine.Snapshot) {
 	applied, exists, appliedErr := replica.ReadApplied(s, r.id)
 	rec, known, recordErr := replica.ReadRecord(s, r.id)
@@ -131,8 +131,8 @@ func (r *replicaState) read(s engine.Snapshot) {
 		r.fail("disk", "records: %v", err)
 	}
 	if recordErr != nil {
-		// A bit of the record has flipped, and the store goes on with its copy in memory. The
-		// range of a zero record would be all keys.
+		// A bit in the record has flipped, and the store continues with its in-memory copy. A zero
+		// record's range would cover all keys.
 		rec, known = r.record, r.member
 	}
 	if appliedErr != nil { // likewise for the applied position
@@ -152,7 +152,7 @@ func (r *replicaState) read(s engine.Snapshot) {
 	r.dataRange = rec.Region.Range
 }
 
-// accepted reports whether the store has accepted a snapshot that is not installed yet.
+// accepted reports whether the store has accepted a snapshot but not yet installed it.
 func (r *replicaState) accepted() bool {
 	log := r.logState()
 	return log.installing && r.applied < log.truncated.Index

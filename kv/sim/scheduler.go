@@ -1,9 +1,9 @@
-// The simulated scheduler: the real view of the cluster and the real balancer, fed by reports of
-// leaders that may be late or lost. Clients ask it for the region of a key, and stores ask it
-// whether a peer is still a member.
+// The simulated scheduler: the real cluster view and the real balancer, fed by leader reports that
+// may be delayed or lost. Clients ask it for a key's region, and stores ask it whether a peer is
+// still a member.
 //
-// A run is too short for the balancer's intervals, so the balancer's clock advances by one second
-// in each tick. Timestamps use the virtual time of the run unchanged.
+// A run is too short for the balancer's intervals, so the balancer's clock advances one second per
+// tick. Timestamps use the run's virtual time unchanged.
 
 package sim
 
@@ -25,25 +25,25 @@ import (
 type scheduler struct {
 	*cluster.Cluster
 	c       *Cluster
-	lastID  uint64 // the last id of a region or a peer
-	reports uint64 // counts the reports of regions, for draw
+	lastID  uint64 // the last region or peer id
+	reports uint64 // counts region reports, for draw
 
 	balancer *balance.Balancer
-	patrols  bool // the balancer plans moves and merges by itself (move.go)
+	patrols  bool // the balancer plans moves and merges on its own (move.go)
 
 	oracle      *tso.Oracle
 	clock       tso.Clock
-	savedBound  int64         // the saved bound of the timestamps
-	clockOffset time.Duration // how wrong the clock of the scheduler's machine is
+	savedBound  int64         // the saved timestamp bound
+	clockOffset time.Duration // the clock error on the scheduler's machine
 }
 
 // firstNewID is greater than the ids of the initial regions and peers. Only a measurement may have
-// more regions than that allows, and it creates no region and no peer.
+// more regions than that allows, and it never creates regions or peers.
 const firstNewID = 100_000
 
 const (
-	reportTicks = 10 // between two reports of a store, and of a leader whose region hasn't changed
-	staleTicks  = 3  // between two rounds of a store's check for stale peers
+	reportTicks = 10 // between reports from a store, or from a leader whose region hasn't changed
+	staleTicks  = 3  // between rounds of a store's stale peer check
 )
 
 func newScheduler(c *Cluster) scheduler {
@@ -56,7 +56,7 @@ func newScheduler(c *Cluster) scheduler {
 	if err != nil {
 		panic(err)
 	}
-	replicas := (o.Stores - 1) | 1 // the greatest odd number up to Stores
+	replicas := (o.Stores - 1) | 1 // the largest odd number up to Stores
 	options := balance.Options{Replicas: replicas, DownAfter: time.Minute, SplitMergeInterval: time.Minute}
 	balancerMerges := o.Bias == BiasAll || o.Bias == BiasOneStore
 	if o.MaxRegions > o.Regions && balancerMerges {
@@ -72,8 +72,8 @@ func newScheduler(c *Cluster) scheduler {
 	}
 }
 
-// keyMiB is the size that leaders report for each key of a region. It is far above the true size,
-// because the balancer ignores small differences.
+// keyMiB is the size that leaders report for each key in a region. It is far larger than the real
+// size because the balancer ignores small differences.
 const keyMiB = 64
 
 // balancerMillis returns the time on the balancer's clock.
@@ -81,10 +81,10 @@ func (s *scheduler) balancerMillis() int64 {
 	return began + (s.c.now * (time.Second / tick)).Milliseconds()
 }
 
-// began is the time at the start of a run, in milliseconds since 1970.
+// began is the start time of a run, in milliseconds since 1970.
 const began = 1_000_000_000_000
 
-// millis returns the time on the clock of a client.
+// millis returns the time on a client's clock.
 func (s *scheduler) millis() int64 { return began + s.c.now.Milliseconds() }
 
 // timestamp allocates a timestamp.
@@ -113,13 +113,13 @@ func (s *scheduler) timestamp() (ts uint64) {
 	return ts
 }
 
-// changeLeader lets another scheduler lead, whose clock is different.
+// changeLeader makes another scheduler, with a different clock, the leader.
 func (s *scheduler) changeLeader(chance randomBits) {
 	s.c.cover("scheduler changes")
 	s.oracle = tso.New(s.savedBound, tso.Options{})
 	s.clock = tso.Clock{}
 	s.clock.Advance(s.savedBound, s.c.now.Milliseconds())
-	s.clockOffset = chance.upTo(20*tick) - 10*tick // up to 10 ticks early or late
+	s.clockOffset = chance.upTo(20*tick) - 10*tick // up to 10 ticks ahead or behind
 }
 
 // newIDs returns the first of n new ids.
@@ -128,8 +128,8 @@ func (s *scheduler) newIDs(n int) uint64 {
 	return s.lastID + 1 - uint64(n)
 }
 
-// report sends the reports of all stores and leaders, and schedules the next round. During the
-// faults, the scheduler's leader sometimes changes first.
+// report sends the reports from all stores and leaders and schedules the next round. During the
+// fault phase, the scheduler's leader sometimes changes first.
 func (c *Cluster) report() {
 	s := &c.scheduler
 	round := uint64(c.now / (reportTicks * tick))
@@ -149,7 +149,7 @@ func (c *Cluster) report() {
 	c.at(c.now+reportTicks*tick, event{kind: evReports})
 }
 
-// report sends the report of a region, if the peer on this store is the one that reports.
+// report sends a region's report if the peer on this store is responsible for reporting.
 func (r *replicaState) report() {
 	c := r.p.c
 	v := r.published()
@@ -181,7 +181,7 @@ func (c *Cluster) receiveReport(info *cluster.RegionInfo) {
 	}
 }
 
-// checkStalePeers runs a round of each store's check for stale peers.
+// checkStalePeers runs one round of each store's stale peer check.
 func (c *Cluster) checkStalePeers() {
 	var views []replica.View
 	for _, p := range c.processes {

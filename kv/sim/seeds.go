@@ -1,4 +1,4 @@
-// Simulations in tests.
+// Running simulations in tests.
 
 package sim
 
@@ -11,9 +11,9 @@ import (
 // Scenario is a kind of cluster for which a test runs seeds.
 type Scenario = simkit.Scenario[Options]
 
-// RunSeeds runs the seeds of a scenario, and fails the test at the first one that breaks an
-// invariant. The flags of package simkit apply. A history that is not linearizable is saved as a
-// page, next to the trace.
+// RunSeeds runs a scenario's seeds and fails the test at the first one that violates an invariant.
+// It honours the flags of package simkit. A non-linearizable history is saved as a page next to the
+// trace.
 func RunSeeds(t testing.TB, scenario Scenario) {
 	t.Helper()
 	simulator := simkit.Simulator[Options]{Unit: "ticks", Run: runSeed, Replay: replayTrace, Shrink: shrinkTrace}
@@ -35,6 +35,6 @@ func replayTrace(trace simkit.Trace, opts Options) (simkit.Outcome, error) {
 }
 
 func shrinkTrace(trace simkit.Trace, opts Options, stop func() bool) simkit.Shrunk {
-	decisions, _ := ParseDecisions(trace) // the replay has checked them
+	decisions, _ := ParseDecisions(trace) // the replay already checked them
 	return shrink(trace.Seed, decisions, func(seed uint64) *Cluster { return newCluster(seed, opts) }, stop)
 }

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// changeWords has the words for each What of VerbChangePeer.
+// changeWords holds the wording for each What of VerbChangePeer.
 var changeWords = map[string]string{"add": "add voter", "learner": "add learner", "remove": "remove peer"}
 
-// sentence returns what a decision does. Decision.String is the notation of traces.
+// sentence describes what a decision does. Decision.String gives the notation used in traces.
 func (c *Cluster) sentence(d *Decision) string {
 	store := fmt.Sprint("store ", d.Store)
 	duration := fmt.Sprintf("%.3g ticks", ticks(d.For))

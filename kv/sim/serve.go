@@ -1,5 +1,5 @@
-// The simulator's server, between the clients and a store's loop. It takes latches, serves lease
-// reads, and splits a swap or a transaction's command into a read and a later write.
+// The simulator's server, which sits between the clients and a store's loop. It takes latches,
+// serves lease reads, and splits a swap or a transaction's command into a read and a later write.
 
 package sim
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/kv/region"
 )
 
-// receiveRequest processes a request that arrives at its store.
+// receiveRequest handles a request when it arrives at its store.
 func (c *Cluster) receiveRequest(a *attempt) {
 	p := a.process
 	if !p.Running() {
@@ -22,7 +22,7 @@ func (c *Cluster) receiveRequest(a *attempt) {
 	}
 	a.incarnation = p.incarnation
 
-	// Note which writes are acknowledged by now. A read must see them (checkFresh).
+	// Record which writes have been acknowledged so far. A read must see them (checkFresh).
 	for _, name := range c.names(a.call) {
 		id := c.model.Owner(name).ID
 		a.ackedBefore = append(a.ackedBefore, position{region: id, index: c.model.ackedIndex(id)})
@@ -58,7 +58,7 @@ func (c *Cluster) names(call *call) (names [][]byte) {
 	return names
 }
 
-// write passes a write to the store. If it follows a read, it is bound to the term of that read.
+// write passes a write to the store. A write that follows a read is bound to that read's term.
 func (p *process) write(a *attempt) {
 	if a.call.kind == callSwap {
 		p.c.model.swaps[a.value] = a
@@ -66,8 +66,8 @@ func (p *process) write(a *attempt) {
 	p.Receive(store.Write{ID: a.id, RequestContext: a.context(), Term: a.term, Batch: p.c.batch(a)})
 }
 
-// latch locks the keys of a write: while a swap is in progress, this server accepts no other write
-// of its keys. It reports whether the keys were free.
+// latch locks a write's keys: while a swap is in progress, this server rejects all other writes to
+// its keys. It reports whether the keys were free.
 func (p *process) latch(a *attempt) bool {
 	if a.call.kind == callGet {
 		return true
@@ -87,8 +87,8 @@ func (p *process) latch(a *attempt) bool {
 	return true
 }
 
-// unlatch releases the keys when the outcome of the write is known, or when this store can't learn
-// it.
+// unlatch releases the keys once the write's outcome is known, or when this store can't find it
+// out.
 func (p *process) unlatch(a *attempt) {
 	p.latched = removed(p.latched, a)
 	if a.call != nil && a.call.command != nil {
@@ -110,7 +110,7 @@ func (a *attempt) context() store.RequestContext {
 // anyReplica reports whether a follower may serve the request.
 func (a *attempt) anyReplica() bool { return a.call.kind == callGet && a.call.client.followerReads }
 
-// batch returns the operations of a write.
+// batch returns a write's operations.
 func (c *Cluster) batch(a *attempt) *engine.Batch {
 	if a.call.kind == callCommand {
 		return a.batch
@@ -135,7 +135,7 @@ func (c *Cluster) batch(a *attempt) *engine.Batch {
 	return b
 }
 
-// cancel tells the store that the caller of a request has given up.
+// cancel tells the store that a request's caller has given up.
 func (p *process) cancel(a *attempt) {
 	if p.waiting[a.id] == a && !a.atServer {
 		p.cancelled = append(p.cancelled, a.id)
@@ -143,7 +143,7 @@ func (p *process) cancel(a *attempt) {
 	}
 }
 
-// read serves a read with the lease that the store has published, or passes it to the store.
+// read serves a read under the store's published lease, or passes it to the store.
 func (p *process) read(a *attempt) {
 	if !p.mayServeLeaseRead(a) {
 		p.readInLoop(a)
@@ -151,7 +151,7 @@ func (p *process) read(a *attempt) {
 	}
 	a.leaseView = p.replica(a.region).view
 
-	// A reader may be slow between its check of the lease and its read.
+	// A reader may be delayed between checking the lease and reading.
 	chance := p.c.draw(drawLeaseRead, a.id)
 	most := pick(chance, leaseReadDelays[:]...)
 	if most == 0 || p.c.meter != nil {
@@ -167,12 +167,12 @@ func (p *process) readInLoop(a *attempt) {
 	p.Receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
 }
 
-// leaseReadDelays are the maximum times between the check of the lease and the read. A read picks
-// one element at random, and 13 of the 16 are 0.
+// leaseReadDelays are the maximum delays between the lease check and the read. Each read picks one
+// element at random; 13 of the 16 are 0.
 var leaseReadDelays = [16]time.Duration{tick, tick, 40 * tick}
 
-// mayServeLeaseRead reports whether the published view allows a read without the store's loop. Some
-// readers use the loop nevertheless.
+// mayServeLeaseRead reports whether the published view allows a read to bypass the store's loop.
+// Some readers use the loop anyway.
 func (p *process) mayServeLeaseRead(a *attempt) bool {
 	v := p.replica(a.region).published()
 	if v == nil || p.paused() {
@@ -184,13 +184,12 @@ func (p *process) mayServeLeaseRead(a *attempt) bool {
 	if p.c.meter != nil {
 		return !p.c.meter.LoopReads
 	}
-	// The 1 makes this number differ from the number that process.read draws.
+	// The 1 makes this number differ from the one that process.read draws.
 	usesLoop := p.c.draw(drawLeaseRead, a.id, 1).oneIn(4)
 	return !usesLoop
 }
 
-// leaseRead takes the engine snapshot of a lease read, perhaps some time after the lease was
-// checked.
+// leaseRead takes the engine snapshot for a lease read, possibly some time after the lease check.
 func (p *process) leaseRead(a *attempt) {
 	if p.waiting[a.id] != a {
 		return
@@ -198,8 +197,8 @@ func (p *process) leaseRead(a *attempt) {
 	a.atServer = false
 	snap := p.dataSnapshot()
 
-	// If the region or its leader has changed since the check of the lease, the snapshot may lack
-	// keys, or be ahead of the new leader's data.
+	// If the region or its leader has changed since the lease check, the snapshot may be missing
+	// keys or be ahead of the new leader's data.
 	if !a.leaseView.Unchanged(p.replica(a.region).published()) {
 		snap.Close()
 		p.readInLoop(a)
@@ -215,7 +214,7 @@ func (p *process) leaseRead(a *attempt) {
 	p.Receive(store.Used{RegionID: a.region})
 }
 
-// afterRead sends the result of a read to the client, or continues a swap or a command.
+// afterRead sends a read's result to the client, or continues a swap or a command.
 func (p *process) afterRead(a *attempt, r reply) {
 	a.reads = false
 	if waits := p.waitBriefly(a); waits {
@@ -247,8 +246,8 @@ func (p *process) afterRead(a *attempt, r reply) {
 	p.at(p.c.now+delay, event{kind: evSwapWrite, attempt: a})
 }
 
-// swapWrite writes for a swap or a command some time after its read. Another store may have become
-// leader since. The server stops if the client has given up.
+// swapWrite issues the write for a swap or a command some time after its read. Another store may
+// have become leader in the meantime. The server stops if the client has given up.
 func (p *process) swapWrite(a *attempt) {
 	if p.waiting[a.id] != a {
 		return
@@ -262,8 +261,8 @@ func (p *process) swapWrite(a *attempt) {
 	p.write(a)
 }
 
-// serve reads the keys of a call from an engine snapshot. If a read fails because of a flipped bit,
-// the client gets no result, and the store learns that its disk has failed.
+// serve reads a call's keys from an engine snapshot. If a read fails because of a flipped bit, the
+// client gets no result and the store learns that its disk has failed.
 func (p *process) serve(snap engine.Snapshot, a *attempt) reply {
 	if a.call.kind == callCommand {
 		return p.runCommand(snap, a)
@@ -284,7 +283,7 @@ func (p *process) serve(snap engine.Snapshot, a *attempt) reply {
 	return r
 }
 
-// get returns the number of a key's value. The two halves of the pair must have the same one.
+// get returns the number of a key's value. Both halves of the pair must have the same number.
 func (p *process) get(snap engine.Snapshot, key int) (uint32, error) {
 	places := p.c.keyspace.places(key)
 	n, err := p.getAt(snap, places[0])

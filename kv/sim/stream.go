@@ -1,4 +1,4 @@
-// The network between the two ends of a snapshot's stream. It delays, damages and loses chunks, and
+// The network between the two ends of a snapshot stream. It delays, corrupts and drops chunks, and
 // sends some snapshots twice.
 
 package sim
@@ -14,16 +14,16 @@ import (
 	"tinykv/kv/sim/simstore"
 )
 
-// chunkBytes is so small that the few pairs of a simulated region take several chunks.
+// chunkBytes is small enough that the few pairs in a simulated region take several chunks.
 const chunkBytes = 150
 
-// stream carries the chunks of a snapshot, one at a time.
+// stream carries a snapshot's chunks, one at a time.
 type stream struct {
 	*simstore.Stream
 	c        *Cluster
 	from, to *process
 	number   uint64 // identifies the stream in draw
-	chunks   uint64 // counts the chunks that were sent
+	chunks   uint64 // counts the chunks sent
 	resent   bool   // the snapshot is being sent for the second time
 }
 
@@ -89,7 +89,7 @@ func (s *stream) step() {
 	s.to.later(s.delay(), &chunkDelivery{stream: s, chunk: chunk, damaged: damaged})
 }
 
-// chunkDelivery is a chunk on its way to a store.
+// chunkDelivery is a chunk in flight to a store.
 type chunkDelivery struct {
 	stream  *stream
 	chunk   snapshot.Chunk
@@ -140,14 +140,13 @@ func (s *stream) complete(received *store.SnapshotReceived) {
 	s.to.Receive(*received)
 }
 
-// The arguments of end.
+// Arguments to end.
 const (
 	streamSucceeded = true
 	streamFailed    = false
 )
 
-// end ends the stream on both sides. The argument ok tells the sender whether the transfer has
-// succeeded.
+// end closes the stream on both sides. ok tells the sender whether the transfer succeeded.
 func (s *stream) end(ok bool) {
 	s.to.forgetStream(s)
 	s.from.forgetStream(s)
@@ -156,7 +155,7 @@ func (s *stream) end(ok bool) {
 
 func (p *process) forgetStream(s *stream) { p.streams = removed(p.streams, s) }
 
-// breakStreams breaks all streams from and to a process that has ended.
+// breakStreams breaks all streams to and from a process that has exited.
 func (p *process) breakStreams() {
 	for _, s := range slices.Clone(p.streams) {
 		p.c.cover("stream broken")
@@ -164,8 +163,8 @@ func (p *process) breakStreams() {
 	}
 }
 
-// snapshotsInUse returns how many snapshots of the engine the process needs: one for each snapshot
-// that it sends.
+// snapshotsInUse returns how many engine snapshots the process needs: one for each snapshot it is
+// sending.
 func (p *process) snapshotsInUse() (n int) {
 	for _, s := range p.streams {
 		if s.from == p {

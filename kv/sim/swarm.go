@@ -1,12 +1,12 @@
 // Swarm testing, aimed at one store (BiasOneStore).
 //
-// If faults are spread evenly, a store rarely lags long enough to miss several changes of its
-// regions. So this nemesis aims its faults at one store, the victim, while the other stores keep
-// the regions available.
+// If faults are spread evenly, a store rarely lags long enough to miss several changes to its
+// regions. This nemesis therefore aims its faults at one store, the victim, while the other stores
+// keep the regions available.
 //
-// Each seed also leaves out about a third of the kinds of faults, and makes another third more
-// likely. The reason is that a bug often needs much of one fault and none of another (Groce et al.,
-// "Swarm Testing", ISSTA 2012).
+// Each seed also leaves out about a third of the fault kinds and makes another third more likely,
+// because triggering a bug often takes a lot of one fault and none of another (Groce et al., "Swarm
+// Testing", ISSTA 2012).
 
 package sim
 
@@ -19,12 +19,12 @@ import (
 	"tinykv/raft"
 )
 
-// swarm is what a seed has chosen.
+// swarm holds a seed's choices.
 type swarm struct {
-	victim   uint64                     // the id of a store
-	faults   []func(*Cluster, *process) // a more likely fault is in the list more often
-	pause    time.Duration              // the longest time between two faults
-	slowAdds int                        // a new peer's first snapshot is late with the chance slowAdds/4
+	victim   uint64                     // a store id
+	faults   []func(*Cluster, *process) // more likely faults appear in the list more often
+	pause    time.Duration              // the maximum time between faults
+	slowAdds int                        // a new peer's first snapshot is delayed with probability slowAdds/4
 	longest  time.Duration              // the longest hold
 }
 
@@ -43,7 +43,8 @@ var aimedFaults = []func(*Cluster, *process){
 	func(c *Cluster, p *process) { c.anyFault(p, c.randomRegion()) },
 }
 
-// drawSwarm chooses the victim, the faults, and how small the limits are that Options leaves open.
+// drawSwarm chooses the victim, the faults, and how small to make the limits that Options leaves
+// unset.
 func (c *Cluster) drawSwarm() {
 	o := &c.opts
 	s := swarm{
@@ -66,7 +67,8 @@ func (c *Cluster) drawSwarm() {
 	c.drawSwarmLimits(&o.Limits, &o.Raft)
 }
 
-// drawSwarmLimits chooses the fields that are zero. If it chooses 0, the field gets its default.
+// drawSwarmLimits chooses values for the fields that are zero. If it chooses 0, the field gets its
+// default.
 func (c *Cluster) drawSwarmLimits(l *replica.Limits, r *raft.Config) {
 	l.CompactEntries = cmp.Or(l.CompactEntries, choose[uint64](c, 3, 10, 100, 1000))
 	l.MaxLagEntries = cmp.Or(l.MaxLagEntries, l.CompactEntries*choose[uint64](c, 1, 2, 20))
@@ -78,8 +80,8 @@ func (c *Cluster) drawSwarmLimits(l *replica.Limits, r *raft.Config) {
 	r.ReadMode = cmp.Or(r.ReadMode, choose(c, raft.ReadQuorum, raft.ReadLease, raft.ReadLease))
 }
 
-// aimedFault changes a region, and now and then causes one of the seed's faults. Partitions end
-// soon, so that the regions make progress.
+// aimedFault changes a region and occasionally injects one of the seed's faults. Partitions heal
+// quickly so that the regions make progress.
 func (c *Cluster) aimedFault() {
 	p := c.process(c.swarm.victim)
 	switch c.rnd.IntN(6) {
@@ -101,8 +103,8 @@ func (c *Cluster) aimedFault() {
 	}
 }
 
-// laggingRegion returns a random region. It tries up to three times to find a region in which the
-// victim is a member but has no data yet, so that the victim misses the next change.
+// laggingRegion returns a random region. It tries up to three times to find one where the victim is
+// a member but has no data yet, so that the victim misses the next change.
 func (c *Cluster) laggingRegion() (id uint64) {
 	for range 3 {
 		id = c.randomRegion()
@@ -114,7 +116,7 @@ func (c *Cluster) laggingRegion() (id uint64) {
 	return id
 }
 
-// splitOnce splits a region at one key, as long as there are fewer than Options.MaxRegions.
+// splitOnce splits a region at one key, provided there are fewer than Options.MaxRegions regions.
 func (c *Cluster) splitOnce() {
 	leader := c.leader(c.laggingRegion())
 	if leader == nil || len(c.model.Live) >= c.opts.MaxRegions {
@@ -125,7 +127,8 @@ func (c *Cluster) splitOnce() {
 	}
 }
 
-// mergeNeighbours merges two neighbours. The more regions there are, the more likely it does so.
+// mergeNeighbours merges two neighbours. The more regions there are, the more likely it is to do
+// so.
 func (c *Cluster) mergeNeighbours() {
 	n := len(c.model.Live)
 	if n < 2 || c.rnd.IntN(c.opts.MaxRegions) >= n {
@@ -135,9 +138,10 @@ func (c *Cluster) mergeNeighbours() {
 	c.mergeInto(c.model.Live[left+1].ID, c.model.Live[left].ID)
 }
 
-// mergeInto merges a region into its left neighbour. A merge needs both on the same stores. If a
-// store has only one of them, mergeInto adds or removes the source's peer on that store instead.
-// If the source has a learner where the target has a voter, mergeInto promotes that learner.
+// mergeInto merges a region into its left neighbour. A merge requires both to be on the same
+// stores. If a store has only one of them, mergeInto adds or removes the source's peer on that
+// store instead. If the source has a learner where the target has a voter, mergeInto promotes that
+// learner.
 func (c *Cluster) mergeInto(from, into uint64) {
 	source := c.leader(from)
 	target := c.model.Region(into).Last()
@@ -179,16 +183,16 @@ func (c *Cluster) isolateVictim(p *process) {
 	}
 }
 
-// moveOffOrBack removes a random region's peer from the store p, or adds one there.
+// moveOffOrBack removes a random region's peer from store p, or adds one there.
 func (c *Cluster) moveOffOrBack(p *process) {
 	if leader := c.leader(c.randomRegion()); leader != nil {
 		c.togglePeer(leader, p)
 	}
 }
 
-// togglePeer adds a peer of the leader's region on the store p if there is none, and otherwise
-// removes that peer. If the peer leads, togglePeer transfers the leadership instead, and it
-// sometimes promotes a learner. Unlike the scheduler, it doesn't wait for a safe moment.
+// togglePeer adds a peer of the leader's region on store p if there is none, and otherwise removes
+// that peer. If the peer is the leader, togglePeer transfers leadership instead, and it sometimes
+// promotes a learner. Unlike the scheduler, it doesn't wait for a safe moment.
 func (c *Cluster) togglePeer(leader *replicaState, p *process) {
 	v := &leader.view
 	switch peer, member := v.Region.PeerOn(p.id); {

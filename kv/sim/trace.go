@@ -1,6 +1,6 @@
-// The text of decisions in a trace. Package simkit has the rest of the format. A line begins with
-// its time in ticks. "at 2" names the store that gets a request. The second line below means: call
-// 1 of client 0 puts the keys 0 and 4 at store 2, with a timeout of 23 ticks.
+// The text form of decisions in a trace. Package simkit defines the rest of the format. Each line
+// begins with its time in ticks. "at 2" names the store that receives a request. The second line
+// below means that call 1 from client 0 puts keys 0 and 4 at store 2, with a timeout of 23 ticks.
 //
 //	0.000 start 1
 //	3.117 call 1 of 0 put 0,4 at 2 for 23.000
@@ -17,8 +17,8 @@
 //	21.000 check region 2 at 1
 //	40.000 liveness without 3
 //
-// The seed determines everything else: how long messages and syncs take, which messages are lost,
-// what a crash loses.
+// The seed determines everything else: how long messages and syncs take, which messages are
+// dropped, and what is lost in a crash.
 
 package sim
 
@@ -33,7 +33,7 @@ import (
 	"tinykv/internal/simkit"
 )
 
-// steps returns decisions for a trace.
+// steps converts decisions to trace steps.
 func steps(decisions []Decision) []simkit.Step {
 	var list []simkit.Step
 	for _, d := range decisions {
@@ -78,7 +78,7 @@ func (d *Decision) String() string {
 	return fmt.Sprintf("%s %d%s", s, d.Store, d.afterStore())
 }
 
-// afterStore returns the words that follow the store in a decision about one store.
+// afterStore returns the words that follow the store in a single-store decision.
 func (d *Decision) afterStore() string {
 	duration := fmt.Sprint(" for ", simkit.Time(d.For))
 	switch d.Verb {
@@ -112,7 +112,7 @@ func joinKeys(keys []int) string {
 	return strings.Join(parts, ",")
 }
 
-// ParseDecisions returns the decisions of a trace, ordered by time.
+// ParseDecisions returns the decisions in a trace, ordered by time.
 func ParseDecisions(trace simkit.Trace) ([]Decision, error) {
 	decisions, err := simkit.ParseDecisions(trace, parseDecision)
 	slices.SortStableFunc(decisions, func(a, b Decision) int { return cmp.Compare(a.At, b.At) })

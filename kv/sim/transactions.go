@@ -1,5 +1,5 @@
-// Transactions: clients that read and write several keys at once. They run the code of real
-// clients, package percolator. Now and then one dies and leaves its locks to the others.
+// Transactions: clients that read and write several keys at once. They run the real client code in
+// package percolator. Occasionally one dies and leaves its locks for the others.
 
 package sim
 
@@ -21,13 +21,13 @@ import (
 )
 
 const (
-	txnKeys     = 4          // the number of keys that all transactions share
-	txnTime     = 100 * tick // how long a client gives one transaction
-	commandTime = 20 * tick  // how long a client waits before it sends a command again
+	txnKeys     = 4          // the number of keys shared by all transactions
+	txnTime     = 100 * tick // how long a client allows for one transaction
+	commandTime = 20 * tick  // how long a client waits before resending a command
 )
 
-// txnKey returns the i-th key: a register, or a list to which transactions append. They are spread
-// over the key space.
+// txnKey returns the i-th key: a register, or a list that transactions append to. The keys are
+// spread across the key space.
 func (k *keyspace) txnKey(i int) []byte {
 	kind := "list"
 	if i%2 == 1 {
@@ -36,7 +36,7 @@ func (k *keyspace) txnKey(i int) []byte {
 	return fmt.Appendf(nil, "%s %s", k.name(1+i*k.size()/txnKeys), kind)
 }
 
-// allTxnKeys returns the keys of transactions, in order.
+// allTxnKeys returns the keys that transactions use, in order.
 func (k *keyspace) allTxnKeys() (keys [][]byte) {
 	for i := range txnKeys {
 		keys = append(keys, k.txnKey(i))
@@ -46,34 +46,34 @@ func (k *keyspace) allTxnKeys() (keys [][]byte) {
 
 func isList(key string) bool { return strings.HasSuffix(key, "list") }
 
-// transactor is a client that runs one transaction after the other. The client's code blocks while
-// it waits, but the simulator has only one thread. So the code runs as a coroutine (iter.Pull):
-// wait suspends it, and the event loop continues it with resume.
+// transactor is a client that runs one transaction after another. The client code blocks while it
+// waits, but the simulator has only one thread, so the code runs as a coroutine (iter.Pull): wait
+// suspends it, and the event loop calls resume to continue it.
 type transactor struct {
 	client
 	c       *Cluster
 	direct  *txncluster.Cluster // sends commands, with this transactor as its network (commands.go)
-	cluster percolator.Cluster  // the field direct, or a test's wrapper around it
+	cluster percolator.Cluster  // the direct field, or a test's wrapper around it
 
-	// next runs the coroutine until it waits, and returns for how long. 0 means until the answers
-	// to its requests have arrived. stop ends the coroutine. The coroutine calls yield to wait.
+	// next runs the coroutine until it waits and returns the wait time; 0 means until the responses
+	// to its requests arrive. stop terminates the coroutine. The coroutine calls yield to wait.
 	next    func() (wait time.Duration, running bool)
 	stop    func()
 	yield   func(wait time.Duration) bool
-	stopped bool // the coroutine has ended, or must end because the run is over
+	stopped bool // the coroutine has exited, or must exit because the run is over
 
-	waitsFor *round        // nil unless the client waits for a round
-	deadline time.Duration // the deadline of the transaction
-	dead     bool          // the client has died, and abandons its transaction
+	waitsFor *round        // nil unless the client is waiting for a round
+	deadline time.Duration // the transaction's deadline
+	dead     bool          // the client has died and abandons its transaction
 }
 
-// round is a set of commands that were sent at the same time.
+// round is a set of commands sent at the same time.
 type round struct {
 	by   *transactor
-	open int // the number of commands without an answer
+	open int // the number of commands awaiting a response
 }
 
-// newTransactor returns a client that runs body. Its first resume starts it.
+// newTransactor returns a client that runs body. The first call to resume starts it.
 func (c *Cluster) newTransactor(body func(*transactor)) *transactor {
 	t := &transactor{client: newClient(c, len(c.clients)+len(c.transactors)), c: c}
 	t.direct = txncluster.New(t, c.keyspace.allTxnKeys())
@@ -100,7 +100,7 @@ func (t *transactor) resume() {
 	}
 }
 
-// wait suspends the coroutine for a time, or, with 0, until a round of commands has ended.
+// wait suspends the coroutine for d or, if d is 0, until a round of commands completes.
 func (t *transactor) wait(d time.Duration) {
 	if t.stopped {
 		return
@@ -110,13 +110,13 @@ func (t *transactor) wait(d time.Duration) {
 	}
 }
 
-// upTo returns a random time that is positive, and at most limit.
+// upTo returns a random positive duration no greater than limit.
 func (t *transactor) upTo(limit time.Duration) time.Duration {
 	return 1 + time.Duration(t.rnd.Int64N(int64(limit)))
 }
 
-// isOver reports whether a client must give up its transaction: the client is dead or stopped, or
-// its deadline has passed. During the faults, one call of isOver in 1000 makes the client die.
+// isOver reports whether a client must abandon its transaction because it is dead or stopped, or
+// its deadline has passed. During the fault phase, one in 1000 calls to isOver kills the client.
 func (t *transactor) isOver() bool {
 	if !t.dead && t.c.faults && t.rnd.IntN(1000) == 0 {
 		t.c.cover("client of a transaction dies")
@@ -134,7 +134,7 @@ func (t *transactor) runTransactions() {
 }
 
 // runTransaction runs a transaction and adds it to the history. It reports whether the transaction
-// is committed.
+// committed.
 func (t *transactor) runTransaction(
 	ops func(context.Context, *percolator.Transaction, *isolation.Transaction) error,
 ) bool {
@@ -183,7 +183,7 @@ func (t *transactor) randomOps(ctx context.Context, core *percolator.Transaction
 	case 0:
 		t.c.cover("transaction locks keys")
 		record.Locking = true
-		slices.Sort(chosen) // so that no two transactions wait for each other
+		slices.Sort(chosen) // so that no two transactions deadlock
 		for _, i := range chosen {
 			if err := core.LockKeys(ctx, t.c.keyspace.txnKey(i)); err != nil {
 				return err
@@ -202,7 +202,7 @@ func (t *transactor) randomOps(ctx context.Context, core *percolator.Transaction
 	return nil
 }
 
-// readOrWrite reads a key, or writes a new value. To append to a list, it reads the list first.
+// readOrWrite reads a key or writes a new value. To append to a list, it reads the list first.
 func (t *transactor) readOrWrite(
 	ctx context.Context, core *percolator.Transaction, record *isolation.Transaction, key []byte,
 ) error {
@@ -231,10 +231,10 @@ func (t *transactor) readOrWrite(
 	return core.Set(key, fmt.Append(nil, values))
 }
 
-// numbers returns the values of a key, which are stored as in "[3 5]".
+// numbers returns a key's values, which are stored in the form "[3 5]".
 func numbers(text []byte) (values []int) {
 	for word := range strings.FieldsSeq(strings.Trim(string(text), "[]")) {
-		n, _ := strconv.Atoi(word) // if it isn't a number: 0, which is never written
+		n, _ := strconv.Atoi(word) // a non-number yields 0, which is never written
 		values = append(values, n)
 	}
 	return values
@@ -262,7 +262,7 @@ func (t *transactor) readAll(ctx context.Context, core *percolator.Transaction, 
 	return nil
 }
 
-// endTransactions ends all locks after the clients have stopped, reads all keys once more, and
+// endTransactions resolves all locks after the clients have stopped, reads all keys once more, and
 // checks the history.
 func (c *Cluster) endTransactions() {
 	if len(c.transactors) == 0 {
@@ -275,7 +275,7 @@ func (c *Cluster) endTransactions() {
 		return ""
 	})
 
-	// One more client ends the locks, and then tries to read all keys until it succeeds.
+	// One more client resolves the locks and then tries to read all keys until it succeeds.
 	last := c.newTransactor(func(t *transactor) {
 		t.endLocks()
 		for {
@@ -302,7 +302,7 @@ func (c *Cluster) endTransactions() {
 	}
 }
 
-// endLocks waits until no key is locked. It ends the transactions of dead clients.
+// endLocks waits until no key is locked. It ends dead clients' transactions.
 func (t *transactor) endLocks() {
 	for !t.stopped {
 		t.deadline = t.c.now + txnTime
@@ -312,14 +312,14 @@ func (t *transactor) endLocks() {
 		}
 		if err == nil {
 			t.c.cover("locks left behind")
-			// The next scan shows whether EndDead has removed the locks.
+			// The next scan shows whether EndDead removed the locks.
 			_, _ = percolator.EndDead(context.Background(), t.cluster, locks)
 		}
 		t.wait(tick)
 	}
 }
 
-// stopTransactors ends the coroutines.
+// stopTransactors terminates the coroutines.
 func (c *Cluster) stopTransactors() {
 	for _, t := range c.transactors {
 		t.stopped = true

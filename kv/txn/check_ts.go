@@ -1,6 +1,6 @@
-// Reads at the isolation level RCCheckTS. Under "read committed" each statement needs a new
-// timestamp. A client can save that round trip by using its last timestamp again. The store then
-// refuses the read if a newer timestamp could give another result.
+// Reads at the RCCheckTS isolation level. Under "read committed", each statement needs a new
+// timestamp. A client can save that round trip by reusing its last timestamp. The store then
+// rejects the read if a newer timestamp could give a different result.
 
 package txn
 
@@ -12,7 +12,7 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// CheckKeys is CheckRange for single keys.
+// CheckKeys is like CheckRange, but for individual keys.
 func (read Read) CheckKeys(snap engine.Snapshot, keys [][]byte) error {
 	if !read.CheckTS {
 		return nil
@@ -27,15 +27,15 @@ func (read Read) CheckKeys(snap engine.Snapshot, keys [][]byte) error {
 	return nil
 }
 
-// CheckScan is CheckRange for the part of a range that a Scan has read. pairs is the result of that
-// Scan.
+// CheckScan is like CheckRange, but for the part of a range that a Scan has read. pairs is that
+// Scan's result.
 func (read Read) CheckScan(snap engine.Snapshot, options ScanOptions, pairs []Pair) error {
 	if !read.CheckTS || options.Limit == 0 {
 		return nil
 	}
 	start, end := options.Start, options.End
 	if len(pairs) == int(options.Limit) {
-		end = pairs[len(pairs)-1].Key // the scan has stopped at its last pair
+		end = pairs[len(pairs)-1].Key // the scan stopped at its last pair
 		if !options.Reverse {
 			end = append(slices.Clip(end), 0) // the upper bound is exclusive, so go just past that key
 		}
@@ -46,12 +46,13 @@ func (read Read) CheckScan(snap engine.Snapshot, options ScanOptions, pairs []Pa
 	return read.CheckRange(snap, start, end)
 }
 
-// CheckRange checks that a read at a later timestamp would see the same values from start,
-// inclusive, to end, exclusive. An empty key means no bound. Without read.CheckTS it checks
-// nothing.
+// CheckRange checks that a read at a later timestamp would see the same values from start
+// (inclusive) to end (exclusive). An empty key means no bound. It checks nothing unless
+// read.CheckTS is set.
 //
-// The error is a WriteConflictError with RCCheckTS if a key has a record above read.TS, or a lock
-// that changes its value and that the client has not resolved. Other errors come from the snapshot.
+// It returns a WriteConflictError with reason RCCheckTS if a key has a record above read.TS, or a
+// lock that changes its value and that the client has not resolved. Other errors come from the
+// snapshot.
 func (read Read) CheckRange(snap engine.Snapshot, start, end []byte) error {
 	if !read.CheckTS {
 		return nil
@@ -60,10 +61,10 @@ func (read Read) CheckRange(snap engine.Snapshot, start, end []byte) error {
 	return read.checkRange(snap, start, end, oneKey)
 }
 
-// checkRange is CheckRange. oneKey says that the range has only one key. Then checkRange stops
-// after that key's newest record.
+// checkRange implements CheckRange. oneKey means the range has only one key, in which case
+// checkRange stops after that key's newest record.
 func (read Read) checkRange(snap engine.Snapshot, start, end []byte, oneKey bool) error {
-	// conflict completes the error e, and returns the results that end a walk with that error.
+	// conflict fills in the rest of e and returns the results that end a walk with that error.
 	conflict := func(key mvcc.Key, e WriteConflictError) (more bool, err error) {
 		e.Key, err = mvcc.Key(bytes.Clone(key)).User()
 		if err != nil {
@@ -87,7 +88,7 @@ func (read Read) checkRange(snap engine.Snapshot, start, end []byte, oneKey bool
 	}
 	return mvcc.WalkVersions(snap, lower, upper, func(key mvcc.Key, v mvcc.Version) (bool, error) {
 		if v.CommitTS <= read.TS {
-			// The other records of this key are older still. Go on only if other keys may follow.
+			// This key's remaining records are even older. Continue only if other keys may follow.
 			return !oneKey, nil
 		}
 		return conflict(key, WriteConflictError{ConflictStartTS: v.StartTS, ConflictCommitTS: v.CommitTS})

@@ -1,10 +1,10 @@
-// Package txn implements the commands of distributed transactions, as Percolator and TiKV do:
-// snapshot isolation over many regions. The client coordinates its transaction, and keeps no log of
-// its own. If it dies, the next client that meets its locks finishes its work.
+// Package txn implements the commands for distributed transactions, following Percolator and TiKV:
+// snapshot isolation across many regions. The client coordinates its transaction and keeps no log
+// of its own. If it dies, the next client to encounter its locks finishes its work.
 //
 // A command is a pure function from a snapshot and a request to a result and a batch. The server
-// takes latches on the keys, and writes the batch before other commands read the keys. A latch is
-// an in-memory mutex for a key, and is not the lock of a transaction.
+// takes latches on the keys and writes the batch before other commands read them. A latch is an
+// in-memory mutex for a key, not a transaction's lock.
 //
 //	request ──► server: latches ──► Snapshot ──► txn.Prewrite, Commit … ──► *engine.Batch ──► Write ──► response
 //
@@ -19,32 +19,32 @@
 //	Commit a ────────────────► lock a becomes version a@15                             this is the instant of the commit
 //	Commit b ────────────────────────────────────────────────────► b@15               second phase, in the background
 //
-// A reader at 20 that finds the lock on b can't know what to read. It asks the primary:
+// A reader at 20 that finds the lock on b can't tell what to read, so it asks the primary:
 //
 //	CheckStatus a ───────────► committed at 15 │ rolled back │ alive: wait │ expired: roll it back
 //	Resolve b ───────────────────────────────────────────────────► b@15, or a rollback record
 //
 // # Invariants
 //
-//  1. A read at ts sees each transaction that committed at or below ts in full, and nothing of the
-//     others.
-//  2. Of two transactions that write the same key and overlap in time, at most one commits.
+//  1. A read at ts sees all writes of transactions that committed at or below ts, and none from
+//     other transactions.
+//  2. If two transactions write the same key and overlap in time, at most one commits.
 //  3. A transaction is committed if and only if its primary is. The exception is an async commit
 //     (fast_commit.go), which is committed as soon as all of its keys are locked.
 //  4. Committed stays committed, and rolled back stays rolled back.
-//  5. Every command may arrive twice, late, or after its opposite, such as a prewrite after the
+//  5. Any command may arrive twice, late, or after its opposite, such as a prewrite after the
 //     rollback. A repeated command changes nothing.
 //  6. A command writes one batch or nothing. Invalid input is an error and never causes a panic.
-//  7. If garbage collection has removed a record that a command needs, the command fails. That
+//  7. If garbage collection has removed a record that a command needs, the command fails. This
 //     holds on every store that has applied the removal.
 //
-// The caller guarantees that no other command writes the keys between the snapshot and the end of
-// the write, that timestamps are unique and increase, and that a commit timestamp is allocated
+// The caller guarantees that no other command writes the keys from the snapshot until the write
+// completes, that timestamps are unique and increasing, and that a commit timestamp is allocated
 // after the last prewrite has succeeded.
 //
 // # Reading order
 //
-// get.go, prewrite.go, commit.go: a transaction that succeeds. rollback.go, status.go, resolve.go:
+// get.go, prewrite.go, commit.go: a successful transaction. rollback.go, status.go, resolve.go:
 // what other clients do with its locks. Then scan.go, gc.go, pessimistic.go, fast_commit.go,
 // prewrite_extensions.go, timestamps.go and check_ts.go.
 //
@@ -58,5 +58,5 @@
 //
 // # What it leaves out
 //
-// Allocating timestamps, waiting, and detecting deadlocks. Shared locks and flashback.
+// Timestamp allocation, waiting and deadlock detection. Shared locks and flashback.
 package txn

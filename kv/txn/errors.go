@@ -1,5 +1,5 @@
-// Errors: why a command has no effect. They have TiKV's names, and carry the details that the
-// client needs to act on them.
+// Errors: why a command had no effect. They use TiKV's names and carry the details the client needs
+// to act on them.
 
 package txn
 
@@ -10,8 +10,8 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// KeyIsLockedError means that another transaction is about to commit the key. Wait until it ends,
-// or end it: see CheckStatus and Resolve.
+// KeyIsLockedError means that another transaction is about to commit the key. Wait for it to
+// finish, or end it: see CheckStatus and Resolve.
 type KeyIsLockedError struct {
 	Key  []byte
 	Lock mvcc.Lock
@@ -22,30 +22,31 @@ func (e *KeyIsLockedError) Error() string {
 		quote(e.Key), e.Lock.StartTS, quote(e.Lock.Primary))
 }
 
-// Expired reports whether the lock has outlived its time to live at the timestamp now.
+// Expired reports whether the lock has outlived its time to live as of timestamp now.
 func (e *KeyIsLockedError) Expired(now uint64) bool { return expired(&e.Lock, now) }
 
-// ConflictReason says which rule a transaction would have broken. The protocol has the same
+// ConflictReason identifies the rule a transaction would have broken. The protocol uses the same
 // numbers.
 type ConflictReason uint8
 
-// The reasons of a WriteConflictError.
+// Reasons for a WriteConflictError.
 const (
-	Optimistic       ConflictReason = 1 // the key was written since the transaction began
-	PessimisticRetry ConflictReason = 2 // the key was written since ForUpdateTS: lock it again with a new one
+	Optimistic       ConflictReason = 1 // the key was written after the transaction began
+	PessimisticRetry ConflictReason = 2 // the key was written after ForUpdateTS: lock it again with a new one
 	SelfRolledBack   ConflictReason = 3 // the transaction itself was rolled back
-	// A read with CheckTS has met a newer record or a lock: read again with a new timestamp.
+	// A read with CheckTS encountered a newer record or a lock: retry with a new timestamp.
 	RCCheckTS           ConflictReason = 4
-	LazyUniquenessCheck ConflictReason = 5 // as Optimistic, for a key that a pessimistic transaction did not lock
+	LazyUniquenessCheck ConflictReason = 5 // like Optimistic, for a key that a pessimistic transaction did not lock
 )
 
-// WriteConflictError means that the transaction can't write the key. Start it again, with a new
-// timestamp. With SelfRolledBack, ConflictStartTS and ConflictCommitTS both equal StartTS.
+// WriteConflictError means that the transaction can't write the key. Restart it with a new
+// timestamp. If the reason is SelfRolledBack, ConflictStartTS and ConflictCommitTS both equal
+// StartTS.
 type WriteConflictError struct {
 	StartTS          uint64
 	Key, Primary     []byte
-	ConflictStartTS  uint64 // the start of the other transaction
-	ConflictCommitTS uint64 // 0: it has only locked the key so far
+	ConflictStartTS  uint64 // the other transaction's start timestamp
+	ConflictCommitTS uint64 // 0 if it has only locked the key so far
 	Reason           ConflictReason
 }
 
@@ -61,13 +62,13 @@ func (e *WriteConflictError) Error() string {
 		quote(e.Key), e.StartTS, e.ConflictStartTS, e.ConflictCommitTS)
 }
 
-// AlreadyExistError means that the key has a value, but the mutation demands that it has none.
+// AlreadyExistError means that the key has a value, but the mutation requires it to have none.
 type AlreadyExistError struct{ Key []byte }
 
 func (e *AlreadyExistError) Error() string { return fmt.Sprintf("key %s already exists", quote(e.Key)) }
 
-// TxnLockNotFoundError means that the transaction can't commit the key because it has no lock on
-// it. Usually it was rolled back.
+// TxnLockNotFoundError means that the transaction can't commit the key because it holds no lock on
+// it, usually because it was rolled back.
 type TxnLockNotFoundError struct {
 	StartTS uint64
 	Key     []byte
@@ -90,7 +91,7 @@ func (e *TxnNotFoundError) Error() string {
 }
 
 // CommitTSExpiredError means that a read at or above CommitTS has already seen the key without the
-// transaction's value. Commit again, with a new timestamp.
+// transaction's value. Retry the commit with a new timestamp.
 type CommitTSExpiredError struct {
 	StartTS, CommitTS, MinCommitTS uint64
 	Key                            []byte
@@ -101,13 +102,13 @@ func (e *CommitTSExpiredError) Error() string {
 		e.StartTS, quote(e.Key), e.CommitTS, e.MinCommitTS)
 }
 
-// AssertionFailedError means that the client was sure that the key exists, or that it doesn't, and
-// is wrong. That is a bug, in the client or here.
+// AssertionFailedError means that the client wrongly asserted that the key exists, or that it
+// doesn't. This is a bug, either in the client or here.
 type AssertionFailedError struct {
 	StartTS                           uint64
 	Key                               []byte
 	Assertion                         Assertion
-	ExistingStartTS, ExistingCommitTS uint64 // the timestamps of the newest version, 0 if there is none
+	ExistingStartTS, ExistingCommitTS uint64 // the newest version's timestamps, or 0 if there is none
 }
 
 func (e *AssertionFailedError) Error() string {
@@ -118,7 +119,7 @@ func (e *AssertionFailedError) Error() string {
 	return fmt.Sprintf("assertion failed in transaction %d: key %s %s", e.StartTS, quote(e.Key), actual)
 }
 
-// CommittedError means that the transaction can't be rolled back, because it is committed.
+// CommittedError means that the transaction can't be rolled back because it has committed.
 type CommittedError struct {
 	StartTS, CommitTS uint64
 	Key               []byte
@@ -129,10 +130,10 @@ func (e *CommittedError) Error() string {
 }
 
 // PessimisticLockNotFoundError means that a pessimistic transaction has lost its lock on the key,
-// and another transaction may have written the key. Start the transaction again.
+// and another transaction may have written the key. Restart the transaction.
 //
-// The protocol has no field for this error, nor for PessimisticLockRolledBackError. Clients
-// recognize both by the name at the beginning of the error's text.
+// The protocol has no field for this error or for PessimisticLockRolledBackError. Clients recognize
+// both by the name at the start of the error message.
 type PessimisticLockNotFoundError struct {
 	StartTS uint64
 	Key     []byte
@@ -144,7 +145,7 @@ func (e *PessimisticLockNotFoundError) Error() string {
 }
 
 // PessimisticLockRolledBackError means that the transaction was rolled back and can't lock the key.
-// Start it again.
+// Restart the transaction.
 type PessimisticLockRolledBackError struct {
 	StartTS uint64
 	Key     []byte
@@ -155,9 +156,10 @@ func (e *PessimisticLockRolledBackError) Error() string {
 		e.StartTS, quote(e.Key))
 }
 
-// TooOldError means that garbage collection has reached the start of the transaction. The records
-// that show its data, its conflicts and its own outcome may be gone. Start the transaction again,
-// unless an earlier commit request got no answer: then it may have committed.
+// TooOldError means that garbage collection has reached the transaction's start timestamp. The
+// records that show its data, its conflicts and its own outcome may be gone. Restart the
+// transaction, unless an earlier commit request got no response, in which case it may have
+// committed.
 type TooOldError struct{ StartTS, SafePoint uint64 }
 
 func (e *TooOldError) Error() string {
@@ -166,8 +168,8 @@ func (e *TooOldError) Error() string {
 		e.StartTS, e.SafePoint)
 }
 
-// PrimaryMismatchError means that the caller has named a key as the primary, but the key is locked
-// as a secondary. Ask Lock.Primary instead.
+// PrimaryMismatchError means that the caller named a key as the primary, but the key is locked as a
+// secondary. Ask Lock.Primary instead.
 type PrimaryMismatchError struct {
 	Key  []byte
 	Lock mvcc.Lock
@@ -178,14 +180,14 @@ func (e *PrimaryMismatchError) Error() string {
 		quote(e.Key), e.Lock.StartTS, quote(e.Lock.Primary))
 }
 
-// Errors of invalid requests. Return them to the client: a retry can't succeed.
+// Errors for invalid requests. Return them to the client, because a retry can't succeed.
 var (
-	// ErrEmptyKey: the key of a pair is empty. As a bound of a range the empty key is valid, and
-	// means "no bound".
+	// ErrEmptyKey: a pair's key is empty. The empty key is valid as a range bound, where it means
+	// "no bound".
 	ErrEmptyKey = errors.New("the key is empty")
-	// ErrKeyTooLarge: a key has more than MaxKeySize bytes.
+	// ErrKeyTooLarge: a key is longer than MaxKeySize bytes.
 	ErrKeyTooLarge = errors.New("the key is too large")
-	// ErrValueTooLarge: a value has more than MaxValueSize bytes.
+	// ErrValueTooLarge: a value exceeds MaxValueSize bytes.
 	ErrValueTooLarge = errors.New("the value is too large")
 	// ErrBadTimestamp: a timestamp is 0, above MaxTimestamp or in the future, or a commit timestamp
 	// is not above the start timestamp.

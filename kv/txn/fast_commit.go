@@ -1,8 +1,8 @@
 // Commits that save a round trip.
 //
-// Two phases need two round trips and a timestamp in between, because the commit timestamp must be
-// above all reads that have missed the transaction. A store knows the reads that it has served. So
-// when it locks a key, it can say at which timestamps the transaction may commit.
+// Two-phase commit needs two round trips with a timestamp in between, because the commit timestamp
+// must be above every read that missed the transaction. A store knows which reads it has served, so
+// when it locks a key, it can tell at which timestamps the transaction may commit.
 //
 //	async commit   The transaction is committed as soon as all of its keys are locked, at the greatest of the timestamps
 //	               that the stores have returned. The client answers at once and sends Commit in the background. If it
@@ -12,39 +12,39 @@
 
 package txn
 
-// FastCommit is the part of a PrewriteRequest about commits that save a round trip.
+// FastCommit holds the PrewriteRequest fields for commits that save a round trip.
 type FastCommit struct {
 	AsyncCommit bool
-	Secondaries [][]byte // all keys but the primary; in the request that contains the primary
+	Secondaries [][]byte // all keys except the primary; set in the request that contains the primary
 	OnePC       bool     // the request contains the whole transaction
 
-	// MaxReadTS is at least the timestamp of every read that this store has served, and the start
-	// timestamp of every transaction that it has rolled back. Timestamps.Prewrite sets it. A read
-	// that arrives later is not counted, and may be at or above the resulting commit timestamp. So
-	// a later read of the request's keys must wait until the batch is written.
+	// MaxReadTS is at least as high as the timestamp of every read this store has served and the
+	// start timestamp of every transaction it has rolled back. Timestamps.Prewrite sets it. A read
+	// that arrives later is not counted and may be at or above the resulting commit timestamp, so a
+	// later read of the request's keys must wait until the batch is written.
 	MaxReadTS uint64
 
-	// MaxCommitTS is the highest timestamp that the client accepts for a fast commit. If the store
-	// would choose a higher one, the transaction needs two phases. 0 is no limit.
+	// MaxCommitTS is the highest timestamp the client accepts for a fast commit. If the store would
+	// choose a higher one, the transaction needs two phases. 0 means no limit.
 	MaxCommitTS uint64
 }
 
-// commitTimestamps returns the result of a prewrite that locks the targets. Both timestamps of the
-// result are 0 if the transaction needs two phases. It needs them in each of these cases:
-//   - The client has asked for no fast commit.
+// commitTimestamps returns the result of a prewrite that locks the targets. Both timestamps in the
+// result are 0 if the transaction needs two phases, which happens in each of these cases:
+//   - The client didn't ask for a fast commit.
 //   - The commit timestamp would be above MaxCommitTS.
-//   - A part of the transaction was prewritten for two phases.
+//   - Part of the transaction was prewritten for two-phase commit.
 //   - The request locks some keys and only checks others (OpCheckNotExists). A check leaves no
-//     record. If the request is repeated, the check runs again, and may fail although the first
-//     request has committed the transaction.
+//     record. If the request is repeated, the check runs again and may fail even though the first
+//     request committed the transaction.
 //
-// A key that was prewritten before keeps its timestamp, because other clients may have seen it.
+// A key that was already prewritten keeps its timestamp, because other clients may have seen it.
 func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 	if !req.AsyncCommit && !req.OnePC {
 		return Prewritten{}
 	}
 	ts := req.StartTS + 1 // the lowest timestamp at which all keys can commit
-	repeated := false     // some key was prewritten before
+	repeated := false     // some key was already prewritten
 	added := false        // some key gets a new lock
 	checks := false       // some key is only checked
 	for _, t := range targets {
@@ -55,7 +55,7 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 			checks = true
 		case t.existing == nil:
 			added = true
-			// The commit must be above the records that the key has already.
+			// The commit must be above the key's existing records.
 			ts = max(ts, t.above+1)
 			if t.replaced != nil { // the new lock replaces a pessimistic lock
 				ts = max(ts, t.replaced.MinCommitTS)
@@ -63,13 +63,13 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 		case t.existing.AsyncCommit:
 			repeated = true
 			ts = max(ts, t.existing.MinCommitTS)
-		default: // the key was prewritten for two phases
+		default: // the key was prewritten for two-phase commit
 			return Prewritten{}
 		}
 	}
 
-	// The bounds and checks of the request apply only if it adds a lock. Without a new lock, other
-	// clients could not learn of a higher timestamp, or of a fallback to two phases.
+	// The request's bounds and checks apply only if it adds a lock. Without a new lock, other
+	// clients could not learn of a higher timestamp or a fallback to two phases.
 	if added {
 		ts = max(ts, req.MinCommitTS, req.ForUpdateTS+1, req.MaxReadTS+1)
 		tooHigh := req.MaxCommitTS > 0 && ts > req.MaxCommitTS
@@ -81,7 +81,7 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 	switch {
 	case !req.OnePC:
 		return Prewritten{MinCommitTS: ts}
-	case repeated && !added: // all keys are locked, so the transaction is an async commit already
+	case repeated && !added: // all keys are locked, so the transaction is already an async commit
 		return Prewritten{MinCommitTS: ts}
 	case repeated: // other clients may have seen the earlier locks, so one phase is not enough
 		return Prewritten{}
@@ -89,7 +89,7 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 	return Prewritten{OnePCCommitTS: ts}
 }
 
-// repeated returns the result of a prewrite that arrives after the transaction was committed.
+// repeated returns the result of a prewrite that arrives after the transaction has committed.
 func (req *PrewriteRequest) repeated(commitTS uint64) Prewritten {
 	switch {
 	case req.OnePC:

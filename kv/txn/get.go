@@ -1,4 +1,4 @@
-// Reads by key, and how a read meets a lock.
+// Reads by key, and how a read handles a lock.
 
 package txn
 
@@ -10,42 +10,42 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Read says what a read sees: the newest version of each key that was committed at or below TS.
+// Read specifies what a read sees: for each key, the newest version committed at or below TS.
 type Read struct {
 	TS uint64 // or Latest
 
-	// Resolved and Committed say what the client has learned about locks from CheckStatus. Both
-	// lists have start timestamps. Resolved has transactions that are rolled back, or that will
-	// commit above TS. Committed has transactions that are committed at or below TS.
+	// Resolved and Committed record what the client has learned about locks from CheckStatus. Both
+	// hold start timestamps. Resolved lists transactions that were rolled back or will commit above
+	// TS. Committed lists transactions that committed at or below TS.
 	Resolved, Committed []uint64
 
-	// With IgnoreLocks a read never fails because of a lock. It may miss a transaction that commits
-	// below TS (isolation level "read committed").
+	// If IgnoreLocks is set, a read never fails because of a lock. It may miss a transaction that
+	// commits below TS (the "read committed" isolation level).
 	IgnoreLocks bool
 
-	// CheckTS says that the client wants the newest versions, but reuses an older timestamp as TS.
-	// CheckKeys and CheckRange refuse the read if there is something newer: see check_ts.go.
+	// CheckTS means that the client wants the newest versions but is reusing an older timestamp as
+	// TS. CheckKeys and CheckRange reject the read if there is anything newer: see check_ts.go.
 	CheckTS bool
 
-	// With NeedCommitTS, BatchGet sets Pair.CommitTS. It ignores Committed then: a lock doesn't say
-	// when it was committed.
+	// If NeedCommitTS is set, BatchGet fills in Pair.CommitTS and ignores Committed, because a lock
+	// doesn't record when it was committed.
 	NeedCommitTS bool
 }
 
-// Get returns the value of key, and whether there is one. An empty value is found, and is []byte{}.
-// The value belongs to the caller.
+// Get returns the value of key and whether there is one. An empty value counts as found and is
+// returned as []byte{}. The caller owns the value.
 //
-// If the key has a lock that may still be committed at or below read.TS, the value is not known
-// yet: KeyIsLockedError.
-// Errors: also ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
+// If the key has a lock that may still be committed at or below read.TS, the value is not yet
+// known, and Get returns KeyIsLockedError. Other errors: ErrEmptyKey, ErrKeyTooLarge; errors from
+// the snapshot.
 func Get(snap engine.Snapshot, key []byte, read Read) (value []byte, found bool, err error) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
 	return get(reader, key, read)
 }
 
-// get is [Get] on a reader that several reads can share. userKey is not encoded, and has not passed
-// [checkKey] yet. If a lock blocks the read, [valueOfLock] has the result.
+// get is like [Get], but takes a reader that several reads can share. userKey is not encoded and
+// has not passed [checkKey] yet. If a lock blocks the read, [valueOfLock] provides the result.
 func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bool, err error) {
 	if err := checkKey(userKey); err != nil {
 		return nil, false, err
@@ -61,14 +61,14 @@ func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bo
 	return reader.Get(key, read.TS)
 }
 
-// blockedBy reports whether the commit of lock could change what the read returns for key, judging
-// by the lock and read.Resolved. key is not encoded. A lock that [Read.exempts] never blocks.
+// blockedBy reports whether committing lock could change what the read returns for key, based on
+// the lock and read.Resolved. key is not encoded. A lock exempted by [Read.exempts] never blocks.
 //
 // As in TiKV, a transaction that began exactly at read.TS is treated like an older one.
-// read.Committed plays no part here.
+// read.Committed is ignored here.
 func (read Read) blockedBy(key []byte, lock *mvcc.Lock) bool {
 	switch {
-	// The commit changes no value, or can't happen at or below read.TS.
+	// The commit doesn't change the value, or can't happen at or below read.TS.
 	case lock.Kind == mvcc.KindLock,
 		lock.StartTS > read.TS, lock.MinCommitTS > read.TS,
 		slices.Contains(read.Resolved, lock.StartTS):
@@ -77,19 +77,19 @@ func (read Read) blockedBy(key []byte, lock *mvcc.Lock) bool {
 	return !read.exempts(key, lock)
 }
 
-// exempts reports whether the read may pass a lock for a reason that Percolator doesn't have.
+// exempts reports whether the read may bypass a lock for a reason not found in Percolator.
 func (read Read) exempts(key []byte, lock *mvcc.Lock) bool {
 	if read.IgnoreLocks || lock.Kind == mvcc.KindPessimistic { // a pessimistic lock has no value yet
 		return true
 	}
-	// A read at Latest may pass the lock of a primary. That lock shows that its transaction was not
-	// committed when the read began. An async commit is the exception: it can be committed while
-	// its primary is still locked.
+	// A read at Latest may bypass the lock on a primary, because the lock shows that its
+	// transaction had not committed when the read began. The exception is an async commit, which
+	// may be committed while its primary is still locked.
 	return read.TS == Latest && !lock.AsyncCommit && bytes.Equal(key, lock.Primary)
 }
 
 // valueOfLock returns the value that a lock is about to commit, if the client knows that the lock's
-// transaction is committed. Otherwise the error is KeyIsLockedError.
+// transaction has committed. Otherwise it returns KeyIsLockedError.
 func valueOfLock(reader *mvcc.Reader, key []byte, lock *mvcc.Lock, read Read) (value []byte, found bool, err error) {
 	switch {
 	case !slices.Contains(read.Committed, lock.StartTS):
@@ -103,21 +103,21 @@ func valueOfLock(reader *mvcc.Reader, key []byte, lock *mvcc.Lock, read Read) (v
 	return value, err == nil, err
 }
 
-// Pair is a key with its value, or with the KeyIsLockedError that hides it.
+// Pair is a key with either its value or the KeyIsLockedError that hides the value.
 type Pair struct {
 	Key, Value []byte
 	Err        error
 	CommitTS   uint64 // the value's commit timestamp if the read has NeedCommitTS; otherwise 0
 }
 
-// BatchGet returns the pairs of those keys that have a value, in the order of keys. A locked key
-// doesn't hide the others: it has a pair with a KeyIsLockedError. Errors, which leave no result:
-// ErrEmptyKey, ErrKeyTooLarge, ErrResultTooLarge; errors from the snapshot.
+// BatchGet returns a pair for each key that has a value, in the same order as keys. A locked key
+// doesn't hide the others: it yields a pair with a KeyIsLockedError. Errors (no result is
+// returned): ErrEmptyKey, ErrKeyTooLarge, ErrResultTooLarge; errors from the snapshot.
 func BatchGet(snap engine.Snapshot, keys [][]byte, read Read) ([]Pair, error) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
 	if read.NeedCommitTS {
-		read.Committed = nil // a lock does not say when it was committed
+		read.Committed = nil // a lock doesn't record when it was committed
 	}
 	var found result
 	for _, key := range keys {

@@ -1,5 +1,4 @@
-// Bulk import: versions that no transaction has written, and the search for keys that were imported
-// twice.
+// Bulk import: writing versions outside any transaction, and finding keys that were imported twice.
 
 package txn
 
@@ -11,21 +10,22 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Version is a committed put or delete of a user's key.
+// Version is a committed put or delete of a user key.
 type Version struct {
 	Key, Value []byte
 	CommitTS   uint64
 	Deleted    bool
 }
 
-// Import returns the batch that adds the versions, whose keys must ascend. Each write record gets
-// its commit timestamp as its start timestamp too. Importing a version again changes nothing.
+// Import returns the batch that adds the versions, whose keys must be in ascending order. Each
+// write record uses its commit timestamp as its start timestamp. Importing a version again changes
+// nothing.
 //
-// Import neither waits for locks nor looks for conflicts, and it changes the results of reads above
-// the versions' timestamps. So the caller must know that no transaction depends on these keys. The
-// caller must not change the values afterwards.
+// Import neither waits for locks nor checks for conflicts, and it changes the results of reads
+// above the versions' timestamps. The caller must therefore be sure that no transaction depends on
+// these keys. The caller must not modify the values afterwards.
 //
-// Errors, which leave no batch: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTimestamp, or
+// Errors (no batch is returned): ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTimestamp, or
 // an error from the snapshot.
 func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 	batch := &engine.Batch{}
@@ -53,8 +53,8 @@ func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 		imported[string(key)] = v.CommitTS
 	}
 
-	// A lock or a write record may have a LastChange, which points to the last put or delete below
-	// it. A read that follows a pointer to an older version would skip the imported version. So
+	// A lock or write record may have a LastChange, which points to the last put or delete below
+	// it. A read that follows a pointer to an older version would skip the imported version, so
 	// clear those pointers.
 	skips := func(key mvcc.Key, c mvcc.LastChange) bool {
 		isPointer := c.Records > 0
@@ -74,7 +74,7 @@ func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 		return nil, err
 	}
 	err = mvcc.WalkVersions(snap, lower, upper, func(key mvcc.Key, v mvcc.Version) (bool, error) {
-		aboveImport := v.CommitTS > imported[string(key)] // an older record rightly ignores the import
+		aboveImport := v.CommitTS > imported[string(key)] // an older record correctly ignores the import
 		if aboveImport && skips(key, v.LastChange) {
 			v.LastChange = mvcc.LastChange{}
 			mvcc.PutWrite(batch, key, v.CommitTS, v.Write)
@@ -88,17 +88,17 @@ func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 }
 
 // FindDuplicates finds the keys in [start, end) where a put above minCommitTS has overwritten
-// another put. For each such key it calls visit with the puts above minCommitTS, newest first, and
-// then with the put below them, if any. A delete ends the search in a key. An empty bound is no
-// bound. Errors come from visit and the snapshot.
+// another put. For each such key, it calls visit with the puts above minCommitTS, newest first, and
+// then with the put below them, if any. A delete ends the search for that key. An empty bound means
+// no bound. Errors come from visit and the snapshot.
 func FindDuplicates(snap engine.Snapshot, start, end []byte, minCommitTS uint64, visit func(Version) error) error {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
 	var (
-		current mvcc.Key     // the key whose records the walk visits
-		newest  mvcc.Version // the newest put of current
-		puts    int          // how many puts of current the walk has visited
-		done    bool         // older versions of current don't matter
+		current mvcc.Key     // the key whose records the walk is visiting
+		newest  mvcc.Version // the current key's newest put
+		puts    int          // how many of its puts the walk has visited
+		done    bool         // its older versions don't matter
 	)
 	report := func(v mvcc.Version) error {
 		user, err := current.User()

@@ -1,4 +1,4 @@
-// Limits of requests.
+// Request limits.
 
 package txn
 
@@ -7,19 +7,19 @@ import (
 	"math"
 )
 
-// Limits of transactional requests. A request that exceeds one has no effect.
+// Limits on transactional requests. A request that exceeds one has no effect.
 const (
-	// MaxKeySize is the length of the longest key, in bytes, as for raw pairs.
+	// MaxKeySize is the maximum key length in bytes, the same as for raw pairs.
 	MaxKeySize = 8 << 10
-	// MaxValueSize is the length of the longest value, in bytes, as for raw pairs.
+	// MaxValueSize is the maximum value length in bytes, the same as for raw pairs.
 	MaxValueSize = 6 << 20
-	// MaxResultSize bounds the keys, values and locks that one request returns, in bytes. A lock
-	// counts with its primary and its secondaries.
+	// MaxResultSize bounds the total size in bytes of the keys, values and locks one request
+	// returns. A lock's size includes its primary and secondaries.
 	MaxResultSize = 32 << 20
 	// maxLockedBytes bounds the total size of other transactions' locks that one prewrite reports.
-	// The client learns about the remaining locks when it tries again.
+	// The client learns about the remaining locks when it retries.
 	maxLockedBytes = 1 << 20
-	// lockBytes is how many bytes the timestamps and other numbers of a lock add to a result's
+	// lockBytes is how many bytes a lock's timestamps and other numeric fields add to a result's
 	// size.
 	lockBytes = 64
 )
@@ -27,7 +27,7 @@ const (
 const (
 	// Latest is the timestamp that a read uses to see the newest committed version.
 	Latest = math.MaxUint64
-	// MaxTimestamp is the greatest timestamp: the highest bit is never set.
+	// MaxTimestamp is the largest timestamp: the highest bit is never set.
 	MaxTimestamp = math.MaxInt64
 )
 
@@ -89,7 +89,7 @@ func checkStart(startTS uint64) error {
 	return nil
 }
 
-// checkKeys returns the first error of checkStart and checkKey.
+// checkKeys returns the first error from checkStart or checkKey.
 func checkKeys(keys [][]byte, startTS uint64) error {
 	if err := checkStart(startTS); err != nil {
 		return err
@@ -132,7 +132,7 @@ func (req *PrewriteRequest) check() error {
 	return nil
 }
 
-// quote returns the beginning of a key for an error message.
+// quote returns the start of a key, for use in an error message.
 func quote(key []byte) string {
 	const limit = 32
 	if len(key) > limit {

@@ -1,4 +1,4 @@
-// The names of the constants that errors and results contain, for messages.
+// Names of the constants in errors and results, for use in messages.
 
 package txn
 

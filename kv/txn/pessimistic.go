@@ -1,9 +1,9 @@
-// Pessimistic transactions: they lock keys before they know what to write, so that they don't fail
-// at the end.
+// Pessimistic transactions lock keys before they know what to write, so that they don't fail at the
+// end.
 //
-// The client reads and locks a key at a for-update timestamp, which it renews whenever the key
-// turns out to have a newer version. The lock holds only the right to write the key. Prewrite
-// replaces it by a lock with a value.
+// The client reads and locks a key at a for-update timestamp, which it refreshes whenever the key
+// turns out to have a newer version. The lock only reserves the right to write the key. Prewrite
+// replaces it with a lock that has a value.
 
 package txn
 
@@ -14,18 +14,18 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Check says how Prewrite treats a key of a pessimistic transaction. The protocol has the same
-// numbers.
+// Check specifies how Prewrite treats a key in a pessimistic transaction. The protocol uses the
+// same numbers.
 type Check uint8
 
 // The checks.
 const (
 	CheckNothing  Check = iota // the client knows that another lock protects the key
-	CheckLock                  // the transaction has a pessimistic lock on the key
+	CheckLock                  // the transaction holds a pessimistic lock on the key
 	CheckConflict              // the key is treated as in an optimistic transaction
 )
 
-// LockRequest asks for pessimistic locks on keys.
+// LockRequest requests pessimistic locks on keys.
 type LockRequest struct {
 	Keys        []LockKey
 	Primary     []byte
@@ -34,13 +34,13 @@ type LockRequest struct {
 	TTL         uint64 // milliseconds: see mvcc.Lock
 	MinCommitTS uint64 // see mvcc.Lock
 
-	First        bool // the transaction holds no lock before it has the first of Keys
-	ReturnValues bool // return the values of the keys
-	OnlyIfExists bool // don't lock keys without a value
+	First        bool // the transaction holds no locks until it acquires the first of Keys
+	ReturnValues bool // return the keys' values
+	OnlyIfExists bool // don't lock keys that have no value
 
-	// With Force, a version above ForUpdateTS is no conflict: the key is locked and read at the
-	// commit timestamp of that version. The version remains a conflict if NotExists or
-	// OnlyIfExists forbids the lock.
+	// With Force, a version above ForUpdateTS is not a conflict: the key is locked and read at that
+	// version's commit timestamp. The version is still a conflict if NotExists or OnlyIfExists
+	// forbids the lock.
 	Force bool
 }
 
@@ -58,13 +58,13 @@ type LockedKey struct {
 	ConflictTS uint64 // 0, or with Force the commit timestamp of a version above ForUpdateTS
 }
 
-// LockKeys locks all keys for a pessimistic transaction, or none of them. The results have the
-// order of the keys.
+// LockKeys locks either all of the keys for a pessimistic transaction or none of them. The results
+// are in the same order as the keys.
 //
-// The request may arrive again. A later request with a greater ForUpdateTS renews the locks. A
-// request may also arrive after the transaction has ended: then it fails.
+// The request may arrive more than once. A later request with a higher ForUpdateTS renews the
+// locks. A request may also arrive after the transaction has ended, in which case it fails.
 //
-// Errors, which leave no batch: KeyIsLockedError: wait for that transaction, and try again;
+// Errors (no batch is returned): KeyIsLockedError: wait for that transaction and retry;
 // WriteConflictError with PessimisticRetry: use a new ForUpdateTS; AlreadyExistError;
 // PessimisticLockRolledBackError; ErrBadMutation if the transaction has prewritten a key;
 // ErrResultTooLarge; errors from invalid requests; errors from the snapshot.
@@ -94,16 +94,15 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 	return results, batch, nil
 }
 
-// lockKey does what [LockKeys] does to userKey, without the options Force, OnlyIfExists and
-// NotExists. After a success the transaction has a pessimistic lock on the key, with the fields of
-// req. If the transaction already has such a lock, only a request with a greater ForUpdateTS
-// replaces it. The new lock keeps the values that heartbeats and readers have raised in the old
-// one.
+// lockKey does the work of [LockKeys] for userKey, ignoring the Force, OnlyIfExists and NotExists
+// options. On success, the transaction holds a pessimistic lock on the key, with the fields from
+// req. If the transaction already holds such a lock, only a request with a higher ForUpdateTS
+// replaces it. The new lock keeps any values that heartbeats and readers raised in the old one.
 //
-// If the key has a lock, that lock alone decides about the error. Otherwise the error for the
-// transaction's own rollback comes before any other. The error is a [LockRequest.conflict] if the
-// transaction is committed on the key, or if the key has a record of any kind that is too new for
-// the request's read. Errors from reader are returned.
+// If the key has a lock, that lock alone determines the error. Otherwise, the error for the
+// transaction's own rollback takes precedence over any other. The error is a [LockRequest.conflict]
+// if the transaction is committed on the key, or if the key has a record of any kind that is too
+// new for the request's read. Errors from reader are returned.
 func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey []byte) (LockedKey, error) {
 	key := mvcc.NewKey(userKey)
 	held, err := reader.Lock(key)
@@ -122,22 +121,22 @@ func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey
 	if err != nil {
 		return LockedKey{}, err
 	}
-	// A late copy of an earlier request must not lower ForUpdateTS. Otherwise a late rollback of
-	// that request could remove the lock on which a newer statement relies.
+	// A delayed copy of an earlier request must not lower ForUpdateTS. Otherwise, a delayed
+	// rollback of that request could remove a lock that a newer statement relies on.
 	if held == nil || held.ForUpdateTS < req.ForUpdateTS {
 		mvcc.PutLock(batch, key, req.lock(held))
 	}
 	return read(reader, key, req.ForUpdateTS, req.ReturnValues)
 }
 
-// checkLockable returns an error if the transaction can't lock a key that has no lock.
+// checkLockable returns an error if the transaction can't lock a currently unlocked key.
 func checkLockable(reader *mvcc.Reader, req *LockRequest, key mvcc.Key, userKey []byte) error {
 	newest, found, err := reader.Newest(key, Latest)
 	if err != nil {
 		return err
 	}
 	if !found || newest.CommitTS < min(req.StartTS, req.ForUpdateTS) {
-		return nil // no record is new enough to be a conflict, or to be the end of this transaction
+		return nil // no record is new enough to conflict or to mark the end of this transaction
 	}
 	outcome, _, err := reader.Outcome(key, req.StartTS)
 	switch {
@@ -151,7 +150,7 @@ func checkLockable(reader *mvcc.Reader, req *LockRequest, key mvcc.Key, userKey 
 	return nil
 }
 
-// read returns what a transaction sees of a key that it locks.
+// read returns a transaction's view of a key that it is locking.
 func read(reader *mvcc.Reader, key mvcc.Key, forUpdateTS uint64, withValue bool) (LockedKey, error) {
 	change, found, err := reader.Change(key, forUpdateTS)
 	if err != nil || !found || change.Kind == mvcc.KindDelete {
@@ -164,8 +163,8 @@ func read(reader *mvcc.Reader, key mvcc.Key, forUpdateTS uint64, withValue bool)
 	return LockedKey{Found: true, Value: value}, err
 }
 
-// lock returns the lock that the request puts on a key. It never lowers the TTL or MinCommitTS of a
-// previous lock, because other requests may have raised them.
+// lock returns the lock that the request places on a key. It never lowers a previous lock's TTL or
+// MinCommitTS, because other requests may have raised them.
 func (req *LockRequest) lock(previous *mvcc.Lock) mvcc.Lock {
 	lock := mvcc.Lock{
 		Kind: mvcc.KindPessimistic, Primary: req.Primary, StartTS: req.StartTS, TTL: req.TTL,
@@ -178,11 +177,11 @@ func (req *LockRequest) lock(previous *mvcc.Lock) mvcc.Lock {
 	return lock
 }
 
-// UnlockKeys returns a batch that releases the pessimistic locks that the transaction startTS took
-// on keys at or below forUpdateTS. The transaction can continue, and lock the keys again. The
-// request may arrive late, and changes nothing else.
+// UnlockKeys returns a batch that releases the pessimistic locks that transaction startTS acquired
+// on keys at or below forUpdateTS. The transaction can continue and lock the keys again. The
+// request may arrive late, and it changes nothing else.
 //
-// Errors, which leave no batch: ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; errors from the
+// Errors (no batch is returned): ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; errors from the
 // snapshot.
 func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
@@ -197,7 +196,7 @@ func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64
 		if err != nil {
 			return nil, err
 		}
-		// A late request must not remove a lock that was renewed or prewritten since.
+		// A late request must not remove a lock that has since been renewed or prewritten.
 		if lock != nil && lock.StartTS == startTS && lock.Kind == mvcc.KindPessimistic &&
 			lock.ForUpdateTS <= forUpdateTS {
 			mvcc.DeleteLock(batch, key)
@@ -206,15 +205,15 @@ func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64
 	return batch, nil
 }
 
-// conflict returns the error that tells the client to lock a key again, with a new ForUpdateTS.
+// conflict returns the error that tells the client to retry locking a key with a new ForUpdateTS.
 // newest is the key's newest write record.
 func (req *LockRequest) conflict(key []byte, newest mvcc.Version) error {
 	return &WriteConflictError{StartTS: req.StartTS, Key: key, Primary: req.Primary, Reason: PessimisticRetry,
 		ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
 }
 
-// lockWithOptions checks the key, calls lockKey, and applies the options Force, OnlyIfExists and
-// NotExists. req is a copy, so a change to it concerns only this key.
+// lockWithOptions validates the key, calls lockKey, and applies the Force, OnlyIfExists and
+// NotExists options. req is a copy, so changes to it affect only this key.
 func lockWithOptions(reader *mvcc.Reader, batch *engine.Batch, req LockRequest, k LockKey) (LockedKey, error) {
 	if err := checkKey(k.Key); err != nil {
 		return LockedKey{}, err
@@ -229,14 +228,14 @@ func lockWithOptions(reader *mvcc.Reader, batch *engine.Batch, req LockRequest, 
 		req.ForUpdateTS = forcedTS
 		req.ReturnValues = true
 	}
-	var lockBatch engine.Batch // joins batch only if the options allow the lock
+	var lockBatch engine.Batch // appended to batch only if the options allow the lock
 	result, err := lockKey(reader, &lockBatch, &req, k.Key)
 	if err != nil {
 		return LockedKey{}, err
 	}
 
-	// NotExists and OnlyIfExists can forbid the lock. If a version above the client's ForUpdateTS
-	// has decided that, the version is a conflict even with Force.
+	// NotExists and OnlyIfExists can forbid the lock. If they do so because of a version above the
+	// client's ForUpdateTS, that version is a conflict even with Force.
 	mustNotExistButDoes := result.Found && k.NotExists
 	skipMissingKey := !result.Found && req.OnlyIfExists
 	forcedPastVersion := conflictTS > 0 && newest != nil
@@ -254,8 +253,8 @@ func lockWithOptions(reader *mvcc.Reader, batch *engine.Batch, req LockRequest, 
 }
 
 // forcedTS returns the ForUpdateTS at which a request with Force can lock a key without a conflict.
-// Without Force it returns 0. If the key is locked, ts is the lock's ForUpdateTS, and newest is
-// nil. Otherwise newest is the key's newest write record, and ts is its CommitTS.
+// Without Force, it returns 0. If the key is locked, ts is the lock's ForUpdateTS and newest is
+// nil. Otherwise, newest is the key's newest write record and ts is its CommitTS.
 func (req *LockRequest) forcedTS(reader *mvcc.Reader, key mvcc.Key) (ts uint64, newest *mvcc.Version, err error) {
 	if !req.Force {
 		return 0, nil, nil

@@ -17,11 +17,11 @@ const (
 	OpPut            Op = iota + 1 // sets the key to Value
 	OpDelete                       // removes the key
 	OpLock                         // changes nothing, but conflicts with transactions that write the key
-	OpInsert                       // as OpPut, if the key has no value
-	OpCheckNotExists               // demands that the key has no value, and writes nothing
+	OpInsert                       // like OpPut, if the key has no value
+	OpCheckNotExists               // requires the key to have no value; writes nothing
 )
 
-// Assertion is a client's claim that a key exists or doesn't exist. The protocol has the same
+// Assertion is a client's claim that a key does or doesn't exist. The protocol uses the same
 // numbers.
 type Assertion uint8
 
@@ -38,15 +38,15 @@ type Mutation struct {
 	Key, Value []byte
 	Assertion  Assertion // see AssertionFailedError
 
-	// These fields are for a pessimistic transaction.
+	// These fields are for pessimistic transactions.
 	Check       Check
 	ForUpdateTS uint64 // 0, or the ForUpdateTS of the transaction's pessimistic lock on the key
 }
 
-// PrewriteRequest is a part of a transaction: the mutations of one region.
+// PrewriteRequest is part of a transaction: the mutations for one region.
 type PrewriteRequest struct {
-	Mutations []Mutation // no two have the same key
-	Primary   []byte     // a key of the transaction, the same in all its requests
+	Mutations []Mutation // keys are distinct
+	Primary   []byte     // one of the transaction's keys, the same in all its requests
 	StartTS   uint64
 	TTL       uint64 // milliseconds: see mvcc.Lock
 	TxnSize   uint64 // see mvcc.Lock
@@ -55,48 +55,48 @@ type PrewriteRequest struct {
 	ForUpdateTS uint64 // the for-update timestamp of a pessimistic transaction; 0 for an optimistic one
 	Retry       bool   // the client has sent the request before
 
-	FastAssertions bool // skip the assertions that would cost a read
+	FastAssertions bool // skip assertions that would require a read
 
-	FastCommit // for transactions that save a round trip; the zero value is the usual commit in two phases
+	FastCommit // for transactions that save a round trip; the zero value means a normal two-phase commit
 }
 
 // Prewritten is the result of Prewrite.
 type Prewritten struct {
-	// Locked are the keys that other transactions have locked. If there are any, nothing is
-	// written: wait for the others or resolve their locks, and prewrite again. Locks beyond the
-	// first MiB are left out.
+	// Locked lists the keys locked by other transactions. If there are any, nothing is written:
+	// wait for those transactions or resolve their locks, then prewrite again. Locks beyond the
+	// first MiB are omitted.
 	Locked []*KeyIsLockedError
 
 	// With AsyncCommit: the lowest possible commit timestamp, or 0 if the transaction needs two
 	// phases.
 	MinCommitTS   uint64
-	OnePCCommitTS uint64 // with OnePC: the transaction is committed at this timestamp, or 0 if it needs two phases
+	OnePCCommitTS uint64 // with OnePC: the timestamp at which the transaction committed, or 0 if it needs two phases
 
-	aboveUnseen bool // a key has a record above the timestamps of the request: see Timestamps.Prewrite
+	aboveUnseen bool // a key has a record above the request's timestamps: see Timestamps.Prewrite
 }
 
-// Prewrite is the first phase of a commit (Percolator, figure 6). It returns a batch that locks all
-// keys of req.Mutations and stores their new values, or it locks none. Once all keys of a
-// transaction are prewritten, only a rollback can prevent its commit.
+// Prewrite is the first phase of a commit (Percolator, figure 6). It either returns a batch that
+// locks all keys in req.Mutations and stores their new values, or locks none of them. Once all of a
+// transaction's keys are prewritten, only a rollback can prevent it from committing.
 //
-// The request may arrive twice, or after the transaction has ended. A key that has the
-// transaction's own lock is refused for none of the reasons below. If the transaction is committed
-// on any key, Prewrite succeeds and writes nothing, whatever the other keys show. In that case it
-// may succeed even if the read of another key fails.
+// The request may arrive twice, or after the transaction has ended. None of the reasons for refusal
+// below apply to a key that has the transaction's own lock. If the transaction is committed on any
+// key, Prewrite succeeds and writes nothing, regardless of the other keys. In that case, it may
+// succeed even if reading another key fails.
 //
-// A key is refused for these reasons, in their order of precedence:
+// A key is refused for the following reasons, in order of precedence:
 //   - [WriteConflictError] with SelfRolledBack.
-//   - [KeyIsLockedError], whatever the kind and the age of the other lock.
-//   - [WriteConflictError] with Optimistic, which names the key's newest record. As in TiKV, a
-//     record of any kind above req.StartTS conflicts.
+//   - [KeyIsLockedError], regardless of the other lock's kind and age.
+//   - [WriteConflictError] with Optimistic, which identifies the key's newest record. As in TiKV, a
+//     record of any kind above req.StartTS is a conflict.
 //   - [AlreadyExistError]: see [Op].
 //
-// Keys that other transactions have locked cause no error: Prewritten.Locked lists them. Any other
-// refusal fails the request, with the error of the first such key. For a pessimistic transaction,
-// see [Check].
+// Keys locked by other transactions don't cause an error: they are listed in Prewritten.Locked. Any
+// other refusal fails the request with the error for the first such key. For pessimistic
+// transactions, see [Check].
 //
-// Invalid requests and errors from the snapshot fail it, too. An error leaves no result and no
-// batch.
+// Prewrite also fails on invalid requests and errors from the snapshot. On error, it returns no
+// result or batch.
 func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Batch, error) {
 	if err := req.check(); err != nil {
 		return Prewritten{}, nil, err
@@ -117,7 +117,7 @@ func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Ba
 			return req.repeated(committed.CommitTS), nil, nil
 		case errors.As(err, &locked):
 			result.Locked = locks.add(locked)
-		// The loop goes on after a failure: a later key may show that the transaction is committed.
+		// Continue after a failure, because a later key may show that the transaction is committed.
 		case failure == nil:
 			failure = err
 		}
@@ -132,8 +132,8 @@ func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Ba
 	return req.putLocks(batch, targets)
 }
 
-// prewriteKey returns the target of a mutation with its new lock, or the verdict that refuses the
-// key. It adds a long value to the batch.
+// prewriteKey returns a mutation's target with its new lock, or the verdict that refuses the key.
+// If the value is long, it is added to the batch.
 func prewriteKey(reader *mvcc.Reader, batch *engine.Batch, req *PrewriteRequest, m Mutation) (target, error) {
 	t := target{Mutation: m, key: mvcc.NewKey(m.Key)}
 	held, err := reader.Lock(t.key)
@@ -175,7 +175,7 @@ func prewriteKey(reader *mvcc.Reader, batch *engine.Batch, req *PrewriteRequest,
 	return t, nil
 }
 
-// checkHistory returns the verdict on a key that has no lock, from its write records.
+// checkHistory returns the verdict on an unlocked key, based on its write records.
 func checkHistory(reader *mvcc.Reader, req *PrewriteRequest, t target) error {
 	newest, found, err := reader.Newest(t.key, Latest)
 	if err != nil {
@@ -202,8 +202,7 @@ func checkHistory(reader *mvcc.Reader, req *PrewriteRequest, t target) error {
 }
 
 // unlessEnded checks whether the transaction has already ended on the key. If so, the request is
-// late, and the result says how the transaction has ended. Otherwise the result is the argument
-// err, which may be nil.
+// late, and the result says how the transaction ended. Otherwise, it returns err, which may be nil.
 func (req *PrewriteRequest) unlessEnded(reader *mvcc.Reader, t target, err error) error {
 	outcome, commitTS, readErr := reader.Outcome(t.key, req.StartTS)
 	switch {

@@ -1,5 +1,6 @@
-// What TiKV adds to Percolator's prewrite: pessimistic transactions, assertions, and the commits of
-// fast_commit.go. Prewrite follows the paper, and hands its decisions to this file at two points:
+// TiKV's additions to Percolator's prewrite: pessimistic transactions, assertions, and the commits
+// in fast_commit.go. Prewrite follows the paper and passes its decisions to this file at two
+// points:
 //
 //	each key      the paper's verdict ──► review ──► the final verdict
 //	all keys      the paper's locks ────► putLocks ──► the batch
@@ -22,24 +23,24 @@ type target struct {
 	lock mvcc.Lock // the key's new lock; zero if it gets none
 
 	// review sets these:
-	existing *mvcc.Lock // the transaction has prewritten the key before: its lock and its value stay as they are
+	existing *mvcc.Lock // the transaction has already prewritten the key: its lock and value stay unchanged
 	replaced *mvcc.Lock // the pessimistic lock that the new one replaces, or nil
-	// The commit timestamp must exceed target.above. In a pessimistic transaction, the key may
-	// have records that are newer than StartTS and yet no conflict, up to this timestamp.
+	// The commit timestamp must exceed target.above. In a pessimistic transaction, the key may have
+	// records up to this timestamp that are newer than StartTS but don't conflict.
 	above      uint64
 	lastChange mvcc.LastChange // for the new lock; set only for OpLock
 	assertion  error           // the result of checkAssertion
 }
 
-// review returns the final verdict on a key: nil if the transaction may prewrite it, and otherwise
-// the error that refuses it. The arguments are:
+// review returns the final verdict on a key: nil if the transaction may prewrite it, or else the
+// error that refuses it. The arguments are:
 //   - t, the target. Its Mutation and key must be set. review sets the fields that putLocks needs.
-//   - held, the lock that the key has, or nil.
-//   - paperVerdict, the verdict by Percolator's rules. It is nil, a refusal that Prewrite lists, or
-//     a CommittedError. Every key needs a review, whatever its verdict.
+//   - held, the key's current lock, or nil.
+//   - paperVerdict, the verdict under Percolator's rules. It is nil, one of the refusals listed for
+//     Prewrite, or a CommittedError. Every key must be reviewed, whatever its verdict.
 //
 // For an optimistic transaction, a refusal in paperVerdict is final. For a pessimistic transaction,
-// review may replace the refusal by another error, or accept the key. An error of the snapshot in
+// review may replace the refusal with another error or accept the key. A snapshot error in
 // paperVerdict is returned unchanged.
 func (req *PrewriteRequest) review(reader *mvcc.Reader, t *target, held *mvcc.Lock, paperVerdict error) (err error) {
 	refusal := paperVerdict
@@ -50,8 +51,8 @@ func (req *PrewriteRequest) review(reader *mvcc.Reader, t *target, held *mvcc.Lo
 		return refusal
 	}
 
-	// From here on, a lock on the key belongs to this transaction.
-	if held != nil && held.Kind != mvcc.KindPessimistic { // the request has arrived before
+	// From here on, any lock on the key belongs to this transaction.
+	if held != nil && held.Kind != mvcc.KindPessimistic { // this is a repeated request
 		t.existing = held
 		return nil
 	}
@@ -63,8 +64,8 @@ func (req *PrewriteRequest) review(reader *mvcc.Reader, t *target, held *mvcc.Lo
 		}
 	} else {
 		if t.ForUpdateTS > 0 && held.ForUpdateTS != t.ForUpdateTS {
-			// This is not the lock that the client expects: another request of the transaction has
-			// taken it. Other transactions may have written the key between the two requests.
+			// This is not the lock the client expects: another request from the transaction
+			// acquired it. Other transactions may have written the key between the two requests.
 			return &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: t.Key}
 		}
 		t.replaced = held
@@ -80,21 +81,22 @@ func (req *PrewriteRequest) review(reader *mvcc.Reader, t *target, held *mvcc.Lo
 	return err
 }
 
-// PrewriteMayWait reports whether the prewrite of the transaction startTS may wait for a lock.
+// PrewriteMayWait reports whether a prewrite by transaction startTS may wait for a lock.
 //
-// The transaction may hold locks in other regions, and no deadlock detector sees the wait of a
-// prewrite. So a prewrite waits only for an older transaction that has begun to commit, which means
-// that its lock is not pessimistic. That transaction in turn waits only for still older ones, so no
-// cycle can form. This is "wait-die" of Rosenkrantz et al. 1978, with the ages reversed.
+// The transaction may hold locks in other regions, and a waiting prewrite is invisible to deadlock
+// detectors. A prewrite therefore waits only for an older transaction that has begun to commit,
+// meaning that its lock is not pessimistic. That transaction in turn waits only for even older
+// ones, so no cycle can form. This is "wait-die" from Rosenkrantz et al. 1978, with the ages
+// reversed.
 //
-// A prewrite doesn't wait for a holder that can only commit above startTS, either. That commit
-// would be a conflict, and meanwhile other transactions would queue up behind this one.
+// Nor does a prewrite wait for a holder that can only commit above startTS. That commit would be a
+// conflict, and meanwhile other transactions would queue up behind this one.
 func PrewriteMayWait(startTS uint64, lock mvcc.Lock) bool {
 	return lock.StartTS < startTS && lock.Kind != mvcc.KindPessimistic && lock.MinCommitTS <= startTS
 }
 
 // pessimisticVerdict returns the verdict for a pessimistic transaction on a key that Percolator's
-// rules refuse. The transaction has no lock on the key. The verdict depends on m.Check.
+// rules refuse. The transaction holds no lock on the key. The verdict depends on m.Check.
 func (req *PrewriteRequest) pessimisticVerdict(m Mutation, refusal error) error {
 	locked, isLocked := errors.AsType[*KeyIsLockedError](refusal)
 	conflict, isConflict := errors.AsType[*WriteConflictError](refusal)
@@ -104,7 +106,7 @@ func (req *PrewriteRequest) pessimisticVerdict(m Mutation, refusal error) error 
 	switch m.Check {
 	case CheckLock:
 		if isLocked || isNewer {
-			// The transaction has lost its lock, and another transaction has used the key since.
+			// The transaction has lost its lock, and another transaction has since used the key.
 			return &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: m.Key}
 		}
 	case CheckNothing:
@@ -114,7 +116,7 @@ func (req *PrewriteRequest) pessimisticVerdict(m Mutation, refusal error) error 
 		}
 		if isLocked {
 			// Because of that protection, the holder can't be about to commit. A TTL of 0 tells the
-			// client to end the holder's transaction at once.
+			// client to end the holder's transaction immediately.
 			locked.Lock.TTL = 0
 		}
 	default: // CheckConflict
@@ -130,12 +132,12 @@ func (req *PrewriteRequest) pessimisticVerdict(m Mutation, refusal error) error 
 }
 
 // checkUnlocked checks a key that a pessimistic transaction writes with CheckNothing. Such a key
-// has no lock, because the transaction's lock on another key protects it. The result is the
+// has no lock, because it is protected by the transaction's lock on another key. The result is the
 // timestamp of the key's newest record, or 0 if there is none. In an optimistic transaction, or
-// with another Check, checkUnlocked does nothing and returns 0.
+// with any other Check, checkUnlocked does nothing and returns 0.
 //
-// A commit above ForUpdateTS shows that the protection has failed. As in TiKV, only a repeated
-// request looks for such a commit. The error is then PessimisticLockNotFoundError.
+// A commit above ForUpdateTS means that the protection has failed. As in TiKV, only a retried
+// request checks for such a commit. If it finds one, the error is PessimisticLockNotFoundError.
 func checkUnlocked(reader *mvcc.Reader, req *PrewriteRequest, t target) (newest uint64, err error) {
 	if req.ForUpdateTS == 0 || t.Check != CheckNothing {
 		return 0, nil
@@ -149,9 +151,9 @@ func checkUnlocked(reader *mvcc.Reader, req *PrewriteRequest, t target) (newest 
 		return newest, nil
 	}
 
-	// Visit the records above ForUpdateTS, the newest first. After the oldest record, v is zero.
+	// Visit the records above ForUpdateTS, newest first. Past the oldest record, v is zero.
 	for v.CommitTS > req.ForUpdateTS {
-		if v.Kind != mvcc.KindRollback { // any transaction may leave a rollback, without a lock
+		if v.Kind != mvcc.KindRollback { // any transaction may leave a rollback without holding a lock
 			return 0, &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: t.Key}
 		}
 		v, _, err = reader.Newest(t.key, v.CommitTS-1)
@@ -162,10 +164,10 @@ func checkUnlocked(reader *mvcc.Reader, req *PrewriteRequest, t target) (newest 
 	return newest, nil
 }
 
-// asserts reports whether Prewrite checks the assertion of a key. With FastAssertions it checks
-// only keys whose history TiKV would read anyway. That leaves out two kinds of keys of a
-// pessimistic transaction: a key that has the transaction's pessimistic lock, and a key with
-// CheckNothing, unless the request is a retry.
+// asserts reports whether Prewrite checks a key's assertion. With FastAssertions, it checks only
+// keys whose history TiKV would read anyway. In a pessimistic transaction, that excludes two kinds
+// of keys: those that have the transaction's pessimistic lock and, unless the request is a retry,
+// those with CheckNothing.
 func (req *PrewriteRequest) asserts(t target) bool {
 	if t.Assertion == AssertNothing {
 		return false
@@ -193,9 +195,9 @@ func checkAssertion(reader *mvcc.Reader, startTS uint64, t target) error {
 		ExistingStartTS: change.StartTS, ExistingCommitTS: change.CommitTS}
 }
 
-// putLocks adds the locks of all targets of a request to the batch, and returns what Prewrite
-// returns. In a one-phase commit it adds their versions instead. It fails if an assertion has
-// failed: assertions are reported last, because a conflict on another key may be the cause.
+// putLocks adds the locks for all of a request's targets to the batch and returns Prewrite's
+// results. In a one-phase commit, it adds their versions instead. It fails if an assertion failed.
+// Assertions are reported last because a conflict on another key may be the cause.
 func (req *PrewriteRequest) putLocks(batch *engine.Batch, targets []target) (Prewritten, *engine.Batch, error) {
 	result := req.commitTimestamps(targets)
 	for _, t := range targets {
@@ -205,8 +207,8 @@ func (req *PrewriteRequest) putLocks(batch *engine.Batch, targets []target) (Pre
 		if t.lock.Kind == 0 { // the key gets no new lock
 			continue
 		}
-		// If a record is above all timestamps of the request, the client hasn't seen that record.
-		// Timestamps.Prewrite then keeps the transaction from committing at the same timestamp.
+		// If a record is above all of the request's timestamps, the client hasn't seen it.
+		// Timestamps.Prewrite then prevents the transaction from committing at the same timestamp.
 		if t.above > req.ForUpdateTS && t.above >= req.MinCommitTS {
 			result.aboveUnseen = true
 		}
@@ -215,7 +217,7 @@ func (req *PrewriteRequest) putLocks(batch *engine.Batch, targets []target) (Pre
 			mvcc.PutLock(batch, t.key, lock)
 			continue
 		}
-		// A one-phase commit writes the version at once, and leaves no lock.
+		// A one-phase commit writes the version immediately and leaves no lock.
 		mvcc.PutWrite(batch, t.key, result.OnePCCommitTS, committed(lock))
 		if t.replaced != nil {
 			mvcc.DeleteLock(batch, t.key)
@@ -224,7 +226,7 @@ func (req *PrewriteRequest) putLocks(batch *engine.Batch, targets []target) (Pre
 	return result, batch, nil
 }
 
-// extendLock returns the lock of a target with the fields that Percolator doesn't have.
+// extendLock returns a target's lock, extended with the fields that Percolator doesn't have.
 func (req *PrewriteRequest) extendLock(t target, result Prewritten) mvcc.Lock {
 	lock := t.lock
 	lock.ForUpdateTS = req.ForUpdateTS

@@ -1,4 +1,4 @@
-// Reads by range, in both directions.
+// Range reads, in both directions.
 
 package txn
 
@@ -9,7 +9,7 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// ScanOptions say what Scan or an Iterator reads. Start and End are in the direction of the scan:
+// ScanOptions specify what Scan or an Iterator reads. Start and End follow the scan direction:
 //
 //	forward:  Start <= key < End   upwards    an empty Start is the first key,
 //	                                          an empty End is beyond the last
@@ -18,22 +18,22 @@ import (
 //	                                          first
 type ScanOptions struct {
 	Start, End []byte
-	Limit      uint32 // the most pairs to return; 0 returns none
-	KeyOnly    bool   // leave the values out
+	Limit      uint32 // max pairs to return; 0 returns none
+	KeyOnly    bool   // omit the values
 	Reverse    bool
 }
 
-// Iterator returns the pairs of a range one at a time, for callers that can't hold all of them.
+// Iterator returns the pairs in a range one at a time, for callers that can't hold all of them.
 type Iterator struct {
 	scanner *mvcc.Scanner
-	reader  *mvcc.Reader // for the values of locks
+	reader  *mvcc.Reader // for reading the values of locks
 	read    Read
 	keyOnly bool
 }
 
-// NewIterator returns an Iterator over the range of options, as read sees it. It ignores
-// options.Limit. The caller must close the iterator before the snapshot. Errors come from the
-// snapshot.
+// NewIterator returns an Iterator over the range given in options, as seen by read. It ignores
+// options.Limit. The caller must close the iterator before closing the snapshot. Errors come from
+// the snapshot.
 func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterator, error) {
 	lower := mvcc.NewBound(options.Start)
 	upper := mvcc.NewBound(options.End)
@@ -49,11 +49,11 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 	return &Iterator{scanner: scanner, reader: mvcc.NewReader(snap), read: read, keyOnly: options.KeyOnly}, nil
 }
 
-// Next returns the next key for which [Get] would return a value or an error, with that value or
-// error. Pair.Key is the user's key. With KeyOnly, Pair.Value is nil. A stored key that doesn't
-// decode yields a pair with only an error.
+// Next returns the next key for which [Get] would return a value or an error, along with that value
+// or error. Pair.Key is the user key. With KeyOnly, Pair.Value is nil. A stored key that can't be
+// decoded yields a pair with only an error.
 //
-// ok is false at the end of the range, and after an error that [Iterator.Close] returns.
+// ok is false at the end of the range or after an error that [Iterator.Close] will return.
 func (it *Iterator) Next() (pair Pair, ok bool) {
 	for {
 		entry, ok := it.scanner.Next()
@@ -71,24 +71,24 @@ func (it *Iterator) Next() (pair Pair, ok bool) {
 	}
 }
 
-// Close releases the iterator, and returns the error that ended it early.
+// Close releases the iterator and returns any error that stopped it early.
 func (it *Iterator) Close() error {
 	it.reader.Close()
 	return it.scanner.Close()
 }
 
-// Scan returns the first options.Limit pairs of a range. A locked key counts as a pair, with a
-// [KeyIsLockedError]. It doesn't end the scan, so that the client learns of many locks in one
+// Scan returns the first options.Limit pairs in a range. A locked key counts as a pair, with a
+// [KeyIsLockedError]. It doesn't stop the scan, so the client can discover many locks in one
 // request.
 //
-// Errors, which leave no pairs: ErrResultTooLarge, engine.ErrCorrupt; errors from the snapshot.
+// Errors (no pairs are returned): ErrResultTooLarge, engine.ErrCorrupt; errors from the snapshot.
 func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, err error) {
 	it, err := NewIterator(snap, options, read)
 	if err != nil {
 		return nil, err
 	}
 	defer func() {
-		if closeErr := it.Close(); err == nil { // an iterator that failed looks like one at the end of the range
+		if closeErr := it.Close(); err == nil { // a failed iterator looks like an exhausted one
 			err = closeErr
 		}
 		if err != nil {
@@ -108,8 +108,8 @@ func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, e
 	return found.pairs, nil
 }
 
-// pairOf returns what Get would return for the key of an entry, as a pair with the user's key.
-// visible says whether the scan returns the pair: it does if the pair has a value or an error.
+// pairOf returns what Get would return for an entry's key, as a pair with the user key. visible
+// reports whether the scan returns the pair, which it does if the pair has a value or an error.
 func (read Read) pairOf(reader *mvcc.Reader, entry mvcc.Entry) (pair Pair, visible bool) {
 	key, err := entry.Key.User()
 	if err != nil {
@@ -122,14 +122,14 @@ func (read Read) pairOf(reader *mvcc.Reader, entry mvcc.Entry) (pair Pair, visib
 	return Pair{Key: key, Value: value, Err: err}, found || err != nil
 }
 
-// result collects the pairs of a response.
+// result collects the pairs for a response.
 type result struct {
 	pairs []Pair
 	size  resultSize
 }
 
-// add appends a pair. It returns pair.Err, unless that is a KeyIsLockedError: any other error in a
-// pair fails the whole request. Errors: pair.Err, ErrResultTooLarge.
+// add appends a pair. It returns pair.Err unless that is a KeyIsLockedError, because any other
+// error in a pair fails the whole request. Errors: pair.Err, ErrResultTooLarge.
 func (r *result) add(pair Pair) error {
 	var locked *KeyIsLockedError
 	if pair.Err != nil && !errors.As(pair.Err, &locked) {

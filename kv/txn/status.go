@@ -1,4 +1,5 @@
-// The status of a transaction: a client that meets its lock asks the primary what became of it.
+// Transaction status: a client that encounters a transaction's lock asks the primary what happened
+// to that transaction.
 
 package txn
 
@@ -10,7 +11,7 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Action is what CheckStatus has done to the transaction. The protocol has the same numbers.
+// Action is what CheckStatus did to the transaction. The protocol uses the same numbers.
 type Action uint8
 
 // The actions.
@@ -21,46 +22,47 @@ const (
 	LockNotExistRollback
 	// The transaction will commit above CallerStartTS, so the caller may read past its locks.
 	MinCommitTSPushed
-	TTLExpirePessimisticRollback // the pessimistic lock had expired and is gone; the transaction may still go on
+	TTLExpirePessimisticRollback // the pessimistic lock had expired and is gone; the transaction may still continue
 	LockNotExistDoNothing        // there was no trace of the transaction, and nothing to protect
 )
 
-// StatusRequest asks for the status of the transaction StartTS.
+// StatusRequest requests the status of transaction StartTS.
 type StatusRequest struct {
 	Primary []byte
 	StartTS uint64
 
-	CallerStartTS uint64 // the start of a read that has met the lock and wants to see past it; 0 for a write
-	CurrentTS     uint64 // the current time, which decides whether the lock has expired
+	CallerStartTS uint64 // start timestamp of a read that found the lock and wants to read past it; 0 for a write
+	CurrentTS     uint64 // the current time, which determines whether the lock has expired
 
-	// RollbackIfNotExist rolls the transaction back if there is no trace of it. Without it, the
-	// error is TxnNotFoundError.
+	// RollbackIfNotExist rolls the transaction back if there is no trace of it. If unset, that case
+	// returns TxnNotFoundError.
 	RollbackIfNotExist bool
-	// ForceSyncCommit treats an async commit as a commit in two phases, because some key was
-	// prewritten for two phases.
+	// ForceSyncCommit treats an async commit as a two-phase commit, because some key was prewritten
+	// for two phases.
 	ForceSyncCommit          bool
-	ResolvingPessimisticLock bool // the lock that the caller has met is pessimistic
+	ResolvingPessimisticLock bool // the lock that the caller encountered is pessimistic
 	VerifyIsPrimary          bool // return PrimaryMismatchError if the key is locked as a secondary
 }
 
-// Status is the status of a transaction. If it has neither a lock nor a commit timestamp, it is
-// rolled back. The exceptions are TTLExpirePessimisticRollback and LockNotExistDoNothing: after
-// those, the caller may remove only the pessimistic lock that it has met. MinCommitTSPushed always
-// means that the transaction is undecided, even if a response has left out the lock.
+// Status is the status of a transaction. If it has neither a lock nor a commit timestamp, the
+// transaction is rolled back. The exceptions are TTLExpirePessimisticRollback and
+// LockNotExistDoNothing: after those, the caller may remove only the pessimistic lock it
+// encountered. MinCommitTSPushed always means that the transaction is undecided, even if a response
+// omits the lock.
 type Status struct {
 	Action   Action
-	Lock     *mvcc.Lock // the transaction is undecided, and this is the lock of its primary
+	Lock     *mvcc.Lock // the transaction is undecided, and this is its primary lock
 	CommitTS uint64     // the transaction is committed
 }
 
-// CheckStatus returns the status of a transaction, and the batch that changes it, if any:
+// CheckStatus returns a transaction's status and the batch, if any, that changes it:
 //
-//   - It rolls the transaction back if the lock of the primary has expired.
-//   - It raises MinCommitTS of the lock above CallerStartTS, so that the caller doesn't have to
-//     wait for the commit. This is for locks that have a MinCommitTS: their clients can handle a
-//     raised value.
-//   - It does neither to an async commit, unless req.ForceSyncCommit is set. The secondaries of
-//     such a transaction decide its outcome: see CheckSecondaryLocks.
+//   - It rolls the transaction back if the primary lock has expired.
+//   - It raises the lock's MinCommitTS above CallerStartTS so that the caller doesn't have to wait
+//     for the commit. This applies to locks that have a MinCommitTS, since their clients can handle
+//     a raised value.
+//   - It does neither for an async commit unless req.ForceSyncCommit is set. Such a transaction's
+//     secondaries determine its outcome: see CheckSecondaryLocks.
 //
 // Errors: TxnNotFoundError, PrimaryMismatchError; ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp;
 // errors from the snapshot.
@@ -85,17 +87,17 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 	return status, batch, nil
 }
 
-// primaryStatus is [CheckStatus] without the cases of async commits and pessimistic locks. lock is
-// the transaction's own lock on req.Primary, or nil. Once batch is written, no late request can
+// primaryStatus is [CheckStatus] without the async commit and pessimistic lock cases. lock is the
+// transaction's own lock on req.Primary, or nil. Once batch is written, no late request can
 // contradict the result. [Status], [Action] and [StatusRequest] define the results; a transaction
-// that had ended before gets NoAction.
+// that had already ended gets NoAction.
 //
-// If the lock is alive, a reader gets MinCommitTSPushed whenever the lock's MinCommitTS ends up
-// above the read's timestamp, even if it didn't have to change. A writer never gets that action.
+// If the lock is still live, a reader gets MinCommitTSPushed whenever the lock's MinCommitTS ends
+// up above the read's timestamp, even if it didn't have to change. A writer never gets that action.
 //
 // MinCommitTS increases only if the lock would otherwise block the reader, and a MinCommitTS of 0
-// never increases. The new value is above req.CallerStartTS, and at most the greater of
-// req.CurrentTS and req.CallerStartTS+1. Status.Lock has the new value.
+// never increases. The new value is above req.CallerStartTS and at most the greater of
+// req.CurrentTS and req.CallerStartTS+1. Status.Lock contains the new value.
 //
 // Errors: [TxnNotFoundError]; errors from reader. See [expired] and [rollbackKey].
 func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {
@@ -106,8 +108,8 @@ func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, 
 		return Status{Action: TTLExpireRollback}, rollbackKey(reader, batch, req.Primary, req.StartTS)
 	}
 	if lock.MinCommitTS > 0 && lock.MinCommitTS <= req.CallerStartTS {
-		// CurrentTS lets other readers pass without a write of their own. A higher value would make
-		// the transaction wait for its commit timestamp.
+		// Using CurrentTS lets other readers pass without a write of their own. A higher value
+		// would make the transaction wait for its commit timestamp.
 		lock.MinCommitTS = max(req.CallerStartTS+1, req.CurrentTS)
 		mvcc.PutLock(batch, mvcc.NewKey(req.Primary), *lock)
 	}
@@ -131,7 +133,7 @@ func statusWithoutLock(reader *mvcc.Reader, batch *engine.Batch, req StatusReque
 	return Status{Action: LockNotExistRollback}, rollbackKey(reader, batch, req.Primary, req.StartTS)
 }
 
-// extendedStatus decides the cases that Percolator doesn't have, and leaves the others to
+// extendedStatus handles the cases that Percolator doesn't have and leaves the rest to
 // primaryStatus.
 func extendedStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {
 	if lock == nil {
@@ -150,16 +152,16 @@ func extendedStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest,
 		mvcc.DeleteLock(batch, mvcc.NewKey(req.Primary))
 		return Status{Action: TTLExpirePessimisticRollback}, nil
 	case req.CallerStartTS > MaxTimestamp && !expired(lock, req.CurrentTS):
-		// The caller reads at Latest, and no MinCommitTS can be above that. Such a read may pass a
-		// transaction whose primary is not committed yet, so the lock stays as it is.
+		// The caller is reading at Latest, which no MinCommitTS can exceed. Such a read may pass a
+		// transaction whose primary is not yet committed, so the lock is left unchanged.
 		return Status{Action: MinCommitTSPushed, Lock: lock}, nil
 	}
 	return primaryStatus(reader, batch, req, lock)
 }
 
-// statusWithoutRollback is primaryStatus for a primary without a lock, if the caller has met a
-// pessimistic lock on another key. That lock has no value that could be committed, so the caller
-// may remove it without a rollback record on the primary.
+// statusWithoutRollback is primaryStatus for a primary without a lock, when the caller encountered
+// a pessimistic lock on another key. That lock has no value to commit, so the caller may remove it
+// without a rollback record on the primary.
 func statusWithoutRollback(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest) (Status, error) {
 	req.RollbackIfNotExist = false
 	status, err := primaryStatus(reader, batch, req, nil)
@@ -169,21 +171,20 @@ func statusWithoutRollback(reader *mvcc.Reader, batch *engine.Batch, req StatusR
 	return status, err
 }
 
-// outdates reports whether the transaction's lock on req.Primary is out of date, and must be
-// treated as no lock.
+// outdates reports whether the transaction's lock on req.Primary is stale and must be treated as
+// absent.
 //
-// A pessimistic transaction may change its primary until it prewrites. Here the caller has met a
-// prewritten lock that names req.Primary as the primary. If the lock on req.Primary is pessimistic
-// and names another primary, it is from before that change.
+// A pessimistic transaction may change its primary until it prewrites. Here, the caller encountered
+// a prewritten lock that names req.Primary as the primary. If the lock on req.Primary is
+// pessimistic and names a different primary, it predates that change.
 func (req StatusRequest) outdates(lock *mvcc.Lock) bool {
 	return req.VerifyIsPrimary && !req.ResolvingPessimisticLock &&
 		lock.Kind == mvcc.KindPessimistic && !bytes.Equal(lock.Primary, req.Primary)
 }
 
-// Heartbeat raises the time to live of a transaction's primary lock to ttl milliseconds, and
-// returns the resulting time to live.
-// Errors: TxnNotFoundError, if the primary is not locked by the transaction; ErrEmptyKey,
-// ErrKeyTooLarge, ErrBadTimestamp; any error from the snapshot.
+// Heartbeat raises the time to live of a transaction's primary lock to ttl milliseconds and returns
+// the resulting TTL. Errors: TxnNotFoundError if the primary is not locked by the transaction;
+// ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; any error from the snapshot.
 func Heartbeat(snap engine.Snapshot, primary []byte, startTS, ttl uint64) (uint64, *engine.Batch, error) {
 	if err := checkKeys([][]byte{primary}, startTS); err != nil {
 		return 0, nil, err
@@ -206,18 +207,17 @@ func Heartbeat(snap engine.Snapshot, primary []byte, startTS, ttl uint64) (uint6
 	return lock.TTL, batch, nil
 }
 
-// SecondaryStatus is the status of an async commit, as some of its secondaries show it. If there is
-// neither a lock nor a commit timestamp, it is rolled back.
+// SecondaryStatus is the status of an async commit according to some of its secondaries. If there
+// is neither a lock nor a commit timestamp, the transaction is rolled back.
 type SecondaryStatus struct {
-	Locks    []*KeyIsLockedError // one for each key, if the transaction has prewritten them all
+	Locks    []*KeyIsLockedError // one per key, if the transaction has prewritten them all
 	CommitTS uint64              // the transaction is committed
 }
 
-// CheckSecondaryLocks returns what the secondaries of an async commit say about it. If all
-// secondaries and the primary are locked, the transaction is committed at the greatest MinCommitTS
-// among these locks. If a key has neither a prewritten lock nor a commit of the transaction, the
-// transaction can't have been committed. The batch then rolls it back on that key, so that it never
-// will be.
+// CheckSecondaryLocks returns the status of an async commit according to its secondaries. If the
+// primary and all secondaries are locked, the transaction is committed at the highest MinCommitTS
+// among those locks. If a key has neither a prewritten lock nor a commit from the transaction, the
+// transaction can't have committed. The batch then rolls it back on that key so that it never will.
 //
 // Errors: ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp, ErrResultTooLarge; errors from the
 // snapshot.
@@ -245,7 +245,7 @@ func CheckSecondaryLocks(snap engine.Snapshot, keys [][]byte, startTS uint64) (S
 			continue
 		}
 
-		// The key is not prewritten, so it decides the outcome. Either the transaction has
+		// The key is not prewritten, so it determines the outcome. Either the transaction has
 		// committed it, or this rollback prevents the commit.
 		err = rollbackKey(reader, batch, key, startTS)
 		var committed *CommittedError

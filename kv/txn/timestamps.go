@@ -1,17 +1,17 @@
-// What a store decides about the timestamps of a command, before and after the command itself.
+// The decisions a store makes about a command's timestamps, before and after running it.
 //
 //	          safe point                        highest read
 //	──────────────┼──────────────────────────────────┼──────────────────────► timestamps
 //	  refused: the records may be collected             fast commits land here
 //
-// A fast commit is an async commit or a one-phase commit: see fast_commit.go. The store chooses its
-// commit timestamp, which must be above every read that the store has served.
+// A fast commit is an async commit or a one-phase commit: see fast_commit.go. The store chooses the
+// commit timestamp, which must be above every read it has served.
 //
 // The server and the simulators call the same methods, in this order:
 //
 //	Timestamps.Admit ──► latches ──► snapshot ──► Timestamps.Run ──► the command ──► write
 //
-// Before the write of a fast commit, the store also waits: see Timestamps.CommitWait.
+// The store also waits before writing a fast commit: see Timestamps.CommitWait.
 
 package txn
 
@@ -25,72 +25,73 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Access says how a command depends on timestamps. The zero value is for a command that belongs to
-// no transaction.
+// Access describes how a command depends on timestamps. The zero value is for a command that isn't
+// part of a transaction.
 type Access struct {
-	// StartTS is the transaction that the command is about, or the timestamp of a read. Fast
-	// commits must land above it: a command may leave a rollback record there.
+	// StartTS identifies the command's transaction, or is the timestamp of a read. Fast commits
+	// must land above it, because a command may leave a rollback record there.
 	StartTS uint64
-	// Fast says that the command may be a fast commit: reads of its keys must wait for its write.
+	// Fast indicates that the command may be a fast commit, so reads of its keys must wait for its
+	// write.
 	Fast bool
 
 	// readTS is a second timestamp at which the command or its caller reads, or 0. Fast commits
 	// must land above it, too.
 	readTS uint64
-	needs  history // what garbage collection must have left
+	needs  history // what garbage collection must have preserved
 }
 
-// history is the part of a key's history that a command can't do without.
+// history is the part of a key's history that a command needs.
 type history uint8
 
 const (
 	noHistory history = iota
-	// The versions that a read at StartTS sees. The safe point may be StartTS.
+	// The versions visible to a read at StartTS. The safe point may equal StartTS.
 	versions
-	// All records from StartTS on, including the transaction's own rollback. The safe point must be
-	// below StartTS.
+	// All records from StartTS onward, including the transaction's own rollback. The safe point
+	// must be below StartTS.
 	records
 )
 
-// Reading is the access of Get, BatchGet and Scan at ts.
+// Reading returns the access for Get, BatchGet and Scan at ts.
 func Reading(ts uint64) Access { return Access{StartTS: ts, needs: versions} }
 
-// ScanningLocks is the access of ScanLocks. The caller concludes that no other transaction will
-// commit at or below maxTS, as a reader does.
+// ScanningLocks returns the access for ScanLocks. Like a reader, the caller concludes that no other
+// transaction will commit at or below maxTS.
 func ScanningLocks(maxTS uint64) Access { return Access{StartTS: maxTS} }
 
-// Ending is the access of the commands that commit, roll back, unlock or prolong a transaction.
-// They work below the safe point, too, because locks must be resolved at any age.
+// Ending returns the access for commands that commit, roll back, unlock or extend a transaction.
+// They work even below the safe point, because locks must be resolved however old they are.
 func Ending(startTS uint64) Access { return Access{StartTS: startTS} }
 
-// Access returns the access of Prewrite.
+// Access returns the access for Prewrite.
 func (req *PrewriteRequest) Access() Access {
 	return Access{StartTS: req.StartTS, Fast: req.AsyncCommit || req.OnePC, needs: records}
 }
 
-// Access returns the access of LockKeys, which reads at ForUpdateTS.
+// Access returns the access for LockKeys, which reads at ForUpdateTS.
 func (req *LockRequest) Access() Access {
 	return Access{StartTS: req.StartTS, readTS: req.ForUpdateTS, needs: records}
 }
 
-// Access returns the access of CheckStatus, whose caller may read past the transaction's locks.
+// Access returns the access for CheckStatus, whose caller may read past the transaction's locks.
 func (req StatusRequest) Access() Access {
 	return Access{StartTS: req.StartTS, readTS: req.CallerStartTS}
 }
 
-// Timestamps is what a store remembers of timestamps until it stops. The zero value is ready. It is
-// safe for concurrent use.
+// Timestamps is the timestamp state that a store keeps until it stops. The zero value is ready to
+// use. It is safe for concurrent use.
 type Timestamps struct {
 	maxReadTS atomic.Uint64 // see FastCommit.MaxReadTS
 	safePoint atomic.Uint64 // see SetSafePoint
-	allocated atomic.Uint64 // the highest timestamp that this store has got from the scheduler
-	covered   sync.Map      // region id -> the Leadership in which maxReadTS covers the reads of earlier leaders
+	allocated atomic.Uint64 // the highest timestamp this store has received from the scheduler
+	covered   sync.Map      // region id -> the Leadership in which maxReadTS covers earlier leaders' reads
 }
 
-// Leadership identifies a period in which a region keeps the same leader and the same range.
+// Leadership identifies a period during which a region keeps the same leader and range.
 type Leadership struct{ RegionID, Term, Version uint64 }
 
-// raise sets a timestamp to ts, unless it is higher already.
+// raise sets a timestamp to ts unless it is already higher.
 func raise(v *atomic.Uint64, ts uint64) {
 	for {
 		before := v.Load()
@@ -100,19 +101,19 @@ func raise(v *atomic.Uint64, ts uint64) {
 	}
 }
 
-// maxFutureMillis is how far a command's timestamps may be ahead of the scheduler. One wrong client
-// can turn the fast commits of a store off for at most this time.
+// maxFutureMillis is how far a command's timestamps may be ahead of the scheduler. One faulty
+// client can disable a store's fast commits for at most this long.
 const maxFutureMillis = 60_000
 
-// Admit calls Observe, unless the command's timestamp is far in the future. After observing such a
-// timestamp, the store could make no fast commit until that time.
+// Admit calls Observe unless the command's timestamp is far in the future. Observing such a
+// timestamp would prevent fast commits on the store until that time.
 //
-// expected is an estimate of the scheduler's current timestamp, or 0. If the command is far beyond
-// the estimate, Admit calls allocate to learn the scheduler's real timestamp.
+// expected is an estimate of the scheduler's current timestamp, or 0. If the command is far ahead
+// of the estimate, Admit calls allocate to get the scheduler's actual timestamp.
 //
-// Errors: ErrBadTimestamp; any error of allocate.
+// Errors: ErrBadTimestamp; any error from allocate.
 func (t *Timestamps) Admit(a Access, expected uint64, allocate func() (uint64, error)) error {
-	const margin = maxFutureMillis << 18 // a timestamp has its milliseconds above the lowest 18 bits
+	const margin = maxFutureMillis << 18 // a timestamp stores its milliseconds above the low 18 bits
 	ts := a.Highest()
 	present := max(expected, t.allocated.Load())
 	if ts > present+margin {
@@ -129,11 +130,11 @@ func (t *Timestamps) Admit(a Access, expected uint64, allocate func() (uint64, e
 	return nil
 }
 
-// Observe keeps later fast commits above a command. Call it before the command takes its snapshot.
-// A read at Latest has no effect.
+// Observe ensures that later fast commits land above a command. Call it before the command takes
+// its snapshot. A read at Latest has no effect.
 func (t *Timestamps) Observe(a Access) { raise(&t.maxReadTS, a.Highest()) }
 
-// Highest returns the highest timestamp of a command. Latest doesn't count.
+// Highest returns a command's highest timestamp, ignoring Latest.
 func (a Access) Highest() (highest uint64) {
 	for _, ts := range [...]uint64{a.StartTS, a.readTS} {
 		if ts <= MaxTimestamp {
@@ -143,9 +144,9 @@ func (a Access) Highest() (highest uint64) {
 	return highest
 }
 
-// SetSafePoint tells the store the scheduler's safe point, so that old transactions fail whether or
-// not their keys had garbage. Safety doesn't depend on this call. Each batch of CollectGarbage
-// stores its safe point with the data, and Run reads it from the snapshot.
+// SetSafePoint informs the store of the scheduler's safe point, so that old transactions fail
+// whether or not their keys had garbage. Safety doesn't depend on this call: each CollectGarbage
+// batch stores its safe point with the data, and Run reads it from the snapshot.
 func (t *Timestamps) SetSafePoint(at uint64) { raise(&t.safePoint, at) }
 
 // Run runs a command on snap and returns its batch, unless garbage collection may have removed
@@ -159,7 +160,7 @@ func (t *Timestamps) Run(
 	}
 	batch, err := command(snap)
 	if err != nil && errors.As(err, new(*TxnLockNotFoundError)) {
-		// The client takes this error as the proof of a rollback. It is no proof if the commit
+		// The client treats this error as proof of a rollback, but it isn't proof if the commit
 		// record may have been collected.
 		if tooOld := t.CheckSafePoint(snap, Access{StartTS: a.StartTS, needs: records}); tooOld != nil {
 			return nil, tooOld
@@ -168,8 +169,8 @@ func (t *Timestamps) Run(
 	return batch, err
 }
 
-// CheckSafePoint returns TooOldError if garbage collection may have removed records from snap that
-// a command needs. Run calls it for a command that writes.
+// CheckSafePoint returns TooOldError if garbage collection may have removed from snap any records
+// that a command needs. Run calls it for commands that write.
 func (t *Timestamps) CheckSafePoint(snap engine.Snapshot, a Access) error {
 	if a.needs == noHistory {
 		return nil
@@ -188,28 +189,29 @@ func (t *Timestamps) CheckSafePoint(snap engine.Snapshot, a Access) error {
 
 // uncheckedMillis is how far above its request's own timestamps a fast commit may land before the
 // store checks the commit timestamp with the scheduler: see inFuture. If it were 0, most fast
-// commits of a busy store would depend on the scheduler's answer. The price is that a client that
-// reads at a future timestamp can push a commit this far ahead: see Timestamps.CommitWait.
+// commits on a busy store would depend on a response from the scheduler. The cost is that a client
+// reading at a future timestamp can push a commit this far ahead: see Timestamps.CommitWait.
 const uncheckedMillis = 10
 
-// twoPhases is a MaxCommitTS below every commit timestamp. So it rules out a fast commit.
+// twoPhases is a MaxCommitTS below every commit timestamp, so it rules out a fast commit.
 const twoPhases = 1
 
-// Allocator gets timestamps from the scheduler.
+// Allocator obtains timestamps from the scheduler.
 type Allocator struct {
 	Allocate    func() (uint64, error)
 	TryAllocate func() (uint64, error) // may fail early; for callers that can do without the timestamp
 }
 
-// Prewrite sets req.MaxReadTS and calls its argument prewrite. Except in tests, that argument is
-// this package's function Prewrite. The snapshot was taken in leadership l.
+// Prewrite sets req.MaxReadTS and calls prewrite, which is this package's Prewrite function except
+// in tests. l is the leadership in which the snapshot was taken.
 //
-// A fast commit falls back to two phases in two cases. Either the store needs a timestamp from the
-// scheduler and gets none, or the commit would land in the future. The second case shows only in
-// the result of prewrite, so prewrite is then called again. In both cases a repeated request that
-// adds no lock still gets the timestamp of the first request.
+// A fast commit falls back to two phases in two cases: the store needs a timestamp from the
+// scheduler and doesn't get one, or the commit would land in the future. The second case is visible
+// only in prewrite's result, so prewrite is then called again. In both cases, a repeated request
+// that adds no locks still gets the first request's timestamp.
 //
-// After an error the batch must not be written. Errors come from prewrite, rarely from Allocate.
+// After an error, the batch must not be written. Errors come from prewrite or, rarely, from
+// Allocate.
 func (t *Timestamps) Prewrite(
 	snap engine.Snapshot, req PrewriteRequest, l Leadership, scheduler Allocator,
 	prewrite func(engine.Snapshot, PrewriteRequest) (Prewritten, *engine.Batch, error),
@@ -226,9 +228,9 @@ func (t *Timestamps) Prewrite(
 		result, batch, err = prewrite(snap, req)
 	}
 	if err == nil && result.aboveUnseen {
-		// A key has a record above the timestamps of the request. A fast commit may have written
-		// it, at the very timestamp that the scheduler allocates next. Use that timestamp up, or
-		// this transaction could commit there, too.
+		// A key has a record above the request's timestamps. A fast commit may have written it at
+		// exactly the timestamp that the scheduler will allocate next. Consume that timestamp, or
+		// this transaction could commit at it too.
 		if _, err := scheduler.Allocate(); err != nil {
 			return Prewritten{}, nil, fmt.Errorf("allocate a timestamp for transaction %d: %w", req.StartTS, err)
 		}
@@ -236,11 +238,11 @@ func (t *Timestamps) Prewrite(
 	return result, batch, err
 }
 
-// inFuture reports whether a fast commit at ts may be above the next timestamp that the scheduler
-// allocates. A transaction that begins after the commit would then not see it. That happens after a
-// client has read at a timestamp that the scheduler has not allocated.
+// inFuture reports whether a fast commit at ts may be above the next timestamp the scheduler
+// allocates. If it is, a transaction that begins after the commit would not see it. This happens
+// after a client reads at a timestamp that the scheduler has not allocated.
 func (t *Timestamps) inFuture(req *PrewriteRequest, ts uint64, allocate func() (uint64, error)) bool {
-	const margin = uncheckedMillis << 18 // a timestamp has its milliseconds above the lowest 18 bits
+	const margin = uncheckedMillis << 18 // a timestamp stores its milliseconds above the low 18 bits
 	allocated := max(req.StartTS, req.ForUpdateTS, req.MinCommitTS, t.allocated.Load())
 	if ts <= allocated+margin {
 		return false
@@ -249,14 +251,14 @@ func (t *Timestamps) inFuture(req *PrewriteRequest, ts uint64, allocate func() (
 	return t.CheckAllocated(ts-1, allocate) != nil
 }
 
-// CommitWait returns how long the scheduler may still need to reach the timestamp of a fast commit.
-// The time counts from the return of Prewrite. It is at most 14 ms, and 0 for two phases. The
-// argument age is how long the store has had the request.
+// CommitWait returns how much longer the scheduler may need to reach a fast commit's timestamp,
+// measured from when Prewrite returns. The result is at most 14 ms, and 0 for a two-phase commit.
+// age is the time since the store received the request.
 //
-// The store must keep the latches and hold back the write until that time has passed, or until
-// it knows that the scheduler has reached the timestamp (Corbett et al., "Spanner", §4.1.2).
-// Otherwise the next transaction could miss the commit. And a client that falls back to two phases
-// could commit the primary below the minimum of this request's locks.
+// The store must hold the latches and delay the write until that time has passed, or until it knows
+// that the scheduler has reached the timestamp (Corbett et al., "Spanner", §4.1.2). Otherwise, the
+// next transaction could miss the commit, and a client that falls back to two phases could commit
+// the primary below the minimum set by this request's locks.
 func (t *Timestamps) CommitWait(req *PrewriteRequest, result Prewritten, age time.Duration) time.Duration {
 	ts := result.FastCommitTS()
 
@@ -267,31 +269,32 @@ func (t *Timestamps) CommitWait(req *PrewriteRequest, result Prewritten, age tim
 	if ts <= atPresent {
 		return 0
 	}
-	const millisShift = 18 // a timestamp has its milliseconds above the lowest 18 bits
+	const millisShift = 18 // a timestamp stores its milliseconds above the low 18 bits
 	millisAbove := func(base uint64) uint64 { return ts>>millisShift - base>>millisShift }
 
-	// Prewrite lets no commit land more than uncheckedMillis ahead of the scheduler.
+	// Prewrite never lets a commit land more than uncheckedMillis ahead of the scheduler.
 	wait := timeToPass(min(millisAbove(atPresent), uncheckedMillis))
-	if millis := millisAbove(atArrival); millis <= maxFutureMillis { // the limit prevents an overflow
+	if millis := millisAbove(atArrival); millis <= maxFutureMillis { // the limit prevents overflow
 		wait = min(wait, timeToPass(millis)-age)
 	}
 	return max(wait, 0)
 }
 
-// timeToPass returns how long the scheduler needs at most to get past a millisecond that is millis
-// ahead of its current one. Its clock may run 10 % slower than the store's. It also pauses for a
-// millisecond now and then, while it is ahead of its wall clock.
+// timeToPass returns the maximum time the scheduler needs to get past a millisecond that is millis
+// ahead of its current one. Its clock may run 10 % slower than the store's. It also occasionally
+// pauses for a millisecond while it is ahead of its wall clock.
 func timeToPass(millis uint64) time.Duration {
 	toItsEnd := time.Duration(millis+1) * time.Millisecond
 	return toItsEnd + toItsEnd/10 + time.Millisecond
 }
 
-// FastCommitTS returns the timestamp that the store has chosen for a fast commit, or 0 if the
-// transaction needs two phases.
+// FastCommitTS returns the timestamp the store chose for a fast commit, or 0 if the transaction
+// needs two phases.
 func (p Prewritten) FastCommitTS() uint64 { return max(p.MinCommitTS, p.OnePCCommitTS) }
 
 // CheckAllocated returns ErrBadTimestamp if the scheduler has not reached ts. It calls allocate
-// only if the store has not yet got a timestamp >= ts. It also returns the error of allocate.
+// only if the store has not yet received a timestamp >= ts. It also returns any error from
+// allocate.
 func (t *Timestamps) CheckAllocated(ts uint64, allocate func() (uint64, error)) error {
 	if ts <= t.allocated.Load() {
 		return nil
@@ -307,10 +310,10 @@ func (t *Timestamps) CheckAllocated(ts uint64, allocate func() (uint64, error)) 
 	return nil
 }
 
-// coverEarlierLeaders raises maxReadTS above the reads that earlier leaders of a region have
-// served, and reports whether it has succeeded. The scheduler allocated the timestamps of those
-// reads before this peer was elected, so one new timestamp is above them all. That is needed only
-// once in each Leadership.
+// coverEarlierLeaders raises maxReadTS above the reads served by a region's earlier leaders and
+// reports whether it succeeded. The scheduler allocated the timestamps for those reads before this
+// peer was elected, so a single new timestamp is above them all. This is needed only once per
+// Leadership.
 func (t *Timestamps) coverEarlierLeaders(l Leadership, allocate func() (uint64, error)) bool {
 	if covered, _ := t.covered.Load(l.RegionID); covered == l {
 		return true

@@ -9,7 +9,7 @@ import (
 
 func TestCommitWait(t *testing.T) {
 	const (
-		ms    = 1 << 18 // the difference of two timestamps that are a millisecond apart
+		ms    = 1 << 18 // the difference between timestamps one millisecond apart
 		start = 1000 * ms
 	)
 	for name, test := range map[string]struct {

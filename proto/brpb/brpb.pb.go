@@ -4,11 +4,11 @@
 // 	protoc        (unknown)
 // source: brpb.proto
 
-// Package brpb is the service by which BR, TiDB's backup tool, lets the stores save their data.
+// Package brpb is the service that BR, TiDB's backup tool, uses to make the stores save their data.
 //
-// BR sends the same request to every store. Each store writes a file for each region that it leads, and reports the ranges that it
-// has saved. BR asks again for the ranges that are still missing. It never opens the files: to restore them, it passes their names to
-// import_sstpb.ImportSST.
+// BR sends the same request to every store. Each store writes a file for each region it leads and
+// reports the ranges it has saved. BR retries any ranges that are still missing. It never opens the
+// files: to restore them, it passes their names to import_sstpb.ImportSST.
 //
 // Names and numbers match TiKV's.
 
@@ -38,21 +38,22 @@ type BackupRequest struct {
 	StartKey []byte `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
 	// The user key after the last one; empty means no bound.
 	EndKey []byte `protobuf:"bytes,3,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
-	// An incremental backup has the changes since this timestamp. TinyKV refuses all but 0 and end_version, which mean a full one.
+	// An incremental backup contains the changes since this timestamp. TinyKV accepts only 0 and
+	// end_version, both of which mean a full backup.
 	StartVersion uint64 `protobuf:"varint,4,opt,name=start_version,json=startVersion,proto3" json:"start_version,omitempty"`
 	// The timestamp at which the data is read.
 	EndVersion uint64 `protobuf:"varint,5,opt,name=end_version,json=endVersion,proto3" json:"end_version,omitempty"`
-	// Bytes per second. TinyKV refuses all but 0, which means no limit.
+	// Bytes per second. TinyKV accepts only 0, which means no limit.
 	RateLimit uint64 `protobuf:"varint,7,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
 	// Where the files go.
 	StorageBackend *StorageBackend `protobuf:"bytes,9,opt,name=storage_backend,json=storageBackend,proto3" json:"storage_backend,omitempty"`
-	// Asks for raw pairs. TinyKV refuses that.
+	// Requests raw pairs. TinyKV rejects this.
 	IsRawKv bool `protobuf:"varint,10,opt,name=is_raw_kv,json=isRawKv,proto3" json:"is_raw_kv,omitempty"`
-	// How to encrypt the files. TinyKV refuses a key.
+	// How to encrypt the files. TinyKV rejects any key.
 	CipherInfo *CipherInfo `protobuf:"bytes,14,opt,name=cipher_info,json=cipherInfo,proto3" json:"cipher_info,omitempty"`
-	// If there are any, only these parts of the range are saved.
+	// If not empty, only these parts of the range are saved.
 	SubRanges []*kvrpcpb.KeyRange `protobuf:"bytes,16,rep,name=sub_ranges,json=subRanges,proto3" json:"sub_ranges,omitempty"`
-	// Only the locks that BR has resolved count: resolved_locks and committed_locks.
+	// Only the locks that BR has resolved matter: resolved_locks and committed_locks.
 	Context       *kvrpcpb.Context `protobuf:"bytes,20,opt,name=context,proto3" json:"context,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -161,7 +162,7 @@ func (x *BackupRequest) GetContext() *kvrpcpb.Context {
 // How files are encrypted.
 type CipherInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty if they are not.
+	// Empty if they are not encrypted.
 	CipherKey     []byte `protobuf:"bytes,2,opt,name=cipher_key,json=cipherKey,proto3" json:"cipher_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -204,7 +205,7 @@ func (x *CipherInfo) GetCipherKey() []byte {
 	return nil
 }
 
-// Where the files of a backup are.
+// Where a backup's files are stored.
 type StorageBackend struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Backend:
@@ -266,7 +267,7 @@ type isStorageBackend_Backend interface {
 }
 
 type StorageBackend_Local struct {
-	// In a directory that BR and all stores share.
+	// In a directory shared by BR and all stores.
 	Local *Local `protobuf:"bytes,2,opt,name=local,proto3,oneof"`
 }
 
@@ -318,7 +319,7 @@ func (x *Local) GetPath() string {
 	return ""
 }
 
-// The outcome for one range, which lies within one region.
+// The outcome for one range, which lies within a single region.
 type BackupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Why the range was not saved.
@@ -327,7 +328,7 @@ type BackupResponse struct {
 	StartKey []byte `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
 	// The user key after the last one; empty means no bound.
 	EndKey []byte `protobuf:"bytes,3,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
-	// None if the range has no pairs.
+	// Empty if the range has no pairs.
 	Files         []*File `protobuf:"bytes,4,rep,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -394,7 +395,7 @@ func (x *BackupResponse) GetFiles() []*File {
 // Why a range was not saved.
 type Error struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For people.
+	// A human-readable message.
 	Msg string `protobuf:"bytes,1,opt,name=msg,proto3" json:"msg,omitempty"`
 	// Types that are valid to be assigned to Detail:
 	//
@@ -472,12 +473,12 @@ type isError_Detail interface {
 }
 
 type Error_KvError struct {
-	// A lock, which BR resolves before it asks again.
+	// A lock, which BR resolves before retrying.
 	KvError *kvrpcpb.KeyError `protobuf:"bytes,4,opt,name=kv_error,json=kvError,proto3,oneof"`
 }
 
 type Error_RegionError struct {
-	// BR asks again.
+	// BR retries.
 	RegionError *errorpb.Error `protobuf:"bytes,5,opt,name=region_error,json=regionError,proto3,oneof"`
 }
 
@@ -485,28 +486,28 @@ func (*Error_KvError) isError_Detail() {}
 
 func (*Error_RegionError) isError_Detail() {}
 
-// A file of a backup.
+// A backup file.
 type File struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Within the directory. BR takes the column family from the name, too.
+	// The name within the directory. BR also derives the column family from it.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The hash of the file's bytes.
+	// The hash of the file's contents.
 	Sha256 []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	// The first user key of its range.
+	// The first user key in its range.
 	StartKey []byte `protobuf:"bytes,3,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
 	// The user key after its range.
 	EndKey []byte `protobuf:"bytes,4,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
 	// The timestamp at which the pairs were read.
 	EndVersion uint64 `protobuf:"varint,6,opt,name=end_version,json=endVersion,proto3" json:"end_version,omitempty"`
-	// The xor of each pair's CRC-64, as in kvrpcpb.RawChecksumResponse.
+	// The XOR of each pair's CRC-64, as in kvrpcpb.RawChecksumResponse.
 	Crc64Xor uint64 `protobuf:"varint,7,opt,name=crc64xor,proto3" json:"crc64xor,omitempty"`
 	// The number of pairs.
 	TotalKvs uint64 `protobuf:"varint,8,opt,name=total_kvs,json=totalKvs,proto3" json:"total_kvs,omitempty"`
-	// The bytes of their user keys and values.
+	// The total size of their user keys and values, in bytes.
 	TotalBytes uint64 `protobuf:"varint,9,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
 	// The column family.
 	Cf string `protobuf:"bytes,10,opt,name=cf,proto3" json:"cf,omitempty"`
-	// The bytes of the file.
+	// The file size in bytes.
 	Size          uint64 `protobuf:"varint,11,opt,name=size,proto3" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

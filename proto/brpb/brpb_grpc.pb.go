@@ -4,11 +4,11 @@
 // - protoc             (unknown)
 // source: brpb.proto
 
-// Package brpb is the service by which BR, TiDB's backup tool, lets the stores save their data.
+// Package brpb is the service that BR, TiDB's backup tool, uses to make the stores save their data.
 //
-// BR sends the same request to every store. Each store writes a file for each region that it leads, and reports the ranges that it
-// has saved. BR asks again for the ranges that are still missing. It never opens the files: to restore them, it passes their names to
-// import_sstpb.ImportSST.
+// BR sends the same request to every store. Each store writes a file for each region it leads and
+// reports the ranges it has saved. BR retries any ranges that are still missing. It never opens the
+// files: to restore them, it passes their names to import_sstpb.ImportSST.
 //
 // Names and numbers match TiKV's.
 

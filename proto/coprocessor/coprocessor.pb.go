@@ -4,8 +4,8 @@
 // 	protoc        (unknown)
 // source: coprocessor.proto
 
-// Package coprocessor is the envelope in which a client sends a computation to the store that has the data. The computation
-// and its result are messages of package tipb.
+// Package coprocessor is the envelope in which a client sends a computation to the store that holds
+// the data. The computation and its result are messages from package tipb.
 //
 // Names and numbers match TiKV's.
 
@@ -31,9 +31,9 @@ const (
 // The user keys [start, end).
 type KeyRange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// First key of the range.
+	// First key in the range.
 	Start []byte `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
-	// First key after the range; empty means no end.
+	// First key after the range; empty means unbounded.
 	End           []byte `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -83,20 +83,21 @@ func (x *KeyRange) GetEnd() []byte {
 	return nil
 }
 
-// A computation over some ranges of one region.
+// A computation over ranges within one region.
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region, and what the client knows about locks.
 	Context *kvrpcpb.Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// What data is: 103 a tipb.DAGRequest, 104 a tipb.AnalyzeReq, 105 a tipb.ChecksumRequest.
+	// The type of data: 103 for tipb.DAGRequest, 104 for tipb.AnalyzeReq, 105 for
+	// tipb.ChecksumRequest.
 	Tp int64 `protobuf:"varint,2,opt,name=tp,proto3" json:"tp,omitempty"`
 	// The encoded computation.
 	Data []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
-	// What to read. The ranges ascend and don't overlap, also for a descending scan.
+	// What to read. The ranges are in ascending order, even for a descending scan, and don't overlap.
 	Ranges []*KeyRange `protobuf:"bytes,4,rep,name=ranges,proto3" json:"ranges,omitempty"`
-	// The timestamp of the read.
+	// The read timestamp.
 	StartTs uint64 `protobuf:"varint,7,opt,name=start_ts,json=startTs,proto3" json:"start_ts,omitempty"`
-	// The store may stop once it has this many rows to return. With 0, the response must be complete.
+	// The store may stop once it has this many rows to return. If 0, the response must be complete.
 	PagingSize    uint64 `protobuf:"varint,10,opt,name=paging_size,json=pagingSize,proto3" json:"paging_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -179,13 +180,14 @@ type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The encoded result: a tipb.SelectResponse, AnalyzeColumnsResp, AnalyzeIndexResp or ChecksumResponse.
 	Data []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	// The client corrects its region cache and retries.
+	// The client updates its region cache and retries.
 	RegionError *errorpb.Error `protobuf:"bytes,2,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
 	// The first lock that blocks the read. The client resolves it and retries.
 	Locked *kvrpcpb.LockInfo `protobuf:"bytes,3,opt,name=locked,proto3" json:"locked,omitempty"`
 	// Any other error. The statement fails.
 	OtherError string `protobuf:"bytes,4,opt,name=other_error,json=otherError,proto3" json:"other_error,omitempty"`
-	// The keys that are done, if the store stopped early because of paging_size. The client then asks for the rest.
+	// The keys already processed, if the store stopped early because of paging_size. The client then
+	// requests the rest.
 	Range         *KeyRange `protobuf:"bytes,5,opt,name=range,proto3" json:"range,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

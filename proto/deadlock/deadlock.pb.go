@@ -4,8 +4,8 @@
 // 	protoc        (unknown)
 // source: deadlock.proto
 
-// Package deadlock describes transactions that wait for locks, as clients see them. How stores find deadlocks is our own
-// protocol: see storepb.
+// Package deadlock describes transactions waiting for locks, as clients see them. Stores detect
+// deadlocks using our own protocol: see storepb.
 
 package deadlock
 
@@ -24,18 +24,18 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// A transaction that waits for the lock of another one.
+// A transaction waiting for another transaction's lock.
 type WaitForEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The start timestamp of the transaction that waits.
+	// The start timestamp of the waiting transaction.
 	Txn uint64 `protobuf:"varint,1,opt,name=txn,proto3" json:"txn,omitempty"`
-	// The start timestamp of the transaction that has the lock.
+	// The start timestamp of the transaction holding the lock.
 	WaitForTxn uint64 `protobuf:"varint,2,opt,name=wait_for_txn,json=waitForTxn,proto3" json:"wait_for_txn,omitempty"`
 	// The fingerprint of the key (FarmHash).
 	KeyHash uint64 `protobuf:"varint,3,opt,name=key_hash,json=keyHash,proto3" json:"key_hash,omitempty"`
 	// The key.
 	Key []byte `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
-	// As in the context of the waiting request.
+	// Same as in the waiting request's context.
 	ResourceGroupTag []byte `protobuf:"bytes,5,opt,name=resource_group_tag,json=resourceGroupTag,proto3" json:"resource_group_tag,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache

@@ -4,8 +4,9 @@
 // 	protoc        (unknown)
 // source: eraftpb.proto
 
-// Package eraftpb has the only type from TiKV's raft package that the placement driver's protocol needs. Our raft messages
-// have their own format and travel only between stores, so the rest of that package is left out.
+// Package eraftpb contains the only type from TiKV's raft package that the placement driver's
+// protocol needs. Our Raft messages have their own format and are only sent between stores, so the
+// rest of that package is left out.
 
 package eraftpb
 
@@ -24,7 +25,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// How a configuration change treats the peer that it names.
+// What a configuration change does to the peer it names.
 type ConfChangeType int32
 
 const (

@@ -4,12 +4,12 @@
 // 	protoc        (unknown)
 // source: errorpb.proto
 
-// Package errorpb has the region errors: the request reached the wrong store, or the store can't serve it now. The request
-// was not executed, except as StaleCommand describes.
+// Package errorpb defines the region errors: the request reached the wrong store, or the store
+// can't serve it right now. The request was not executed, except as described under StaleCommand.
 //
 // Each kind tells the client what to do next. Regions split, move and change leaders, so clients
-// often send requests to the wrong store. They correct their cache with the fields of the error,
-// without asking the placement driver. Errors that concern a key itself (a lock, a conflict) are
+// often send requests to the wrong store. They use the error's fields to update their cache without
+// asking the placement driver. Errors about a key itself (a lock, a conflict) are reported as
 // kvrpcpb.KeyError. Names and numbers match TiKV's.
 
 package errorpb
@@ -87,10 +87,10 @@ func (x *NotLeader) GetLeader() *metapb.Peer {
 	return nil
 }
 
-// A store has no room left for writes. The client backs off; reads and deletes still work.
+// A store has no space left for writes. The client backs off; reads and deletes still work.
 type DiskFull struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The full stores, as several peers of the region may be affected.
+	// The stores that are full; several of the region's peers may be affected.
 	StoreId []uint64 `protobuf:"varint,1,rep,packed,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	// A human-readable explanation.
 	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -142,13 +142,13 @@ func (x *DiskFull) GetReason() string {
 	return ""
 }
 
-// The request was meant for another store: a different store now has that store's address. The client asks the placement
-// driver for the store's address again.
+// The request was meant for another store, whose address now belongs to this one. The client asks
+// the placement driver for the intended store's address again.
 type StoreNotMatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The store that the request names in its context's peer.
+	// The store named by the peer in the request's context.
 	RequestStoreId uint64 `protobuf:"varint,1,opt,name=request_store_id,json=requestStoreId,proto3" json:"request_store_id,omitempty"`
-	// The store that answers.
+	// The store that is responding.
 	ActualStoreId uint64 `protobuf:"varint,2,opt,name=actual_store_id,json=actualStoreId,proto3" json:"actual_store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -198,7 +198,8 @@ func (x *StoreNotMatch) GetActualStoreId() uint64 {
 	return 0
 }
 
-// This store has no peer of that region. The client removes the region from its cache and looks it up again.
+// This store has no peer for that region. The client removes the region from its cache and looks it
+// up again.
 type RegionNotFound struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region that was asked for.
@@ -244,7 +245,8 @@ func (x *RegionNotFound) GetRegionId() uint64 {
 	return 0
 }
 
-// The peer exists, but knows only the id of its region: its first snapshot has not arrived. The client tries another peer.
+// The peer exists but knows only its region id, because its first snapshot hasn't arrived yet. The
+// client tries another peer.
 type RegionNotInitialized struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region that was asked for.
@@ -290,8 +292,8 @@ func (x *RegionNotInitialized) GetRegionId() uint64 {
 	return 0
 }
 
-// A key of the request lies outside the region, although the epoch matched: the client has a bug or its cache is corrupt.
-// The client looks the region up again.
+// A key in the request lies outside the region even though the epoch matched: the client has a bug
+// or its cache is corrupt. The client looks the region up again.
 type KeyNotInRegion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The offending key.
@@ -300,7 +302,7 @@ type KeyNotInRegion struct {
 	RegionId uint64 `protobuf:"varint,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
 	// Where that region starts.
 	StartKey []byte `protobuf:"bytes,3,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	// Where it ends; empty if it has no end.
+	// Where it ends; empty means unbounded.
 	EndKey        []byte `protobuf:"bytes,4,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -364,12 +366,12 @@ func (x *KeyNotInRegion) GetEndKey() []byte {
 	return nil
 }
 
-// The region has split, merged or changed its members. The client replaces the cached region with current_regions and sends
-// the request again.
+// The region has split, merged or changed its membership. The client replaces the cached region
+// with current_regions and resends the request.
 type EpochNotMatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The regions that now cover the old range of the requested region, as far as this store knows. May be empty: then the
-	// client asks the placement driver. Bounds are in the stored (encoded) form.
+	// The regions that now cover the requested region's old range, as far as this store knows. May be
+	// empty, in which case the client asks the placement driver. Bounds are in stored (encoded) form.
 	CurrentRegions []*metapb.Region `protobuf:"bytes,1,rep,name=current_regions,json=currentRegions,proto3" json:"current_regions,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -412,11 +414,11 @@ func (x *EpochNotMatch) GetCurrentRegions() []*metapb.Region {
 	return nil
 }
 
-// The store is overloaded. The client waits and tries again.
+// The store is overloaded. The client waits and retries.
 type ServerIsBusy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A human-readable explanation. A text that contains "deadline is exceeded" tells the client that its own deadline passed
-	// in the queue.
+	// A human-readable explanation. If it contains "deadline is exceeded", the client's own deadline
+	// expired while the request was queued.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The minimum backoff, in milliseconds; 0 lets the client choose.
 	BackoffMs     uint64 `protobuf:"varint,2,opt,name=backoff_ms,json=backoffMs,proto3" json:"backoff_ms,omitempty"`
@@ -468,9 +470,10 @@ func (x *ServerIsBusy) GetBackoffMs() uint64 {
 	return 0
 }
 
-// Another leader was elected before the command was committed, so the command will never be executed. The client sends it
-// again. Stores also return this error if the outcome of a transactional write is undetermined: the write may have taken
-// effect, and the client learns the outcome by repeating it.
+// Another leader was elected before the command was committed, so the command will never be
+// executed. The client resends it. Stores also return this error if the outcome of a transactional
+// write is undetermined: the write may have taken effect, and the client learns the outcome by
+// retrying it.
 type StaleCommand struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -507,12 +510,13 @@ func (*StaleCommand) Descriptor() ([]byte, []int) {
 	return file_errorpb_proto_rawDescGZIP(), []int{8}
 }
 
-// The write does not fit one raft entry. Sending again is pointless; the client must write less at a time.
+// The write doesn't fit in one Raft entry. Retrying is pointless; the client must write less at a
+// time.
 type RaftEntryTooLarge struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region that was asked for.
 	RegionId uint64 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
-	// How large the entry would have been, bytes.
+	// How large the entry would have been, in bytes.
 	EntrySize     uint64 `protobuf:"varint,2,opt,name=entry_size,json=entrySize,proto3" json:"entry_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -562,8 +566,9 @@ func (x *RaftEntryTooLarge) GetEntrySize() uint64 {
 	return 0
 }
 
-// A new leader doesn't know yet the greatest timestamp at which its keys were read. Async commit needs that timestamp,
-// because the commit timestamp must be greater. The client tries again shortly.
+// A new leader doesn't yet know the highest timestamp at which its keys have been read. Async
+// commit needs that timestamp because the commit timestamp must be higher. The client retries
+// shortly.
 type MaxTimestampNotSynced struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -600,8 +605,8 @@ func (*MaxTimestampNotSynced) Descriptor() ([]byte, []int) {
 	return file_errorpb_proto_rawDescGZIP(), []int{10}
 }
 
-// The peer could not confirm with a quorum that its data are current (Raft dissertation, section 6.4), because of an
-// election or a merge. The client tries again.
+// Because of an election or a merge, the peer could not confirm with a quorum that its data is up
+// to date (Raft dissertation, section 6.4). The client retries.
 type ReadIndexNotReady struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A human-readable explanation.
@@ -656,7 +661,8 @@ func (x *ReadIndexNotReady) GetRegionId() uint64 {
 	return 0
 }
 
-// The region is about to be merged into its neighbour and takes no writes. The client waits and looks the region up again.
+// The region is about to be merged into its neighbour and isn't accepting writes. The client waits
+// and looks the region up again.
 type ProposalInMergingMode struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region that was asked for.
@@ -702,15 +708,15 @@ func (x *ProposalInMergingMode) GetRegionId() uint64 {
 	return 0
 }
 
-// A stale read reached a peer that has not caught up with the read's timestamp. The client goes to another peer or to the
-// leader.
+// A stale read reached a peer that has not caught up to the read timestamp. The client tries
+// another peer or the leader.
 type DataIsNotReady struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region that was asked for.
 	RegionId uint64 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
 	// The peer that is behind.
 	PeerId uint64 `protobuf:"varint,2,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
-	// The greatest timestamp at which the peer can serve reads.
+	// The highest timestamp at which the peer can serve reads.
 	SafeTs        uint64 `protobuf:"varint,3,opt,name=safe_ts,json=safeTs,proto3" json:"safe_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -771,9 +777,9 @@ func (x *DataIsNotReady) GetSafeTs() uint64 {
 // looks the region up again.
 type MismatchPeerId struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The peer that the request names in its context.
+	// The peer named in the request's context.
 	RequestPeerId uint64 `protobuf:"varint,1,opt,name=request_peer_id,json=requestPeerId,proto3" json:"request_peer_id,omitempty"`
-	// The peer that lives here now.
+	// The peer currently on this store.
 	StorePeerId   uint64 `protobuf:"varint,2,opt,name=store_peer_id,json=storePeerId,proto3" json:"store_peer_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -826,7 +832,7 @@ func (x *MismatchPeerId) GetStorePeerId() uint64 {
 // Why a request was not executed. Exactly one kind is set, or none if the client can't act on the error.
 type Error struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A one-line description, for users and logs.
+	// A one-line description for users and logs.
 	Message string `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
 	// Go to the leader.
 	NotLeader *NotLeader `protobuf:"bytes,2,opt,name=not_leader,json=notLeader,proto3" json:"not_leader,omitempty"`
@@ -838,15 +844,15 @@ type Error struct {
 	EpochNotMatch *EpochNotMatch `protobuf:"bytes,5,opt,name=epoch_not_match,json=epochNotMatch,proto3" json:"epoch_not_match,omitempty"`
 	// Wait.
 	ServerIsBusy *ServerIsBusy `protobuf:"bytes,6,opt,name=server_is_busy,json=serverIsBusy,proto3" json:"server_is_busy,omitempty"`
-	// Send again.
+	// Retry.
 	StaleCommand *StaleCommand `protobuf:"bytes,7,opt,name=stale_command,json=staleCommand,proto3" json:"stale_command,omitempty"`
 	// Look the store up.
 	StoreNotMatch *StoreNotMatch `protobuf:"bytes,8,opt,name=store_not_match,json=storeNotMatch,proto3" json:"store_not_match,omitempty"`
 	// Give up.
 	RaftEntryTooLarge *RaftEntryTooLarge `protobuf:"bytes,9,opt,name=raft_entry_too_large,json=raftEntryTooLarge,proto3" json:"raft_entry_too_large,omitempty"`
-	// Send again shortly.
+	// Retry shortly.
 	MaxTimestampNotSynced *MaxTimestampNotSynced `protobuf:"bytes,10,opt,name=max_timestamp_not_synced,json=maxTimestampNotSynced,proto3" json:"max_timestamp_not_synced,omitempty"`
-	// Send again shortly.
+	// Retry shortly.
 	ReadIndexNotReady *ReadIndexNotReady `protobuf:"bytes,11,opt,name=read_index_not_ready,json=readIndexNotReady,proto3" json:"read_index_not_ready,omitempty"`
 	// Wait, then look the region up.
 	ProposalInMergingMode *ProposalInMergingMode `protobuf:"bytes,12,opt,name=proposal_in_merging_mode,json=proposalInMergingMode,proto3" json:"proposal_in_merging_mode,omitempty"`

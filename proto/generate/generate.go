@@ -1,6 +1,6 @@
-// How .proto files become Go code. This file parses them into descriptors, and then runs the
-// plugins as protoc would. A plugin reads a CodeGeneratorRequest from its standard input, and
-// writes a CodeGeneratorResponse to its standard output.
+// How .proto files become Go code. This file parses them into descriptors and then runs the plugins
+// as protoc would. A plugin reads a CodeGeneratorRequest from standard input and writes a
+// CodeGeneratorResponse to standard output.
 
 package main
 
@@ -23,18 +23,18 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 )
 
-// plugins are the tools of go.mod that write code, in the order in which they run.
+// plugins lists the tools in go.mod that generate code, in the order they run.
 var plugins = []string{"protoc-gen-go", "protoc-gen-go-grpc"}
 
-// A generatedFile is one file as it should be on disk; its path is relative to the module's root,
-// with slashes.
+// A generatedFile is a file as it should appear on disk; its path is slash-separated and relative
+// to the module root.
 type generatedFile struct {
 	path    string
 	content string
 }
 
-// generate compiles proto/*.proto below root and returns the files that the plugins generate,
-// ordered by path.
+// generate compiles proto/*.proto under root and returns the files the plugins generate, sorted by
+// path.
 func generate(ctx context.Context, root string) ([]generatedFile, error) {
 	request, err := compile(ctx, filepath.Join(root, "proto"))
 	if err != nil {
@@ -44,8 +44,8 @@ func generate(ctx context.Context, root string) ([]generatedFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the module path: %w", err)
 	}
-	// Every go_package option begins with the module's path. The plugins cut it off, so that files
-	// are named from the module's root.
+	// Every go_package option begins with the module path. The plugins strip it, so file names are
+	// relative to the module root.
 	module := modfile.ModulePath(goMod)
 	request.Parameter = proto.String("module=" + module)
 	files, err := packagePages(request, module)
@@ -63,8 +63,8 @@ func generate(ctx context.Context, root string) ([]generatedFile, error) {
 	return files, nil
 }
 
-// compile parses and links every .proto file of dir. Comments are kept: they become the doc
-// comments of the Go code.
+// compile parses and links every .proto file in dir. Comments are preserved and become doc comments
+// in the Go code.
 func compile(ctx context.Context, dir string) (*pluginpb.CodeGeneratorRequest, error) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*.proto"))
 	if err != nil {
@@ -95,8 +95,7 @@ func compile(ctx context.Context, dir string) (*pluginpb.CodeGeneratorRequest, e
 	return request, nil
 }
 
-// appendWithImports adds a file after everything that it imports, which is the order that plugins
-// rely on.
+// appendWithImports appends a file after all of its imports, because plugins rely on that order.
 func appendWithImports(
 	files []*descriptorpb.FileDescriptorProto, file protoreflect.FileDescriptor, seen map[string]bool,
 ) []*descriptorpb.FileDescriptorProto {
@@ -111,7 +110,7 @@ func appendWithImports(
 	return append(files, protodesc.ToFileDescriptorProto(file))
 }
 
-// runPlugin hands the request to one plugin and returns the files that it answers with.
+// runPlugin sends the request to one plugin and returns the files in its response.
 func runPlugin(
 	ctx context.Context, root, plugin string, request *pluginpb.CodeGeneratorRequest,
 ) ([]generatedFile, error) {

@@ -1,12 +1,12 @@
-// Command generate turns the .proto files of proto/ into the Go packages beside them. It needs no
-// protoc. Run `make proto`, or this command from the module root:
+// Command generate turns the .proto files in proto/ into the Go packages next to them. It doesn't
+// need protoc. Run `make proto`, or run this command from the module root:
 //
 //	go run ./proto/generate
 //
-// Two programs do the work, both pinned as tools in go.mod and run by `go tool`: protoc-gen-go
-// writes the messages, protoc-gen-go-grpc the services. In place of protoc, protocompile parses and
-// links the sources into descriptors. The generated files are committed, so that a build needs none
-// of this; a test beside this file fails when they no longer match their source.
+// Two programs do the work, both pinned as tools in go.mod and run with `go tool`: protoc-gen-go
+// generates the messages, and protoc-gen-go-grpc the services. In place of protoc, protocompile
+// parses and links the sources into descriptors. The generated files are committed, so a build
+// needs none of this; a test in this directory fails if they no longer match their source.
 package main
 
 import (
@@ -26,8 +26,8 @@ func main() {
 	}
 }
 
-// run writes every generated file below root. Nothing is written unless all of them could be
-// generated.
+// run writes every generated file under root. It writes nothing unless all of them were generated
+// successfully.
 func run(ctx context.Context, root string) error {
 	files, err := generate(ctx, root)
 	if err != nil {

@@ -1,6 +1,6 @@
-// The package comment of each generated package. A .proto file has that comment above its package
-// line. The plugins copy the comment, but detach it from Go's package clause, so `go doc` would not
-// show it. Therefore this file generates a doc.go with the comment.
+// Package comments for the generated packages. In a .proto file, the comment is above the package
+// line. The plugins copy it but detach it from the Go package clause, so `go doc` would not show
+// it. This file therefore generates a doc.go containing the comment.
 
 package main
 
@@ -14,12 +14,11 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 )
 
-// packageField is the field number of the package line in a file's descriptor. It locates the
-// line's comment.
+// packageField is the field number of the package line in a file descriptor. It is used to find
+// that line's comment.
 const packageField = 2
 
-// packagePages returns a doc.go for each .proto file of the request. module is the path of the Go
-// module.
+// packagePages returns a doc.go for each .proto file in the request. module is the Go module path.
 func packagePages(request *pluginpb.CodeGeneratorRequest, module string) ([]generatedFile, error) {
 	var files []generatedFile
 	for _, file := range request.ProtoFile {

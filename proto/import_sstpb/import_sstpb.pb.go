@@ -4,12 +4,12 @@
 // 	protoc        (unknown)
 // source: import_sstpb.proto
 
-// Package import_sstpb is the service by which TiDB's tools load many pairs without transactions: Lightning, IMPORT INTO, ADD INDEX,
-// and the restore of BR.
+// Package import_sstpb is the service that TiDB's tools use to bulk-load pairs without
+// transactions: Lightning, IMPORT INTO, ADD INDEX, and BR restore.
 //
-// An import has two steps. First the client stages the pairs of a region on each of its replicas, with Write or Download. That has no
-// effect on the data. Then MultiIngest tells the leader to make them committed versions. The name "SST" comes from TiKV, which stages
-// pairs as files of its engine.
+// An import has two steps. First the client stages a region's pairs on each of its replicas, using
+// Write or Download. This has no effect on the data. Then MultiIngest tells the leader to turn them
+// into committed versions. The name "SST" comes from TiKV, which stages pairs as engine files.
 //
 // Names and numbers match TiKV's.
 
@@ -38,7 +38,7 @@ const (
 type DownloadRequestType int32
 
 const (
-	// Encoded keys, from old versions of BR. TinyKV refuses them.
+	// Encoded keys, from old versions of BR. TinyKV rejects them.
 	DownloadRequestType_Legacy DownloadRequestType = 0
 	// User keys.
 	DownloadRequestType_Keyspace DownloadRequestType = 1
@@ -83,13 +83,13 @@ func (DownloadRequestType) EnumDescriptor() ([]byte, []int) {
 	return file_import_sstpb_proto_rawDescGZIP(), []int{0}
 }
 
-// What a version says.
+// The kind of version.
 type Pair_OP int32
 
 const (
 	// The key has a value.
 	Pair_Put Pair_OP = 0
-	// The key has none.
+	// The key has no value.
 	Pair_Delete Pair_OP = 1
 )
 
@@ -132,7 +132,7 @@ func (Pair_OP) EnumDescriptor() ([]byte, []int) {
 	return file_import_sstpb_proto_rawDescGZIP(), []int{3, 0}
 }
 
-// A range of keys. Each use says in which form.
+// A key range. The form of the keys is documented at each use.
 type Range struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The lower bound.
@@ -192,11 +192,12 @@ type SSTMeta struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Chosen by the client.
 	Uuid []byte `protobuf:"bytes,1,opt,name=uuid,proto3" json:"uuid,omitempty"`
-	// In Write, the first and the last key, encoded. In Download, the user keys to stage, as rewritten, without the end.
+	// In Write, the first and last keys, encoded. In Download, the range of user keys to stage, after
+	// rewriting; the end is exclusive.
 	Range *Range `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
-	// The region that the pairs are for.
+	// The region the pairs belong to.
 	RegionId uint64 `protobuf:"varint,6,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
-	// Its epoch, as the client knew it when it staged them.
+	// Its epoch, as known to the client when it staged the pairs.
 	RegionEpoch   *metapb.RegionEpoch `protobuf:"bytes,7,opt,name=region_epoch,json=regionEpoch,proto3" json:"region_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -263,7 +264,7 @@ func (x *SSTMeta) GetRegionEpoch() *metapb.RegionEpoch {
 // Why a request failed.
 type Error struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For people.
+	// A human-readable message.
 	Message       string `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -311,9 +312,9 @@ type Pair struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A user key.
 	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// The value of a put.
+	// The value, for a put.
 	Value []byte `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	// The kind of the version.
+	// The kind of version.
 	Op            Pair_OP `protobuf:"varint,3,opt,name=op,proto3,enum=import_sstpb.Pair_OP" json:"op,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -373,9 +374,9 @@ func (x *Pair) GetOp() Pair_OP {
 // Pairs with the same timestamp.
 type WriteBatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The timestamp at which they count as committed.
+	// The timestamp at which they are considered committed.
 	CommitTs uint64 `protobuf:"varint,1,opt,name=commit_ts,json=commitTs,proto3" json:"commit_ts,omitempty"`
-	// Their keys ascend, through all batches of the stream.
+	// In ascending key order across all batches in the stream.
 	Pairs         []*Pair `protobuf:"bytes,2,rep,name=pairs,proto3" json:"pairs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -425,7 +426,7 @@ func (x *WriteBatch) GetPairs() []*Pair {
 	return nil
 }
 
-// A message of a Write stream.
+// A message in a Write stream.
 type WriteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Chunk:
@@ -497,12 +498,12 @@ type isWriteRequest_Chunk interface {
 }
 
 type WriteRequest_Meta struct {
-	// In the first message.
+	// Set in the first message.
 	Meta *SSTMeta `protobuf:"bytes,1,opt,name=meta,proto3,oneof"`
 }
 
 type WriteRequest_Batch struct {
-	// In all others.
+	// Set in all later messages.
 	Batch *WriteBatch `protobuf:"bytes,2,opt,name=batch,proto3,oneof"`
 }
 
@@ -556,14 +557,14 @@ func (x *WriteResponse) GetMetas() []*SSTMeta {
 	return nil
 }
 
-// Moves the keys of a backup to another table.
+// Moves the keys in a backup to another table.
 type RewriteRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The prefix that the keys have in the file.
+	// The key prefix in the file.
 	OldKeyPrefix []byte `protobuf:"bytes,1,opt,name=old_key_prefix,json=oldKeyPrefix,proto3" json:"old_key_prefix,omitempty"`
 	// The prefix that replaces it.
 	NewKeyPrefix []byte `protobuf:"bytes,2,opt,name=new_key_prefix,json=newKeyPrefix,proto3" json:"new_key_prefix,omitempty"`
-	// The commit timestamp of all versions; 0: they keep theirs.
+	// The commit timestamp for all versions; 0 keeps the original ones.
 	NewTimestamp  uint64 `protobuf:"varint,3,opt,name=new_timestamp,json=newTimestamp,proto3" json:"new_timestamp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -620,16 +621,16 @@ func (x *RewriteRule) GetNewTimestamp() uint64 {
 	return 0
 }
 
-// Asks a store to stage a part of a file.
+// Asks a store to stage part of a file.
 type DownloadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which part, and for which region.
+	// The part to stage, and its region.
 	Sst *SSTMeta `protobuf:"bytes,2,opt,name=sst,proto3" json:"sst,omitempty"`
 	// The file.
 	Name string `protobuf:"bytes,9,opt,name=name,proto3" json:"name,omitempty"`
-	// How its keys change.
+	// How to rewrite its keys.
 	RewriteRule *RewriteRule `protobuf:"bytes,13,opt,name=rewrite_rule,json=rewriteRule,proto3" json:"rewrite_rule,omitempty"`
-	// Where it is.
+	// Where it is stored.
 	StorageBackend *brpb.StorageBackend `protobuf:"bytes,14,opt,name=storage_backend,json=storageBackend,proto3" json:"storage_backend,omitempty"`
 	// The form of the keys in sst and rewrite_rule.
 	RequestType   DownloadRequestType `protobuf:"varint,18,opt,name=request_type,json=requestType,proto3,enum=import_sstpb.DownloadRequestType" json:"request_type,omitempty"`
@@ -705,11 +706,11 @@ func (x *DownloadRequest) GetRequestType() DownloadRequestType {
 // The outcome of a download.
 type DownloadResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The first and the last staged key, encoded and with a timestamp.
+	// The first and last staged keys, encoded and with timestamps.
 	Range *Range `protobuf:"bytes,1,opt,name=range,proto3" json:"range,omitempty"`
-	// The file has no pairs in the range, so nothing is staged.
+	// The file has no pairs in the range, so nothing was staged.
 	IsEmpty bool `protobuf:"varint,2,opt,name=is_empty,json=isEmpty,proto3" json:"is_empty,omitempty"`
-	// Why nothing is staged.
+	// Why nothing was staged.
 	Error         *Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -766,10 +767,10 @@ func (x *DownloadResponse) GetError() *Error {
 	return nil
 }
 
-// A limit for downloads.
+// A download rate limit.
 type SetDownloadSpeedLimitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Bytes per second. TinyKV refuses all but 0, which means no limit.
+	// Bytes per second. TinyKV accepts only 0, which means no limit.
 	SpeedLimit    uint64 `protobuf:"varint,1,opt,name=speed_limit,json=speedLimit,proto3" json:"speed_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -812,7 +813,7 @@ func (x *SetDownloadSpeedLimitRequest) GetSpeedLimit() uint64 {
 	return 0
 }
 
-// The limit is set.
+// Confirms that the limit is set.
 type SetDownloadSpeedLimitResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -849,7 +850,7 @@ func (*SetDownloadSpeedLimitResponse) Descriptor() ([]byte, []int) {
 	return file_import_sstpb_proto_rawDescGZIP(), []int{11}
 }
 
-// Asks the leader of a region to import staged pairs.
+// Asks a region's leader to import staged pairs.
 type MultiIngestRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region.
@@ -962,7 +963,7 @@ func (x *IngestRequest) GetSst() *SSTMeta {
 // The outcome of an import.
 type IngestResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// After an error some of the pairs may be imported. The client stages all of them again.
+	// On error, some pairs may have been imported. The client stages all of them again.
 	Error         *errorpb.Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1005,7 +1006,7 @@ func (x *IngestResponse) GetError() *errorpb.Error {
 	return nil
 }
 
-// Asks for the duplicates in a range of one region.
+// Asks for the duplicates in a range within one region.
 type DuplicateDetectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region.
@@ -1014,9 +1015,9 @@ type DuplicateDetectRequest struct {
 	StartKey []byte `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
 	// The user key after the last one; empty means no bound.
 	EndKey []byte `protobuf:"bytes,3,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
-	// Leaves out the values.
+	// Omit the values.
 	KeyOnly bool `protobuf:"varint,4,opt,name=key_only,json=keyOnly,proto3" json:"key_only,omitempty"`
-	// The import's versions are above this timestamp.
+	// The imported versions are newer than this timestamp.
 	MinCommitTs   uint64 `protobuf:"varint,5,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1094,7 +1095,7 @@ type KvPair struct {
 	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// Its value in this version.
 	Value []byte `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	// The timestamp of the version.
+	// The version's timestamp.
 	CommitTs      uint64 `protobuf:"varint,3,opt,name=commit_ts,json=commitTs,proto3" json:"commit_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1151,14 +1152,14 @@ func (x *KvPair) GetCommitTs() uint64 {
 	return 0
 }
 
-// Some duplicates, or the error that ends the stream.
+// A batch of duplicates, or the error that ends the stream.
 type DuplicateDetectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The client finds the region again, and repeats the request.
+	// The client looks up the region again and retries the request.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
 	// Any other error.
 	KeyError *Error `protobuf:"bytes,2,opt,name=key_error,json=keyError,proto3" json:"key_error,omitempty"`
-	// Keys ascend, and the newest version of a key comes first.
+	// In ascending key order, with each key's newest version first.
 	Pairs         []*KvPair `protobuf:"bytes,3,rep,name=pairs,proto3" json:"pairs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,12 +4,12 @@
 // - protoc             (unknown)
 // source: import_sstpb.proto
 
-// Package import_sstpb is the service by which TiDB's tools load many pairs without transactions: Lightning, IMPORT INTO, ADD INDEX,
-// and the restore of BR.
+// Package import_sstpb is the service that TiDB's tools use to bulk-load pairs without
+// transactions: Lightning, IMPORT INTO, ADD INDEX, and BR restore.
 //
-// An import has two steps. First the client stages the pairs of a region on each of its replicas, with Write or Download. That has no
-// effect on the data. Then MultiIngest tells the leader to make them committed versions. The name "SST" comes from TiKV, which stages
-// pairs as files of its engine.
+// An import has two steps. First the client stages a region's pairs on each of its replicas, using
+// Write or Download. This has no effect on the data. Then MultiIngest tells the leader to turn them
+// into committed versions. The name "SST" comes from TiKV, which stages pairs as engine files.
 //
 // Names and numbers match TiKV's.
 
@@ -44,15 +44,17 @@ const (
 type ImportSSTClient interface {
 	// Stages the pairs that the client sends.
 	Write(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteRequest, WriteResponse], error)
-	// Stages pairs from a file of a backup.
+	// Stages pairs from a backup file.
 	Download(ctx context.Context, in *DownloadRequest, opts ...grpc.CallOption) (*DownloadResponse, error)
-	// Limits the rate of downloads.
+	// Limits the download rate.
 	SetDownloadSpeedLimit(ctx context.Context, in *SetDownloadSpeedLimitRequest, opts ...grpc.CallOption) (*SetDownloadSpeedLimitResponse, error)
-	// Makes staged pairs committed versions, without locks or checks for conflicts. Without any, it only shows that the call exists.
+	// Turns staged pairs into committed versions, without locks or conflict checks. An empty request
+	// only confirms that the RPC exists.
 	MultiIngest(ctx context.Context, in *MultiIngestRequest, opts ...grpc.CallOption) (*IngestResponse, error)
-	// MultiIngest for one set of pairs. Clients fall back on it if a store was down when they checked for MultiIngest.
+	// MultiIngest for one set of pairs. Clients fall back to it if a store was down when they checked
+	// for MultiIngest.
 	Ingest(ctx context.Context, in *IngestRequest, opts ...grpc.CallOption) (*IngestResponse, error)
-	// Returns the versions of the keys that an import has overwritten, or written twice.
+	// Returns the versions of keys that an import has overwritten or written twice.
 	DuplicateDetect(ctx context.Context, in *DuplicateDetectRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DuplicateDetectResponse], error)
 }
 
@@ -144,15 +146,17 @@ type ImportSST_DuplicateDetectClient = grpc.ServerStreamingClient[DuplicateDetec
 type ImportSSTServer interface {
 	// Stages the pairs that the client sends.
 	Write(grpc.ClientStreamingServer[WriteRequest, WriteResponse]) error
-	// Stages pairs from a file of a backup.
+	// Stages pairs from a backup file.
 	Download(context.Context, *DownloadRequest) (*DownloadResponse, error)
-	// Limits the rate of downloads.
+	// Limits the download rate.
 	SetDownloadSpeedLimit(context.Context, *SetDownloadSpeedLimitRequest) (*SetDownloadSpeedLimitResponse, error)
-	// Makes staged pairs committed versions, without locks or checks for conflicts. Without any, it only shows that the call exists.
+	// Turns staged pairs into committed versions, without locks or conflict checks. An empty request
+	// only confirms that the RPC exists.
 	MultiIngest(context.Context, *MultiIngestRequest) (*IngestResponse, error)
-	// MultiIngest for one set of pairs. Clients fall back on it if a store was down when they checked for MultiIngest.
+	// MultiIngest for one set of pairs. Clients fall back to it if a store was down when they checked
+	// for MultiIngest.
 	Ingest(context.Context, *IngestRequest) (*IngestResponse, error)
-	// Returns the versions of the keys that an import has overwritten, or written twice.
+	// Returns the versions of keys that an import has overwritten or written twice.
 	DuplicateDetect(*DuplicateDetectRequest, grpc.ServerStreamingServer[DuplicateDetectResponse]) error
 	mustEmbedUnimplementedImportSSTServer()
 }

@@ -4,21 +4,25 @@
 // 	protoc        (unknown)
 // source: kvrpcpb.proto
 
-// Package kvrpcpb has the requests and responses of a store: the raw commands, and the transactions of Percolator.
+// Package kvrpcpb defines a store's requests and responses: raw commands and Percolator
+// transactions.
 //
-// Three patterns repeat:
+// Three patterns recur:
 //
-//   - Every request starts with a Context, which names the region, its epoch and the peer. Clients put keys of different
-//     regions in different requests.
-//   - Every response starts with region_error. If it is set, the other fields have no meaning: the client corrects its
-//     region cache and retries. The request was not executed, except as errorpb.StaleCommand describes.
-//   - The next field is error. Raw commands return a text. Transactional commands return a structured KeyError, because the
-//     client has to act on it (wait for a lock, restart the transaction).
+//   - Every request starts with a Context, which identifies the region, its epoch and the peer.
+//     Clients send keys from different regions in separate requests.
+//   - Every response starts with region_error. If it is set, the other fields are meaningless, and
+//     the client updates its region cache and retries. The request was not executed, except as
+//     described in errorpb.StaleCommand.
+//   - The next field is error. Raw commands return a string. Transactional commands return a
+//     structured KeyError because the client has to act on it (wait for a lock, restart the
+//     transaction).
 //
-// Times are uint64 timestamps from the placement driver: physical milliseconds since 1970 shifted left by 18 bits, plus a
-// logical counter. In field names, version and ts both mean a timestamp. start_version identifies a transaction and selects
-// its snapshot; its writes are visible to others from commit_version on. Durations have their unit in the name, except for
-// the time to live of a lock (milliseconds) and of a raw pair (seconds).
+// Times are uint64 timestamps from the placement driver: physical milliseconds since 1970 shifted
+// left by 18 bits, plus a logical counter. In field names, version and ts both mean a timestamp.
+// start_version identifies a transaction and selects its snapshot; its writes become visible to
+// others at commit_version. Durations have their unit in the name, except for the TTL of a lock
+// (milliseconds) and of a raw pair (seconds).
 //
 // Names and numbers match TiKV's.
 
@@ -46,11 +50,11 @@ const (
 type DiskFullOpt int32
 
 const (
-	// Inside its reserve, a store refuses new values.
+	// A store rejects new values once it is down to its reserve.
 	DiskFullOpt_NotAllowedOnFull DiskFullOpt = 0
 	// The request may use the reserve. TiDB sets this for statements that free space, such as DROP TABLE.
 	DiskFullOpt_AllowedOnAlmostFull DiskFullOpt = 1
-	// The same here.
+	// Same as above in TinyKV.
 	DiskFullOpt_AllowedOnAlreadyFull DiskFullOpt = 2
 )
 
@@ -101,9 +105,9 @@ type IsolationLevel int32
 const (
 	// Snapshot isolation: the read sees exactly the data committed at or before its timestamp.
 	IsolationLevel_SI IsolationLevel = 0
-	// Read committed: the newest committed version; locks are ignored.
+	// Read committed: the read sees the newest committed version and ignores locks.
 	IsolationLevel_RC IsolationLevel = 1
-	// Read committed, but a version newer than the read's timestamp is reported as a conflict.
+	// Read committed, but a version newer than the read timestamp is reported as a conflict.
 	IsolationLevel_RCCheckTS IsolationLevel = 2
 )
 
@@ -148,7 +152,7 @@ func (IsolationLevel) EnumDescriptor() ([]byte, []int) {
 	return file_kvrpcpb_proto_rawDescGZIP(), []int{1}
 }
 
-// How keys are laid out.
+// The key layout.
 type APIVersion int32
 
 const (
@@ -156,7 +160,7 @@ const (
 	APIVersion_V1 APIVersion = 0
 	// Like V1, with an expiry time appended to each raw value.
 	APIVersion_V1TTL APIVersion = 1
-	// The first bytes of a key tell its kind and its tenant.
+	// The first bytes of a key identify its kind and tenant.
 	APIVersion_V2 APIVersion = 2
 )
 
@@ -201,12 +205,13 @@ func (APIVersion) EnumDescriptor() ([]byte, []int) {
 	return file_kvrpcpb_proto_rawDescGZIP(), []int{2}
 }
 
-// How a checksum over many pairs is computed.
+// How a checksum over multiple pairs is computed.
 type ChecksumAlgorithm int32
 
 const (
-	// The XOR, over all pairs, of the CRC-64 (ECMA polynomial) of the key followed by the value. The order of the pairs
-	// doesn't matter, so the checksums of regions can be computed separately and then combined.
+	// The XOR of each pair's CRC-64 (ECMA polynomial), computed over the key followed by the value.
+	// The order of the pairs doesn't matter, so per-region checksums can be computed separately and
+	// then combined.
 	ChecksumAlgorithm_Crc64_Xor ChecksumAlgorithm = 0
 )
 
@@ -247,7 +252,7 @@ func (ChecksumAlgorithm) EnumDescriptor() ([]byte, []int) {
 	return file_kvrpcpb_proto_rawDescGZIP(), []int{3}
 }
 
-// What a transaction does to a key; also the kind of a lock and of a write record.
+// What a transaction does to a key; also the type of a lock or write record.
 type Op int32
 
 const (
@@ -255,20 +260,21 @@ const (
 	Op_Put Op = 0
 	// Removes the key.
 	Op_Del Op = 1
-	// Leaves the value unchanged, but conflicts with other writers. SELECT FOR UPDATE commits its keys with this operation.
+	// Leaves the value unchanged but conflicts with other writers. SELECT FOR UPDATE commits its keys
+	// with this operation.
 	Op_Lock Op = 2
-	// Only in write records: the transaction that started at this timestamp is rolled back, and must never
-	// commit here.
+	// Only in write records: the transaction that started at this timestamp was rolled back and must
+	// never commit on this key.
 	Op_Rollback Op = 3
-	// As Put, but fails with AlreadyExist if the key exists.
+	// Like Put, but fails with AlreadyExist if the key exists.
 	Op_Insert Op = 4
 	// A lock taken before prewrite; it has no value yet.
 	Op_PessimisticLock Op = 5
 	// Locks nothing and writes nothing; fails with AlreadyExist if the key exists.
 	Op_CheckNotExists Op = 6
-	// As Lock, but several transactions may have it at once. Refused.
+	// Like Lock, but several transactions may hold it at once. TinyKV rejects it.
 	Op_SharedLock Op = 7
-	// As PessimisticLock, but several transactions may have it at once. Refused.
+	// Like PessimisticLock, but several transactions may hold it at once. TinyKV rejects it.
 	Op_SharedPessimisticLock Op = 8
 )
 
@@ -382,7 +388,7 @@ func (Assertion) EnumDescriptor() ([]byte, []int) {
 type AssertionLevel int32
 
 const (
-	// Not at all.
+	// Never check.
 	AssertionLevel_Off AssertionLevel = 0
 	// Only if the check needs no extra read.
 	AssertionLevel_Fast AssertionLevel = 1
@@ -437,7 +443,8 @@ type PessimisticLockWakeUpMode int32
 const (
 	// The request fails with a write conflict, and the client retries with a newer timestamp.
 	PessimisticLockWakeUpMode_WakeUpModeNormal PessimisticLockWakeUpMode = 0
-	// The request takes the lock even if the key has changed in the meantime, and reports the change in its result.
+	// The request takes the lock even if the key has changed in the meantime, and it reports the
+	// change in its result.
 	PessimisticLockWakeUpMode_WakeUpModeForceLock PessimisticLockWakeUpMode = 1
 )
 
@@ -537,17 +544,20 @@ func (PessimisticLockKeyResultType) EnumDescriptor() ([]byte, []int) {
 type Action int32
 
 const (
-	// Nothing changed; the response has the current status.
+	// Nothing changed; the response reports the current status.
 	Action_NoAction Action = 0
-	// The primary lock had expired: the transaction is rolled back.
+	// The primary lock had expired, so the transaction was rolled back.
 	Action_TTLExpireRollback Action = 1
-	// There was no primary lock. The transaction is marked as rolled back, so that a late prewrite fails.
+	// There was no primary lock. The transaction was marked as rolled back so that a late prewrite
+	// fails.
 	Action_LockNotExistRollback Action = 2
-	// The transaction is alive, but can no longer commit below the caller's timestamp. The caller may read past its locks.
+	// The transaction is alive but can no longer commit before the caller's timestamp. The caller may
+	// read past its locks.
 	Action_MinCommitTSPushed Action = 3
-	// The primary's pessimistic lock had expired and is removed; the transaction may still go on.
+	// The primary's pessimistic lock had expired and was removed; the transaction may still continue.
 	Action_TTLExpirePessimisticRollback Action = 4
-	// There was no primary lock, and nothing changed. The caller may safely remove the pessimistic lock that it found.
+	// There was no primary lock, and nothing changed. The caller may safely remove the pessimistic
+	// lock it found.
 	Action_LockNotExistDoNothing Action = 5
 )
 
@@ -598,11 +608,12 @@ func (Action) EnumDescriptor() ([]byte, []int) {
 	return file_kvrpcpb_proto_rawDescGZIP(), []int{9}
 }
 
-// What prewrite checks at a key of a pessimistic transaction.
+// What prewrite checks for a key in a pessimistic transaction.
 type PrewriteRequest_PessimisticAction int32
 
 const (
-	// The transaction has no pessimistic lock on the key. No check is needed, because nothing depends on the key's value.
+	// The transaction has no pessimistic lock on the key. No check is needed because nothing
+	// depends on the key's value.
 	PrewriteRequest_SKIP_PESSIMISTIC_CHECK PrewriteRequest_PessimisticAction = 0
 	// The transaction took a pessimistic lock on the key, and that lock must still exist.
 	PrewriteRequest_DO_PESSIMISTIC_CHECK PrewriteRequest_PessimisticAction = 1
@@ -651,22 +662,22 @@ func (PrewriteRequest_PessimisticAction) EnumDescriptor() ([]byte, []int) {
 	return file_kvrpcpb_proto_rawDescGZIP(), []int{34, 0}
 }
 
-// The situation in which a conflict was found.
+// The circumstances of a conflict.
 type WriteConflict_Reason int32
 
 const (
 	// Not specified.
 	WriteConflict_Unknown WriteConflict_Reason = 0
-	// At prewrite of an optimistic transaction.
+	// While prewriting an optimistic transaction.
 	WriteConflict_Optimistic WriteConflict_Reason = 1
-	// While taking a pessimistic lock; the client tries again with a newer timestamp, and the user sees
-	// nothing.
+	// While taking a pessimistic lock; the client retries with a newer timestamp, and the user sees
+	// no error.
 	WriteConflict_PessimisticRetry WriteConflict_Reason = 2
 	// Another client has rolled the transaction back.
 	WriteConflict_SelfRolledBack WriteConflict_Reason = 3
-	// A read at IsolationLevel.RCCheckTS met a newer version.
+	// A read at IsolationLevel.RCCheckTS found a newer version.
 	WriteConflict_RcCheckTs WriteConflict_Reason = 4
-	// At prewrite of a key whose existence check was put off until then.
+	// While prewriting a key whose existence check was deferred until then.
 	WriteConflict_LazyUniquenessCheck WriteConflict_Reason = 5
 )
 
@@ -717,45 +728,48 @@ func (WriteConflict_Reason) EnumDescriptor() ([]byte, []int) {
 	return file_kvrpcpb_proto_rawDescGZIP(), []int{60, 0}
 }
 
-// The region as the client's cache has it. If that is out of date, the store returns a region error.
+// The region as cached by the client. If it is out of date, the store returns a region error.
 type Context struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The region that all keys of the request belong to.
+	// The region that contains all keys in the request.
 	RegionId uint64 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
-	// The version of the region's description in the client's cache.
+	// The version of the region metadata in the client's cache.
 	RegionEpoch *metapb.RegionEpoch `protobuf:"bytes,2,opt,name=region_epoch,json=regionEpoch,proto3" json:"region_epoch,omitempty"`
-	// The peer that the request is meant for; store_id and id are checked.
+	// The target peer; store_id and id are checked.
 	Peer *metapb.Peer `protobuf:"bytes,3,opt,name=peer,proto3" json:"peer,omitempty"`
-	// The raft term in which the client last saw this leader; 0 for any term. A leader of a different term returns StaleCommand.
+	// The raft term in which the client last saw this leader; 0 means any term. A leader in a
+	// different term returns StaleCommand.
 	Term uint64 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
 	// The isolation level of a read; snapshot isolation by default.
 	IsolationLevel IsolationLevel `protobuf:"varint,7,opt,name=isolation_level,json=isolationLevel,proto3,enum=kvrpcpb.IsolationLevel" json:"isolation_level,omitempty"`
-	// Any replica may serve this read, not only the leader. The replica first asks the leader which index it must have applied
-	// (read index).
+	// Any replica may serve this read, not just the leader. The replica first asks the leader for the
+	// index it must have applied (read index).
 	ReplicaRead bool `protobuf:"varint,12,opt,name=replica_read,json=replicaRead,proto3" json:"replica_read,omitempty"`
-	// Transactions, by start timestamp, whose locks the read may ignore: they were rolled back, or will commit
-	// later than the read's timestamp.
+	// Start timestamps of transactions whose locks the read may ignore because they were rolled back
+	// or will commit after the read timestamp.
 	ResolvedLocks []uint64 `protobuf:"varint,13,rep,packed,name=resolved_locks,json=resolvedLocks,proto3" json:"resolved_locks,omitempty"`
-	// Stop a read after this time; 0 for no limit.
+	// The time limit for a read; 0 means no limit.
 	MaxExecutionDurationMs uint64 `protobuf:"varint,14,opt,name=max_execution_duration_ms,json=maxExecutionDurationMs,proto3" json:"max_execution_duration_ms,omitempty"`
-	// Any replica may serve this read without contacting the leader, if the replica's safe timestamp has passed the read's
-	// timestamp.
+	// Any replica may serve this read without contacting the leader, provided that its safe timestamp
+	// has passed the read timestamp.
 	StaleRead bool `protobuf:"varint,17,opt,name=stale_read,json=staleRead,proto3" json:"stale_read,omitempty"`
-	// Any bytes. They come back in reports about the request's wait for a lock; TiDB finds the SQL statement by them.
+	// Opaque bytes, returned in lock wait reports for this request. TiDB uses them to find the SQL
+	// statement.
 	ResourceGroupTag []byte `protobuf:"bytes,18,opt,name=resource_group_tag,json=resourceGroupTag,proto3" json:"resource_group_tag,omitempty"`
-	// Whether the request may store values on a disk that is nearly full.
+	// Whether the request may store values on a nearly full disk.
 	DiskFullOpt DiskFullOpt `protobuf:"varint,19,opt,name=disk_full_opt,json=diskFullOpt,proto3,enum=kvrpcpb.DiskFullOpt" json:"disk_full_opt,omitempty"`
-	// The client sent this request before, and it may already have been executed. The server must not report the writes of the
-	// earlier attempt as a conflict.
+	// The client has sent this request before, so it may already have been executed. The server must
+	// not report the earlier attempt's writes as a conflict.
 	IsRetryRequest bool `protobuf:"varint,20,opt,name=is_retry_request,json=isRetryRequest,proto3" json:"is_retry_request,omitempty"`
-	// How keys are laid out. V1 and V1TTL are the same here, as every raw key may have a time to live; V2 is not served.
+	// The key layout. TinyKV treats V1 and V1TTL alike, since any raw key may have a TTL; V2 is not
+	// supported.
 	ApiVersion APIVersion `protobuf:"varint,21,opt,name=api_version,json=apiVersion,proto3,enum=kvrpcpb.APIVersion" json:"api_version,omitempty"`
-	// Transactions, by start timestamp, that committed below the read's timestamp but still have locks. The read returns the
-	// value that such a lock holds.
+	// Start timestamps of transactions that committed before the read timestamp but still have locks.
+	// The read returns the value stored in such a lock.
 	CommittedLocks []uint64 `protobuf:"varint,22,rep,packed,name=committed_locks,json=committedLocks,proto3" json:"committed_locks,omitempty"`
-	// The part of the client program that sent the request, for statistics.
+	// The client component that sent the request, for statistics.
 	RequestSource string `protobuf:"bytes,24,opt,name=request_source,json=requestSource,proto3" json:"request_source,omitempty"`
-	// The id of the cluster that the client expects; 0 if the client doesn't set it.
+	// The cluster ID the client expects; 0 if the client doesn't set it.
 	ClusterId     uint64 `protobuf:"varint,35,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -908,7 +922,7 @@ type KeyRange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// First key of the range; empty means the very first key.
 	StartKey []byte `protobuf:"bytes,1,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	// First key after the range; empty means no end.
+	// First key after the range; empty means unbounded.
 	EndKey        []byte `protobuf:"bytes,2,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -958,7 +972,7 @@ func (x *KeyRange) GetEndKey() []byte {
 	return nil
 }
 
-// A key with its value.
+// A key and its value.
 type KvPair struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A transactional read sets this instead of the value if a lock blocks the key, or if a scan omits its values.
@@ -967,7 +981,7 @@ type KvPair struct {
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// The value. An empty value is valid.
 	Value []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
-	// When the value was committed, if the request has need_commit_ts; otherwise 0.
+	// The value's commit timestamp if the request sets need_commit_ts; otherwise 0.
 	CommitTs      uint64 `protobuf:"varint,4,opt,name=commit_ts,json=commitTs,proto3" json:"commit_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1036,7 +1050,7 @@ type RawGetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// The key; not empty.
+	// The key; must not be empty.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// The column family.
 	Cf            string `protobuf:"bytes,3,opt,name=cf,proto3" json:"cf,omitempty"`
@@ -1100,7 +1114,7 @@ type RawGetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	// The value, if not_found is false. May be empty.
 	Value []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
@@ -1168,7 +1182,7 @@ func (x *RawGetResponse) GetNotFound() bool {
 	return false
 }
 
-// Reads many keys of one region from one snapshot.
+// Reads multiple keys in one region from a single snapshot.
 type RawBatchGetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
@@ -1232,12 +1246,12 @@ func (x *RawBatchGetRequest) GetCf() string {
 	return ""
 }
 
-// What was found.
+// The results.
 type RawBatchGetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// Only the keys that exist, in the order in which they were asked for.
+	// Only the keys that exist, in request order.
 	Pairs         []*KvPair `protobuf:"bytes,2,rep,name=pairs,proto3" json:"pairs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1292,13 +1306,13 @@ type RawPutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// The key; not empty.
+	// The key; must not be empty.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// The value; may be empty.
 	Value []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	// The column family.
 	Cf string `protobuf:"bytes,4,opt,name=cf,proto3" json:"cf,omitempty"`
-	// Time to live, seconds; 0: the pair doesn't expire.
+	// Time to live in seconds; 0 means the pair never expires.
 	Ttl uint64 `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// The client also uses compare-and-swap on such keys, so this write must be serialized with those operations.
 	ForCas        bool `protobuf:"varint,6,opt,name=for_cas,json=forCas,proto3" json:"for_cas,omitempty"`
@@ -1378,12 +1392,12 @@ func (x *RawPutRequest) GetForCas() bool {
 	return false
 }
 
-// Whether it was written. No error means that it is durable.
+// Whether the write succeeded. If there is no error, it is durable.
 type RawPutResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1433,20 +1447,20 @@ func (x *RawPutResponse) GetError() string {
 	return ""
 }
 
-// Writes many keys of one region, all or nothing.
+// Atomically writes multiple keys in one region.
 type RawBatchPutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// Keys and values. If a key occurs twice, the later one wins.
+	// Keys and values. If a key appears twice, the later pair wins.
 	Pairs []*KvPair `protobuf:"bytes,2,rep,name=pairs,proto3" json:"pairs,omitempty"`
 	// The column family.
 	Cf string `protobuf:"bytes,3,opt,name=cf,proto3" json:"cf,omitempty"`
-	// Time to live of all pairs, in seconds. Set by clients that don't support the field ttls.
+	// Time to live for all pairs, in seconds. Set by clients that don't support the ttls field.
 	Ttl uint64 `protobuf:"varint,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// As in RawPutRequest.
 	ForCas bool `protobuf:"varint,5,opt,name=for_cas,json=forCas,proto3" json:"for_cas,omitempty"`
-	// Times to live, seconds: none (no pair expires), one (for all pairs), or one for each pair.
+	// TTLs in seconds: none (no pair expires), one (for all pairs), or one per pair.
 	Ttls          []uint64 `protobuf:"varint,6,rep,packed,name=ttls,proto3" json:"ttls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1524,12 +1538,12 @@ func (x *RawBatchPutRequest) GetTtls() []uint64 {
 	return nil
 }
 
-// Whether they were written.
+// Whether the write succeeded.
 type RawBatchPutResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1579,12 +1593,12 @@ func (x *RawBatchPutResponse) GetError() string {
 	return ""
 }
 
-// Removes one key, if it is there.
+// Removes one key, if it exists.
 type RawDeleteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// The key; not empty.
+	// The key; must not be empty.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// The column family.
 	Cf string `protobuf:"bytes,3,opt,name=cf,proto3" json:"cf,omitempty"`
@@ -1657,7 +1671,7 @@ type RawDeleteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1707,7 +1721,7 @@ func (x *RawDeleteResponse) GetError() string {
 	return ""
 }
 
-// Removes many keys of one region, all or nothing.
+// Atomically removes multiple keys in one region.
 type RawBatchDeleteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
@@ -1785,7 +1799,7 @@ type RawBatchDeleteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1843,13 +1857,13 @@ type RawScanRequest struct {
 	// Forward: the first key that may be returned. Reverse: the first key that may NOT be returned, that is,
 	// the exclusive upper bound; empty then means the end of the region.
 	StartKey []byte `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	// At most this many pairs.
+	// Return at most this many pairs.
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Leave the values out of the answer.
+	// Omit values from the response.
 	KeyOnly bool `protobuf:"varint,4,opt,name=key_only,json=keyOnly,proto3" json:"key_only,omitempty"`
 	// The column family.
 	Cf string `protobuf:"bytes,5,opt,name=cf,proto3" json:"cf,omitempty"`
-	// Go from greater keys to smaller ones.
+	// Scan in descending key order.
 	Reverse bool `protobuf:"varint,6,opt,name=reverse,proto3" json:"reverse,omitempty"`
 	// Forward: the exclusive upper bound; empty means the end of the region. Reverse: the inclusive lower
 	// bound.
@@ -1937,13 +1951,13 @@ func (x *RawScanRequest) GetEndKey() []byte {
 	return nil
 }
 
-// What was found.
+// The results.
 type RawScanResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// The pairs in scan order, from this region only. If there are fewer than the limit, the region has no more, and the
-	// client continues with the next region.
+	// The pairs in scan order, from this region only. If there are fewer than the limit, the region
+	// is exhausted and the client continues with the next one.
 	Kvs           []*KvPair `protobuf:"bytes,2,rep,name=kvs,proto3" json:"kvs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1998,15 +2012,15 @@ type RawBatchScanRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// The ranges; each as in RawScanRequest, with start and end swapped for reverse scans.
+	// The ranges, each as in RawScanRequest, with start and end swapped for reverse scans.
 	Ranges []*KeyRange `protobuf:"bytes,2,rep,name=ranges,proto3" json:"ranges,omitempty"`
-	// At most this many pairs of each range.
+	// Return at most this many pairs per range.
 	EachLimit uint32 `protobuf:"varint,3,opt,name=each_limit,json=eachLimit,proto3" json:"each_limit,omitempty"`
-	// Leave the values out of the answer.
+	// Omit values from the response.
 	KeyOnly bool `protobuf:"varint,4,opt,name=key_only,json=keyOnly,proto3" json:"key_only,omitempty"`
 	// The column family.
 	Cf string `protobuf:"bytes,5,opt,name=cf,proto3" json:"cf,omitempty"`
-	// Go from greater keys to smaller ones.
+	// Scan in descending key order.
 	Reverse       bool `protobuf:"varint,6,opt,name=reverse,proto3" json:"reverse,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2084,12 +2098,12 @@ func (x *RawBatchScanRequest) GetReverse() bool {
 	return false
 }
 
-// What was found.
+// The results.
 type RawBatchScanResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// The pairs of all ranges, one range after the other.
+	// The pairs from all ranges, one range after another.
 	Kvs           []*KvPair `protobuf:"bytes,2,rep,name=kvs,proto3" json:"kvs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2139,7 +2153,7 @@ func (x *RawBatchScanResponse) GetKvs() []*KvPair {
 	return nil
 }
 
-// Removes all keys of a range.
+// Removes all keys in a range.
 type RawDeleteRangeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
@@ -2217,7 +2231,7 @@ type RawDeleteRangeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2267,12 +2281,12 @@ func (x *RawDeleteRangeResponse) GetError() string {
 	return ""
 }
 
-// Asks for the remaining time to live of a key.
+// Asks for a key's remaining time to live.
 type RawGetKeyTTLRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// The key; not empty.
+	// The key; must not be empty.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// The column family.
 	Cf            string `protobuf:"bytes,3,opt,name=cf,proto3" json:"cf,omitempty"`
@@ -2336,9 +2350,9 @@ type RawGetKeyTTLResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	// Seconds that remain; 0: the pair doesn't expire.
+	// Seconds remaining; 0 means the pair never expires.
 	Ttl uint64 `protobuf:"varint,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// The key doesn't exist.
 	NotFound      bool `protobuf:"varint,4,opt,name=not_found,json=notFound,proto3" json:"not_found,omitempty"`
@@ -2404,22 +2418,22 @@ func (x *RawGetKeyTTLResponse) GetNotFound() bool {
 	return false
 }
 
-// Compare and swap: writes value if the key has the value that is expected.
+// Compare-and-swap: writes value if the key has the expected value.
 type RawCASRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// The key; not empty.
+	// The key; must not be empty.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// The new value.
 	Value []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
-	// The client expects that the key doesn't exist; previous_value is then ignored.
+	// The client expects the key not to exist; previous_value is then ignored.
 	PreviousNotExist bool `protobuf:"varint,4,opt,name=previous_not_exist,json=previousNotExist,proto3" json:"previous_not_exist,omitempty"`
-	// The value that the key is expected to have.
+	// The expected current value.
 	PreviousValue []byte `protobuf:"bytes,5,opt,name=previous_value,json=previousValue,proto3" json:"previous_value,omitempty"`
 	// The column family.
 	Cf string `protobuf:"bytes,6,opt,name=cf,proto3" json:"cf,omitempty"`
-	// Time to live of the new value, seconds; 0: the pair doesn't expire.
+	// The new value's TTL in seconds; 0 means the pair never expires.
 	Ttl           uint64 `protobuf:"varint,7,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2504,18 +2518,18 @@ func (x *RawCASRequest) GetTtl() uint64 {
 	return 0
 }
 
-// Whether the value was swapped, and in either case the previous value.
+// Whether the value was swapped and, in either case, the previous value.
 type RawCASResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	// The value was as expected and has been replaced.
+	// The value matched and was replaced.
 	Succeed bool `protobuf:"varint,3,opt,name=succeed,proto3" json:"succeed,omitempty"`
-	// There was no such key before.
+	// The key did not exist before.
 	PreviousNotExist bool `protobuf:"varint,4,opt,name=previous_not_exist,json=previousNotExist,proto3" json:"previous_not_exist,omitempty"`
-	// The value before, if there was one.
+	// The previous value, if any.
 	PreviousValue []byte `protobuf:"bytes,5,opt,name=previous_value,json=previousValue,proto3" json:"previous_value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2586,7 +2600,7 @@ func (x *RawCASResponse) GetPreviousValue() []byte {
 	return nil
 }
 
-// Computes a checksum on the store, without transferring the data.
+// Computes a checksum on the store without transferring the data.
 type RawChecksumRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
@@ -2650,18 +2664,18 @@ func (x *RawChecksumRequest) GetRanges() []*KeyRange {
 	return nil
 }
 
-// The checksum, and the amount of data that it covers.
+// The checksum and the amount of data it covers.
 type RawChecksumResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	// The checksum; 0 for no pairs.
+	// The checksum; 0 if there are no pairs.
 	Checksum uint64 `protobuf:"varint,3,opt,name=checksum,proto3" json:"checksum,omitempty"`
 	// Number of pairs.
 	TotalKvs uint64 `protobuf:"varint,4,opt,name=total_kvs,json=totalKvs,proto3" json:"total_kvs,omitempty"`
-	// Number of bytes of keys and values together.
+	// Total size of keys and values, in bytes.
 	TotalBytes    uint64 `protobuf:"varint,5,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2732,7 +2746,7 @@ func (x *RawChecksumResponse) GetTotalBytes() uint64 {
 	return 0
 }
 
-// Reads one key at a version.
+// Reads one key at a given version.
 type GetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
@@ -2816,7 +2830,7 @@ type GetResponse struct {
 	Value []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	// No version of this key is visible. This distinguishes a missing key from an empty value.
 	NotFound bool `protobuf:"varint,4,opt,name=not_found,json=notFound,proto3" json:"not_found,omitempty"`
-	// When the value was committed, if the request has need_commit_ts; otherwise 0.
+	// The value's commit timestamp if the request sets need_commit_ts; otherwise 0.
 	CommitTs      uint64 `protobuf:"varint,7,opt,name=commit_ts,json=commitTs,proto3" json:"commit_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2887,7 +2901,7 @@ func (x *GetResponse) GetCommitTs() uint64 {
 	return 0
 }
 
-// Reads many keys of one region at a version.
+// Reads multiple keys in one region at a given version.
 type BatchGetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
@@ -2960,14 +2974,14 @@ func (x *BatchGetRequest) GetNeedCommitTs() bool {
 	return false
 }
 
-// What was found.
+// The results.
 type BatchGetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// The keys that exist, and those that are locked (with the pair's error set).
+	// The keys that exist and those that are locked (with the pair's error set).
 	Pairs []*KvPair `protobuf:"bytes,2,rep,name=pairs,proto3" json:"pairs,omitempty"`
-	// An error that concerns the whole request.
+	// An error that applies to the whole request.
 	Error         *KeyError `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3024,20 +3038,20 @@ func (x *BatchGetResponse) GetError() *KeyError {
 	return nil
 }
 
-// Reads keys in order at a version.
+// Reads keys in order at a given version.
 type ScanRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
 	// Forward: the first key that may be returned. Reverse: the exclusive upper bound.
 	StartKey []byte `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	// At most this many pairs.
+	// Return at most this many pairs.
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	// The reading transaction's start timestamp.
 	Version uint64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
-	// Leave the values out of the answer.
+	// Omit values from the response.
 	KeyOnly bool `protobuf:"varint,5,opt,name=key_only,json=keyOnly,proto3" json:"key_only,omitempty"`
-	// Go from greater keys to smaller ones.
+	// Scan in descending key order.
 	Reverse bool `protobuf:"varint,6,opt,name=reverse,proto3" json:"reverse,omitempty"`
 	// Forward: the exclusive upper bound; empty means the end of the region. Reverse: the inclusive lower
 	// bound.
@@ -3125,15 +3139,16 @@ func (x *ScanRequest) GetEndKey() []byte {
 	return nil
 }
 
-// What was found.
+// The results.
 type ScanResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// The pairs in the order of the scan; a locked key is a pair with its error set. If the values don't fit into one
-	// response, each non-empty value is replaced by an error: read those keys separately, or ask for fewer.
+	// The pairs in scan order; a locked key appears as a pair with its error set. If the values don't
+	// fit in one response, each non-empty value is replaced by an error: read those keys separately,
+	// or request fewer.
 	Pairs []*KvPair `protobuf:"bytes,2,rep,name=pairs,proto3" json:"pairs,omitempty"`
-	// An error that concerns the whole request.
+	// An error that applies to the whole request.
 	Error         *KeyError `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3263,44 +3278,46 @@ func (x *Mutation) GetAssertion() Assertion {
 	return Assertion_None
 }
 
-// First phase: checks and locks the keys of a transaction in one region.
+// Phase one: checks and locks a transaction's keys in one region.
 type PrewriteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
 	// The keys, with their operations and new values.
 	Mutations []*Mutation `protobuf:"bytes,2,rep,name=mutations,proto3" json:"mutations,omitempty"`
-	// The key that decides the outcome of the transaction; every lock points to it.
+	// The key that decides the transaction's outcome; every lock points to it.
 	PrimaryLock []byte `protobuf:"bytes,3,opt,name=primary_lock,json=primaryLock,proto3" json:"primary_lock,omitempty"`
-	// The transaction's start timestamp, which is its identity.
+	// The transaction's start timestamp, which identifies it.
 	StartVersion uint64 `protobuf:"varint,4,opt,name=start_version,json=startVersion,proto3" json:"start_version,omitempty"`
 	// After this many milliseconds without a heartbeat, other clients may roll the transaction back.
 	LockTtl uint64 `protobuf:"varint,5,opt,name=lock_ttl,json=lockTtl,proto3" json:"lock_ttl,omitempty"`
-	// Skip the check for write conflicts, in a bulk import. TinyKV ignores this, and checks.
+	// Skip the write conflict check during a bulk import. TinyKV ignores this and checks anyway.
 	SkipConstraintCheck bool `protobuf:"varint,6,opt,name=skip_constraint_check,json=skipConstraintCheck,proto3" json:"skip_constraint_check,omitempty"`
-	// For a pessimistic transaction, what to check at each mutation; same length as mutations, or empty.
+	// For a pessimistic transaction, what to check for each mutation; same length as mutations, or
+	// empty.
 	PessimisticActions []PrewriteRequest_PessimisticAction `protobuf:"varint,7,rep,packed,name=pessimistic_actions,json=pessimisticActions,proto3,enum=kvrpcpb.PrewriteRequest_PessimisticAction" json:"pessimistic_actions,omitempty"`
-	// The number of keys that the transaction has in this region. A client that resolves the locks uses it to choose between
-	// resolving them one by one and all at once.
+	// The number of keys the transaction has in this region. A client resolving the locks uses it to
+	// decide whether to resolve them one by one or all at once.
 	TxnSize uint64 `protobuf:"varint,8,opt,name=txn_size,json=txnSize,proto3" json:"txn_size,omitempty"`
-	// The greatest timestamp at which the transaction took pessimistic locks; 0 for an optimistic transaction.
+	// The latest timestamp at which the transaction took pessimistic locks; 0 for an optimistic
+	// transaction.
 	ForUpdateTs uint64 `protobuf:"varint,9,opt,name=for_update_ts,json=forUpdateTs,proto3" json:"for_update_ts,omitempty"`
 	// The commit timestamp must not be less than this.
 	MinCommitTs uint64 `protobuf:"varint,10,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
-	// The transaction is committed as soon as all keys are prewritten. The client computes the commit timestamp from the
-	// responses, and need not wait for the second phase.
+	// The transaction is committed as soon as all keys are prewritten. The client computes the commit
+	// timestamp from the responses and need not wait for phase two.
 	UseAsyncCommit bool `protobuf:"varint,11,opt,name=use_async_commit,json=useAsyncCommit,proto3" json:"use_async_commit,omitempty"`
-	// For an async commit, in the request that contains the primary: all other keys. With them, any client can check whether
-	// all keys are prewritten.
+	// For an async commit, the request containing the primary lists all other keys here. This lets
+	// any client check whether all keys are prewritten.
 	Secondaries [][]byte `protobuf:"bytes,12,rep,name=secondaries,proto3" json:"secondaries,omitempty"`
-	// All keys are in this one request, so they may be committed at once, without locks.
+	// All keys are in this request, so they may be committed immediately, without locks.
 	TryOnePc bool `protobuf:"varint,13,opt,name=try_one_pc,json=tryOnePc,proto3" json:"try_one_pc,omitempty"`
-	// An async or one-phase commit must not get a later timestamp than this (0 for no limit); the server falls
-	// back to two phases instead.
+	// The maximum timestamp for an async or one-phase commit (0 means no limit). Rather than exceed
+	// it, the server falls back to two-phase commit.
 	MaxCommitTs uint64 `protobuf:"varint,14,opt,name=max_commit_ts,json=maxCommitTs,proto3" json:"max_commit_ts,omitempty"`
 	// How strictly to check assertions.
 	AssertionLevel AssertionLevel `protobuf:"varint,15,opt,name=assertion_level,json=assertionLevel,proto3,enum=kvrpcpb.AssertionLevel" json:"assertion_level,omitempty"`
-	// For locks that were acquired despite a write conflict: the for_update_ts that each lock must still have.
+	// For locks acquired despite a write conflict: the for_update_ts that each lock must still have.
 	ForUpdateTsConstraints []*PrewriteRequest_ForUpdateTSConstraint `protobuf:"bytes,16,rep,name=for_update_ts_constraints,json=forUpdateTsConstraints,proto3" json:"for_update_ts_constraints,omitempty"`
 	unknownFields          protoimpl.UnknownFields
 	sizeCache              protoimpl.SizeCache
@@ -3453,14 +3470,14 @@ type PrewriteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// Write conflicts, locks of other transactions, and keys that already exist. After any error, the transaction can't
-	// proceed as it is.
+	// Write conflicts, other transactions' locks, and keys that already exist. After any error, the
+	// transaction can't proceed as is.
 	Errors []*KeyError `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
-	// For an async commit: the commit timestamp is the maximum of this field over all responses. 0 means that the store
-	// refused async commit, and the client must run the second phase.
+	// For an async commit, the commit timestamp is the maximum of this field across all responses. 0
+	// means that the store refused async commit and the client must run phase two.
 	MinCommitTs uint64 `protobuf:"varint,3,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
-	// For try_one_pc: the timestamp at which the transaction has committed. 0 means that the store refused one-phase commit,
-	// and the client continues as if it had not set try_one_pc.
+	// For try_one_pc, the timestamp at which the transaction committed. 0 means that the store
+	// refused one-phase commit, and the client continues as if it had not set try_one_pc.
 	OnePcCommitTs uint64 `protobuf:"varint,4,opt,name=one_pc_commit_ts,json=onePcCommitTs,proto3" json:"one_pc_commit_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3524,7 +3541,7 @@ func (x *PrewriteResponse) GetOnePcCommitTs() uint64 {
 	return 0
 }
 
-// Second phase: turns a transaction's locks in one region into versions. The request is idempotent.
+// Phase two: turns a transaction's locks in one region into versions. The request is idempotent.
 type CommitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
@@ -3533,7 +3550,7 @@ type CommitRequest struct {
 	StartVersion uint64 `protobuf:"varint,2,opt,name=start_version,json=startVersion,proto3" json:"start_version,omitempty"`
 	// The keys to commit.
 	Keys [][]byte `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
-	// Its commit timestamp, greater than start_version.
+	// The commit timestamp, greater than start_version.
 	CommitVersion uint64 `protobuf:"varint,4,opt,name=commit_version,json=commitVersion,proto3" json:"commit_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3597,15 +3614,15 @@ func (x *CommitRequest) GetCommitVersion() uint64 {
 	return 0
 }
 
-// Whether they are committed.
+// Whether the keys were committed.
 type CommitResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// retryable is set if the transaction was rolled back in the meantime. commit_ts_expired is set if a reader has pushed
-	// min_commit_ts beyond the commit timestamp.
+	// retryable is set if the transaction was rolled back in the meantime. commit_ts_expired is set
+	// if a reader has pushed min_commit_ts past the commit timestamp.
 	Error *KeyError `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	// The commit timestamp. Stores return the commit_version of the request.
+	// The commit timestamp. Stores return the request's commit_version.
 	CommitVersion uint64 `protobuf:"varint,3,opt,name=commit_version,json=commitVersion,proto3" json:"commit_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3662,7 +3679,8 @@ func (x *CommitResponse) GetCommitVersion() uint64 {
 	return 0
 }
 
-// Rolls back keys of the caller's own transaction, and leaves rollback records so that a late prewrite fails.
+// Rolls back keys in the caller's own transaction and leaves rollback records so that a late
+// prewrite fails.
 type BatchRollbackRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
@@ -3726,12 +3744,12 @@ func (x *BatchRollbackRequest) GetKeys() [][]byte {
 	return nil
 }
 
-// Whether they are rolled back.
+// Whether the keys were rolled back.
 type BatchRollbackResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// Set if the transaction is already committed.
+	// Set if the transaction has already committed.
 	Error         *KeyError `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3861,7 +3879,7 @@ type CleanupResponse struct {
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
 	// The lock, if it has not expired yet.
 	Error *KeyError `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	// The commit timestamp if the transaction is already committed; otherwise 0.
+	// The commit timestamp if the transaction has already committed; otherwise 0.
 	CommitVersion uint64 `protobuf:"varint,3,opt,name=commit_version,json=commitVersion,proto3" json:"commit_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3918,14 +3936,14 @@ func (x *CleanupResponse) GetCommitVersion() uint64 {
 	return 0
 }
 
-// Locks keys of one region before the commit.
+// Locks keys in one region before commit.
 type PessimisticLockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
 	// The keys, each with Op.PessimisticLock.
 	Mutations []*Mutation `protobuf:"bytes,2,rep,name=mutations,proto3" json:"mutations,omitempty"`
-	// The key that decides the outcome of the transaction.
+	// The key that decides the transaction's outcome.
 	PrimaryLock []byte `protobuf:"bytes,3,opt,name=primary_lock,json=primaryLock,proto3" json:"primary_lock,omitempty"`
 	// The transaction's start timestamp.
 	StartVersion uint64 `protobuf:"varint,4,opt,name=start_version,json=startVersion,proto3" json:"start_version,omitempty"`
@@ -3936,18 +3954,18 @@ type PessimisticLockRequest struct {
 	ForUpdateTs uint64 `protobuf:"varint,6,opt,name=for_update_ts,json=forUpdateTs,proto3" json:"for_update_ts,omitempty"`
 	// This is the transaction's first lock, so deadlock detection is unnecessary.
 	IsFirstLock bool `protobuf:"varint,7,opt,name=is_first_lock,json=isFirstLock,proto3" json:"is_first_lock,omitempty"`
-	// How long to wait for another transaction's lock, milliseconds. 0: the server's default; -1: do not wait. Any
-	// positive number is possible, up to the greatest int64.
+	// How long to wait for another transaction's lock, in milliseconds. 0 means the server default;
+	// -1 means don't wait. Any positive number up to the maximum int64 is valid.
 	WaitTimeout int64 `protobuf:"varint,8,opt,name=wait_timeout,json=waitTimeout,proto3" json:"wait_timeout,omitempty"`
-	// Lock even if the key has a newer version. TinyKV ignores this, and reports the write conflict.
+	// Lock even if the key has a newer version. TinyKV ignores this and reports the write conflict.
 	Force bool `protobuf:"varint,9,opt,name=force,proto3" json:"force,omitempty"`
-	// Send back the values of the keys.
+	// Return the keys' values.
 	ReturnValues bool `protobuf:"varint,10,opt,name=return_values,json=returnValues,proto3" json:"return_values,omitempty"`
 	// The commit timestamp must not be less than this.
 	MinCommitTs uint64 `protobuf:"varint,11,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
-	// Send back whether the keys exist.
+	// Return whether the keys exist.
 	CheckExistence bool `protobuf:"varint,12,opt,name=check_existence,json=checkExistence,proto3" json:"check_existence,omitempty"`
-	// Do not lock keys that do not exist; needs return_values.
+	// Lock only keys that exist; requires return_values.
 	LockOnlyIfExists bool `protobuf:"varint,13,opt,name=lock_only_if_exists,json=lockOnlyIfExists,proto3" json:"lock_only_if_exists,omitempty"`
 	// What happens after waiting.
 	WakeUpMode    PessimisticLockWakeUpMode `protobuf:"varint,14,opt,name=wake_up_mode,json=wakeUpMode,proto3,enum=kvrpcpb.PessimisticLockWakeUpMode" json:"wake_up_mode,omitempty"`
@@ -4086,14 +4104,14 @@ func (x *PessimisticLockRequest) GetWakeUpMode() PessimisticLockWakeUpMode {
 // The result for one key.
 type PessimisticLockKeyResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whether it is locked.
+	// Whether the key is locked.
 	Type PessimisticLockKeyResultType `protobuf:"varint,1,opt,name=type,proto3,enum=kvrpcpb.PessimisticLockKeyResultType" json:"type,omitempty"`
-	// Its value, if it was asked for.
+	// Its value, if requested.
 	Value []byte `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	// Whether it exists, if that was asked for.
+	// Whether it exists, if requested.
 	Existence bool `protobuf:"varint,3,opt,name=existence,proto3" json:"existence,omitempty"`
-	// For LockResultLockedWithConflict: commit timestamp of the newer version, which becomes the lock's
-	// for_update_ts.
+	// For LockResultLockedWithConflict: the newer version's commit timestamp, which becomes the
+	// lock's for_update_ts.
 	LockedWithConflictTs uint64 `protobuf:"varint,4,opt,name=locked_with_conflict_ts,json=lockedWithConflictTs,proto3" json:"locked_with_conflict_ts,omitempty"`
 	// The request has just waited for the lock that blocked it, so the client need not resolve that lock.
 	SkipResolvingLock bool `protobuf:"varint,11,opt,name=skip_resolving_lock,json=skipResolvingLock,proto3" json:"skip_resolving_lock,omitempty"`
@@ -4171,15 +4189,16 @@ type PessimisticLockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// Write conflicts, locks of other transactions, and deadlocks.
+	// Write conflicts, other transactions' locks, and deadlocks.
 	Errors []*KeyError `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
-	// The commit timestamp of the newest version, in old protocols; not used.
+	// In old protocols, the newest version's commit timestamp; unused.
 	CommitTs uint64 `protobuf:"varint,3,opt,name=commit_ts,json=commitTs,proto3" json:"commit_ts,omitempty"`
-	// The value of a single key, in old protocols; not used.
+	// In old protocols, the value of a single key; unused.
 	Value []byte `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
-	// The values of the keys, if return_values.
+	// The keys' values, if return_values is set.
 	Values [][]byte `protobuf:"bytes,5,rep,name=values,proto3" json:"values,omitempty"`
-	// For each key, true if it doesn't exist. Set if the request has return_values or check_existence.
+	// For each key, true if it doesn't exist. Present if the request sets return_values or
+	// check_existence.
 	NotFounds []bool `protobuf:"varint,6,rep,packed,name=not_founds,json=notFounds,proto3" json:"not_founds,omitempty"`
 	// With WakeUpModeForceLock: one result per key, instead of values and not_founds.
 	Results       []*PessimisticLockKeyResult `protobuf:"bytes,8,rep,name=results,proto3" json:"results,omitempty"`
@@ -4273,7 +4292,7 @@ type PessimisticRollbackRequest struct {
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
 	// The transaction's start timestamp.
 	StartVersion uint64 `protobuf:"varint,2,opt,name=start_version,json=startVersion,proto3" json:"start_version,omitempty"`
-	// Only locks taken at or before this timestamp.
+	// Release only locks taken at or before this timestamp.
 	ForUpdateTs uint64 `protobuf:"varint,3,opt,name=for_update_ts,json=forUpdateTs,proto3" json:"for_update_ts,omitempty"`
 	// The keys.
 	Keys          [][]byte `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
@@ -4339,7 +4358,7 @@ func (x *PessimisticRollbackRequest) GetKeys() [][]byte {
 	return nil
 }
 
-// Whether the locks are gone.
+// Whether the locks were released.
 type PessimisticRollbackResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
@@ -4394,7 +4413,7 @@ func (x *PessimisticRollbackResponse) GetErrors() []*KeyError {
 	return nil
 }
 
-// Says that a transaction is alive.
+// Signals that a transaction is alive.
 type TxnHeartBeatRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
@@ -4403,8 +4422,7 @@ type TxnHeartBeatRequest struct {
 	PrimaryLock []byte `protobuf:"bytes,2,opt,name=primary_lock,json=primaryLock,proto3" json:"primary_lock,omitempty"`
 	// The transaction's start timestamp.
 	StartVersion uint64 `protobuf:"varint,3,opt,name=start_version,json=startVersion,proto3" json:"start_version,omitempty"`
-	// The time to live that the lock should have now, counted from start_version, milliseconds. It never gets
-	// shorter.
+	// The lock's desired time to live, in milliseconds from start_version. The TTL never decreases.
 	AdviseLockTtl uint64 `protobuf:"varint,4,opt,name=advise_lock_ttl,json=adviseLockTtl,proto3" json:"advise_lock_ttl,omitempty"`
 	// The commit timestamp must not be less than this.
 	MinCommitTs   uint64 `protobuf:"varint,5,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
@@ -4541,17 +4559,18 @@ func (x *TxnHeartBeatResponse) GetLockTtl() uint64 {
 	return 0
 }
 
-// Checks the status of a transaction at its primary key, and rolls the transaction back if the primary lock has expired. The
-// primary key is the only place where another client may decide the transaction's outcome.
+// Checks a transaction's status at its primary key and rolls the transaction back if the primary
+// lock has expired. The primary key is the only place where another client may decide the
+// transaction's outcome.
 type CheckTxnStatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// The primary key, taken from the lock that the caller found.
+	// The primary key, taken from the lock the caller found.
 	PrimaryKey []byte `protobuf:"bytes,2,opt,name=primary_key,json=primaryKey,proto3" json:"primary_key,omitempty"`
-	// The transaction's start timestamp, taken from the lock that the caller found.
+	// The transaction's start timestamp, taken from the lock the caller found.
 	LockTs uint64 `protobuf:"varint,3,opt,name=lock_ts,json=lockTs,proto3" json:"lock_ts,omitempty"`
-	// The caller's start timestamp. The commit timestamp of a running transaction is pushed beyond it.
+	// The caller's start timestamp. A running transaction's commit timestamp is pushed past it.
 	CallerStartTs uint64 `protobuf:"varint,4,opt,name=caller_start_ts,json=callerStartTs,proto3" json:"caller_start_ts,omitempty"`
 	// The current time, used to check whether the lock has expired.
 	CurrentTs uint64 `protobuf:"varint,5,opt,name=current_ts,json=currentTs,proto3" json:"current_ts,omitempty"`
@@ -4560,9 +4579,9 @@ type CheckTxnStatusRequest struct {
 	RollbackIfNotExist bool `protobuf:"varint,6,opt,name=rollback_if_not_exist,json=rollbackIfNotExist,proto3" json:"rollback_if_not_exist,omitempty"`
 	// Treat an async commit as an ordinary two-phase commit: the caller found a key that was prewritten without async commit.
 	ForceSyncCommit bool `protobuf:"varint,7,opt,name=force_sync_commit,json=forceSyncCommit,proto3" json:"force_sync_commit,omitempty"`
-	// The lock that was found is a pessimistic one.
+	// The caller found a pessimistic lock.
 	ResolvingPessimisticLock bool `protobuf:"varint,8,opt,name=resolving_pessimistic_lock,json=resolvingPessimisticLock,proto3" json:"resolving_pessimistic_lock,omitempty"`
-	// Answer PrimaryMismatch if the lock found on primary_key has another primary.
+	// Return PrimaryMismatch if the lock on primary_key points to a different primary.
 	VerifyIsPrimary bool `protobuf:"varint,9,opt,name=verify_is_primary,json=verifyIsPrimary,proto3" json:"verify_is_primary,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -4661,7 +4680,8 @@ func (x *CheckTxnStatusRequest) GetVerifyIsPrimary() bool {
 	return false
 }
 
-// The transaction is committed if commit_version is not 0, alive if lock_ttl is not 0, and otherwise rolled back.
+// The transaction is committed if commit_version is nonzero, alive if lock_ttl is nonzero, and
+// rolled back otherwise.
 type CheckTxnStatusResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
@@ -4672,7 +4692,7 @@ type CheckTxnStatusResponse struct {
 	LockTtl uint64 `protobuf:"varint,3,opt,name=lock_ttl,json=lockTtl,proto3" json:"lock_ttl,omitempty"`
 	// The transaction's commit timestamp.
 	CommitVersion uint64 `protobuf:"varint,4,opt,name=commit_version,json=commitVersion,proto3" json:"commit_version,omitempty"`
-	// What was done.
+	// The action taken.
 	Action Action `protobuf:"varint,5,opt,name=action,proto3,enum=kvrpcpb.Action" json:"action,omitempty"`
 	// The primary lock, if it still exists. For an async commit, it lists the secondary keys.
 	LockInfo      *LockInfo `protobuf:"bytes,6,opt,name=lock_info,json=lockInfo,proto3" json:"lock_info,omitempty"`
@@ -4752,13 +4772,13 @@ func (x *CheckTxnStatusResponse) GetLockInfo() *LockInfo {
 	return nil
 }
 
-// Checks whether secondary keys of an async commit are locked. If a key is neither locked nor committed, the transaction can
-// never commit.
+// Checks whether an async commit's secondary keys are locked. If a key is neither locked nor
+// committed, the transaction can never commit.
 type CheckSecondaryLocksRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// Secondary keys of one region.
+	// Secondary keys in one region.
 	Keys [][]byte `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
 	// The transaction's start timestamp.
 	StartVersion  uint64 `protobuf:"varint,3,opt,name=start_version,json=startVersion,proto3" json:"start_version,omitempty"`
@@ -4817,17 +4837,17 @@ func (x *CheckSecondaryLocksRequest) GetStartVersion() uint64 {
 	return 0
 }
 
-// The locks that were found. Either every key has a lock, or the transaction's outcome is decided.
+// The locks found. Either every key has a lock, or the transaction's outcome is decided.
 type CheckSecondaryLocksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
 	// What went wrong.
 	Error *KeyError `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	// The locks found; the commit timestamp is the maximum of their min_commit_ts.
+	// The locks found; the commit timestamp is the largest min_commit_ts among them.
 	Locks []*LockInfo `protobuf:"bytes,3,rep,name=locks,proto3" json:"locks,omitempty"`
-	// If a lock is missing: the commit timestamp, or 0 if the transaction is rolled back. In that case the store has recorded
-	// the rollback.
+	// If a lock is missing: the commit timestamp, or 0 if the transaction was rolled back, in which
+	// case the store has recorded the rollback.
 	CommitTs      uint64 `protobuf:"varint,4,opt,name=commit_ts,json=commitTs,proto3" json:"commit_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4891,18 +4911,19 @@ func (x *CheckSecondaryLocksResponse) GetCommitTs() uint64 {
 	return 0
 }
 
-// Commits or rolls back the remaining locks of transactions in one region.
+// Commits or rolls back transactions' remaining locks in one region.
 type ResolveLockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
 	// The start timestamp, if the request resolves a single transaction.
 	StartVersion uint64 `protobuf:"varint,2,opt,name=start_version,json=startVersion,proto3" json:"start_version,omitempty"`
-	// Its commit timestamp; 0 rolls it back.
+	// Its commit timestamp; 0 means roll back.
 	CommitVersion uint64 `protobuf:"varint,3,opt,name=commit_version,json=commitVersion,proto3" json:"commit_version,omitempty"`
-	// Several transactions at once, for garbage collection; start_version and commit_version are then ignored.
+	// Resolves several transactions at once, for garbage collection; start_version and commit_version
+	// are then ignored.
 	TxnInfos []*TxnInfo `protobuf:"bytes,4,rep,name=txn_infos,json=txnInfos,proto3" json:"txn_infos,omitempty"`
-	// Only these keys; empty means every lock of the transaction in the region.
+	// Resolve only these keys; empty means all of the transaction's locks in the region.
 	Keys          [][]byte `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5028,7 +5049,7 @@ func (x *TxnInfo) GetStatus() uint64 {
 	return 0
 }
 
-// Whether the locks are resolved.
+// Whether the locks were resolved.
 type ResolveLockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
@@ -5083,16 +5104,16 @@ func (x *ResolveLockResponse) GetError() *KeyError {
 	return nil
 }
 
-// Lists the locks of a region.
+// Lists the locks in a region.
 type ScanLockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// List only locks of transactions that started at or before this timestamp.
+	// List only locks from transactions that started at or before this timestamp.
 	MaxVersion uint64 `protobuf:"varint,2,opt,name=max_version,json=maxVersion,proto3" json:"max_version,omitempty"`
-	// First key to look at.
+	// First key to scan.
 	StartKey []byte `protobuf:"bytes,3,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	// At most this many locks; 0 for no limit.
+	// Return at most this many locks; 0 means no limit.
 	Limit uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
 	// The exclusive upper bound; empty means the end of the region.
 	EndKey        []byte `protobuf:"bytes,5,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
@@ -5172,7 +5193,7 @@ type ScanLockResponse struct {
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
 	// What went wrong.
 	Error *KeyError `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	// The locks, sorted by key. If their number equals the limit, there may be more.
+	// The locks, sorted by key. If the limit was reached, there may be more.
 	Locks         []*LockInfo `protobuf:"bytes,3,rep,name=locks,proto3" json:"locks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5229,10 +5250,10 @@ func (x *ScanLockResponse) GetLocks() []*LockInfo {
 	return nil
 }
 
-// A lock, as reported to the requests that it blocks.
+// A lock, as reported to the requests it blocks.
 type LockInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The primary key, which decides the transaction.
+	// The primary key, which decides the transaction's outcome.
 	PrimaryLock []byte `protobuf:"bytes,1,opt,name=primary_lock,json=primaryLock,proto3" json:"primary_lock,omitempty"`
 	// The transaction's start timestamp.
 	LockVersion uint64 `protobuf:"varint,2,opt,name=lock_version,json=lockVersion,proto3" json:"lock_version,omitempty"`
@@ -5240,7 +5261,7 @@ type LockInfo struct {
 	Key []byte `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	// Milliseconds from the transaction's start until others may roll it back.
 	LockTtl uint64 `protobuf:"varint,4,opt,name=lock_ttl,json=lockTtl,proto3" json:"lock_ttl,omitempty"`
-	// How many keys the transaction has in this region, roughly.
+	// Roughly how many keys the transaction has in this region.
 	TxnSize uint64 `protobuf:"varint,5,opt,name=txn_size,json=txnSize,proto3" json:"txn_size,omitempty"`
 	// What the transaction does to the key.
 	LockType Op `protobuf:"varint,6,opt,name=lock_type,json=lockType,proto3,enum=kvrpcpb.Op" json:"lock_type,omitempty"`
@@ -5252,7 +5273,7 @@ type LockInfo struct {
 	MinCommitTs uint64 `protobuf:"varint,9,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
 	// On the primary of an async commit: all other keys.
 	Secondaries [][]byte `protobuf:"bytes,10,rep,name=secondaries,proto3" json:"secondaries,omitempty"`
-	// How long ago the lock was last changed, as far as it is known.
+	// Time since the lock was last updated, as far as is known.
 	DurationToLastUpdateMs uint64 `protobuf:"varint,11,opt,name=duration_to_last_update_ms,json=durationToLastUpdateMs,proto3" json:"duration_to_last_update_ms,omitempty"`
 	unknownFields          protoimpl.UnknownFields
 	sizeCache              protoimpl.SizeCache
@@ -5365,28 +5386,28 @@ func (x *LockInfo) GetDurationToLastUpdateMs() uint64 {
 	return 0
 }
 
-// Why a key could not be read or written. Exactly one of these is set.
+// Why a key could not be read or written. Exactly one field is set.
 type KeyError struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Another transaction has locked the key. Check that transaction's state, then try again.
+	// Another transaction has locked the key. Check that transaction's status, then retry.
 	Locked *LockInfo `protobuf:"bytes,1,opt,name=locked,proto3" json:"locked,omitempty"`
-	// The transaction can be tried again from its beginning.
+	// The transaction can be retried from the beginning.
 	Retryable string `protobuf:"bytes,2,opt,name=retryable,proto3" json:"retryable,omitempty"`
-	// The transaction is aborted.
+	// The transaction was aborted.
 	Abort string `protobuf:"bytes,3,opt,name=abort,proto3" json:"abort,omitempty"`
 	// Another transaction has written the key since this one started.
 	Conflict *WriteConflict `protobuf:"bytes,4,opt,name=conflict,proto3" json:"conflict,omitempty"`
-	// An insert met an existing key.
+	// An insert found an existing key.
 	AlreadyExist *AlreadyExist `protobuf:"bytes,5,opt,name=already_exist,json=alreadyExist,proto3" json:"already_exist,omitempty"`
-	// Waiting for this lock would be a deadlock.
+	// Waiting for this lock would cause a deadlock.
 	Deadlock *Deadlock `protobuf:"bytes,6,opt,name=deadlock,proto3" json:"deadlock,omitempty"`
 	// The commit timestamp is too small; get a new one and commit again.
 	CommitTsExpired *CommitTsExpired `protobuf:"bytes,7,opt,name=commit_ts_expired,json=commitTsExpired,proto3" json:"commit_ts_expired,omitempty"`
-	// The transaction's primary lock is not there.
+	// The transaction's primary lock is missing.
 	TxnNotFound *TxnNotFound `protobuf:"bytes,8,opt,name=txn_not_found,json=txnNotFound,proto3" json:"txn_not_found,omitempty"`
 	// An async or one-phase commit would exceed max_commit_ts.
 	CommitTsTooLarge *CommitTsTooLarge `protobuf:"bytes,9,opt,name=commit_ts_too_large,json=commitTsTooLarge,proto3" json:"commit_ts_too_large,omitempty"`
-	// An assertion of the client failed.
+	// A client assertion failed.
 	AssertionFailed *AssertionFailed `protobuf:"bytes,10,opt,name=assertion_failed,json=assertionFailed,proto3" json:"assertion_failed,omitempty"`
 	// The key is not its transaction's primary.
 	PrimaryMismatch *PrimaryMismatch `protobuf:"bytes,11,opt,name=primary_mismatch,json=primaryMismatch,proto3" json:"primary_mismatch,omitempty"`
@@ -5514,7 +5535,7 @@ type WriteConflict struct {
 	Primary []byte `protobuf:"bytes,4,opt,name=primary,proto3" json:"primary,omitempty"`
 	// Commit timestamp of the transaction that wrote the key first.
 	ConflictCommitTs uint64 `protobuf:"varint,5,opt,name=conflict_commit_ts,json=conflictCommitTs,proto3" json:"conflict_commit_ts,omitempty"`
-	// The situation in which the conflict was found.
+	// The circumstances of the conflict.
 	Reason        WriteConflict_Reason `protobuf:"varint,6,opt,name=reason,proto3,enum=kvrpcpb.WriteConflict_Reason" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5592,7 +5613,7 @@ func (x *WriteConflict) GetReason() WriteConflict_Reason {
 	return WriteConflict_Unknown
 }
 
-// An insert met an existing key.
+// An insert found an existing key.
 type AlreadyExist struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key.
@@ -5638,7 +5659,7 @@ func (x *AlreadyExist) GetKey() []byte {
 	return nil
 }
 
-// Transactions wait for each other in a cycle; the requesting transaction must give up.
+// Transactions are waiting for each other in a cycle; the requesting transaction must give up.
 type Deadlock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Start timestamp of the transaction that holds the lock.
@@ -5647,7 +5668,8 @@ type Deadlock struct {
 	LockKey []byte `protobuf:"bytes,2,opt,name=lock_key,json=lockKey,proto3" json:"lock_key,omitempty"`
 	// Hash of the key that closes the cycle.
 	DeadlockKeyHash uint64 `protobuf:"varint,3,opt,name=deadlock_key_hash,json=deadlockKeyHash,proto3" json:"deadlock_key_hash,omitempty"`
-	// All waits of the cycle, each for the transaction of the next one. The last is this request's wait.
+	// All waits in the cycle, each waiting for the next entry's transaction. The last is this
+	// request's wait.
 	WaitChain []*deadlock.WaitForEntry `protobuf:"bytes,4,rep,name=wait_chain,json=waitChain,proto3" json:"wait_chain,omitempty"`
 	// The key that closes the cycle.
 	DeadlockKey   []byte `protobuf:"bytes,5,opt,name=deadlock_key,json=deadlockKey,proto3" json:"deadlock_key,omitempty"`
@@ -5725,9 +5747,9 @@ type CommitTsExpired struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The transaction's start timestamp.
 	StartTs uint64 `protobuf:"varint,1,opt,name=start_ts,json=startTs,proto3" json:"start_ts,omitempty"`
-	// The commit timestamp of the request.
+	// The commit timestamp in the request.
 	AttemptedCommitTs uint64 `protobuf:"varint,2,opt,name=attempted_commit_ts,json=attemptedCommitTs,proto3" json:"attempted_commit_ts,omitempty"`
-	// The key on which the commit was refused.
+	// The key on which the commit was rejected.
 	Key []byte `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	// The smallest commit timestamp that the lock allows.
 	MinCommitTs   uint64 `protobuf:"varint,4,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
@@ -5793,7 +5815,7 @@ func (x *CommitTsExpired) GetMinCommitTs() uint64 {
 	return 0
 }
 
-// No primary lock, and no record of commit or rollback.
+// There is no primary lock and no commit or rollback record.
 type TxnNotFound struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The transaction's start timestamp.
@@ -5894,7 +5916,7 @@ func (x *CommitTsTooLarge) GetCommitTs() uint64 {
 	return 0
 }
 
-// An assertion of the client failed. This indicates a bug in the client or in the database.
+// A client assertion failed. This indicates a bug in the client or the database.
 type AssertionFailed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The transaction's start timestamp.
@@ -5976,7 +5998,7 @@ func (x *AssertionFailed) GetExistingCommitTs() uint64 {
 	return 0
 }
 
-// The lock on the key says that another key is the primary.
+// The lock on the key names a different key as the primary.
 type PrimaryMismatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// That lock.
@@ -6141,7 +6163,7 @@ type DeleteRangeRequest struct {
 	StartKey []byte `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
 	// The exclusive end of the range.
 	EndKey []byte `protobuf:"bytes,3,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
-	// Only announce that the range will not be used again. Stores then remove nothing.
+	// Only announce that the range will not be used again; stores don't remove anything.
 	NotifyOnly    bool `protobuf:"varint,4,opt,name=notify_only,json=notifyOnly,proto3" json:"notify_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6210,7 +6232,7 @@ type DeleteRangeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6260,11 +6282,11 @@ func (x *DeleteRangeResponse) GetError() string {
 	return ""
 }
 
-// Frees the disk space of a range on one store, across regions and bypassing raft. The client sends it to
-// every store.
+// Frees a range's disk space, across regions. TiKV bypasses raft; a TinyKV store writes through the
+// log of each region it leads. The client sends the request to every store.
 type UnsafeDestroyRangeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only the store is checked, as the range may span regions.
+	// Ignored, since the range may span regions.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
 	// First key to remove.
 	StartKey []byte `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
@@ -6330,7 +6352,7 @@ type UnsafeDestroyRangeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6380,10 +6402,10 @@ func (x *UnsafeDestroyRangeResponse) GetError() string {
 	return ""
 }
 
-// Asks for the safe timestamp of a store.
+// Asks for a store's safe timestamp.
 type StoreSafeTSRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Consider only the regions in this range; absent means all regions of the store.
+	// Consider only the regions in this range; if unset, all regions on the store.
 	KeyRange      *KeyRange `protobuf:"bytes,1,opt,name=key_range,json=keyRange,proto3" json:"key_range,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6429,7 +6451,7 @@ func (x *StoreSafeTSRequest) GetKeyRange() *KeyRange {
 // The safe timestamp.
 type StoreSafeTSResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Every region of the store can serve stale reads up to this timestamp; 0 if none can.
+	// Every region on the store can serve stale reads up to this timestamp; 0 if none can.
 	SafeTs        uint64 `protobuf:"varint,1,opt,name=safe_ts,json=safeTs,proto3" json:"safe_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6472,16 +6494,16 @@ func (x *StoreSafeTSResponse) GetSafeTs() uint64 {
 	return 0
 }
 
-// Splits a region at given keys.
+// Splits a region at the given keys.
 type SplitRegionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
 	Context *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// A single key, from old clients.
+	// A single key, sent by old clients.
 	SplitKey []byte `protobuf:"bytes,2,opt,name=split_key,json=splitKey,proto3" json:"split_key,omitempty"`
 	// The split keys, not encoded. Each becomes the first key of a new region.
 	SplitKeys [][]byte `protobuf:"bytes,3,rep,name=split_keys,json=splitKeys,proto3" json:"split_keys,omitempty"`
-	// The keys are raw keys, so they become region bounds without being encoded.
+	// The keys are raw, so they become region boundaries without being encoded.
 	IsRawKv       bool `protobuf:"varint,4,opt,name=is_raw_kv,json=isRawKv,proto3" json:"is_raw_kv,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6545,7 +6567,7 @@ func (x *SplitRegionRequest) GetIsRawKv() bool {
 	return false
 }
 
-// The regions that result from the split.
+// The regions resulting from the split.
 type SplitRegionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
@@ -6554,9 +6576,10 @@ type SplitRegionResponse struct {
 	Left *metapb.Region `protobuf:"bytes,2,opt,name=left,proto3" json:"left,omitempty"`
 	// The second region, if there are two; for old clients.
 	Right *metapb.Region `protobuf:"bytes,3,opt,name=right,proto3" json:"right,omitempty"`
-	// All resulting regions, in order. For transactional keys, the bounds are encoded as the store keeps them.
+	// All resulting regions, in order. For transactional keys, the boundaries are in the store's
+	// encoded form.
 	Regions []*metapb.Region `protobuf:"bytes,4,rep,name=regions,proto3" json:"regions,omitempty"`
-	// Locks and the like; not used.
+	// Locks and similar errors; unused.
 	Errors        []*KeyError `protobuf:"bytes,100,rep,name=errors,proto3" json:"errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6682,12 +6705,12 @@ func (x *MvccGetByKeyRequest) GetKey() []byte {
 	return nil
 }
 
-// Everything that is stored about the key.
+// Everything stored about the key.
 type MvccGetByKeyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	// Lock, write records and values.
 	Info          *MvccInfo `protobuf:"bytes,3,opt,name=info,proto3" json:"info,omitempty"`
@@ -6746,7 +6769,7 @@ func (x *MvccGetByKeyResponse) GetInfo() *MvccInfo {
 	return nil
 }
 
-// Asks for a key that a transaction has touched; reads the whole region.
+// Asks for a key that a transaction has touched; scans the whole region.
 type MvccGetByStartTsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The target region and peer.
@@ -6801,12 +6824,12 @@ func (x *MvccGetByStartTsRequest) GetStartTs() uint64 {
 	return 0
 }
 
-// The first such key and everything about it.
+// The first such key and everything stored about it.
 type MvccGetByStartTsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// What is wrong with the request, or with the store.
+	// Describes a problem with the request or the store.
 	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	// The key; empty if there is none.
 	Key []byte `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
@@ -6874,10 +6897,10 @@ func (x *MvccGetByStartTsResponse) GetInfo() *MvccInfo {
 	return nil
 }
 
-// Everything about one key, by column family.
+// Everything stored about one key, by column family.
 type MvccInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// From "lock"; absent if it is not locked.
+	// From "lock"; unset if the key is not locked.
 	Lock *MvccLock `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
 	// From "write", newest first.
 	Writes []*MvccWrite `protobuf:"bytes,2,rep,name=writes,proto3" json:"writes,omitempty"`
@@ -6938,14 +6961,14 @@ func (x *MvccInfo) GetValues() []*MvccValue {
 	return nil
 }
 
-// A lock as it is stored.
+// A lock as stored.
 type MvccLock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What the transaction does to the key.
 	Type Op `protobuf:"varint,1,opt,name=type,proto3,enum=kvrpcpb.Op" json:"type,omitempty"`
 	// The transaction's start timestamp.
 	StartTs uint64 `protobuf:"varint,2,opt,name=start_ts,json=startTs,proto3" json:"start_ts,omitempty"`
-	// The primary key, which decides the transaction.
+	// The primary key, which decides the transaction's outcome.
 	Primary []byte `protobuf:"bytes,3,opt,name=primary,proto3" json:"primary,omitempty"`
 	// The new value, if it is short enough to be stored inline.
 	ShortValue []byte `protobuf:"bytes,4,opt,name=short_value,json=shortValue,proto3" json:"short_value,omitempty"`
@@ -6953,13 +6976,13 @@ type MvccLock struct {
 	Ttl uint64 `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// For a pessimistic transaction: the timestamp at which this lock was taken.
 	ForUpdateTs uint64 `protobuf:"varint,6,opt,name=for_update_ts,json=forUpdateTs,proto3" json:"for_update_ts,omitempty"`
-	// How many keys the transaction has in this region, roughly.
+	// Roughly how many keys the transaction has in this region.
 	TxnSize uint64 `protobuf:"varint,7,opt,name=txn_size,json=txnSize,proto3" json:"txn_size,omitempty"`
 	// The transaction uses async commit, so it may be committed while its primary is still locked.
 	UseAsyncCommit bool `protobuf:"varint,8,opt,name=use_async_commit,json=useAsyncCommit,proto3" json:"use_async_commit,omitempty"`
 	// On the primary of an async commit: all other keys.
 	Secondaries [][]byte `protobuf:"bytes,9,rep,name=secondaries,proto3" json:"secondaries,omitempty"`
-	// Transactions that were rolled back on this key while the lock was there.
+	// Transactions that were rolled back on this key while the lock was held.
 	RollbackTs    []uint64 `protobuf:"varint,10,rep,packed,name=rollback_ts,json=rollbackTs,proto3" json:"rollback_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7070,13 +7093,14 @@ type MvccWrite struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Put, Del, Lock or Rollback.
 	Type Op `protobuf:"varint,1,opt,name=type,proto3,enum=kvrpcpb.Op" json:"type,omitempty"`
-	// The transaction; the value in "default" has this timestamp.
+	// Identifies the transaction; the value in "default" has this timestamp.
 	StartTs uint64 `protobuf:"varint,2,opt,name=start_ts,json=startTs,proto3" json:"start_ts,omitempty"`
-	// When it became visible.
+	// When the write became visible.
 	CommitTs uint64 `protobuf:"varint,3,opt,name=commit_ts,json=commitTs,proto3" json:"commit_ts,omitempty"`
 	// The value, if it is short enough to be stored inline.
 	ShortValue []byte `protobuf:"bytes,4,opt,name=short_value,json=shortValue,proto3" json:"short_value,omitempty"`
-	// The record also stands for the rollback of another transaction, whose start timestamp equals this commit_ts.
+	// The record also represents the rollback of another transaction whose start timestamp equals
+	// this commit_ts.
 	HasOverlappedRollback bool `protobuf:"varint,5,opt,name=has_overlapped_rollback,json=hasOverlappedRollback,proto3" json:"has_overlapped_rollback,omitempty"`
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
@@ -7202,10 +7226,10 @@ func (x *MvccValue) GetValue() []byte {
 	return nil
 }
 
-// Asks a store which requests wait for pessimistic locks.
+// Asks a store which requests are waiting for pessimistic locks.
 type GetLockWaitInfoRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ignored: the request is about the whole store.
+	// Ignored, since the request covers the whole store.
 	Context       *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7248,14 +7272,14 @@ func (x *GetLockWaitInfoRequest) GetContext() *Context {
 	return nil
 }
 
-// The requests that wait for pessimistic locks.
+// The requests waiting for pessimistic locks.
 type GetLockWaitInfoResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if the store can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
 	// Why the request failed.
 	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	// The waits, in the order in which they began.
+	// The waits, oldest first.
 	Entries       []*deadlock.WaitForEntry `protobuf:"bytes,3,rep,name=entries,proto3" json:"entries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7363,7 +7387,7 @@ type GetHealthFeedbackResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set if this peer can't serve the request; see errorpb.
 	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// The answer.
+	// The feedback.
 	HealthFeedback *HealthFeedback `protobuf:"bytes,2,opt,name=health_feedback,json=healthFeedback,proto3" json:"health_feedback,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -7416,11 +7440,11 @@ func (x *GetHealthFeedbackResponse) GetHealthFeedback() *HealthFeedback {
 // A store's own estimate of how slow it is, so that clients can read from other stores.
 type HealthFeedback struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which store.
+	// The reporting store.
 	StoreId uint64 `protobuf:"varint,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	// Increases with every message; the client ignores a message that arrives after a newer one.
 	FeedbackSeqNo uint64 `protobuf:"varint,2,opt,name=feedback_seq_no,json=feedbackSeqNo,proto3" json:"feedback_seq_no,omitempty"`
-	// From 1, fine, to 100, very slow.
+	// Ranges from 1 (normal) to 100 (very slow).
 	SlowScore     int32 `protobuf:"varint,3,opt,name=slow_score,json=slowScore,proto3" json:"slow_score,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7477,10 +7501,10 @@ func (x *HealthFeedback) GetSlowScore() int32 {
 	return 0
 }
 
-// Requires that a key still has the same pessimistic lock that the client took.
+// Requires that a key still have the same pessimistic lock the client took.
 type PrewriteRequest_ForUpdateTSConstraint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The index in mutations.
+	// An index into mutations.
 	Index uint32 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	// The timestamp that the lock must have.
 	ExpectedForUpdateTs uint64 `protobuf:"varint,2,opt,name=expected_for_update_ts,json=expectedForUpdateTs,proto3" json:"expected_for_update_ts,omitempty"`

@@ -4,10 +4,11 @@
 // 	protoc        (unknown)
 // source: meta_storagepb.proto
 
-// Package meta_storagepb is the service by which TiDB reads the settings of resource groups from the placement driver, and
-// watches them. TiDB doesn't start without it. TinyKV has no such settings, so the messages have no pairs.
+// Package meta_storagepb is the service that TiDB uses to read and watch resource group settings on
+// the placement driver. TiDB won't start without it. TinyKV has no such settings, so the messages
+// carry no pairs.
 //
-// Names and numbers are PD's.
+// Names and numbers match PD's.
 
 package meta_storagepb
 
@@ -26,10 +27,10 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Opens every response.
+// The header of every response.
 type ResponseHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	ClusterId     uint64 `protobuf:"varint,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -118,7 +119,7 @@ func (x *GetRequest) GetKey() []byte {
 	return nil
 }
 
-// The pairs that were found.
+// The pairs found.
 type GetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Must be present.
@@ -210,7 +211,7 @@ func (x *WatchRequest) GetKey() []byte {
 	return nil
 }
 
-// Some changes.
+// A batch of changes.
 type WatchResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

@@ -4,10 +4,11 @@
 // - protoc             (unknown)
 // source: meta_storagepb.proto
 
-// Package meta_storagepb is the service by which TiDB reads the settings of resource groups from the placement driver, and
-// watches them. TiDB doesn't start without it. TinyKV has no such settings, so the messages have no pairs.
+// Package meta_storagepb is the service that TiDB uses to read and watch resource group settings on
+// the placement driver. TiDB won't start without it. TinyKV has no such settings, so the messages
+// carry no pairs.
 //
-// Names and numbers are PD's.
+// Names and numbers match PD's.
 
 package meta_storagepb
 
@@ -32,11 +33,11 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Pairs that the placement driver keeps for its clients.
+// Pairs that the placement driver stores for its clients.
 type MetaStorageClient interface {
-	// Returns the pairs of a range.
+	// Returns the pairs in a range.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
-	// Sends the changes of a range as they happen.
+	// Streams changes to a range as they happen.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error)
 }
 
@@ -81,11 +82,11 @@ type MetaStorage_WatchClient = grpc.ServerStreamingClient[WatchResponse]
 // All implementations must embed UnimplementedMetaStorageServer
 // for forward compatibility.
 //
-// Pairs that the placement driver keeps for its clients.
+// Pairs that the placement driver stores for its clients.
 type MetaStorageServer interface {
-	// Returns the pairs of a range.
+	// Returns the pairs in a range.
 	Get(context.Context, *GetRequest) (*GetResponse, error)
-	// Sends the changes of a range as they happen.
+	// Streams changes to a range as they happen.
 	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error
 	mustEmbedUnimplementedMetaStorageServer()
 }

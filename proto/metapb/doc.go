@@ -6,6 +6,6 @@
 //	        ├─ store 2 ── peer 12 ├─ region 1  [start_key, end_key)
 //	        └─ store 3 ── peer 13 ┘
 //
-// Stores report this metadata, the placement driver keeps it, and clients cache it. A cached copy can be stale, so every
-// region has an epoch. Names and numbers are TiKV's; see proto/doc.go.
+// Stores report this metadata, the placement driver keeps it, and clients cache it. A cached copy
+// may be stale, so every region has an epoch. Names and numbers are TiKV's; see proto/doc.go.
 package metapb

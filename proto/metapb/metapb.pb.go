@@ -10,8 +10,8 @@
 //             ├─ store 2 ── peer 12 ├─ region 1  [start_key, end_key)
 //             └─ store 3 ── peer 13 ┘
 //
-// Stores report this metadata, the placement driver keeps it, and clients cache it. A cached copy can be stale, so every
-// region has an epoch. Names and numbers are TiKV's; see proto/doc.go.
+// Stores report this metadata, the placement driver keeps it, and clients cache it. A cached copy
+// may be stale, so every region has an epoch. Names and numbers are TiKV's; see proto/doc.go.
 
 package metapb
 
@@ -38,7 +38,7 @@ const (
 	StoreState_Up StoreState = 0
 	// An administrator is removing the store. It serves requests until its peers have moved to other stores.
 	StoreState_Offline StoreState = 1
-	// The store is permanently removed. Its id is never used again.
+	// The store has been permanently removed. Its id is never reused.
 	StoreState_Tombstone StoreState = 2
 )
 
@@ -83,7 +83,7 @@ func (StoreState) EnumDescriptor() ([]byte, []int) {
 	return file_metapb_proto_rawDescGZIP(), []int{0}
 }
 
-// The finer states that replace StoreState in newer clusters; a placement driver fills both.
+// The finer-grained states that replace StoreState in newer clusters; a placement driver sets both.
 type NodeState int32
 
 const (
@@ -144,14 +144,15 @@ func (NodeState) EnumDescriptor() ([]byte, []int) {
 type PeerRole int32
 
 const (
-	// Counts for elections and commits.
+	// Counts toward elections and commits.
 	PeerRole_Voter PeerRole = 0
-	// Receives the log, but doesn't count toward a quorum. A new replica catches up as a learner, so it doesn't reduce
-	// availability.
+	// Receives the log but doesn't count toward a quorum. A new replica catches up as a learner so
+	// that it doesn't reduce availability.
 	PeerRole_Learner PeerRole = 1
-	// During a joint configuration change: a voter of the new configuration only.
+	// During a joint configuration change: a voter in the new configuration only.
 	PeerRole_IncomingVoter PeerRole = 2
-	// During a joint configuration change: a voter of the old configuration only, a learner afterwards.
+	// During a joint configuration change: a voter in the old configuration only, and a learner
+	// afterwards.
 	PeerRole_DemotingVoter PeerRole = 3
 )
 
@@ -198,11 +199,11 @@ func (PeerRole) EnumDescriptor() ([]byte, []int) {
 	return file_metapb_proto_rawDescGZIP(), []int{2}
 }
 
-// The identity of a cluster, and its number of replicas.
+// A cluster's identity and replica count.
 type Cluster struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Random, chosen once, never 0. Every request and response of the placement driver carries it, so that a
-	// program that was pointed at the wrong cluster is refused instead of corrupting it.
+	// Chosen once, at random; never 0. Every placement driver request and response carries it, so a
+	// program pointed at the wrong cluster is rejected instead of corrupting it.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// How many replicas each region should have, usually 3.
 	MaxPeerCount  uint32 `protobuf:"varint,2,opt,name=max_peer_count,json=maxPeerCount,proto3" json:"max_peer_count,omitempty"`
@@ -254,13 +255,13 @@ func (x *Cluster) GetMaxPeerCount() uint32 {
 	return 0
 }
 
-// Says where a store is ("zone" = "east-1", "host" = "rack7-3"), so that replicas can be placed to keep a majority of every
-// region when one location fails.
+// Describes a store's location ("zone" = "east-1", "host" = "rack7-3"), so that replicas can be
+// placed to preserve every region's majority when one location fails.
 type StoreLabel struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The level: zone, rack, host; or a property such as "engine".
+	// The level (zone, rack, host), or a property such as "engine".
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// The name of the place.
+	// The name of the location.
 	Value         string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -313,26 +314,28 @@ func (x *StoreLabel) GetValue() string {
 // One server process with its own disk.
 type Store struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Given by the placement driver before the first start and kept in the data directory; never 0, never
-	// reused.
+	// Assigned by the placement driver before the store first starts and kept in the data directory;
+	// never 0, never reused.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Where clients send requests, host:port, dialled exactly as written here. Must be reachable by clients.
+	// The host:port that clients send requests to, dialled exactly as written. Must be reachable by
+	// clients.
 	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
 	// The administrative state.
 	State StoreState `protobuf:"varint,3,opt,name=state,proto3,enum=metapb.StoreState" json:"state,omitempty"`
 	// The store's location.
 	Labels []*StoreLabel `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty"`
-	// Version of the program, "major.minor.patch". Clients do not check it.
+	// The software version, "major.minor.patch". Clients do not check it.
 	Version string `protobuf:"bytes,5,opt,name=version,proto3" json:"version,omitempty"`
-	// Where other stores send raft messages; if empty, they use the field address.
+	// Where other stores send raft messages; if empty, they use the address field.
 	PeerAddress string `protobuf:"bytes,6,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
-	// Where metrics and profiles are served over HTTP, host:port.
+	// The host:port that serves metrics and profiles over HTTP.
 	StatusAddress string `protobuf:"bytes,7,opt,name=status_address,json=statusAddress,proto3" json:"status_address,omitempty"`
-	// When the process started, unix seconds.
+	// When the process started, in Unix seconds.
 	StartTimestamp int64 `protobuf:"varint,9,opt,name=start_timestamp,json=startTimestamp,proto3" json:"start_timestamp,omitempty"`
-	// When the placement driver last heard from the store, unix nanoseconds by the placement driver's clock.
+	// When the placement driver last heard from the store, in Unix nanoseconds on the placement
+	// driver's clock.
 	LastHeartbeat int64 `protobuf:"varint,11,opt,name=last_heartbeat,json=lastHeartbeat,proto3" json:"last_heartbeat,omitempty"`
-	// A more detailed form of the field state.
+	// A more detailed form of the state field.
 	NodeState     NodeState `protobuf:"varint,13,opt,name=node_state,json=nodeState,proto3,enum=metapb.NodeState" json:"node_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -438,14 +441,14 @@ func (x *Store) GetNodeState() NodeState {
 	return NodeState_Preparing
 }
 
-// The version of a region's description. A description is newer if it has a greater version, or the same version and a
-// greater conf_ver. A request carries the epoch in the sender's cache. If the region has changed since, the store returns
-// EpochNotMatch.
+// The version of a region's description. A description is newer if it has a higher version, or the
+// same version and a higher conf_ver. A request carries the sender's cached epoch. If the region
+// has changed since then, the store returns EpochNotMatch.
 type RegionEpoch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Grows by one whenever a peer is added, removed or promoted.
+	// Incremented whenever a peer is added, removed or promoted.
 	ConfVer uint64 `protobuf:"varint,1,opt,name=conf_ver,json=confVer,proto3" json:"conf_ver,omitempty"`
-	// Grows whenever the range changes: by a split or a merge.
+	// Increases whenever a split or a merge changes the range.
 	Version       uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -495,16 +498,16 @@ func (x *RegionEpoch) GetVersion() uint64 {
 	return 0
 }
 
-// A contiguous range of keys, replicated by its own raft group. The regions of a cluster tile the whole key
-// space: no gap, no overlap.
+// A contiguous range of keys, replicated by its own raft group. A cluster's regions cover the whole
+// key space with no gaps or overlaps.
 type Region struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Given by the placement driver; never 0, never reused.
+	// Assigned by the placement driver; never 0, never reused.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// First key of the range. Empty means the very first key. With a transactional client these bounds are in
-	// the encoded (memcomparable) form, see kvrpcpb.SplitRegionResponse.
+	// First key of the range. Empty means the very first key. With a transactional client, these
+	// bounds are in encoded (memcomparable) form; see kvrpcpb.SplitRegionResponse.
 	StartKey []byte `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	// First key that is no longer in the range. An empty key means that the range has no upper bound.
+	// First key past the end of the range. Empty means the range has no upper bound.
 	EndKey []byte `protobuf:"bytes,3,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
 	// The version of this description.
 	RegionEpoch *RegionEpoch `protobuf:"bytes,4,opt,name=region_epoch,json=regionEpoch,proto3" json:"region_epoch,omitempty"`
@@ -582,10 +585,10 @@ func (x *Region) GetPeers() []*Peer {
 // One replica of one region on one store: a member of a raft group.
 type Peer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Given by the placement driver. A peer that is removed and added again to the same store gets a new id, so
-	// messages to the removed peer can't reach the new one.
+	// Assigned by the placement driver. A peer that is removed and then added back to the same store
+	// gets a new id, so messages to the removed peer can't reach the new one.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The store that it lives on.
+	// The store that hosts it.
 	StoreId uint64 `protobuf:"varint,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	// Whether it votes.
 	Role          PeerRole `protobuf:"varint,3,opt,name=role,proto3,enum=metapb.PeerRole" json:"role,omitempty"`

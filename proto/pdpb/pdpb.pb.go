@@ -4,18 +4,18 @@
 // 	protoc        (unknown)
 // source: pdpb.proto
 
-// Package pdpb is the service of the placement driver: the members of the cluster, the locations of its regions, and
+// Package pdpb defines the placement driver's service: cluster membership, region locations, and
 // timestamps.
 //
-// Stores register (Bootstrap, PutStore), report their state (StoreHeartbeat, RegionHeartbeat), and receive operators in the
-// answers: add a peer, transfer leadership. Clients ask which region contains a key (GetRegion), which address a store has
-// (GetStore), and for timestamps (Tso).
+// Stores register (Bootstrap, PutStore), report their state (StoreHeartbeat, RegionHeartbeat), and
+// receive operators in the responses: add a peer, transfer leadership. Clients look up the region
+// that contains a key (GetRegion) or a store's address (GetStore), and request timestamps (Tso).
 //
-// Each request has a RequestHeader, each response a ResponseHeader. An error that concerns the whole
-// placement driver (this member isn't the leader) is a gRPC error, after which clients look for the leader. An error that
-// concerns the request (unknown store) is header.error.
+// Every request has a RequestHeader, and every response a ResponseHeader. An error about the
+// placement driver as a whole (this member isn't the leader) is a gRPC error, after which clients
+// look for the leader. An error about the request (unknown store) goes in header.error.
 //
-// Names and numbers are PD's.
+// Names and numbers match PD's.
 
 package pdpb
 
@@ -36,7 +36,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// The kind of an error, for programs to act on.
+// The kind of error, for programs to act on.
 type ErrorType int32
 
 const (
@@ -44,13 +44,13 @@ const (
 	ErrorType_OK ErrorType = 0
 	// See the message.
 	ErrorType_UNKNOWN ErrorType = 1
-	// The cluster is not bootstrapped yet, and the request needs a bootstrapped cluster.
+	// The request requires a bootstrapped cluster, and this one isn't bootstrapped yet.
 	ErrorType_NOT_BOOTSTRAPPED ErrorType = 2
-	// The store was removed for good and must not come back.
+	// The store was permanently removed and must not rejoin.
 	ErrorType_STORE_TOMBSTONE ErrorType = 3
 	// Another store has already bootstrapped the cluster; the caller joins that cluster.
 	ErrorType_ALREADY_BOOTSTRAPPED ErrorType = 4
-	// The store's version does not fit the cluster's.
+	// The store's version is incompatible with the cluster's.
 	ErrorType_INCOMPATIBLE_VERSION ErrorType = 5
 	// The placement driver doesn't know the requested region (yet).
 	ErrorType_REGION_NOT_FOUND ErrorType = 6
@@ -64,7 +64,7 @@ const (
 	ErrorType_INVALID_VALUE ErrorType = 10
 	// A watched revision has been compacted.
 	ErrorType_DATA_COMPACTED ErrorType = 11
-	// The known regions leave gaps in the ranges that were asked for.
+	// The known regions leave gaps in the requested ranges.
 	ErrorType_REGIONS_NOT_CONTAIN_ALL_KEY_RANGE ErrorType = 12
 )
 
@@ -129,7 +129,7 @@ func (ErrorType) EnumDescriptor() ([]byte, []int) {
 	return file_pdpb_proto_rawDescGZIP(), []int{0}
 }
 
-// Which programs the placement driver consists of.
+// Which programs make up the placement driver.
 type ServiceMode int32
 
 const (
@@ -183,13 +183,13 @@ func (ServiceMode) EnumDescriptor() ([]byte, []int) {
 	return file_pdpb_proto_rawDescGZIP(), []int{1}
 }
 
-// How to find the keys to split at.
+// How to find the split keys.
 type CheckPolicy int32
 
 const (
-	// Read the region and take the middle.
+	// Scan the region and pick the midpoint.
 	CheckPolicy_SCAN CheckPolicy = 0
-	// Estimate the middle from the engine's statistics.
+	// Estimate the midpoint from the engine's statistics.
 	CheckPolicy_APPROXIMATE CheckPolicy = 1
 	// Use the given keys.
 	CheckPolicy_USEKEY CheckPolicy = 2
@@ -242,13 +242,13 @@ type OperatorStatus int32
 const (
 	// All its steps are done.
 	OperatorStatus_SUCCESS OperatorStatus = 0
-	// It took too long and was given up.
+	// It took too long and was abandoned.
 	OperatorStatus_TIMEOUT OperatorStatus = 1
-	// It was cancelled, for example since the region has split.
+	// It was cancelled, for example because the region split.
 	OperatorStatus_CANCEL OperatorStatus = 2
-	// An operator with a higher priority has replaced it.
+	// A higher-priority operator replaced it.
 	OperatorStatus_REPLACE OperatorStatus = 3
-	// It is being carried out.
+	// It is in progress.
 	OperatorStatus_RUNNING OperatorStatus = 4
 )
 
@@ -300,10 +300,10 @@ func (OperatorStatus) EnumDescriptor() ([]byte, []int) {
 // Opens every request.
 type RequestHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The sender's cluster id. Members refuse a request with another cluster's id, except for GetMembers, which clients use to
-	// learn the id.
+	// The sender's cluster id. Members reject a request with another cluster's id, except for
+	// GetMembers, which clients use to learn the id.
 	ClusterId uint64 `protobuf:"varint,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// The member that sends, in requests among members; 0 from stores and clients.
+	// The sending member, in requests between members; 0 from stores and clients.
 	SenderId      uint64 `protobuf:"varint,2,opt,name=sender_id,json=senderId,proto3" json:"sender_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -353,10 +353,10 @@ func (x *RequestHeader) GetSenderId() uint64 {
 	return 0
 }
 
-// Opens every response.
+// The header of every response.
 type ResponseHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster; never 0.
+	// The cluster id; never 0.
 	ClusterId uint64 `protobuf:"varint,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// Why the request failed; absent or of type OK if it succeeded.
 	Error         *Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
@@ -463,12 +463,12 @@ func (x *Error) GetMessage() string {
 	return ""
 }
 
-// One process of the placement driver.
+// One placement driver process.
 type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name; not empty.
+	// Its name; never empty.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Its id; not 0.
+	// Its id; never 0.
 	MemberId uint64 `protobuf:"varint,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	// Where other members reach it.
 	PeerUrls []string `protobuf:"bytes,3,rep,name=peer_urls,json=peerUrls,proto3" json:"peer_urls,omitempty"`
@@ -536,7 +536,7 @@ func (x *Member) GetClientUrls() []string {
 	return nil
 }
 
-// Asks for the members. The only request whose cluster id may be 0.
+// Asks for the members. This is the only request whose cluster id may be 0.
 type GetMembersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
@@ -585,13 +585,14 @@ func (x *GetMembersRequest) GetHeader() *RequestHeader {
 // The members.
 type GetMembersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// All members.
 	Members []*Member `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
 	// The member that serves requests; absent during an election.
 	Leader *Member `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
-	// The leader of the underlying etcd cluster. This implementation reports the same member as in leader.
+	// The leader of the underlying etcd cluster. This implementation reports the same member as the
+	// leader field.
 	EtcdLeader    *Member `protobuf:"bytes,4,opt,name=etcd_leader,json=etcdLeader,proto3" json:"etcd_leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -658,7 +659,7 @@ func (x *GetMembersResponse) GetEtcdLeader() *Member {
 // Asks for the services.
 type GetClusterInfoRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The sender. (The type ResponseHeader is a mistake in PD's protocol, kept for compatibility.)
+	// The sender. (The ResponseHeader type is a mistake in PD's protocol, kept for compatibility.)
 	Header        *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -704,7 +705,7 @@ func (x *GetClusterInfoRequest) GetHeader() *ResponseHeader {
 // The services.
 type GetClusterInfoResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The service mode; there is one entry.
 	ServiceModes  []ServiceMode `protobuf:"varint,2,rep,packed,name=serviceModes,proto3,enum=pdpb.ServiceMode" json:"serviceModes,omitempty"`
@@ -756,12 +757,12 @@ func (x *GetClusterInfoResponse) GetServiceModes() []ServiceMode {
 	return nil
 }
 
-// A point in time. As one number: physical shifted left by 18 bits, plus logical.
+// A point in time. As a single number, it is physical shifted left by 18 bits, plus logical.
 type Timestamp struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Milliseconds since 1970, at least roughly; never goes back even if the clock does.
+	// Milliseconds since 1970, at least approximately; never goes backward, even if the clock does.
 	Physical int64 `protobuf:"varint,1,opt,name=physical,proto3" json:"physical,omitempty"`
-	// Counter within the millisecond, less than 2 to the 18.
+	// A counter within the millisecond; less than 2^18.
 	Logical       int64 `protobuf:"varint,2,opt,name=logical,proto3" json:"logical,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -816,7 +817,7 @@ type TsoRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
 	Header *RequestHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// How many, at least 1.
+	// How many; at least 1.
 	Count         uint32 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -866,14 +867,15 @@ func (x *TsoRequest) GetCount() uint32 {
 	return 0
 }
 
-// A batch of timestamps, all of the same physical time.
+// A batch of timestamps, all with the same physical time.
 type TsoResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// How many, as asked.
+	// How many, as requested.
 	Count uint32 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
-	// The LAST timestamp of the batch: the caller owns the logical values from logical-count+1 to logical.
+	// The LAST timestamp in the batch: the caller owns the logical values from logical-count+1 to
+	// logical.
 	Timestamp     *Timestamp `protobuf:"bytes,3,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -981,7 +983,7 @@ type GetExternalTimestampResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// See ResponseHeader.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// 0 if it was never set. TinyKV has no call that sets it.
+	// 0 if it has never been set. TinyKV has no call that sets it.
 	Timestamp     uint64 `protobuf:"varint,2,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1031,7 +1033,7 @@ func (x *GetExternalTimestampResponse) GetTimestamp() uint64 {
 	return 0
 }
 
-// Asks for the least timestamp.
+// Asks for the minimum timestamp.
 type GetMinTSRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
@@ -1077,10 +1079,10 @@ func (x *GetMinTSRequest) GetHeader() *RequestHeader {
 	return nil
 }
 
-// The least timestamp.
+// The minimum timestamp.
 type GetMinTSResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The timestamp.
 	Timestamp     *Timestamp `protobuf:"bytes,2,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
@@ -1132,7 +1134,7 @@ func (x *GetMinTSResponse) GetTimestamp() *Timestamp {
 	return nil
 }
 
-// Starts a cluster.
+// Bootstraps a cluster.
 type BootstrapRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
@@ -1242,7 +1244,7 @@ func (x *BootstrapResponse) GetHeader() *ResponseHeader {
 	return nil
 }
 
-// Asks whether the cluster was started.
+// Asks whether the cluster is bootstrapped.
 type IsBootstrappedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
@@ -1291,7 +1293,7 @@ func (x *IsBootstrappedRequest) GetHeader() *RequestHeader {
 // Whether the cluster is bootstrapped.
 type IsBootstrappedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// Whether the cluster is bootstrapped.
 	Bootstrapped  bool `protobuf:"varint,2,opt,name=bootstrapped,proto3" json:"bootstrapped,omitempty"`
@@ -1392,7 +1394,7 @@ func (x *AllocIDRequest) GetHeader() *RequestHeader {
 // The id.
 type AllocIDResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The id; never allocated before, and never 0.
 	Id            uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
@@ -1493,9 +1495,9 @@ func (x *GetClusterConfigRequest) GetHeader() *RequestHeader {
 // The cluster's description.
 type GetClusterConfigResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Id and number of replicas.
+	// The id and replica count.
 	Cluster       *metapb.Cluster `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1701,11 +1703,11 @@ func (x *GetStoreRequest) GetStoreId() uint64 {
 	return 0
 }
 
-// The store. For an unknown store, header.error has a message that contains "invalid store ID" and "not found". Clients
-// recognize the error by that text.
+// The store. For an unknown store, the message in header.error contains "invalid store ID" and "not
+// found". Clients recognize the error by that text.
 type GetStoreResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The store's metadata.
 	Store *metapb.Store `protobuf:"bytes,2,opt,name=store,proto3" json:"store,omitempty"`
@@ -1872,7 +1874,7 @@ type GetAllStoresRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
 	Header *RequestHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Leave out stores in the state Tombstone.
+	// Omit stores in the Tombstone state.
 	ExcludeTombstoneStores bool `protobuf:"varint,2,opt,name=exclude_tombstone_stores,json=excludeTombstoneStores,proto3" json:"exclude_tombstone_stores,omitempty"`
 	unknownFields          protoimpl.UnknownFields
 	sizeCache              protoimpl.SizeCache
@@ -1925,7 +1927,7 @@ func (x *GetAllStoresRequest) GetExcludeTombstoneStores() bool {
 // The stores.
 type GetAllStoresResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// In no particular order.
 	Stores        []*metapb.Store `protobuf:"bytes,2,rep,name=stores,proto3" json:"stores,omitempty"`
@@ -2035,25 +2037,26 @@ func (x *TimeInterval) GetEndTimestamp() uint64 {
 // What a store reports about itself. The flows (bytes and keys read and written) are measured over the interval.
 type StoreStats struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which store.
+	// The reporting store.
 	StoreId uint64 `protobuf:"varint,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
-	// Size of its disk, bytes.
+	// Disk capacity, in bytes.
 	Capacity uint64 `protobuf:"varint,2,opt,name=capacity,proto3" json:"capacity,omitempty"`
-	// Free disk space, bytes.
+	// Free disk space, in bytes.
 	Available uint64 `protobuf:"varint,3,opt,name=available,proto3" json:"available,omitempty"`
-	// How many peers live there.
+	// How many peers it hosts.
 	RegionCount uint32 `protobuf:"varint,4,opt,name=region_count,json=regionCount,proto3" json:"region_count,omitempty"`
-	// Snapshots that are being sent.
+	// Snapshots being sent.
 	SendingSnapCount uint32 `protobuf:"varint,5,opt,name=sending_snap_count,json=sendingSnapCount,proto3" json:"sending_snap_count,omitempty"`
-	// Snapshots that are being received. The placement driver gives no new peers to a store that has many.
+	// Snapshots being received. The placement driver doesn't add peers to a store that is receiving
+	// many.
 	ReceivingSnapCount uint32 `protobuf:"varint,6,opt,name=receiving_snap_count,json=receivingSnapCount,proto3" json:"receiving_snap_count,omitempty"`
-	// When the process started, unix seconds.
+	// When the process started, in Unix seconds.
 	StartTime uint32 `protobuf:"varint,7,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	// Snapshots that are being installed.
+	// Snapshots being installed.
 	ApplyingSnapCount uint32 `protobuf:"varint,8,opt,name=applying_snap_count,json=applyingSnapCount,proto3" json:"applying_snap_count,omitempty"`
-	// The store is overloaded, and should get no new work.
+	// The store is overloaded and should not be given new work.
 	IsBusy bool `protobuf:"varint,9,opt,name=is_busy,json=isBusy,proto3" json:"is_busy,omitempty"`
-	// Disk space used by the data, bytes.
+	// Disk space used by data, in bytes.
 	UsedSize uint64 `protobuf:"varint,10,opt,name=used_size,json=usedSize,proto3" json:"used_size,omitempty"`
 	// Bytes written.
 	BytesWritten uint64 `protobuf:"varint,11,opt,name=bytes_written,json=bytesWritten,proto3" json:"bytes_written,omitempty"`
@@ -2262,9 +2265,9 @@ func (x *StoreHeartbeatRequest) GetStats() *StoreStats {
 // Acknowledges the report.
 type StoreHeartbeatResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The minimum version of the cluster's stores.
+	// The lowest version among the cluster's stores.
 	ClusterVersion string `protobuf:"bytes,3,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -2314,7 +2317,7 @@ func (x *StoreHeartbeatResponse) GetClusterVersion() string {
 	return ""
 }
 
-// Asks for the region of a key.
+// Asks for the region that contains a key.
 type GetRegionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
@@ -2427,15 +2430,15 @@ func (x *GetRegionByIDRequest) GetRegionId() uint64 {
 // The region, as its leader last reported it. The information may be stale.
 type GetRegionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The region; absent if none is known, and the client tries again later.
+	// The region; absent if none is known, in which case the client retries later.
 	Region *metapb.Region `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
-	// Its leader, as far as known.
+	// Its leader, if known.
 	Leader *metapb.Peer `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
-	// Peers that do not answer; clients leave them out.
+	// Unresponsive peers; clients skip them.
 	DownPeers []*PeerStats `protobuf:"bytes,5,rep,name=down_peers,json=downPeers,proto3" json:"down_peers,omitempty"`
-	// Peers that are behind; they can serve requests, but with a delay.
+	// Lagging peers; they can serve requests, but with a delay.
 	PendingPeers  []*metapb.Peer `protobuf:"bytes,6,rep,name=pending_peers,json=pendingPeers,proto3" json:"pending_peers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2506,7 +2509,7 @@ func (x *GetRegionResponse) GetPendingPeers() []*metapb.Peer {
 	return nil
 }
 
-// A peer that does not answer its leader.
+// A peer that isn't responding to its leader.
 type PeerStats struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Which.
@@ -2564,9 +2567,9 @@ func (x *PeerStats) GetDownSeconds() uint64 {
 // The key range [start_key, end_key).
 type KeyRange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// First key of the range.
+	// First key in the range.
 	StartKey []byte `protobuf:"bytes,1,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	// First key after it; empty means no end.
+	// First key after it; empty means unbounded.
 	EndKey        []byte `protobuf:"bytes,2,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2621,11 +2624,11 @@ type Region struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region.
 	Region *metapb.Region `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
-	// Its leader, as far as known.
+	// Its leader, if known.
 	Leader *metapb.Peer `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"`
-	// Peers that do not answer.
+	// Unresponsive peers.
 	DownPeers []*PeerStats `protobuf:"bytes,3,rep,name=down_peers,json=downPeers,proto3" json:"down_peers,omitempty"`
-	// Peers that are behind.
+	// Lagging peers.
 	PendingPeers  []*metapb.Peer `protobuf:"bytes,4,rep,name=pending_peers,json=pendingPeers,proto3" json:"pending_peers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2696,9 +2699,9 @@ type ScanRegionsRequest struct {
 	Header *RequestHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The scan starts with the region that contains this key.
 	StartKey []byte `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	// At most this many regions; 0 or less for no limit.
+	// At most this many regions; 0 or less means no limit.
 	Limit int32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Only regions that start before this key; empty means no end.
+	// Only regions that start before this key; empty means unbounded.
 	EndKey        []byte `protobuf:"bytes,4,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2765,9 +2768,9 @@ func (x *ScanRegionsRequest) GetEndKey() []byte {
 // The regions, sorted by key.
 type ScanRegionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The same regions as in the field regions, for old clients.
+	// The same regions as in the regions field, for old clients.
 	RegionMetas []*metapb.Region `protobuf:"bytes,2,rep,name=region_metas,json=regionMetas,proto3" json:"region_metas,omitempty"`
 	// The leaders of region_metas, for old clients; an empty peer if the leader is unknown.
 	Leaders []*metapb.Peer `protobuf:"bytes,3,rep,name=leaders,proto3" json:"leaders,omitempty"`
@@ -2835,16 +2838,16 @@ func (x *ScanRegionsResponse) GetRegions() []*Region {
 	return nil
 }
 
-// Asks for the regions of several ranges.
+// Asks for the regions in several ranges.
 type BatchScanRegionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
 	Header *RequestHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The ranges, sorted by key; they must not overlap.
 	Ranges []*KeyRange `protobuf:"bytes,3,rep,name=ranges,proto3" json:"ranges,omitempty"`
-	// At most this many regions in all; 0 or less for no limit.
+	// At most this many regions in total; 0 or less means no limit.
 	Limit int32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Answer REGIONS_NOT_CONTAIN_ALL_KEY_RANGE rather than leave gaps.
+	// Return REGIONS_NOT_CONTAIN_ALL_KEY_RANGE rather than leave gaps.
 	ContainAllKeyRange bool `protobuf:"varint,5,opt,name=contain_all_key_range,json=containAllKeyRange,proto3" json:"contain_all_key_range,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -2908,7 +2911,7 @@ func (x *BatchScanRegionsRequest) GetContainAllKeyRange() bool {
 	return false
 }
 
-// The regions, sorted by key, each once.
+// The regions, sorted by key, without duplicates.
 type BatchScanRegionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cluster, or the error.
@@ -2963,19 +2966,19 @@ func (x *BatchScanRegionsResponse) GetRegions() []*Region {
 	return nil
 }
 
-// A leader's report on its region. Between two reports, the placement driver keeps the report with the newer epoch or, if
-// the epochs are equal, with the newer term.
+// A leader's report on its region. Given two reports, the placement driver keeps the one with the
+// newer epoch or, if the epochs are equal, the newer term.
 type RegionHeartbeatRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
 	Header *RequestHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The region with its epoch.
 	Region *metapb.Region `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
-	// The peer that reports.
+	// The reporting peer.
 	Leader *metapb.Peer `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
-	// Peers that have not answered for a long time.
+	// Peers that have not responded for a long time.
 	DownPeers []*PeerStats `protobuf:"bytes,4,rep,name=down_peers,json=downPeers,proto3" json:"down_peers,omitempty"`
-	// Peers that wait for a snapshot, because they need log entries that the leader no longer has.
+	// Peers waiting for a snapshot because they need log entries the leader no longer has.
 	PendingPeers []*metapb.Peer `protobuf:"bytes,5,rep,name=pending_peers,json=pendingPeers,proto3" json:"pending_peers,omitempty"`
 	// Bytes written in the interval.
 	BytesWritten uint64 `protobuf:"varint,6,opt,name=bytes_written,json=bytesWritten,proto3" json:"bytes_written,omitempty"`
@@ -2985,13 +2988,14 @@ type RegionHeartbeatRequest struct {
 	KeysWritten uint64 `protobuf:"varint,8,opt,name=keys_written,json=keysWritten,proto3" json:"keys_written,omitempty"`
 	// Keys read in the interval.
 	KeysRead uint64 `protobuf:"varint,9,opt,name=keys_read,json=keysRead,proto3" json:"keys_read,omitempty"`
-	// Size of the data, bytes.
+	// Data size, in bytes.
 	ApproximateSize uint64 `protobuf:"varint,10,opt,name=approximate_size,json=approximateSize,proto3" json:"approximate_size,omitempty"`
 	// When the flows were measured.
 	Interval *TimeInterval `protobuf:"bytes,12,opt,name=interval,proto3" json:"interval,omitempty"`
 	// Number of keys.
 	ApproximateKeys uint64 `protobuf:"varint,13,opt,name=approximate_keys,json=approximateKeys,proto3" json:"approximate_keys,omitempty"`
-	// The leader's raft term. If two peers claim to lead, the peer with the greater term is the leader.
+	// The leader's raft term. If two peers claim leadership, the one with the higher term is the
+	// leader.
 	Term          uint64 `protobuf:"varint,14,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3118,27 +3122,27 @@ func (x *RegionHeartbeatRequest) GetTerm() uint64 {
 	return 0
 }
 
-// An operator step for the leader of a region; at most one kind is set. The placement driver sends a response only when it
-// has a step, not for every request.
+// An operator step for a region's leader; at most one kind is set. The placement driver responds
+// only when it has a step, not to every request.
 type RegionHeartbeatResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// Add, promote or remove one peer.
 	ChangePeer *ChangePeer `protobuf:"bytes,2,opt,name=change_peer,json=changePeer,proto3" json:"change_peer,omitempty"`
-	// Hand leadership over.
+	// Transfer leadership.
 	TransferLeader *TransferLeader `protobuf:"bytes,3,opt,name=transfer_leader,json=transferLeader,proto3" json:"transfer_leader,omitempty"`
-	// The region that the step is for.
+	// The region the step is for.
 	RegionId uint64 `protobuf:"varint,4,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
 	// The step is valid only while the region has this epoch.
 	RegionEpoch *metapb.RegionEpoch `protobuf:"bytes,5,opt,name=region_epoch,json=regionEpoch,proto3" json:"region_epoch,omitempty"`
-	// The peer that the step is for: the leader.
+	// The peer the step is for: the leader.
 	TargetPeer *metapb.Peer `protobuf:"bytes,6,opt,name=target_peer,json=targetPeer,proto3" json:"target_peer,omitempty"`
 	// Merge the region into its left neighbour.
 	Merge *Merge `protobuf:"bytes,7,opt,name=merge,proto3" json:"merge,omitempty"`
 	// Split the region.
 	SplitRegion *SplitRegion `protobuf:"bytes,8,opt,name=split_region,json=splitRegion,proto3" json:"split_region,omitempty"`
-	// Change several peers at once, by joint consensus.
+	// Change several peers at once, using joint consensus.
 	ChangePeerV2  *ChangePeerV2 `protobuf:"bytes,9,opt,name=change_peer_v2,json=changePeerV2,proto3" json:"change_peer_v2,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3338,7 +3342,7 @@ func (x *ChangePeerV2) GetChanges() []*ChangePeer {
 	return nil
 }
 
-// Hand leadership over.
+// Transfer leadership.
 type TransferLeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// To this peer.
@@ -3552,7 +3556,7 @@ func (x *AskSplitRequest) GetRegion() *metapb.Region {
 // The ids.
 type AskSplitResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// For the new region.
 	NewRegionId uint64 `protobuf:"varint,2,opt,name=new_region_id,json=newRegionId,proto3" json:"new_region_id,omitempty"`
@@ -3613,14 +3617,14 @@ func (x *AskSplitResponse) GetNewPeerIds() []uint64 {
 	return nil
 }
 
-// Reports a split in two.
+// Reports a two-way split.
 type ReportSplitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
 	Header *RequestHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The region of the smaller keys.
+	// The region with the lower keys.
 	Left *metapb.Region `protobuf:"bytes,2,opt,name=left,proto3" json:"left,omitempty"`
-	// The region of the greater keys.
+	// The region with the higher keys.
 	Right         *metapb.Region `protobuf:"bytes,3,opt,name=right,proto3" json:"right,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3680,7 +3684,7 @@ func (x *ReportSplitRequest) GetRight() *metapb.Region {
 // Acknowledges the report.
 type ReportSplitResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header        *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3730,7 +3734,7 @@ type AskBatchSplitRequest struct {
 	Header *RequestHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The region that is about to split.
 	Region *metapb.Region `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
-	// How many new regions there will be, at least 1.
+	// The number of new regions; at least 1.
 	SplitCount    uint32 `protobuf:"varint,3,opt,name=split_count,json=splitCount,proto3" json:"split_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3845,9 +3849,9 @@ func (x *SplitID) GetNewPeerIds() []uint64 {
 // The ids.
 type AskBatchSplitResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// One entry for each new region.
+	// One entry per new region.
 	Ids           []*SplitID `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3902,7 +3906,7 @@ type ReportBatchSplitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
 	Header *RequestHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// All regions that result from the split, sorted by key.
+	// All regions produced by the split, sorted by key.
 	Regions       []*metapb.Region `protobuf:"bytes,2,rep,name=regions,proto3" json:"regions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3955,7 +3959,7 @@ func (x *ReportBatchSplitRequest) GetRegions() []*metapb.Region {
 // Acknowledges the report.
 type ReportBatchSplitResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header        *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3998,14 +4002,14 @@ func (x *ReportBatchSplitResponse) GetHeader() *ResponseHeader {
 	return nil
 }
 
-// Splits regions at given keys.
+// Splits regions at the given keys.
 type SplitRegionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
 	Header *RequestHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The keys, in stored (encoded) form.
 	SplitKeys [][]byte `protobuf:"bytes,2,rep,name=split_keys,json=splitKeys,proto3" json:"split_keys,omitempty"`
-	// How many times to retry the keys at which a split failed.
+	// How many times to retry keys where the split failed.
 	RetryLimit    uint64 `protobuf:"varint,3,opt,name=retry_limit,json=retryLimit,proto3" json:"retry_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4065,9 +4069,9 @@ func (x *SplitRegionsRequest) GetRetryLimit() uint64 {
 // What was split.
 type SplitRegionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// How many of the keys are now bounds of regions, percent.
+	// The percentage of the keys that are now region boundaries.
 	FinishedPercentage uint64 `protobuf:"varint,2,opt,name=finished_percentage,json=finishedPercentage,proto3" json:"finished_percentage,omitempty"`
 	// The new regions.
 	RegionsId     []uint64 `protobuf:"varint,3,rep,packed,name=regions_id,json=regionsId,proto3" json:"regions_id,omitempty"`
@@ -4126,22 +4130,22 @@ func (x *SplitRegionsResponse) GetRegionsId() []uint64 {
 	return nil
 }
 
-// Spreads regions over the stores.
+// Spreads regions across the stores.
 type ScatterRegionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
 	Header *RequestHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// One region, from old clients.
+	// A single region, for old clients.
 	RegionId uint64 `protobuf:"varint,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
 	// That region, if the placement driver does not know it yet.
 	Region *metapb.Region `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
 	// Its leader.
 	Leader *metapb.Peer `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`
-	// Regions of one group (a table, an index) are spread evenly among themselves.
+	// Regions in the same group (a table, an index) are spread evenly relative to each other.
 	Group string `protobuf:"bytes,5,opt,name=group,proto3" json:"group,omitempty"`
 	// The regions.
 	RegionsId []uint64 `protobuf:"varint,6,rep,packed,name=regions_id,json=regionsId,proto3" json:"regions_id,omitempty"`
-	// How many times to retry the regions that could not be scattered.
+	// How many times to retry regions that could not be scattered.
 	RetryLimit    uint64 `protobuf:"varint,7,opt,name=retry_limit,json=retryLimit,proto3" json:"retry_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4229,9 +4233,9 @@ func (x *ScatterRegionRequest) GetRetryLimit() uint64 {
 // The progress of scattering.
 type ScatterRegionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// How many of the regions are being scattered, percent.
+	// The percentage of the regions that are being scattered.
 	FinishedPercentage uint64 `protobuf:"varint,2,opt,name=finished_percentage,json=finishedPercentage,proto3" json:"finished_percentage,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -4281,7 +4285,7 @@ func (x *ScatterRegionResponse) GetFinishedPercentage() uint64 {
 	return 0
 }
 
-// Asks for the operator of a region.
+// Asks for a region's operator.
 type GetOperatorRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
@@ -4336,10 +4340,10 @@ func (x *GetOperatorRequest) GetRegionId() uint64 {
 	return 0
 }
 
-// The latest operator of the region.
+// The region's latest operator.
 type GetOperatorResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// Which region.
 	RegionId uint64 `protobuf:"varint,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
@@ -4347,7 +4351,7 @@ type GetOperatorResponse struct {
 	Desc []byte `protobuf:"bytes,3,opt,name=desc,proto3" json:"desc,omitempty"`
 	// The operator's status.
 	Status OperatorStatus `protobuf:"varint,4,opt,name=status,proto3,enum=pdpb.OperatorStatus" json:"status,omitempty"`
-	// Which sorts of steps it has: "leader", "region".
+	// The kinds of steps it has: "leader", "region".
 	Kind          []byte `protobuf:"bytes,5,opt,name=kind,proto3" json:"kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4418,10 +4422,10 @@ func (x *GetOperatorResponse) GetKind() []byte {
 	return nil
 }
 
-// Asks for settings of the cluster.
+// Asks for cluster settings.
 type LoadGlobalConfigRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The names of the settings. The only setting is "api".
+	// The names of the settings. The only ones are "api" and "tidb".
 	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4467,7 +4471,7 @@ func (x *LoadGlobalConfigRequest) GetNames() []string {
 // The settings.
 type LoadGlobalConfigResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One item for each name, in the order of the request.
+	// One item per name, in request order.
 	Items         []*GlobalConfigItem `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4623,9 +4627,9 @@ func (x *GetGCSafePointRequest) GetHeader() *RequestHeader {
 // The safe point.
 type GetGCSafePointResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The timestamp; 0 if nothing was ever collected.
+	// The timestamp; 0 if nothing has ever been collected.
 	SafePoint     uint64 `protobuf:"varint,2,opt,name=safe_point,json=safePoint,proto3" json:"safe_point,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4675,7 +4679,7 @@ func (x *GetGCSafePointResponse) GetSafePoint() uint64 {
 	return 0
 }
 
-// Moves the safe point forward.
+// Advances the safe point.
 type UpdateGCSafePointRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
@@ -4733,9 +4737,9 @@ func (x *UpdateGCSafePointRequest) GetSafePoint() uint64 {
 // The safe point after the update.
 type UpdateGCSafePointResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The safe point never moves back, so this may be greater than the requested timestamp.
+	// The safe point never moves backward, so this may be greater than the requested timestamp.
 	NewSafePoint  uint64 `protobuf:"varint,2,opt,name=new_safe_point,json=newSafePoint,proto3" json:"new_safe_point,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4785,16 +4789,16 @@ func (x *UpdateGCSafePointResponse) GetNewSafePoint() uint64 {
 	return 0
 }
 
-// Holds the safe point back for a while.
+// Temporarily holds back the safe point.
 type UpdateServiceGCSafePointRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sender.
 	Header *RequestHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The name of the service.
 	ServiceId []byte `protobuf:"bytes,2,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
-	// How long the service's safe point lasts unless it is renewed, in seconds; 0 or less removes it.
+	// How long the service's safe point lasts unless renewed, in seconds; 0 or less removes it.
 	TTL int64 `protobuf:"varint,3,opt,name=TTL,proto3" json:"TTL,omitempty"`
-	// No version that is visible at or after this timestamp may be removed.
+	// Versions visible at or after this timestamp must not be removed.
 	SafePoint     uint64 `protobuf:"varint,4,opt,name=safe_point,json=safePoint,proto3" json:"safe_point,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4861,7 +4865,7 @@ func (x *UpdateServiceGCSafePointRequest) GetSafePoint() uint64 {
 // The earliest safe point of any service.
 type UpdateServiceGCSafePointResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster.
+	// The cluster ID.
 	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The service with the earliest safe point.
 	ServiceId []byte `protobuf:"bytes,2,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`

@@ -4,18 +4,18 @@
 // - protoc             (unknown)
 // source: pdpb.proto
 
-// Package pdpb is the service of the placement driver: the members of the cluster, the locations of its regions, and
+// Package pdpb defines the placement driver's service: cluster membership, region locations, and
 // timestamps.
 //
-// Stores register (Bootstrap, PutStore), report their state (StoreHeartbeat, RegionHeartbeat), and receive operators in the
-// answers: add a peer, transfer leadership. Clients ask which region contains a key (GetRegion), which address a store has
-// (GetStore), and for timestamps (Tso).
+// Stores register (Bootstrap, PutStore), report their state (StoreHeartbeat, RegionHeartbeat), and
+// receive operators in the responses: add a peer, transfer leadership. Clients look up the region
+// that contains a key (GetRegion) or a store's address (GetStore), and request timestamps (Tso).
 //
-// Each request has a RequestHeader, each response a ResponseHeader. An error that concerns the whole
-// placement driver (this member isn't the leader) is a gRPC error, after which clients look for the leader. An error that
-// concerns the request (unknown store) is header.error.
+// Every request has a RequestHeader, and every response a ResponseHeader. An error about the
+// placement driver as a whole (this member isn't the leader) is a gRPC error, after which clients
+// look for the leader. An error about the request (unknown store) goes in header.error.
 //
-// Names and numbers are PD's.
+// Names and numbers match PD's.
 
 package pdpb
 
@@ -73,16 +73,17 @@ const (
 type PDClient interface {
 	// Lists the members and the leader. Every client and store calls this first.
 	GetMembers(ctx context.Context, in *GetMembersRequest, opts ...grpc.CallOption) (*GetMembersResponse, error)
-	// Returns the services that the placement driver provides.
+	// Returns the services the placement driver provides.
 	GetClusterInfo(ctx context.Context, in *GetClusterInfoRequest, opts ...grpc.CallOption) (*GetClusterInfoResponse, error)
-	// A stream of timestamps: strictly increasing over all clients, restarts and changes of leader. Each
-	// request asks for a batch.
+	// Streams timestamps that are strictly increasing across all clients, restarts and leader
+	// changes. Each request asks for a batch.
 	Tso(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[TsoRequest, TsoResponse], error)
-	// Starts an empty cluster with its first store and first region. If several stores try, only one succeeds.
+	// Initializes an empty cluster with its first store and first region. If several stores try, only
+	// one succeeds.
 	Bootstrap(ctx context.Context, in *BootstrapRequest, opts ...grpc.CallOption) (*BootstrapResponse, error)
-	// Whether the cluster has been started.
+	// Reports whether the cluster is bootstrapped.
 	IsBootstrapped(ctx context.Context, in *IsBootstrappedRequest, opts ...grpc.CallOption) (*IsBootstrappedResponse, error)
-	// Allocates an id, unique in the cluster, for a store, region or peer.
+	// Allocates a cluster-wide unique id for a store, region or peer.
 	AllocID(ctx context.Context, in *AllocIDRequest, opts ...grpc.CallOption) (*AllocIDResponse, error)
 	// Describes one store. Clients use it to learn the store's address.
 	GetStore(ctx context.Context, in *GetStoreRequest, opts ...grpc.CallOption) (*GetStoreResponse, error)
@@ -92,46 +93,48 @@ type PDClient interface {
 	GetAllStores(ctx context.Context, in *GetAllStoresRequest, opts ...grpc.CallOption) (*GetAllStoresResponse, error)
 	// Reports a store's statistics, every ten seconds or so.
 	StoreHeartbeat(ctx context.Context, in *StoreHeartbeatRequest, opts ...grpc.CallOption) (*StoreHeartbeatResponse, error)
-	// The leaders of all regions of a store report on one stream, once a minute and after each change. The placement driver
-	// sends operator steps back on the same stream.
+	// All region leaders on a store report over one stream, once a minute and after each change. The
+	// placement driver sends operator steps back on the same stream.
 	RegionHeartbeat(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[RegionHeartbeatRequest, RegionHeartbeatResponse], error)
-	// The region that a key is in.
+	// Returns the region that contains a key.
 	GetRegion(ctx context.Context, in *GetRegionRequest, opts ...grpc.CallOption) (*GetRegionResponse, error)
-	// Returns the region before the region that contains a key; for reverse scans.
+	// Returns the region before the one that contains a key, for reverse scans.
 	GetPrevRegion(ctx context.Context, in *GetRegionRequest, opts ...grpc.CallOption) (*GetRegionResponse, error)
 	// Returns the region with the given id.
 	GetRegionByID(ctx context.Context, in *GetRegionByIDRequest, opts ...grpc.CallOption) (*GetRegionResponse, error)
 	// Returns consecutive regions, starting at a key.
 	ScanRegions(ctx context.Context, in *ScanRegionsRequest, opts ...grpc.CallOption) (*ScanRegionsResponse, error)
-	// The regions of several ranges.
+	// Returns the regions in several ranges.
 	BatchScanRegions(ctx context.Context, in *BatchScanRegionsRequest, opts ...grpc.CallOption) (*BatchScanRegionsResponse, error)
 	// Allocates the ids for splitting a region in two. Only old stores call it.
 	AskSplit(ctx context.Context, in *AskSplitRequest, opts ...grpc.CallOption) (*AskSplitResponse, error)
-	// Reports a split in two. Only old stores call it.
+	// Reports a two-way split. Only old stores call it.
 	ReportSplit(ctx context.Context, in *ReportSplitRequest, opts ...grpc.CallOption) (*ReportSplitResponse, error)
 	// Allocates the ids for splitting a region into several regions.
 	AskBatchSplit(ctx context.Context, in *AskBatchSplitRequest, opts ...grpc.CallOption) (*AskBatchSplitResponse, error)
-	// Reports a split at once, ahead of the heartbeats of the new regions.
+	// Reports a split immediately, ahead of the new regions' heartbeats.
 	ReportBatchSplit(ctx context.Context, in *ReportBatchSplitRequest, opts ...grpc.CallOption) (*ReportBatchSplitResponse, error)
-	// Spreads regions (after a split) over the stores.
+	// Spreads regions across the stores (after a split).
 	ScatterRegion(ctx context.Context, in *ScatterRegionRequest, opts ...grpc.CallOption) (*ScatterRegionResponse, error)
-	// Returns the current operator of a region.
+	// Returns a region's current operator.
 	GetOperator(ctx context.Context, in *GetOperatorRequest, opts ...grpc.CallOption) (*GetOperatorResponse, error)
-	// Splits regions at given keys. The placement driver finds the regions that contain the keys.
+	// Splits regions at the given keys. The placement driver finds the regions that contain them.
 	SplitRegions(ctx context.Context, in *SplitRegionsRequest, opts ...grpc.CallOption) (*SplitRegionsResponse, error)
-	// The cluster's id and number of replicas.
+	// Returns the cluster's id and replica count.
 	GetClusterConfig(ctx context.Context, in *GetClusterConfigRequest, opts ...grpc.CallOption) (*GetClusterConfigResponse, error)
-	// Changes the number of replicas.
+	// Changes the replica count.
 	PutClusterConfig(ctx context.Context, in *PutClusterConfigRequest, opts ...grpc.CallOption) (*PutClusterConfigResponse, error)
-	// Settings of the whole cluster, by name.
+	// Returns cluster-wide settings by name.
 	LoadGlobalConfig(ctx context.Context, in *LoadGlobalConfigRequest, opts ...grpc.CallOption) (*LoadGlobalConfigResponse, error)
 	// Returns the safe point: the timestamp below which old versions may be removed.
 	GetGCSafePoint(ctx context.Context, in *GetGCSafePointRequest, opts ...grpc.CallOption) (*GetGCSafePointResponse, error)
-	// Moves the safe point forward.
+	// Advances the safe point.
 	UpdateGCSafePoint(ctx context.Context, in *UpdateGCSafePointRequest, opts ...grpc.CallOption) (*UpdateGCSafePointResponse, error)
-	// Holds the safe point back for a service (a backup, a change feed) that still reads old versions.
+	// Holds back the safe point for a service (a backup, a change feed) that is still reading old
+	// versions.
 	UpdateServiceGCSafePoint(ctx context.Context, in *UpdateServiceGCSafePointRequest, opts ...grpc.CallOption) (*UpdateServiceGCSafePointResponse, error)
-	// Returns the minimum current timestamp over all timestamp services. This implementation has only one such service.
+	// Returns the minimum current timestamp across all timestamp services. This implementation has
+	// only one.
 	GetMinTS(ctx context.Context, in *GetMinTSRequest, opts ...grpc.CallOption) (*GetMinTSResponse, error)
 	// Returns the timestamp up to which another cluster has copied its data into this one. TiDB asks for it twice a minute.
 	GetExternalTimestamp(ctx context.Context, in *GetExternalTimestampRequest, opts ...grpc.CallOption) (*GetExternalTimestampResponse, error)
@@ -469,16 +472,17 @@ func (c *pDClient) GetExternalTimestamp(ctx context.Context, in *GetExternalTime
 type PDServer interface {
 	// Lists the members and the leader. Every client and store calls this first.
 	GetMembers(context.Context, *GetMembersRequest) (*GetMembersResponse, error)
-	// Returns the services that the placement driver provides.
+	// Returns the services the placement driver provides.
 	GetClusterInfo(context.Context, *GetClusterInfoRequest) (*GetClusterInfoResponse, error)
-	// A stream of timestamps: strictly increasing over all clients, restarts and changes of leader. Each
-	// request asks for a batch.
+	// Streams timestamps that are strictly increasing across all clients, restarts and leader
+	// changes. Each request asks for a batch.
 	Tso(grpc.BidiStreamingServer[TsoRequest, TsoResponse]) error
-	// Starts an empty cluster with its first store and first region. If several stores try, only one succeeds.
+	// Initializes an empty cluster with its first store and first region. If several stores try, only
+	// one succeeds.
 	Bootstrap(context.Context, *BootstrapRequest) (*BootstrapResponse, error)
-	// Whether the cluster has been started.
+	// Reports whether the cluster is bootstrapped.
 	IsBootstrapped(context.Context, *IsBootstrappedRequest) (*IsBootstrappedResponse, error)
-	// Allocates an id, unique in the cluster, for a store, region or peer.
+	// Allocates a cluster-wide unique id for a store, region or peer.
 	AllocID(context.Context, *AllocIDRequest) (*AllocIDResponse, error)
 	// Describes one store. Clients use it to learn the store's address.
 	GetStore(context.Context, *GetStoreRequest) (*GetStoreResponse, error)
@@ -488,46 +492,48 @@ type PDServer interface {
 	GetAllStores(context.Context, *GetAllStoresRequest) (*GetAllStoresResponse, error)
 	// Reports a store's statistics, every ten seconds or so.
 	StoreHeartbeat(context.Context, *StoreHeartbeatRequest) (*StoreHeartbeatResponse, error)
-	// The leaders of all regions of a store report on one stream, once a minute and after each change. The placement driver
-	// sends operator steps back on the same stream.
+	// All region leaders on a store report over one stream, once a minute and after each change. The
+	// placement driver sends operator steps back on the same stream.
 	RegionHeartbeat(grpc.BidiStreamingServer[RegionHeartbeatRequest, RegionHeartbeatResponse]) error
-	// The region that a key is in.
+	// Returns the region that contains a key.
 	GetRegion(context.Context, *GetRegionRequest) (*GetRegionResponse, error)
-	// Returns the region before the region that contains a key; for reverse scans.
+	// Returns the region before the one that contains a key, for reverse scans.
 	GetPrevRegion(context.Context, *GetRegionRequest) (*GetRegionResponse, error)
 	// Returns the region with the given id.
 	GetRegionByID(context.Context, *GetRegionByIDRequest) (*GetRegionResponse, error)
 	// Returns consecutive regions, starting at a key.
 	ScanRegions(context.Context, *ScanRegionsRequest) (*ScanRegionsResponse, error)
-	// The regions of several ranges.
+	// Returns the regions in several ranges.
 	BatchScanRegions(context.Context, *BatchScanRegionsRequest) (*BatchScanRegionsResponse, error)
 	// Allocates the ids for splitting a region in two. Only old stores call it.
 	AskSplit(context.Context, *AskSplitRequest) (*AskSplitResponse, error)
-	// Reports a split in two. Only old stores call it.
+	// Reports a two-way split. Only old stores call it.
 	ReportSplit(context.Context, *ReportSplitRequest) (*ReportSplitResponse, error)
 	// Allocates the ids for splitting a region into several regions.
 	AskBatchSplit(context.Context, *AskBatchSplitRequest) (*AskBatchSplitResponse, error)
-	// Reports a split at once, ahead of the heartbeats of the new regions.
+	// Reports a split immediately, ahead of the new regions' heartbeats.
 	ReportBatchSplit(context.Context, *ReportBatchSplitRequest) (*ReportBatchSplitResponse, error)
-	// Spreads regions (after a split) over the stores.
+	// Spreads regions across the stores (after a split).
 	ScatterRegion(context.Context, *ScatterRegionRequest) (*ScatterRegionResponse, error)
-	// Returns the current operator of a region.
+	// Returns a region's current operator.
 	GetOperator(context.Context, *GetOperatorRequest) (*GetOperatorResponse, error)
-	// Splits regions at given keys. The placement driver finds the regions that contain the keys.
+	// Splits regions at the given keys. The placement driver finds the regions that contain them.
 	SplitRegions(context.Context, *SplitRegionsRequest) (*SplitRegionsResponse, error)
-	// The cluster's id and number of replicas.
+	// Returns the cluster's id and replica count.
 	GetClusterConfig(context.Context, *GetClusterConfigRequest) (*GetClusterConfigResponse, error)
-	// Changes the number of replicas.
+	// Changes the replica count.
 	PutClusterConfig(context.Context, *PutClusterConfigRequest) (*PutClusterConfigResponse, error)
-	// Settings of the whole cluster, by name.
+	// Returns cluster-wide settings by name.
 	LoadGlobalConfig(context.Context, *LoadGlobalConfigRequest) (*LoadGlobalConfigResponse, error)
 	// Returns the safe point: the timestamp below which old versions may be removed.
 	GetGCSafePoint(context.Context, *GetGCSafePointRequest) (*GetGCSafePointResponse, error)
-	// Moves the safe point forward.
+	// Advances the safe point.
 	UpdateGCSafePoint(context.Context, *UpdateGCSafePointRequest) (*UpdateGCSafePointResponse, error)
-	// Holds the safe point back for a service (a backup, a change feed) that still reads old versions.
+	// Holds back the safe point for a service (a backup, a change feed) that is still reading old
+	// versions.
 	UpdateServiceGCSafePoint(context.Context, *UpdateServiceGCSafePointRequest) (*UpdateServiceGCSafePointResponse, error)
-	// Returns the minimum current timestamp over all timestamp services. This implementation has only one such service.
+	// Returns the minimum current timestamp across all timestamp services. This implementation has
+	// only one.
 	GetMinTS(context.Context, *GetMinTSRequest) (*GetMinTSResponse, error)
 	// Returns the timestamp up to which another cluster has copied its data into this one. TiDB asks for it twice a minute.
 	GetExternalTimestamp(context.Context, *GetExternalTimestampRequest) (*GetExternalTimestampResponse, error)

@@ -4,10 +4,10 @@
 // 	protoc        (unknown)
 // source: resource_manager.proto
 
-// Package resource_manager is the service by which TiDB servers share the rate limits of groups of users. TiDB doesn't start
-// without it. TinyKV has one group, "default", which has no limit.
+// Package resource_manager defines the service TiDB servers use to share rate limits for groups of
+// users. TiDB won't start without it. TinyKV has one group, "default", which has no limit.
 //
-// Names and numbers are PD's.
+// Names and numbers match PD's.
 
 package resource_manager
 
@@ -32,7 +32,7 @@ type GroupMode int32
 const (
 	// Not set.
 	GroupMode_Unknown GroupMode = 0
-	// Request units: a weighted sum of requests, bytes and processor time.
+	// Request units: a weighted sum of requests, bytes and CPU time.
 	GroupMode_RUMode GroupMode = 1
 )
 
@@ -115,7 +115,7 @@ func (*ListResourceGroupsRequest) Descriptor() ([]byte, []int) {
 // All groups.
 type ListResourceGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In no order.
+	// In no particular order.
 	Groups        []*ResourceGroup `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -161,7 +161,7 @@ func (x *ListResourceGroupsResponse) GetGroups() []*ResourceGroup {
 // Asks for one group.
 type GetResourceGroupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In lower case.
+	// In lowercase.
 	ResourceGroupName string `protobuf:"bytes,1,opt,name=resource_group_name,json=resourceGroupName,proto3" json:"resource_group_name,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -207,7 +207,7 @@ func (x *GetResourceGroupRequest) GetResourceGroupName() string {
 // One group.
 type GetResourceGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The group that was asked for.
+	// The requested group.
 	Group         *ResourceGroup `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -250,10 +250,10 @@ func (x *GetResourceGroupResponse) GetGroup() *ResourceGroup {
 	return nil
 }
 
-// The reports of one TiDB server.
+// The reports from one TiDB server.
 type TokenBucketsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One for each group in use.
+	// One per group in use.
 	Requests      []*TokenBucketRequest `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -296,7 +296,7 @@ func (x *TokenBucketsRequest) GetRequests() []*TokenBucketRequest {
 	return nil
 }
 
-// The report about one group.
+// The report for one group.
 type TokenBucketRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The group.
@@ -342,10 +342,10 @@ func (x *TokenBucketRequest) GetResourceGroupName() string {
 	return ""
 }
 
-// The answers to a TokenBucketsRequest.
+// The responses to a TokenBucketsRequest.
 type TokenBucketsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One for each report.
+	// One per report.
 	Responses     []*TokenBucketResponse `protobuf:"bytes,2,rep,name=responses,proto3" json:"responses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -388,7 +388,7 @@ func (x *TokenBucketsResponse) GetResponses() []*TokenBucketResponse {
 	return nil
 }
 
-// The answer about one group. A group without a limit needs no tokens.
+// The response for one group. A group with no limit doesn't need tokens.
 type TokenBucketResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The group.
@@ -434,10 +434,10 @@ func (x *TokenBucketResponse) GetResourceGroupName() string {
 	return ""
 }
 
-// A group of users with a common limit.
+// A group of users that share a limit.
 type ResourceGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In lower case.
+	// In lowercase.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// What the limit counts.
 	Mode GroupMode `protobuf:"varint,2,opt,name=mode,proto3,enum=resource_manager.GroupMode" json:"mode,omitempty"`
@@ -604,7 +604,7 @@ type TokenLimitSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Tokens per second.
 	FillRate uint64 `protobuf:"varint,1,opt,name=fill_rate,json=fillRate,proto3" json:"fill_rate,omitempty"`
-	// How many tokens the bucket holds. Below 0, nothing is limited.
+	// The bucket's capacity in tokens. A value below 0 means no limit.
 	BurstLimit    int64 `protobuf:"varint,2,opt,name=burst_limit,json=burstLimit,proto3" json:"burst_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,10 +4,10 @@
 // - protoc             (unknown)
 // source: resource_manager.proto
 
-// Package resource_manager is the service by which TiDB servers share the rate limits of groups of users. TiDB doesn't start
-// without it. TinyKV has one group, "default", which has no limit.
+// Package resource_manager defines the service TiDB servers use to share rate limits for groups of
+// users. TiDB won't start without it. TinyKV has one group, "default", which has no limit.
 //
-// Names and numbers are PD's.
+// Names and numbers match PD's.
 
 package resource_manager
 
@@ -39,7 +39,7 @@ type ResourceManagerClient interface {
 	ListResourceGroups(ctx context.Context, in *ListResourceGroupsRequest, opts ...grpc.CallOption) (*ListResourceGroupsResponse, error)
 	// Describes one group.
 	GetResourceGroup(ctx context.Context, in *GetResourceGroupRequest, opts ...grpc.CallOption) (*GetResourceGroupResponse, error)
-	// A TiDB server reports what its groups have used, every few seconds, and asks for tokens.
+	// Every few seconds, a TiDB server reports its groups' usage and asks for tokens.
 	AcquireTokenBuckets(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[TokenBucketsRequest, TokenBucketsResponse], error)
 }
 
@@ -94,7 +94,7 @@ type ResourceManagerServer interface {
 	ListResourceGroups(context.Context, *ListResourceGroupsRequest) (*ListResourceGroupsResponse, error)
 	// Describes one group.
 	GetResourceGroup(context.Context, *GetResourceGroupRequest) (*GetResourceGroupResponse, error)
-	// A TiDB server reports what its groups have used, every few seconds, and asks for tokens.
+	// Every few seconds, a TiDB server reports its groups' usage and asks for tokens.
 	AcquireTokenBuckets(grpc.BidiStreamingServer[TokenBucketsRequest, TokenBucketsResponse]) error
 	mustEmbedUnimplementedResourceManagerServer()
 }

@@ -4,10 +4,10 @@
 // 	protoc        (unknown)
 // source: storepb.proto
 
-// Package storepb is the protocol between stores: raft messages, and snapshots of regions.
+// Package storepb defines the protocol between stores: raft messages and region snapshots.
 //
-// It is internal, so it differs from TiKV's. Messages are compact, and each stream starts with the ids of the cluster and of
-// both stores.
+// The protocol is internal, so it differs from TiKV's. Messages are compact, and each stream starts
+// with the ids of the cluster and both stores.
 //
 //	store 1 ── Raft ────────▶ store 2      one stream for each direction of a pair, for all regions of both
 //	        ◀──────── Raft ──
@@ -15,11 +15,13 @@
 //
 //	        ── Detect ──────▶              one call for each long wait for a lock, to the store that leads the first region
 //
-// Raft tolerates lost messages, so a stream has no acknowledgements and no retransmission. Messages between two stores keep
-// their order. Many small messages share a frame, because a frame costs about as much as a hundred messages in it. A
-// snapshot would delay all later messages of the same stream, so it has a stream of its own.
+// Raft tolerates message loss, so a stream has no acknowledgements or retransmission. Messages
+// between two stores stay in order. Many small messages share a frame, because the frame itself
+// costs about as much as a hundred of its messages. A snapshot would delay all later messages on
+// the same stream, so it gets its own stream.
 //
-// Versions: a receiver refuses a version that it does not know. A new field that may be ignored needs no new version.
+// Versioning: a receiver rejects unknown versions. Adding a field that may be ignored doesn't
+// require a new version.
 
 package storepb
 
@@ -38,19 +40,19 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What a message is. Raft gets only the first kind.
+// The kind of message. Only the first kind is passed to Raft.
 type MessageKind int32
 
 const (
-	// A raft message between two peers of one region.
+	// A raft message between two peers in the same region.
 	MessageKind_RAFT MessageKind = 0
-	// A heartbeat for all hibernating regions that the sender leads. It has only an incarnation.
+	// A heartbeat for all hibernating regions the sender leads. It carries only an incarnation.
 	MessageKind_STORE_HEARTBEAT MessageKind = 1
-	// The response to such a heartbeat. It has only an incarnation.
+	// The response to such a heartbeat. It carries only an incarnation.
 	MessageKind_STORE_HEARTBEAT_RESPONSE MessageKind = 2
 	// A store tells a peer that its region has committed a split.
 	MessageKind_SPLIT_NOTICE MessageKind = 3
-	// A learner that misses its leader ends the hibernation of another peer.
+	// A learner that isn't hearing from its leader wakes another peer from hibernation.
 	MessageKind_WAKE_UP MessageKind = 4
 )
 
@@ -115,7 +117,7 @@ const (
 	MessageType_VOTE MessageType = 4
 	// Grants or rejects a vote.
 	MessageType_VOTE_RESPONSE MessageType = 5
-	// Would you vote for me in this term? Changes nothing.
+	// Asks whether the receiver would vote for the sender in this term. Changes nothing.
 	MessageType_PRE_VOTE MessageType = 6
 	// Says whether the sender would grant its vote.
 	MessageType_PRE_VOTE_RESPONSE MessageType = 7
@@ -123,13 +125,13 @@ const (
 	MessageType_HEARTBEAT MessageType = 8
 	// A follower acknowledges a heartbeat.
 	MessageType_HEARTBEAT_RESPONSE MessageType = 9
-	// Hold an election at once: leadership is handed to you.
+	// Start an election immediately to take over leadership.
 	MessageType_TIMEOUT_NOW MessageType = 11
-	// Please hand leadership to the peer in context.
+	// Transfer leadership to the peer in context.
 	MessageType_TRANSFER_LEADER MessageType = 12
-	// Up to which index do I have to apply before I may read?
+	// Asks up to which index the sender must apply before it may read.
 	MessageType_READ_INDEX MessageType = 13
-	// Returns the read index, in index, for the request that context identifies.
+	// Returns the read index, in the index field, for the request identified by context.
 	MessageType_READ_INDEX_RESPONSE MessageType = 14
 )
 
@@ -200,9 +202,9 @@ func (MessageType) EnumDescriptor() ([]byte, []int) {
 type EntryType int32
 
 const (
-	// A command to the replicated data.
+	// A command on the replicated data.
 	EntryType_COMMAND EntryType = 0
-	// A change of the region's members.
+	// A region membership change.
 	EntryType_CONF_CHANGE EntryType = 1
 )
 
@@ -251,11 +253,12 @@ type SnapshotOutcome int32
 const (
 	// Not specified.
 	SnapshotOutcome_UNSPECIFIED SnapshotOutcome = 0
-	// The whole snapshot is durable at the receiver.
+	// The whole snapshot is durable on the receiver.
 	SnapshotOutcome_TAKEN SnapshotOutcome = 1
-	// The receiver can't accept more snapshots now. The sender may retry later.
+	// The receiver can't accept more snapshots right now. The sender may retry later.
 	SnapshotOutcome_BUSY SnapshotOutcome = 2
-	// The receiver doesn't want this snapshot, or the snapshot is damaged. The receiver may accept another snapshot.
+	// The receiver doesn't want this snapshot, or the snapshot is corrupt. The receiver may accept a
+	// different one.
 	SnapshotOutcome_REFUSED SnapshotOutcome = 3
 )
 
@@ -302,19 +305,21 @@ func (SnapshotOutcome) EnumDescriptor() ([]byte, []int) {
 	return file_storepb_proto_rawDescGZIP(), []int{3}
 }
 
-// The sender and the receiver of everything that follows on the stream.
+// Identifies the sender and receiver of everything that follows on the stream.
 type Hello struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster of the sender. A store refuses streams from other clusters.
+	// The sender's cluster. A store rejects streams from other clusters.
 	ClusterId uint64 `protobuf:"varint,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// The store that sends.
+	// The sending store.
 	FromStore uint64 `protobuf:"varint,2,opt,name=from_store,json=fromStore,proto3" json:"from_store,omitempty"`
-	// The store that the sender wants to reach. An address may be reused by another store, but an id never is.
+	// The store the sender wants to reach. An address may be reused by another store, but an id never
+	// is.
 	ToStore uint64 `protobuf:"varint,3,opt,name=to_store,json=toStore,proto3" json:"to_store,omitempty"`
-	// The version of this protocol that the sender speaks, currently 5.
+	// The protocol version the sender speaks, currently 5.
 	Version uint32 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
-	// For how long the sender's peers grant no vote after a message from their leader, even across a restart; 0 if they
-	// promise nothing. A store that promises more takes no lease from the sender's responses.
+	// How long the sender's peers refuse to grant votes after hearing from their leader, even across
+	// a restart; 0 if they make no promise. A store with a longer promise doesn't base leases on the
+	// sender's responses.
 	LeasePromiseNs int64 `protobuf:"varint,5,opt,name=lease_promise_ns,json=leasePromiseNs,proto3" json:"lease_promise_ns,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -486,50 +491,54 @@ func (x *RaftDone) GetMessages() uint64 {
 	return 0
 }
 
-// A message between two stores. Fields that its kind or its type doesn't use are 0 and take no space. The epoch
-// and the peers are plain fields, not nested messages, which saves the receiver an allocation for each.
+// A message between two stores. Fields that its kind or type doesn't use are 0 and take no space.
+// The epoch and the peers are plain fields, not nested messages, which saves the receiver an
+// allocation for each.
 type Message struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region; 0 in a heartbeat between two stores.
 	RegionId uint64 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
-	// The peer that sends, on the store Hello.from_store; 0 in a heartbeat between two stores, and in a split notice.
+	// The sending peer, on store Hello.from_store; 0 in a heartbeat between two stores or a split
+	// notice.
 	FromPeer uint64 `protobuf:"varint,2,opt,name=from_peer,json=fromPeer,proto3" json:"from_peer,omitempty"`
-	// The peer that receives; 0 in a heartbeat between two stores.
+	// The receiving peer; 0 in a heartbeat between two stores.
 	ToPeer uint64 `protobuf:"varint,3,opt,name=to_peer,json=toPeer,proto3" json:"to_peer,omitempty"`
-	// The first half of the region's epoch, as the sender has applied it: grows with each membership change.
+	// The first half of the region's epoch, as applied by the sender. Increases with each membership
+	// change.
 	ConfVer uint64 `protobuf:"varint,4,opt,name=conf_ver,json=confVer,proto3" json:"conf_ver,omitempty"`
-	// The other half of the epoch: grows with each change of the range.
+	// The other half of the epoch. Increases with each range change.
 	Version uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
-	// The type of a raft message; UNKNOWN in the other kinds.
+	// The raft message type; UNKNOWN for other kinds.
 	Type MessageType `protobuf:"varint,6,opt,name=type,proto3,enum=storepb.MessageType" json:"type,omitempty"`
 	// The sender's term; 0 in messages that don't belong to a term. In a pre-vote, the term in which the sender would
 	// campaign.
 	Term uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
-	// The log entry that the message is about; see each type.
+	// The log entry the message refers to; see each type.
 	Index uint64 `protobuf:"varint,8,opt,name=index,proto3" json:"index,omitempty"`
 	// The term of the entry at index.
 	LogTerm uint64 `protobuf:"varint,9,opt,name=log_term,json=logTerm,proto3" json:"log_term,omitempty"`
-	// The commit index, as far as the sender knows it.
+	// The commit index, as far as the sender knows.
 	Commit uint64 `protobuf:"varint,10,opt,name=commit,proto3" json:"commit,omitempty"`
-	// Entries to append or to propose.
+	// Entries to append or propose.
 	Entries []*Entry `protobuf:"bytes,11,rep,name=entries,proto3" json:"entries,omitempty"`
 	// In a response: the request was rejected.
 	Reject bool `protobuf:"varint,12,opt,name=reject,proto3" json:"reject,omitempty"`
-	// With a refused append: the last index at which the logs may still agree.
+	// For a rejected append: the last index at which the logs may still match.
 	Hint uint64 `protobuf:"varint,13,opt,name=hint,proto3" json:"hint,omitempty"`
 	// Identifies a round of heartbeats, a batch of reads, or the target peer of a leadership transfer.
 	Context uint64 `protobuf:"varint,14,opt,name=context,proto3" json:"context,omitempty"`
-	// In a vote request: the leader asked for this election, so voters must not refuse because they have an active leader.
+	// In a vote request: the leader requested this election, so voters must not refuse on the grounds
+	// that they have an active leader.
 	Force bool `protobuf:"varint,15,opt,name=force,proto3" json:"force,omitempty"`
-	// The range of the region as the sender has applied it, in messages that can create their receiver: vote requests, and
-	// heartbeats from a leader that has not heard from the receiver. Absent in other messages.
+	// The region's range, as applied by the sender. Set only in messages that can create the
+	// receiving peer: vote requests, and heartbeats from a leader that has not heard from that peer.
 	Range *KeyRange `protobuf:"bytes,16,opt,name=range,proto3" json:"range,omitempty"`
-	// A number that the sender's store chose at startup. Set in a leader's last append before its region hibernates, and in
-	// heartbeats between two stores; 0 in other messages.
+	// A number chosen by the sender's store at startup. Set in a leader's last append before its
+	// region hibernates, and in heartbeats between two stores; 0 in other messages.
 	Incarnation uint64 `protobuf:"varint,17,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// What the message is. A receiver refuses a kind that it doesn't know.
+	// The kind of message. A receiver rejects unknown kinds.
 	Kind MessageKind `protobuf:"varint,18,opt,name=kind,proto3,enum=storepb.MessageKind" json:"kind,omitempty"`
-	// In a split notice: the index of the split's entry.
+	// In a split notice: the index of the split entry.
 	SplitIndex uint64 `protobuf:"varint,19,opt,name=split_index,json=splitIndex,proto3" json:"split_index,omitempty"`
 	// In a split notice: the term of that entry.
 	SplitTerm     uint64 `protobuf:"varint,20,opt,name=split_term,json=splitTerm,proto3" json:"split_term,omitempty"`
@@ -712,7 +721,7 @@ type KeyRange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The first key.
 	Start []byte `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
-	// Empty: there is no upper bound.
+	// Empty means no upper bound.
 	End           []byte `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -762,16 +771,16 @@ func (x *KeyRange) GetEnd() []byte {
 	return nil
 }
 
-// One entry of a region's log.
+// One entry in a region's log.
 type Entry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The type of data.
+	// The type of the data.
 	Type EntryType `protobuf:"varint,1,opt,name=type,proto3,enum=storepb.EntryType" json:"type,omitempty"`
 	// The term of the leader that appended it; 0 in a proposal.
 	Term uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	// Its place in the log; 0 in a proposal.
+	// Its position in the log; 0 in a proposal.
 	Index uint64 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
-	// The command. Empty in the entry that opens a term.
+	// The command. Empty in a term's first entry.
 	Data          []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -835,16 +844,16 @@ func (x *Entry) GetData() []byte {
 	return nil
 }
 
-// A transaction that waits for a lock.
+// A transaction waiting for a lock.
 type LockWait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The start timestamp of the transaction.
+	// The transaction's start timestamp.
 	StartTs uint64 `protobuf:"varint,1,opt,name=start_ts,json=startTs,proto3" json:"start_ts,omitempty"`
-	// The key that is locked.
+	// The locked key.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	// The start timestamp of the transaction that has locked it.
+	// The start timestamp of the transaction holding the lock.
 	LockedBy uint64 `protobuf:"varint,3,opt,name=locked_by,json=lockedBy,proto3" json:"locked_by,omitempty"`
-	// The resource_group_tag of the request.
+	// The request's resource_group_tag.
 	Tag           []byte `protobuf:"bytes,4,opt,name=tag,proto3" json:"tag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -911,7 +920,8 @@ func (x *LockWait) GetTag() []byte {
 // Reports a deadlock.
 type DetectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The waits of the cycle, each for the transaction of the next one. The last is the caller's wait.
+	// The waits in the cycle, each blocked by the next one's transaction. The last is the caller's
+	// wait.
 	Cycle         []*LockWait `protobuf:"bytes,1,rep,name=cycle,proto3" json:"cycle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -954,12 +964,12 @@ func (x *DetectResponse) GetCycle() []*LockWait {
 	return nil
 }
 
-// A part of a snapshot.
+// One chunk of a snapshot.
 type SnapshotChunk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Set only in the first chunk of a stream.
 	Hello *Hello `protobuf:"bytes,1,opt,name=hello,proto3" json:"hello,omitempty"`
-	// The part itself. It contains its number and a checksum, so the receiver detects damage.
+	// The chunk itself. It includes its number and a checksum, so the receiver can detect corruption.
 	Data          []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,10 +4,10 @@
 // - protoc             (unknown)
 // source: storepb.proto
 
-// Package storepb is the protocol between stores: raft messages, and snapshots of regions.
+// Package storepb defines the protocol between stores: raft messages and region snapshots.
 //
-// It is internal, so it differs from TiKV's. Messages are compact, and each stream starts with the ids of the cluster and of
-// both stores.
+// The protocol is internal, so it differs from TiKV's. Messages are compact, and each stream starts
+// with the ids of the cluster and both stores.
 //
 //	store 1 ── Raft ────────▶ store 2      one stream for each direction of a pair, for all regions of both
 //	        ◀──────── Raft ──
@@ -15,11 +15,13 @@
 //
 //	        ── Detect ──────▶              one call for each long wait for a lock, to the store that leads the first region
 //
-// Raft tolerates lost messages, so a stream has no acknowledgements and no retransmission. Messages between two stores keep
-// their order. Many small messages share a frame, because a frame costs about as much as a hundred messages in it. A
-// snapshot would delay all later messages of the same stream, so it has a stream of its own.
+// Raft tolerates message loss, so a stream has no acknowledgements or retransmission. Messages
+// between two stores stay in order. Many small messages share a frame, because the frame itself
+// costs about as much as a hundred of its messages. A snapshot would delay all later messages on
+// the same stream, so it gets its own stream.
 //
-// Versions: a receiver refuses a version that it does not know. A new field that may be ignored needs no new version.
+// Versioning: a receiver rejects unknown versions. Adding a field that may be ignored doesn't
+// require a new version.
 
 package storepb
 
@@ -46,12 +48,14 @@ const (
 //
 // A store, as other stores see it.
 type StoreClient interface {
-	// Carries raft messages from the caller to the callee while both are running. The first frame must contain a hello, and
-	// may also contain messages. A refused hello ends the stream with FAILED_PRECONDITION and a text that says what to do. A
-	// malformed frame ends it with INVALID_ARGUMENT. The response is sent after the caller has closed its side.
+	// Carries raft messages from the caller to the callee while both are running. The first frame
+	// must contain a hello and may also contain messages. A rejected hello ends the stream with
+	// FAILED_PRECONDITION and text explaining what to do. A malformed frame ends it with
+	// INVALID_ARGUMENT. The response is sent after the caller has closed its side.
 	Raft(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[Frame, RaftDone], error)
-	// Carries one snapshot. The first chunk must contain a hello. A refused hello or a malformed chunk causes the same errors
-	// as in Raft. The response says whether the snapshot was accepted, and may arrive before the last chunk is sent.
+	// Carries one snapshot. The first chunk must contain a hello. A rejected hello or a malformed
+	// chunk causes the same errors as in Raft. The response says whether the snapshot was accepted,
+	// and it may arrive before the last chunk is sent.
 	Snapshot(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[SnapshotChunk, SnapshotDone], error)
 }
 
@@ -95,12 +99,14 @@ type Store_SnapshotClient = grpc.ClientStreamingClient[SnapshotChunk, SnapshotDo
 //
 // A store, as other stores see it.
 type StoreServer interface {
-	// Carries raft messages from the caller to the callee while both are running. The first frame must contain a hello, and
-	// may also contain messages. A refused hello ends the stream with FAILED_PRECONDITION and a text that says what to do. A
-	// malformed frame ends it with INVALID_ARGUMENT. The response is sent after the caller has closed its side.
+	// Carries raft messages from the caller to the callee while both are running. The first frame
+	// must contain a hello and may also contain messages. A rejected hello ends the stream with
+	// FAILED_PRECONDITION and text explaining what to do. A malformed frame ends it with
+	// INVALID_ARGUMENT. The response is sent after the caller has closed its side.
 	Raft(grpc.ClientStreamingServer[Frame, RaftDone]) error
-	// Carries one snapshot. The first chunk must contain a hello. A refused hello or a malformed chunk causes the same errors
-	// as in Raft. The response says whether the snapshot was accepted, and may arrive before the last chunk is sent.
+	// Carries one snapshot. The first chunk must contain a hello. A rejected hello or a malformed
+	// chunk causes the same errors as in Raft. The response says whether the snapshot was accepted,
+	// and it may arrive before the last chunk is sent.
 	Snapshot(grpc.ClientStreamingServer[SnapshotChunk, SnapshotDone]) error
 	mustEmbedUnimplementedStoreServer()
 }
@@ -183,10 +189,11 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Finds transactions that wait for each other's locks on several stores. Callers use the store that leads the first region.
+// Detects transactions waiting for each other's locks across stores. Callers use the store that
+// leads the first region.
 type DeadlockClient interface {
-	// Reports that a transaction waits for a lock. The caller ends the call when the wait is over. A response means that the
-	// wait is part of a cycle, and the transaction must stop waiting.
+	// Reports that a transaction is waiting for a lock. The caller ends the call when the wait is
+	// over. A response means the wait is part of a cycle and the transaction must stop waiting.
 	Detect(ctx context.Context, in *LockWait, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DetectResponse], error)
 }
 
@@ -221,10 +228,11 @@ type Deadlock_DetectClient = grpc.ServerStreamingClient[DetectResponse]
 // All implementations must embed UnimplementedDeadlockServer
 // for forward compatibility.
 //
-// Finds transactions that wait for each other's locks on several stores. Callers use the store that leads the first region.
+// Detects transactions waiting for each other's locks across stores. Callers use the store that
+// leads the first region.
 type DeadlockServer interface {
-	// Reports that a transaction waits for a lock. The caller ends the call when the wait is over. A response means that the
-	// wait is part of a cycle, and the transaction must stop waiting.
+	// Reports that a transaction is waiting for a lock. The caller ends the call when the wait is
+	// over. A response means the wait is part of a cycle and the transaction must stop waiting.
 	Detect(*LockWait, grpc.ServerStreamingServer[DetectResponse]) error
 	mustEmbedUnimplementedDeadlockServer()
 }

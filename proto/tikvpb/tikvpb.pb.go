@@ -4,11 +4,12 @@
 // 	protoc        (unknown)
 // source: tikvpb.proto
 
-// Package tikvpb is the service that a store offers to clients.
+// Package tikvpb defines the service a store offers to clients.
 //
-// The context of a request names the region, epoch and peer from the client's cache. The answer contains the result, or a
-// region error (errorpb) with which the client corrects its cache. Everything here is a subset of TiKV's service of the same
-// name, so TiKV's clients can use it. The protocol between stores (raft messages, snapshots) is our own, and is in storepb.
+// A request's context names the region, epoch and peer from the client's cache. The response
+// contains either the result or a region error (errorpb), which the client uses to correct its
+// cache. Everything here is a subset of TiKV's service of the same name, so TiKV clients can use
+// it. The protocol between stores (raft messages, snapshots) is our own and is in storepb.
 
 package tikvpb
 
@@ -34,7 +35,7 @@ type BatchCommandsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The requests.
 	Requests []*BatchCommandsRequest_Request `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"`
-	// Unique among the requests that are still unanswered on this stream.
+	// Unique among the outstanding requests on this stream.
 	RequestIds    []uint64 `protobuf:"varint,2,rep,packed,name=request_ids,json=requestIds,proto3" json:"request_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -84,15 +85,15 @@ func (x *BatchCommandsRequest) GetRequestIds() []uint64 {
 	return nil
 }
 
-// A frame from the store: answers, which may belong to requests from different frames.
+// A frame from the store. Its responses may belong to requests from different frames.
 type BatchCommandsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The answers.
+	// The responses.
 	Responses []*BatchCommandsResponse_Response `protobuf:"bytes,1,rep,name=responses,proto3" json:"responses,omitempty"`
-	// The ids of the requests; responses[i] answers request_ids[i].
+	// The request ids; responses[i] is the response to request_ids[i].
 	RequestIds []uint64 `protobuf:"varint,2,rep,packed,name=request_ids,json=requestIds,proto3" json:"request_ids,omitempty"`
-	// How busy the store's network threads are, percent. 0 means unknown; at a high value, clients wait longer to fill a
-	// batch.
+	// The load on the store's network threads, as a percentage. 0 means unknown; when it is high,
+	// clients wait longer to fill a batch.
 	TransportLayerLoad uint64 `protobuf:"varint,3,opt,name=transport_layer_load,json=transportLayerLoad,proto3" json:"transport_layer_load,omitempty"`
 	// The store's own estimate of how slow it is; set only in some frames.
 	HealthFeedback *kvrpcpb.HealthFeedback `protobuf:"bytes,4,opt,name=health_feedback,json=healthFeedback,proto3" json:"health_feedback,omitempty"`
@@ -161,9 +162,9 @@ func (x *BatchCommandsResponse) GetHealthFeedback() *kvrpcpb.HealthFeedback {
 // A request that does nothing.
 type BatchCommandsEmptyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Comes back in the answer.
+	// Echoed in the response.
 	TestId uint64 `protobuf:"varint,1,opt,name=test_id,json=testId,proto3" json:"test_id,omitempty"`
-	// How long to wait before answering, milliseconds.
+	// How long to wait before responding, in milliseconds.
 	DelayTime     uint64 `protobuf:"varint,2,opt,name=delay_time,json=delayTime,proto3" json:"delay_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -213,10 +214,10 @@ func (x *BatchCommandsEmptyRequest) GetDelayTime() uint64 {
 	return 0
 }
 
-// The answer to a BatchCommandsEmptyRequest.
+// The response to a BatchCommandsEmptyRequest.
 type BatchCommandsEmptyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in the request.
+	// Copied from the request.
 	TestId        uint64 `protobuf:"varint,1,opt,name=test_id,json=testId,proto3" json:"test_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -259,8 +260,8 @@ func (x *BatchCommandsEmptyResponse) GetTestId() uint64 {
 	return 0
 }
 
-// One request. Each field has the same number as the corresponding field of Response, and uses the same message types as
-// the unary method.
+// One request. Each field has the same number as the corresponding Response field and uses the
+// same message types as the unary method.
 type BatchCommandsRequest_Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Cmd:
@@ -697,7 +698,7 @@ type BatchCommandsRequest_Request_Coprocessor struct {
 }
 
 type BatchCommandsRequest_Request_PessimisticLock struct {
-	// As KvPessimisticLock. May take long to answer, and must not block the other requests.
+	// As KvPessimisticLock. May take a long time and must not block other requests.
 	PessimisticLock *kvrpcpb.PessimisticLockRequest `protobuf:"bytes,23,opt,name=PessimisticLock,proto3,oneof"`
 }
 
@@ -727,7 +728,7 @@ type BatchCommandsRequest_Request_GetHealthFeedback struct {
 }
 
 type BatchCommandsRequest_Request_Empty struct {
-	// Does nothing; for tests of the stream.
+	// Does nothing; for testing the stream.
 	Empty *BatchCommandsEmptyRequest `protobuf:"bytes,255,opt,name=Empty,proto3,oneof"`
 }
 
@@ -787,8 +788,8 @@ func (*BatchCommandsRequest_Request_GetHealthFeedback) isBatchCommandsRequest_Re
 
 func (*BatchCommandsRequest_Request_Empty) isBatchCommandsRequest_Request_Cmd() {}
 
-// One answer. Its kind must match the request: a client treats an answer with no kind as a broken connection and retries
-// for a long time.
+// One response. Its kind must match the request: a client treats a response with no kind as a
+// broken connection and retries for a long time.
 type BatchCommandsResponse_Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Cmd:

@@ -4,11 +4,12 @@
 // - protoc             (unknown)
 // source: tikvpb.proto
 
-// Package tikvpb is the service that a store offers to clients.
+// Package tikvpb defines the service a store offers to clients.
 //
-// The context of a request names the region, epoch and peer from the client's cache. The answer contains the result, or a
-// region error (errorpb) with which the client corrects its cache. Everything here is a subset of TiKV's service of the same
-// name, so TiKV's clients can use it. The protocol between stores (raft messages, snapshots) is our own, and is in storepb.
+// A request's context names the region, epoch and peer from the client's cache. The response
+// contains either the result or a region error (errorpb), which the client uses to correct its
+// cache. Everything here is a subset of TiKV's service of the same name, so TiKV clients can use
+// it. The protocol between stores (raft messages, snapshots) is our own and is in storepb.
 
 package tikvpb
 
@@ -74,39 +75,39 @@ const (
 type TikvClient interface {
 	// Reads the value of one key.
 	RawGet(ctx context.Context, in *kvrpcpb.RawGetRequest, opts ...grpc.CallOption) (*kvrpcpb.RawGetResponse, error)
-	// Reads many keys of one region.
+	// Reads multiple keys in one region.
 	RawBatchGet(ctx context.Context, in *kvrpcpb.RawBatchGetRequest, opts ...grpc.CallOption) (*kvrpcpb.RawBatchGetResponse, error)
 	// Writes one key, optionally with a time to live.
 	RawPut(ctx context.Context, in *kvrpcpb.RawPutRequest, opts ...grpc.CallOption) (*kvrpcpb.RawPutResponse, error)
-	// Writes many keys of one region, all or nothing.
+	// Atomically writes multiple keys in one region.
 	RawBatchPut(ctx context.Context, in *kvrpcpb.RawBatchPutRequest, opts ...grpc.CallOption) (*kvrpcpb.RawBatchPutResponse, error)
-	// Removes one key; a key that does not exist is fine.
+	// Removes one key; a missing key is not an error.
 	RawDelete(ctx context.Context, in *kvrpcpb.RawDeleteRequest, opts ...grpc.CallOption) (*kvrpcpb.RawDeleteResponse, error)
-	// Removes many keys of one region, all or nothing.
+	// Atomically removes multiple keys in one region.
 	RawBatchDelete(ctx context.Context, in *kvrpcpb.RawBatchDeleteRequest, opts ...grpc.CallOption) (*kvrpcpb.RawBatchDeleteResponse, error)
 	// Reads keys in order, forward or backward, within one region.
 	RawScan(ctx context.Context, in *kvrpcpb.RawScanRequest, opts ...grpc.CallOption) (*kvrpcpb.RawScanResponse, error)
-	// Removes every key of a range, at once and not key by key.
+	// Removes all keys in a range in one step, not key by key.
 	RawDeleteRange(ctx context.Context, in *kvrpcpb.RawDeleteRangeRequest, opts ...grpc.CallOption) (*kvrpcpb.RawDeleteRangeResponse, error)
-	// Scans several ranges of one region with one request.
+	// Scans several ranges in one region with a single request.
 	RawBatchScan(ctx context.Context, in *kvrpcpb.RawBatchScanRequest, opts ...grpc.CallOption) (*kvrpcpb.RawBatchScanResponse, error)
-	// Returns the remaining time to live of a key.
+	// Returns a key's remaining time to live.
 	RawGetKeyTTL(ctx context.Context, in *kvrpcpb.RawGetKeyTTLRequest, opts ...grpc.CallOption) (*kvrpcpb.RawGetKeyTTLResponse, error)
-	// Writes a key only if it has the value that the client expects, atomically.
+	// Atomically writes a key only if it has the value the client expects.
 	RawCompareAndSwap(ctx context.Context, in *kvrpcpb.RawCASRequest, opts ...grpc.CallOption) (*kvrpcpb.RawCASResponse, error)
-	// Computes a checksum over ranges, so that two copies can be compared without moving them.
+	// Computes a checksum over ranges so that two copies can be compared without transferring them.
 	RawChecksum(ctx context.Context, in *kvrpcpb.RawChecksumRequest, opts ...grpc.CallOption) (*kvrpcpb.RawChecksumResponse, error)
-	// Reads the version of one key that a transaction sees.
+	// Reads one key, at the version visible to a transaction.
 	KvGet(ctx context.Context, in *kvrpcpb.GetRequest, opts ...grpc.CallOption) (*kvrpcpb.GetResponse, error)
-	// Reads keys in order, at the versions that a transaction sees.
+	// Reads keys in order, at the versions visible to a transaction.
 	KvScan(ctx context.Context, in *kvrpcpb.ScanRequest, opts ...grpc.CallOption) (*kvrpcpb.ScanResponse, error)
-	// Reads the given keys, at the versions that a transaction sees.
+	// Reads the given keys, at the versions visible to a transaction.
 	KvBatchGet(ctx context.Context, in *kvrpcpb.BatchGetRequest, opts ...grpc.CallOption) (*kvrpcpb.BatchGetResponse, error)
-	// First phase of a commit: checks for conflicts and locks all keys together with their new values
+	// First phase of a commit: checks for conflicts, locks all keys and stores their new values
 	// (Percolator, section 2.2).
 	KvPrewrite(ctx context.Context, in *kvrpcpb.PrewriteRequest, opts ...grpc.CallOption) (*kvrpcpb.PrewriteResponse, error)
-	// Second phase: turns locks into visible versions. The commit of the primary key is the instant at which
-	// the transaction commits.
+	// Second phase: turns locks into visible versions. The transaction commits at the instant its
+	// primary key commits.
 	KvCommit(ctx context.Context, in *kvrpcpb.CommitRequest, opts ...grpc.CallOption) (*kvrpcpb.CommitResponse, error)
 	// Locks keys before commit, for SELECT FOR UPDATE and the like; may wait for other transactions.
 	KvPessimisticLock(ctx context.Context, in *kvrpcpb.PessimisticLockRequest, opts ...grpc.CallOption) (*kvrpcpb.PessimisticLockResponse, error)
@@ -114,40 +115,43 @@ type TikvClient interface {
 	KVPessimisticRollback(ctx context.Context, in *kvrpcpb.PessimisticRollbackRequest, opts ...grpc.CallOption) (*kvrpcpb.PessimisticRollbackResponse, error)
 	// Keeps a long transaction alive by extending its primary lock's time to live.
 	KvTxnHeartBeat(ctx context.Context, in *kvrpcpb.TxnHeartBeatRequest, opts ...grpc.CallOption) (*kvrpcpb.TxnHeartBeatResponse, error)
-	// Checks the status of a transaction at its primary key, and rolls the transaction back if its lock has expired.
+	// Checks a transaction's status at its primary key and rolls the transaction back if its lock has
+	// expired.
 	KvCheckTxnStatus(ctx context.Context, in *kvrpcpb.CheckTxnStatusRequest, opts ...grpc.CallOption) (*kvrpcpb.CheckTxnStatusResponse, error)
-	// Asks the secondary keys whether an async commit is complete.
+	// Checks the secondary keys to see whether an async commit is complete.
 	KvCheckSecondaryLocks(ctx context.Context, in *kvrpcpb.CheckSecondaryLocksRequest, opts ...grpc.CallOption) (*kvrpcpb.CheckSecondaryLocksResponse, error)
 	// Commits or rolls back the locks that an abandoned transaction left in a region.
 	KvResolveLock(ctx context.Context, in *kvrpcpb.ResolveLockRequest, opts ...grpc.CallOption) (*kvrpcpb.ResolveLockResponse, error)
-	// Lists the locks of a region that are older than a timestamp, for garbage collection.
+	// Lists the locks in a region that are older than a timestamp, for garbage collection.
 	KvScanLock(ctx context.Context, in *kvrpcpb.ScanLockRequest, opts ...grpc.CallOption) (*kvrpcpb.ScanLockResponse, error)
-	// Rolls one key back, as old clients do; newer ones use KvCheckTxnStatus.
+	// Rolls back one key. Used by old clients; newer ones use KvCheckTxnStatus.
 	KvCleanup(ctx context.Context, in *kvrpcpb.CleanupRequest, opts ...grpc.CallOption) (*kvrpcpb.CleanupResponse, error)
-	// Rolls back keys of the caller's own transaction.
+	// Rolls back keys in the caller's own transaction.
 	KvBatchRollback(ctx context.Context, in *kvrpcpb.BatchRollbackRequest, opts ...grpc.CallOption) (*kvrpcpb.BatchRollbackResponse, error)
-	// Removes old versions of a region.
+	// Removes old versions from a region.
 	KvGC(ctx context.Context, in *kvrpcpb.GCRequest, opts ...grpc.CallOption) (*kvrpcpb.GCResponse, error)
-	// Removes a range with all its versions. No transaction may use the range.
+	// Removes a range and all its versions. Transactions must not use the range.
 	KvDeleteRange(ctx context.Context, in *kvrpcpb.DeleteRangeRequest, opts ...grpc.CallOption) (*kvrpcpb.DeleteRangeResponse, error)
-	// Runs a part of a SQL query on the data of one region.
+	// Runs part of a SQL query on one region's data.
 	Coprocessor(ctx context.Context, in *coprocessor.Request, opts ...grpc.CallOption) (*coprocessor.Response, error)
-	// Splits a region at keys that the client chooses.
+	// Splits a region at keys chosen by the client.
 	SplitRegion(ctx context.Context, in *kvrpcpb.SplitRegionRequest, opts ...grpc.CallOption) (*kvrpcpb.SplitRegionResponse, error)
-	// Returns the timestamp up to which every region of this store can serve stale reads.
+	// Returns the timestamp up to which every region on this store can serve stale reads.
 	GetStoreSafeTS(ctx context.Context, in *kvrpcpb.StoreSafeTSRequest, opts ...grpc.CallOption) (*kvrpcpb.StoreSafeTSResponse, error)
-	// Removes a range from this store's disk at once, bypassing replication. Only for ranges that
-	// no client will use again.
+	// Removes a range from the regions this store leads. Unlike TiKV, TinyKV replicates the removal.
+	// Only for ranges that no client will use again.
 	UnsafeDestroyRange(ctx context.Context, in *kvrpcpb.UnsafeDestroyRangeRequest, opts ...grpc.CallOption) (*kvrpcpb.UnsafeDestroyRangeResponse, error)
-	// All versions of one key, for debugging.
+	// Returns all versions of one key, for debugging.
 	MvccGetByKey(ctx context.Context, in *kvrpcpb.MvccGetByKeyRequest, opts ...grpc.CallOption) (*kvrpcpb.MvccGetByKeyResponse, error)
-	// Returns the first key that a transaction has touched, and all versions of that key, for debugging.
+	// Returns the lowest key that a transaction has touched and all versions of that key, for
+	// debugging.
 	MvccGetByStartTs(ctx context.Context, in *kvrpcpb.MvccGetByStartTsRequest, opts ...grpc.CallOption) (*kvrpcpb.MvccGetByStartTsResponse, error)
-	// Lists the requests that wait for pessimistic locks in this store.
+	// Lists the requests waiting for pessimistic locks on this store.
 	GetLockWaitInfo(ctx context.Context, in *kvrpcpb.GetLockWaitInfoRequest, opts ...grpc.CallOption) (*kvrpcpb.GetLockWaitInfoResponse, error)
 	// Returns the store's own estimate of how slow it is.
 	GetHealthFeedback(ctx context.Context, in *kvrpcpb.GetHealthFeedbackRequest, opts ...grpc.CallOption) (*kvrpcpb.GetHealthFeedbackResponse, error)
-	// A stream that carries many independent requests and their answers. Clients use it for nearly all requests.
+	// A stream that carries many independent requests and their responses. Clients use it for nearly
+	// all requests.
 	BatchCommands(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[BatchCommandsRequest, BatchCommandsResponse], error)
 }
 
@@ -540,39 +544,39 @@ type Tikv_BatchCommandsClient = grpc.BidiStreamingClient[BatchCommandsRequest, B
 type TikvServer interface {
 	// Reads the value of one key.
 	RawGet(context.Context, *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error)
-	// Reads many keys of one region.
+	// Reads multiple keys in one region.
 	RawBatchGet(context.Context, *kvrpcpb.RawBatchGetRequest) (*kvrpcpb.RawBatchGetResponse, error)
 	// Writes one key, optionally with a time to live.
 	RawPut(context.Context, *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error)
-	// Writes many keys of one region, all or nothing.
+	// Atomically writes multiple keys in one region.
 	RawBatchPut(context.Context, *kvrpcpb.RawBatchPutRequest) (*kvrpcpb.RawBatchPutResponse, error)
-	// Removes one key; a key that does not exist is fine.
+	// Removes one key; a missing key is not an error.
 	RawDelete(context.Context, *kvrpcpb.RawDeleteRequest) (*kvrpcpb.RawDeleteResponse, error)
-	// Removes many keys of one region, all or nothing.
+	// Atomically removes multiple keys in one region.
 	RawBatchDelete(context.Context, *kvrpcpb.RawBatchDeleteRequest) (*kvrpcpb.RawBatchDeleteResponse, error)
 	// Reads keys in order, forward or backward, within one region.
 	RawScan(context.Context, *kvrpcpb.RawScanRequest) (*kvrpcpb.RawScanResponse, error)
-	// Removes every key of a range, at once and not key by key.
+	// Removes all keys in a range in one step, not key by key.
 	RawDeleteRange(context.Context, *kvrpcpb.RawDeleteRangeRequest) (*kvrpcpb.RawDeleteRangeResponse, error)
-	// Scans several ranges of one region with one request.
+	// Scans several ranges in one region with a single request.
 	RawBatchScan(context.Context, *kvrpcpb.RawBatchScanRequest) (*kvrpcpb.RawBatchScanResponse, error)
-	// Returns the remaining time to live of a key.
+	// Returns a key's remaining time to live.
 	RawGetKeyTTL(context.Context, *kvrpcpb.RawGetKeyTTLRequest) (*kvrpcpb.RawGetKeyTTLResponse, error)
-	// Writes a key only if it has the value that the client expects, atomically.
+	// Atomically writes a key only if it has the value the client expects.
 	RawCompareAndSwap(context.Context, *kvrpcpb.RawCASRequest) (*kvrpcpb.RawCASResponse, error)
-	// Computes a checksum over ranges, so that two copies can be compared without moving them.
+	// Computes a checksum over ranges so that two copies can be compared without transferring them.
 	RawChecksum(context.Context, *kvrpcpb.RawChecksumRequest) (*kvrpcpb.RawChecksumResponse, error)
-	// Reads the version of one key that a transaction sees.
+	// Reads one key, at the version visible to a transaction.
 	KvGet(context.Context, *kvrpcpb.GetRequest) (*kvrpcpb.GetResponse, error)
-	// Reads keys in order, at the versions that a transaction sees.
+	// Reads keys in order, at the versions visible to a transaction.
 	KvScan(context.Context, *kvrpcpb.ScanRequest) (*kvrpcpb.ScanResponse, error)
-	// Reads the given keys, at the versions that a transaction sees.
+	// Reads the given keys, at the versions visible to a transaction.
 	KvBatchGet(context.Context, *kvrpcpb.BatchGetRequest) (*kvrpcpb.BatchGetResponse, error)
-	// First phase of a commit: checks for conflicts and locks all keys together with their new values
+	// First phase of a commit: checks for conflicts, locks all keys and stores their new values
 	// (Percolator, section 2.2).
 	KvPrewrite(context.Context, *kvrpcpb.PrewriteRequest) (*kvrpcpb.PrewriteResponse, error)
-	// Second phase: turns locks into visible versions. The commit of the primary key is the instant at which
-	// the transaction commits.
+	// Second phase: turns locks into visible versions. The transaction commits at the instant its
+	// primary key commits.
 	KvCommit(context.Context, *kvrpcpb.CommitRequest) (*kvrpcpb.CommitResponse, error)
 	// Locks keys before commit, for SELECT FOR UPDATE and the like; may wait for other transactions.
 	KvPessimisticLock(context.Context, *kvrpcpb.PessimisticLockRequest) (*kvrpcpb.PessimisticLockResponse, error)
@@ -580,40 +584,43 @@ type TikvServer interface {
 	KVPessimisticRollback(context.Context, *kvrpcpb.PessimisticRollbackRequest) (*kvrpcpb.PessimisticRollbackResponse, error)
 	// Keeps a long transaction alive by extending its primary lock's time to live.
 	KvTxnHeartBeat(context.Context, *kvrpcpb.TxnHeartBeatRequest) (*kvrpcpb.TxnHeartBeatResponse, error)
-	// Checks the status of a transaction at its primary key, and rolls the transaction back if its lock has expired.
+	// Checks a transaction's status at its primary key and rolls the transaction back if its lock has
+	// expired.
 	KvCheckTxnStatus(context.Context, *kvrpcpb.CheckTxnStatusRequest) (*kvrpcpb.CheckTxnStatusResponse, error)
-	// Asks the secondary keys whether an async commit is complete.
+	// Checks the secondary keys to see whether an async commit is complete.
 	KvCheckSecondaryLocks(context.Context, *kvrpcpb.CheckSecondaryLocksRequest) (*kvrpcpb.CheckSecondaryLocksResponse, error)
 	// Commits or rolls back the locks that an abandoned transaction left in a region.
 	KvResolveLock(context.Context, *kvrpcpb.ResolveLockRequest) (*kvrpcpb.ResolveLockResponse, error)
-	// Lists the locks of a region that are older than a timestamp, for garbage collection.
+	// Lists the locks in a region that are older than a timestamp, for garbage collection.
 	KvScanLock(context.Context, *kvrpcpb.ScanLockRequest) (*kvrpcpb.ScanLockResponse, error)
-	// Rolls one key back, as old clients do; newer ones use KvCheckTxnStatus.
+	// Rolls back one key. Used by old clients; newer ones use KvCheckTxnStatus.
 	KvCleanup(context.Context, *kvrpcpb.CleanupRequest) (*kvrpcpb.CleanupResponse, error)
-	// Rolls back keys of the caller's own transaction.
+	// Rolls back keys in the caller's own transaction.
 	KvBatchRollback(context.Context, *kvrpcpb.BatchRollbackRequest) (*kvrpcpb.BatchRollbackResponse, error)
-	// Removes old versions of a region.
+	// Removes old versions from a region.
 	KvGC(context.Context, *kvrpcpb.GCRequest) (*kvrpcpb.GCResponse, error)
-	// Removes a range with all its versions. No transaction may use the range.
+	// Removes a range and all its versions. Transactions must not use the range.
 	KvDeleteRange(context.Context, *kvrpcpb.DeleteRangeRequest) (*kvrpcpb.DeleteRangeResponse, error)
-	// Runs a part of a SQL query on the data of one region.
+	// Runs part of a SQL query on one region's data.
 	Coprocessor(context.Context, *coprocessor.Request) (*coprocessor.Response, error)
-	// Splits a region at keys that the client chooses.
+	// Splits a region at keys chosen by the client.
 	SplitRegion(context.Context, *kvrpcpb.SplitRegionRequest) (*kvrpcpb.SplitRegionResponse, error)
-	// Returns the timestamp up to which every region of this store can serve stale reads.
+	// Returns the timestamp up to which every region on this store can serve stale reads.
 	GetStoreSafeTS(context.Context, *kvrpcpb.StoreSafeTSRequest) (*kvrpcpb.StoreSafeTSResponse, error)
-	// Removes a range from this store's disk at once, bypassing replication. Only for ranges that
-	// no client will use again.
+	// Removes a range from the regions this store leads. Unlike TiKV, TinyKV replicates the removal.
+	// Only for ranges that no client will use again.
 	UnsafeDestroyRange(context.Context, *kvrpcpb.UnsafeDestroyRangeRequest) (*kvrpcpb.UnsafeDestroyRangeResponse, error)
-	// All versions of one key, for debugging.
+	// Returns all versions of one key, for debugging.
 	MvccGetByKey(context.Context, *kvrpcpb.MvccGetByKeyRequest) (*kvrpcpb.MvccGetByKeyResponse, error)
-	// Returns the first key that a transaction has touched, and all versions of that key, for debugging.
+	// Returns the lowest key that a transaction has touched and all versions of that key, for
+	// debugging.
 	MvccGetByStartTs(context.Context, *kvrpcpb.MvccGetByStartTsRequest) (*kvrpcpb.MvccGetByStartTsResponse, error)
-	// Lists the requests that wait for pessimistic locks in this store.
+	// Lists the requests waiting for pessimistic locks on this store.
 	GetLockWaitInfo(context.Context, *kvrpcpb.GetLockWaitInfoRequest) (*kvrpcpb.GetLockWaitInfoResponse, error)
 	// Returns the store's own estimate of how slow it is.
 	GetHealthFeedback(context.Context, *kvrpcpb.GetHealthFeedbackRequest) (*kvrpcpb.GetHealthFeedbackResponse, error)
-	// A stream that carries many independent requests and their answers. Clients use it for nearly all requests.
+	// A stream that carries many independent requests and their responses. Clients use it for nearly
+	// all requests.
 	BatchCommands(grpc.BidiStreamingServer[BatchCommandsRequest, BatchCommandsResponse]) error
 	mustEmbedUnimplementedTikvServer()
 }

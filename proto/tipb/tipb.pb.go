@@ -4,10 +4,11 @@
 // 	protoc        (unknown)
 // source: tipb.proto
 
-// Package tipb has the plans that TiDB sends to a store's coprocessor, and their results.
+// Package tipb defines the plans that TiDB sends to a store's coprocessor, and their results.
 //
-// Names and numbers come from TiDB's module tipb. It has many files in proto2; this is the part that kv/coprocessor uses,
-// in proto3, which is the same on the wire. Package kv/coprocessor/table describes datums, keys and rows.
+// Names and numbers come from TiDB's tipb module, which has many proto2 files. This is the subset
+// that kv/coprocessor uses, written in proto3, which is the same on the wire. Package
+// kv/coprocessor/table describes datums, keys and rows.
 
 package tipb
 
@@ -36,13 +37,13 @@ const (
 	ExecType_TypeIndexScan ExecType = 1
 	// See Selection.
 	ExecType_TypeSelection ExecType = 2
-	// An Aggregation of rows in any order.
+	// An Aggregation over rows in any order.
 	ExecType_TypeAggregation ExecType = 3
 	// See TopN.
 	ExecType_TypeTopN ExecType = 4
 	// See Limit.
 	ExecType_TypeLimit ExecType = 5
-	// An Aggregation of rows that are sorted by group. The groups must keep that order.
+	// An Aggregation over rows sorted by group. The groups must stay in that order.
 	ExecType_TypeStreamAgg ExecType = 6
 	// See Projection.
 	ExecType_TypeProjection ExecType = 11
@@ -99,7 +100,8 @@ func (ExecType) EnumDescriptor() ([]byte, []int) {
 	return file_tipb_proto_rawDescGZIP(), []int{0}
 }
 
-// The kinds of node in an expression. Unless noted, val of a constant is its datum in a key, without the flag.
+// The kinds of expression node. Unless otherwise noted, a constant's val is its key-encoded datum,
+// without the flag.
 type ExprType int32
 
 const (
@@ -113,11 +115,11 @@ const (
 	ExprType_Float32 ExprType = 3
 	// A DOUBLE.
 	ExprType_Float64 ExprType = 4
-	// A string; val has its bytes.
+	// A string; val holds its bytes.
 	ExprType_String ExprType = 5
-	// The same as String.
+	// Same as String.
 	ExprType_Bytes ExprType = 6
-	// A BIT value; val has its bytes, big-endian.
+	// A BIT value; val holds its bytes, big-endian.
 	ExprType_MysqlBit ExprType = 101
 	// A DECIMAL.
 	ExprType_MysqlDecimal ExprType = 102
@@ -129,7 +131,7 @@ const (
 	ExprType_MysqlTime ExprType = 107
 	// A VECTOR.
 	ExprType_TiDBVectorFloat32 ExprType = 121
-	// A column of the input; val is its position, encoded like Int64.
+	// An input column; val is its position, encoded like Int64.
 	ExprType_ColumnRef ExprType = 201
 	// COUNT.
 	ExprType_Count ExprType = 3001
@@ -143,7 +145,7 @@ const (
 	ExprType_Max ExprType = 3005
 	// The value in the group's first row.
 	ExprType_First ExprType = 3006
-	// The function that sig names.
+	// The function identified by sig.
 	ExprType_ScalarFunc ExprType = 10000
 )
 
@@ -228,9 +230,9 @@ func (ExprType) EnumDescriptor() ([]byte, []int) {
 type AnalyzeType int32
 
 const (
-	// A histogram of an index.
+	// An index histogram.
 	AnalyzeType_TypeIndex AnalyzeType = 0
-	// Samples of single columns, for statistics of version 1.
+	// Samples of individual columns, for version 1 statistics.
 	AnalyzeType_TypeColumn AnalyzeType = 1
 	// A histogram of a common handle, for version 1.
 	AnalyzeType_TypeCommonHandle AnalyzeType = 2
@@ -285,20 +287,20 @@ func (AnalyzeType) EnumDescriptor() ([]byte, []int) {
 	return file_tipb_proto_rawDescGZIP(), []int{2}
 }
 
-// A plan. In spite of the name it is a list: each executor reads the rows of the one before it.
+// A plan. Despite the name, it is a list: each executor reads rows from the previous one.
 type DAGRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The scan comes first.
 	Executors []*Executor `protobuf:"bytes,2,rep,name=executors,proto3" json:"executors,omitempty"`
 	// The session's time zone in seconds east of UTC, if it has no name.
 	TimeZoneOffset int64 `protobuf:"varint,3,opt,name=time_zone_offset,json=timeZoneOffset,proto3" json:"time_zone_offset,omitempty"`
-	// Bits that say which problems are errors, which are warnings, and which are ignored.
+	// Flags that determine which problems are errors, which are warnings, and which are ignored.
 	Flags uint64 `protobuf:"varint,4,opt,name=flags,proto3" json:"flags,omitempty"`
-	// The columns of the last executor to return.
+	// Which of the last executor's columns to return.
 	OutputOffsets []uint32 `protobuf:"varint,5,rep,packed,name=output_offsets,json=outputOffsets,proto3" json:"output_offsets,omitempty"`
 	// The session's time zone, such as "Europe/Berlin" or "System".
 	TimeZoneName string `protobuf:"bytes,11,opt,name=time_zone_name,json=timeZoneName,proto3" json:"time_zone_name,omitempty"`
-	// The client wants execution_summaries.
+	// Whether the client wants execution_summaries.
 	CollectExecutionSummaries bool `protobuf:"varint,12,opt,name=collect_execution_summaries,json=collectExecutionSummaries,proto3" json:"collect_execution_summaries,omitempty"`
 	unknownFields             protoimpl.UnknownFields
 	sizeCache                 protoimpl.SizeCache
@@ -376,16 +378,16 @@ func (x *DAGRequest) GetCollectExecutionSummaries() bool {
 	return false
 }
 
-// The rows of a plan. They are always datums, even if the client prefers its columnar format.
+// A plan's result rows. They are always datums, even if the client prefers its columnar format.
 type SelectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// An error of SQL, such as an overflow. There are no rows then.
+	// An SQL error, such as an overflow. If set, there are no rows.
 	Error *Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	// The rows.
 	Chunks []*Chunk `protobuf:"bytes,3,rep,name=chunks,proto3" json:"chunks,omitempty"`
 	// The first warnings.
 	Warnings []*Error `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// One for each executor, for EXPLAIN ANALYZE.
+	// One per executor, for EXPLAIN ANALYZE.
 	ExecutionSummaries []*ExecutorExecutionSummary `protobuf:"bytes,8,rep,name=execution_summaries,json=executionSummaries,proto3" json:"execution_summaries,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -449,12 +451,12 @@ func (x *SelectResponse) GetExecutionSummaries() []*ExecutorExecutionSummary {
 	return nil
 }
 
-// An error or a warning, as a MySQL client gets it.
+// An error or warning, as a MySQL client sees it.
 type Error struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// MySQL's number.
+	// The MySQL error code.
 	Code int32 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
-	// The text. It may quote data, so it needn't be UTF-8.
+	// The message. It may quote data, so it need not be valid UTF-8.
 	Msg           []byte `protobuf:"bytes,2,opt,name=msg,proto3" json:"msg,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -504,10 +506,10 @@ func (x *Error) GetMsg() []byte {
 	return nil
 }
 
-// Some whole rows.
+// A group of whole rows.
 type Chunk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A datum for each column, row after row.
+	// One datum per column, row by row.
 	RowsData      []byte `protobuf:"bytes,3,opt,name=rows_data,json=rowsData,proto3" json:"rows_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -550,14 +552,14 @@ func (x *Chunk) GetRowsData() []byte {
 	return nil
 }
 
-// What an executor did. TiDB ignores a summary that lacks a field.
+// What an executor did. TiDB ignores a summary with a missing field.
 type ExecutorExecutionSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its time. We measure only the whole plan, and report that for each executor.
+	// The time taken. We time only the whole plan and report that for each executor.
 	TimeProcessedNs *uint64 `protobuf:"varint,1,opt,name=time_processed_ns,json=timeProcessedNs,proto3,oneof" json:"time_processed_ns,omitempty"`
-	// The rows that it returned.
+	// The number of rows returned.
 	NumProducedRows *uint64 `protobuf:"varint,2,opt,name=num_produced_rows,json=numProducedRows,proto3,oneof" json:"num_produced_rows,omitempty"`
-	// The batches in which it returned them.
+	// The number of batches returned.
 	NumIterations *uint64 `protobuf:"varint,3,opt,name=num_iterations,json=numIterations,proto3,oneof" json:"num_iterations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -614,7 +616,7 @@ func (x *ExecutorExecutionSummary) GetNumIterations() uint64 {
 	return 0
 }
 
-// One step of a plan. The field that belongs to tp is set.
+// One step of a plan. The field corresponding to tp is set.
 type Executor struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its kind.
@@ -728,9 +730,9 @@ type TableScan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The columns to return.
 	Columns []*ColumnInfo `protobuf:"bytes,2,rep,name=columns,proto3" json:"columns,omitempty"`
-	// From the last key to the first.
+	// Scan in descending key order.
 	Desc bool `protobuf:"varint,3,opt,name=desc,proto3" json:"desc,omitempty"`
-	// The columns of a common handle, in its order.
+	// The columns of a common handle, in order.
 	PrimaryColumnIds []int64 `protobuf:"varint,4,rep,packed,name=primary_column_ids,json=primaryColumnIds,proto3" json:"primary_column_ids,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -790,9 +792,9 @@ func (x *TableScan) GetPrimaryColumnIds() []int64 {
 // Reads the entries of an index.
 type IndexScan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The columns of the index; then the handle's columns and the id of the partition, if they are wanted.
+	// The index columns, followed by the handle columns and the partition id if requested.
 	Columns []*ColumnInfo `protobuf:"bytes,3,rep,name=columns,proto3" json:"columns,omitempty"`
-	// From the last key to the first.
+	// Scan in descending key order.
 	Desc          bool `protobuf:"varint,4,opt,name=desc,proto3" json:"desc,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -842,20 +844,20 @@ func (x *IndexScan) GetDesc() bool {
 	return false
 }
 
-// A column of a table.
+// A table column.
 type ColumnInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its id in the table. -1 is the hidden integer handle, and -3 the id of the partition.
+	// Its id in the table. -1 is the hidden integer handle, and -3 is the partition id.
 	ColumnId int64 `protobuf:"varint,1,opt,name=column_id,json=columnId,proto3" json:"column_id,omitempty"`
 	// As in FieldType.
 	Tp int32 `protobuf:"varint,2,opt,name=tp,proto3" json:"tp,omitempty"`
-	// As collate in FieldType.
+	// Same as collate in FieldType.
 	Collation int32 `protobuf:"varint,3,opt,name=collation,proto3" json:"collation,omitempty"`
 	// As in FieldType.
 	Flag int32 `protobuf:"varint,6,opt,name=flag,proto3" json:"flag,omitempty"`
-	// The datum for rows that were written before the column was added.
+	// The datum for rows written before the column was added.
 	DefaultVal []byte `protobuf:"bytes,8,opt,name=default_val,json=defaultVal,proto3" json:"default_val,omitempty"`
-	// The column is the integer handle.
+	// Whether the column is the integer handle.
 	PkHandle      bool `protobuf:"varint,21,opt,name=pk_handle,json=pkHandle,proto3" json:"pk_handle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -982,7 +984,7 @@ func (x *Selection) GetConditions() []*Expr {
 // Computes new columns.
 type Projection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One for each column of the result.
+	// One per result column.
 	Exprs         []*Expr `protobuf:"bytes,1,rep,name=exprs,proto3" json:"exprs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1025,10 +1027,10 @@ func (x *Projection) GetExprs() []*Expr {
 	return nil
 }
 
-// GROUP BY. A row of the result has the values of the functions, then the group's values.
+// GROUP BY. Each result row holds the function values, followed by the group's values.
 type Aggregation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Without any, all rows are one group.
+	// If empty, all rows form one group.
 	GroupBy []*Expr `protobuf:"bytes,1,rep,name=group_by,json=groupBy,proto3" json:"group_by,omitempty"`
 	// The aggregate functions.
 	AggFunc       []*Expr `protobuf:"bytes,2,rep,name=agg_func,json=aggFunc,proto3" json:"agg_func,omitempty"`
@@ -1083,11 +1085,11 @@ func (x *Aggregation) GetAggFunc() []*Expr {
 // ORDER BY with LIMIT.
 type TopN struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The order.
+	// The sort order.
 	OrderBy []*ByItem `protobuf:"bytes,1,rep,name=order_by,json=orderBy,proto3" json:"order_by,omitempty"`
 	// How many rows to keep.
 	Limit uint64 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	// If set, the limit is for each partition of a window function.
+	// If set, the limit applies to each partition of a window function.
 	PartitionBy   []*ByItem `protobuf:"bytes,4,rep,name=partition_by,json=partitionBy,proto3" json:"partition_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1149,7 +1151,7 @@ type Limit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How many rows to keep.
 	Limit uint64 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	// If set, the limit is for each partition of a window function.
+	// If set, the limit applies to each partition of a window function.
 	PartitionBy   []*ByItem `protobuf:"bytes,3,rep,name=partition_by,json=partitionBy,proto3" json:"partition_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1199,7 +1201,7 @@ func (x *Limit) GetPartitionBy() []*ByItem {
 	return nil
 }
 
-// One term of ORDER BY. NULL is the smallest value.
+// One ORDER BY term. NULL is the smallest value.
 type ByItem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The value to sort by.
@@ -1254,18 +1256,19 @@ func (x *ByItem) GetDesc() bool {
 	return false
 }
 
-// A node of an expression.
+// An expression node.
 type Expr struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its kind.
 	Tp ExprType `protobuf:"varint,1,opt,name=tp,proto3,enum=tipb.ExprType" json:"tp,omitempty"`
 	// See ExprType.
 	Val []byte `protobuf:"bytes,2,opt,name=val,proto3" json:"val,omitempty"`
-	// The arguments of a function.
+	// The function's arguments.
 	Children []*Expr `protobuf:"bytes,3,rep,name=children,proto3" json:"children,omitempty"`
-	// The signature: a function together with the types of its arguments. Package kv/coprocessor/expr lists the numbers.
+	// The signature: a function together with its argument types. Package kv/coprocessor/expr lists
+	// the numbers.
 	Sig int32 `protobuf:"varint,4,opt,name=sig,proto3" json:"sig,omitempty"`
-	// The type of the result. For a comparison of strings, it also has the collation to use.
+	// The result type. For a string comparison, it also specifies the collation to use.
 	FieldType *FieldType `protobuf:"bytes,5,opt,name=field_type,json=fieldType,proto3" json:"field_type,omitempty"`
 	// DISTINCT in an aggregate function.
 	HasDistinct   bool `protobuf:"varint,7,opt,name=has_distinct,json=hasDistinct,proto3" json:"has_distinct,omitempty"`
@@ -1345,20 +1348,21 @@ func (x *Expr) GetHasDistinct() bool {
 	return false
 }
 
-// A type of SQL.
+// An SQL type.
 type FieldType struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// MySQL's number of the type.
+	// The MySQL type code.
 	Tp int32 `protobuf:"varint,1,opt,name=tp,proto3" json:"tp,omitempty"`
 	// MySQL's flags, such as 32 for UNSIGNED.
 	Flag uint32 `protobuf:"varint,2,opt,name=flag,proto3" json:"flag,omitempty"`
 	// The length or precision; -1 if unspecified.
 	Flen int32 `protobuf:"varint,3,opt,name=flen,proto3" json:"flen,omitempty"`
-	// The digits after the point; -1 if unspecified.
+	// Digits after the decimal point; -1 if unspecified.
 	Decimal int32 `protobuf:"varint,4,opt,name=decimal,proto3" json:"decimal,omitempty"`
-	// MySQL's number of the collation, negated. With a positive number, TiDB compares bytes whatever the collation is.
+	// The MySQL collation id, negated. If the number is positive, TiDB compares bytes regardless of
+	// the collation.
 	Collate int32 `protobuf:"varint,5,opt,name=collate,proto3" json:"collate,omitempty"`
-	// The names of the values of an ENUM.
+	// The names of an ENUM's values.
 	Elems         [][]byte `protobuf:"bytes,7,rep,name=elems,proto3" json:"elems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1439,7 +1443,7 @@ func (x *FieldType) GetElems() [][]byte {
 // ADMIN CHECKSUM TABLE; also used after an import or a restore.
 type ChecksumRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Set if the table has another id than when the checksum to compare with was made.
+	// Set if the table's id has changed since the expected checksum was computed.
 	Rule          *ChecksumRewriteRule `protobuf:"bytes,4,opt,name=rule,proto3" json:"rule,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1537,14 +1541,14 @@ func (x *ChecksumRewriteRule) GetNewPrefix() []byte {
 	return nil
 }
 
-// The checksum of some ranges.
+// The checksum of a set of ranges.
 type ChecksumResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The XOR of the CRC-64 (ECMA) of each key with its value.
+	// The XOR of the CRC-64 (ECMA) of each key-value pair.
 	Checksum uint64 `protobuf:"varint,1,opt,name=checksum,proto3" json:"checksum,omitempty"`
 	// The number of pairs.
 	TotalKvs uint64 `protobuf:"varint,2,opt,name=total_kvs,json=totalKvs,proto3" json:"total_kvs,omitempty"`
-	// The size of keys and values.
+	// The total size of the keys and values.
 	TotalBytes    uint64 `protobuf:"varint,3,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1665,18 +1669,18 @@ func (x *AnalyzeReq) GetColReq() *AnalyzeColumnsReq {
 	return nil
 }
 
-// Asks for a histogram of an index.
+// Requests an index histogram.
 type AnalyzeIndexReq struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The most buckets.
+	// The maximum number of buckets.
 	BucketSize int64 `protobuf:"varint,1,opt,name=bucket_size,json=bucketSize,proto3" json:"bucket_size,omitempty"`
-	// The columns of the index, without the handle.
+	// The number of index columns, excluding the handle.
 	NumColumns int32 `protobuf:"varint,2,opt,name=num_columns,json=numColumns,proto3" json:"num_columns,omitempty"`
-	// The rows of the count-min sketch.
+	// The number of rows in the count-min sketch.
 	CmsketchDepth int32 `protobuf:"varint,3,opt,name=cmsketch_depth,json=cmsketchDepth,proto3" json:"cmsketch_depth,omitempty"`
-	// The counters in each row.
+	// The number of counters per row.
 	CmsketchWidth int32 `protobuf:"varint,4,opt,name=cmsketch_width,json=cmsketchWidth,proto3" json:"cmsketch_width,omitempty"`
-	// The most hashes in an FMSketch.
+	// The maximum number of hashes in an FMSketch.
 	SketchSize    int64 `protobuf:"varint,6,opt,name=sketch_size,json=sketchSize,proto3" json:"sketch_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1747,26 +1751,26 @@ func (x *AnalyzeIndexReq) GetSketchSize() int64 {
 	return 0
 }
 
-// Asks for samples of a table.
+// Requests samples from a table.
 type AnalyzeColumnsReq struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The most buckets in the histogram of an integer handle.
+	// The maximum number of buckets in an integer handle's histogram.
 	BucketSize int64 `protobuf:"varint,1,opt,name=bucket_size,json=bucketSize,proto3" json:"bucket_size,omitempty"`
-	// The most samples; 0 to use sample_rate.
+	// The maximum number of samples; 0 means use sample_rate.
 	SampleSize int64 `protobuf:"varint,2,opt,name=sample_size,json=sampleSize,proto3" json:"sample_size,omitempty"`
-	// The most hashes in an FMSketch.
+	// The maximum number of hashes in an FMSketch.
 	SketchSize int64 `protobuf:"varint,3,opt,name=sketch_size,json=sketchSize,proto3" json:"sketch_size,omitempty"`
 	// The columns.
 	ColumnsInfo []*ColumnInfo `protobuf:"bytes,4,rep,name=columns_info,json=columnsInfo,proto3" json:"columns_info,omitempty"`
-	// The rows of a count-min sketch.
+	// The number of rows in a count-min sketch.
 	CmsketchDepth int32 `protobuf:"varint,5,opt,name=cmsketch_depth,json=cmsketchDepth,proto3" json:"cmsketch_depth,omitempty"`
-	// The counters in each row.
+	// The number of counters per row.
 	CmsketchWidth int32 `protobuf:"varint,6,opt,name=cmsketch_width,json=cmsketchWidth,proto3" json:"cmsketch_width,omitempty"`
 	// As in TableScan.
 	PrimaryColumnIds []int64 `protobuf:"varint,7,rep,packed,name=primary_column_ids,json=primaryColumnIds,proto3" json:"primary_column_ids,omitempty"`
-	// The columns of each index, whose combined values are counted, too.
+	// The columns of each index; their combined values are also counted.
 	ColumnGroups []*AnalyzeColumnGroup `protobuf:"bytes,10,rep,name=column_groups,json=columnGroups,proto3" json:"column_groups,omitempty"`
-	// The probability that a row is a sample.
+	// The probability that a row is sampled.
 	SampleRate    float64 `protobuf:"fixed64,11,opt,name=sample_rate,json=sampleRate,proto3" json:"sample_rate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1969,7 +1973,7 @@ func (x *AnalyzeMixedResp) GetIndexResp() *AnalyzeIndexResp {
 // Answers TypeColumn and TypeFullSampling.
 type AnalyzeColumnsResp struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For TypeColumn: one for each column but an integer handle.
+	// For TypeColumn: one per column, except an integer handle.
 	Collectors []*SampleCollector `protobuf:"bytes,1,rep,name=collectors,proto3" json:"collectors,omitempty"`
 	// For TypeColumn: the histogram of an integer handle.
 	PkHist *Histogram `protobuf:"bytes,2,opt,name=pk_hist,json=pkHist,proto3" json:"pk_hist,omitempty"`
@@ -2037,7 +2041,7 @@ type AnalyzeIndexResp struct {
 	Hist *Histogram `protobuf:"bytes,1,opt,name=hist,proto3" json:"hist,omitempty"`
 	// Counts each prefix of the columns.
 	Cms *CMSketch `protobuf:"bytes,2,opt,name=cms,proto3" json:"cms,omitempty"`
-	// The count and the FMSketch of the entries.
+	// The entries' count and FMSketch.
 	Collector     *SampleCollector `protobuf:"bytes,3,opt,name=collector,proto3" json:"collector,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2094,12 +2098,12 @@ func (x *AnalyzeIndexResp) GetCollector() *SampleCollector {
 	return nil
 }
 
-// Samples of rows. The lists have an element for each column, then for each group.
+// Row samples. The lists have one element per column, followed by one per group.
 type RowSampleCollector struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The samples.
 	Samples []*RowSample `protobuf:"bytes,1,rep,name=samples,proto3" json:"samples,omitempty"`
-	// How many values are NULL.
+	// The number of NULL values.
 	NullCounts []int64 `protobuf:"varint,2,rep,packed,name=null_counts,json=nullCounts,proto3" json:"null_counts,omitempty"`
 	// The number of rows.
 	Count int64 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
@@ -2179,9 +2183,9 @@ func (x *RowSampleCollector) GetTotalSize() []int64 {
 // One sampled row.
 type RowSample struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A datum for each column.
+	// One datum per column.
 	Row [][]byte `protobuf:"bytes,1,rep,name=row,proto3" json:"row,omitempty"`
-	// A random number. Of the samples of all regions, TiDB keeps those with the largest weights.
+	// A random number. TiDB keeps the samples with the largest weights across all regions.
 	Weight        int64 `protobuf:"varint,2,opt,name=weight,proto3" json:"weight,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2236,13 +2240,13 @@ type SampleCollector struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Datums.
 	Samples [][]byte `protobuf:"bytes,1,rep,name=samples,proto3" json:"samples,omitempty"`
-	// How many values are NULL.
+	// The number of NULL values.
 	NullCount int64 `protobuf:"varint,2,opt,name=null_count,json=nullCount,proto3" json:"null_count,omitempty"`
-	// How many are not.
+	// The number of non-NULL values.
 	Count int64 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
 	// The distinct values.
 	FmSketch *FMSketch `protobuf:"bytes,4,opt,name=fm_sketch,json=fmSketch,proto3" json:"fm_sketch,omitempty"`
-	// The frequencies of the values.
+	// The value frequencies.
 	CmSketch *CMSketch `protobuf:"bytes,5,opt,name=cm_sketch,json=cmSketch,proto3" json:"cm_sketch,omitempty"`
 	// The size of the values in bytes.
 	TotalSize     int64 `protobuf:"varint,6,opt,name=total_size,json=totalSize,proto3" json:"total_size,omitempty"`
@@ -2380,15 +2384,15 @@ func (x *Histogram) GetBuckets() []*Bucket {
 // A range of values.
 type Bucket struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The rows in this bucket and all before it.
+	// The number of rows in this and all earlier buckets.
 	Count int64 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
-	// The smallest value, as datums in a key.
+	// The smallest value, as key-encoded datums.
 	LowerBound []byte `protobuf:"bytes,2,opt,name=lower_bound,json=lowerBound,proto3" json:"lower_bound,omitempty"`
 	// The largest value.
 	UpperBound []byte `protobuf:"bytes,3,opt,name=upper_bound,json=upperBound,proto3" json:"upper_bound,omitempty"`
-	// The rows that have the largest value.
+	// The number of rows with the largest value.
 	Repeats int64 `protobuf:"varint,4,opt,name=repeats,proto3" json:"repeats,omitempty"`
-	// The distinct values in this bucket.
+	// The number of distinct values in this bucket.
 	Ndv           *int64 `protobuf:"varint,5,opt,name=ndv,proto3,oneof" json:"ndv,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2462,9 +2466,9 @@ func (x *Bucket) GetNdv() int64 {
 // Estimates the number of distinct values as (mask + 1) times the number of hashes.
 type FMSketch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The lowest bits.
+	// A mask of the low bits.
 	Mask uint64 `protobuf:"varint,1,opt,name=mask,proto3" json:"mask,omitempty"`
-	// All hashes that have no bit of the mask.
+	// All hashes with none of the mask's bits set.
 	Hashset       []uint64 `protobuf:"varint,2,rep,packed,name=hashset,proto3" json:"hashset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2517,7 +2521,7 @@ func (x *FMSketch) GetHashset() []uint64 {
 // A count-min sketch, which estimates how often a value occurs.
 type CMSketch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each value is counted once in each row.
+	// Each value is counted once per row.
 	Rows          []*CMSketchRow `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

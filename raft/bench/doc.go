@@ -1,9 +1,9 @@
-// Package bench compares package raft with go.etcd.io/raft/v3. It is a separate module, so that
-// package raft and its tests import nothing of etcd.
+// Package bench compares package raft with go.etcd.io/raft/v3. It is a separate module so that
+// package raft and its tests don't import anything from etcd.
 //
 //	cd raft/bench && go test -bench . -count 5
 //
-// The same loop drives both libraries: three nodes in one goroutine, with storage in memory. The
+// The same loop drives both libraries: three nodes in one goroutine, with in-memory storage. The
 // results include the cost of the library and its storage on all three nodes.
 //
 // # What is compared
@@ -16,11 +16,11 @@
 //
 // # The minimal cost
 //
-// Neither library copies payloads, so their size matters only for the allocator. BenchmarkFloor
-// allocates a payload and keeps an entry for it in three slices, without any protocol. With 4 KiB
-// that alone takes longer (0.75 us) than a whole entry of 16 B takes in package raft on three nodes
-// (0.72 us). Both libraries pay that cost, so the advantage of package raft is smaller at
-// one-allocated/4096B. Package raft itself allocates for each entry, on three nodes together,
+// Neither library copies payloads, so their size matters only to the allocator. BenchmarkFloor
+// allocates a payload and stores an entry for it in three slices, without running any protocol. At
+// 4 KiB, that alone takes longer (0.75 us) than package raft needs to fully process a 16 B entry on
+// three nodes (0.72 us). Both libraries pay that cost, so package raft's advantage is smaller in
+// one-allocated/4096B. Per entry, across all three nodes, package raft itself allocates
 //
 //	144 B   for the entry in three unstable logs,
 //	144 B   for the entry in three storages, and

@@ -1,4 +1,4 @@
-// The checks of the invariants. A name such as log-matching refers to the list in doc.go.
+// Invariant checks. Names such as log-matching refer to the list in doc.go.
 
 package rafttest
 
@@ -16,27 +16,27 @@ func (*checker) fail(invariant, format string, args ...any) {
 	panic(simkit.Failure{Invariant: invariant, Text: fmt.Sprintf(format, args...)})
 }
 
-// served is the value in checker.reads for a read that has its answer.
+// served is the value in checker.reads for a read that has been answered.
 const served = math.MaxUint64
 
 // entryID identifies an entry.
 type entryID struct{ term, index uint64 }
 
-// checker is the state of the checks. It sees all nodes.
+// checker holds the state for the checks. It sees all nodes.
 type checker struct {
 	leaders map[uint64]uint64  // term -> leader
 	entries map[entryID]uint64 // hash of the entry and of its predecessor's term
-	chain   []uint64           // by index: hash of all entries that are applied up to there
-	terms   []uint64           // by index: term of the applied entry, or 0 if it is unknown
+	chain   []uint64           // by index: hash of all entries applied up to that index
+	terms   []uint64           // by index: term of the applied entry, or 0 if unknown
 
-	// commits has, by index, the first term whose leader committed that index. A higher index never
+	// commits holds, for each index, the first term whose leader committed it. A higher index never
 	// has a lower term.
 	commits []uint64
 
 	acknowledged uint64   // highest index that a client knows to be applied, from a write or a read
 	acks         int      // number of acknowledged writes
 	reads        []uint64 // by request id: checker.acknowledged when the read began, or the constant served
-	readsDone    int      // number of served reads
+	readsDone    int      // number of reads served
 }
 
 func newChecker() checker {
@@ -47,7 +47,7 @@ func hashEntry(e *raft.Entry) uint64 {
 	return simkit.MixBytes(simkit.Mix(simkit.EmptyHash, e.Term, uint64(e.Type)), e.Data)
 }
 
-// extendChain returns the hash chain after one more applied entry.
+// extendChain returns the hash chain after applying one more entry.
 func extendChain(chain uint64, e *raft.Entry) uint64 { return simkit.Mix(chain, hashEntry(e)) }
 
 // registerEntries checks log-matching: an entry has the same content and the same predecessor in
@@ -70,9 +70,8 @@ func (c *checker) registerEntries(id uint64, disk raft.Storage, entries []raft.E
 	}
 }
 
-// checkChain checks state-machine-safety. The argument chain is the hash of all entries that the
-// node has applied up to index. The first node that reaches an index records its hash, and all
-// later nodes must have the same.
+// checkChain checks state-machine-safety. chain is the hash of all entries the node has applied up
+// to index. The first node to reach an index records its hash, and all later nodes must match it.
 func (c *checker) checkChain(id, index, chain uint64) {
 	for uint64(len(c.chain)) <= index {
 		c.chain = append(c.chain, 0)
@@ -98,7 +97,7 @@ func (c *Cluster) checkNode(n *node) {
 		c.noteCommit(term, hard.Commit)
 	}
 	if lead && !n.wasLeader {
-		if c.leaders[term] == 0 { // the term has had no leader so far
+		if c.leaders[term] == 0 { // the term has had no leader until now
 			c.cover("elected")
 			c.hashEvent(n, "lead", term)
 		}
@@ -111,7 +110,7 @@ func (c *Cluster) checkNode(n *node) {
 	n.wasLeader = lead
 }
 
-// registerLeader checks election-safety for a node that leads a term.
+// registerLeader checks election-safety for a node that is leader in a term.
 func (c *checker) registerLeader(id, term uint64) {
 	if other, ok := c.leaders[term]; ok && other != id {
 		c.fail("election-safety", "nodes %d and %d are both leaders in term %d", other, id, term)
@@ -119,9 +118,9 @@ func (c *checker) registerLeader(id, term uint64) {
 	c.leaders[term] = id
 }
 
-// forgetLostTerms forgets the terms that a node has led, and that a crash has erased from its disk.
-// A single voter wins before its term is durable. Until then it sends nothing (checkSent), so such
-// a term may get another leader and other entries.
+// forgetLostTerms forgets the terms in which a node was leader but which a crash has erased from
+// its disk. A sole voter wins before its term is durable. It sends nothing until the term is
+// durable (checkSent), so such a term may end up with a different leader and different entries.
 func (c *Cluster) forgetLostTerms(n *node) {
 	hard, _, _ := n.disk.InitialState()
 	for term, leader := range c.leaders {
@@ -133,9 +132,10 @@ func (c *Cluster) forgetLostTerms(n *node) {
 }
 
 // noteCommit records that the leader of a term has committed up to index. The leader's commit index
-// always rises before any follower's.
+// always advances before any follower's.
 func (c *checker) noteCommit(term, index uint64) {
-	// A leader of an earlier term may report its commit late. Each index keeps the lowest term.
+	// A leader from an earlier term may report its commit late. Keep the lowest term for each
+	// index.
 	known := min(index+1, uint64(len(c.commits)))
 	for i := known; i > 0 && c.commits[i-1] > term; i-- {
 		c.commits[i-1] = term
@@ -146,11 +146,11 @@ func (c *checker) noteCommit(term, index uint64) {
 }
 
 // checkLeaderComplete checks leader-completeness for a new leader. It checks only the last entry
-// that was committed in an earlier term, because log-matching covers the entries before it.
+// committed in an earlier term, because log-matching covers the entries before it.
 //
-// What counts is the term in which an entry was committed, not the entry's own term. For example,
-// the leader of term 5 may commit an entry of term 2. A candidate of term 4 may get delayed votes
-// and win even after that commit. It needn't have the entry.
+// What matters is the term in which an entry was committed, not the entry's own term. For example,
+// the leader of term 5 may commit an entry from term 2. A candidate in term 4 may receive delayed
+// votes and win even after that commit. It isn't required to have the entry.
 func (c *checker) checkLeaderComplete(id uint64, leader *raft.RawNode) {
 	last := min(len(c.terms), len(c.commits)) - 1
 	for last > 0 && c.commits[last] >= leader.Term() {
@@ -162,8 +162,8 @@ func (c *checker) checkLeaderComplete(id uint64, leader *raft.RawNode) {
 	c.checkHas(id, leader, uint64(last))
 }
 
-// checkHas checks that a leader has the applied entry at the index last. A compacted entry counts
-// as present.
+// checkHas checks that a leader has the applied entry at index last. A compacted entry counts as
+// present.
 func (c *checker) checkHas(id uint64, leader *raft.RawNode, last uint64) {
 	term, err := leader.TermOf(last)
 	if err == raft.ErrCompacted {
@@ -175,8 +175,8 @@ func (c *checker) checkHas(id uint64, leader *raft.RawNode, last uint64) {
 	}
 }
 
-// noteApplied records the term of an applied entry in c.terms. It reports whether no node has
-// applied an entry at that index before.
+// noteApplied records the term of an applied entry in c.terms. It reports whether this is the first
+// time any node has applied an entry at that index.
 func (c *checker) noteApplied(e *raft.Entry) (isFirst bool) {
 	if uint64(len(c.terms)) > e.Index {
 		return false
@@ -210,8 +210,8 @@ func (c *Cluster) checkDurableQuorum(e *raft.Entry) {
 }
 
 // checkOneChangeBehind checks one-change-behind for a node that has just started. A running node
-// gets each change together with a commit index that covers the previous one, so only a crash can
-// separate the two.
+// receives each change together with a commit index that covers the previous one, so only a crash
+// can separate the two.
 func (c *Cluster) checkOneChangeBehind(n *node) {
 	commit := n.rn.HardState().Commit
 	changes := n.disk.changesAfter(commit)
@@ -245,8 +245,8 @@ func (c *Cluster) checkDeferred(n *node, m *raft.Message) {
 	}
 }
 
-// checkSent checks that the term of a message is durable on its sender. Pre-votes carry terms that
-// don't exist yet.
+// checkSent checks that a message's term is durable on its sender. Pre-votes carry terms that don't
+// exist yet.
 func (c *Cluster) checkSent(n *node, m *raft.Message) {
 	if m.Type == raft.MsgPreVote || m.Type == raft.MsgPreVoteResp {
 		return

@@ -1,4 +1,4 @@
-// A run: its options, its result, and its cluster.
+// The options, result and cluster of a simulation run.
 
 package rafttest
 
@@ -12,53 +12,53 @@ import (
 	"tinykv/raft"
 )
 
-// Options configure a run. Zero fields have defaults. The seed determines everything else.
+// Options configure a run. Fields left at zero use defaults. The seed determines everything else.
 type Options struct {
 	Nodes int   // initial voters; default 3
-	Extra int   // nodes that can join later; if not 0, the run includes membership changes
-	Ticks int64 // length of the phase with faults; default 400
+	Extra int   // nodes that can join later; if nonzero, the run includes membership changes
+	Ticks int64 // length of the fault phase; default 400
 
 	Config raft.Config // Raft options, the same for all nodes
 
 	NoFaults bool // messages are delayed, but nothing fails
-	// PartialNetwork cuts random links, each direction independently, in the phase after the
-	// faults. Clients must then make progress while some node can be elected. It needs a fixed
-	// configuration (Extra 0).
+	// PartialNetwork cuts random links, each direction independently, after the fault phase.
+	// Clients must then make progress as long as some node can be elected. It requires a fixed
+	// configuration (Extra is 0).
 	PartialNetwork bool
-	Bias           Bias // a kind of fault that occurs much more often
-	LogEvents      bool // fill the event log of the result; implies Record
-	Record         bool // fill Result.Decisions
+	Bias           Bias // a kind of fault to inject much more often
+	LogEvents      bool // fill in the result's event log; implies Record
+	Record         bool // fill in Result.Decisions
 
-	LivenessTicks int64 // limit for progress after the faults; default 400
+	LivenessTicks int64 // time allowed for progress after the faults; default 400
 
-	logStates bool // the event log includes requests and the states of the nodes
+	logStates bool // include requests and node states in the event log
 }
 
-// Bias makes one kind of fault more frequent. Some bugs need the same fault several times within
-// one lease.
+// Bias makes one kind of fault more frequent. Some bugs appear only if the same fault occurs
+// several times within one lease.
 type Bias uint8
 
 const (
-	// BiasNone mixes all faults.
+	// BiasNone mixes all kinds of faults.
 	BiasNone Bias = iota
-	// BiasTransfers requests leadership transfers all the time.
+	// BiasTransfers constantly requests leadership transfers.
 	BiasTransfers
 	// BiasRestarts crashes nodes, which restart within a few ticks.
 	BiasRestarts
 	// BiasLeaderFaults crashes and isolates leaders before their entries are replicated. The logs
-	// diverge for many terms, as in figures 7 and 8 of the paper, especially with one entry per
+	// diverge across many terms, as in figures 7 and 8 of the paper, especially with one entry per
 	// message.
 	BiasLeaderFaults
 	// BiasLeases tests leases: a follower doesn't hear from the leader for a long time, then the
 	// leader is isolated while other nodes restart.
 	BiasLeases
-	// BiasChanges changes the configuration all the time. The faults go on after Options.Ticks,
-	// until one follower has applied a change: the leader then stays down, and its last messages
-	// are lost. It needs Extra.
+	// BiasChanges constantly changes the configuration. The faults continue past Options.Ticks
+	// until a follower has applied a change. The leader then stays down, and its last messages are
+	// lost. It requires Extra.
 	BiasChanges
-	// BiasTornWrites changes the configuration all the time, and often crashes a node while it
-	// writes a change. The node then misses further changes, and gets several in one write. It
-	// needs Extra.
+	// BiasTornWrites constantly changes the configuration and often crashes a node while it is
+	// writing a change. The node then misses later changes and receives several in one write. It
+	// requires Extra.
 	BiasTornWrites
 )
 
@@ -66,8 +66,8 @@ const (
 type Result struct {
 	simkit.Outcome
 	Acks      int        // the number of acknowledged writes
-	Reads     int        // the number of served reads
-	Decisions []Decision // if Options.Record
+	Reads     int        // the number of reads served
+	Decisions []Decision // only if Options.Record is set
 }
 
 // Cluster is a running simulation.
@@ -83,16 +83,16 @@ type Cluster struct {
 	checker
 	recorder
 
-	faults       bool               // the run is in its phase with faults
-	leasePhase   int                // the phase of BiasLeases
-	horizons     map[uint64]horizon // with BiasChanges, by node
+	faults       bool               // the run is in its fault phase
+	leasePhase   int                // the current phase of BiasLeases
+	horizons     map[uint64]horizon // with BiasChanges, keyed by node
 	failedLeader uint64             // with BiasChanges: the leader that stays down after the faults
 	crashes      uint32             // probability of a crash between two effects, in units of 2^-32
 
 	recovering                      bool // the faults have ended, and the clients must make progress
-	acksAtRecovery, readsAtRecovery int  // progress of the clients when the faults ended
+	acksAtRecovery, readsAtRecovery int  // client progress when the faults ended
 
-	hash     uint64 // a hash of all events so far; equal runs have equal hashes
+	hash     uint64 // a hash of all events so far; identical runs have the same hash
 	events   int
 	coverage map[string]int // how often the run has reached each coverage point
 	eventLog []string
@@ -115,8 +115,8 @@ func Run(seed uint64, opts Options) Result {
 	})
 }
 
-// catch calls run, and returns the Result. A broken invariant or another panic ends the run, and
-// becomes the error in the Result.
+// catch calls run and returns the Result. An invariant violation or any other panic ends the run
+// and becomes the Result's error.
 func (c *Cluster) catch(run func()) Result {
 	err := simkit.Catch(run)
 	if c.recording {
@@ -166,20 +166,20 @@ func (c *Cluster) addNode(conf raft.ConfState) {
 	c.nodes = append(c.nodes, &node{c: c, id: uint64(len(c.nodes) + 1), disk: newDisk(conf)})
 }
 
-// startNode starts a node that is down, with new randomness.
+// startNode starts a node that is down, with a new random seed.
 func (c *Cluster) startNode(n *node) {
 	c.do(&Decision{At: c.now, Verb: VerbStart, Node: n.id, Value: c.rnd.Uint64()})
 }
 
-// crashNode crashes a node that is running.
+// crashNode crashes a running node.
 func (c *Cluster) crashNode(n *node) {
 	c.do(&Decision{At: c.now, Verb: VerbCrash, Node: n.id, Crash: c.drawCrash(n)})
 }
 
-// cover counts that the run has reached a coverage point.
+// cover counts a hit on a coverage point.
 func (c *Cluster) cover(point string) { c.coverage[point]++ }
 
-// logNode appends an event of a node to the event log.
+// logNode appends a node's event to the event log.
 func (c *Cluster) logNode(n *node, text string) {
 	if strings.TrimSpace(text) != "" {
 		c.logAt(c.now, fmt.Sprintf("n%d %s", n.id, text))
@@ -200,7 +200,7 @@ func (c *Cluster) hashEvent(n *node, what string, values ...uint64) {
 	}
 }
 
-// hashMessage is like hashEvent, for a message that arrives at the node n.
+// hashMessage is like hashEvent, but for a message arriving at node n.
 func (c *Cluster) hashMessage(n *node, m *raft.Message) {
 	c.hash = simkit.Mix(c.hash, uint64(c.now), uint64(m.Type), m.From, m.To, m.Term)
 	c.hash = simkit.Mix(c.hash, m.LogTerm, m.Index, m.Commit, m.Hint, m.Context, uint64(len(m.Entries)))
@@ -217,8 +217,8 @@ func numbers(values []uint64) string {
 	return b.String()
 }
 
-// period draws the time between the ticks of a node: up to 2 % shorter or longer than tickMicros. A
-// node draws a new period at each restart.
+// period draws a node's tick interval, which is up to 2 % shorter or longer than tickMicros. A node
+// draws a new period each time it restarts.
 func (c *Cluster) period() int64 { return tickMicros - 200 + c.rnd.Int64N(401) }
 
 // syncDelay draws the duration of a sync, in microseconds. It is usually shorter than a message
@@ -230,9 +230,9 @@ func (c *Cluster) syncDelay() int64 {
 	return 50 + c.rnd.Int64N(1000)
 }
 
-// crashHere is called between any two effects of a node, such as a write and a message. It returns
-// the crash that happens at this point, or nil. A replay takes the crash from the current decision.
-// Any other run draws the crash, and adds it to the last recorded decision.
+// crashHere is called between any two of a node's effects, such as a write and a message. It
+// returns the crash that happens at this point, or nil. A replay takes the crash from the current
+// decision. Any other run draws it at random and adds it to the last recorded decision.
 func (c *Cluster) crashHere(n *node) *Crash {
 	c.effects++
 	if c.replaying {
@@ -260,7 +260,7 @@ func (c *Cluster) crashHere(n *node) *Crash {
 }
 
 // drawCrash draws how many of the node's unsynced writes survive a crash, and whether the next
-// write survives in part.
+// write partially survives.
 func (c *Cluster) drawCrash(n *node) *Crash {
 	crash := &Crash{}
 	if unsynced := len(n.disk.unsynced); unsynced > 0 {

@@ -1,5 +1,5 @@
-// A run is a list of decisions, which determine everything that happens. The decisions come from a
-// seed, or from a trace, which is the text of an earlier run's decisions.
+// A run is a list of decisions that determine everything that happens. They come either from a seed
+// or from a trace, which holds an earlier run's decisions as text.
 
 package rafttest
 
@@ -12,36 +12,36 @@ import (
 // Verb is the kind of a decision.
 type Verb uint8
 
-// The kinds of decisions, with the fields of Decision that they use.
+// The kinds of decisions, with the Decision fields that each one uses.
 const (
 	VerbStart       Verb = iota + 1 // Node starts from its disk; Value seeds its timeouts
 	VerbTick                        // Node's clock ticks
 	VerbDeliver                     // a message arrives: Type, Node -> To, Nth
 	VerbDrop                        // a message is lost
 	VerbDuplicate                   // a message is duplicated
-	VerbSynced                      // the oldest write of Node is durable
+	VerbSynced                      // Node's oldest write is durable
 	VerbApply                       // Node applies the oldest batch of committed entries (AsyncStorage)
 	VerbCrash                       // Node crashes; Crash says what its disk keeps
-	VerbPropose                     // a client proposes Count commands, numbered from Value on, at Node
+	VerbPropose                     // a client proposes Count commands at Node, numbered starting at Value
 	VerbRead                        // a client reads at Node
 	VerbTransfer                    // a client asks Node to transfer leadership to To
 	VerbChange                      // a client proposes Change at Node
-	VerbFlush                       // Node's application becomes durable; its log is compacted except for Count entries
-	VerbReport                      // the transport tells Node whether its snapshot reached To; Value 1: no
+	VerbFlush                       // Node's application state becomes durable; log compaction keeps Count entries
+	VerbReport                      // the transport tells Node whether its snapshot reached To; Value 1 means no
 	VerbUnreachable                 // the transport reports to Node that To is unreachable
-	VerbCut                         // the link Node -> To is cut; each message that gets lost is a decision of its own
+	VerbCut                         // the link Node -> To is cut; each lost message is a separate decision
 	VerbHeal                        // all links work again
-	VerbRecover                     // the faults end; from here on clients must make progress
+	VerbRecover                     // the faults end; from now on, clients must make progress
 )
 
 var verbNames = [...]string{"", "start", "tick", "deliver", "drop", "duplicate", "synced", "apply", "crash", "propose",
 	"read", "transfer", "change", "flush", "report", "unreachable", "cut", "heal", "recover"}
 
-// Decision is one step of a run. A trace should still replay after the code has changed, and the
-// content of messages may differ then. So a decision identifies a message by its position: the Nth
+// Decision is one step of a run. A trace should still replay after a code change, which may alter
+// the contents of messages. A decision therefore identifies a message by its position: the Nth
 // newest message of its type on its link.
 type Decision struct {
-	At     int64 // the virtual time in microseconds, for people who read a trace
+	At     int64 // the virtual time in microseconds, for people reading a trace
 	Verb   Verb
 	Node   uint64
 	To     uint64
@@ -50,23 +50,23 @@ type Decision struct {
 	Value  uint64
 	Count  int
 	Change raft.ConfChange
-	Crash  *Crash // a crash among the effects of the decision or, for VerbCrash, at once
+	Crash  *Crash // a crash between the decision's effects or, for VerbCrash, an immediate one
 
 	Log []string // what happened, in the protocol's notation
 
-	msg *raft.Message // the message, if it is known already
+	msg *raft.Message // the message, if already known
 }
 
-// Crash interrupts a node between two effects. An effect is an action of the node, such as a write
-// to its disk or the sending of a message.
+// Crash interrupts a node between two effects. An effect is an action the node takes, such as
+// writing to its disk or sending a message.
 type Crash struct {
-	Effect int  // it happens at the nth point between two effects, counted from 1
+	Effect int  // the crash happens at the nth point between effects, counting from 1
 	Keep   int  // number of unsynced writes that survive, oldest first
 	Torn   bool // the next write survives without its hard state
 }
 
-// do carries out a decision and checks the node that it concerns. It reports whether the decision
-// was possible; for example, a node that is down can't tick.
+// do executes a decision and checks the affected node. It reports whether the decision was
+// possible; for example, a node that is down can't tick.
 func (c *Cluster) do(d *Decision) bool {
 	c.current = d
 	c.effects = 0
@@ -76,7 +76,8 @@ func (c *Cluster) do(d *Decision) bool {
 		}
 	}
 
-	// VerbStart needs a node that is down. All other decisions about a node need it to be running.
+	// VerbStart requires the node to be down. All other decisions about a node require it to be
+	// running.
 	n := c.target(d)
 	needsRunningNode := d.Verb != VerbStart
 	if n != nil && n.running() != needsRunningNode {
@@ -108,16 +109,16 @@ func (c *Cluster) do(d *Decision) bool {
 	return c.doAtNode(n, d)
 }
 
-// doAtNode is do for a decision that concerns one node.
+// doAtNode implements do for a decision that affects one node.
 func (c *Cluster) doAtNode(n *node, d *Decision) bool {
 	if c.opts.logStates {
-		defer n.logState() // even if an invariant breaks
+		defer n.logState() // even if an invariant is violated
 	}
 	if applies := c.perform(n, d); !applies {
 		return false
 	}
 	if c.opts.logStates {
-		n.logState() // so that the log shows a new role before the messages of that role
+		n.logState() // so that the log shows a new role before the messages sent in that role
 	}
 	n.pump() // processes the node's Readies
 	if n.running() {
@@ -126,7 +127,7 @@ func (c *Cluster) doAtNode(n *node, d *Decision) bool {
 	return true
 }
 
-// target returns the node that a decision concerns, or nil if it concerns the network or all nodes.
+// target returns the node a decision affects, or nil if it affects the network or all nodes.
 func (c *Cluster) target(d *Decision) *node {
 	switch d.Verb {
 	case VerbDeliver:
@@ -137,7 +138,7 @@ func (c *Cluster) target(d *Decision) *node {
 	return c.node(d.Node)
 }
 
-// node returns the node with an id, or nil.
+// node returns the node with the given id, or nil.
 func (c *Cluster) node(id uint64) *node {
 	if id == 0 || id > uint64(len(c.nodes)) {
 		return nil
@@ -145,7 +146,7 @@ func (c *Cluster) node(id uint64) *node {
 	return c.nodes[id-1]
 }
 
-// perform carries out a decision at its node. It reports whether the decision was possible.
+// perform executes a decision on its node and reports whether it was possible.
 func (c *Cluster) perform(n *node, d *Decision) bool {
 	switch d.Verb {
 	case VerbStart:

@@ -1,5 +1,5 @@
-// Package rafttest simulates whole Raft clusters in one thread and virtual time. A seed determines
-// all randomness. After every step the simulator checks the invariants of Raft.
+// Package rafttest simulates whole Raft clusters on a single thread, in virtual time. A seed
+// determines all randomness. The simulator checks Raft's invariants after every step.
 //
 //	seed ----> decisions: which node ticks, which messages are delayed, lost or duplicated, which links are cut,
 //	           which writes a crash loses, at which point a node crashes, what clients propose and read
@@ -10,8 +10,8 @@
 //	                v
 //	   after every step: the invariants; at the end: a phase without faults, which must make progress
 //
-// The same seed gives the same run, event by event; Result.Hash covers all events. A failure names
-// the invariant and prints the command that replays it.
+// The same seed produces the same run, event for event; Result.Hash covers all events. A failure
+// names the invariant and prints the command to replay it.
 //
 // # Invariants
 //
@@ -32,11 +32,11 @@
 // # Traces
 //
 // A run is a list of decisions (decision.go): node 2 ticks, the newest append from 1 to 3 arrives,
-// node 3 crashes while it handles that message. A trace is this list as text (trace.go), which you
-// can shorten and edit. It also replays on changed code, as far as its decisions still apply.
-// Package simkit runs the seeds, writes the trace of a failure, shrinks it and draws it.
+// node 3 crashes while handling that message. A trace is this list in text form (trace.go), and can
+// be shortened and edited. It also replays against modified code, as far as its decisions still
+// apply. Package simkit runs the seeds and writes, shrinks and draws the trace of a failure.
 //
-// An effect is one action of a node, such as sending a message, writing to the disk or applying an
+// An effect is a single action by a node, such as sending a message, writing to disk or applying an
 // entry. A node can crash between any two effects.
 //
 // Scripts (script.go) are short tests in the protocol's notation, with the expected output next to

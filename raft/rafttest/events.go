@@ -1,4 +1,4 @@
-// The events of a simulation. Time is in microseconds.
+// Simulation events. Times are in microseconds.
 
 package rafttest
 
@@ -9,22 +9,22 @@ type eventKind uint8
 const (
 	evTick        eventKind = iota + 1 // the node's clock ticks
 	evDeliver                          // a message arrives at the node
-	evSynced                           // the node's oldest write is finished
+	evSynced                           // the node's oldest write completes
 	evApply                            // the node applies its oldest batch of committed entries (AsyncStorage)
-	evRestart                          // the node starts again after a crash
+	evRestart                          // the node restarts after a crash
 	evSnapReport                       // the transport tells the node whether its snapshot was delivered
-	evUnreachable                      // the transport tells the node that the receiver of a message is unreachable
+	evUnreachable                      // the transport tells the node that a message's receiver is unreachable
 	evPropose                          // a client writes
 	evRead                             // a client reads
 	evNemesis                          // the nemesis injects the next fault
 )
 
-// event is something that is scheduled to happen. An event at a node is void, and is ignored, if
-// the node has restarted since the event was scheduled. Only evDeliver is never void: a message in
-// the network outlives a restart of its receiver.
+// event is something scheduled to happen. A node's event is void, and therefore ignored, if the
+// node has restarted since the event was scheduled. The exception is evDeliver, which is never
+// void: a message in the network survives a restart of its receiver.
 type event struct {
 	kind        eventKind
-	node        *node         // nil for the events of the clients and of the nemesis
+	node        *node         // nil for client and nemesis events
 	incarnation int           // node.incarnation when the event was scheduled
 	msg         *raft.Message // for evDeliver, evSnapReport and evUnreachable
 }
@@ -40,8 +40,8 @@ func (c *Cluster) schedule(delay int64, e event) {
 // schedule queues an event for the node's current incarnation, which lasts until the next restart.
 func (n *node) schedule(delay int64, kind eventKind) { n.scheduleAbout(delay, kind, nil) }
 
-// scheduleAbout is like schedule, but the event carries the message m on which the transport
-// reports.
+// scheduleAbout is like schedule, but the event carries m, the message the transport is reporting
+// on.
 func (n *node) scheduleAbout(delay int64, kind eventKind, m *raft.Message) {
 	n.c.schedule(delay, event{kind: kind, node: n, incarnation: n.incarnation, msg: m})
 }
@@ -65,7 +65,7 @@ func (c *Cluster) step() {
 	}
 }
 
-// handle turns an event of the node into a decision, unless the event is void.
+// handle turns one of the node's events into a decision, unless the event is void.
 func (n *node) handle(e *event) {
 	needsRunningNode := e.kind != evRestart
 	if e.incarnation != n.incarnation || n.running() != needsRunningNode {
@@ -86,7 +86,7 @@ func (n *node) handle(e *event) {
 	case evSnapReport:
 		d.Verb = VerbReport
 		d.To = e.msg.To
-		if e.msg.Reject { // decideFate marks a lost snapshot in this way
+		if e.msg.Reject { // this is how decideFate marks a lost snapshot
 			d.Value = uint64(raft.SnapshotFailure)
 		}
 	case evUnreachable:
@@ -97,8 +97,8 @@ func (n *node) handle(e *event) {
 }
 
 // deliverNow delivers a message, or drops it if the receiver is down. A run with BiasChanges drops
-// two more kinds of messages: the last messages of the leader that stays down after the faults, and
-// the messages that a horizon excludes (see beyondHorizon).
+// two more kinds of messages: the last ones from the leader that stays down after the faults, and
+// those excluded by a horizon (see beyondHorizon).
 func (c *Cluster) deliverNow(to *node, m *raft.Message) {
 	verb := VerbDeliver
 	fromFailedLeader := !c.faults && m.From == c.failedLeader && !c.nodes[m.From-1].running()

@@ -8,8 +8,8 @@ import (
 	"tinykv/raft"
 )
 
-// nemesis injects one fault and schedules the next. If the run has a Bias, that kind of fault is
-// preferred.
+// nemesis injects one fault and schedules the next. If the run has a Bias, it favours that kind of
+// fault.
 func (c *Cluster) nemesis() {
 	if !c.faults {
 		return
@@ -41,8 +41,8 @@ func (c *Cluster) nemesis() {
 	c.schedule(c.rnd.Int64N(maxInterval), event{kind: evNemesis})
 }
 
-// disruptLeader crashes or isolates the leader. An isolated leader appends entries that few nodes
-// have, and rejoins after another leader is elected. disruptLeader first heals all links.
+// disruptLeader heals all links, then crashes or isolates the leader. An isolated leader appends
+// entries that reach few nodes, and rejoins after another leader is elected.
 func (c *Cluster) disruptLeader() {
 	c.healLinks()
 	for _, n := range c.nodes {
@@ -54,7 +54,7 @@ func (c *Cluster) disruptLeader() {
 			continue
 		}
 
-		// Cut each direction of each of the leader's links with a probability of 3/4.
+		// Cut each direction of each of the leader's links with probability 3/4.
 		c.cover("leader isolated")
 		for to := range c.nodes {
 			if c.rnd.IntN(4) > 0 {
@@ -67,11 +67,12 @@ func (c *Cluster) disruptLeader() {
 	}
 }
 
-// stressLease carries out the next of three phases, and returns the time until the phase after it.
+// stressLease starts the next of three phases and returns the time until the following one.
 //
-// In phase 0 all links heal. In phase 1 a follower can't hear the leader, and so wants to campaign.
-// In phase 2 the leader is isolated from all nodes, and some of them restart, so that they forget
-// the leader. Then phase 0 follows again. c.leasePhase is the phase that the previous call began.
+// In phase 0, all links heal. In phase 1, a follower can't hear from the leader, so it wants to
+// campaign. In phase 2, the leader is isolated from all other nodes, and some of them restart so
+// that they forget it. The cycle then returns to phase 0. c.leasePhase is the phase started by the
+// previous call.
 func (c *Cluster) stressLease() int64 {
 	leader := slices.IndexFunc(c.nodes, (*node).leads)
 	if leader < 0 || c.leasePhase == 2 {
@@ -104,7 +105,7 @@ func (c *Cluster) cutBoth(a, b int) {
 
 func (c *Cluster) healLinks() { c.do(&Decision{At: c.now, Verb: VerbHeal}) }
 
-// restart crashes a node, which starts again within the given time.
+// restart crashes a node, which restarts within the given time.
 func (c *Cluster) restart(n *node, within int64) {
 	if n.running() {
 		c.crashNode(n)
@@ -112,7 +113,7 @@ func (c *Cluster) restart(n *node, within int64) {
 	}
 }
 
-// anyFault injects a random fault. A fault with several case numbers is that much more likely.
+// anyFault injects a random fault. A fault with several case values is proportionally more likely.
 func (c *Cluster) anyFault(n *node) {
 	switch c.rnd.IntN(12) {
 	case 0, 1:
@@ -137,7 +138,7 @@ func (c *Cluster) anyFault(n *node) {
 	}
 }
 
-// flush makes the application of a node durable and compacts its log.
+// flush makes a node's application state durable and compacts its log.
 func (c *Cluster) flush(n *node, keep uint64) {
 	if n.app.applied == 0 {
 		return
@@ -149,7 +150,7 @@ func (c *Cluster) flush(n *node, keep uint64) {
 	c.hashEvent(n, "flush", n.app.applied)
 }
 
-// transfer asks n to transfer the leadership to a random node.
+// transfer asks n to transfer leadership to a random node.
 func (c *Cluster) transfer(n *node) {
 	c.do(&Decision{At: c.now, Verb: VerbTransfer, Node: n.id, To: uint64(1 + c.rnd.IntN(len(c.nodes)))})
 }
@@ -171,11 +172,11 @@ func (c *Cluster) changeConf(n *node) {
 	c.do(&Decision{At: c.now, Verb: VerbChange, Node: n.id, Change: cc})
 }
 
-// changeRole asks the leader to promote n if n is a learner, and otherwise to make n a learner.
+// changeRole asks the leader to promote n if it is a learner, or to make it a learner otherwise.
 //
-// In half of the calls, a client's write follows before the change is committed, and each node gets
-// a random horizon: a limit on the entries and the commit index that reach it. Then the logs and
-// the commit indexes of the nodes end at different points around the change.
+// In half of the calls, a client write follows before the change is committed, and each node is
+// given a random horizon: a limit on the entries and the commit index that reach it. As a result,
+// the nodes' logs and commit indexes stop at different points around the change.
 func (c *Cluster) changeRole(n *node) {
 	at := slices.IndexFunc(c.nodes, (*node).leads)
 	if at < 0 || c.nodes[at] == n {
@@ -189,7 +190,7 @@ func (c *Cluster) changeRole(n *node) {
 	cc := raft.ConfChange{Changes: []raft.ConfChangeSingle{change}}
 	c.healLinks()
 	c.do(&Decision{At: c.now, Verb: VerbChange, Node: leader.id, Change: cc})
-	if !leader.running() || c.rnd.IntN(2) == 0 { // the leader may have crashed while it proposed
+	if !leader.running() || c.rnd.IntN(2) == 0 { // the leader may have crashed while proposing
 		return
 	}
 
@@ -198,7 +199,7 @@ func (c *Cluster) changeRole(n *node) {
 	for _, member := range c.nodes {
 		c.horizons[member.id] = horizon{
 			entries: beforeChange + c.rnd.Uint64N(3), // before the change, at the change, or at the write
-			commit:  beforeChange + c.rnd.Uint64N(2), // before the change, or at the change
+			commit:  beforeChange + c.rnd.Uint64N(2), // before the change or at the change
 		}
 	}
 	c.do(&Decision{At: c.now, Verb: VerbPropose, Node: leader.id, Value: c.nextID + 1, Count: 1})
@@ -206,11 +207,11 @@ func (c *Cluster) changeRole(n *node) {
 }
 
 // horizon limits what a node learns from the leader until the next fault. entries is the highest
-// index of an entry that reaches the node, and commit is the highest commit index.
+// entry index that reaches the node, and commit is the highest commit index.
 type horizon struct{ entries, commit uint64 }
 
-// beyondHorizon reports whether m is a leader's message that carries more than the horizon of its
-// receiver allows. The network loses such a message.
+// beyondHorizon reports whether m is a message from a leader that carries more than the receiver's
+// horizon allows. The network drops such messages.
 func (c *Cluster) beyondHorizon(m *raft.Message) bool {
 	h, limited := c.horizons[m.To]
 	fromLeader := m.Type == raft.MsgApp || m.Type == raft.MsgHeartbeat
@@ -220,8 +221,8 @@ func (c *Cluster) beyondHorizon(m *raft.Message) bool {
 	return m.Commit > h.commit || m.Index+uint64(len(m.Entries)) > h.entries
 }
 
-// command returns the data of the n-th proposal, such as "w0000042". The data is readable, unique,
-// and as large as a small real command.
+// command returns the data for the nth proposal, such as "w0000042". The data is readable, unique,
+// and the size of a small real command.
 func command(n uint64) []byte {
 	text := []byte("w0000000")
 	for i := len(text) - 1; i > 0; i-- {
@@ -231,13 +232,14 @@ func command(n uint64) []byte {
 	return text
 }
 
-// propose is a client that writes unique commands at a random node.
+// propose simulates a client that writes unique commands at a random node.
 func (c *Cluster) propose() {
 	n := c.nodes[c.rnd.IntN(len(c.nodes))]
 	count := 1 + c.rnd.IntN(3)
 	if c.leasePhase == 1 {
-		// stressLease has cut a follower off from the leader, so that it campaigns. Propose
-		// nothing: the follower would miss the entries, and with a shorter log it gets no vote.
+		// stressLease has cut a follower off from the leader to make it campaign. Don't propose
+		// anything: the follower would miss the entries, and with a shorter log it would get no
+		// votes.
 		count = 0
 	}
 	c.do(&Decision{At: c.now, Verb: VerbPropose, Node: n.id, Value: c.nextID + 1, Count: count})
@@ -245,7 +247,7 @@ func (c *Cluster) propose() {
 	c.schedule(c.rnd.Int64N(2*tickMicros), event{kind: evPropose})
 }
 
-// read is a client that reads at a random node.
+// read simulates a client that reads at a random node.
 func (c *Cluster) read() {
 	n := c.nodes[c.rnd.IntN(len(c.nodes))]
 	c.do(&Decision{At: c.now, Verb: VerbRead, Node: n.id})

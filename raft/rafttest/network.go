@@ -1,4 +1,4 @@
-// The simulated network. Its functions name a node by its index in Cluster.nodes, which is the
+// The simulated network. Its functions identify a node by its index in Cluster.nodes, which is the
 // node's id minus 1.
 
 package rafttest
@@ -9,14 +9,14 @@ import (
 	"tinykv/raft"
 )
 
-// network delays, loses, duplicates and reorders messages. Each direction of a link can be cut on
-// its own.
+// network delays, drops, duplicates and reorders messages. Each direction of a link can be cut
+// independently.
 type network struct {
 	n                 int    // the number of nodes
 	cut               []bool // cut[from*n+to] is true if that direction of the link is cut
-	lossPerMille      int    // how many of 1000 messages are lost
-	duplicatePerMille int    // how many of 1000 messages are duplicated
-	delayPerMille     int    // how many of 1000 messages take up to 30 ticks, and so arrive out of order
+	lossPerMille      int    // messages lost per 1000
+	duplicatePerMille int    // messages duplicated per 1000
+	delayPerMille     int    // messages per 1000 that take up to 30 ticks and so arrive out of order
 }
 
 func newNetwork(n int) network { return network{n: n, cut: make([]bool, n*n)} }
@@ -29,7 +29,7 @@ func (w *network) drawFaults(rnd *rand.Rand) {
 	w.delayPerMille = oneOf(0, 10, 100)
 }
 
-// heal ends all faults of the network.
+// heal clears all network faults.
 func (w *network) heal() {
 	w.lossPerMille = 0
 	w.duplicatePerMille = 0
@@ -43,11 +43,11 @@ func (w *network) cutLink(from, to int) { w.cut[from*w.n+to] = true }
 
 func (w *network) isCut(from, to int) bool { return w.cut[from*w.n+to] }
 
-// linked reports whether messages pass between two nodes in both directions.
+// linked reports whether two nodes can exchange messages in both directions.
 func (w *network) linked(a, b int) bool { return !w.isCut(a, b) && !w.isCut(b, a) }
 
-// cutRandomLinks draws a probability, and then cuts each link with that probability. Two of three
-// cuts affect both directions.
+// cutRandomLinks draws a probability and then cuts each link with that probability. Two out of
+// three cuts affect both directions.
 func (c *Cluster) cutRandomLinks() {
 	percent := 10 + c.rnd.IntN(70)
 	for a := range c.net.n {
@@ -67,9 +67,9 @@ func (c *Cluster) cutRandomLinks() {
 	}
 }
 
-// partition splits the nodes into two groups without links between them.
+// partition splits the nodes into two groups with no links between them.
 func (c *Cluster) partition() {
-	sides := c.rnd.Uint64() // bit i says on which side node i is
+	sides := c.rnd.Uint64() // bit i says which side node i is on
 	for from := range c.net.n {
 		for to := range c.net.n {
 			if (sides>>from)&1 != (sides>>to)&1 {
@@ -83,7 +83,7 @@ func (c *Cluster) cut(from, to int) {
 	c.do(&Decision{At: c.now, Verb: VerbCut, Node: uint64(from + 1), To: uint64(to + 1)})
 }
 
-// transmit puts a message of n into the network. In a replay the message waits there until a
+// transmit puts a message from n on the network. In a replay, the message waits there until a
 // decision delivers or drops it.
 func (c *Cluster) transmit(n *node, m raft.Message) {
 	if c.node(m.To) == nil {
@@ -110,7 +110,7 @@ func (c *Cluster) transmit(n *node, m raft.Message) {
 	c.decideFate(n, msg)
 }
 
-// decideFate decides whether a message is lost, delayed or duplicated, and what its sender learns.
+// decideFate decides whether a message is lost, delayed or duplicated, and what its sender is told.
 func (c *Cluster) decideFate(from *node, m *raft.Message) {
 	lost := c.net.isCut(from.index(), int(m.To-1)) || c.happens(c.net.lossPerMille)
 	if m.Type == raft.MsgTimeoutNow {
@@ -137,16 +137,15 @@ func (c *Cluster) decideFate(from *node, m *raft.Message) {
 	}
 }
 
-// happens reports true in perMille of 1000 calls.
+// happens returns true in perMille out of 1000 calls.
 func (c *Cluster) happens(perMille int) bool { return perMille > 0 && c.rnd.IntN(1000) < perMille }
 
-// deliver schedules the arrival of a message. It arrives even if the receiver restarts meanwhile.
+// deliver schedules a message's arrival. It arrives even if the receiver restarts in the meantime.
 func (c *Cluster) deliver(m *raft.Message) {
 	c.schedule(c.latency(), event{kind: evDeliver, node: c.nodes[m.To-1], msg: m})
 }
 
-// latency draws the time that a message takes, in microseconds. Usually it is less than a third of
-// a tick.
+// latency draws a message delay, in microseconds. It is usually less than a third of a tick.
 func (c *Cluster) latency() int64 {
 	if c.happens(c.net.delayPerMille) {
 		return c.rnd.Int64N(30 * tickMicros)

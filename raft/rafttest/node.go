@@ -8,47 +8,47 @@ import (
 )
 
 // node is one simulated process: a RawNode, its disk and its application. The node handles each
-// Ready as package raft demands. It does so one effect at a time, such as one message sent or one
-// entry applied, so that it can crash between any two effects.
+// Ready as package raft requires. It performs one effect at a time, such as sending a message or
+// applying an entry, so that it can crash between any two effects.
 type node struct {
 	c           *Cluster
 	id          uint64
 	rn          *raft.RawNode // nil while the node is down
 	disk        *Disk
-	incarnation int // rises with each start; events that were scheduled for an earlier value are ignored
-	app         app // the application's state in memory
+	incarnation int // incremented on each start; events scheduled for an earlier value are ignored
+	app         app // the application's in-memory state
 
-	outstanding    bool           // without AsyncStorage: a Ready waits for its sync
+	outstanding    bool           // without AsyncStorage: a Ready is waiting for its sync
 	unsyncedWrites int            // completed writes without MustSync; the next sync includes them
 	writes         []pendingWrite // oldest first
 	applies        []raft.Ready   // with AsyncStorage: committed entries to apply
 
-	proposed     []proposal       // the entries that this node has proposed as the leader, and not yet applied
-	pendingReads []raft.ReadState // reads that wait until their index is applied
+	proposed     []proposal       // entries this node has proposed as leader but not yet applied
+	pendingReads []raft.ReadState // reads waiting for their index to be applied
 	hard         raft.HardState   // the hard state at the last checkNode
 	wasLeader    bool             // whether the node was the leader at the last checkNode
 	period       int64            // microseconds between ticks
 
-	tickedAt    int64  // in a replay: the time of the last tick, or of the start
+	tickedAt    int64  // in a replay: when the node last ticked or started
 	loggedState string // the state that logState last wrote to the event log
 
 	readyAt int64 // the time of the last Ready
-	readies int   // how many Readies the node has had at the time readyAt
+	readies int   // how many Readies the node has produced at time readyAt
 }
 
-// pendingWrite is a Ready whose write isn't finished.
+// pendingWrite is a Ready whose write hasn't completed.
 type pendingWrite struct {
 	rd    raft.Ready
 	dirty int // the number of writes that rd added to Disk.unsynced: 0 or 1
 }
 
-// proposal identifies a proposed entry, to recognize it when it is applied.
+// proposal identifies a proposed entry so that it can be recognized when it is applied.
 type proposal struct{ index, term uint64 }
 
-// encodeChain returns the data of a snapshot: the application's hash of all applied entries.
+// encodeChain returns a snapshot's data: the application's hash of all applied entries.
 func encodeChain(h uint64) []byte { return binary.LittleEndian.AppendUint64(nil, h) }
 
-// decodeChain is the inverse of encodeChain. It returns 0 for a snapshot without data.
+// decodeChain is the inverse of encodeChain. It returns 0 for a snapshot with no data.
 func decodeChain(b []byte) uint64 {
 	if len(b) != 8 {
 		return 0
@@ -56,8 +56,8 @@ func decodeChain(b []byte) uint64 {
 	return binary.LittleEndian.Uint64(b)
 }
 
-// start starts or restarts the node from its disk. The seed determines the node's own randomness,
-// such as election timeouts.
+// start starts or restarts the node from its disk. The seed determines the node's own random
+// choices, such as election timeouts.
 func (n *node) start(seed uint64) {
 	n.incarnation++
 	cfg := n.c.opts.Config
@@ -70,7 +70,7 @@ func (n *node) start(seed uint64) {
 		n.c.fail("restart", "node %d fails to start: %v", n.id, err)
 	}
 
-	// The node forgets everything that it had only in memory.
+	// The node loses all state that was only in memory.
 	*n = node{
 		c:           n.c,
 		id:          n.id,
@@ -115,7 +115,7 @@ func (n *node) crash(crash *Crash) {
 	n.c.hashEvent(n, "crash", uint64(lost))
 }
 
-// mayCrash is called between any two effects. It may crash the node here, and then schedules the
+// mayCrash is called between any two effects. It may crash the node at this point and schedule a
 // restart. It reports whether the node is down, in which case the caller must stop.
 func (n *node) mayCrash() bool {
 	if !n.running() {
@@ -152,11 +152,11 @@ func (n *node) pump() {
 	}
 }
 
-// countReady fails the run if the node has one Ready after another without end. A Ready takes no
+// countReady fails the run if the node produces an endless stream of Readies. A Ready takes no
 // virtual time, so such a run would never finish.
 func (n *node) countReady() {
-	// The limit is above floodLimit. So if a repeated message causes the Readies, Flood fails the
-	// run first, and its error names that message.
+	// The limit is higher than floodLimit, so if a repeated message is causing the Readies, Flood
+	// fails the run first, with an error that names the message.
 	const limit = 3 * floodLimit
 	if n.readyAt != n.c.now {
 		n.readyAt = n.c.now
@@ -168,7 +168,7 @@ func (n *node) countReady() {
 	}
 }
 
-// beginReady sends the immediate messages of a Ready and starts its write.
+// beginReady sends a Ready's immediate messages and starts its write.
 func (n *node) beginReady(rd raft.Ready) {
 	n.takeReads(&rd)
 	for _, m := range rd.Immediate() {
@@ -191,8 +191,8 @@ func (n *node) beginReady(rd raft.Ready) {
 		return
 	}
 
-	// finishReady continues when the write is finished. That is at once, unless the write needs a
-	// sync or an earlier write is still pending.
+	// finishReady takes over when the write completes. That happens immediately, unless the write
+	// needs a sync or an earlier write is still pending.
 	n.writes = append(n.writes, pendingWrite{rd: rd, dirty: len(n.disk.unsynced) - unsyncedBefore})
 	var delay int64
 	if rd.MustSync || len(n.writes) > 1 {
@@ -203,7 +203,7 @@ func (n *node) beginReady(rd raft.Ready) {
 
 // finishReady completes the oldest write: it syncs the disk, sends the deferred messages and
 // applies the committed entries. It reports whether there was a write, even if the node crashes
-// meanwhile.
+// partway through.
 func (n *node) finishReady() bool {
 	if len(n.writes) == 0 {
 		return false
@@ -249,8 +249,8 @@ func (n *node) finishReady() bool {
 	return true
 }
 
-// applyNext applies the oldest batch of committed entries, with AsyncStorage. It reports whether
-// there was one.
+// applyNext applies the oldest batch of committed entries when AsyncStorage is set. It reports
+// whether there was one.
 func (n *node) applyNext() bool {
 	if len(n.applies) == 0 {
 		return false
@@ -289,8 +289,8 @@ func (n *node) apply(entries []raft.Entry) bool {
 	return true
 }
 
-// applyConf applies a configuration change. If the RawNode rejects the change, the configuration
-// stays as it is.
+// applyConf applies a configuration change. If the RawNode rejects it, the configuration is left
+// unchanged.
 func (n *node) applyConf(e *raft.Entry) {
 	cc, err := raft.DecodeConfChange(e.Data)
 	if err != nil {
@@ -300,7 +300,7 @@ func (n *node) applyConf(e *raft.Entry) {
 	if err == nil {
 		n.app.conf = conf
 	}
-	// With BiasChanges, the faults go on after Options.Ticks until a follower applies a change.
+	// With BiasChanges, the faults continue past Options.Ticks until a follower applies a change.
 	// That follower's leader then stays down (see faultPhase).
 	choosesFailedLeader := n.c.faults && n.c.opts.Bias == BiasChanges
 	if choosesFailedLeader && !n.rn.IsLeader() {
@@ -313,8 +313,8 @@ func (n *node) applyConf(e *raft.Entry) {
 	n.c.hashEvent(n, "conf", uint64(len(conf.Voters)), uint64(len(conf.VotersOutgoing)))
 }
 
-// addProposal records a proposal. It forgets earlier proposals with the same or a higher index,
-// which were overwritten and get no response.
+// addProposal records a proposal. It discards earlier proposals at the same or a higher index,
+// which have been overwritten and get no response.
 func (n *node) addProposal(p proposal) {
 	for len(n.proposed) > 0 && n.proposed[len(n.proposed)-1].index >= p.index {
 		n.proposed = n.proposed[:len(n.proposed)-1]
@@ -322,8 +322,8 @@ func (n *node) addProposal(p proposal) {
 	n.proposed = append(n.proposed, p)
 }
 
-// acknowledge counts the applied entry e as an acknowledged write, if this node proposed e. It
-// forgets all proposals up to e's index.
+// acknowledge counts the applied entry e as an acknowledged write if this node proposed it. It
+// discards all proposals up to e's index.
 func (n *node) acknowledge(e *raft.Entry) {
 	for len(n.proposed) > 0 && n.proposed[0].index <= e.Index {
 		p := n.proposed[0]
@@ -335,7 +335,7 @@ func (n *node) acknowledge(e *raft.Entry) {
 	}
 }
 
-// takeReads collects the read states of a Ready and serves those whose index is applied.
+// takeReads collects a Ready's read states and serves those whose index has been applied.
 func (n *node) takeReads(rd *raft.Ready) {
 	if len(rd.ReadStates) > 0 {
 		n.pendingReads = append(n.pendingReads, rd.ReadStates...)
@@ -343,7 +343,7 @@ func (n *node) takeReads(rd *raft.Ready) {
 	}
 }
 
-// serveReads serves the pending reads whose index is applied, and keeps the others.
+// serveReads serves the pending reads whose index has been applied and keeps the rest.
 func (n *node) serveReads() {
 	kept := n.pendingReads[:0]
 	for _, r := range n.pendingReads {

@@ -1,4 +1,4 @@
-// The two phases of a run: faults, and then progress without them.
+// The two phases of a run: first faults, then progress without them.
 
 package rafttest
 
@@ -8,12 +8,12 @@ import (
 	"tinykv/raft"
 )
 
-// faultPhase runs clients while faults happen.
+// faultPhase runs clients while injecting faults.
 func (c *Cluster) faultPhase() {
 	c.faults = !c.opts.NoFaults
 	if c.faults {
-		// The probability of a crash between two effects of a node, in units of 2^-32: never, or
-		// one in 65536, 8192 or 2048.
+		// The probability that a node crashes between two effects, in units of 2^-32: never, or one
+		// in 65536, 8192 or 2048.
 		rates := []uint32{0, 1 << 16, 1 << 19, 1 << 21}
 		c.crashes = rates[c.rnd.IntN(len(rates))]
 		c.net.drawFaults(c.rnd)
@@ -64,7 +64,7 @@ func (c *Cluster) livenessPhase() {
 }
 
 // runUntilProgress runs until the clients have made progress since the recovery began. It fails if
-// some node has been electable for Options.LivenessTicks without that progress.
+// they haven't after some node has been electable for Options.LivenessTicks.
 func (c *Cluster) runUntilProgress() {
 	limit := c.opts.LivenessTicks * tickMicros
 	begin := c.now
@@ -74,8 +74,8 @@ func (c *Cluster) runUntilProgress() {
 			c.restoreMajorities()
 		}
 		if c.opts.PartialNetwork && !c.electable() {
-			// No progress is possible, so this time doesn't count. A run that has lasted long
-			// enough ends here without a failure.
+			// No progress is possible, so this time doesn't count. If the run has lasted long
+			// enough, it ends here without failing.
 			electableSince = c.now
 			if c.now-begin > limit {
 				c.cover("no electable node")
@@ -94,7 +94,7 @@ func (c *Cluster) runUntilProgress() {
 	}
 }
 
-// electable reports whether some node can be elected: it reaches, in both directions, a quorum
+// electable reports whether some node can be elected, meaning that it has two-way links to a quorum
 // whose logs aren't ahead of its own (§5.4.1).
 func (c *Cluster) electable() bool {
 	return slices.ContainsFunc(c.nodes, func(n *node) bool {
@@ -110,9 +110,9 @@ func (c *Cluster) electable() bool {
 	})
 }
 
-// choosePermanentlyDown chooses the nodes that stay down after the faults: the failed leader of
-// BiasChanges, or else a random minority. The result has an element for each node of c.nodes.
-// restoreMajorities may start such a node later.
+// choosePermanentlyDown chooses the nodes that stay down after the faults: the failed leader with
+// BiasChanges, or else a random minority. The result has one element per node in c.nodes.
+// restoreMajorities may start a chosen node later.
 func (c *Cluster) choosePermanentlyDown() []bool {
 	down := make([]bool, len(c.nodes))
 	if c.failedLeader != raft.None {
@@ -126,8 +126,8 @@ func (c *Cluster) choosePermanentlyDown() []bool {
 	return down
 }
 
-// restoreMajorities starts nodes until the configuration of each running node has a running
-// majority. Nodes disagree about the configuration while it changes.
+// restoreMajorities starts nodes until every running node's configuration has a majority running.
+// Nodes disagree about the configuration while it is changing.
 func (c *Cluster) restoreMajorities() {
 	hasMajority := func(voters []uint64) bool {
 		running := 0

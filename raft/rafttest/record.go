@@ -1,4 +1,4 @@
-// Recording a run as a list of decisions, and finding the message of a decision.
+// Recording a run as a list of decisions, and finding the message a decision refers to.
 
 package rafttest
 
@@ -8,39 +8,39 @@ import (
 	"tinykv/raft"
 )
 
-// recorder is the part of a Cluster that records and replays decisions. Recording costs time, so a
-// seed first runs without it, and runs again with it only after a failure.
+// recorder is the part of a Cluster that records and replays decisions. Recording takes time, so a
+// seed first runs without it and is rerun with it only after a failure.
 type recorder struct {
 	recording        bool
 	replaying        bool            // decisions come from a list; no events are scheduled
-	inTransit        []*raft.Message // the messages in the network, the oldest first
+	inTransit        []*raft.Message // the messages in the network, oldest first
 	unreported       []*raft.Message // in a replay: snapshots whose outcome the transport hasn't reported yet
 	networkDecisions []Decision      // the network's decisions about messages during the current decision
 	decisions        []Decision
-	logged           int // number of lines of the event log that belong to earlier decisions
+	logged           int // number of event log lines that belong to earlier decisions
 
-	current *Decision // the decision that is being carried out
-	effects int       // number of effects of the current decision so far
+	current *Decision // the decision being executed
+	effects int       // number of effects the current decision has had so far
 }
 
-// record records a decision before it is carried out.
+// record records a decision before it is executed.
 func (c *Cluster) record(d *Decision) {
 	c.recordNetworkDecisions()
 	recorded := *d
 	if recorded.Verb == VerbDeliver || recorded.Verb == VerbDrop {
-		c.takeMessage(&recorded) // sets Nth, by which a replay finds the message
+		c.takeMessage(&recorded) // sets Nth, which a replay uses to find the message
 	}
 	c.decisions = append(c.decisions, recorded)
 }
 
-// recordNetworkDecisions moves c.networkDecisions to the end of c.decisions. So the loss or the
-// duplication of a message follows the decision during which the message was sent.
+// recordNetworkDecisions moves c.networkDecisions to the end of c.decisions, so that the loss or
+// duplication of a message follows the decision during which it was sent.
 func (c *Cluster) recordNetworkDecisions() {
 	c.recordLog()
 	for _, d := range c.networkDecisions {
 		msg := c.takeMessage(&d)
 		if d.Verb == VerbDuplicate {
-			c.inTransit = append(c.inTransit, msg, msg) // the original, and its copy
+			c.inTransit = append(c.inTransit, msg, msg) // the original and its copy
 		}
 		c.decisions = append(c.decisions, d)
 		c.logNetworkDecision(&d, msg)
@@ -49,7 +49,7 @@ func (c *Cluster) recordNetworkDecisions() {
 	c.networkDecisions = c.networkDecisions[:0]
 }
 
-// recordLog assigns the new lines of the event log to the last decision.
+// recordLog assigns the new event log lines to the last decision.
 func (c *Cluster) recordLog() {
 	if len(c.decisions) > 0 {
 		last := &c.decisions[len(c.decisions)-1]
@@ -70,13 +70,13 @@ func (c *Cluster) messageDecision(verb Verb, m *raft.Message) Decision {
 	return Decision{At: c.now, Verb: verb, Node: m.From, To: m.To, Type: m.Type, msg: m}
 }
 
-// takeMessage removes from inTransit the message that the decision concerns, and returns it. The
-// messages that match d's type and link are numbered from the newest, which is 0. If d.msg is set,
-// takeMessage takes that message. Otherwise it takes number d.Nth, or the oldest if there are too
-// few. It stores the message's number in d.Nth, for the trace. It returns nil if none matches.
+// takeMessage removes the message that d refers to from inTransit and returns it. Messages matching
+// d's type and link are numbered from 0, newest first. If d.msg is set, takeMessage takes that
+// message. Otherwise it takes number d.Nth, or the oldest if there are too few. It stores the
+// message's number in d.Nth for the trace. It returns nil if no message matches.
 func (c *Cluster) takeMessage(d *Decision) *raft.Message {
-	at := -1  // the index, in inTransit, of the last message that matched
-	nth := -1 // how many matching messages are newer than that message
+	at := -1  // the index in inTransit of the last message that matched
+	nth := -1 // how many matching messages are newer than that one
 	for i, m := range slices.Backward(c.inTransit) {
 		if m.From != d.Node || m.To != d.To || m.Type != d.Type {
 			continue
@@ -105,9 +105,9 @@ func (c *Cluster) pickMessage(d *Decision) bool {
 	return d.msg != nil
 }
 
-// dropOrDuplicate carries out a VerbDrop or VerbDuplicate decision, and reports whether the message
-// was in transit. Only a replay has work to do. In a seeded run the event queue carries the
-// messages, so the decision is only logged.
+// dropOrDuplicate executes a VerbDrop or VerbDuplicate decision and reports whether the message was
+// in transit. It has work to do only in a replay. In a seeded run, the event queue carries the
+// messages, so the decision is just logged.
 func (c *Cluster) dropOrDuplicate(d *Decision) bool {
 	if !c.replaying {
 		c.logNetworkDecision(d, d.msg)
@@ -118,7 +118,7 @@ func (c *Cluster) dropOrDuplicate(d *Decision) bool {
 		return false
 	}
 	if d.Verb == VerbDuplicate {
-		c.inTransit = append(c.inTransit, m, m) // the original, and its copy
+		c.inTransit = append(c.inTransit, m, m) // the original and its copy
 	}
 	c.logNetworkDecision(d, m)
 	return true

@@ -1,9 +1,9 @@
-// The notation of scripts and traces. An entry is index/term and its content:
+// The notation used in scripts and traces. An entry is written as index/term and its content:
 //
 //	4/2 "x"        a command         4/2 -           the no-op of a term
 //	5/2 +4 -1 ~3   a configuration change: add 4, remove 1, make 3 a learner; "leave" leaves the joint one
 //
-// A message is from->to, its type, its term, and the fields that its type uses:
+// A message is written as from->to, its type, its term, and the fields its type uses:
 //
 //	1->2 App t2 after 3/1 [4/2 "x"] commit 3
 //	2->1 AppResp t2 has 4            the follower's log matches up to index 4
@@ -19,7 +19,7 @@ import (
 	"tinykv/raft"
 )
 
-// FormatEntry returns an entry in the protocol's notation.
+// FormatEntry formats an entry in the protocol's notation.
 func FormatEntry(e *raft.Entry) string {
 	at := fmt.Sprintf("%d/%d", e.Index, e.Term)
 	switch {
@@ -52,7 +52,7 @@ func parseSign(word string) (raft.ConfChangeSingle, bool) {
 	return raft.ConfChangeSingle{}, false
 }
 
-// messageType returns the message type that has this name, such as "App". It returns 0 for an
+// messageType returns the message type with the given name, such as "App". It returns 0 for an
 // unknown name.
 func messageType(name string) raft.MessageType {
 	for t := raft.MsgProp; t <= raft.MsgReadIndexResp; t++ {
@@ -74,8 +74,8 @@ func formatChange(cc raft.ConfChange) string {
 	return strings.Join(parts, " ")
 }
 
-// longList is the length of the longest list of entries that is shown in full. Of a longer list,
-// only the first entries and the last entry are shown.
+// longList is the maximum length at which a list of entries is shown in full. For a longer list,
+// only the first few entries and the last one are shown.
 const longList = 12
 
 func formatEntries(ents []raft.Entry) string {
@@ -96,7 +96,7 @@ func joinEntries(ents []raft.Entry) string {
 	return strings.Join(parts, ", ")
 }
 
-// FormatConf returns a configuration: the voters, and the other lists that aren't empty.
+// FormatConf formats a configuration: the voters, plus any other nonempty lists.
 func FormatConf(c raft.ConfState) string {
 	s := fmt.Sprint(c.Voters)
 	if len(c.VotersOutgoing) > 0 {
@@ -111,7 +111,7 @@ func FormatConf(c raft.ConfState) string {
 	return s
 }
 
-// FormatMessage returns a message as one line.
+// FormatMessage formats a message on one line.
 func FormatMessage(m *raft.Message) string {
 	s := fmt.Sprintf("%d->%d %v", m.From, m.To, m.Type)
 	if m.Term > 0 {
@@ -120,7 +120,7 @@ func FormatMessage(m *raft.Message) string {
 	return s + formatBody(m)
 }
 
-// formatBody returns the fields that the type of m uses, with a leading space.
+// formatBody formats the fields used by m's type, with a leading space.
 func formatBody(m *raft.Message) string {
 	switch m.Type {
 	case raft.MsgProp:
@@ -158,7 +158,8 @@ func formatBody(m *raft.Message) string {
 	return ""
 }
 
-// FormatReady returns the work in a Ready, without its messages. It is empty if there is none.
+// FormatReady formats the work in a Ready, excluding its messages. The result is empty if there is
+// no such work.
 func FormatReady(rd *raft.Ready) string {
 	var parts []string
 	add := func(format string, args ...any) { parts = append(parts, fmt.Sprintf(format, args...)) }
@@ -192,8 +193,8 @@ func (c *Cluster) describe() string {
 	return strings.Join(lines, "\n")
 }
 
-// describe returns the state of the node for the report of a failure: one line, and a further line
-// for each Progress that the node has.
+// describe returns the node's state for a failure report: one line, plus one for each Progress the
+// node has.
 func (n *node) describe() (s string) {
 	defer func() {
 		if p := recover(); p != nil { // the code under test may panic
@@ -213,7 +214,7 @@ func (n *node) describe() (s string) {
 	return s
 }
 
-// logState adds the node's state to the event log, if it has changed.
+// logState adds the node's state to the event log if the state has changed.
 func (n *node) logState() {
 	hard, _, _ := n.disk.InitialState()
 	role := "down"
@@ -231,26 +232,26 @@ func (n *node) logState() {
 	}
 }
 
-// FormatState returns the state of a node for the event log, such as "is leader t3 commit 5 log
-// from 2: t2*1 t3*4". That log begins at index 2, with one entry of term 2 and then four of term 3.
-// The arguments first and last are the log's first and last index. The HTML page of a run
-// (simkit.Timeline) draws the log from this text, and marks the committed entries.
+// FormatState formats a node's state for the event log, such as "is leader t3 commit 5 log from 2:
+// t2*1 t3*4". That log begins at index 2, with one entry from term 2 followed by four from term 3.
+// first and last are the log's first and last indexes. A run's HTML page (simkit.Timeline) draws
+// the log from this text and marks the committed entries.
 func FormatState(role string, term, committed, first, last uint64, termOf func(index uint64) (uint64, error)) string {
 	return fmt.Sprintf("is %s t%d commit %d log %s", role, term, committed, formatTerms(first, last, termOf))
 }
 
-// formatLog returns the terms of a log on disk in short form: "from 12: t3*10 t4*2" means ten
-// entries of term 3, then two of term 4.
+// formatLog returns the terms of an on-disk log in short form: "from 12: t3*10 t4*2" means ten
+// entries from term 3, then two from term 4.
 func formatLog(s raft.Storage) string {
 	first, _ := s.FirstIndex()
 	last, _ := s.LastIndex()
 	return formatTerms(first, last, s.Term)
 }
 
-// formatTerms returns the terms of the entries in [first, last], in the form of formatLog.
+// formatTerms returns the terms of the entries in [first, last], in the same form as formatLog.
 func formatTerms(first, last uint64, termOf func(index uint64) (uint64, error)) string {
 	out := fmt.Sprintf("from %d:", first)
-	var term, count uint64 // the group of equal terms that isn't written yet: its term and its length
+	var term, count uint64 // the term and length of the group of equal terms not yet written
 	for index := first; index <= last; index++ {
 		next, _ := termOf(index)
 		if count > 0 && next != term {

@@ -4,17 +4,18 @@ package rafttest
 
 import "slices"
 
-// replayed is the result of a replay. Its Decisions omit the decisions that were skipped.
+// replayed is the result of a replay. Its Decisions field omits skipped decisions.
 type replayed struct {
 	Result
 	clockStopped bool     // a running node has missed a tick
 	down         []uint64 // the nodes that are down at the end
 }
 
-// replay carries out a list of decisions in a new cluster. On unchanged code this is the same run.
-// On changed code, decisions that no longer apply are skipped: the message is not in transit, or
-// the node is down. The list may end when the faults are over, but clients have not yet made
-// progress. Then the run continues with a schedule from the seed, to find out whether they do.
+// replay executes a list of decisions in a new cluster. If the code is unchanged, this reproduces
+// the run. If it has changed, replay skips decisions that no longer apply because the message is
+// not in transit or the node is down. The list may end after the faults are over but before clients
+// have made progress. In that case, the run continues with a seeded schedule to find out whether
+// they do.
 func replay(seed uint64, decisions []Decision, opts Options) (res replayed) {
 	opts.Record = false
 	c := emptyCluster(seed, opts)
@@ -42,12 +43,12 @@ func replay(seed uint64, decisions []Decision, opts Options) (res replayed) {
 	return res
 }
 
-// replayOne carries out a decision, and reports whether it applies.
+// replayOne executes a decision and reports whether it was applicable.
 func (c *Cluster) replayOne(d Decision) bool {
 	d.msg = nil
 	d.Log = nil
 	c.events++
-	// Record d before it is carried out. If d breaks an invariant, c.do panics, and the result must
+	// Record d before executing it. If d violates an invariant, c.do panics, and the result must
 	// still contain d.
 	c.decisions = append(c.decisions, d)
 	if applied := c.do(&d); !applied {
@@ -60,8 +61,8 @@ func (c *Cluster) replayOne(d Decision) bool {
 	return true
 }
 
-// missesTick reports whether the next tick of a running node is overdue by more than clock drift
-// can explain.
+// missesTick reports whether any running node's next tick is overdue by more than clock drift can
+// explain.
 func (c *Cluster) missesTick() bool {
 	const longestPeriod = tickMicros * 11 / 10 // 10 % slow; simulated clocks drift by at most 2 %
 	return slices.ContainsFunc(c.nodes, func(n *node) bool {
@@ -69,9 +70,9 @@ func (c *Cluster) missesTick() bool {
 	})
 }
 
-// resume continues with a seeded schedule after the end of a list of decisions. The replay has
-// scheduled no events, so resume first schedules an event for everything that is pending: messages,
-// reports of snapshots, ticks, writes and batches to apply.
+// resume continues with a seeded schedule once a list of decisions has ended. The replay hasn't
+// scheduled any events, so resume first schedules one for everything that is pending: messages,
+// snapshot reports, ticks, writes and batches to apply.
 func (c *Cluster) resume() {
 	c.replaying = false
 	for _, m := range c.inTransit {

@@ -18,9 +18,9 @@ import (
 //	1->2 PreVote t1 log ends 0/0
 //	...
 //
-// A line that begins with > is a command, and its output follows; -rewrite updates the output.
-// After each command all nodes process their Readies, whose work is part of the output. The
-// messages wait in the network until a command delivers them.
+// A line that begins with > is a command, followed by its output; -rewrite updates the output.
+// After each command, all nodes process their Readies, and that work appears in the output.
+// Messages wait in the network until a command delivers them.
 //
 //	cluster N [switch ...]       start voters 1 to N; switches: no-prevote no-checkquorum eager-commit lease linear
 //	                             window=N apply-bytes=N message-bytes=N
@@ -44,13 +44,13 @@ import (
 type Script struct {
 	opts      raft.Config
 	nodes     []*scriptNode
-	inTransit []raft.Message // the messages that wait in the network
+	inTransit []raft.Message // the messages waiting in the network
 	cut       []uint64       // the ids of the nodes that are cut off
 	out       []string       // the output of the current command
 	checks    *scriptChecker // nil unless Check was called
 }
 
-// scriptNode is one node of a script.
+// scriptNode is one node in a script.
 type scriptNode struct {
 	id   uint64
 	rn   *raft.RawNode // nil while the node is down
@@ -58,8 +58,8 @@ type scriptNode struct {
 	app  app
 }
 
-// RunScript runs the commands of a script. It returns the script with the output that the commands
-// give now, in place of the old output.
+// RunScript runs a script's commands. It returns the script with the old output replaced by the
+// output the commands produce now.
 func RunScript(text string) string {
 	s := &Script{}
 	var b strings.Builder
@@ -78,8 +78,8 @@ func RunScript(text string) string {
 	return b.String()
 }
 
-// Do runs a command, and returns its output. The zero Script has no nodes yet: the command
-// "cluster" starts them. A panic of a node, or about an invalid argument, ends the output.
+// Do runs a command and returns its output. The zero Script has no nodes yet; the "cluster" command
+// starts them. A panic caused by a node or an invalid argument ends the output.
 func (s *Script) Do(command string) (output []string) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -89,7 +89,7 @@ func (s *Script) Do(command string) (output []string) {
 	return s.MustDo(command)
 }
 
-// MustDo is like Do, but leaves a panic to the caller.
+// MustDo is like Do, but doesn't recover from panics.
 func (s *Script) MustDo(command string) []string {
 	s.out = nil
 	s.command(strings.Fields(command))
@@ -101,10 +101,10 @@ type ScriptNode struct {
 	ID   uint64
 	Node *raft.RawNode // nil while the node is down
 	Disk raft.Storage
-	Cut  bool // the command "cut" has cut the node off
+	Cut  bool // the "cut" command has cut the node off
 }
 
-// Nodes returns the nodes in the order in which they have joined.
+// Nodes returns the nodes in the order they joined.
 func (s *Script) Nodes() (nodes []ScriptNode) {
 	for _, n := range s.nodes {
 		nodes = append(nodes, ScriptNode{
@@ -124,7 +124,7 @@ func (s *Script) printf(format string, args ...any) {
 // command runs one command. The helpers panic if an argument is invalid.
 func (s *Script) command(words []string) {
 	name, args := words[0], words[1:]
-	// Each method runs the command if it knows the name, and reports whether it did.
+	// Each method runs the command if it recognizes the name, and reports whether it did.
 	known := s.onNetwork(name, args) || s.onCluster(name, args) || s.onNode(name, args)
 	if !known {
 		s.printf("unknown command %s", name)
@@ -132,7 +132,7 @@ func (s *Script) command(words []string) {
 	s.handleReadies()
 }
 
-// onCluster runs a command about the whole cluster. It reports whether it knows the name.
+// onCluster runs a cluster-wide command. It reports whether it recognizes the name.
 func (s *Script) onCluster(name string, args []string) bool {
 	switch name {
 	case "cluster":
@@ -151,7 +151,7 @@ func (s *Script) onCluster(name string, args []string) bool {
 	return true
 }
 
-// startCluster starts the voters 1 to n. Each has a snapshot at index 1, with their configuration.
+// startCluster starts voters 1 to n. Each has a snapshot at index 1 that holds their configuration.
 func (s *Script) startCluster(n uint64, switches []string) {
 	for _, sw := range switches {
 		key, value, _ := strings.Cut(sw, "=")
@@ -194,7 +194,7 @@ func (s *Script) startNode(n *scriptNode) {
 	cfg.ID = n.id
 	cfg.Storage = scriptDisk{n.disk, n}
 	cfg.Applied = n.app.applied
-	cfg.Rand = rand.New(rand.NewPCG(n.id, 42)) // a fixed seed keeps the output the same in each run
+	cfg.Rand = rand.New(rand.NewPCG(n.id, 42)) // a fixed seed keeps the output the same across runs
 	rn, err := raft.NewRawNode(cfg)
 	if err != nil {
 		s.printf("n%d fails to start: %v", n.id, err)
@@ -202,8 +202,8 @@ func (s *Script) startNode(n *scriptNode) {
 	n.rn = rn
 }
 
-// scriptDisk is the Storage of a node. Its InitialState returns the configuration that the node's
-// application has applied, which may be newer than the configuration in the snapshot.
+// scriptDisk is a node's Storage. Its InitialState returns the configuration the node's application
+// has applied, which may be newer than the one in the snapshot.
 type scriptDisk struct {
 	*raft.MemoryStorage
 	n *scriptNode
@@ -232,7 +232,7 @@ func (s *Script) node(id string) *scriptNode {
 	panic("no node " + id)
 }
 
-// onNode runs a command whose first argument is a node. It reports whether it knows the name.
+// onNode runs a command whose first argument is a node. It reports whether it recognizes the name.
 func (s *Script) onNode(name string, args []string) bool {
 	if len(args) == 0 {
 		return false
@@ -298,7 +298,7 @@ func (s *Script) tick(target string, times uint64) {
 	}
 }
 
-// parseChange parses the arguments of the command "change", such as "explicit +4 -1".
+// parseChange parses the arguments to the "change" command, such as "explicit +4 -1".
 func parseChange(args []string) raft.ConfChange {
 	var cc raft.ConfChange
 	for _, a := range args {
@@ -315,7 +315,7 @@ func parseChange(args []string) raft.ConfChange {
 	return cc
 }
 
-// setLog gives the node a log with one entry for each of the terms, and restarts the node.
+// setLog gives the node a log with one entry per element of terms and restarts the node.
 func (s *Script) setLog(n *scriptNode, terms []string) {
 	const firstIndex = 2 // the initial snapshot is at index 1
 	var ents []raft.Entry
@@ -351,7 +351,7 @@ func (s *Script) handleReadies() {
 	}
 }
 
-// handleReady processes one Ready of the node, and puts its messages into the network.
+// handleReady processes one of the node's Readies and puts its messages on the network.
 func (s *Script) handleReady(n *scriptNode) {
 	rd, err := n.rn.Ready()
 	if err != nil {
@@ -404,7 +404,7 @@ func (s *Script) status() {
 	}
 }
 
-// logs prints the terms of every log, from the first entry after the snapshot.
+// logs prints the terms in every log, starting at the first entry after the snapshot.
 func (s *Script) logs() {
 	for _, n := range s.nodes {
 		first, _ := n.disk.FirstIndex()

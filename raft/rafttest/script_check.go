@@ -7,10 +7,10 @@ import (
 	"tinykv/raft"
 )
 
-// Check makes the script call report whenever it finds a broken invariant: election-safety,
+// Check makes the script call report whenever it finds a violated invariant: election-safety,
 // log-matching, leader-completeness, state-machine-safety or linearizable-read. The script then
-// continues. Call Check before the first command. The commands "log" and "step" invent a past, so
-// they can break an invariant with correct nodes.
+// continues. Call Check before the first command. The "log" and "step" commands make up a history,
+// so they can violate an invariant even with correct nodes.
 func (s *Script) Check(report func(simkit.Failure)) {
 	s.checks = &scriptChecker{checker: newChecker(), report: report, minReadIndex: map[uint64]uint64{}}
 }
@@ -22,7 +22,7 @@ type scriptChecker struct {
 	minReadIndex map[uint64]uint64 // by request id: checker.acknowledged when the read began
 }
 
-// try runs a check, and reports its failure.
+// try runs a check and reports any failure.
 func (c *scriptChecker) try(check func()) {
 	defer func() {
 		switch p := recover().(type) {
@@ -51,7 +51,7 @@ func (c *scriptChecker) checkReady(n *scriptNode, rd *raft.Ready) {
 	for _, e := range rd.CommittedEntries {
 		c.noteApplied(&e)
 		c.acknowledged = max(c.acknowledged, e.Index)
-		// The snapshots of a script have no hash chain, so each entry is compared by itself.
+		// Snapshots in a script have no hash chain, so each entry is compared individually.
 		c.try(func() { c.checkChain(n.id, e.Index, hashEntry(&e)) })
 	}
 	for _, read := range rd.ReadStates {
@@ -66,8 +66,8 @@ func (c *scriptChecker) checkReadIndex(id uint64, read raft.ReadState) {
 	}
 }
 
-// checkLeaders checks all leaders, not only new ones: a deposed leader may commit an entry after
-// the election of its successor.
+// checkLeaders checks all leaders, not just new ones, because a deposed leader may commit an entry
+// after its successor is elected.
 func (c *scriptChecker) checkLeaders(nodes []*scriptNode) {
 	if c == nil {
 		return

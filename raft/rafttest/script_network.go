@@ -1,4 +1,4 @@
-// The network of a script. Messages wait until a command delivers or drops them.
+// A script's network. Messages wait until a command delivers or drops them.
 
 package rafttest
 
@@ -10,12 +10,12 @@ import (
 	"tinykv/raft"
 )
 
-// onNetwork runs a command about messages. It reports whether it knows the name. The comment of
-// Script lists the commands.
+// onNetwork runs a command that acts on messages. It reports whether it recognizes the name. See
+// Script for the list of commands.
 func (s *Script) onNetwork(name string, args []string) bool {
 	switch name {
 	case "settle":
-		const maxRounds = 1000 // faulty nodes may exchange messages without end
+		const maxRounds = 1000 // faulty nodes may exchange messages forever
 		for round := 0; len(s.inTransit) > 0 && round < maxRounds; round++ {
 			s.deliver(nil) // no filter: all messages
 		}
@@ -40,7 +40,7 @@ func (s *Script) onNetwork(name string, args []string) bool {
 		heals := func(id uint64) bool { return len(args) == 0 || id == number(args[0]) }
 		s.cut = slices.DeleteFunc(s.cut, heals)
 	case "step":
-		// The new message is delivered first, followed by the messages that wait on its link.
+		// The new message is delivered first, followed by the messages waiting on its link.
 		m := parseMessage(args)
 		link := args[0]
 		s.inTransit = append([]raft.Message{m}, s.inTransit...)
@@ -51,7 +51,7 @@ func (s *Script) onNetwork(name string, args []string) bool {
 	return true
 }
 
-// InTransit returns the messages that wait in the network, the oldest first.
+// InTransit returns the messages waiting in the network, oldest first.
 func (s *Script) InTransit() []raft.Message { return slices.Clone(s.inTransit) }
 
 // take removes and returns the messages that match a filter.
@@ -60,13 +60,13 @@ func (s *Script) take(filter []string) (taken []raft.Message) {
 	return taken
 }
 
-// FilterWords returns the words by which a command selects a message: its link and its type.
+// FilterWords returns the words a command uses to select a message: its link and its type.
 func FilterWords(m *raft.Message) []string {
 	return []string{fmt.Sprintf("%d->%d", m.From, m.To), m.Type.String()}
 }
 
-// Select divides messages by the filter of a command such as "deliver". A message matches if
-// wordsOf returns all words of the filter. A last word #N selects only the Nth match.
+// Select splits messages using the filter from a command such as "deliver". A message matches if
+// wordsOf returns every word in the filter. A trailing #N selects only the Nth match.
 func Select[M any](messages []M, filter []string, wordsOf func(*M) []string) (selected, others []M) {
 	var only, matches uint64
 	if last := len(filter) - 1; last >= 0 && strings.HasPrefix(filter[last], "#") {
@@ -98,7 +98,7 @@ func (s *Script) deliver(filter []string) {
 		s.printf("%s", FormatMessage(&m))
 		i := slices.IndexFunc(s.nodes, func(n *scriptNode) bool { return n.id == m.To && n.rn != nil })
 		if i < 0 {
-			continue // the receiver is down, or doesn't exist
+			continue // the receiver is down or doesn't exist
 		}
 		if err := s.nodes[i].rn.Step(m); err != nil {
 			s.printf("n%d: %v", m.To, err)
@@ -107,11 +107,11 @@ func (s *Script) deliver(filter []string) {
 	}
 }
 
-// parseMessage parses the arguments of the command "step". For example, "1->2 App t3 index=4
-// logterm=2 terms=3,3" is an append with the entries 5 and 6, both of term 3.
+// parseMessage parses the arguments to the "step" command. For example, "1->2 App t3 index=4
+// logterm=2 terms=3,3" is an append with entries 5 and 6, both from term 3.
 func parseMessage(args []string) raft.Message {
 	from, to, _ := strings.Cut(args[0], "->")
-	term := args[2][1:] // without the "t" of "t3"
+	term := args[2][1:] // strip the "t" from "t3"
 	m := raft.Message{Type: messageType(args[1]), From: number(from), To: number(to), Term: number(term)}
 	var terms string
 	for _, a := range args[3:] {

@@ -1,5 +1,5 @@
-// RunSeeds connects this simulator to package simkit, which runs seeds in a test, and replays and
-// shrinks the traces of failures.
+// RunSeeds connects this simulator to package simkit, which runs seeds in a test and replays and
+// shrinks failure traces.
 
 package rafttest
 
@@ -12,8 +12,8 @@ import (
 // Scenario is a kind of cluster for which a test runs seeds.
 type Scenario = simkit.Scenario[Options]
 
-// RunSeeds runs the seeds of a scenario, and fails the test at the first one that breaks an
-// invariant. The flags of package simkit apply.
+// RunSeeds runs a scenario's seeds and fails the test at the first one that violates an invariant.
+// The flags defined by package simkit apply.
 func RunSeeds(t testing.TB, scenario Scenario) {
 	t.Helper()
 	simulator := simkit.Simulator[Options]{Unit: "ticks", Run: runSeed, Replay: replayTrace, Shrink: shrinkTrace}

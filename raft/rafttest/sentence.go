@@ -1,10 +1,10 @@
-// Decisions as English sentences, for the report of a failure and for the HTML page of a run.
+// Decisions as English sentences, for failure reports and a run's HTML page.
 
 package rafttest
 
 import "fmt"
 
-// causes returns a line for each fault and each client call among the decisions. A line has the
+// causes returns one line for each fault or client call among the decisions. Each line holds the
 // time in ticks and a sentence, such as "12.50 a client reads from node 2".
 func causes(list []Decision) (lines []string) {
 	for _, d := range list {
@@ -15,8 +15,8 @@ func causes(list []Decision) (lines []string) {
 	return lines
 }
 
-// sentence describes a fault or a client's call in words. For any other decision it returns the
-// text that a trace has.
+// sentence describes a fault or a client call in words. For any other decision, it returns the text
+// used in a trace.
 func (d *Decision) sentence() string {
 	node := fmt.Sprint("node ", d.Node)
 	if d.Verb == VerbDeliver {

@@ -9,8 +9,8 @@ import (
 	"tinykv/raft"
 )
 
-// isCause reports whether a decision is a fault or a client's call: a possible cause of a failure.
-// The other decisions are the normal work of the cluster, unless a crash interrupts them.
+// isCause reports whether a decision is a fault or a client call, and so a possible cause of a
+// failure. The other decisions are normal cluster activity, unless a crash interrupts them.
 func isCause(d Decision) bool {
 	switch d.Verb {
 	case VerbStart, VerbTick, VerbDeliver, VerbSynced, VerbApply, VerbReport, VerbHeal, VerbRecover:
@@ -21,15 +21,16 @@ func isCause(d Decision) bool {
 
 func isDelivery(d Decision) bool { return d.Verb == VerbDeliver }
 
-// shrinkTrace removes decisions from a trace whose replay fails, as long as the same invariant
-// still breaks.
+// shrinkTrace removes decisions from a trace that fails on replay, as long as the same invariant is
+// still violated.
 //
 // Correct code must pass the shrunk trace. But removing ticks stops a node's clock, and then even
-// correct code can serve a stale read from a lease. Removing a start leaves a node down, and then
-// even correct code may make no progress. So if a lease read failed, the clocks must keep running.
-// If liveness failed, each node that ran at the end of the original trace must still run.
+// correct code can serve a stale read under a lease. Removing a start leaves a node down, and then
+// even correct code may fail to make progress. So if a lease read failed, the clocks must keep
+// running. If liveness failed, every node that was running at the end of the original trace must
+// still be running.
 func shrinkTrace(trace simkit.Trace, opts Options, stop func() bool) simkit.Shrunk {
-	decisions, _ := simkit.ParseDecisions(trace, parseDecision) // an earlier replay has parsed them without error
+	decisions, _ := simkit.ParseDecisions(trace, parseDecision) // an earlier replay parsed them without error
 	original := replay(trace.Seed, decisions, opts)
 	invariant := simkit.Invariant(original.Err)
 	needsClocks := invariant == "linearizable-read" && opts.Config.ReadMode == raft.ReadLease
@@ -48,7 +49,7 @@ func shrinkTrace(trace simkit.Trace, opts Options, stop func() bool) simkit.Shru
 	isRemovable := func(d Decision) bool {
 		switch d.Verb {
 		case VerbStart:
-			return d.At > 0 // the first start of each node, at time 0, must stay
+			return d.At > 0 // each node's first start, at time 0, must be kept
 		case VerbTick:
 			return !needsClocks
 		}

@@ -1,5 +1,5 @@
-// How a decision is written in a trace, and how it is parsed. Package simkit defines the rest of
-// the format. Each line has a time in ticks, and a decision:
+// Formatting and parsing of the decisions in a trace. Package simkit defines the rest of the
+// format. Each line holds a time in ticks and a decision:
 //
 //	0.000 start 1 rand 8271
 //	10.310 tick 1
@@ -23,11 +23,11 @@ import (
 const microsecond = simkit.Tick / tickMicros
 
 var (
-	transitionNames = []string{"auto", "implicit", "explicit"} // by raft.ConfChangeTransition
-	reportNames     = []string{"sent", "failed"}               // by raft.SnapshotStatus
+	transitionNames = []string{"auto", "implicit", "explicit"} // indexed by raft.ConfChangeTransition
+	reportNames     = []string{"sent", "failed"}               // indexed by raft.SnapshotStatus
 )
 
-// steps converts decisions into the steps of a trace.
+// steps converts decisions to trace steps.
 func steps(decisions []Decision) []simkit.Step {
 	var list []simkit.Step
 	for _, d := range decisions {
@@ -36,7 +36,7 @@ func steps(decisions []Decision) []simkit.Step {
 	return list
 }
 
-// String returns a decision without its time.
+// String formats a decision without its time.
 func (d *Decision) String() string {
 	s := d.withoutCrash()
 	if d.Crash == nil {
@@ -52,7 +52,7 @@ func (d *Decision) String() string {
 	return s
 }
 
-// withoutCrash returns the text of a decision without the part that describes d.Crash.
+// withoutCrash formats a decision without the part that describes d.Crash.
 func (d *Decision) withoutCrash() string {
 	verb := verbNames[d.Verb]
 	switch d.Verb {
@@ -84,11 +84,11 @@ func (d *Decision) withoutCrash() string {
 
 // parseDecision is the inverse of Decision.String.
 func parseDecision(at simkit.Time, words *simkit.Words) Decision {
-	// The first word is the verb. The verbs begin at VerbStart, which is 1.
+	// The first word is the verb. Verbs are numbered from VerbStart, which is 1.
 	position := words.Index(verbNames[VerbStart:]...)
 	d := Decision{At: int64(at / microsecond), Verb: VerbStart + Verb(position)}
 	switch d.Verb {
-	case VerbHeal, VerbRecover: // these name no node
+	case VerbHeal, VerbRecover: // these don't name a node
 	case VerbDeliver, VerbDrop, VerbDuplicate, VerbReport, VerbUnreachable, VerbCut:
 		d.Node, d.To = words.Link()
 	default:

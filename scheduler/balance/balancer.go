@@ -1,5 +1,5 @@
-// Balancer: how patrols start operators, and how the steps of operators become orders. doc.go
-// explains these words, and lists the invariants B1 to B7.
+// Balancer: how patrols start operators, and how operator steps become orders. doc.go explains
+// these terms and lists invariants B1 to B7.
 
 package balance
 
@@ -14,75 +14,75 @@ import (
 )
 
 const (
-	// disconnectedAfter is how long a store may be silent before it gets no replicas and no
+	// disconnectedAfter is how long a store may be silent before it stops getting replicas and
 	// leaders: two heartbeats, as in PD.
 	disconnectedAfter = 20 * time.Second
-	// patrolRegions is how many regions one patrol looks at.
+	// patrolRegions is the number of regions examined per patrol.
 	patrolRegions = 1000
-	// A patrol starts no leadership transfer while maxTransfersTo transfers to the same store are
-	// under way, or maxTransfersFrom from the same store. Each transfer wakes a region and holds an
-	// election. The second limit is higher, so that one target that hangs can't keep the leaders on
-	// a bad disk. PD has leader-schedule-limit.
+	// A patrol doesn't start a leadership transfer while maxTransfersTo transfers are in progress
+	// to the same store, or maxTransfersFrom from the same store. Each transfer wakes a region and
+	// triggers an election. The second limit is higher so that one hung target can't keep leaders
+	// on a bad disk. PD has leader-schedule-limit.
 	maxTransfersTo   = 32
 	maxTransfersFrom = 2 * maxTransfersTo
-	// handsOff is how long a region is left alone after a change by an administrator, or after an
-	// election that the balancer has not ordered. An administrator's change is meant to last. After
-	// an election, the store of the old leader may be dead, and not yet count as disconnected.
+	// handsOff is how long a region is left alone after an administrator's change or an election
+	// the balancer didn't order. An administrator's change is meant to last. After an election, the
+	// old leader's store may be dead but not yet considered disconnected.
 	handsOff = time.Minute
-	// firstRepeat is the time after which an order without a result is first sent again.
+	// firstRepeat is the delay before an order with no result is first resent.
 	firstRepeat = 100 * time.Millisecond
 )
 
-// Options of a Balancer, with PD's names in parentheses.
+// Options configures a Balancer. PD's names are in parentheses.
 type Options struct {
-	Replicas int // for each region, an odd number (max-replicas); 0: 3
-	// LocationLabels are the keys of the labels that locate a store, from the largest failure
+	Replicas int // per region, an odd number (max-replicas); 0 means 3
+	// LocationLabels are the label keys that describe a store's location, from the largest failure
 	// domain to the smallest (location-labels)
 	LocationLabels []string
-	DownAfter      time.Duration // a store that is silent for this long is lost (max-store-down-time); 0: 30 minutes
-	AddLimit       int           // replicas that a store receives at a time (max-snapshot-count); 0: 2
+	DownAfter      time.Duration // a store silent for this long is lost (max-store-down-time); 0 means 30 minutes
+	AddLimit       int           // replicas a store may receive at a time (max-snapshot-count); 0 means 2
 
-	MaxMergeMiB uint64 // two neighbours below this size merge (max-merge-region-size); 0: no merges
-	// SplitMergeInterval is how long after its split a region does not merge
-	// (split-merge-interval); 0: an hour
+	MaxMergeMiB uint64 // two neighbours below this size merge (max-merge-region-size); 0 disables merging
+	// SplitMergeInterval is how long a region must wait to merge after a split
+	// (split-merge-interval); 0 means an hour
 	SplitMergeInterval time.Duration
 }
 
-// Balancer has the running operators. It is not safe for concurrent use.
+// Balancer holds the running operators. It is not safe for concurrent use.
 type Balancer struct {
 	opts    Options
-	started int64                // when the balancer began to count the silence of stores
+	started int64                // when the balancer began measuring store silence
 	patrol  int64                // when the last patrol ran
 	running map[uint64]*Operator // by region
 	seen    map[uint64]seen      // by region
-	next    []byte               // the key at which the next patrol begins
-	nextHot int                  // the index of the hot region at which the next patrol begins
+	next    []byte               // the key where the next patrol starts
+	nextHot int                  // index of the hot region where the next patrol starts
 	targets map[uint64]uint64    // for each running merge: target region id -> source region id
-	small   []uint64             // the ids of small regions that will merge when fewer merges run
-	leaving map[uint64]bool      // the regions whose leaders will follow a policy when fewer transfers run
+	small   []uint64             // ids of small regions that will merge once fewer merges are running
+	leaving map[uint64]bool      // regions whose leaders will follow a policy once fewer transfers are running
 
-	timeouts map[uint64]timeout // the steps that have recently timed out, by region id
-	doubts   map[uint64]doubt   // the peers that recently didn't respond to one leader, by peer id
+	timeouts map[uint64]timeout // steps that recently timed out, by region id
+	doubts   map[uint64]doubt   // peers that recently failed to respond to one leader, by peer id
 	avoided  map[uint64]int64   // when a learner last failed on a store, by store id
 
-	groups map[string]map[uint64]bool // the ids of the regions that were scattered, by group
+	groups map[string]map[uint64]bool // ids of scattered regions, by group
 
 	pausedUntil int64
 }
 
-// seen is what a balancer remembers of a region, to notice the elections that it has not ordered.
-// It need not remember the members: they change only by the balancer's orders.
+// seen is what a balancer remembers about a region to detect elections it didn't order. It need not
+// remember the members, because only the balancer's orders change them.
 type seen struct {
 	term       uint64
-	transferee uint64 // the store that should lead after this term, by the last order; 0: none
-	changed    int64  // the time of the last unexpected election or change by hand; 0: never
+	transferee uint64 // the store that should lead after this term, according to the last order; 0 means none
+	changed    int64  // time of the last unexpected election or manual change; 0 means never
 
 	version uint64       // the Version of the region's epoch
 	keys    region.Range // the region's range at that version
-	split   int64        // when the region last lost keys, or was first seen
+	split   int64        // when the region last lost keys or was first seen
 }
 
-// New returns a balancer without operators. The argument now is the balancer's start time. A
+// New returns a balancer with no operators. The now argument is the balancer's start time. A
 // store's silence before that time doesn't count.
 func New(opts Options, now int64) *Balancer {
 	b := &Balancer{
@@ -110,10 +110,10 @@ func (b *Balancer) SetOptions(opts Options) {
 	b.opts = opts
 }
 
-// Options returns the options, with defaults in the place of zeros.
+// Options returns the options, with zero values replaced by defaults.
 func (b *Balancer) Options() Options { return b.opts }
 
-// Operators returns the running operators, ascending by region.
+// Operators returns the running operators in ascending region order.
 func (b *Balancer) Operators() []Operator {
 	all := make([]Operator, 0, len(b.running))
 	for _, id := range slices.Sorted(maps.Keys(b.running)) {
@@ -122,7 +122,7 @@ func (b *Balancer) Operators() []Operator {
 	return all
 }
 
-// Operator returns the running operator of a region, or false.
+// Operator returns a region's running operator, or false if it has none.
 func (b *Balancer) Operator(regionID uint64) (Operator, bool) {
 	if o := b.running[regionID]; o != nil {
 		return *o, true
@@ -130,17 +130,17 @@ func (b *Balancer) Operator(regionID uint64) (Operator, bool) {
 	return Operator{}, false
 }
 
-// Patrol looks at the next regions, and starts an operator for each that should change. It returns
-// the new operators. Call it several times a second.
+// Patrol examines the next regions and starts an operator for each one that should change. It
+// returns the new operators. Call it several times per second.
 func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
-	// A long gap between two patrols means that the scheduler was suspended, and could not hear the
-	// stores. So their silence counts only from now.
+	// A long gap between patrols means the scheduler was suspended and couldn't hear from the
+	// stores, so measure their silence from now.
 	if now-b.patrol >= disconnectedAfter.Milliseconds() {
 		b.started = now
 	}
 	b.patrol = now
 
-	// Forget old failures, the operators that have ended, and the targets of their merges.
+	// Forget old failures, operators that have ended, and their merge targets.
 	b.forgetFailures(now)
 	maps.DeleteFunc(b.running, func(_ uint64, o *Operator) bool { return b.hasEnded(c, o, now) })
 	maps.DeleteFunc(b.targets, func(_, source uint64) bool { return b.running[source] == nil })
@@ -150,7 +150,7 @@ func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
 	regions := b.nextRegions(c)
 	for _, r := range all.fullestFirst(regions) {
 		if all.waitsForBadDisk(r, b.running[r.Region.ID]) {
-			delete(b.running, r.Region.ID) // so that choose can move the leader away from that disk
+			delete(b.running, r.Region.ID) // so that choose can move the leader off that disk
 		}
 		if !b.isBusy(r.Region.ID) {
 			o := b.choose(c, all, r, now)
@@ -161,7 +161,7 @@ func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
 	return append(started, b.resumeMerges(c, all, now)...)
 }
 
-// patrolHot looks at the next hot regions, and returns the operators that it starts for them.
+// patrolHot examines the next hot regions and returns the operators it starts for them.
 func (b *Balancer) patrolHot(c *cluster.Cluster, all *stores, now int64) (started []Operator) {
 	for range min(len(all.hot), patrolHotRegions) {
 		b.nextHot %= len(all.hot)
@@ -175,8 +175,8 @@ func (b *Balancer) patrolHot(c *cluster.Cluster, all *stores, now int64) (starte
 	return started
 }
 
-// nextRegions returns the regions for a patrol, and moves b.next past them. At the end of the key
-// space, it also deletes from b.seen the regions that no longer exist, because they were merged.
+// nextRegions returns the regions for a patrol and advances b.next past them. At the end of the key
+// space, it also removes regions from b.seen that no longer exist because they were merged.
 func (b *Balancer) nextRegions(c *cluster.Cluster) []cluster.RegionInfo {
 	regions := c.ScanRegions(region.Range{Start: b.next}, patrolRegions)
 	b.next = nil
@@ -193,10 +193,10 @@ func (b *Balancer) nextRegions(c *cluster.Cluster) []cluster.RegionInfo {
 	return regions
 }
 
-// choose returns the operator that a region needs most, or nil.
+// choose returns the operator a region needs most, or nil.
 func (b *Balancer) choose(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, now int64) *Operator {
 	settled := b.isSettled(r, now)
-	if o := all.followPolicy(r); o != nil { // first, because it takes only a moment
+	if o := all.followPolicy(r); o != nil { // first, because it is quick
 		if all.limitTransfers(r, o) == nil && len(b.leaving) < patrolRegions {
 			b.leaving[r.Region.ID] = true
 		}
@@ -211,8 +211,8 @@ func (b *Balancer) choose(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	return b.checkMerge(c, all, r, now)
 }
 
-// start makes o the running operator of r, appends o to the list in the argument started, and
-// returns that list. If o is nil or has nothing to do, start returns the list unchanged.
+// start makes o the running operator for r, appends it to started, and returns the result. If o is
+// nil or has nothing to do, start returns the list unchanged.
 func (b *Balancer) start(started []Operator, all *stores, r *cluster.RegionInfo, o *Operator, now int64) []Operator {
 	if o == nil {
 		return started
@@ -228,32 +228,32 @@ func (b *Balancer) start(started []Operator, all *stores, r *cluster.RegionInfo,
 	return append(started, *o)
 }
 
-// isBusy reports whether a region has an operator, or is the target of a merge.
+// isBusy reports whether a region has an operator or is the target of a merge.
 func (b *Balancer) isBusy(regionID uint64) bool {
 	return b.running[regionID] != nil || b.targets[regionID] != 0
 }
 
-// isSettled reports whether a region has had no unexpected election and no change by hand for the
-// time handsOff. An election is unexpected if the balancer has not ordered it. While an
-// administrator has paused the balancer, no region is settled. As a side effect, isSettled updates
-// the region's record in b.seen.
+// isSettled reports whether a region has had no unexpected election or manual change within the
+// last handsOff. An election is unexpected if the balancer didn't order it. No region is settled
+// while an administrator has the balancer paused. As a side effect, isSettled updates the region's
+// record in b.seen.
 func (b *Balancer) isSettled(r *cluster.RegionInfo, now int64) bool {
 	if r.Term == 0 {
-		return false // its leader has not reported since it was split
+		return false // its leader has not reported since the split
 	}
 	last := b.observe(r, now)
 	changedRecently := last.changed != 0 && now-last.changed < handsOff.Milliseconds()
 	return !b.IsPaused(now) && !changedRecently
 }
 
-// observe records the elections and splits of a region, and returns the updated record.
+// observe records a region's elections and splits and returns the updated record.
 func (b *Balancer) observe(r *cluster.RegionInfo, now int64) seen {
 	s, known := b.seen[r.Region.ID]
 	if s.term == r.Term && s.version == r.Region.Epoch.Version {
 		return s
 	}
 	if known && s.term != r.Term {
-		if r.Leader.StoreID != s.transferee { // the balancer has not ordered this election
+		if r.Leader.StoreID != s.transferee { // the balancer didn't order this election
 			s.changed = now
 		}
 		s.transferee = 0
@@ -269,8 +269,9 @@ func (b *Balancer) observe(r *cluster.RegionInfo, now int64) seen {
 	return s
 }
 
-// Order returns what the leader of a region has to do now, or false. Call it after each heartbeat
-// of the region, and for the regions of Overdue. The order is for the epoch of the last heartbeat.
+// Order returns what a region's leader must do now, or false if there is no order. Call it after
+// each region heartbeat and for the regions returned by Overdue. The order applies to the epoch in
+// the last heartbeat.
 func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, bool) {
 	o := b.running[regionID]
 	if o == nil {
@@ -282,8 +283,8 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 		return Step{}, false
 	}
 
-	// While the operator runs, a new term doesn't count as an unexpected election. Recording the
-	// term here keeps observe from noticing it.
+	// While the operator is running, a new term doesn't count as an unexpected election. Recording
+	// the term here keeps observe from noticing it.
 	last := b.seen[regionID]
 	last.term = r.Term
 	last.transferee = 0
@@ -294,8 +295,9 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 		return Step{}, false
 	}
 
-	// No order is sent if the step has made its change and only waits for the learner to catch up,
-	// or if the step is not safe now. The next heartbeat of the region checks again.
+	// Don't send an order if the step has made its change and is just waiting for the learner to
+	// catch up, or if the step is currently unsafe. The region's next heartbeat triggers another
+	// check.
 	step := o.Steps[0]
 	if step.changed(&r) || !b.isSafe(c, &r, step, now) {
 		o.repeat = 0
@@ -306,17 +308,17 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 		b.seen[regionID] = last
 	}
 
-	// The wait before the next repetition is the time since the first order, so it doubles.
+	// The delay before the next retry equals the time since the first order, so it doubles.
 	o.ordered = cmp.Or(o.ordered, now)
 	o.repeat = now + max(firstRepeat.Milliseconds(), now-o.ordered)
 	return step, true
 }
 
-// Overdue returns, in ascending order, the regions whose last order should have had a result by
-// now. The caller repeats these orders, because the next heartbeat may be ten seconds away. An
-// order may have been lost, or the leader could not execute it yet.
+// Overdue returns, in ascending order, the regions whose last order should have taken effect by
+// now. The caller resends these orders, because the next heartbeat may be ten seconds away. An
+// order may have been lost, or the leader may not have been able to execute it yet.
 //
-// The wait doubles with each repetition, because each transfer to a dead store stops the region's
+// The delay doubles with each retry, because every transfer to a dead store blocks the region's
 // writes for an election timeout.
 func (b *Balancer) Overdue(now int64) (regions []uint64) {
 	for id, o := range b.running {
@@ -328,9 +330,9 @@ func (b *Balancer) Overdue(now int64) (regions []uint64) {
 	return regions
 }
 
-// isSafe reports whether the healthy voters are a majority after the step (B1). A peer is healthy
-// if it responds and has the data. A peer that the step promotes or makes the leader must be
-// healthy itself. For a merge, all peers must be healthy.
+// isSafe reports whether the healthy voters form a majority after the step (B1). A peer is healthy
+// if it is responding and has the data. A peer that the step promotes or makes leader must itself
+// be healthy. For a merge, all peers must be healthy.
 func (b *Balancer) isSafe(c *cluster.Cluster, r *cluster.RegionInfo, step Step, now int64) bool {
 	voters, healthy := 0, 0
 	for _, p := range r.Region.Peers {
@@ -358,19 +360,18 @@ func (b *Balancer) isSafe(c *cluster.Cluster, r *cluster.RegionInfo, step Step, 
 // isVoter reports whether a peer of the region has a vote.
 func isVoter(r *cluster.RegionInfo, p region.Peer) bool { return !slices.Contains(r.Learners, p.ID) }
 
-// keepsUp reports whether a peer responds to its leader and has the data.
+// keepsUp reports whether a peer is responding to its leader and has the data.
 func keepsUp(r *cluster.RegionInfo, p region.Peer) bool {
 	return !slices.Contains(r.Down, p.ID) && !slices.Contains(r.Pending, p.ID)
 }
 
-// silence returns the time since the last heartbeat of a store, but at most the time since
-// b.started.
+// silence returns the time since a store's last heartbeat, capped at the time since b.started.
 func (b *Balancer) silence(s *cluster.StoreInfo, now int64) time.Duration {
 	return time.Duration(now-max(s.LastMillis, b.started)) * time.Millisecond
 }
 
 // responds reports whether a store has sent a heartbeat recently. A tombstone never counts, however
-// recent its last heartbeat is, because its process exits.
+// recent its last heartbeat, because its process exits.
 func (b *Balancer) responds(s *cluster.StoreInfo, now int64) bool {
 	if s.Store.State == cluster.Tombstone {
 		return false

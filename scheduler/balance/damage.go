@@ -1,4 +1,4 @@
-// Damage: the one ranking of replicas that decides which of them a region gives up first (B7).
+// Damage: the single ranking that decides which replica a region gives up first (B7).
 
 package balance
 
@@ -10,9 +10,9 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// damage says how broken a replica is. There are two witnesses: the scheduler hears the replica's
-// store, and the region's leader hears the replica. If only one of them misses it, the fault may be
-// in the network between the two.
+// damage describes how broken a replica is. There are two observers: the scheduler hears from the
+// replica's store, and the region's leader hears from the replica. If only one of them loses
+// contact, the fault may be in the network between that observer and the store.
 type damage int
 
 const (
@@ -20,16 +20,16 @@ const (
 	lagging        // its leader reports it as Pending
 	down           // its leader reports it as Down
 	failing        // its store is silent, stuck or removed
-	dead           // it is both down and failing, or its store says that it will never work again
+	dead           // it is both down and failing, or its store reports that it will never work again
 )
 
-// damageOf returns how broken the peer p of r is.
+// damageOf returns how broken r's peer p is.
 func (b *Balancer) damageOf(c *cluster.Cluster, r *cluster.RegionInfo, p region.Peer, now int64) damage {
 	isDown := slices.Contains(r.Down, p.ID)
 	isFailing := b.isFailing(c, p.StoreID, now)
 
-	// A new balancer counts silence from its own start. Until it has heard a store, it can only
-	// take the leader's word.
+	// A new balancer measures silence from its own start time. Until it has heard from a store, it
+	// can only rely on the leader's report.
 	info, _ := c.Store(p.StoreID)
 	isUnheard := info.LastMillis < b.started
 	switch {
@@ -51,7 +51,7 @@ type rankedPeer struct {
 	damage damage
 }
 
-// rank returns the peers of r, the most broken one first. Equal peers keep their order.
+// rank returns r's peers, most broken first. Equally broken peers keep their order.
 func (b *Balancer) rank(c *cluster.Cluster, r *cluster.RegionInfo, now int64) []rankedPeer {
 	ranked := make([]rankedPeer, len(r.Region.Peers))
 	for i, p := range r.Region.Peers {
@@ -61,14 +61,14 @@ func (b *Balancer) rank(c *cluster.Cluster, r *cluster.RegionInfo, now int64) []
 	return ranked
 }
 
-// replaceMostBroken corrects a move that would replace one voter of r while a more broken voter
-// needs the target. That may be the only store left, and the region would then keep the broken
-// voter for good. Other operators are returned unchanged.
+// replaceMostBroken corrects a move that would replace one of r's voters when a more broken voter
+// needs the target. The target may be the only store left, in which case the region would keep the
+// broken voter permanently. Other operators are returned unchanged.
 //
-//   - If the move's source must leave, its target goes to the most broken voter that must leave
-//     too, or that is dead.
-//   - Otherwise the move only improves the placement. While another voter is dead, it waits, and
-//     the result is nil.
+//   - If the move's source must leave, the target goes to the most broken voter that must also
+//     leave or is dead.
+//   - Otherwise the move only improves placement. As long as another voter is dead, the move waits
+//     and the result is nil.
 func (b *Balancer) replaceMostBroken(
 	c *cluster.Cluster, all *stores, r *cluster.RegionInfo, o *Operator, now int64,
 ) *Operator {
@@ -90,8 +90,8 @@ func (b *Balancer) replaceMostBroken(
 	return o
 }
 
-// move returns the peer that a new operator removes from r, and the id of the store on which it
-// adds one. It returns false unless the operator does both.
+// move returns the peer that a new operator removes from r and the id of the store where it adds
+// one. It returns false unless the operator does both.
 func (o *Operator) move(r *cluster.RegionInfo) (source region.Peer, target uint64, ok bool) {
 	for _, step := range o.Steps {
 		switch step.Kind {

@@ -1,5 +1,5 @@
-// Health: what is wrong with the cluster, and what the balancer does about each problem, or why it
-// can do nothing. All reports of the cluster's health come from here.
+// Health: what is wrong with the cluster, and what the balancer is doing about each problem or why
+// it can't do anything. All cluster health reports come from here.
 
 package balance
 
@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// maxClockOffset is by how much the clocks of a store and the scheduler may differ. The
-	// difference includes the delay of a heartbeat.
+	// maxClockOffset is how much a store's clock may differ from the scheduler's. The difference
+	// includes the heartbeat's delay.
 	maxClockOffset = 5 * time.Second
-	// slowStep is how long a step of an operator may take without a warning.
+	// slowStep is how long an operator step may take before it causes a warning.
 	slowStep = 20 * time.Second
 )
 
-// Health returns the problems of the cluster, first for stores and then for regions. Regions with
-// the same problem share an element. It changes nothing, and takes time in proportion to the number
+// Health returns the cluster's problems, first for stores and then for regions. Regions with the
+// same problem share an element. Health changes nothing and takes time proportional to the number
 // of regions.
 func (b *Balancer) Health(c *cluster.Cluster, now int64) cluster.Health {
 	v := &healthView{
@@ -52,12 +52,12 @@ func (b *Balancer) Health(c *cluster.Cluster, now int64) cluster.Health {
 }
 
 // IsLed reports whether a region is believed to have a leader: a leader has reported recently, and
-// the leader's store works. A leader without a majority steps down, and stops reporting.
+// its store is working. A leader without a majority steps down and stops reporting.
 func (b *Balancer) IsLed(c *cluster.Cluster, r *cluster.RegionInfo, now int64) bool {
 	if now-max(r.Reported, b.started) >= disconnectedAfter.Milliseconds() {
 		return false
 	}
-	leaderIsUnknown := r.Leader.StoreID == 0 // as after a restart of the scheduler
+	leaderIsUnknown := r.Leader.StoreID == 0 // for example, after a scheduler restart
 	return leaderIsUnknown || !b.isFailing(c, r.Leader.StoreID, now)
 }
 
@@ -78,7 +78,7 @@ type problemKey struct {
 	what, remedy string
 }
 
-// add adds a problem. It concerns a region unless regionID is 0.
+// add records a problem, which concerns a region unless regionID is 0.
 func (v *healthView) add(regionID uint64, p cluster.Problem) {
 	key := problemKey{p.Store, p.What, p.Remedy}
 	i, known := v.shared[key]
@@ -92,7 +92,7 @@ func (v *healthView) add(regionID uint64, p cluster.Problem) {
 	}
 }
 
-// checkStore adds the problems of a store.
+// checkStore records a store's problems.
 func (v *healthView) checkStore(s *cluster.StoreInfo) {
 	const critical, warning = true, false
 	id := s.Store.ID
@@ -120,8 +120,8 @@ func (v *healthView) checkStore(s *cluster.StoreInfo) {
 		add(p.Kind, p.Critical, p.What, p.Remedy)
 	}
 
-	needed := 2 * stats.Reserve() // with fewer free bytes, the store is low on space
-	// The store has subtracted what it has yet to write, so df shows more.
+	needed := 2 * stats.Reserve() // below this many free bytes, the store is low on space
+	// The store has subtracted the data it has yet to write, so df shows more.
 	free := fmt.Sprintf("its disk has %d MiB left after reserving space for flushes, compactions and snapshots, but "+
 		"it needs %d", stats.Available>>20, needed>>20)
 	switch {
@@ -143,12 +143,12 @@ func (v *healthView) checkStore(s *cluster.StoreInfo) {
 	}
 }
 
-// remedyForSilence returns what to do about a store that sends no heartbeats.
+// remedyForSilence returns the remedy for a store that isn't sending heartbeats.
 func (v *healthView) remedyForSilence(s *cluster.StoreInfo) string {
 	id := s.Store.ID
 	blocked := v.obstacleOnStore(id)
 	advice := []string{"start it, or check its log and network"}
-	if blocked == noMajority { // a drain would wait for ever
+	if blocked == noMajority { // a drain would wait forever
 		return advice[0] + "; " + blocked.String()
 	}
 	advice = append(advice, fmt.Sprintf("if its data is lost, run tinykv shell drain %d and start a new store", id))
@@ -166,14 +166,14 @@ func (v *healthView) remedyForSilence(s *cluster.StoreInfo) string {
 	return strings.Join(advice, "; ")
 }
 
-// checkRegion adds the problems of a region, of its peers and of its operator.
+// checkRegion records problems with a region, its peers and its operator.
 func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 	const critical, warning = true, false
 	add := func(kind cluster.Kind, isCritical bool, what, remedy string) {
 		v.add(r.Region.ID, cluster.Problem{Kind: kind, Critical: isCritical, What: what, Remedy: remedy})
 	}
 
-	// Without a working leader, the scheduler has no recent report of the region to check further.
+	// Without a working leader, the scheduler has no recent region report for further checks.
 	voters := len(r.Region.Peers) - len(r.Learners)
 	failing := v.failingVoters(r)
 	switch {
@@ -196,8 +196,8 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 	}
 	v.checkOperator(r.Region.ID)
 
-	// The number of replicas. For a missing replica, the remedy depends on whether a learner is on
-	// its way or some store can take one.
+	// Check the replica count. For a missing replica, the remedy depends on whether a learner is
+	// being added or some store can take one.
 	if voters == v.opts.Replicas {
 		return
 	}
@@ -220,10 +220,10 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 	}
 }
 
-// awaitOverload is the remedy for a region's problem that an overloaded store explains.
+// awaitOverload is the remedy for a region problem explained by an overloaded store.
 const awaitOverload = "wait for the overloaded stores"
 
-// remedyForNoLeader returns the remedy for a region whose stores work, but that has no leader.
+// remedyForNoLeader returns the remedy for a region that has working stores but no leader.
 func (v *healthView) remedyForNoLeader(r *cluster.RegionInfo) string {
 	if slices.ContainsFunc(r.Region.Peers, v.isOverloaded) {
 		return awaitOverload
@@ -232,12 +232,12 @@ func (v *healthView) remedyForNoLeader(r *cluster.RegionInfo) string {
 		"check the network"
 }
 
-// isOverloaded reports whether the store of a peer has recently reported an overload.
+// isOverloaded reports whether a peer's store has recently reported being overloaded.
 func (v *healthView) isOverloaded(p region.Peer) bool { return v.all.get(p.StoreID).overloaded }
 
-// failingVoters returns the store ids of the voters that can't take part in a majority, as text and
-// in ascending order. A voter whose store is silent towards the scheduler still counts as working
-// if the region has a working leader and the voter responds to that leader.
+// failingVoters returns the store ids of the voters that can't contribute to a majority, as strings
+// in ascending order. A voter whose store appears silent to the scheduler still counts as working
+// if the region has a working leader and the voter is responding to it.
 func (v *healthView) failingVoters(r *cluster.RegionInfo) (names []string) {
 	led := v.IsLed(v.c, r, v.now)
 	var ids []uint64
@@ -254,7 +254,7 @@ func (v *healthView) failingVoters(r *cluster.RegionInfo) (names []string) {
 	return names
 }
 
-// checkPeer adds the problems of one replica of a region.
+// checkPeer records problems with one replica of a region.
 func (v *healthView) checkPeer(r *cluster.RegionInfo, p region.Peer) {
 	const critical, warning = true, false
 	add := func(kind cluster.Kind, isCritical bool, what, remedy string) {
@@ -272,7 +272,7 @@ func (v *healthView) checkPeer(r *cluster.RegionInfo, p region.Peer) {
 		add(cluster.OfflinePeer, warning, "must leave", v.remedyForLeaving(r, p))
 	}
 	switch {
-	case !votes: // a learner may be behind; if it takes too long, checkOperator reports that
+	case !votes: // a learner may lag; checkOperator reports it if it takes too long
 	case slices.Contains(r.Down, p.ID) && v.isOverloaded(p):
 		add(cluster.DownPeer, critical, "doesn't respond to the leader", awaitOverload)
 	case slices.Contains(r.Down, p.ID):
@@ -285,7 +285,7 @@ func (v *healthView) checkPeer(r *cluster.RegionInfo, p region.Peer) {
 	}
 }
 
-// remedyForLeaving returns the remedy for the replica p of r, which must leave its store.
+// remedyForLeaving returns the remedy for r's replica p, which must leave its store.
 func (v *healthView) remedyForLeaving(r *cluster.RegionInfo, p region.Peer) string {
 	blocked := v.obstacleTo(r, p)
 	if blocked != noRoom {
@@ -298,8 +298,8 @@ func (v *healthView) remedyForLeaving(r *cluster.RegionInfo, p region.Peer) stri
 	return remedy
 }
 
-// checkOperator adds a problem if the region's operator is slow, or if a step for the region has
-// recently timed out.
+// checkOperator records a problem if the region has an operator and either it is slow or a step for
+// the region recently timed out.
 func (v *healthView) checkOperator(regionID uint64) {
 	add := func(what, remedy string) {
 		v.add(regionID, cluster.Problem{Kind: cluster.SlowOperator, What: what, Remedy: remedy})

@@ -9,7 +9,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// obstacle is why a replica can't leave its store. A greater value must be removed first.
+// obstacle is the reason a replica can't leave its store. Obstacles with higher values must be
+// cleared first.
 type obstacle int
 
 const (
@@ -19,7 +20,7 @@ const (
 	noMajority          // the region can't commit the membership change
 )
 
-// String describes the obstacle as a part of a remedy.
+// String describes the obstacle as part of a remedy.
 func (o obstacle) String() string {
 	return [...]string{
 		noRoom:     "a replica can't move until another store can take it",
@@ -28,7 +29,7 @@ func (o obstacle) String() string {
 	}[o]
 }
 
-// or returns the promise if there is no obstacle, and otherwise describes the obstacle.
+// or returns promise if there is no obstacle, and a description of the obstacle otherwise.
 func (o obstacle) or(promise string) string {
 	if o == noObstacle {
 		return promise
@@ -36,7 +37,7 @@ func (o obstacle) or(promise string) string {
 	return o.String()
 }
 
-// obstacleTo returns what keeps the replica p of r from leaving its store.
+// obstacleTo returns what prevents r's replica p from leaving its store.
 func (v *healthView) obstacleTo(r *cluster.RegionInfo, p region.Peer) obstacle {
 	needsReplacement := isVoter(r, p) && len(r.Region.Peers) <= v.opts.Replicas
 	switch {
@@ -50,7 +51,7 @@ func (v *healthView) obstacleTo(r *cluster.RegionInfo, p region.Peer) obstacle {
 	return noObstacle
 }
 
-// obstacleOnStore returns the greatest obstacle to any replica of a store.
+// obstacleOnStore returns the greatest obstacle for any replica on a store.
 func (v *healthView) obstacleOnStore(storeID uint64) obstacle {
 	greatest := noObstacle
 	for i := range v.regions {
@@ -62,9 +63,9 @@ func (v *healthView) obstacleOnStore(storeID uint64) obstacle {
 	return greatest
 }
 
-// lacksMajority reports whether half of the voters of r, or more, are on failing stores or don't
-// respond to the leader. A leader may report the latter shortly before it steps down, long before
-// the scheduler misses the heartbeats of their stores.
+// lacksMajority reports whether at least half of r's voters are on failing stores or aren't
+// responding to the leader. A leader may report the latter shortly before it steps down, long
+// before the scheduler notices that their stores' heartbeats have stopped.
 func (v *healthView) lacksMajority(r *cluster.RegionInfo) bool {
 	voters := len(r.Region.Peers) - len(r.Learners)
 	down := 0

@@ -1,7 +1,7 @@
-// Hot regions: the balancer spreads their heat, which is their traffic in bytes per second, over
-// the stores. A write is work for every replica, so this file spreads writes by moving replicas.
-// The leader's extra work for a write is spread by evening out the numbers of leaders. A read is
-// work for the leader alone, so a transfer of the leadership is often enough to spread reads.
+// Hot regions: the balancer spreads their heat (traffic in bytes per second) across the stores.
+// Every replica does work for a write, so this file spreads writes by moving replicas. The leader's
+// extra work per write is spread by evening out leader counts. Only the leader does work for a
+// read, so a leadership transfer is often enough to spread reads.
 
 package balance
 
@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	// hotTolerance is the relative difference in heat that is left alone. It is much larger than
-	// the tolerance for bytes, because traffic varies much more than sizes do.
+	// hotTolerance is the relative difference in heat that is tolerated. It is much larger than the
+	// tolerance for bytes, because traffic varies much more than sizes do.
 	hotTolerance = 0.2
-	// patrolHotRegions is how many hot regions one patrol looks at.
+	// patrolHotRegions is the number of hot regions examined per patrol.
 	patrolHotRegions = 20
 )
 
-// relieves reports whether it is worth moving a region. The arguments are, in order, the heat of
-// the source store, of the target store and of the region. The target's heat after the move must be
-// clearly below the source's heat before the move. So a region that alone makes its store hot
-// stays: it would make any other store just as hot.
+// relieves reports whether a region is worth moving. The arguments are the heat of the source
+// store, the target store and the region, in that order. The target's heat after the move must be
+// clearly below the source's heat before it. So a region that makes its store hot by itself doesn't
+// move: it would make any other store just as hot.
 func relieves(from, to, moved int64) bool {
 	return moved > 0 && float64(to+moved)*(1+hotTolerance) < float64(from)
 }
 
-// overheats reports whether a move makes the heat of two stores less even. It has the same
-// arguments as relieves.
+// overheats reports whether a move makes two stores' heat less even. It takes the same arguments as
+// relieves.
 func overheats(from, to, moved int64) bool { return moved > 0 && to+moved > from }
 
-// spreadHeat returns an operator that moves the work for a hot region to a cooler store, or nil.
+// spreadHeat returns an operator that moves a hot region's work to a cooler store, or nil.
 func (all *stores) spreadHeat(r *cluster.RegionInfo) *Operator {
 	if !all.isHealthy(r) {
 		return nil
@@ -42,8 +42,8 @@ func (all *stores) spreadHeat(r *cluster.RegionInfo) *Operator {
 	return all.spreadReads(r)
 }
 
-// spreadWrites returns an operator that moves a replica of r, or nil. Of all moves that are
-// allowed, it takes the move between the two stores whose writes differ most.
+// spreadWrites returns an operator that moves a replica of r, or nil. Among the allowed moves, it
+// picks the one between the two stores whose write traffic differs most.
 func (all *stores) spreadWrites(r *cluster.RegionInfo) *Operator {
 	var from, to *store
 	peers := all.peersOf(r)
@@ -69,8 +69,8 @@ func (all *stores) spreadWrites(r *cluster.RegionInfo) *Operator {
 	return all.operator(r, "spread hot writes", from, to)
 }
 
-// spreadReads returns an operator that transfers the leadership to the follower whose store has the
-// fewest reads. If no follower is cool enough, the operator moves the leader's replica, with the
+// spreadReads returns an operator that transfers leadership to the follower whose store has the
+// fewest reads. If no follower is cool enough, the operator moves the leader's replica, along with
 // leadership, to another store. If no store is cool enough, spreadReads returns nil.
 func (all *stores) spreadReads(r *cluster.RegionInfo) *Operator {
 	const reason = "spread hot reads"
@@ -109,7 +109,7 @@ func (all *stores) spreadReads(r *cluster.RegionInfo) *Operator {
 	return &Operator{RegionID: r.Region.ID, Reason: reason, Steps: steps}
 }
 
-// canReplace reports whether a replica can move to a store now, and would be at least as far from
+// canReplace reports whether a replica can move to a store now and would be at least as far from
 // the other replicas as before.
 func (all *stores) canReplace(from, to *store, peers []*store) bool {
 	if to.adding >= all.addLimit || slices.Contains(peers, to) {

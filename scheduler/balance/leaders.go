@@ -1,6 +1,6 @@
-// The exceptions to the rule that all stores lead equally many regions. Leaders leave a store whose
-// disk is in trouble. An administrator can evict the leaders from a store, grant them to a store,
-// or scatter the leaders of a range.
+// Exceptions to the rule that all stores lead the same number of regions. Leaders move off a store
+// whose disk is in trouble. An administrator can evict leaders from a store, grant leaders to a
+// store, or scatter the leaders in a range.
 
 package balance
 
@@ -13,16 +13,16 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// evictedLeaders is added to the leader count of a store that should have no leaders, so that this
+// evictedLeaders is added to the leader count of a store that should have no leaders, so that the
 // store is always the last choice.
 const evictedLeaders = 1 << 30
 
-// leaderPolicy returns the policy that the balancer follows for a store. Among a region's stores, a
-// store with the greatest policy value should lead.
+// leaderPolicy returns the policy that the balancer follows for a store. Among a region's stores,
+// one with the highest policy value should lead.
 //
-// A store whose disk is in trouble gets a value below EvictLeaders, which is the lowest value that
-// an administrator can set. The worse the trouble, the lower the value. So such a store leads
-// nothing while another store can.
+// A store whose disk is in trouble gets a value below EvictLeaders, the lowest value an
+// administrator can set. The worse the trouble, the lower the value. Such a store therefore leads
+// no region that another store can lead.
 func leaderPolicy(info *cluster.StoreInfo) cluster.LeaderPolicy {
 	if trouble := info.Stats.DiskTrouble(); trouble != cluster.DiskWorks {
 		return cluster.EvictLeaders - cluster.LeaderPolicy(trouble)
@@ -30,9 +30,9 @@ func leaderPolicy(info *cluster.StoreInfo) cluster.LeaderPolicy {
 	return info.Store.Leaders
 }
 
-// waitsForBadDisk reports whether the operator o waits for a learner's snapshot from a leader whose
-// disk is in trouble, although a better store could lead. The snapshot would never arrive if the
-// leader had to read it from a corrupt file. o may be nil.
+// waitsForBadDisk reports whether o is waiting for a leader whose disk is in trouble to send a
+// snapshot to a learner, even though a better store could lead. The snapshot would never arrive if
+// the leader had to read it from a corrupt file. o may be nil.
 func (all *stores) waitsForBadDisk(r *cluster.RegionInfo, o *Operator) bool {
 	if o == nil || o.Steps[0].Kind != AddLearner {
 		return false
@@ -41,7 +41,7 @@ func (all *stores) waitsForBadDisk(r *cluster.RegionInfo, o *Operator) bool {
 	return hasBadDisk && all.followPolicy(r) != nil
 }
 
-// followPolicy returns the transfer that the leader policies of a region's stores ask for, or nil.
+// followPolicy returns the transfer required by the leader policies of a region's stores, or nil.
 func (all *stores) followPolicy(r *cluster.RegionInfo) *Operator {
 	if !all.hasPolicy {
 		return nil
@@ -49,7 +49,7 @@ func (all *stores) followPolicy(r *cluster.RegionInfo) *Operator {
 	leader := all.get(r.Leader.StoreID)
 	to := leader
 	for _, s := range all.successors(r) {
-		// The load only breaks a tie between followers.
+		// Load only breaks ties between followers.
 		winsTie := to != leader && s.policy == to.policy && s.takesLeaderBefore(to)
 		if s.policy > to.policy || winsTie {
 			to = s
@@ -67,8 +67,8 @@ func (all *stores) followPolicy(r *cluster.RegionInfo) *Operator {
 	}
 }
 
-// resumeTransfers starts the transfers for leader policies that earlier patrols had to put off, as
-// far as the limits allow. The next patrol of these regions may be many seconds away.
+// resumeTransfers starts the leader policy transfers that earlier patrols had to postpone, as far
+// as the limits allow. The next patrol of these regions may be many seconds away.
 func (b *Balancer) resumeTransfers(c *cluster.Cluster, all *stores, now int64) (started []Operator) {
 	for _, id := range slices.Sorted(maps.Keys(b.leaving)) {
 		var o *Operator
@@ -85,8 +85,8 @@ func (b *Balancer) resumeTransfers(c *cluster.Cluster, all *stores, now int64) (
 	return started
 }
 
-// takesLeaderBefore reports whether s is a better target for a transfer than another store with the
-// same policy: only s can take a leader now, or s leads fewer regions.
+// takesLeaderBefore reports whether s is a better transfer target than another store with the same
+// policy: either only s can take a leader now, or s leads fewer regions.
 func (s *store) takesLeaderBefore(other *store) bool {
 	isFree := s.transfersTo < maxTransfersTo
 	otherIsFree := other.transfersTo < maxTransfersTo
@@ -96,8 +96,8 @@ func (s *store) takesLeaderBefore(other *store) bool {
 	return s.leaders < other.leaders
 }
 
-// successors returns the stores that can take over the leadership of a region now, without a
-// violation of a leader policy.
+// successors returns the stores that can take over leadership of a region now without violating a
+// leader policy.
 func (all *stores) successors(r *cluster.RegionInfo) (found []*store) {
 	leader := all.get(r.Leader.StoreID)
 	if r.Term == 0 || !leader.responds {
@@ -121,19 +121,19 @@ func (all *stores) isHealthyVoter(r *cluster.RegionInfo, p region.Peer) bool {
 	return storeWorks && isVoter(r, p) && keepsUp(r, p)
 }
 
-// transfer returns an operator whose only step transfers the leadership of r to a store.
+// transfer returns an operator whose only step transfers leadership of r to a store.
 func transfer(r *cluster.RegionInfo, reason string, to *store) *Operator {
 	return &Operator{RegionID: r.Region.ID, Reason: reason, Steps: []Step{{TransferLeader, to.id}}}
 }
 
-// ScatterLeaders spreads the leaders of the regions in a range evenly over the stores of their
-// replicas, and returns the new operators. It copies no data. Regions that have an operator are
-// skipped. The others count as changed by hand, so patrols leave them alone for a minute. In that
-// time, the patrols even out the stores' leader counts with regions outside the range.
+// ScatterLeaders spreads the leaders of the regions in a range evenly across the stores that hold
+// their replicas, and returns the new operators. It copies no data. Regions that have an operator
+// are skipped. The others count as manually changed, so patrols leave them alone for a minute.
+// During that time, patrols use regions outside the range to even out the stores' leader counts.
 func (b *Balancer) ScatterLeaders(c *cluster.Cluster, keys region.Range, now int64) (started []Operator) {
 	all := b.survey(c, now)
 	regions := c.ScanRegions(keys, math.MaxInt)
-	leaders := map[uint64]int{} // how many regions of the range each store leads
+	leaders := map[uint64]int{} // how many regions in the range each store leads
 	for i := range regions {
 		leaders[regions[i].Leader.StoreID]++
 	}

@@ -1,8 +1,8 @@
-// What administrators order: single operators, and pauses. Like all operators, an administrator's
+// Administrator commands: individual operators and pauses. Like all operators, an administrator's
 // operator takes only safe steps (B1 in doc.go).
 //
-// A method that starts an operator returns that operator. If the method fails, it changes nothing.
-// Its error is ErrNotNow if a retry may succeed, and otherwise cluster.ErrInvalid.
+// A method that starts an operator returns it. If the method fails, it changes nothing. The error
+// is ErrNotNow if a retry may succeed, and cluster.ErrInvalid otherwise.
 
 package balance
 
@@ -17,12 +17,12 @@ import (
 
 const manualReason = "ordered by an administrator"
 
-// ErrNotNow means that the region is changing, or a replica or store is not healthy. The same
+// ErrNotNow means that the region is changing, or that a replica or store is unhealthy. The same
 // request may succeed later.
 var ErrNotNow = errors.New("not possible right now")
 
-// MoveLeader transfers the leadership of a region to a store. It starts no operator if that store
-// leads already.
+// MoveLeader transfers leadership of a region to a store. It doesn't start an operator if that
+// store is already the leader.
 func (b *Balancer) MoveLeader(c *cluster.Cluster, regionID, to uint64, now int64) ([]Operator, error) {
 	r, err := b.idleRegion(c, regionID)
 	if err != nil {
@@ -46,9 +46,9 @@ func (b *Balancer) MoveLeader(c *cluster.Cluster, regionID, to uint64, now int64
 	return b.startManual(c, all, r, transfer(r, manualReason, target), now)
 }
 
-// MoveReplica adds a replica on the target store (to), and then removes the replica on the source
-// store (from). One of the two ids may be 0, for none. If the target has a learner already, the
-// operator promotes that learner.
+// MoveReplica adds a replica on the target store (to) and then removes the replica on the source
+// store (from). One of the two ids may be 0, meaning none. If the target already has a learner, the
+// operator promotes it.
 func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, now int64) ([]Operator, error) {
 	r, err := b.idleRegion(c, regionID)
 	if err != nil {
@@ -61,7 +61,7 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 		return nil, invalid("region %d has only one replica: add another one first", regionID)
 	}
 
-	// Check the source store and the target store.
+	// Check the source and target stores.
 	all := b.survey(c, now)
 	var source, target *store
 	if from != 0 {
@@ -86,9 +86,9 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 		}
 	}
 
-	// Moving the leader's replica includes a transfer of the leadership, and stores.operator might
-	// choose a learner for it. A learner on the target store is no obstacle, because it is promoted
-	// first. If the target has no peer, existing.ID is 0, and every learner counts.
+	// Moving the leader's replica involves a leadership transfer, and stores.operator might choose
+	// a learner as the next leader. A learner on the target store is fine, because it is promoted
+	// first. If the target has no peer, existing.ID is 0 and every learner counts.
 	hasOtherLearner := slices.ContainsFunc(r.Learners, func(id uint64) bool { return id != existing.ID })
 	if from == r.Leader.StoreID && hasOtherLearner {
 		return nil, notNow("region %d has a learner, which can't be the next leader: transfer leadership first",
@@ -97,7 +97,7 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 	return b.startManual(c, all, r, all.operator(r, manualReason, source, target), now)
 }
 
-// MergeInto moves a region to the stores of its left neighbour, and merges it into that neighbour.
+// MergeInto moves a region to its left neighbour's stores and merges it into that neighbour.
 func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now int64) ([]Operator, error) {
 	r, err := b.idleRegion(c, sourceID)
 	if err != nil {
@@ -127,14 +127,14 @@ func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now 
 	return b.startManual(c, all, r, merge, now)
 }
 
-// precedes reports whether right begins exactly where left ends. An empty End is the end of the key
-// space, where no region begins.
+// precedes reports whether right begins exactly where left ends. An empty End means the end of the
+// key space, where no region begins.
 func precedes(left, right *cluster.RegionInfo) bool {
 	return len(left.Region.Range.End) > 0 && bytes.Equal(left.Region.Range.End, right.Region.Range.Start)
 }
 
-// Cancel ends the operator of a region, and reports whether there was one. Steps that are done are
-// not undone.
+// Cancel ends a region's operator and reports whether there was one. Completed steps are not
+// undone.
 func (b *Balancer) Cancel(regionID uint64, now int64) bool {
 	if b.running[regionID] == nil {
 		return false
@@ -144,19 +144,19 @@ func (b *Balancer) Cancel(regionID uint64, now int64) bool {
 	return true
 }
 
-// PauseUntil stops balancing and merging until a time. Regions still get the replicas that they
-// lack, and follow leader policies.
+// PauseUntil pauses balancing and merging until the given time. Missing replicas are still added,
+// and leader policies still apply.
 func (b *Balancer) PauseUntil(end int64) { b.pausedUntil = end }
 
-// IsPaused reports whether now is before the end that PauseUntil has set.
+// IsPaused reports whether now is before the end time set by PauseUntil.
 func (b *Balancer) IsPaused(now int64) bool { return now < b.pausedUntil }
 
-// idleRegion returns the region with this id, or an error if the region can't get an
+// idleRegion returns the region with the given id, or an error if it can't accept an
 // administrator's operator now.
 //
-// The region must have no operator, with one exception: an operator that waits for a learner to
-// catch up may be replaced. That wait takes minutes if the learner's store is dead. Other steps end
-// soon.
+// The region must not have an operator, with one exception: an operator that is waiting for a
+// learner to catch up may be replaced. That wait takes minutes if the learner's store is dead.
+// Other steps finish quickly.
 func (b *Balancer) idleRegion(c *cluster.Cluster, id uint64) (*cluster.RegionInfo, error) {
 	r, known := c.RegionByID(id)
 	o := b.running[id]
@@ -172,8 +172,8 @@ func (b *Balancer) idleRegion(c *cluster.Cluster, id uint64) (*cluster.RegionInf
 	return &r, nil
 }
 
-// startManual starts an administrator's operator o, which replaces any running operator of r. It
-// returns ErrNotNow if o is nil or not safe.
+// startManual starts an administrator's operator o, replacing any operator running on r. It returns
+// ErrNotNow if o is nil or unsafe.
 func (b *Balancer) startManual(
 	c *cluster.Cluster, all *stores, r *cluster.RegionInfo, o *Operator, now int64,
 ) ([]Operator, error) {
@@ -187,7 +187,7 @@ func (b *Balancer) startManual(
 	return b.start(nil, all, r, o, now), nil
 }
 
-// isSafeToStart reports whether the first and the last step of an operator are safe now.
+// isSafeToStart reports whether an operator's first and last steps are safe now.
 func (b *Balancer) isSafeToStart(c *cluster.Cluster, r *cluster.RegionInfo, o *Operator, now int64) bool {
 	isSafe := func(s Step) bool { return s.changed(r) || b.isSafe(c, r, s, now) }
 	first, last := o.Steps[0], o.Steps[len(o.Steps)-1]
@@ -198,7 +198,7 @@ func (b *Balancer) isSafeToStart(c *cluster.Cluster, r *cluster.RegionInfo, o *O
 	return isSafe(first) && isSafe(last)
 }
 
-// leaveAlone counts a region as changed by hand, so that the next patrol doesn't undo the change.
+// leaveAlone marks a region as manually changed, so that the next patrol doesn't undo the change.
 func (b *Balancer) leaveAlone(regionID uint64, now int64) {
 	s := b.seen[regionID]
 	s.changed = now

@@ -1,4 +1,4 @@
-// Merges: each region costs memory and heartbeats, so small neighbours become one region.
+// Merges: each region costs memory and heartbeats, so small neighbours are combined into one.
 
 package balance
 
@@ -9,20 +9,20 @@ import (
 )
 
 const (
-	// mergeKeysPerMiB turns Options.MaxMergeMiB into a number of keys, as in PD.
+	// mergeKeysPerMiB converts Options.MaxMergeMiB to a key count, as in PD.
 	mergeKeysPerMiB = 10_000
-	// mergeLimit is how many merges run at a time.
+	// mergeLimit is how many merges can run at a time.
 	mergeLimit = 8
 )
 
 // checkMerge returns an operator that merges a region into its left neighbour, or nil. Stores
-// refuse the other direction, so the first region grows by taking over the second.
+// refuse to merge in the other direction, so the first region grows by absorbing the second.
 func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, now int64) *Operator {
 	if !b.mayMerge(all, r, now) {
 		return nil
 	}
 	if len(b.targets) >= mergeLimit {
-		// Too many merges run. Queue the region for resumeMerges, unless that queue is full.
+		// Too many merges are running. Queue the region for resumeMerges, unless the queue is full.
 		if len(b.small) < patrolRegions {
 			b.small = append(b.small, r.Region.ID)
 		}
@@ -41,7 +41,7 @@ func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.Region
 }
 
 // wouldSplit reports whether a merged region would be so large that its store might split it again.
-// Sizes are estimates, so a third of the store's limit stays free.
+// Sizes are estimates, so a third of the store's limit is kept free.
 func wouldSplit(c *cluster.Cluster, r, target *cluster.RegionInfo) bool {
 	info, _ := c.Store(target.Leader.StoreID)
 	exceeds := func(size, limit uint64) bool { return limit > 0 && size > limit/3*2 }
@@ -50,8 +50,7 @@ func wouldSplit(c *cluster.Cluster, r, target *cluster.RegionInfo) bool {
 }
 
 // resumeMerges starts the merges that had to wait for others. The empty regions of a deleted table
-// lie side by side. Without resumeMerges, only a few of them would merge each time the patrol
-// passes by.
+// are adjacent. Without resumeMerges, only a few of them would merge on each pass of the patrol.
 func (b *Balancer) resumeMerges(c *cluster.Cluster, all *stores, now int64) (started []Operator) {
 	for len(b.small) > 0 && len(b.targets) < mergeLimit {
 		id := b.small[0]
@@ -64,8 +63,8 @@ func (b *Balancer) resumeMerges(c *cluster.Cluster, all *stores, now int64) (sta
 	return started
 }
 
-// mayMerge reports whether a region is small, and there is no reason to keep it. A fresh split may
-// be meant for data that has yet to come, and a hot region may have split because of its load.
+// mayMerge reports whether a region is small and there is no reason to keep it. A recent split may
+// be meant for data that hasn't arrived yet, and a hot region may have split because of its load.
 func (b *Balancer) mayMerge(all *stores, r *cluster.RegionInfo, now int64) bool {
 	id := r.Region.ID
 	limitMiB := b.opts.MaxMergeMiB
@@ -81,15 +80,15 @@ func (b *Balancer) mayMerge(all *stores, r *cluster.RegionInfo, now int64) bool 
 	return sinceSplit >= b.opts.SplitMergeInterval.Milliseconds() && all.isHealthy(r)
 }
 
-// mergeSteps returns the steps that move a region to the stores of the target, and merge it. It
-// returns nil if that is impossible at present.
+// mergeSteps returns the steps that move a region to the target's stores and merge it. It returns
+// nil if that is currently impossible.
 func (all *stores) mergeSteps(r, target *cluster.RegionInfo) (steps []Step) {
 	current, wanted := all.peersOf(r), all.peersOf(target)
 	if len(current) != len(wanted) {
 		return nil
 	}
 
-	// Add a voter on each wanted store that has no replica yet.
+	// Add a voter on each wanted store that doesn't have a replica yet.
 	for _, s := range wanted {
 		if slices.Contains(current, s) {
 			continue
@@ -100,7 +99,7 @@ func (all *stores) mergeSteps(r, target *cluster.RegionInfo) (steps []Step) {
 		steps = append(steps, Step{AddLearner, s.id}, Step{Promote, s.id})
 	}
 
-	// Remove the other replicas. If the leader is among them, transfer the leadership first.
+	// Remove the other replicas. If the leader is among them, transfer leadership first.
 	if !slices.Contains(wanted, all.get(r.Leader.StoreID)) {
 		steps = append(steps, Step{TransferLeader, target.Leader.StoreID})
 	}

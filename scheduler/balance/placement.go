@@ -1,5 +1,4 @@
-// Placement: what is wrong with the replicas and the leader of a region, and which change is the
-// best.
+// Placement: what is wrong with a region's replicas and leader, and which change is best.
 
 package balance
 
@@ -10,33 +9,33 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// tolerance is the relative difference between two stores, in load or in leaders, that is left
-// alone. Without it, replicas would follow each small change of their sizes. A difference is
-// relative to the receiving store. For loads, the difference after the move counts. For leaders,
-// the region itself counts for neither store, so 2 leaders against 0 are worth a transfer.
+// tolerance is the relative difference in load or leader count between two stores that is left
+// uncorrected. Without it, replicas would move after every small change in size. Differences are
+// relative to the receiving store. Loads are compared as they would be after the move. For leaders,
+// the region itself isn't counted on either store, so 2 leaders versus 0 justifies a transfer.
 const tolerance = 0.02
 
-// check returns the operator that the region r needs most, or nil. Operators never undo each other:
-// a cluster that doesn't change comes to rest. The result is nil unless r's leader has reported
-// (r.Term is not 0) and its store responds.
+// check returns the operator that region r needs most, or nil. Operators never undo each other: a
+// cluster that doesn't change comes to rest. The result is nil unless r's leader has reported
+// (r.Term is not 0) and the leader's store is responding.
 //
-// A region has the following needs, the most urgent one first. If a need can't be met now, the
-// later needs get no operator either.
-//   - No learner remains. It becomes a voter, unless its store is lost.
-//   - r has neither more than all.replicas replicas, nor too few ([stores.lacksReplica]).
-//   - No possible move of one replica improves the placement.
-//   - No transfer of the leadership evens out the stores' numbers of leaders, beyond [tolerance].
+// A region has the following needs, most urgent first. If a need can't be met now, no operator is
+// returned for the later needs either.
+//   - No learner remains. A learner becomes a voter, unless its store is lost.
+//   - r has neither more than all.replicas replicas nor too few ([stores.lacksReplica]).
+//   - No possible move of a single replica improves the placement.
+//   - No leadership transfer evens out the stores' leader counts, beyond [tolerance].
 //
-// A placement is judged by its replicas on lost stores, then by their closeness ([shared]), and
-// last by the stores' loads ([staysFuller]). Each addition, removal and move is the best one by
-// these criteria, in this order. For a move, the last criterion is the difference between the loads
-// of its two stores. Load alone is no reason to move a replica off a store that doesn't respond.
-// New replicas go only to all.accepting, within all.addLimit. check needn't rank replicas by their
-// health: the caller removes an extra replica that is silent, Down or Pending, and gives the target
-// of a move to a more broken replica that needs it.
+// A placement is judged first by its replicas on lost stores, then by the replicas' closeness
+// ([shared]), and finally by the stores' loads ([staysFuller]). Each addition, removal and move is
+// the best by these criteria, in that order. For a move, the last criterion is the difference in
+// load between its two stores. Load alone is no reason to move a replica off a store that isn't
+// responding. New replicas go only to all.accepting, subject to all.addLimit. check need not rank
+// replicas by health: the caller removes an extra replica that is silent, Down or Pending, and
+// reassigns a move's target to a less healthy replica that needs it.
 //
-// settled is false after an administrator has changed r. Then check only deals with a learner, adds
-// a missing replica, or moves one off a lost store.
+// settled is false after an administrator has changed r. In that case, check only handles a
+// learner, adds a missing replica, or moves a replica off a lost store.
 func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
 		return nil // there is no leader to execute it
@@ -44,7 +43,7 @@ func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	var peers []*store
 	for _, p := range r.Region.Peers {
 		s := all.get(p.StoreID)
-		if slices.Contains(r.Learners, p.ID) { // an operator has ended early
+		if slices.Contains(r.Learners, p.ID) { // an operator ended early
 			if s.lost {
 				return all.operator(r, "remove a learner from a lost store", s, nil)
 			}
@@ -81,7 +80,7 @@ func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 // lacksReplica reports whether a region should get another replica. It avoids even numbers: four
 // replicas tolerate only one failure, just as three do, and two tolerate none.
 func (all *stores) lacksReplica(peers []*store) bool {
-	possible := len(peers) // the number of replicas that the region could have
+	possible := len(peers) // how many replicas the region could have
 	for _, s := range all.accepting {
 		if !slices.Contains(peers, s) {
 			possible++
@@ -95,19 +94,20 @@ func (all *stores) lacksReplica(peers []*store) bool {
 	return len(peers) < largestOdd
 }
 
-// operator returns the [Operator] after which the region r has a voter on target and no replica on
-// source. Either store may be nil, and target may already have a learner: a [Step] that is done
-// already is skipped. reason is free text for the log.
+// operator returns an [Operator] that leaves region r with a voter on target and no replica on
+// source. Either store may be nil, and target may already have a learner: a [Step] that is already
+// done is skipped. reason is free-form text for the log.
 //
-// No step gives a vote to a replica without data, or reduces the voters earlier than necessary. The
-// leadership moves only if it must, and then to the store with the fewest leaders that can take
-// over. target is among the stores that can. A follower can take over if its store responds and is
-// not lost, and r reports it neither as Pending nor as Down. If no store can, the result is nil.
+// No step gives a vote to a replica without data or reduces the number of voters earlier than
+// necessary. Leadership moves only if it must, and then to the store with the fewest leaders among
+// those that can take over. These include target. A follower can take over if its store is
+// responding and is not lost, and r reports it as neither Pending nor Down. If no store can take
+// over, the result is nil.
 func (all *stores) operator(r *cluster.RegionInfo, reason string, source, target *store) *Operator {
 	o := &Operator{RegionID: r.Region.ID, Reason: reason}
 	if target != nil {
-		// A voter without data would raise the quorum before it can acknowledge anything. And the
-		// source stays until the end, so the region never has fewer copies than before.
+		// A voter without data would increase the quorum size before it could acknowledge anything.
+		// The source stays until the end, so the region never has fewer copies than before.
 		o.Steps = append(o.Steps, Step{AddLearner, target.id}, Step{Promote, target.id})
 	}
 	if source == nil {
@@ -124,9 +124,9 @@ func (all *stores) operator(r *cluster.RegionInfo, reason string, source, target
 	return o
 }
 
-// nextLeader returns the store with the fewest leaders among those that can take over the
-// leadership of a region, or nil. The region has no learners. added is nil, or a store that is
-// about to get a voter.
+// nextLeader returns the store with the fewest leaders among those that can take over leadership of
+// a region, or nil. It assumes that the region has no learners. added is either nil or a store that
+// is about to get a voter.
 func (all *stores) nextLeader(r *cluster.RegionInfo, added *store) *store {
 	next := added
 	for _, p := range r.Region.Peers {
@@ -140,12 +140,12 @@ func (all *stores) nextLeader(r *cluster.RegionInfo, added *store) *store {
 	return next
 }
 
-// gain is how much a move improves a placement. Two gains are compared field by field, and the
-// first field that differs decides.
+// gain is how much a move improves a placement. Gains are compared field by field, and the first
+// field that differs determines the result.
 type gain struct {
-	rescued  int     // 1: the replica leaves a lost store
-	isolated int     // by how much the result of shared falls for the replica
-	balanced float64 // load of the old store minus load of the new one
+	rescued  int     // 1 if the replica leaves a lost store
+	isolated int     // how much the replica's shared value decreases
+	balanced float64 // the old store's load minus the new store's
 }
 
 // compare returns a positive number if g is the greater gain.
@@ -154,12 +154,12 @@ func (g gain) compare(o gain) int {
 		cmp.Compare(g.balanced, o.balanced))
 }
 
-// bestMove returns the move to a better place with the greatest gain, and a reason for the log. If
-// there is no such move, both stores are nil. peers are the stores of the region's replicas. Each
-// replica may move to each possible target, not only to the best one.
+// bestMove returns the move with the greatest gain among those that improve the placement, and a
+// reason for the log. If there is no such move, both stores are nil. peers are the stores holding
+// the region's replicas. Any replica may move to any possible target, not just the best one.
 func (all *stores) bestMove(r *cluster.RegionInfo, peers []*store) (from, to *store, reason string) {
 	var best gain
-	// Try the move from each store f of the region to each store t that accepts replicas.
+	// Try moving from each of the region's stores f to each store t that accepts replicas.
 	for _, f := range peers {
 		for _, t := range all.accepting {
 			if t.adding >= all.addLimit || slices.Contains(peers, t) {
@@ -186,16 +186,16 @@ func (all *stores) bestMove(r *cluster.RegionInfo, peers []*store) (from, to *st
 	return from, to, reason
 }
 
-// staysFuller reports whether the source store (from) still has a greater load than the target
-// store (to) after a replica has moved between them. If so, the move makes the sum of
-// bytes² / capacity smaller. The argument cost is the region's [cost].
+// staysFuller reports whether the source store (from) would still have a higher load than the
+// target store (to) after a replica moved between them. If so, the move reduces the sum of bytes² /
+// capacity. cost is the region's [cost].
 func staysFuller(from, to *store, cost int64) bool {
 	return float64(from.bytes-cost)/float64(from.capacity) > float64(to.bytes+cost)/float64(to.capacity)*(1+tolerance)
 }
 
-// bestTarget returns the best store for another replica, or nil. A possible target accepts
-// replicas, is not among peers, and is receiving fewer than addLimit replicas. The best one shares
-// the least of its location with peers; the lower load breaks a tie.
+// bestTarget returns the best store for an additional replica, or nil. To qualify, a store must
+// accept replicas, not be among peers, and be receiving fewer than addLimit replicas. The best one
+// shares the least of its location with peers; ties go to the lower load.
 func (all *stores) bestTarget(peers []*store) (best *store) {
 	for _, s := range all.accepting {
 		if s.adding >= all.addLimit || slices.Contains(peers, s) {
@@ -215,9 +215,9 @@ func (all *stores) bestTarget(peers []*store) (best *store) {
 }
 
 // worst returns the replica that a region needs least: one on a lost store, or else the one that
-// shares most of its location with the others, or else the one on the fullest store.
+// shares the most of its location with the others, or else the one on the fullest store.
 func (all *stores) worst(peers []*store) *store {
-	// A replica's badness is what the region would gain by removing the replica.
+	// A replica's badness is what the region would gain by removing it.
 	badness := func(s *store) gain {
 		g := gain{isolated: shared(s, s, peers), balanced: s.load()}
 		if s.lost {
@@ -228,13 +228,12 @@ func (all *stores) worst(peers []*store) *store {
 	return slices.MaxFunc(peers, func(a, b *store) int { return badness(a).compare(badness(b)) })
 }
 
-// shared returns the closeness of the store s: how much of its location s has in common with the
+// shared returns the closeness of store s: how much of its location it has in common with the
 // stores in peers. The store passed as except doesn't count, and neither do lost stores. Each label
-// weighs 100 times as much as the next one, so a common zone counts more than any number of common
-// racks.
+// has 100 times the weight of the next, so a shared zone outweighs any number of shared racks.
 //
-// Example: the labels are zone and rack. A peer in the same zone as s adds 100. A peer in the same
-// zone and the same rack adds 101. A peer in another zone adds nothing.
+// For example, suppose the labels are zone and rack. A peer in the same zone as s adds 100. A peer
+// in the same zone and rack adds 101. A peer in another zone adds nothing.
 func shared(s, except *store, peers []*store) (total int) {
 	if len(s.location) == 0 {
 		return 0

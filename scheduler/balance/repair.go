@@ -1,4 +1,4 @@
-// Repairs: replicas that must leave although their store is not lost, and operators that can't
+// Repairs: replicas that must leave even though their store is not lost, and operators that can't
 // succeed.
 
 package balance
@@ -12,32 +12,32 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// failureMemory is how long a failure has consequences. A store on which a learner has failed gets
-// no replicas for that time, so that another store is chosen.
+// failureMemory is how long a failure is remembered. A store on which a learner has failed receives
+// no replicas for that long, so that another store is chosen.
 const failureMemory = time.Minute
 
-// timeout records that a step of an operator has taken too long.
+// timeout records that an operator step took too long.
 type timeout struct {
 	step Step
 	at   int64
 }
 
 // doubt records that a peer has not responded to one leader for DownAfter. The peer may still be
-// good: perhaps only the link between the two stores is broken.
+// healthy: perhaps only the link between the two stores is broken.
 type doubt struct {
-	leader uint64 // the store of that leader
+	leader uint64 // that leader's store
 	at     int64  // when the doubt began
 }
 
-// isFailing reports whether a step can't rely on a store: it is silent, stuck or removed. Silence
-// counts only from the start of this balancer.
+// isFailing reports whether a step can't rely on a store because it is silent, stuck or removed.
+// Silence is measured only from when this balancer started.
 func (b *Balancer) isFailing(c *cluster.Cluster, storeID uint64, now int64) bool {
 	info, _ := c.Store(storeID) // an unknown store has been silent since the start
 	isSilent := b.silence(&info, now) >= disconnectedAfter
 	return isSilent || info.Stats.IsStuck() || info.Store.State == cluster.Tombstone
 }
 
-// downFor returns for how long a peer has not responded to its leader.
+// downFor returns how long a peer has gone without responding to its leader.
 func downFor(r *cluster.RegionInfo, p region.Peer, now int64) time.Duration {
 	if r.DownSince == 0 || !slices.Contains(r.Down, p.ID) {
 		return 0
@@ -45,8 +45,8 @@ func downFor(r *cluster.RegionInfo, p region.Peer, now int64) time.Duration {
 	return time.Duration(now-r.DownSince) * time.Millisecond
 }
 
-// isHopeless reports whether the replica of r on a store won't get the data or a vote soon. The
-// replica needn't exist yet.
+// isHopeless reports whether r's replica on a store won't get the data or a vote soon. The replica
+// need not exist yet.
 func (b *Balancer) isHopeless(c *cluster.Cluster, r *cluster.RegionInfo, storeID uint64, now int64) bool {
 	info, _ := c.Store(storeID)
 	peer, _ := r.Region.PeerOn(storeID)
@@ -57,7 +57,7 @@ func (b *Balancer) isHopeless(c *cluster.Cluster, r *cluster.RegionInfo, storeID
 }
 
 // hasEnded reports whether an operator must end (B2 in doc.go): something else has changed its
-// region, its step takes too long, or it can't succeed. If the step has missed its deadline,
+// region, its step is taking too long, or it can't succeed. If the step has missed its deadline,
 // hasEnded also records that in b.timeouts.
 func (b *Balancer) hasEnded(c *cluster.Cluster, o *Operator, now int64) bool {
 	r, known := c.RegionByID(o.RegionID)
@@ -81,7 +81,7 @@ func (b *Balancer) hasEnded(c *cluster.Cluster, o *Operator, now int64) bool {
 	return false
 }
 
-// forgetFailures deletes the records of failures that are older than failureMemory.
+// forgetFailures deletes failure records older than failureMemory.
 func (b *Balancer) forgetFailures(now int64) {
 	before := now - failureMemory.Milliseconds()
 	maps.DeleteFunc(b.timeouts, func(_ uint64, t timeout) bool { return t.at <= before })
@@ -96,8 +96,8 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	}
 	ranked := b.rank(c, r, now)
 
-	// If a region has too many replicas, a broken one goes first, as in PD. Without a working one,
-	// the region would survive one failure less.
+	// If a region has too many replicas, a broken one is removed first, as in PD. Removing a
+	// working one would leave the region able to survive one fewer failure.
 	hasExtraVoter := len(r.Region.Peers) > all.replicas && len(r.Learners) == 0
 	if worst := ranked[0]; hasExtraVoter && settled && worst.damage != intact {
 		return all.operator(r, "remove a broken extra replica", all.get(worst.StoreID), nil)
@@ -106,11 +106,11 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 		p := next.Peer
 		s := all.get(p.StoreID)
 		reason := b.whyLeave(c, all, r, p, now)
-		if reason == "" || s.lost { // stores.check moves the replicas of a lost store
+		if reason == "" || s.lost { // stores.check moves replicas off a lost store
 			continue
 		}
 
-		// A learner is simply removed, and its store gets no replicas for a while.
+		// A learner is simply removed, and its store receives no replicas for a while.
 		if slices.Contains(r.Learners, p.ID) {
 			b.avoided[s.id] = now
 			return all.operator(r, reason, s, nil)
@@ -123,7 +123,7 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 			return o
 		}
 
-		// Without another store, the replica must be removed first, and then added again on the
+		// If there is no other store, the replica must be removed first and then re-added on the
 		// same store. This is the exception to B4 (doc.go).
 		if !b.canReplaceInPlace(c, all, r, s, now) {
 			continue
@@ -132,8 +132,9 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 			return all.operator(r, reason, s, nil)
 		}
 
-		// Perhaps only the link to this leader is broken. Then the replica is good, and the region
-		// needs it as soon as this leader fails. So another leader tries to reach it first.
+		// Perhaps only the link to this leader is broken. If so, the replica is healthy, and the
+		// region will need it as soon as this leader fails, so have another leader try to reach it
+		// first.
 		if others := all.successors(r); len(others) > 0 {
 			b.doubts[p.ID] = doubt{r.Leader.StoreID, now}
 			return transfer(r, "try an unresponsive replica with another leader", others[0])
@@ -142,7 +143,7 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	return nil
 }
 
-// checkAsIfLost returns the operator that r would need if the store s, which is not lost, were
+// checkAsIfLost returns the operator that r would need if store s were lost. s must not actually be
 // lost.
 func (all *stores) checkAsIfLost(r *cluster.RegionInfo, s *store, settled bool) *Operator {
 	s.lost = true
@@ -157,20 +158,20 @@ func (b *Balancer) canReplaceInPlace(c *cluster.Cluster, all *stores, r *cluster
 	return isOnlyPlace && len(r.Learners) == 0 && b.isSafe(c, r, Step{Remove, s.id}, now)
 }
 
-// failsSecondLeader reports whether a peer has responded neither to an earlier leader nor to the
-// present leader. Then the fault is probably in the peer, and not in one link.
+// failsSecondLeader reports whether a peer has responded to neither an earlier leader nor the
+// current one. If so, the fault is probably in the peer rather than in a single link.
 func (b *Balancer) failsSecondLeader(r *cluster.RegionInfo, p region.Peer) bool {
 	d, doubted := b.doubts[p.ID]
 	return doubted && d.leader != r.Leader.StoreID && slices.Contains(r.Down, p.ID)
 }
 
-// isRetired reports whether the store of a peer says that the peer will never work again.
+// isRetired reports whether a peer's store says that the peer will never work again.
 func isRetired(c *cluster.Cluster, p region.Peer) bool {
 	info, _ := c.Store(p.StoreID)
 	return slices.Contains(info.Stats.Retired, p.ID)
 }
 
-// whyLeave returns why a replica must leave its store, or "".
+// whyLeave returns the reason a replica must leave its store, or "".
 func (b *Balancer) whyLeave(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, p region.Peer, now int64) string {
 	switch {
 	case slices.Contains(r.Learners, p.ID):
@@ -189,7 +190,7 @@ func (b *Balancer) whyLeave(c *cluster.Cluster, all *stores, r *cluster.RegionIn
 	return ""
 }
 
-// hasRoomFor reports whether a store without a replica of the region accepts one.
+// hasRoomFor reports whether any store without a replica of the region can accept one.
 func (all *stores) hasRoomFor(r *cluster.RegionInfo) bool {
 	for _, s := range all.accepting {
 		if _, has := r.Region.PeerOn(s.id); !has {

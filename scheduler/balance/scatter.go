@@ -1,5 +1,5 @@
-// Scattering: the regions of a group, such as a table, are spread evenly over the stores. Then all
-// stores share the work on that table, although it may be a small part of their data.
+// Scattering: the regions in a group, such as a table, are spread evenly across the stores. All
+// stores then share the work for that table, even though it may be a small part of their data.
 
 package balance
 
@@ -9,13 +9,14 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// scatterReason is the operator name that TiKV's clients expect. They wait as long as a region has
-// such an operator.
+// scatterReason is the operator name that TiKV clients expect. They keep waiting as long as a
+// region has such an operator.
 const scatterReason = "scatter-region"
 
-// Scatter adds regions to the group and spreads them over the stores. It returns the new operators,
-// and the ids of the regions that can't be scattered at present. Such a region has no leader, lacks
-// replicas or is changing, or its target store has reached its limit of incoming replicas.
+// Scatter adds regions to the group and spreads them across the stores. It returns the new
+// operators and the ids of the regions that can't currently be scattered. Such a region has no
+// leader, is missing replicas or is changing, or its target store has reached its limit on incoming
+// replicas.
 func (b *Balancer) Scatter(
 	c *cluster.Cluster, group string, ids []uint64, now int64,
 ) (started []Operator, left []uint64) {
@@ -58,9 +59,9 @@ func (b *Balancer) Scatter(
 	return started, left
 }
 
-// scatter returns the steps that move a region away from stores that have many regions of its
-// group. It returns false if that is impossible at present. The replicas choose their targets in
-// the order of ranked.
+// scatter returns the steps that move a region off stores that have many regions from its group. It
+// returns false if that is currently impossible. Replicas choose their targets in the order given
+// by ranked.
 func (all *stores) scatter(r *cluster.RegionInfo, ranked []rankedPeer, g *groupLoad) (steps []Step, ok bool) {
 	peers := all.peersOf(r)
 	leader := all.get(r.Leader.StoreID)
@@ -68,10 +69,10 @@ func (all *stores) scatter(r *cluster.RegionInfo, ranked []rankedPeer, g *groupL
 		return nil, false // no leader could execute the steps
 	}
 	if len(r.Learners) > 0 || len(peers) > all.replicas || all.lacksReplica(peers) {
-		return nil, false // a patrol must first correct the region's replicas
+		return nil, false // a patrol must fix the region's replicas first
 	}
 
-	// The steps add all new replicas, then transfer the leadership, and then remove the old
+	// The steps add all the new replicas, then transfer leadership, and finally remove the old
 	// replicas.
 	var removals []Step
 	for _, p := range ranked {
@@ -95,11 +96,12 @@ func (all *stores) scatter(r *cluster.RegionInfo, ranked []rankedPeer, g *groupL
 }
 
 // scatterTarget returns a target for r's replica on the source store (from), or nil. Of the stores
-// that can take the replica, it chooses the store with the fewest replicas of the group. peers are
+// that can take the replica, it chooses the one with the fewest replicas from the group. peers are
 // the region's stores after the moves so far.
 func (all *stores) scatterTarget(r *cluster.RegionInfo, from *store, peers []*store, g *groupLoad) (to *store) {
 	for _, s := range all.accepting {
-		// The source of an earlier move is no longer in peers, but keeps its replica until the end.
+		// The source of an earlier move is no longer in peers, but it keeps its replica until the
+		// end.
 		if _, has := r.Region.PeerOn(s.id); has || slices.Contains(peers, s) {
 			continue
 		}
@@ -114,7 +116,7 @@ func (all *stores) scatterTarget(r *cluster.RegionInfo, from *store, peers []*st
 // groupLoad counts a group's replicas and leaders on each store.
 type groupLoad struct{ replicas, leaders map[uint64]int }
 
-// add counts the replicas and the leader of one more region.
+// add adds a region's replicas and leader to the counts.
 func (g *groupLoad) add(r *cluster.RegionInfo) {
 	for _, p := range r.Region.Peers {
 		g.replicas[p.StoreID]++
@@ -122,8 +124,8 @@ func (g *groupLoad) add(r *cluster.RegionInfo) {
 	g.leaders[r.Leader.StoreID]++
 }
 
-// bestLeader returns the store among peers that should lead a region. The leader policy decides
-// first, and then the number of the group's other regions that the store leads.
+// bestLeader returns the store among peers that should lead a region. It compares stores first by
+// leader policy, then by how many of the group's other regions they lead.
 func (g *groupLoad) bestLeader(leader *store, peers []*store) *store {
 	othersLed := func(s *store) int { // this region doesn't count
 		if s == leader {
@@ -137,7 +139,7 @@ func (g *groupLoad) bestLeader(leader *store, peers []*store) *store {
 			continue
 		}
 		leadsFewer := s.policy == best.policy && othersLed(s) < othersLed(best)
-		bestLeaves := !slices.Contains(peers, best) // best is the old leader, whose replica moves away
+		bestLeaves := !slices.Contains(peers, best) // best is the old leader, whose replica is moving
 		if bestLeaves || s.policy > best.policy || leadsFewer {
 			best = s
 		}
@@ -145,7 +147,7 @@ func (g *groupLoad) bestLeader(leader *store, peers []*store) *store {
 	return best
 }
 
-// plan changes the load as the steps will.
+// plan applies the effect of the steps to the load.
 func (g *groupLoad) plan(r *cluster.RegionInfo, steps []Step) {
 	leader := r.Leader.StoreID
 	for _, step := range steps {

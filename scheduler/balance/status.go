@@ -1,4 +1,4 @@
-// How stores and operators are shown to people.
+// How stores and operators are displayed to users.
 
 package balance
 
@@ -9,15 +9,15 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// StoreStatus combines the state of a store with its silence.
+// StoreStatus combines a store's state with how long it has been silent.
 type StoreStatus string
 
-// The statuses, with PD's names. PD has none for Stuck.
+// The statuses, named as in PD. PD has no equivalent of Stuck.
 const (
 	Up           StoreStatus = "Up"
-	Disconnected StoreStatus = "Disconnected" // silent: it gets no replicas and no leaders
+	Disconnected StoreStatus = "Disconnected" // silent: it receives no replicas or leaders
 	Down         StoreStatus = "Down"         // silent for Options.DownAfter: its replicas are replaced
-	Stuck        StoreStatus = "Stuck"        // its disk hangs: it gets no replicas, and loses its leaders
+	Stuck        StoreStatus = "Stuck"        // hung disk: it receives no replicas and loses its leaders
 	Offline      StoreStatus = "Offline"
 	Tombstone    StoreStatus = "Tombstone"
 )
@@ -39,7 +39,7 @@ func (b *Balancer) StoreStatus(s *cluster.StoreInfo, now int64) StoreStatus {
 	return Up
 }
 
-// String returns a line with the region, the reason and the steps that are left.
+// String returns a line with the region, the reason and the remaining steps.
 func (o Operator) String() string {
 	steps := make([]string, len(o.Steps))
 	for i, step := range o.Steps {

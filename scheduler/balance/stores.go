@@ -1,4 +1,4 @@
-// Stores, as one patrol sees them: with the load that they will have when all operators are done.
+// Stores as a patrol sees them, with the load they will have once all operators are done.
 
 package balance
 
@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// replicaCost is added to the size of each replica. An empty one also takes memory and
+	// replicaCost is added to the size of each replica. Even an empty one costs memory and
 	// heartbeats.
 	replicaCost = 1 << 20
-	// unknownCapacity is the assumed capacity, in bytes, of a store that reports none.
+	// unknownCapacity is the assumed capacity, in bytes, of a store that doesn't report one.
 	unknownCapacity = 1 << 40
 )
 
@@ -21,44 +21,44 @@ const (
 // effects of the running operators.
 type store struct {
 	id       uint64
-	location []string     // its values of the location labels
+	location []string     // its location label values
 	capacity int64        // bytes
 	bytes    int64        // the size of its replicas
-	leaders  int          // the number of regions that it leads, plus evictedLeaders if it should lead none
+	leaders  int          // how many regions it leads, plus evictedLeaders if it should lead none
 	adding   int          // replicas that operators are adding
-	heat     cluster.Heat // the traffic of its hot regions
+	heat     cluster.Heat // the traffic on its hot regions
 	policy   cluster.LeaderPolicy
 
-	transfersTo, transfersFrom int // the leadership transfers that are under way
+	transfersTo, transfersFrom int // leadership transfers in progress
 
 	responds bool // it has sent a heartbeat recently
 	lost     bool // its replicas must leave
-	accepts  bool // it may get new replicas
+	accepts  bool // it may receive new replicas
 
 	outOfSpace bool // its replicas must leave, but they keep working until then
-	overloaded bool // it reports more work than it can do
+	overloaded bool // it reports more work than it can handle
 }
 
-// load says how full a store is: 0 is empty, and 1 is full.
+// load returns how full a store is: 0 is empty and 1 is full.
 func (s *store) load() float64 { return float64(s.bytes) / float64(s.capacity) }
 
-// stores is what a patrol knows about all stores. Balancer.survey builds it anew for each patrol.
+// stores is what a patrol knows about all stores. Balancer.survey rebuilds it for each patrol.
 type stores struct {
 	replicas, addLimit int // Options.Replicas and Options.AddLimit
 	byID               map[uint64]*store
-	accepting          []*store // the stores that may get new replicas, ascending by id
+	accepting          []*store // the stores that may receive new replicas, in ascending id order
 	saturated          []*store // the accepting stores that are receiving addLimit replicas
 
 	hasPolicy bool                    // some store has a policy other than BalanceLeaders
-	hot       []cluster.HotRegion     // the hottest first
-	heat      map[uint64]cluster.Heat // the heat of the hot regions, by region
+	hot       []cluster.HotRegion     // hottest first
+	heat      map[uint64]cluster.Heat // each hot region's heat, by region id
 
-	// The results of findCandidates (candidates.go), each with the emptiest store first.
+	// The results of findCandidates (candidates.go), each sorted emptiest first.
 	byLoad     []*store // the accepting stores
-	candidates []*store // the stores that can be the best target; nil after a load has changed
+	candidates []*store // the stores that could be the best target; nil after a load changes
 }
 
-// survey returns the stores with the load that they will have when the running operators are done.
+// survey returns the stores with the load they will have once the running operators are done.
 func (b *Balancer) survey(c *cluster.Cluster, now int64) *stores {
 	all := &stores{replicas: b.opts.Replicas, addLimit: b.opts.AddLimit, byID: map[uint64]*store{}}
 	for _, info := range c.Stores() {
@@ -97,7 +97,7 @@ func (b *Balancer) survey(c *cluster.Cluster, now int64) *stores {
 	return all
 }
 
-// locationOf returns the store's value of each location label. A missing label has the value "".
+// locationOf returns the store's value for each location label. A missing label has the value "".
 func (b *Balancer) locationOf(s *cluster.Store) (location []string) {
 	for _, key := range b.opts.LocationLabels {
 		i := slices.IndexFunc(s.Labels, func(l cluster.Label) bool { return l.Key == key })
@@ -110,7 +110,7 @@ func (b *Balancer) locationOf(s *cluster.Store) (location []string) {
 	return location
 }
 
-// addHeat adds the heat of the hot regions to their stores.
+// addHeat adds each hot region's heat to its stores.
 func (all *stores) addHeat(c *cluster.Cluster) {
 	all.hot = c.HotRegions()
 	all.heat = make(map[uint64]cluster.Heat, len(all.hot))
@@ -124,7 +124,7 @@ func (all *stores) addHeat(c *cluster.Cluster) {
 	}
 }
 
-// peersOf returns the stores of a region's replicas.
+// peersOf returns the stores holding a region's replicas.
 func (all *stores) peersOf(r *cluster.RegionInfo) []*store {
 	peers := make([]*store, len(r.Region.Peers))
 	for i, p := range r.Region.Peers {
@@ -133,22 +133,22 @@ func (all *stores) peersOf(r *cluster.RegionInfo) []*store {
 	return peers
 }
 
-// isHealthy reports whether a region has the right number of replicas, and all are voters that
-// respond and have the data.
+// isHealthy reports whether a region has the right number of replicas and all of them are voters
+// that are responding and have the data.
 func (all *stores) isHealthy(r *cluster.RegionInfo) bool {
 	for _, p := range r.Region.Peers {
 		if !all.isHealthyVoter(r, p) {
 			return false
 		}
 	}
-	// Fewer replicas than configured are right if the cluster has too few stores for more.
+	// Having fewer replicas than configured is fine if there aren't enough stores for more.
 	n := len(r.Region.Peers)
 	return n == all.replicas || (n < all.replicas && !all.lacksReplica(all.peersOf(r)))
 }
 
-// get returns the store with this id, and never nil. A region may have a replica on a store that is
-// not a member, as after the scheduler has lost its data. For such a store, get adds a record that
-// is not lost, so the store keeps its replicas.
+// get returns the store with the given id. It never returns nil. A region may have a replica on a
+// store that is not a member, for example after the scheduler has lost its data. For such a store,
+// get adds a record that is not marked lost, so the store keeps its replicas.
 func (all *stores) get(id uint64) *store {
 	s := all.byID[id]
 	if s == nil {
@@ -158,12 +158,12 @@ func (all *stores) get(id uint64) *store {
 	return s
 }
 
-// fullestFirst sorts regions by the load of the fullest store that has a replica. A store receives
-// only a few replicas at a time, and the regions that a patrol checks first get these places. So in
-// this order the fullest stores give their replicas away first.
+// fullestFirst sorts regions by the load of the fullest store holding one of their replicas. A
+// store receives only a few replicas at a time, and those slots go to the regions that a patrol
+// checks first. With this order, the fullest stores give up their replicas first.
 func (all *stores) fullestFirst(regions []cluster.RegionInfo) []*cluster.RegionInfo {
-	order := make([]int, len(regions))     // indexes of regions
-	loads := make([]float64, len(regions)) // loads[i] is the load of the fullest store of regions[i]
+	order := make([]int, len(regions))     // indexes into regions
+	loads := make([]float64, len(regions)) // loads[i] is the load of regions[i]'s fullest store
 	for i := range regions {
 		order[i] = i
 		for _, p := range regions[i].Region.Peers {
@@ -179,8 +179,8 @@ func (all *stores) fullestFirst(regions []cluster.RegionInfo) []*cluster.RegionI
 	return sorted
 }
 
-// plan changes the load of the stores as the steps will change it. Later decisions of the patrol
-// then take these steps into account.
+// plan applies the effect of the steps to the stores' loads, so that the patrol's later decisions
+// take these steps into account.
 func (all *stores) plan(r *cluster.RegionInfo, steps []Step) {
 	leader := all.get(r.Leader.StoreID)
 	heat := all.heat[r.Region.ID]
@@ -190,7 +190,7 @@ func (all *stores) plan(r *cluster.RegionInfo, steps []Step) {
 	}
 	for _, step := range steps {
 		if step.Kind == AddLearner || step.Kind == Remove {
-			all.candidates = nil // a load changes, so the candidates must be found again
+			all.candidates = nil // a load is changing, so the candidates must be recomputed
 		}
 		s := all.get(step.Store)
 		_, has := r.Region.PeerOn(step.Store)
@@ -234,5 +234,5 @@ func (all *stores) limitTransfers(r *cluster.RegionInfo, o *Operator) *Operator 
 	return o
 }
 
-// cost is what a replica of a region adds to the load of a store.
+// cost is how much a replica of a region adds to a store's load.
 func cost(r *cluster.RegionInfo) int64 { return int64(r.ApproximateSize) + replicaCost }

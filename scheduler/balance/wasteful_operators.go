@@ -12,13 +12,14 @@ import (
 // isWasteful reports whether an operator from stores.check should not start, for one of two
 // reasons:
 //
-//   - A better target exists, which is at its limit of incoming replicas now. The new replica would
-//     soon move on to that store. A target is better if it is farther from the other replicas, or
-//     equally far and emptier. An operator that repairs the region doesn't wait for an emptier one.
-//   - It only evens out bytes or leaders, at the cost of something more important: even heat, or a
-//     leader policy.
+//   - A better target exists but is currently at its limit on incoming replicas. The new replica
+//     would soon move again to that store. A target is better if it is farther from the other
+//     replicas, or equally far and emptier. An operator that repairs the region doesn't wait for an
+//     emptier target.
+//   - The operator only evens out bytes or leaders, at the cost of something more important:
+//     balanced heat or a leader policy.
 func (all *stores) isWasteful(r *cluster.RegionInfo, o *Operator) bool {
-	// byKind has, for each kind of step, the store that such a step names. It is nil if o has no
+	// byKind maps each kind of step to the store that the step names. An element is nil if o has no
 	// such step, or if the step has already made its change.
 	var byKind [Merge + 1]*store
 	for _, step := range o.Steps {
@@ -38,12 +39,12 @@ func (all *stores) isWasteful(r *cluster.RegionInfo, o *Operator) bool {
 		return from == nil && misplacesLeader
 	}
 
-	// crowding is how much of its location the new replica shares with the replicas that stay.
+	// crowding is how much of its location the new replica shares with the remaining replicas.
 	crowding := shared(to, from, peers)
 	// A repair adds a missing replica, replaces a lost replica, or separates two replicas.
 	repairs := from == nil || from.lost || crowding < shared(from, from, peers)
 
-	// Look for a better target among the stores that are at their limit of incoming replicas.
+	// Look for a better target among the stores that are at their limit on incoming replicas.
 	for _, s := range all.saturated {
 		if slices.Contains(peers, s) {
 			continue

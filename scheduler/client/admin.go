@@ -1,4 +1,4 @@
-// Calls for tools that work on a whole cluster.
+// Calls for tools that operate on a whole cluster.
 
 package client
 
@@ -9,11 +9,11 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// regionsAtOnce is how many regions one call of AllRegions asks for.
+// regionsAtOnce is how many regions AllRegions requests per page.
 const regionsAtOnce = 1024
 
-// AllRegions returns the regions that the scheduler knows, in key order. They are read in pages, so
-// they may overlap if they change meanwhile.
+// AllRegions returns the regions known to the scheduler, in key order. They are read in pages, so
+// they may overlap if they change in the meantime.
 func (c *Client) AllRegions(ctx context.Context) (all []RegionInfo, err error) {
 	var keys region.Range
 	for {
@@ -25,7 +25,7 @@ func (c *Client) AllRegions(ctx context.Context) (all []RegionInfo, err error) {
 		if len(page) == 0 {
 			return all, nil
 		}
-		// The next page begins where this page ends. An empty End is the end of the key space.
+		// The next page begins where this one ends. An empty End means the end of the key space.
 		keys.Start = page[len(page)-1].Region.Range.End
 		if len(keys.Start) == 0 {
 			return all, nil
@@ -33,8 +33,8 @@ func (c *Client) AllRegions(ctx context.Context) (all []RegionInfo, err error) {
 	}
 }
 
-// ScatterRegions starts to spread regions evenly over the stores. It returns an error if it can't
-// move any of them at present.
+// ScatterRegions starts spreading regions evenly across the stores. It returns an error if none of
+// them can currently be moved.
 func (c *Client) ScatterRegions(ctx context.Context, ids []uint64) error {
 	return c.call(ctx, "scatter regions", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.ScatterRegion(ctx, &pdpb.ScatterRegionRequest{Header: h, RegionsId: ids})

@@ -1,8 +1,8 @@
-// The calls with one request and one response: members, ids, stores, regions, safe points.
+// Unary calls: members, ids, stores, regions and safe points.
 //
-// Each method passes a function to Client.call. That function makes one attempt at the leader, and
-// may run several times. It stores its results in the variables of the method. The string next to
-// the function says what the call does, for error messages.
+// Each method passes a function to Client.call. The function makes one attempt against the leader
+// and may run several times. It stores its results in the method's variables. The accompanying
+// string describes the call in error messages.
 
 package client
 
@@ -44,7 +44,8 @@ func toMember(m *pdpb.Member) Member {
 	return Member{ID: m.GetMemberId(), Name: m.GetName(), URLs: m.GetClientUrls()}
 }
 
-// API returns which clients the cluster is for: TxnAPI or RawAPI. A cluster's API never changes.
+// API returns the kind of client the cluster serves: TxnAPI or RawAPI. A cluster's API never
+// changes.
 func (c *Client) API(ctx context.Context) (API, error) {
 	api, err := c.setting(ctx, "ask for the cluster's API", "api")
 	return API(api), err
@@ -56,7 +57,7 @@ func (c *Client) HasTiDB(ctx context.Context) (bool, error) {
 	return has == "true", err
 }
 
-// setting returns the value of an item of the scheduler's global configuration.
+// setting returns the value of an item in the scheduler's global configuration.
 func (c *Client) setting(ctx context.Context, what, name string) (value string, err error) {
 	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, _ *pdpb.RequestHeader) error {
 		res, err := pd.LoadGlobalConfig(ctx, &pdpb.LoadGlobalConfigRequest{Names: []string{name}})
@@ -89,9 +90,10 @@ func (c *Client) IsBootstrapped(ctx context.Context) (yes bool, err error) {
 	return yes, err
 }
 
-// Bootstrap creates the cluster with a store and a region that covers all keys. It returns false if
-// the cluster exists already. Another store may have created the cluster, or an earlier attempt
-// whose response was lost. The caller should then look up the region and join with PutStore.
+// Bootstrap creates the cluster with one store and one region that covers all keys. It returns
+// false if the cluster already exists, whether it was created by another store or by an earlier
+// attempt whose response was lost. The caller should then look up the region and join with
+// PutStore.
 func (c *Client) Bootstrap(ctx context.Context, s Store, first region.Region) (created bool, err error) {
 	const what = "bootstrap the cluster"
 	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
@@ -112,14 +114,14 @@ func (c *Client) PutStore(ctx context.Context, s Store) error {
 	return c.putStore(ctx, "register", s)
 }
 
-// RemoveStore removes a store permanently: it can't join again, and another store may have its
-// address. Errors: ErrNotBootstrapped, ErrUnknownStore; ErrInvalid while a region has a replica on
-// the store.
+// RemoveStore removes a store permanently: it can't rejoin, and another store may take over its
+// address. Errors: ErrNotBootstrapped, ErrUnknownStore; ErrInvalid while any region has a replica
+// on the store.
 func (c *Client) RemoveStore(ctx context.Context, id uint64) error {
 	return c.putStore(ctx, "remove", Store{ID: id, State: Tombstone})
 }
 
-// DrainStore moves all replicas away from a store, in the background. Errors: ErrNotBootstrapped,
+// DrainStore moves all replicas off a store in the background. Errors: ErrNotBootstrapped,
 // ErrUnknownStore, ErrTombstone.
 func (c *Client) DrainStore(ctx context.Context, id uint64) error {
 	return c.putStore(ctx, "drain", Store{ID: id, State: Offline})
@@ -135,12 +137,12 @@ func (c *Client) putStore(ctx context.Context, verb string, s Store) error {
 	})
 }
 
-// StoreHeartbeat reports the statistics of a store, and returns the problems of that store which
-// only the scheduler sees. Errors: ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
+// StoreHeartbeat reports a store's statistics and returns the problems with that store that only
+// the scheduler can see. Errors: ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
 func (c *Client) StoreHeartbeat(ctx context.Context, stats StoreStats) (health Health, err error) {
-	// PD's protocol has no fields for the StoreReport or for the Health in the response. Both
-	// travel as JSON in the gRPC metadata.
-	report, _ := json.Marshal(stats.StoreReport) // can't fail: the report has only strings and numbers
+	// PD's protocol has no fields for the StoreReport or for the Health in the response, so both
+	// are sent as JSON in the gRPC metadata.
+	report, _ := json.Marshal(stats.StoreReport) // can't fail: the report contains only strings and numbers
 	ctx = metadata.AppendToOutgoingContext(ctx, cluster.HealthKey, string(report))
 	wireStats := &pdpb.StoreStats{
 		StoreId:     stats.StoreID,
@@ -156,7 +158,8 @@ func (c *Client) StoreHeartbeat(ctx context.Context, stats StoreStats) (health H
 		req := &pdpb.StoreHeartbeatRequest{Header: h, Stats: wireStats}
 		res, err := pd.StoreHeartbeat(ctx, req, grpc.Trailer(&trailer))
 		for _, value := range trailer.Get(cluster.HealthKey) {
-			// An unreadable trailer is no error, because the scheduler has received the heartbeat.
+			// An unreadable trailer is not an error, because the scheduler did receive the
+			// heartbeat.
 			_ = json.Unmarshal([]byte(value), &health)
 		}
 		return callError(err, res.GetHeader())
@@ -164,8 +167,9 @@ func (c *Client) StoreHeartbeat(ctx context.Context, stats StoreStats) (health H
 	return health, err
 }
 
-// Store returns the store with an id. Its LastMillis is by the caller's clock, so the time since
-// then is the age of the last heartbeat. Errors: ErrNotBootstrapped, ErrUnknownStore.
+// Store returns the store with the given id. Its LastMillis is based on the caller's clock, so the
+// time elapsed since then is the age of the last heartbeat. Errors: ErrNotBootstrapped,
+// ErrUnknownStore.
 func (c *Client) Store(ctx context.Context, id uint64) (info StoreInfo, err error) {
 	what := fmt.Sprintf("look up store %d", id)
 	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
@@ -173,7 +177,7 @@ func (c *Client) Store(ctx context.Context, id uint64) (info StoreInfo, err erro
 		res, err := pd.GetStore(ctx, &pdpb.GetStoreRequest{Header: h, StoreId: id}, grpc.Trailer(&trailer))
 		info = toStoreInfo(res.GetStore(), res.GetStats())
 		for _, value := range trailer.Get(cluster.HeartbeatAgeKey) {
-			if age, err := time.ParseDuration(value); err == nil { // otherwise the scheduler's time stays
+			if age, err := time.ParseDuration(value); err == nil { // otherwise keep the scheduler's time
 				info.LastMillis = time.Now().Add(-age).UnixMilli()
 			}
 		}
@@ -188,7 +192,7 @@ func (c *Client) Stores(ctx context.Context) ([]StoreInfo, error) {
 	return c.stores(ctx, noTombstones)
 }
 
-// AllStores is like Stores, but includes the tombstones.
+// AllStores is like Stores but includes tombstones.
 func (c *Client) AllStores(ctx context.Context) ([]StoreInfo, error) {
 	const noTombstones = false
 	return c.stores(ctx, noTombstones)
@@ -207,7 +211,7 @@ func (c *Client) stores(ctx context.Context, noTombstones bool) (stores []StoreI
 }
 
 // Region returns the region that contains key. It returns false if the scheduler doesn't know that
-// region, as after a restart of the scheduler. The caller should then retry later. Error:
+// region, for example after a scheduler restart. The caller should then retry later. Error:
 // ErrNotBootstrapped.
 func (c *Client) Region(ctx context.Context, key []byte) (RegionInfo, bool, error) {
 	return c.lookup(ctx, fmt.Sprintf("look up the region for key %s", quoteKey(key)),
@@ -225,7 +229,7 @@ func (c *Client) PrevRegion(ctx context.Context, key []byte) (RegionInfo, bool, 
 		})
 }
 
-// RegionByID returns the region with an id, and false if it is unknown.
+// RegionByID returns the region with the given id, or false if it is unknown.
 func (c *Client) RegionByID(ctx context.Context, id uint64) (RegionInfo, bool, error) {
 	return c.lookup(ctx, fmt.Sprintf("look up region %d", id),
 		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) (*pdpb.GetRegionResponse, error) {
@@ -233,8 +237,8 @@ func (c *Client) RegionByID(ctx context.Context, id uint64) (RegionInfo, bool, e
 		})
 }
 
-// lookup makes a call that returns one region. The function get sends the request. The result ok is
-// false if the response has no region.
+// lookup makes a call that returns one region, using get to send the request. ok is false if the
+// response contains no region.
 func (c *Client) lookup(
 	ctx context.Context, what string,
 	get func(context.Context, pdpb.PDClient, *pdpb.RequestHeader) (*pdpb.GetRegionResponse, error),
@@ -262,7 +266,7 @@ func toRegionInfo(r *metapb.Region, leader *metapb.Peer) RegionInfo {
 // positive, the scheduler chooses the limit.
 func (c *Client) ScanRegions(ctx context.Context, keys region.Range, limit int) (infos []RegionInfo, err error) {
 	what := fmt.Sprintf("list the regions in %v", keys)
-	wireLimit := int32(max(0, min(limit, 1<<20))) // clamped, so that the conversion can't overflow
+	wireLimit := int32(max(0, min(limit, 1<<20))) // clamped so that the conversion can't overflow
 	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.ScanRegions(ctx, &pdpb.ScanRegionsRequest{
 			Header: h, StartKey: keys.Start, EndKey: keys.End, Limit: wireLimit,
@@ -276,9 +280,9 @@ func (c *Client) ScanRegions(ctx context.Context, keys region.Range, limit int) 
 	return infos, err
 }
 
-// AskBatchSplit returns ids for a split of a region into count more regions. r is the region as its
-// leader knows it. Errors: ErrNotBootstrapped, ErrInvalid. The call also fails if the scheduler
-// knows a newer epoch of the region.
+// AskBatchSplit returns the ids for a split that creates count new regions. r is the region to
+// split, as its leader sees it. Errors: ErrNotBootstrapped, ErrInvalid. The call also fails if the
+// scheduler knows of a newer epoch for the region.
 func (c *Client) AskBatchSplit(ctx context.Context, r region.Region, count int) (ids []SplitIDs, err error) {
 	what := fmt.Sprintf("get ids for splitting region %d", r.ID)
 	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
@@ -293,7 +297,7 @@ func (c *Client) AskBatchSplit(ctx context.Context, r region.Region, count int) 
 	return ids, err
 }
 
-// ReportBatchSplit reports all regions that result from a split, in key order.
+// ReportBatchSplit reports all the regions resulting from a split, in key order.
 func (c *Client) ReportBatchSplit(ctx context.Context, parts []region.Region) error {
 	return c.call(ctx, "report a split", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		req := &pdpb.ReportBatchSplitRequest{Header: h}
@@ -305,9 +309,9 @@ func (c *Client) ReportBatchSplit(ctx context.Context, parts []region.Region) er
 	})
 }
 
-// SplitRegions makes each key the start of a region, and returns the ids of the new regions. The
-// result done is the percentage of the keys that are region boundaries afterwards. It is an error
-// if no key has become a boundary.
+// SplitRegions makes each key the start of a region and returns the ids of the new regions. done is
+// the percentage of keys that are region boundaries afterwards. The call fails if none of the keys
+// ends up as a boundary.
 func (c *Client) SplitRegions(ctx context.Context, keys [][]byte) (created []uint64, done int, err error) {
 	err = c.call(ctx, "split regions", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.SplitRegions(ctx, &pdpb.SplitRegionsRequest{Header: h, SplitKeys: keys})
@@ -318,8 +322,7 @@ func (c *Client) SplitRegions(ctx context.Context, keys [][]byte) (created []uin
 	return created, done, err
 }
 
-// SafePoint returns the GC safe point: versions that were replaced before it may
-// be deleted.
+// SafePoint returns the GC safe point: versions superseded before it may be deleted.
 func (c *Client) SafePoint(ctx context.Context) (at uint64, err error) {
 	err = c.call(ctx, "get the safe point", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.GetGCSafePoint(ctx, &pdpb.GetGCSafePointRequest{Header: h})
@@ -329,8 +332,8 @@ func (c *Client) SafePoint(ctx context.Context) (at uint64, err error) {
 	return at, err
 }
 
-// AdvanceSafePoint advances the safe point. All locks of transactions that began at or below it
-// must have been resolved, and no service may hold it back: see HoldSafePoint.
+// AdvanceSafePoint advances the safe point. All locks from transactions that started at or before
+// it must have been resolved, and no service may be holding it back: see HoldSafePoint.
 func (c *Client) AdvanceSafePoint(ctx context.Context, to uint64) error {
 	what := "advance the safe point"
 	return c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
@@ -339,9 +342,10 @@ func (c *Client) AdvanceSafePoint(ctx context.Context, to uint64) error {
 	})
 }
 
-// HoldSafePoint holds the safe point back for some seconds, so that a service can read at the given
-// timestamp and later. It returns the earliest timestamp at which any service reads. If the result
-// is greater than the given timestamp, versions that the service needs may be deleted already.
+// HoldSafePoint holds the safe point back for the given number of seconds, so that a service can
+// read at or after the given timestamp. It returns the earliest timestamp at which any service is
+// reading. If that is greater than the given timestamp, versions the service needs may already have
+// been deleted.
 func (c *Client) HoldSafePoint(
 	ctx context.Context, service string, at uint64, seconds int64,
 ) (least uint64, err error) {
@@ -356,7 +360,7 @@ func (c *Client) HoldSafePoint(
 	return least, err
 }
 
-// callError returns the error of the call, or else the one in the response.
+// callError returns the call's error, or else the one in the response.
 func callError(err error, h *pdpb.ResponseHeader) error {
 	if err != nil {
 		return err
@@ -397,7 +401,7 @@ func toStoreInfo(m *metapb.Store, stats *pdpb.StoreStats) StoreInfo {
 	}
 }
 
-// quoteKey formats a key for error messages, and shortens a long one.
+// quoteKey formats a key for error messages, truncating it if it is long.
 func quoteKey(key []byte) string {
 	const most = 60
 	if len(key) > most {

@@ -1,4 +1,4 @@
-// Errors: which ones are retried, and what the caller gets.
+// Errors: which ones are retried and what the caller sees.
 
 package client
 
@@ -16,13 +16,13 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// notLeaderTexts are the messages by which a scheduler says that another one leads.
+// notLeaderTexts are the messages a scheduler uses to say that another one is the leader.
 var notLeaderTexts = []string{"not leader", "mismatch leader id", "is not served", "not primary"}
 
-// retryable reports whether another attempt may succeed, perhaps at another scheduler.
+// retryable reports whether another attempt may succeed, perhaps against another scheduler.
 func retryable(err error) bool {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return true // the attempt has timed out; call checks the caller's context
+		return true // the attempt timed out; call checks the caller's context
 	}
 	s, ok := status.FromError(err)
 	if !ok {
@@ -32,8 +32,8 @@ func retryable(err error) bool {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.ResourceExhausted, codes.Aborted:
 		return true
 	case codes.FailedPrecondition:
-		// A scheduler of another cluster has this address now. The next attempt looks for the
-		// leader again, and returns ErrOtherCluster if it finds none in the Client's cluster.
+		// This address now belongs to a scheduler from another cluster. The next attempt looks for
+		// the leader again and returns ErrOtherCluster if it finds none in the Client's cluster.
 		return true
 	case codes.Unknown, codes.Internal:
 		for _, text := range notLeaderTexts {
@@ -45,8 +45,8 @@ func retryable(err error) bool {
 	return false
 }
 
-// headerError translates the error in a response header into an error of this package. It returns
-// nil if the header has no error.
+// headerError translates the error in a response header into one of this package's errors. It
+// returns nil if the header has no error.
 func headerError(h *pdpb.ResponseHeader) error {
 	e := h.GetError()
 	switch {
@@ -64,7 +64,7 @@ func headerError(h *pdpb.ResponseHeader) error {
 	return fmt.Errorf("%s (%v)", e.GetMessage(), e.GetType())
 }
 
-// serverError has the text of the scheduler and a kind for errors.Is.
+// serverError holds the scheduler's message and a kind for errors.Is.
 type serverError struct {
 	text string
 	kind error
@@ -73,7 +73,7 @@ type serverError struct {
 func (t serverError) Error() string { return t.text }
 func (t serverError) Unwrap() error { return t.kind }
 
-// wrap puts the purpose of a call in front of the text of err. It returns nil if err is nil.
+// wrap prefixes err's message with the purpose of the call. It returns nil if err is nil.
 func wrap(what string, err error) error {
 	if err == nil {
 		return nil
@@ -84,7 +84,7 @@ func wrap(what string, err error) error {
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// isTimeout reports whether an attempt has ended only because its time was over.
+// isTimeout reports whether an attempt failed only because it ran out of time.
 func isTimeout(err error) bool {
 	code := status.Code(err)
 	if code == codes.DeadlineExceeded || code == codes.Canceled {
@@ -93,7 +93,7 @@ func isTimeout(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
-// isExplanation reports whether a scheduler has responded, and has said why it doesn't serve.
+// isExplanation reports whether a scheduler responded and said why it isn't serving.
 func isExplanation(err error) bool {
 	text := err.Error()
 	return strings.Contains(text, cluster.ErrRecovering.Error()) ||
@@ -103,9 +103,9 @@ func isExplanation(err error) bool {
 // moreTelling chooses which of two attempts' errors the caller should see. The earlier error
 // may be nil.
 //
-// A later error wins if it is permanent, or if it is a scheduler's explanation. Otherwise an
-// earlier explanation stays, and a mere timeout never replaces an earlier error. In all other cases
-// the later error wins.
+// The later error wins if it is permanent or is a scheduler's explanation. Otherwise an earlier
+// explanation is kept, and a plain timeout never replaces an earlier error. In all other cases the
+// later error wins.
 func moreTelling(earlier, later error) error {
 	isPermanent := !retryable(later) && !isTimeout(later)
 	switch {
@@ -117,14 +117,13 @@ func moreTelling(earlier, later error) error {
 	return later
 }
 
-// blameAfter is how long a scheduler must have been silent before an error says that it doesn't
-// respond. If a call times out sooner, the scheduler may be fine: earlier calls may have used up
-// most of a deadline that they shared with this call.
+// blameAfter is how long a scheduler must have been silent before an error reports it as
+// unresponsive. If a call times out sooner, the scheduler may be fine: earlier calls may have used
+// up most of a deadline shared with this call.
 const blameAfter = 500 * time.Millisecond
 
-// timeoutError returns the error of a call whose context ended before an attempt succeeded. The
-// argument begun is when the call began. The argument last is the error that moreTelling has chosen
-// from the errors of all attempts.
+// timeoutError returns the error for a call whose context ended before any attempt succeeded. begun
+// is the call's start time, and last is the error that moreTelling chose from all the attempts.
 func (c *Client) timeoutError(what string, ctx context.Context, begun time.Time, last error) error {
 	if cause := context.Cause(ctx); errors.Is(cause, ErrClosed) {
 		return fmt.Errorf("%s: %w", what, ErrClosed)
@@ -144,7 +143,7 @@ func (c *Client) timeoutError(what string, ctx context.Context, begun time.Time,
 	}
 
 	// Go's TLS errors contain "tls: ". gRPC mentions the "server preface" if the other side doesn't
-	// begin as a gRPC server does, for example because it expects TLS.
+	// open the connection like a gRPC server, for example because it expects TLS.
 	advice := "is it running, and is the address correct?"
 	if strings.Contains(text, "tls: ") || strings.Contains(text, "server preface") {
 		advice += " If one side uses TLS, both need --ca-path, --cert-path and --key-path from the same CA"

@@ -1,4 +1,4 @@
-// Region heartbeats. A store sends the heartbeats of the regions that it leads on one stream, and
+// Region heartbeats. A store sends heartbeats for the regions it leads on a single stream and
 // receives the scheduler's orders on the same stream.
 
 package client
@@ -18,7 +18,7 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// Heartbeats is the stream of a store's region heartbeats. It is safe for concurrent use.
+// Heartbeats is a store's stream of region heartbeats. It is safe for concurrent use.
 type Heartbeats struct {
 	client  *Client
 	log     *slog.Logger
@@ -27,13 +27,13 @@ type Heartbeats struct {
 	mu     sync.Mutex // guards the fields below
 	stream grpc.BidiStreamingClient[pdpb.RegionHeartbeatRequest, pdpb.RegionHeartbeatResponse]
 	header *pdpb.RequestHeader
-	cancel context.CancelFunc // ends the stream
-	done   chan struct{}      // closed when the stream's receiver has ended
+	cancel context.CancelFunc // closes the stream
+	done   chan struct{}      // closed when the stream's receiver exits
 }
 
-// Heartbeats returns a stream; the first Send opens it. Errors that the scheduler reports are
-// logged to log, which may be nil. execute gets the scheduler's orders, and must not block. The
-// same order may come again.
+// Heartbeats returns a stream, which the first Send opens. Errors reported by the scheduler are
+// logged to log, which may be nil. execute receives the scheduler's orders and must not block. The
+// same order may arrive more than once.
 func (c *Client) Heartbeats(log *slog.Logger, execute func(Order)) *Heartbeats {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -60,7 +60,7 @@ func (h *Heartbeats) Send(ctx context.Context, report RegionInfo) error {
 		ApproximateSize: report.ApproximateSize,
 		ApproximateKeys: report.ApproximateKeys,
 	}
-	if f := report.Flow; f.Measured { // send each rate as the total of a one-second interval
+	if f := report.Flow; f.Measured { // send each rate as the total over a one-second interval
 		now := uint64(time.Now().Unix())
 		req.Interval = &pdpb.TimeInterval{StartTimestamp: now - 1, EndTimestamp: now}
 		req.BytesRead = f.Read.Bytes
@@ -89,8 +89,8 @@ func (h *Heartbeats) Send(ctx context.Context, report RegionInfo) error {
 
 // open opens the stream. Client.call runs it as an attempt. The caller must hold mu.
 func (h *Heartbeats) open(attempt context.Context, pd pdpb.PDClient, header *pdpb.RequestHeader) error {
-	// The stream must outlive the attempt, so it has a context of its own. The end of the attempt
-	// cancels that context only while the stream is being opened.
+	// The stream must outlive the attempt, so it has its own context. Ending the attempt cancels
+	// that context only while the stream is being opened.
 	ctx, cancel := context.WithCancel(h.client.ctx)
 	detach := context.AfterFunc(attempt, cancel)
 	defer detach()
@@ -107,7 +107,7 @@ func (h *Heartbeats) open(attempt context.Context, pd pdpb.PDClient, header *pdp
 	return nil
 }
 
-// receive passes on orders, and logs the errors that the scheduler reports, until the stream ends.
+// receive forwards orders and logs errors reported by the scheduler until the stream ends.
 func (h *Heartbeats) receive(
 	stream grpc.BidiStreamingClient[pdpb.RegionHeartbeatRequest, pdpb.RegionHeartbeatResponse], done chan<- struct{},
 ) {
@@ -115,7 +115,7 @@ func (h *Heartbeats) receive(
 	for {
 		res, err := stream.Recv()
 		if err != nil {
-			return // the next Send fails, too
+			return // the next Send will fail too
 		}
 		if e := res.GetHeader().GetError(); e != nil {
 			h.log.Warn("the scheduler refused a region heartbeat", "region", res.GetRegionId(), "err", e.GetMessage())
@@ -125,8 +125,8 @@ func (h *Heartbeats) receive(
 	}
 }
 
-// toOrder returns the order in a response. It returns false if the response has no order, or if
-// this client doesn't know the order's kind.
+// toOrder returns the order in a response. It returns false if there is none, or if this client
+// doesn't recognize the order's kind.
 func toOrder(res *pdpb.RegionHeartbeatResponse) (Order, bool) {
 	order := Order{RegionID: res.GetRegionId(), Epoch: regionpb.ToEpoch(res.GetRegionEpoch())}
 	if t := res.GetTransferLeader(); t != nil {
@@ -140,7 +140,8 @@ func toOrder(res *pdpb.RegionHeartbeatResponse) (Order, bool) {
 		return order, true
 	}
 
-	// The only joint change that this client knows promotes a learner and demotes a voter.
+	// The only joint change this client recognizes is one that promotes a learner and demotes a
+	// voter.
 	if joint := res.GetChangePeerV2().GetChanges(); len(joint) == 2 {
 		promotion, demotion := joint[0], joint[1]
 		order.Kind = Promote
@@ -165,14 +166,14 @@ func toOrder(res *pdpb.RegionHeartbeatResponse) (Order, bool) {
 	return order, change != nil // the getters return zero values if the response has no change
 }
 
-// Close ends the stream. Heartbeats in flight may be lost.
+// Close closes the stream. In-flight heartbeats may be lost.
 func (h *Heartbeats) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.drop()
 }
 
-// drop ends the stream if it is open, and waits for its receiver. The caller must hold mu.
+// drop closes the stream if it is open and waits for its receiver. The caller must hold mu.
 func (h *Heartbeats) drop() {
 	if h.stream == nil {
 		return

@@ -1,4 +1,4 @@
-// Following the members of the scheduler group, which may all be replaced while a client runs.
+// Tracking the members of the scheduler group, which may all be replaced while a client is running.
 
 package client
 
@@ -11,35 +11,35 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// membersInterval is how often a Client asks for the members. It is shorter than the five seconds
-// that etcd demands between the start of a member and the next membership change. So a client
-// learns of each new member before the next old member is removed.
+// membersInterval is how often a Client fetches the member list. It is shorter than the five
+// seconds that etcd requires between a member starting and the next membership change, so a client
+// learns of each new member before the next old one is removed.
 const membersInterval = 3 * time.Second
 
-// followMembers asks for the members regularly, until the Client closes. Without followMembers, a
-// client would ask only after its leader has failed. By then, all schedulers that it knows may have
-// been replaced.
+// followMembers fetches the member list periodically until the Client is closed. Without it, a
+// client would fetch the list only after its leader had failed. By then, all the schedulers it
+// knows about may have been replaced.
 func (c *Client) followMembers() {
 	for sleep(c.ctx, membersInterval) {
 		if c.ClusterID() == 0 {
 			continue // no call has connected the Client yet
 		}
 		ctx, cancel := context.WithTimeout(c.ctx, attemptTimeout)
-		_, _ = c.discover(ctx) // if no scheduler responds, the next call reports that
+		_, _ = c.discover(ctx) // if no scheduler responds, the next call will report it
 		cancel()
 	}
 }
 
-// checkInterval is how long an attempt takes before the client checks which member leads, and the
-// time between two checks.
+// checkInterval is how long an attempt runs before the client checks which member is the leader. It
+// is also the time between checks.
 const checkInterval = 500 * time.Millisecond
 
-// watch supervises an attempt at the leader with the given address. It calls giveUp when the
-// members name another leader, or after attemptTimeout. The caller calls the returned function when
-// the attempt has ended.
+// watch supervises an attempt against the leader at the given address. It calls giveUp when the
+// members report a different leader, or after attemptTimeout. The caller must call the returned
+// function when the attempt is done.
 //
-// So an attempt at a scheduler that hangs ends soon after a new leader is elected. An attempt at a
-// scheduler that is only slow gets its full time.
+// As a result, an attempt against a hung scheduler ends soon after a new leader is elected, while
+// an attempt against one that is merely slow gets the full timeout.
 func (c *Client) watch(leader string, giveUp func()) (stop func()) {
 	var stopped atomic.Bool
 	deadline := time.Now().Add(attemptTimeout)
@@ -59,14 +59,14 @@ func (c *Client) watch(leader string, giveUp func()) (stop func()) {
 	}
 }
 
-// sharedReplaced returns the result of c.replaced. Attempts that wait for the same leader at the
-// same time share one call of c.replaced.
+// sharedReplaced returns the result of c.replaced. Concurrent attempts waiting for the same leader
+// share a single call to c.replaced.
 func (c *Client) sharedReplaced(leader string) bool {
 	replaced, _, _ := c.checks.Do(leader, func() (any, error) { return c.replaced(leader), nil })
 	return replaced.(bool)
 }
 
-// replaced reports whether the members name another leader than the scheduler at the given address.
+// replaced reports whether the members name a leader other than the scheduler at the given address.
 // If they don't, it returns only after checkInterval, so that watch can call it in a loop.
 func (c *Client) replaced(leader string) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, checkInterval)
@@ -80,9 +80,9 @@ func (c *Client) replaced(leader string) bool {
 	return false
 }
 
-// setMembers updates c.addrs. It removes the addresses of former members, and appends the new
-// members' addresses. The addresses from Options always stay, because they may be other names of
-// members. The addresses that remain keep their order. The caller must hold mu.
+// setMembers updates c.addrs, removing the addresses of former members and appending those of new
+// ones. Addresses from Options are always kept, because they may be aliases for members. The
+// remaining addresses keep their order. The caller must hold mu.
 func (c *Client) setMembers(members []*pdpb.Member) {
 	var current []string
 	for _, a := range c.opts.Addrs {

@@ -1,4 +1,4 @@
-// Lookups for callers that have an earlier answer, and so must not depend on the scheduler.
+// Lookups for callers that already have an earlier result and so must not depend on the scheduler.
 
 package client
 
@@ -7,15 +7,16 @@ import (
 	"time"
 )
 
-// refreshTimeout is how long Refresh waits. A Raft election or a short request can afford it.
+// refreshTimeout is how long Refresh waits. A Raft election or a short request can tolerate this
+// delay.
 const refreshTimeout = 50 * time.Millisecond
 
 // Refresh runs lookup in the background, once for all concurrent calls with the same name. lookup
-// should ask the scheduler within its context, and update the caller's cache. Afterwards the caller
-// uses that cache, whether it has changed or not.
+// should query the scheduler using the context it is given and update the caller's cache. The
+// caller then uses that cache, whether or not it has changed.
 //
-// Refresh waits for lookup for at most 50 ms, or until ctx ends. Once a lookup has taken longer,
-// Refresh doesn't wait at all, until another lookup is in time.
+// Refresh waits up to 50 ms for lookup, or until ctx is done. Once a lookup has taken longer than
+// that, Refresh doesn't wait at all until another lookup finishes in time.
 func (c *Client) Refresh(ctx context.Context, name string, lookup func(context.Context)) {
 	done := c.refreshes.DoChan(name, func() (any, error) {
 		ctx, cancel := context.WithTimeout(c.ctx, attemptTimeout)

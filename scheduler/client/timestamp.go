@@ -15,17 +15,17 @@ import (
 )
 
 const (
-	// maxTimestampBatch limits the callers that share a request. PD's client has the same limit.
+	// maxTimestampBatch limits how many callers share a request. PD's client has the same limit.
 	maxTimestampBatch = 10000
 	// timestampQueue is the number of callers that can wait without blocking each other.
 	timestampQueue = 1024
 )
 
-// Timestamp returns a timestamp that is greater than all timestamps received before this call.
+// Timestamp returns a timestamp greater than any received before this call.
 func (c *Client) Timestamp(ctx context.Context) (Timestamp, error) {
-	// The first attempt runs without withDeadline, because deriving a context would cost several
-	// times as much as the timestamp. The attempt still ends, because attemptTimeout bounds each
-	// batch.
+	// The first attempt skips withDeadline, because deriving a context would cost several times as
+	// much as getting the timestamp. The attempt still terminates, because attemptTimeout bounds
+	// each batch.
 	begun := time.Now()
 	ts, err := c.timestamps.get(ctx)
 	if err == nil {
@@ -56,13 +56,13 @@ func (c *Client) Timestamp(ctx context.Context) (Timestamp, error) {
 	return ts, nil
 }
 
-// batcher collects requests. One goroutine owns the stream: while it waits for a response, callers
-// queue, and all of them share the next request.
+// batcher collects requests into batches. One goroutine owns the stream. While it waits for a
+// response, callers queue up, and they all share the next request.
 type batcher struct {
 	client   *Client
 	requests chan timestampRequest
 	done     sync.WaitGroup // waits for the goroutine
-	start    sync.Once      // starts the goroutine at the first request
+	start    sync.Once      // starts the goroutine on the first request
 }
 
 type timestampRequest struct {
@@ -103,13 +103,13 @@ func (b *batcher) get(ctx context.Context) (Timestamp, error) {
 	}
 }
 
-// wait waits for the goroutine, which ends with the Client's context.
+// wait waits for the goroutine, which exits when the Client's context is done.
 func (b *batcher) wait() {
-	b.start.Do(func() {}) // prevents a later start
+	b.start.Do(func() {}) // keeps it from starting later
 	b.done.Wait()
 }
 
-// run is the batcher's goroutine. It sends one request for each batch, until the Client closes.
+// run is the batcher's goroutine. It sends one request per batch until the Client is closed.
 func (b *batcher) run() {
 	defer b.done.Done()
 	var s tsoStream
@@ -125,7 +125,7 @@ func (b *batcher) run() {
 			b.client.forgetLeader()
 		}
 
-		// The callers get consecutive timestamps, or all get the same error.
+		// The callers get consecutive timestamps, or they all get the same error.
 		for i, caller := range batch {
 			ts := first
 			ts.Logical += int64(i)
@@ -134,8 +134,8 @@ func (b *batcher) run() {
 	}
 }
 
-// nextBatch waits for a request and returns it with all other queued ones. It returns none after
-// the Client was closed.
+// nextBatch waits for a request and returns it along with all other queued requests. It returns
+// none once the Client is closed.
 func (b *batcher) nextBatch() []timestampRequest {
 	var batch []timestampRequest
 	add := func(req timestampRequest) {
@@ -170,7 +170,8 @@ type tsoStream struct {
 	cancel context.CancelFunc
 }
 
-// request gets count timestamps and returns the first. After an error the stream must be closed.
+// request fetches count timestamps and returns the first. After an error, the stream must be
+// closed.
 func (s *tsoStream) request(c *Client, count uint32) (Timestamp, error) {
 	if s.tso == nil {
 		if err := s.open(c); err != nil {
@@ -180,7 +181,7 @@ func (s *tsoStream) request(c *Client, count uint32) (Timestamp, error) {
 	stopWatching := c.watch(s.leader, s.cancel)
 	defer stopWatching()
 	if err := s.tso.Send(&pdpb.TsoRequest{Header: s.header, Count: count}); err != nil {
-		_, err = s.tso.Recv() // Recv returns the reason why the stream has ended
+		_, err = s.tso.Recv() // Recv returns the reason the stream ended
 		return Timestamp{}, streamError(err)
 	}
 	res, err := s.tso.Recv()
@@ -188,8 +189,8 @@ func (s *tsoStream) request(c *Client, count uint32) (Timestamp, error) {
 		return Timestamp{}, streamError(err)
 	}
 
-	// The response has the last of count timestamps. They differ only in their logical parts, and
-	// the first logical part must not be negative.
+	// The response contains the last of the count timestamps. They differ only in their logical
+	// parts, and the first logical part must not be negative.
 	if res.GetCount() != count || res.GetTimestamp().GetLogical() < int64(count)-1 {
 		err := status.Errorf(codes.Internal, "requested %d timestamps, but the scheduler returned %v", count, res)
 		return Timestamp{}, err
@@ -198,7 +199,7 @@ func (s *tsoStream) request(c *Client, count uint32) (Timestamp, error) {
 	return Timestamp{Physical: last.GetPhysical(), Logical: last.GetLogical() - int64(count) + 1}, nil
 }
 
-// open finds the leader, and opens the stream to it.
+// open finds the leader and opens the stream to it.
 func (s *tsoStream) open(c *Client) error {
 	findCtx, done := context.WithTimeout(c.ctx, attemptTimeout)
 	defer done()
@@ -228,8 +229,8 @@ func (s *tsoStream) close() {
 	*s = tsoStream{}
 }
 
-// streamError turns the error of a stream that has merely ended or was cancelled into an error that
-// is retried, because a new stream may work. It returns other gRPC errors unchanged.
+// streamError makes the error retryable if the stream simply ended or was cancelled, because a new
+// stream may work. It returns other gRPC errors unchanged.
 func streamError(err error) error {
 	s, ok := status.FromError(err)
 	if !ok || s.Code() == codes.Canceled {

@@ -1,22 +1,22 @@
-// API: which clients a cluster is for.
+// API: which clients a cluster serves.
 
 package cluster
 
 import "errors"
 
-// API says which clients a cluster is for, and so at which keys its regions may begin. It is chosen
-// when the cluster is created, and never changes.
+// API says which clients a cluster serves, and therefore which keys its regions may start at. It is
+// chosen when the cluster is created and never changes.
 //
-// Transactional clients decode the boundaries of regions, and fail if a boundary is not a key in
-// the memcomparable encoding. So with TxnAPI, a region splits only at an encoded key. Between most
-// raw keys there is no encoded key. A cluster with only raw pairs therefore splits far better with
+// Transactional clients decode region boundaries and fail if a boundary is not a key in the
+// memcomparable encoding. So with TxnAPI, a region splits only at an encoded key. Most raw keys
+// have no encoded key between them, so a cluster that holds only raw pairs splits far better with
 // RawAPI.
 type API string
 
 // The APIs.
 const (
-	TxnAPI API = "txn" // regions begin at encoded keys: raw pairs and transactions, side by side
-	RawAPI API = "raw" // regions begin at any keys: raw pairs only
+	TxnAPI API = "txn" // regions start at encoded keys: raw pairs and transactions side by side
+	RawAPI API = "raw" // regions start at any key: raw pairs only
 )
 
 // Set implements pflag.Value.

@@ -1,4 +1,4 @@
-// Cluster: its durable state, its bootstrap, and how it changes.
+// Cluster: its durable state, how it is bootstrapped and how it changes.
 
 package cluster
 
@@ -13,15 +13,16 @@ type Meta struct {
 	ClusterID    uint64 // random, chosen when the scheduler first starts; never 0
 	API          API
 	Bootstrapped bool
-	Stores       []Store // ascending by id
+	Stores       []Store // in ascending id order
 }
 
-// Change is a decision that must become durable before it takes effect. The caller must, in this
-// order, call IDs.Skip(LastID), save Regions if there are any, save Meta, and call Cluster.Commit.
+// Change is a decision that must be made durable before it takes effect. The caller must call
+// IDs.Skip(LastID), save Regions if there are any, save Meta and call Cluster.Commit, in that
+// order.
 type Change struct {
 	Meta    Meta
-	Regions []region.Region // the first region of a cluster; otherwise empty
-	LastID  uint64          // the greatest id in the change; neither it nor a smaller one may be allocated
+	Regions []region.Region // a cluster's first region; otherwise empty
+	LastID  uint64          // the highest id in the change; neither it nor any lower id may be allocated
 }
 
 // Cluster is the scheduler's view of the cluster. It is not safe for concurrent use.
@@ -32,9 +33,9 @@ type Cluster struct {
 	hot     map[uint64]recentHeat // by region; only regions with recent heat
 }
 
-// New restores the cluster from saved state. If saved regions contradict each other, the newer
-// region wins, as with heartbeats. Later heartbeats correct whatever is outdated. Error: ErrInvalid
-// if the saved state breaks a rule, such as a cluster id of 0 or an invalid region.
+// New restores the cluster from saved state. If saved regions conflict, the newer one wins, as with
+// heartbeats. Later heartbeats correct anything that is outdated. Error: ErrInvalid if the saved
+// state violates a rule, for example with a cluster id of 0 or an invalid region.
 func New(meta Meta, saved []region.Region) (*Cluster, error) {
 	if meta.ClusterID == 0 {
 		return nil, fmt.Errorf("%w: cluster id 0", ErrInvalid)
@@ -57,25 +58,25 @@ func New(meta Meta, saved []region.Region) (*Cluster, error) {
 	}
 	c.meta = meta
 	if !meta.Bootstrapped {
-		return c, nil // ignore any regions that a crash during the bootstrap has left
+		return c, nil // ignore any regions left behind by a crash during bootstrap
 	}
 	for _, r := range saved {
 		if err := checkRegion(RegionInfo{Region: r}); err != nil {
 			return nil, err
 		}
-		_, _ = c.regions.update(RegionInfo{Region: r}) // an error means that a newer region was saved, too
+		_, _ = c.regions.update(RegionInfo{Region: r}) // an error means that a newer region was also saved
 	}
 	return c, nil
 }
 
-// ID returns the cluster id, which every request and every response contains.
+// ID returns the cluster id, which is included in every request and response.
 func (c *Cluster) ID() uint64 { return c.meta.ClusterID }
 
 // Bootstrapped reports whether the cluster has its first store and region.
 func (c *Cluster) Bootstrapped() bool { return c.meta.Bootstrapped }
 
-// Bootstrap returns the change that creates the cluster, with its first store s and its first
-// region. That region must cover all keys, and have a peer on s. Its other peers may be on stores
+// Bootstrap returns the change that creates the cluster with its first store s and its first
+// region. The region must cover all keys and have a peer on s. Its other peers may be on stores
 // that join later. All of these stores call Bootstrap with the same region, and only the first call
 // succeeds. Errors: ErrBootstrapped, ErrInvalid.
 func (c *Cluster) Bootstrap(s Store, first region.Region) (Change, error) {

@@ -1,5 +1,5 @@
-// Problems: what is wrong in a cluster. Stores and schedulers find their own problems, and package
-// balance finds the others. The list of all problems is called the health report.
+// Problems: what is wrong in a cluster. Stores and schedulers detect their own problems, and
+// package balance detects the rest. The list of all problems is called the health report.
 
 package cluster
 
@@ -17,8 +17,8 @@ import (
 // replicas of some regions on a store.
 type Problem struct {
 	Kind Kind `json:"kind"`
-	// Critical means that a process or a replica doesn't work, or that keys are not served. Other
-	// problems are warnings.
+	// Critical means that a process or replica isn't working, or that keys are not being served.
+	// Other problems are warnings.
 	Critical bool `json:"critical"`
 
 	Scheduler string   `json:"scheduler,omitempty"` // its name
@@ -26,15 +26,15 @@ type Problem struct {
 	Regions   []uint64 `json:"regions,omitempty"`
 
 	What string `json:"detail"` // what is wrong
-	// Remedy is what the scheduler does about the problem, or what a person must do. It must have
-	// no figures that change while the problem lasts, because Continues compares it.
+	// Remedy is what the scheduler is doing about the problem, or what a person must do. It must
+	// not contain numbers that change while the problem lasts, because Continues compares it.
 	Remedy string `json:"remedy"`
 }
 
-// namedRegions is how many regions Problem.Subject names at most.
+// namedRegions is the maximum number of regions that Problem.Subject lists.
 const namedRegions = 3
 
-// Subject returns what has the problem, such as "store 2" or "regions 4, 7, 9 and 20 more".
+// Subject returns what the problem affects, such as "store 2" or "regions 4, 7, 9 and 20 more".
 func (p Problem) Subject() string {
 	var ids []string
 	for _, id := range p.Regions[:min(len(p.Regions), namedRegions)] {
@@ -63,20 +63,20 @@ func (p Problem) Severity() string {
 	return "warning"
 }
 
-// String returns the problem as one line.
+// String formats the problem as a single line.
 func (p Problem) String() string {
 	return fmt.Sprintf("%s: %s: %s; %s", p.Severity(), p.Subject(), p.What, p.Remedy)
 }
 
-// Continues reports whether p and an earlier problem are the same, although their figures or
-// regions may differ.
+// Continues reports whether p is the same problem as an earlier one, even if their numbers or
+// regions differ.
 func (p Problem) Continues(earlier Problem) bool {
 	return p.Kind == earlier.Kind && p.Scheduler == earlier.Scheduler && p.Store == earlier.Store &&
 		p.Remedy == earlier.Remedy
 }
 
-// FormatDuration returns a duration for the text of a problem, such as "21 seconds" or "30
-// minutes". It rounds to the largest unit of which the duration has at least two.
+// FormatDuration formats a duration for a problem's text, such as "21 seconds" or "30 minutes". It
+// rounds to the largest unit that fits into the duration at least twice.
 func FormatDuration(d time.Duration) string {
 	unit, name := time.Second, "seconds"
 	switch {
@@ -96,19 +96,19 @@ func (h Health) Critical() bool {
 	return slices.ContainsFunc(h, func(p Problem) bool { return p.Critical })
 }
 
-// Has reports whether a problem is of this kind.
+// Has reports whether any problem is of the given kind.
 func (h Health) Has(kind Kind) bool {
 	return slices.ContainsFunc(h, func(p Problem) bool { return p.Kind == kind })
 }
 
-// Sorted returns a copy with the critical problems first. The order is otherwise the same.
+// Sorted returns a copy with the critical problems first. The order is otherwise unchanged.
 func (h Health) Sorted() Health {
 	return slices.SortedStableFunc(slices.Values(h), func(a, b Problem) int {
 		return cmp.Compare(a.Severity(), b.Severity()) // "critical" sorts before "warning"
 	})
 }
 
-// String returns a line for each problem, or "ok".
+// String returns one line per problem, or "ok".
 func (h Health) String() string {
 	lines := make([]string, len(h))
 	for i, p := range h {
@@ -117,7 +117,7 @@ func (h Health) String() string {
 	return cmp.Or(strings.Join(lines, "\n"), "ok")
 }
 
-// LogChanges logs the problems that have begun or ended since an earlier view.
+// LogChanges logs the problems that have started or ended since an earlier view.
 func (h Health) LogChanges(log *slog.Logger, earlier Health) {
 	for _, p := range earlier {
 		if !slices.ContainsFunc(h, p.Continues) {
@@ -133,80 +133,82 @@ func (h Health) LogChanges(log *slog.Logger, earlier Health) {
 
 // StoreReport is the part of a store's heartbeat for which PD's protocol has no fields.
 type StoreReport struct {
-	Problems    Health // the problems that the store finds in itself
-	ClockMillis int64  // the store's clock, in milliseconds since 1970; 0: unknown
-	// A region with more bytes or keys splits; 0: unknown.
+	Problems    Health // the problems the store detects in itself
+	ClockMillis int64  // the store's clock, in milliseconds since 1970; 0 means unknown
+	// A region with more bytes or keys than this splits; 0 means unknown.
 	MaxRegionBytes, MaxRegionKeys uint64
 
-	// Retired has the ids of some of the store's peers that contradicted their leader, and must be
+	// Retired lists the ids of some of the store's peers that contradicted their leader and must be
 	// replaced.
 	Retired []uint64 `json:",omitempty"`
-	// HighestID is the highest id of a store, a region or a peer that the store knows.
+	// HighestID is the highest store, region or peer id known to the store.
 	HighestID uint64
-	// HighestMillis is the physical part of the highest timestamp that the store knows. It is 0,
-	// unless the scheduler has asked for it by sending the problem Recovering.
+	// HighestMillis is the physical part of the highest timestamp known to the store. It is 0
+	// unless the scheduler has requested it by sending the Recovering problem.
 	HighestMillis int64 `json:",omitempty"`
 }
 
-// ErrNoScheduler is the start of the error text of a scheduler that runs, but knows no leader.
+// ErrNoScheduler is the prefix of the error message from a scheduler that is running but knows of
+// no leader.
 var ErrNoScheduler = errors.New("no scheduler leads")
 
-// ErrRecovering is why a scheduler that has lost its records grants no timestamp or id yet.
-// Clients recognise it by its text, so the text must not change.
+// ErrRecovering explains why a scheduler that has lost its records isn't issuing timestamps or ids
+// yet. Clients recognise it by its text, so the text must not change.
 var ErrRecovering = errors.New(
 	"the scheduler has lost its records, and waits for the reports of the stores: start them")
 
 // MaxAdvance is how far ahead of the clock timestamps may be moved: ten years. A request to move
-// them further is taken for a mistake, which could not be undone, because timestamps never go back.
+// them further is treated as a mistake, one that could not be undone because timestamps never go
+// backwards.
 const MaxAdvance = 10 * 365 * 24 * time.Hour
 
-// IsStuck reports whether the disk of the store hangs.
+// IsStuck reports whether the store's disk is hung.
 func (r *StoreReport) IsStuck() bool { return r.Problems.Has(StuckDisk) }
 
-// HealthKey is the key of the gRPC metadata that goes with a store's heartbeat. The values are
-// JSON. In the header of the request, the value is a StoreReport. In the trailer of the response,
-// the value is a Health: the problems of that store, OutOfSpace for each other store that is out of
-// space, LowSpace for each other store that is nearly full, and UnknownSpace for each other store
-// that has not reported to the scheduler's current leader.
+// HealthKey is the key for the gRPC metadata sent with a store's heartbeat. The values are JSON. In
+// the request header, the value is a StoreReport. In the response trailer, it is a Health
+// containing that store's problems, OutOfSpace for every other store that is out of space, LowSpace
+// for every other store that is nearly full, and UnknownSpace for every other store that has not
+// reported to the current scheduler leader.
 const HealthKey = "tinykv-health-bin"
 
-// HeartbeatAgeKey is the key of the gRPC trailer that goes with the response to GetStore. Its value
-// is the age of the store's last heartbeat, as a time.Duration in text. The time of that heartbeat
-// doesn't tell its age, because the scheduler's clock stays ahead after a jump.
+// HeartbeatAgeKey is the key for the gRPC trailer sent with the GetStore response. Its value is the
+// age of the store's last heartbeat, as a time.Duration in text form. The age can't be derived from
+// the time of the heartbeat, because the scheduler's clock stays ahead after a jump.
 const HeartbeatAgeKey = "tinykv-heartbeat-age"
 
-// Reserve returns how many bytes a store must keep free, for its raft log and for compactions. That
-// is a tenth of the space that the store can use, and at least MinReserve. Other programs' files
-// don't count: a large disk that they have nearly filled may still have room for all replicas.
+// Reserve returns how many bytes a store must keep free for its raft log and for compactions. This
+// is a tenth of the space the store can use, but at least MinReserve. Other programs' files don't
+// count: a large disk that they have nearly filled may still have room for all replicas.
 func (s *StoreStats) Reserve() uint64 { return max((s.UsedSize+s.Available)/10, s.MinReserve()) }
 
-// MinReserve returns the lower limit of Reserve, in bytes: 64 MiB, or a tenth of the disk's
-// capacity if that is less.
+// MinReserve returns the lower bound on Reserve, in bytes: 64 MiB or a tenth of the disk's
+// capacity, whichever is less.
 func (s *StoreStats) MinReserve() uint64 { return min(s.Capacity/10, 64<<20) }
 
-// IsNearlyFull reports whether less than 1 GiB is free beside the reserve. Seconds of writes, or
-// the log that a lagging replica has missed, could then fill the disk.
+// IsNearlyFull reports whether less than 1 GiB is free beyond the reserve. Seconds' worth of
+// writes, or the log that a lagging replica has missed, could then fill the disk.
 func (s *StoreStats) IsNearlyFull() bool { return s.Capacity > 0 && s.Available < s.Reserve()+1<<30 }
 
-// IsLowOnSpace reports whether the store should get no more replicas.
+// IsLowOnSpace reports whether the store should not receive any more replicas.
 func (s *StoreStats) IsLowOnSpace() bool { return s.Capacity > 0 && s.Available < 2*s.Reserve() }
 
-// IsOutOfSpace reports whether the store refuses puts, and its replicas should leave. Between this
-// limit and the limit of IsLowOnSpace, the store neither gets nor loses replicas. So no replica
-// moves back and forth.
+// IsOutOfSpace reports whether the store rejects puts and its replicas should be moved off. Between
+// this threshold and the one for IsLowOnSpace, the store neither gains nor loses replicas, so
+// replicas don't move back and forth.
 func (s *StoreStats) IsOutOfSpace() bool { return s.Capacity > 0 && s.Available < s.Reserve() }
 
-// DiskTrouble says how badly a store's disk works. A greater value is worse.
+// DiskTrouble says how unhealthy a store's disk is. Higher values are worse.
 type DiskTrouble int8
 
-// The degrees of trouble.
+// The levels of trouble.
 const (
 	DiskWorks    DiskTrouble = iota
-	DiskDegraded             // it is slow or full, but all its data can be read
-	DiskFails                // it hangs, returns errors, or has a damaged file
+	DiskDegraded             // it is slow or full, but all its data is readable
+	DiskFails                // it hangs, returns errors or has a corrupt file
 )
 
-// DiskTrouble returns the worst trouble that the store reports with its disk.
+// DiskTrouble returns the worst disk trouble that the store reports.
 func (s *StoreStats) DiskTrouble() DiskTrouble {
 	switch {
 	case s.Problems.Has(StuckDisk), s.Problems.Has(DiskError), s.Problems.Has(DamagedFile):

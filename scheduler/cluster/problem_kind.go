@@ -4,13 +4,13 @@ package cluster
 
 import "slices"
 
-// Kind is a kind of Problem. All kinds of the health report are created in this file by newKind, so
-// Kinds lists them all. Each needs a row in doc/operations/troubleshooting.md, and a test that
+// Kind is a kind of Problem. Every kind in the health report is created by newKind in this file, so
+// Kinds lists them all. Each needs a row in doc/operations/troubleshooting.md and a test that
 // follows its remedy (kv/node/remedies_test.go). Stores send the names in their heartbeats, so a
 // name must not change within 1.x.
 type Kind struct{ name string }
 
-// Problems that a store finds in itself.
+// Problems that a store detects in itself.
 var (
 	StuckDisk          = newKind("stuck-disk")
 	SlowDisk           = newKind("slow-disk")
@@ -23,7 +23,7 @@ var (
 	Certificate        = newKind("certificate")
 )
 
-// Problems of stores that the scheduler finds.
+// Store problems that the scheduler detects.
 var (
 	Disconnected = newKind("disconnected")
 	Down         = newKind("down")
@@ -32,7 +32,7 @@ var (
 	ClockOffset  = newKind("clock-offset")
 )
 
-// Problems of regions.
+// Region problems.
 var (
 	NoMajority   = newKind("no-majority")
 	NoLeader     = newKind("no-leader")
@@ -46,7 +46,7 @@ var (
 	SlowOperator = newKind("slow-operator")
 )
 
-// Problems of the schedulers, and of the whole cluster.
+// Problems with the schedulers or the whole cluster.
 var (
 	NoScheduler       = newKind("no-scheduler")
 	SchedulerDown     = newKind("scheduler-down")
@@ -57,8 +57,8 @@ var (
 	Recovering = newKind("recovering")
 )
 
-// UnknownSpace is no problem, and is in no health report. It occurs only in the response to a
-// store's heartbeat: see HealthKey.
+// UnknownSpace is not a problem and never appears in a health report. It occurs only in the
+// response to a store's heartbeat: see HealthKey.
 var UnknownSpace = Kind{"unknown-space"}
 
 var kinds []Kind
@@ -78,7 +78,7 @@ func (k Kind) String() string { return k.name }
 func (k Kind) MarshalText() ([]byte, error) { return []byte(k.name), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler. It accepts any name, because a newer process
-// may know more kinds.
+// may know about more kinds.
 func (k *Kind) UnmarshalText(name []byte) error {
 	k.name = string(name)
 	return nil

@@ -1,4 +1,4 @@
-// Region heartbeats, queries, and the validation of heartbeats.
+// Region heartbeats, queries and heartbeat validation.
 
 package cluster
 
@@ -9,7 +9,7 @@ import (
 	"tinykv/kv/region"
 )
 
-// The limits of a region in a heartbeat. They bound the size of the region's saved record.
+// Limits on a region in a heartbeat. They bound the size of the region's saved record.
 const (
 	MaxPeers    = 255
 	maxKeyBytes = 16 << 10 // stores don't split at a longer key (engine.MaxKeySize)
@@ -18,31 +18,31 @@ const (
 // RegionInfo is what a region's leader reports. Treat it as immutable.
 type RegionInfo struct {
 	Region          region.Region
-	Leader          region.Peer // zero if it is unknown, as after a restart of the scheduler
+	Leader          region.Peer // zero if unknown, for example after a scheduler restart
 	Term            uint64      // the leader's Raft term; 0 if no leader has reported this epoch
 	ApproximateSize uint64      // bytes
 	ApproximateKeys uint64
 	Flow            Flow
 
-	// Ids of peers. Usually all three are empty.
+	// Peer ids. All three lists are usually empty.
 	Learners []uint64 // have no vote
-	Pending  []uint64 // lack log entries, and can't replace another peer yet
-	Down     []uint64 // don't respond to the leader
+	Pending  []uint64 // are missing log entries and can't replace another peer yet
+	Down     []uint64 // aren't responding to the leader
 
-	// Times by the scheduler's clock, in milliseconds since 1970; 0: unknown.
+	// Times on the scheduler's clock, in milliseconds since 1970; 0 means unknown.
 	Reported  int64 // when this heartbeat arrived
-	DownSince int64 // since when Down has had exactly these peers; RegionHeartbeat sets it
+	DownSince int64 // when Down last changed to exactly these peers; set by RegionHeartbeat
 }
 
-// HeartbeatResult is what a heartbeat has changed.
+// HeartbeatResult describes what a heartbeat changed.
 type HeartbeatResult struct {
 	Meta    bool     // the epoch is new: save the region
-	Leader  bool     // another peer leads; a new term alone doesn't count
-	Removed []uint64 // ids of the outdated regions that this one has replaced
+	Leader  bool     // the leader changed; a new term alone doesn't count
+	Removed []uint64 // ids of the outdated regions that this one replaced
 }
 
-// RegionHeartbeat updates the view from the heartbeat of a region's leader. Errors:
-// ErrNotBootstrapped; ErrStale, which is normal after a split or a change of leader; ErrInvalid.
+// RegionHeartbeat updates the view from a region leader's heartbeat. Errors: ErrNotBootstrapped;
+// ErrStale, which is normal after a split or a leader change; ErrInvalid.
 func (c *Cluster) RegionHeartbeat(info RegionInfo) (HeartbeatResult, error) {
 	if !c.meta.Bootstrapped {
 		return HeartbeatResult{}, ErrNotBootstrapped
@@ -66,27 +66,27 @@ func (c *Cluster) RegionHeartbeat(info RegionInfo) (HeartbeatResult, error) {
 func (c *Cluster) RegionByKey(key []byte) (RegionInfo, bool) { return c.regions.byKey(key) }
 
 // PreviousRegion returns the region before the one that contains key. It returns false at the start
-// of the key space, and if either region is unknown.
+// of the key space or if either region is unknown.
 func (c *Cluster) PreviousRegion(key []byte) (RegionInfo, bool) { return c.regions.previous(key) }
 
-// RegionByID returns the region with this id, or false.
+// RegionByID returns the region with the given id, or false.
 func (c *Cluster) RegionByID(id uint64) (RegionInfo, bool) {
 	return found(c.regions.byID[id])
 }
 
-// ScanRegions returns the regions that overlap keys, in key order, at most limit. It returns none
-// if limit is not positive. Unknown regions leave gaps.
+// ScanRegions returns at most limit regions that overlap keys, in key order. It returns none if
+// limit is not positive. Unknown regions leave gaps.
 func (c *Cluster) ScanRegions(keys region.Range, limit int) []RegionInfo {
 	return c.regions.scan(keys, limit)
 }
 
-// CoversAllKeys reports whether the region of every key is known.
+// CoversAllKeys reports whether every key is in a known region.
 func (c *Cluster) CoversAllKeys() bool { return c.regions.coverAllKeys() }
 
-// RegionCount returns how many regions are known.
+// RegionCount returns the number of known regions.
 func (c *Cluster) RegionCount() int { return len(c.regions.ordered) }
 
-// Regions returns all regions in key order, to be saved.
+// Regions returns all regions in key order, for saving.
 func (c *Cluster) Regions() []region.Region {
 	all := make([]region.Region, 0, len(c.regions.ordered))
 	for _, info := range c.regions.ordered {

@@ -1,4 +1,4 @@
-// The regions of the view: which heartbeat is newer, and the order of keys.
+// The regions in the view: deciding which heartbeat is newer, and keeping the regions in key order.
 
 package cluster
 
@@ -12,7 +12,7 @@ import (
 )
 
 // regions indexes the regions by id and by key range. They never overlap (invariant C1 in doc.go),
-// so the order of their start keys is also the order of their end keys.
+// so sorting them by start key also sorts them by end key.
 type regions struct {
 	byID    map[uint64]*RegionInfo
 	ordered []*RegionInfo   // the same records as in byID, in key order
@@ -21,18 +21,18 @@ type regions struct {
 
 func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads: map[uint64]Load{}} }
 
-// update applies a heartbeat to all three indexes, and returns what has changed. Heartbeats arrive
-// in any order, but the view never goes back to an older state of a region or a key. An accepted
-// heartbeat replaces the region's record and all regions that it overlaps. For a region that is new
-// to the view, the result has both Meta and Leader set. The result's Removed is in key order.
+// update applies a heartbeat to all three indexes and returns what changed. Heartbeats may arrive
+// in any order, but the view never reverts to an older state of a region or a key. An accepted
+// heartbeat replaces the region's record and all regions it overlaps. If the region is new to the
+// view, the result has both Meta and Leader set. The result's Removed field is in key order.
 //
-// An error changes nothing. In their order of precedence, the errors are:
-//   - ErrStale if info is older than the record of its region.
+// On error, nothing changes. The errors, in order of precedence, are:
+//   - ErrStale if info is older than its region's record.
 //   - ErrInvalid if info has that record's Version but a different range, or that record's ConfVer
 //     but a different set of peers.
-//   - ErrStale unless info is newer than each other region that it overlaps.
+//   - ErrStale unless info is newer than every other region it overlaps.
 //
-// Most heartbeats keep their range, and should not take time linear in the number of regions.
+// Most heartbeats don't change the range and should not take time linear in the number of regions.
 func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 	r := info.Region
 	old := rs.byID[r.ID]
@@ -41,8 +41,8 @@ func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 			return HeartbeatResult{}, err
 		}
 	}
-	// A split or a merge gives keys to a region with another id. So a late heartbeat can pass the
-	// check above, and only the regions that have its keys now show that it is stale.
+	// A split or merge moves keys to a region with a different id. A late heartbeat can therefore
+	// pass the check above, and only the regions that now own its keys reveal that it is stale.
 	removed, err := rs.overlaps(r)
 	if err != nil {
 		return HeartbeatResult{}, err
@@ -56,7 +56,7 @@ func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 	return result, nil
 }
 
-// checkStale compares a heartbeat with the known state of the same region, and returns ErrStale,
+// checkStale compares a heartbeat with the known state of the same region and returns ErrStale,
 // ErrInvalid or nil.
 func checkStale(info, old RegionInfo) error {
 	r, o := info.Region, old.Region
@@ -77,13 +77,13 @@ func checkStale(info, old RegionInfo) error {
 	return nil
 }
 
-// samePeers reports whether two lists have the same peers, in any order.
+// samePeers reports whether two lists contain the same peers, in any order.
 func samePeers(a, b []region.Peer) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(p region.Peer) bool { return !slices.Contains(b, p) })
 }
 
-// overlaps returns the ids of the other regions that r replaces, in key order. If one of them has
-// the same or a greater version, the heartbeat is the outdated one, and the error is ErrStale.
+// overlaps returns the ids of the other regions that r replaces, in key order. If any of them has
+// an equal or higher version, the heartbeat is out of date and overlaps returns ErrStale.
 func (rs *regions) overlaps(r region.Region) (ids []uint64, err error) {
 	from, to := rs.overlapping(r.Range)
 	for _, other := range rs.ordered[from:to] {
@@ -101,16 +101,16 @@ func (rs *regions) overlaps(r region.Region) (ids []uint64, err error) {
 	return ids, nil
 }
 
-// put stores info in ordered, byID and loads. It replaces old, which is the previous record of the
-// same region or nil, and all regions that info overlaps. Most heartbeats don't change the range,
-// and should not move the elements of ordered.
+// put stores info in ordered, byID and loads. It replaces old (the region's previous record, or
+// nil) and all regions that info overlaps. Most heartbeats don't change the range and should not
+// move the elements of ordered.
 func (rs *regions) put(info RegionInfo, old *RegionInfo) {
 	rs.addLoad(&info, 1)
 	if old != nil {
 		rs.addLoad(old, -1)
 	}
 	if old != nil && old.Region.Range.Equal(info.Region.Range) {
-		*old = info // the usual case: the range is the same
+		*old = info // common case: the range is unchanged
 		return
 	}
 	if old != nil {
@@ -126,8 +126,8 @@ func (rs *regions) put(info RegionInfo, old *RegionInfo) {
 	rs.byID[info.Region.ID] = &info
 }
 
-// addLoad adds a region to the load of each store that has a peer of it, learners included. sign is
-// 1, or -1 to subtract the region.
+// addLoad adds a region to the load of each store that hosts one of its peers, including learners.
+// sign is 1 to add the region or -1 to subtract it.
 func (rs *regions) addLoad(info *RegionInfo, sign int) {
 	for _, p := range info.Region.Peers {
 		l := rs.loads[p.StoreID]
@@ -140,8 +140,8 @@ func (rs *regions) addLoad(info *RegionInfo, sign int) {
 	}
 }
 
-// overlapping returns bounds such that ordered[from:to] are the regions that overlap r. If there
-// are none, both are the index at which a region with this range belongs.
+// overlapping returns bounds such that ordered[from:to] holds the regions that overlap r. If there
+// are none, both bounds are the index where a region with this range would be inserted.
 func (rs *regions) overlapping(r region.Range) (from, to int) {
 	from = rs.firstEndingAfter(r.Start)
 	to = from
@@ -151,7 +151,7 @@ func (rs *regions) overlapping(r region.Range) (from, to int) {
 	return from, to
 }
 
-// coverAllKeys reports whether the region of every key is known.
+// coverAllKeys reports whether every key belongs to a known region.
 func (rs *regions) coverAllKeys() bool {
 	var end []byte
 	for _, info := range rs.ordered {
@@ -171,8 +171,8 @@ func (rs *regions) byKey(key []byte) (RegionInfo, bool) {
 	return RegionInfo{}, false
 }
 
-// previous returns the left neighbour of the region that contains key: the region that ends where
-// that one starts. The result is false unless the view has both regions.
+// previous returns the left neighbour of the region that contains key, that is, the region that
+// ends where that one starts. It returns false unless both regions are in the view.
 func (rs *regions) previous(key []byte) (RegionInfo, bool) {
 	i, ok := rs.position(key)
 	if !ok || i == 0 {
@@ -185,14 +185,14 @@ func (rs *regions) previous(key []byte) (RegionInfo, bool) {
 	return *before, true
 }
 
-// position returns the index, in ordered, of the region that contains key.
+// position returns the index in ordered of the region that contains key.
 func (rs *regions) position(key []byte) (int, bool) {
 	i := rs.firstEndingAfter(key)
 	return i, i < len(rs.ordered) && rs.ordered[i].Region.Range.Contains(key)
 }
 
-// firstEndingAfter returns the index, in ordered, of the first region that ends after key, or the
-// number of regions. An empty end is after every key. It takes a binary search.
+// firstEndingAfter returns the index in ordered of the first region that ends after key, or the
+// number of regions if none does. An empty end sorts after every key. It uses binary search.
 func (rs *regions) firstEndingAfter(key []byte) int {
 	return sort.Search(len(rs.ordered), func(i int) bool {
 		end := rs.ordered[i].Region.Range.End
@@ -200,8 +200,8 @@ func (rs *regions) firstEndingAfter(key []byte) int {
 	})
 }
 
-// scan returns the first limit regions that overlap keyRange, in key order, and none if limit <= 0.
-// A gap in the view doesn't end the scan.
+// scan returns the first limit regions that overlap keyRange, in key order, or none if limit <= 0.
+// The scan continues past gaps in the view.
 func (rs *regions) scan(keyRange region.Range, limit int) []RegionInfo {
 	var found []RegionInfo
 	first := rs.firstEndingAfter(keyRange.Start)

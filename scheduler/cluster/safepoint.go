@@ -8,16 +8,17 @@ import (
 	"math"
 )
 
-// GCWorker is the service that collects garbage. It always holds the safe point back, initially at
-// 0, so nothing may be deleted until it advances.
+// GCWorker is the garbage collection service. It always holds the safe point back, initially at 0,
+// so nothing may be deleted until it advances.
 const GCWorker = "gc_worker"
 
-// RestoreService is the service that holds the safe point back from the first write of "tinykv
-// restore" until its end, without a time limit. While this service is listed, the scheduler knows
-// that the cluster has only a part of a backup.
+// RestoreService is the service that holds the safe point back, with no time limit, from the first
+// write by "tinykv restore" until the restore completes. While this service is listed, the
+// scheduler knows that the cluster contains only part of a backup.
 const RestoreService = "restore"
 
-// SafePoints are the safe point, and the services that hold it back. The safe point only advances.
+// SafePoints contains the safe point and the services that hold it back. The safe point only
+// advances.
 //
 //	backup      ────────────────● 20
 //	gc_worker   ──────────────────────● 30         the collector wants to go to 30, and may go to 20
@@ -27,14 +28,14 @@ type SafePoints struct {
 	Services map[string]ServiceSafePoint
 }
 
-// ServiceSafePoint says that a service, such as a backup, reads at timestamps from At on.
+// ServiceSafePoint records that a service, such as a backup, reads at timestamp At or later.
 type ServiceSafePoint struct {
 	At      uint64
 	Expires int64 // in seconds since 1970
 }
 
 // Least returns the service with the earliest At, which holds the safe point back the furthest. It
-// ignores services that have expired at now, in seconds since 1970. GCWorker never expires.
+// ignores services that have expired as of now (in seconds since 1970). GCWorker never expires.
 func (p SafePoints) Least(now int64) (service string, least ServiceSafePoint) {
 	service = GCWorker
 	least = ServiceSafePoint{At: p.Services[GCWorker].At, Expires: math.MaxInt64}
@@ -49,12 +50,12 @@ func (p SafePoints) Least(now int64) (service string, least ServiceSafePoint) {
 	return service, least
 }
 
-// Hold returns the safe points after a service has asked to hold the safe point back for ttl
-// seconds. The argument at is the earliest timestamp at which the service reads. A ttl of 0 or less
-// ends an earlier request, except for GCWorker.
+// Hold returns the safe points after a service asks to hold the safe point back for ttl seconds. at
+// is the earliest timestamp the service reads at. A ttl of 0 or less cancels an earlier request,
+// except for GCWorker.
 //
-// If that timestamp is below the result of Least, some of the versions that the service needs may
-// be deleted already. Then Hold ignores the request.
+// If that timestamp is below the result of Least, some of the versions the service needs may
+// already have been deleted, so Hold ignores the request.
 func (p SafePoints) Hold(service string, at uint64, ttl, now int64) SafePoints {
 	p = p.WithoutExpired(now)
 	if ttl <= 0 {
@@ -74,7 +75,7 @@ func (p SafePoints) Hold(service string, at uint64, ttl, now int64) SafePoints {
 	return p
 }
 
-// WithoutExpired returns a copy without the services whose time has ended.
+// WithoutExpired returns a copy with the expired services removed.
 func (p SafePoints) WithoutExpired(now int64) SafePoints {
 	p.Services = maps.Clone(p.Services)
 	maps.DeleteFunc(p.Services, func(name string, s ServiceSafePoint) bool {

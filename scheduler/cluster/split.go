@@ -1,4 +1,4 @@
-// Splits: which ones may happen, what they change, and which regions must split to get given
+// Splits: which are allowed, what they change, and which regions must split to produce given
 // boundaries.
 
 package cluster
@@ -12,15 +12,15 @@ import (
 	"tinykv/kv/region"
 )
 
-// The limits of one split, which is a single entry in the region's log. Stores have them too.
+// Limits on one split, which is a single entry in the region's log. Stores have the same limits.
 const (
 	MaxNewRegions = 2048
-	maxSplitBytes = 1 << 20 // counts all keys together
+	maxSplitBytes = 1 << 20 // total across all keys
 )
 
-// CheckSplit returns an error if r, as its leader describes it, can't be split into count more
-// regions. Errors: ErrNotBootstrapped; ErrStale if the view has a newer epoch of the region;
-// ErrInvalid.
+// CheckSplit returns an error if r, as described by its leader, can't be split into count
+// additional regions. Errors: ErrNotBootstrapped; ErrStale if the view has a newer epoch for the
+// region; ErrInvalid.
 func (c *Cluster) CheckSplit(r region.Region, count int) error {
 	if !c.meta.Bootstrapped {
 		return ErrNotBootstrapped
@@ -39,14 +39,14 @@ func (c *Cluster) CheckSplit(r region.Region, count int) error {
 	return nil
 }
 
-// ReportSplit updates the view after a split. parts are all regions that result from the split, in
-// key order. It reports whether the view has changed.
+// ReportSplit updates the view after a split and reports whether it changed. parts lists all the
+// regions that result from the split, in key order.
 //
-// ReportSplit assumes that the store that led the old region leads all parts. If that is wrong,
-// their heartbeats correct it. Errors: ErrNotBootstrapped, ErrInvalid.
+// ReportSplit assumes that the store that led the old region leads all the parts. If not, their
+// heartbeats correct the view. Errors: ErrNotBootstrapped, ErrInvalid.
 func (c *Cluster) ReportSplit(parts []region.Region) (changed bool, err error) {
-	// Find the record of the region that was split. One of the parts has kept its id. If several
-	// parts are known already, the first one with a leader counts.
+	// Find the record of the region that was split. One of the parts keeps its id. If several parts
+	// are already known, use the first one that has a leader.
 	var before RegionInfo
 	for _, r := range parts {
 		foundLeader := before.Leader.StoreID != 0
@@ -55,8 +55,8 @@ func (c *Cluster) ReportSplit(parts []region.Region) (changed bool, err error) {
 		}
 	}
 
-	// Apply a heartbeat for each part. Its leader and its learners are on the same stores as the
-	// leader and the learners of the old region.
+	// Apply a heartbeat for each part, with its leader and learners on the same stores as those of
+	// the old region.
 	for _, r := range parts {
 		info := RegionInfo{Region: r, Reported: before.Reported}
 		info.Leader, _ = r.PeerOn(before.Leader.StoreID)
@@ -67,7 +67,7 @@ func (c *Cluster) ReportSplit(parts []region.Region) (changed bool, err error) {
 			}
 		}
 		result, err := c.RegionHeartbeat(info)
-		if err != nil && !errors.Is(err, ErrStale) { // stale: the part's own heartbeat came first
+		if err != nil && !errors.Is(err, ErrStale) { // stale: the part's own heartbeat arrived first
 			return changed, err
 		}
 		changed = changed || result.Meta
@@ -75,19 +75,20 @@ func (c *Cluster) ReportSplit(parts []region.Region) (changed bool, err error) {
 	return changed, nil
 }
 
-// Split is a region, and the keys at which it must split, in order.
+// Split is a region and the keys at which it must split, in order.
 type Split struct {
 	RegionInfo
 	Keys [][]byte
 }
 
-// SplitsAt returns the splits that make each key the start of a region. Its second result has the
-// keys that these splits don't cover: the key's region is unknown, or the region's split has
-// reached its limits already. A key that already starts a region appears in neither result.
+// SplitsAt returns the splits that make each key the start of a region. The second result lists the
+// keys these splits don't cover, either because the key's region is unknown or because the region's
+// split has already reached its limits. A key that already starts a region appears in neither
+// result.
 func (c *Cluster) SplitsAt(keys [][]byte) (splits []Split, left [][]byte) {
 	keys = slices.SortedFunc(slices.Values(keys), bytes.Compare)
 	keys = slices.CompactFunc(keys, bytes.Equal)
-	size := 0 // the bytes of the keys in the last split's region so far
+	size := 0 // key bytes seen so far in the last split's region
 	for _, key := range keys {
 		info, known := c.regions.byKey(key)
 		if !known {
@@ -97,7 +98,7 @@ func (c *Cluster) SplitsAt(keys [][]byte) (splits []Split, left [][]byte) {
 		if bytes.Equal(info.Region.Range.Start, key) {
 			continue
 		}
-		// The keys are sorted, so the keys of one region follow each other.
+		// The keys are sorted, so keys in the same region are adjacent.
 		if len(splits) == 0 || splits[len(splits)-1].Region.ID != info.Region.ID {
 			splits = append(splits, Split{RegionInfo: info})
 			size = 0

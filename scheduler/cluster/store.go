@@ -1,4 +1,4 @@
-// Stores: how they join, change their address, report and are removed.
+// Stores: how they join, change address, send reports and are removed.
 
 package cluster
 
@@ -12,25 +12,25 @@ import (
 // StoreState is the state of a store in the cluster.
 type StoreState uint8
 
-// The states, with the numbers of the wire protocol.
+// The store states, numbered as in the wire protocol.
 const (
-	Up        StoreState = iota // the store serves
+	Up        StoreState = iota // the store is serving
 	Offline                     // its replicas are moving to other stores
 	Tombstone                   // removed permanently
 )
 
-// LeaderPolicy says whether a store should lead regions. Among a region's stores, a store with the
-// greatest policy value leads.
+// LeaderPolicy specifies whether a store should lead regions. Among a region's stores, one with the
+// highest policy value leads.
 type LeaderPolicy int8
 
-// The policies, with the names of PD's schedulers.
+// The policies, with the names of the corresponding PD schedulers.
 const (
 	EvictLeaders   LeaderPolicy = iota - 1 // lead as few regions as possible (evict-leader-scheduler)
 	BalanceLeaders                         // lead an equal share; the zero value (balance-leader-scheduler)
 	GrantLeaders                           // lead as many regions as possible (grant-leader-scheduler)
 )
 
-// Label describes the location of a store, such as zone=eu1. Replicas are placed on stores with
+// Label describes a store's location, such as zone=eu1. Replicas are placed on stores with
 // different labels.
 type Label struct {
 	Key, Value string
@@ -41,7 +41,7 @@ type Store struct {
 	ID            uint64
 	Address       string // host:port for clients and other stores
 	StatusAddress string // host:port for metrics, or ""
-	Version       string // the version of its program, or ""
+	Version       string // its software version, or ""
 	State         StoreState
 	Labels        []Label
 	Leaders       LeaderPolicy
@@ -54,11 +54,11 @@ type StoreStats struct {
 	Available   uint64 // bytes
 	UsedSize    uint64 // bytes
 	RegionCount uint32
-	Busy        bool // it should get no replicas
+	Busy        bool // it should not be given replicas
 	StoreReport
 }
 
-// Load sums up the replicas that the known regions have on one store.
+// Load totals the replicas of known regions on one store.
 type Load struct {
 	Replicas int
 	Leaders  int
@@ -70,12 +70,12 @@ type StoreInfo struct {
 	Store      Store
 	Stats      StoreStats
 	Load       Load
-	LastMillis int64 // time of the last heartbeat by the scheduler's clock, milliseconds since 1970; 0: none
+	LastMillis int64 // time of the last heartbeat on the scheduler's clock, in milliseconds since 1970; 0 if none
 }
 
-// PutStore returns the change that adds a store, or that updates its address, labels and version.
-// Errors: ErrNotBootstrapped; ErrTombstone; ErrInvalid for an id of zero, for an invalid address,
-// and for the address of another store that is Up.
+// PutStore returns the change that adds a store or updates its address, labels and version. Errors:
+// ErrNotBootstrapped; ErrTombstone; ErrInvalid if the id is zero, or if the address is invalid or
+// belongs to another store that is Up.
 func (c *Cluster) PutStore(s Store) (Change, error) {
 	if !c.meta.Bootstrapped {
 		return Change{}, ErrNotBootstrapped
@@ -89,9 +89,9 @@ func (c *Cluster) PutStore(s Store) (Change, error) {
 	return c.changeStore(s), nil
 }
 
-// RemoveStore makes a store a tombstone: it can't join again, and another store may have its
-// address. Errors: ErrNotBootstrapped; ErrUnknownStore; ErrInvalid while a region has a replica on
-// the store, or may have one.
+// RemoveStore marks a store as a tombstone: it can't rejoin, and another store may reuse its
+// address. Errors: ErrNotBootstrapped; ErrUnknownStore; ErrInvalid while any region has, or may
+// have, a replica on the store.
 func (c *Cluster) RemoveStore(id uint64) (Change, error) {
 	info, err := c.Store(id)
 	if err != nil {
@@ -109,9 +109,9 @@ func (c *Cluster) RemoveStore(id uint64) (Change, error) {
 	return c.changeStore(info.Store), nil
 }
 
-// RemoveFailedStore makes a store a tombstone, although regions may have replicas on it. The store
-// may be unknown, as after the scheduler has lost its data. Errors: ErrNotBootstrapped; ErrInvalid
-// for an id of zero.
+// RemoveFailedStore marks a store as a tombstone even if regions have replicas on it. The store may
+// be unknown, for example after the scheduler has lost its data. Errors: ErrNotBootstrapped;
+// ErrInvalid if id is zero.
 func (c *Cluster) RemoveFailedStore(id uint64) (Change, error) {
 	switch {
 	case !c.meta.Bootstrapped:
@@ -125,27 +125,27 @@ func (c *Cluster) RemoveFailedStore(id uint64) (Change, error) {
 	return c.changeStore(s), nil
 }
 
-// DrainStore makes a store offline: its replicas have to move to other stores. Errors:
+// DrainStore marks a store as offline, so its replicas must move to other stores. Errors:
 // ErrNotBootstrapped; ErrUnknownStore; ErrTombstone.
 func (c *Cluster) DrainStore(id uint64) (Change, error) {
 	return c.editStore(id, func(s *Store) { s.State = Offline })
 }
 
-// UndrainStore makes an offline store up again. Errors: any error from DrainStore; ErrInvalid if
+// UndrainStore marks an offline store as up again. Errors: any error from DrainStore; ErrInvalid if
 // another store has taken its address.
 func (c *Cluster) UndrainStore(id uint64) (Change, error) {
 	change, err := c.editStore(id, func(s *Store) { s.State = Up })
 	if err != nil {
 		return Change{}, err
 	}
-	// While the store was offline, another store was allowed to take its address.
+	// Another store may have taken the address while this one was offline.
 	if c.checkStore(c.stores[id].Store) != nil {
 		return Change{}, fmt.Errorf("%w: another store has replaced store %d at its address", ErrInvalid, id)
 	}
 	return change, nil
 }
 
-// SetLeaderPolicy sets the leader policy of a store. It has the same errors as DrainStore.
+// SetLeaderPolicy sets a store's leader policy. It returns the same errors as DrainStore.
 func (c *Cluster) SetLeaderPolicy(id uint64, policy LeaderPolicy) (Change, error) {
 	return c.editStore(id, func(s *Store) { s.Leaders = policy })
 }
@@ -172,7 +172,7 @@ func (c *Cluster) changeStore(s Store) Change {
 	return Change{Meta: meta, LastID: s.ID}
 }
 
-// StoreHeartbeat records the statistics of a store. now is in milliseconds since 1970. Errors:
+// StoreHeartbeat records a store's statistics. now is in milliseconds since 1970. Errors:
 // ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
 func (c *Cluster) StoreHeartbeat(stats StoreStats, now int64) error {
 	if !c.meta.Bootstrapped {
@@ -191,7 +191,7 @@ func (c *Cluster) StoreHeartbeat(stats StoreStats, now int64) error {
 	return nil
 }
 
-// Store returns the store with this id. Errors: ErrNotBootstrapped, ErrUnknownStore.
+// Store returns the store with the given id. Errors: ErrNotBootstrapped, ErrUnknownStore.
 func (c *Cluster) Store(id uint64) (StoreInfo, error) {
 	if !c.meta.Bootstrapped {
 		return StoreInfo{}, ErrNotBootstrapped
@@ -204,7 +204,7 @@ func (c *Cluster) Store(id uint64) (StoreInfo, error) {
 	return info, nil
 }
 
-// Stores returns all stores, including tombstones, in ascending order of ids.
+// Stores returns all stores, including tombstones, in ascending id order.
 func (c *Cluster) Stores() []StoreInfo {
 	all := make([]StoreInfo, len(c.meta.Stores))
 	for i, s := range c.meta.Stores {
@@ -214,12 +214,12 @@ func (c *Cluster) Stores() []StoreInfo {
 	return all
 }
 
-// unknownStore returns ErrUnknownStore, with the text by which TiKV's clients recognise this error.
+// unknownStore wraps ErrUnknownStore in the text that TiKV clients use to recognize this error.
 func unknownStore(id uint64) error {
 	return fmt.Errorf("invalid store ID %d, not found: %w", id, ErrUnknownStore)
 }
 
-// checkIDAndAddress returns ErrInvalid if s has the id 0, or an address that is not host:port.
+// checkIDAndAddress returns ErrInvalid if s has id 0 or an address that is not host:port.
 func checkIDAndAddress(s Store) error {
 	if s.ID == 0 {
 		return fmt.Errorf("%w: store id 0: use AllocID", ErrInvalid)
@@ -230,8 +230,8 @@ func checkIDAndAddress(s Store) error {
 	return nil
 }
 
-// checkStore returns an error if s has an invalid id or address, if s was removed, or if another
-// store that is Up has the same address.
+// checkStore returns an error if s has an invalid id or address, if s has been removed, or if
+// another store that is Up has the same address.
 func (c *Cluster) checkStore(s Store) error {
 	if err := checkIDAndAddress(s); err != nil {
 		return err

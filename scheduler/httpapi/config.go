@@ -1,4 +1,4 @@
-// The settings of the balancer. PD divides them into the sections "replication" and "schedule".
+// The balancer's settings. PD divides them into "replication" and "schedule" sections.
 
 package httpapi
 
@@ -16,7 +16,7 @@ func clusterInfo(s server.State, _ *http.Request) (any, error) {
 	return &metapb.Cluster{Id: s.Cluster.ID(), MaxPeerCount: uint32(s.Balancer.Options().Replicas)}, nil
 }
 
-// sections returns the values of all settings, by section and by name.
+// sections returns the values of all settings, keyed by section and name.
 func sections(s server.State) map[string]map[string]any {
 	o := s.Balancer.Options()
 	return map[string]map[string]any{
@@ -40,9 +40,9 @@ func replicationConfig(s server.State, _ *http.Request) (any, error) {
 	return sections(s)["replication"], nil
 }
 
-// configure changes the settings that the JSON body names. A name may begin with its section, as in
-// "schedule.max-snapshot-count". If the query has the parameter ttlSecond, the change ends after
-// that many seconds.
+// configure changes the settings named in the JSON body. A name may be prefixed with its section,
+// as in "schedule.max-snapshot-count". If the query has a ttlSecond parameter, the change expires
+// after that many seconds.
 func (a *api) configure(r *http.Request) (any, error) {
 	ttl, err := number(r, "ttlSecond", 0)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package httpapi is what a scheduler serves over HTTP: the part of PD's API that pd-ctl uses most,
-// metrics and profiles.
+// Package httpapi implements a scheduler's HTTP endpoints: the part of PD's API that pd-ctl uses
+// most, plus metrics and profiles.
 //
 //	/pd/api/v1/members, leader, ping            members.go      every scheduler responds
 //	/pd/api/v1/health                           health.go       every scheduler responds
@@ -14,16 +14,16 @@
 //	                                                            cluster
 //	/debug/pprof/                               handler.go      every scheduler responds
 //
-// The package only translates: package server has the state, and packages cluster and balance
-// decide. Paths and JSON fields have PD's names. Fields that TinyKV has no value for are left out.
-// doc/operations/pd-api.md lists the requests.
+// This package only translates: package server holds the state, and packages cluster and balance
+// make the decisions. Paths and JSON fields use PD's names. Fields that TinyKV has no value for are
+// omitted. doc/operations/pd-api.md lists the requests.
 //
 // # Invariants
 //
-//  1. A request that gets status 400 or 404 has no effect, and the response is one line that says
-//     what to do.
-//  2. A response is written after the leader's state is unlocked, so a slow client delays no
-//     heartbeat.
+//  1. A request that fails with status 400 or 404 has no effect, and the response is one line
+//     saying what to do.
+//  2. Responses are written after the leader's state is unlocked, so a slow client can't delay
+//     heartbeats.
 //
 // # Example
 //

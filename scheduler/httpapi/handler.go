@@ -21,26 +21,26 @@ const (
 	prefix = "/pd/api/v1"
 
 	maxBodyBytes = 1 << 20
-	// requestTimeout bounds the time of a request. It is long, because a request for a split waits
-	// for a store.
+	// requestTimeout bounds the duration of a request. It is long because a split request waits for
+	// a store.
 	requestTimeout = 30 * time.Second
 )
 
 var errNotFound = errors.New("not found")
 
-// api is the state that the endpoints of one scheduler share.
+// api is the state shared by a scheduler's endpoints.
 type api struct {
 	server *server.Server
-	others *http.Client // asks the other schedulers for their health
+	others *http.Client // checks the health of the other schedulers
 	pauses pauses
 }
 
-// endpoint handles a request. It returns a value that api.serve encodes as JSON, or an error. If
-// the error is not nil, the value is ignored.
+// endpoint handles a request. It returns either a value for api.serve to encode as JSON, or an
+// error. If the error is not nil, the value is ignored.
 type endpoint func(*http.Request) (any, error)
 
-// New returns the handler of a scheduler. It asks the other schedulers for their health through
-// transport.
+// New returns a scheduler's handler, which uses transport to check the health of the other
+// schedulers.
 func New(s *server.Server, transport http.RoundTripper) http.Handler {
 	a := &api{server: s, others: &http.Client{Transport: transport, Timeout: pingTimeout}}
 	mux := http.NewServeMux()
@@ -61,7 +61,7 @@ func New(s *server.Server, transport http.RoundTripper) http.Handler {
 	return mux
 }
 
-// routes returns the endpoints by their method and their path below prefix.
+// routes returns the endpoints, keyed by method and by path relative to prefix.
 func (a *api) routes() map[string]endpoint {
 	return map[string]endpoint{
 		"GET /ping":    ping,
@@ -116,8 +116,8 @@ func unknownRoute(r *http.Request) (any, error) {
 		r.Method, r.URL.EscapedPath(), errNotFound)
 }
 
-// inspect returns an endpoint that calls read with the leader's state, under the leader's lock. On
-// a scheduler that doesn't lead, the endpoint returns server.ErrNotLeader.
+// inspect returns an endpoint that calls read with the leader's state while holding the leader's
+// lock. If this scheduler isn't the leader, the endpoint returns server.ErrNotLeader.
 func (a *api) inspect(read func(server.State, *http.Request) (any, error)) endpoint {
 	return func(r *http.Request) (result any, err error) {
 		err = a.server.Inspect(func(s server.State) error {
@@ -129,7 +129,7 @@ func (a *api) inspect(read func(server.State, *http.Request) (any, error)) endpo
 }
 
 // serve turns an endpoint into an HTTP handler. The response is the endpoint's result as JSON, or
-// the text of its error as a JSON string. A request that needs the leader is redirected to it.
+// its error message as a JSON string. A request that needs the leader is redirected to it.
 func (a *api) serve(e endpoint) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
@@ -153,8 +153,8 @@ func (a *api) serve(e endpoint) http.HandlerFunc {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(code)
 		out := json.NewEncoder(w)
-		out.SetIndent("", "  ") // pd-ctl prints the response as it is
-		_ = out.Encode(result)  // an error means that the client has left
+		out.SetIndent("", "  ") // pd-ctl prints the response verbatim
+		_ = out.Encode(result)  // an error means the client has disconnected
 	}
 }
 
@@ -169,7 +169,7 @@ func statusCode(err error) int {
 	case errors.Is(err, cluster.ErrTombstone):
 		return http.StatusGone
 	}
-	// The client may try again after any other error: balance.ErrNotNow, or a cluster that has no
+	// The client may retry after any other error: balance.ErrNotNow, or a cluster that has no
 	// leader, no working etcd or no store yet.
 	return http.StatusServiceUnavailable
 }
@@ -178,7 +178,7 @@ func invalid(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", cluster.ErrInvalid, fmt.Sprintf(format, args...))
 }
 
-// decode reads the body of a request.
+// decode reads the request body.
 func decode[T any](r *http.Request) (body T, err error) {
 	in := json.NewDecoder(r.Body)
 	in.UseNumber()
@@ -188,7 +188,7 @@ func decode[T any](r *http.Request) (body T, err error) {
 	return body, nil
 }
 
-// pathID returns the id of the store or region in the path.
+// pathID returns the store or region id in the path.
 func pathID(r *http.Request) (uint64, error) {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 	if err != nil {
@@ -197,7 +197,7 @@ func pathID(r *http.Request) (uint64, error) {
 	return id, nil
 }
 
-// number returns a parameter of the query, or fallback if there is none.
+// number returns the named query parameter, or fallback if it is missing.
 func number(r *http.Request, name string, fallback int) (int, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {

@@ -1,5 +1,5 @@
-// The health report, which is the list of all problems in the cluster, and the checks by which the
-// schedulers watch each other.
+// The health report, which lists all problems in the cluster, and the checks that the schedulers
+// use to monitor each other.
 
 package httpapi
 
@@ -21,14 +21,14 @@ import (
 // pingTimeout is how long a healthy scheduler may take to respond.
 const pingTimeout = 3 * time.Second
 
-// view returns the health report. Only the leader has the whole report, so view returns
-// server.ErrNotLeader if another scheduler leads. If no scheduler leads, view returns a NoScheduler
-// problem, followed by the problems that this scheduler has found itself.
+// view returns the health report. Only the leader has the full report, so view returns
+// server.ErrNotLeader if another scheduler is the leader. If there is no leader, it returns a
+// NoScheduler problem, followed by the problems this scheduler has found itself.
 func (a *api) view(r *http.Request) (cluster.Health, error) {
 	health, err := a.server.Health()
 	if err == nil || r.URL.Query().Has("local") {
-		// With "local", the caller wants only the problems of this scheduler, which need no leader.
-		// The list is never nil, because JSON would show null.
+		// With "local", the caller wants only this scheduler's problems, so no leader is needed.
+		// The list is never nil, because nil would be encoded as JSON null.
 		return append(cluster.Health{}, health...), nil
 	}
 	if _, known := a.otherLeader(r); known {
@@ -37,7 +37,7 @@ func (a *api) view(r *http.Request) (cluster.Health, error) {
 
 	remedy := "start a majority of the schedulers and check their logs"
 	if _, err := a.getMembers(r); err != nil {
-		// The error's text ends with better advice, for example about an alarm of etcd.
+		// The error message ends with better advice, for example about an etcd alarm.
 		remedy = strings.TrimPrefix(err.Error(), cluster.ErrNoScheduler.Error()+": ")
 	}
 	noLeader := cluster.Problem{Kind: cluster.NoScheduler, Critical: true, What: "no scheduler leads", Remedy: remedy}
@@ -46,13 +46,13 @@ func (a *api) view(r *http.Request) (cluster.Health, error) {
 
 func (a *api) problems(r *http.Request) (any, error) { return a.view(r) }
 
-// healthz responds with the problems of this scheduler as text. The status is 503 if a problem is
-// critical. healthz leaves out the problems of other processes: a supervisor restarts this
-// scheduler when its probe of /healthz fails, and that would not solve them.
+// healthz responds with this scheduler's problems as text. The status is 503 if any of them is
+// critical. Problems in other processes are omitted: a supervisor restarts this scheduler when its
+// /healthz probe fails, and a restart would not fix them.
 func (a *api) healthz(w http.ResponseWriter, r *http.Request) {
 	health, err := a.view(r)
 	if err != nil {
-		health, _ = a.server.Health() // another scheduler leads
+		health, _ = a.server.Health() // another scheduler is the leader
 	}
 	health = slices.DeleteFunc(health, func(p cluster.Problem) bool {
 		isOwn := p.Scheduler != "" && p.Scheduler == a.server.Name()
@@ -72,7 +72,7 @@ type healthJSON struct {
 }
 
 // health lists all schedulers in PD's format. A scheduler is healthy if it responds and has no
-// critical problem.
+// critical problems.
 func (a *api) health(r *http.Request) (any, error) {
 	res, err := a.getMembers(r)
 	if err != nil {
@@ -95,8 +95,8 @@ func (a *api) health(r *http.Request) (any, error) {
 	return all, nil
 }
 
-// CheckOthers returns a check that asks all schedulers of a group for their own problems, except
-// the one with the name self.
+// CheckOthers returns a check that asks every scheduler in a group, except the one named self, for
+// its own problems.
 func CheckOthers(m server.Member, self string, transport http.RoundTripper) server.Check {
 	client := &http.Client{Transport: transport, Timeout: pingTimeout}
 	return func(ctx context.Context) cluster.Health {
@@ -114,8 +114,8 @@ func CheckOthers(m server.Member, self string, transport http.RoundTripper) serv
 	}
 }
 
-// askScheduler asks the scheduler with this name for its own problems. If it doesn't respond, the
-// result is a SchedulerDown problem.
+// askScheduler asks the named scheduler for its own problems. If it doesn't respond, the result is
+// a SchedulerDown problem.
 func askScheduler(ctx context.Context, client *http.Client, name string, urls []string) cluster.Health {
 	health, err := getLocalProblems(ctx, client, urls)
 	if err != nil {
@@ -131,8 +131,8 @@ func askScheduler(ctx context.Context, client *http.Client, name string, urls []
 	return slices.DeleteFunc(health, func(p cluster.Problem) bool { return p.Scheduler != name })
 }
 
-// getLocalProblems asks the scheduler at the first of the URLs for the problems that it knows
-// without a leader.
+// getLocalProblems asks the scheduler at the first URL for the problems it can detect without a
+// leader.
 func getLocalProblems(ctx context.Context, client *http.Client, urls []string) (health cluster.Health, err error) {
 	if len(urls) == 0 {
 		return nil, errors.New("it has never started")
@@ -143,7 +143,7 @@ func getLocalProblems(ctx context.Context, client *http.Client, urls []string) (
 	}
 	res, err := client.Do(req)
 	if err != nil {
-		return nil, errors.Unwrap(err) // Do returns a *url.Error; leave out its URL
+		return nil, errors.Unwrap(err) // Do returns a *url.Error; strip the URL
 	}
 	defer res.Body.Close()
 	err = json.NewDecoder(res.Body).Decode(&health)

@@ -1,4 +1,4 @@
-// The endpoints about the group of schedulers: its members, and its leader.
+// The endpoints that describe the scheduler group: its members and its leader.
 
 package httpapi
 
@@ -15,8 +15,8 @@ import (
 
 func ping(*http.Request) (any, error) { return "ok", nil }
 
-// getMembers calls the scheduler's gRPC method GetMembers. An error has only the message, without
-// gRPC's status code.
+// getMembers calls the scheduler's GetMembers gRPC method. Errors contain only the message, not the
+// gRPC status code.
 func (a *api) getMembers(r *http.Request) (*pdpb.GetMembersResponse, error) {
 	res, err := a.server.GetMembers(r.Context(), &pdpb.GetMembersRequest{})
 	if err != nil {
@@ -35,11 +35,11 @@ func (a *api) leader(r *http.Request) (any, error) {
 	return res.GetLeader(), err
 }
 
-// otherLeader returns the URL of the leader, for a redirect. It returns false if there is no
-// leader. It also returns false if r was sent to that very URL, because the redirect would loop.
-// That happens while this scheduler has just been elected, and still loads its records.
+// otherLeader returns the leader's URL for a redirect. It returns false if there is no leader. It
+// also returns false if r was sent to that same URL, because the redirect would loop. This happens
+// when this scheduler has just been elected and is still loading its records.
 func (a *api) otherLeader(r *http.Request) (string, bool) {
-	res, _ := a.getMembers(r) // nil after an error
+	res, _ := a.getMembers(r) // nil on error
 	urls := res.GetLeader().GetClientUrls()
 	if len(urls) == 0 {
 		return "", false

@@ -1,5 +1,5 @@
-// The state of the cluster as Prometheus metrics, with PD's names. Only the leader reports the
-// cluster's state, so a sum over all schedulers counts nothing twice.
+// The cluster's state as Prometheus metrics, using PD's names. Only the leader reports this state,
+// so summing over all schedulers doesn't count anything twice.
 
 package httpapi
 
@@ -29,15 +29,15 @@ var (
 		"Schedulers, stores or regions with a problem in the health report.", []string{"kind", "severity"}, nil)
 )
 
-// metricsHandler serves the metrics of the scheduler and of the cluster. It also serves the default
-// registry, which has the metrics of etcd and of the Go runtime.
+// metricsHandler serves the scheduler and cluster metrics. It also serves the default registry,
+// which contains the etcd and Go runtime metrics.
 func metricsHandler(s *server.Server) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(append(s.Metrics(), stateMetrics{s})...)
 	return promhttp.HandlerFor(prometheus.Gatherers{registry, prometheus.DefaultGatherer}, promhttp.HandlerOpts{})
 }
 
-// stateMetrics is a prometheus.Collector that computes the cluster's metrics at each scrape.
+// stateMetrics is a prometheus.Collector that computes the cluster's metrics on each scrape.
 type stateMetrics struct{ server *server.Server }
 
 // Describe implements prometheus.Collector.
@@ -51,7 +51,7 @@ func (stateMetrics) Describe(c chan<- *prometheus.Desc) {
 func (m stateMetrics) Collect(c chan<- prometheus.Metric) {
 	leads := uint64(0)
 	health, _ := m.server.Health()
-	_ = m.server.Inspect(func(s server.State) error { // an error means that another scheduler leads
+	_ = m.server.Inspect(func(s server.State) error { // an error means this scheduler isn't the leader
 		leads = 1
 		collectStores(c, s)
 		collectRegions(c, s, health)
@@ -94,8 +94,7 @@ func collectStores(c chan<- prometheus.Metric, s server.State) {
 	}
 }
 
-// collectRegions sends, for each of PD's checks (see regions.go), the number of regions that fail
-// it.
+// collectRegions sends the number of regions that fail each of PD's checks (see regions.go).
 func collectRegions(c chan<- prometheus.Metric, s server.State, health cluster.Health) {
 	failed := failedChecks(s, health)
 	for _, name := range checks {
@@ -110,7 +109,7 @@ func collectProblems(c chan<- prometheus.Metric, health cluster.Health) {
 	type labels struct{ kind, severity string }
 	counts := map[labels]uint64{}
 	for _, p := range health {
-		subjects := max(1, len(p.Regions)) // a problem of several regions counts once for each
+		subjects := max(1, len(p.Regions)) // a problem affecting several regions counts once per region
 		counts[labels{p.Kind.String(), p.Severity()}] += uint64(subjects)
 	}
 	for l, count := range counts {

@@ -1,4 +1,4 @@
-// Operators: list, start and cancel. As in PD, an operator is shown as a line of text.
+// Listing, starting and cancelling operators. As in PD, an operator is shown as a line of text.
 
 package httpapi
 
@@ -28,8 +28,8 @@ func describe(operators []balance.Operator) []string {
 	return lines
 }
 
-// operatorHistory lists the operators that were started earlier, each with its time. The parameter
-// from, in seconds since 1970, leaves out older operators.
+// operatorHistory lists previously started operators with their start times. The from parameter, in
+// seconds since 1970, filters out older operators.
 func operatorHistory(s server.State, r *http.Request) (any, error) {
 	from, err := number(r, "from", 0)
 	if err != nil {
@@ -75,7 +75,7 @@ func (a *api) cancelOperator(r *http.Request) (any, error) {
 	return "the operator is cancelled", err
 }
 
-// operatorRequest has the fields of all kinds of operators.
+// operatorRequest holds the fields for every kind of operator.
 type operatorRequest struct {
 	Name   string   `json:"name"`
 	Region uint64   `json:"region_id"`
@@ -100,7 +100,7 @@ func (a *api) addOperator(r *http.Request) (any, error) {
 	return describe(started), err
 }
 
-// start passes the request to the balancer, and returns the operators that have started.
+// start passes the request to the balancer and returns the operators it started.
 func (req *operatorRequest) start(s server.State) ([]balance.Operator, error) {
 	const noStore = 0
 	switch req.Name {
@@ -131,8 +131,8 @@ func (req *operatorRequest) start(s server.State) ([]balance.Operator, error) {
 		req.Name)
 }
 
-// split splits a region at req.Keys, and returns after the split. A split needs no operator: the
-// scheduler makes one call to the region's leader.
+// split splits a region at req.Keys and waits for the split to finish. A split doesn't need an
+// operator: the scheduler makes a single call to the region's leader.
 func (a *api) split(r *http.Request, req *operatorRequest) (any, error) {
 	if len(req.Keys) == 0 {
 		return nil, invalid("the scheduler doesn't know a region's keys: use the usekey policy and specify keys")

@@ -1,7 +1,7 @@
 // The endpoints that list regions: by id, key, store, problem, size and flow.
 //
-// Keys in requests and responses have the form in which the stores keep them. In a cluster for
-// transactions, that is the memcomparable encoding.
+// Keys in requests and responses are in the form the stores use. In a transactional cluster, that
+// is the memcomparable encoding.
 
 package httpapi
 
@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// defaultLimit is PD's number of regions for a request without a limit.
+	// defaultLimit is the number of regions PD returns if a request has no limit.
 	defaultLimit = 16
-	// flowSeconds turns a rate into the amount that PD shows: the total over one heartbeat interval
-	// of TiKV.
+	// flowSeconds converts a rate to the amount PD shows: the total over one TiKV heartbeat
+	// interval.
 	flowSeconds = 60
 )
 
@@ -61,7 +61,7 @@ type downPeerJSON struct {
 	Peer peerJSON `json:"peer"`
 }
 
-// fromRegion converts a region into PD's format. It shows a leader only if the region is still
+// fromRegion converts a region to PD's format. It includes a leader only if the region is still
 // believed to have one.
 func fromRegion(s server.State, info *cluster.RegionInfo) regionJSON {
 	r, flow := info.Region, info.Flow
@@ -123,7 +123,7 @@ func regionByID(s server.State, r *http.Request) (any, error) {
 }
 
 func regionByKey(s server.State, r *http.Request) (any, error) {
-	// PD's clients escape the key as in a query, where + is a space.
+	// PD clients escape the key as in a query string, where + means a space.
 	escaped := strings.TrimPrefix(r.URL.EscapedPath(), prefix+"/region/key/")
 	text, _ := url.QueryUnescape(escaped) // EscapedPath returns only valid escapes
 	key, err := toKey(text, r.URL.Query().Get("format"))
@@ -149,7 +149,7 @@ func toKey(text, format string) ([]byte, error) {
 	return key, nil
 }
 
-// limitOf returns how many regions a request asks for. Zero and less mean all.
+// limitOf returns how many regions a request asks for. Zero or less means all.
 func limitOf(r *http.Request) (int, error) {
 	limit, err := number(r, "limit", defaultLimit)
 	if limit <= 0 {
@@ -181,14 +181,14 @@ func regionsOnStore(s server.State, r *http.Request) (any, error) {
 	return fromRegions(s, onStore), nil
 }
 
-// checks are the names of PD's checks of regions. "empty-region" and "learner-peer" are computed by
-// failedChecks. Each other name is the name of a cluster.Kind of problem.
+// checks lists the names of PD's region checks. "empty-region" and "learner-peer" are computed by
+// failedChecks. Each of the others names a cluster.Kind of problem.
 var checks = []string{
 	"down-peer", "empty-region", "extra-peer", "learner-peer", "miss-peer", "no-leader", "no-majority", "offline-peer",
 	"pending-peer", "slow-operator",
 }
 
-// failedChecks returns the regions that each check finds, in key order.
+// failedChecks returns the regions that fail each check, in key order.
 func failedChecks(s server.State, health cluster.Health) map[string][]cluster.RegionInfo {
 	kinds := map[uint64][]string{} // the kinds of each region's problems, by region id
 	found := map[string][]cluster.RegionInfo{}
@@ -202,7 +202,8 @@ func failedChecks(s server.State, health cluster.Health) map[string][]cluster.Re
 		if len(r.Learners) > 0 {
 			failed = append(failed, "learner-peer")
 		}
-		// A region below 1 MiB counts as empty. With a Term of 0, no leader has reported the size.
+		// A region smaller than 1 MiB counts as empty. If Term is 0, no leader has reported the
+		// size.
 		if r.Term != 0 && r.ApproximateSize < 1<<20 {
 			failed = append(failed, "empty-region")
 		}
@@ -223,7 +224,7 @@ func checkRegions(s server.State, r *http.Request) (any, error) {
 	return fromRegions(s, failed[check]), nil
 }
 
-// orders are the figures by which regions can be ranked.
+// orders holds the measures by which regions can be ranked.
 var orders = map[string]func(cluster.RegionInfo) uint64{
 	"size":      func(r cluster.RegionInfo) uint64 { return r.ApproximateSize },
 	"keys":      func(r cluster.RegionInfo) uint64 { return r.ApproximateKeys },
@@ -231,7 +232,7 @@ var orders = map[string]func(cluster.RegionInfo) uint64{
 	"writeflow": func(r cluster.RegionInfo) uint64 { return r.Flow.Written.Bytes },
 }
 
-// topRegions lists the regions with the highest figures. The path names the figure: see orders.
+// topRegions lists the regions that rank highest by the measure named in the path (see orders).
 func topRegions(s server.State, r *http.Request) (any, error) {
 	figure, known := orders[r.PathValue("order")]
 	if !known {
@@ -246,7 +247,7 @@ func topRegions(s server.State, r *http.Request) (any, error) {
 	return fromRegions(s, all[:min(limit, len(all))]), nil
 }
 
-// hotStores are hot replicas by store. Their flow is per second.
+// hotStores groups hot replicas by store. Their flow is measured per second.
 type hotStores map[uint64]hotStoreJSON
 
 type hotStoreJSON struct {
@@ -264,7 +265,7 @@ type hotPeerJSON struct {
 	Keys     uint64 `json:"flow_keys"`
 }
 
-// add adds the rate of the hot region r to the store of each of the peers.
+// add adds the rate of the hot region r to each peer's store.
 func (h hotStores) add(r *cluster.RegionInfo, rate cluster.Rate, peers ...region.Peer) {
 	for _, p := range peers {
 		s := h[p.StoreID]
@@ -284,7 +285,7 @@ func (h hotStores) add(r *cluster.RegionInfo, rate cluster.Rate, peers ...region
 }
 
 // hotReads lists the regions with hot reads, by store. PD's format has one list for leaders and one
-// for all peers. Here both lists are the same, because only leaders report reads.
+// for all peers. Here the two are identical, because only leaders report reads.
 func hotReads(s server.State, _ *http.Request) (any, error) {
 	leaders := hotStores{}
 	for _, hot := range s.Cluster.HotRegions() {

@@ -14,7 +14,7 @@ type serviceSafePointJSON struct {
 	SafePoint uint64 `json:"safe_point"`
 }
 
-// safePoint shows the safe point, and the services that hold it back.
+// safePoint shows the safe point and the services holding it back.
 func (a *api) safePoint(*http.Request) (any, error) {
 	points, err := a.server.SafePoints()
 	if err != nil {

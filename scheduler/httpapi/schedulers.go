@@ -1,7 +1,7 @@
-// The endpoints for PD's "schedulers". In PD's API, and in this file, a scheduler is not a process
-// but one goal of the balancer, such as balancing leaders. The three schedulers in builtIn always
-// run. The evict-leader and grant-leader schedulers exist only while a store has that leader
-// policy.
+// The endpoints for PD's "schedulers". In PD's API and in this file, a scheduler is not a process
+// but one of the balancer's goals, such as balancing leaders. The three schedulers in builtIn are
+// always running. The evict-leader and grant-leader schedulers exist only while some store has that
+// leader policy.
 
 package httpapi
 
@@ -29,7 +29,8 @@ var (
 	}
 )
 
-// storesOf returns the stores that have the policy of a scheduler, or an error if there are none.
+// storesOf returns the stores that have the named scheduler's policy, or an error if there are
+// none.
 func storesOf(s server.State, name string) (ids []uint64, err error) {
 	if slices.Contains(builtIn, name) {
 		return nil, invalid("%s can't be configured or removed: pause all schedulers instead", name)
@@ -46,8 +47,8 @@ func storesOf(s server.State, name string) (ids []uint64, err error) {
 	return ids, nil
 }
 
-// schedulers lists the names of the schedulers. With status=paused, it lists the built-in
-// schedulers during a pause. No scheduler has any other status.
+// schedulers lists the scheduler names. With status=paused, it lists the built-in schedulers if
+// balancing is paused. No scheduler has any other status.
 func schedulers(s server.State, r *http.Request) (any, error) {
 	switch status := r.URL.Query().Get("status"); {
 	case status == "paused" && s.Balancer.IsPaused(s.Now):
@@ -64,7 +65,7 @@ func schedulers(s server.State, r *http.Request) (any, error) {
 	return names, nil
 }
 
-// schedulerConfig lists the stores of the evict-leader or the grant-leader scheduler.
+// schedulerConfig lists the stores for the evict-leader or grant-leader scheduler.
 func schedulerConfig(s server.State, r *http.Request) (any, error) {
 	ids, err := storesOf(s, r.PathValue("name"))
 	if err != nil {
@@ -72,7 +73,7 @@ func schedulerConfig(s server.State, r *http.Request) (any, error) {
 	}
 	ranges := map[uint64][]map[string]string{}
 	for _, id := range ids {
-		ranges[id] = []map[string]string{{"start-key": "", "end-key": ""}} // a policy is for all keys
+		ranges[id] = []map[string]string{{"start-key": "", "end-key": ""}} // a policy applies to all keys
 	}
 	return map[string]any{"store-id-ranges": ranges}, nil
 }
@@ -80,12 +81,12 @@ func schedulerConfig(s server.State, r *http.Request) (any, error) {
 type schedulerRequest struct {
 	Name     string `json:"name"`
 	Store    uint64 `json:"store_id"`
-	StartKey string `json:"start_key"` // escaped as in a query
+	StartKey string `json:"start_key"` // escaped as in a query string
 	EndKey   string `json:"end_key"`
 }
 
-// addScheduler sets a leader policy for a store, or scatters the leaders of a range once. The
-// scheduler's name is in the path or in the body.
+// addScheduler sets a store's leader policy, or scatters the leaders in a range once. The
+// scheduler's name comes from the path or the body.
 func (a *api) addScheduler(r *http.Request) (any, error) {
 	req, err := decode[schedulerRequest](r)
 	if err != nil {
@@ -116,7 +117,7 @@ func (a *api) scatterLeaders(req *schedulerRequest) (any, error) {
 	return describe(started), err
 }
 
-// removeScheduler ends a leader policy for the store in the path, or for all stores.
+// removeScheduler clears a leader policy from the store in the path, or from all stores.
 func (a *api) removeScheduler(r *http.Request) (any, error) {
 	name := r.PathValue("name")
 	var ids []uint64
@@ -164,16 +165,16 @@ func (a *api) pause(r *http.Request) (any, error) {
 	return fmt.Sprintf("this pause on all balancing ends in %d seconds", *req.Seconds), err
 }
 
-// pauses are the requests to pause the balancer. The balancer stays paused until the last of them
-// ends. Each request has a name, so that a tool that imports data can end its own pause without
-// ending the pause of another tool.
+// pauses tracks the requests to pause the balancer, which stays paused until the last of them ends.
+// Each request has a name, so that an import tool can end its own pause without ending another
+// tool's.
 type pauses struct {
 	sync.Mutex
 	ends map[string]int64 // when each pause ends, by name, in milliseconds since 1970
 }
 
-// pauseFor lets the pause with this name last for d from now. A d of 0 ends that pause. A pause
-// with the name "all" replaces all other pauses.
+// pauseFor sets the named pause to expire d from now. If d is 0, that pause ends. A pause named
+// "all" replaces all other pauses.
 func (a *api) pauseFor(name string, d time.Duration) error {
 	p := &a.pauses
 	p.Lock()

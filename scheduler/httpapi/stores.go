@@ -1,4 +1,4 @@
-// The endpoints for stores: they show stores, and start or end a drain.
+// The store endpoints, which show stores and start or stop a drain.
 
 package httpapi
 
@@ -70,7 +70,7 @@ func fromStore(s server.State, info *cluster.StoreInfo) storeJSON {
 	return storeJSON{meta, status}
 }
 
-// byteSize returns a size such as 1.5GiB.
+// byteSize formats a size, such as 1.5GiB.
 func byteSize(bytes uint64) string {
 	size := float64(bytes)
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
@@ -81,8 +81,8 @@ func byteSize(bytes uint64) string {
 	return fmt.Sprintf("%.4g%s", size, units[0])
 }
 
-// stores lists the stores. The query may select states by their numbers, as in "?state=0&state=2".
-// By default the list has all stores but tombstones.
+// stores lists the stores. The query may select states by number, as in "?state=0&state=2". By
+// default, the list includes all stores except tombstones.
 func stores(s server.State, r *http.Request) (any, error) {
 	states := r.URL.Query()["state"]
 	if len(states) == 0 {
@@ -122,8 +122,8 @@ func (a *api) drain(r *http.Request) (any, error) {
 	return "the store is offline: its replicas will move to other stores", a.server.DrainStore(id)
 }
 
-// setState gives a store the state that the query names. "Tombstone" removes the store even if it
-// still has replicas, so it also needs the parameter force.
+// setState puts a store in the state named in the query. "Tombstone" removes the store even if it
+// still has replicas, so it also requires the force parameter.
 func (a *api) setState(r *http.Request) (any, error) {
 	id, err := pathID(r)
 	if err != nil {

@@ -1,8 +1,8 @@
-// The paths that TiDB and its tools use: Lightning, which imports data, and BR, which makes and
+// The paths used by TiDB and its tools: Lightning, which imports data, and BR, which creates and
 // restores backups.
 //
-// TinyKV has no placement rules and no labels on regions. A request that reads or removes them
-// finds none, and a request that adds one is refused, with the exception in addLabelRule.
+// TinyKV has no placement rules or region labels. A request to read or remove them finds none, and
+// a request to add one is rejected, except as described in addLabelRule.
 
 package httpapi
 
@@ -31,7 +31,7 @@ func (a *api) tidbRoutes() map[string]endpoint {
 		}),
 		"GET /version":                constant(map[string]any{"version": "v" + proto.Version}),
 		"GET /config/cluster-version": constant(proto.Version),
-		// This is how PD says that it doesn't track the minimum resolved timestamp.
+		// This is how PD indicates that it doesn't track the minimum resolved timestamp.
 		"GET /min-resolved-ts":    constant(map[string]any{"is_real_time": false}),
 		"GET /stats/region":       a.inspect(rangeStats),
 		"GET /regions/replicated": a.inspect(rangeReplicated),
@@ -46,8 +46,8 @@ func (a *api) tidbRoutes() map[string]endpoint {
 		"GET /config/rules/group/{group}": none,
 		"POST /config/placement-rule":     removePlacementRules,
 		"POST /config/rules/batch":        removePlacementRules,
-		// TiDB needs a group for the rules of TiFlash, its column store. If it doesn't find that
-		// group, it tries without end to create it.
+		// TiDB needs a rule group for TiFlash, its column store. If the group is missing, TiDB
+		// keeps trying to create it forever.
 		"GET /config/rule_group/tiflash": constant(map[string]any{"id": "tiflash", "index": 120}),
 	}
 }
@@ -55,8 +55,8 @@ func (a *api) tidbRoutes() map[string]endpoint {
 // constant returns an endpoint that always responds with result.
 func constant(result any) endpoint { return func(*http.Request) (any, error) { return result, nil } }
 
-// rangeStats sums up the regions that overlap a range: their number, their size in MiB, and their
-// keys.
+// rangeStats returns totals for the regions that overlap a range: region count, size in MiB and key
+// count.
 func rangeStats(s server.State, r *http.Request) (any, error) {
 	keys := region.Range{Start: []byte(r.URL.Query().Get("start_key")), End: []byte(r.URL.Query().Get("end_key"))}
 	infos := s.Cluster.ScanRegions(keys, math.MaxInt)
@@ -68,7 +68,7 @@ func rangeStats(s server.State, r *http.Request) (any, error) {
 	return map[string]any{"count": len(infos), "storage_size": bytes >> 20, "storage_keys": pairs}, nil
 }
 
-// rangeReplicated says whether each region that overlaps a range has the configured number of
+// rangeReplicated reports whether every region that overlaps a range has the configured number of
 // voters.
 func rangeReplicated(s server.State, r *http.Request) (any, error) {
 	start, startErr := toKey(r.URL.Query().Get("startKey"), "hex")
@@ -86,7 +86,7 @@ func rangeReplicated(s server.State, r *http.Request) (any, error) {
 	return "REPLICATED", nil
 }
 
-// resetTimestamps makes all later timestamps greater than the timestamp in the request.
+// resetTimestamps makes all future timestamps greater than the one in the request.
 func (a *api) resetTimestamps(r *http.Request) (any, error) {
 	req, err := decode[struct{ TSO string }](r)
 	if err != nil {
@@ -106,9 +106,8 @@ type labelRule struct {
 
 const noLabels = "TinyKV has no table attributes or region labels, except schedule=deny with a ttl"
 
-// addLabelRule accepts only the label schedule=deny with a time to live. By this label, a tool that
-// imports data asks that its regions stay where they are. addLabelRule pauses all balancing for
-// that time.
+// addLabelRule accepts only the label schedule=deny with a time to live. An import tool uses this
+// label to ask that its regions not be moved. addLabelRule pauses all balancing for that duration.
 func (a *api) addLabelRule(r *http.Request) (any, error) {
 	rule, err := decode[labelRule](r)
 	if err != nil {
@@ -128,8 +127,8 @@ func (a *api) addLabelRule(r *http.Request) (any, error) {
 	return "balancing is paused", a.pauseFor("rule "+rule.ID, ttl)
 }
 
-// patchLabelRules deletes label rules, which ends the pauses that addLabelRule has begun for them.
-// It refuses to set rules.
+// patchLabelRules deletes label rules, which ends the pauses that addLabelRule started for them. It
+// refuses to set rules.
 func (a *api) patchLabelRules(r *http.Request) (any, error) {
 	patch, err := decode[struct {
 		Sets    []labelRule
@@ -149,8 +148,8 @@ func (a *api) patchLabelRules(r *http.Request) (any, error) {
 	return "the rules are removed", nil
 }
 
-// removePlacementRules accepts groups without rules, and deletions of single rules. TiDB sends both
-// for each table that it has dropped.
+// removePlacementRules accepts groups with no rules and deletions of individual rules. TiDB sends
+// both for each table it drops.
 func removePlacementRules(r *http.Request) (any, error) {
 	changes, err := decode[[]struct {
 		Rules  []json.RawMessage

@@ -1,4 +1,4 @@
-// The data directory of a scheduler:
+// A scheduler's data directory:
 //
 //	LOCK      held while a process uses the directory
 //	FORMAT    the version of the records in etcd
@@ -23,14 +23,14 @@ const (
 	formatName = "FORMAT"
 	memberName = "member"
 
-	// format changes with the names and the content of the records. There are no migrations before
-	// the first release.
+	// format changes whenever the names or contents of the records do. There are no migrations
+	// before the first release.
 	format = "tinykv scheduler, format 3\n"
 )
 
-// CheckDir reports whether a scheduler has data in dir. It changes nothing. A directory that is
-// missing or empty has no data. It is an error if dir belongs to another program, or has another
-// format.
+// CheckDir reports whether dir contains scheduler data, without modifying it. A missing or empty
+// directory has no data. CheckDir returns an error if dir belongs to another program or has a
+// different format.
 func CheckDir(dir string) (hasData bool, err error) {
 	entries, err := atomicfile.List(vfs.Default, dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -49,11 +49,11 @@ func CheckDir(dir string) (hasData bool, err error) {
 	for _, name := range entries {
 		switch {
 		case hasFormat:
-			// The directory is a scheduler's. Any file name is allowed, because a process that was
-			// killed may have left temporary files of etcd.
+			// The directory belongs to a scheduler. Any file name is allowed, because a killed
+			// process may have left temporary etcd files behind.
 			hasData = hasData || name == memberName
 		case name == lockName, name == formatName+atomicfile.TempSuffix:
-			// A first start was interrupted before it had written the FORMAT file.
+			// The first start was interrupted before it wrote the FORMAT file.
 		default:
 			return false, fmt.Errorf(
 				"%s is not a scheduler's directory (it contains %s): choose another one, or an empty one", dir, name)
@@ -62,12 +62,12 @@ func CheckDir(dir string) (hasData bool, err error) {
 	return hasData, nil
 }
 
-// lockDir creates dir if it doesn't exist, and locks it until the returned file is closed.
+// lockDir creates dir if it doesn't exist and locks it until the returned file is closed.
 func lockDir(dir string) (*os.File, error) {
 	if _, err := CheckDir(dir); err != nil {
 		return nil, err
 	}
-	if err := atomicfile.MakeDir(vfs.Default, dir, 0o700); err != nil { // etcd expects that only the owner can read it
+	if err := atomicfile.MakeDir(vfs.Default, dir, 0o700); err != nil { // etcd expects only the owner to have access
 		return nil, fmt.Errorf("cannot create the scheduler's directory %s (%w): choose another one", dir, err)
 	}
 	lock, err := lockFile(filepath.Join(dir, lockName))
@@ -75,8 +75,8 @@ func lockDir(dir string) (*os.File, error) {
 		return nil, err
 	}
 
-	// Write the FORMAT file only at the first start. If each start wrote it, a restart on a full
-	// disk would fail here.
+	// Write the FORMAT file only on the first start. Otherwise, a restart on a full disk would fail
+	// here.
 	if _, err := os.Stat(filepath.Join(dir, formatName)); err == nil {
 		return lock, nil
 	}

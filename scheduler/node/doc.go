@@ -1,5 +1,5 @@
-// Package node is a scheduler as a library: a member of an etcd cluster, with the scheduler's
-// service beside etcd's on one port.
+// Package node provides a scheduler as a library: an etcd cluster member that serves both the
+// scheduler's service and etcd's on one port.
 //
 //	 clients, stores                    clients of etcd
 //	        │                                  │
@@ -12,24 +12,25 @@
 //	│ embedded etcd (etcd.go), in DATA-DIR/member      │◄──────► their etcd
 //	└──────────────────────────────────────────────────┘  Raft
 //
-// The same port answers HTTP, with package httpapi (serve.go).
+// The same port also serves HTTP, using package httpapi (serve.go).
 //
-// A standalone scheduler is a cluster of one member. It opens no port for other members. group.go
-// says how a scheduler founds a group, joins it, or continues alone after the loss of the others.
+// A standalone scheduler is a single-member cluster. It doesn't open a port for other members.
+// group.go describes how a scheduler founds a group, joins one, or continues alone after losing the
+// others.
 //
-// The scheduler that leads has written its id into the leader key in etcd, and that key is bound to
-// a lease. When the leader crashes, the lease expires, etcd deletes the key, and another member
-// writes its own id. etcd's Raft leader is independent of the scheduler's leader, and may be
-// another member.
+// The leading scheduler writes its id to the leader key in etcd, and that key is attached to a
+// lease. When the leader crashes, the lease expires, etcd deletes the key, and another member
+// writes its own id. etcd's Raft leader is independent of the scheduler leader and may be a
+// different member.
 //
 // Invariants:
 //
-//  1. At most one member leads: a member writes the key only if it has not changed since the member
-//     read it.
-//  2. Every write of the leader is one etcd transaction. Its condition is that the leader key has
-//     not changed since this leader wrote it.
+//  1. There is at most one leader: a member writes the key only if it has not changed since the
+//     member read it.
+//  2. Every write by the leader is a single etcd transaction, conditional on the leader key not
+//     having changed since this leader wrote it.
 //  3. A leader stops serving before its lease expires in etcd.
-//  4. One process uses a data directory.
+//  4. Only one process uses a data directory.
 //
 // Example:
 //

@@ -1,5 +1,4 @@
-// The etcd server that is embedded in a scheduler: its configuration, its start and stop, and its
-// log.
+// The etcd server embedded in a scheduler: its configuration, startup, shutdown and logging.
 
 package node
 
@@ -24,24 +23,24 @@ import (
 )
 
 const (
-	// electionMillis is etcd's election timeout, half of its default. When the scheduler that leads
-	// fails, it may also have been etcd's leader. Then two elections must follow each other, first
-	// etcd's and then the schedulers', before a scheduler serves again.
+	// electionMillis is etcd's election timeout, half the default. When the leading scheduler
+	// fails, it may also have been etcd's leader. In that case it takes two elections in a row,
+	// first etcd's and then the schedulers', before a scheduler can serve again.
 	electionMillis = 500
-	// A standalone member has no competitor, so the election timeout only delays its start, and
-	// should be short. But a short timeout needs short ticks, which take more CPU time.
+	// A standalone member has no competitors, so the election timeout only delays startup and
+	// should be short. But a short timeout requires short ticks, which use more CPU time.
 	aloneTickMillis, aloneElectionMillis = 20, 100
 	// slowRequest is how long a request may take before etcd logs it.
 	slowRequest = time.Second
-	// maxRequestBytes is enough for server.MaxSaveBytes and the names of the records. etcd's
-	// default is 1.5 MB.
+	// maxRequestBytes is large enough for server.MaxSaveBytes plus the record names. etcd's default
+	// is 1.5 MB.
 	maxRequestBytes = 4 << 20
-	// transferTimeout is how long a member that stops may take to transfer the leadership of etcd.
-	// Without a limit, etcd tries for six seconds, even if the other members have just stopped.
+	// transferTimeout is how long a stopping member may take to transfer etcd leadership. Without a
+	// limit, etcd tries for six seconds, even if the other members have just stopped.
 	transferTimeout = time.Second
 	// history is how long etcd keeps overwritten values.
 	history = "1h"
-	// damagedAdvice is the default of Config.Advice.
+	// damagedAdvice is the default for Config.Advice.
 	damagedAdvice = "start with an empty --data-dir, and add --recover-cluster unless a majority of the schedulers " +
 		"is running: see doc/operations/recovery.md"
 )
@@ -49,8 +48,8 @@ const (
 var errStopped = errors.New("etcd has stopped: this scheduler was removed from its group, or its disk has failed; to " +
 	"rejoin the group, start with an empty --data-dir")
 
-// init makes the files of etcd's write-ahead log smaller. With etcd's default, even a new directory
-// takes 64 MB, although a scheduler writes little.
+// init reduces the size of etcd's write-ahead log files. With etcd's default, even a new directory
+// takes up 64 MB, although a scheduler writes very little.
 func init() { wal.SegmentSizeBytes = 4 << 20 }
 
 // etcd is a running embedded etcd server.
@@ -59,9 +58,9 @@ type etcd struct {
 	log *etcdLog
 }
 
-// startEtcd starts this scheduler's member of etcd, as group.go describes. Clients reach that
-// member through the scheduler's gRPC server. For a standalone scheduler, startEtcd waits until
-// etcd is ready. In a group, the member may not have reached a majority yet when startEtcd returns.
+// startEtcd starts this scheduler's etcd member, as described in group.go. Clients reach the member
+// through the scheduler's gRPC server. For a standalone scheduler, startEtcd waits until etcd is
+// ready. In a group, it may return before the member has reached a majority.
 func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 	c, err := startConfig(ctx, cfg)
 	if err != nil {
@@ -72,11 +71,12 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 		return nil, err
 	}
 	if !cfg.alone() {
-		return e, nil // the caller serves while this member waits for a majority
+		return e, nil // the caller starts serving while this member waits for a majority
 	}
 
 	// The scheduler was started without peers. If etcd's data directory lists other members, the
-	// scheduler could never reach a majority. The exception is a recovery: then etcd forgets them.
+	// scheduler could never reach a majority. The exception is a recovery, in which etcd forgets
+	// them.
 	if others := e.others(); len(others) > 0 && !c.ForceNewCluster {
 		err = fmt.Errorf("%s belongs to a group with schedulers %s: set --peers%s",
 			cfg.DataDir, strings.Join(others, ", "), recoveryAdvice(e.Server))
@@ -90,8 +90,8 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 	return e, nil
 }
 
-// startConfig returns etcd's configuration for this start. The member may continue with its data,
-// recover the cluster, join a group, or found a group.
+// startConfig returns the etcd configuration for this start. The member may resume from its data,
+// recover the cluster, join a group, or found one.
 func startConfig(ctx context.Context, cfg *Config) (*embed.Config, error) {
 	hasData := wal.Exist(datadir.ToWALDir(cfg.DataDir))
 	c := etcdConfig(cfg)
@@ -106,7 +106,7 @@ func startConfig(ctx context.Context, cfg *Config) (*embed.Config, error) {
 		if err := cfg.checkLost(ctx, cfg.Peers); err != nil {
 			return nil, err
 		}
-	case !hasData && !cfg.alone(): // join the group of the peers, or found it
+	case !hasData && !cfg.alone(): // join the peers' group, or found it
 		members, err := cfg.join(ctx)
 		if err != nil {
 			return nil, err
@@ -121,10 +121,10 @@ func startConfig(ctx context.Context, cfg *Config) (*embed.Config, error) {
 	return c, nil
 }
 
-// checkSurvivor returns an error unless this scheduler may recover the cluster from its own data.
-// It reports whether the data directory lists other members, which etcd must then forget.
+// checkSurvivor returns an error unless this scheduler is allowed to recover the cluster from its
+// own data. It reports whether the data directory lists other members, which etcd must then forget.
 func checkSurvivor(ctx context.Context, cfg *Config) (hadOthers bool, err error) {
-	// Start etcd only to read its members and the cluster's record.
+	// Start etcd just to read its member list and the cluster record.
 	e, err := launchEtcd(cfg, etcdConfig(cfg))
 	if err != nil {
 		return false, err
@@ -138,7 +138,7 @@ func checkSurvivor(ctx context.Context, cfg *Config) (hadOthers bool, err error)
 	return len(others) > 0, cfg.checkLost(ctx, slices.Concat(others, cfg.Peers))
 }
 
-// initialCluster returns the members in etcd's notation NAME=URL, such as
+// initialCluster returns the members in etcd's NAME=URL notation, such as
 // "a:2380=http://a:2380,b:2380=http://b:2380". A member's name is its peer address.
 func initialCluster(cfg *Config, peers []string) string {
 	var members []string
@@ -148,13 +148,13 @@ func initialCluster(cfg *Config, peers []string) string {
 	return strings.Join(members, ",")
 }
 
-// etcdConfig returns the basic configuration of the member. With it, a member that has data
-// continues with them, and a member without data founds a group of one.
+// etcdConfig returns the member's base configuration. With it, a member that has data resumes from
+// that data, and a member without data founds a group of one.
 func etcdConfig(cfg *Config) *embed.Config {
 	c := embed.NewConfig()
 	c.Dir = cfg.DataDir
 	c.Name = cfg.name()
-	c.ListenClientUrls = nil // clients come through the scheduler's gRPC server
+	c.ListenClientUrls = nil // clients connect through the scheduler's gRPC server
 	c.AdvertiseClientUrls = cfg.AdvertiseClientURLs
 	c.ListenPeerUrls = nil
 	if !cfg.alone() {
@@ -183,7 +183,7 @@ func etcdConfig(cfg *Config) *embed.Config {
 	return c
 }
 
-// launchEtcd starts etcd with the configuration c. It doesn't wait until etcd is ready.
+// launchEtcd starts etcd with configuration c. It doesn't wait for etcd to become ready.
 func launchEtcd(cfg *Config, c *embed.Config) (*etcd, error) {
 	log := newEtcdLog(cfg)
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(log.zap())
@@ -220,8 +220,8 @@ func (e *etcd) others() (addrs []string) {
 	return addrs
 }
 
-// updatePeerAddr tells the group where this member listens, if that has changed. A scheduler that
-// began without peers has no usable address, and no other could join it.
+// updatePeerAddr tells the group this member's address if it has changed. A scheduler first started
+// without peers has no usable address, so no other scheduler could join it.
 func (e *etcd) updatePeerAddr(ctx context.Context, cfg *Config) error {
 	self := e.Server.Cluster().Member(e.Server.MemberID())
 	want := []string{cfg.peerURL(cfg.AdvertisePeerAddr).String()}
@@ -236,24 +236,24 @@ func (e *etcd) updatePeerAddr(ctx context.Context, cfg *Config) error {
 }
 
 func (e *etcd) stop() {
-	// InvalidLevel turns the log off. Otherwise etcd would warn about each connection that it
-	// closes.
+	// InvalidLevel turns logging off. Otherwise etcd would warn about every connection it closes.
 	e.log.level.SetLevel(zapcore.InvalidLevel)
 
-	// Close first tries to transfer etcd's leadership. HardStop ends that if it takes too long.
+	// Close first tries to transfer etcd leadership. HardStop aborts the transfer if it takes too
+	// long.
 	hardStop := time.AfterFunc(transferTimeout, e.Server.HardStop)
 	defer hardStop.Stop()
 	e.Close()
 }
 
-// etcdLog passes etcd's warnings and errors to the scheduler's log. It passes nothing until etcd
-// has started: those warnings are about defaults, and startEtcd returns any error that prevents the
-// start.
+// etcdLog forwards etcd's warnings and errors to the scheduler's log. It drops everything until
+// etcd has started: the early warnings are about defaults, and startEtcd returns any error that
+// prevents startup.
 type etcdLog struct {
 	to     *slog.Logger
 	dir    string          // the data directory, for messages
-	advice string          // what to do with corrupt files
-	level  zap.AtomicLevel // zapcore.InvalidLevel passes nothing
+	advice string          // what to do about corrupt files
+	level  zap.AtomicLevel // zapcore.InvalidLevel drops everything
 }
 
 func newEtcdLog(cfg *Config) *etcdLog {
@@ -265,8 +265,8 @@ func newEtcdLog(cfg *Config) *etcdLog {
 	}
 }
 
-// zap returns the logger that etcd uses. It writes each entry to l.to as a warning, and calls
-// OnWrite for a fatal entry or a panic.
+// zap returns the logger that etcd uses. It writes each entry to l.to as a warning and calls
+// OnWrite on a fatal entry or a panic.
 func (l *etcdLog) zap() *zap.Logger {
 	format := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "message", ConsoleSeparator: " "})
 	warnings := slog.NewLogLogger(l.to.With("from", "etcd").Handler(), slog.LevelWarn)
@@ -274,12 +274,12 @@ func (l *etcdLog) zap() *zap.Logger {
 	return zap.New(zapcore.NewCore(format, out, l.level), zap.WithFatalHook(l), zap.WithPanicHook(l))
 }
 
-// withoutStartupRace drops the lines about a race of etcd's first start: etcd looks for the version
-// of its storage before its first write has reached that storage. It succeeds at its next attempt,
-// a few seconds later, so these lines would alarm the user of a healthy scheduler.
+// withoutStartupRace drops log lines about a race during etcd's first start: etcd looks up its
+// storage version before its first write has reached storage. The next attempt, a few seconds
+// later, succeeds, so these lines would alarm the user even though the scheduler is healthy.
 type withoutStartupRace struct{ to io.Writer }
 
-// Write implements io.Writer. Each call has one line.
+// Write implements io.Writer. Each call carries one line.
 func (w withoutStartupRace) Write(line []byte) (int, error) {
 	if bytes.Contains(line, []byte("missing term information")) {
 		return len(line), nil
@@ -287,8 +287,8 @@ func (w withoutStartupRace) Write(line []byte) (int, error) {
 	return w.to.Write(line)
 }
 
-// OnWrite implements zapcore.CheckWriteHook. It is called when etcd wants to end the process,
-// because a disk has failed or files are corrupt. It logs what to do, and exits.
+// OnWrite implements zapcore.CheckWriteHook. It is called when etcd wants to terminate the process
+// because a disk has failed or files are corrupt. It logs what to do and exits.
 func (l *etcdLog) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 	cause := entry.Message
 	for _, f := range fields {

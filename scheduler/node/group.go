@@ -7,7 +7,7 @@
 //	is empty        have a group              joins it, in the place of members that are gone
 //	either          are lost                  if Config.Recover is set: becomes a group of one, which others can join
 //
-// So one command line serves for the first start, for restarts and for a replacement.
+// The same command line therefore works for the first start, for restarts and for a replacement.
 
 package node
 
@@ -32,14 +32,14 @@ import (
 const (
 	// askTimeout bounds a request to another scheduler.
 	askTimeout = 2 * time.Second
-	// joinRetryInterval is the time between two attempts to join. After each change of its members,
-	// etcd refuses the next one for five seconds.
+	// joinRetryInterval is the time between attempts to join. After each membership change, etcd
+	// rejects further changes for five seconds.
 	joinRetryInterval = 200 * time.Millisecond
-	// joinWarningInterval is the time between two lines in the log while a scheduler can't join.
+	// joinWarningInterval is the time between log messages while a scheduler is unable to join.
 	joinWarningInterval = 10 * time.Second
 )
 
-// groupMember is a member as etcd lists it on its port for other members.
+// groupMember is a member as listed by etcd on its peer port.
 type groupMember struct {
 	ID                   uint64
 	PeerURLs, ClientURLs []string
@@ -51,7 +51,7 @@ func (m groupMember) addr() string { return hostOf(m.PeerURLs[0]) }
 // client URLs through etcd's Raft log, so it has none until then.
 func (m groupMember) hasServed() bool { return len(m.ClientURLs) > 0 }
 
-// hostOf returns the host:port of a URL, or the text itself if it can't be parsed.
+// hostOf returns the host:port of a URL, or text unchanged if it can't be parsed.
 func hostOf(text string) string {
 	u, err := url.Parse(text)
 	if err != nil {
@@ -60,8 +60,8 @@ func hostOf(text string) string {
 	return u.Host
 }
 
-// askPeers asks the schedulers at the peer addresses addrs for the members that they know, and
-// returns the answers by address. Schedulers that don't answer are missing from the result.
+// askPeers asks the schedulers at the peer addresses in addrs which members they know of, and
+// returns the answers keyed by address. Schedulers that don't respond are omitted.
 func (c *Config) askPeers(ctx context.Context, addrs []string) map[string][]groupMember {
 	var mu sync.Mutex // guards answers
 	answers := map[string][]groupMember{}
@@ -94,8 +94,8 @@ func (c *Config) askPeer(ctx context.Context, addr string) (members []groupMembe
 	return members, err
 }
 
-// join makes this scheduler, which has no data, a member of the group that its peers have. It
-// returns the addresses of all members, or nil if there is no group yet.
+// join adds this scheduler, which has no data, to its peers' group. It returns the addresses of all
+// members, or nil if there is no group yet.
 func (c *Config) join(ctx context.Context) (members []string, err error) {
 	if _, err := c.askPeer(ctx, c.AdvertisePeerAddr); err == nil {
 		return nil, fmt.Errorf("another scheduler is running at %s: fix --addr or --advertise-host",
@@ -108,8 +108,8 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 	defer stop()
 	others := slices.DeleteFunc(slices.Clone(c.Peers), func(addr string) bool { return addr == c.AdvertisePeerAddr })
 	warned := time.Now()
-	hasGroup := false // some answer, now or earlier, has shown that a group exists
-	var joinErr error // why the latest attempt to join has failed; nil before the first attempt
+	hasGroup := false // whether any answer so far has shown that a group exists
+	var joinErr error // why the latest attempt to join failed; nil before the first attempt
 	for {
 		// Try to join through each scheduler that belongs to a group.
 		answers := c.askPeers(ctx, others)
@@ -123,12 +123,12 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 			}
 		}
 
-		// Found a group only if a majority answers and knows of none. Silent schedulers may have a
-		// group, in which this scheduler replaces a member that has lost its data. As a founder,
-		// this scheduler would get the id of that old member, but would lack its votes and its log.
-		running := len(answers) + 1 // with this scheduler
+		// Found a group only if a majority responds and knows of no existing one. Silent schedulers
+		// may have a group in which this scheduler is replacing a member that lost its data. As a
+		// founder, this scheduler would get the old member's id, but without its votes or its log.
+		running := len(answers) + 1 // including this scheduler
 		if !hasGroup && running > len(c.Peers)/2 {
-			return nil, ctx.Err() // a majority runs and has no group, so this scheduler is a founder
+			return nil, ctx.Err() // a majority is running and has no group, so this scheduler is a founder
 		}
 
 		if time.Since(warned) >= joinWarningInterval {
@@ -144,8 +144,8 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 	}
 }
 
-// answerAsEmpty tells the other schedulers that this one knows no members, until stop is called.
-// Then etcd takes the port over.
+// answerAsEmpty tells the other schedulers that this one knows of no members, until stop is called.
+// etcd then takes over the port.
 func (c *Config) answerAsEmpty() (stop func(), err error) {
 	lis, err := net.Listen("tcp", c.PeerAddr)
 	if err != nil {
@@ -164,7 +164,7 @@ func (c *Config) answerAsEmpty() (stop func(), err error) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = server.Serve(c.TLS.Listener(lis)) // it ends when stop closes it
+		_ = server.Serve(c.TLS.Listener(lis)) // returns when stop closes the server
 	}()
 	return func() {
 		_ = server.Close()
@@ -172,10 +172,9 @@ func (c *Config) answerAsEmpty() (stop func(), err error) {
 	}, nil
 }
 
-// joinThrough asks the scheduler at the peer address addr to make this scheduler a member. The
-// argument known has the members that the scheduler at addr has listed. joinThrough first removes
-// the members that this scheduler replaces. It returns the peer addresses of all members after the
-// change.
+// joinThrough asks the scheduler at peer address addr to add this scheduler as a member. known
+// holds the members listed by the scheduler at addr. joinThrough first removes the members that
+// this scheduler replaces. It returns the peer addresses of all members after the change.
 func (c *Config) joinThrough(ctx context.Context, addr string, known []groupMember) (members []string, err error) {
 	at := slices.IndexFunc(known, func(m groupMember) bool { return m.addr() == addr && m.hasServed() })
 	if at < 0 {
@@ -202,8 +201,8 @@ func (c *Config) joinThrough(ctx context.Context, addr string, known []groupMemb
 		c.Logger.Info("removed a scheduler that is gone", "peer", m.addr())
 	}
 	if slices.Contains(members, c.AdvertisePeerAddr) {
-		// This scheduler is a member already: it is a founder that starts late, or an earlier
-		// attempt has added it.
+		// This scheduler is already a member: either it is a founder starting late, or an earlier
+		// attempt added it.
 		return members, nil
 	}
 	self := c.peerURL(c.AdvertisePeerAddr).String()
@@ -211,11 +210,11 @@ func (c *Config) joinThrough(ctx context.Context, addr string, known []groupMemb
 	return append(members, c.AdvertisePeerAddr), err
 }
 
-// replaces reports whether this scheduler, which has no data, takes the place of the member m. That
-// is so in two cases.
+// replaces reports whether this scheduler, which has no data, takes the place of member m. It does
+// in two cases.
 //
-// First, m has this scheduler's address and has served before. m can't continue, because its votes
-// and its log are lost. Second, m is not in c.Peers and doesn't answer.
+// In the first, m has this scheduler's address and has served before; it can't continue because its
+// votes and log are lost. In the second, m is not in c.Peers and doesn't respond.
 func (c *Config) replaces(ctx context.Context, m groupMember) bool {
 	if m.addr() == c.AdvertisePeerAddr {
 		return m.hasServed()
@@ -227,7 +226,7 @@ func (c *Config) replaces(ctx context.Context, m groupMember) bool {
 	return err != nil
 }
 
-// checkLost returns an error if one of the other schedulers runs. A recovery would then create a
+// checkLost returns an error if any other scheduler is running. A recovery would then create a
 // second group for the same cluster, and both groups would allocate the same ids.
 func (c *Config) checkLost(ctx context.Context, others []string) error {
 	answers := c.askPeers(ctx, others)

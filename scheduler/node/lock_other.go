@@ -1,4 +1,4 @@
-// Systems without flock: the lock file doesn't exclude other processes.
+// On systems without flock, the lock file doesn't exclude other processes.
 
 //go:build !unix
 

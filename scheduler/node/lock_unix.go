@@ -1,4 +1,4 @@
-// The lock on a directory. The system releases it when the process ends.
+// The directory lock. The operating system releases it when the process exits.
 
 //go:build unix
 
@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// lockFile opens or creates the file at path, and locks it until the file is closed. It fails at
-// once if the file is locked already.
+// lockFile opens or creates the file at path and locks it until it is closed. It fails immediately
+// if the file is already locked.
 func lockFile(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {

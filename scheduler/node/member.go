@@ -1,4 +1,4 @@
-// member: the scheduler's records and its election, in etcd.
+// member: the scheduler's records and leader election, backed by etcd.
 //
 //	/tinykv/scheduler/leader       the id of the member that leads; deleted when its lease expires
 //	/tinykv/scheduler/record/NAME  the records of package server, in JSON
@@ -31,17 +31,17 @@ const (
 	leaderKey    = "/tinykv/scheduler/leader"
 	recordPrefix = "/tinykv/scheduler/record/"
 
-	// leaseSeconds is how long a leader that has crashed blocks the next election. etcd has no
+	// leaseSeconds is how long a crashed leader blocks the next election. etcd doesn't support
 	// shorter leases.
 	leaseSeconds = 2
-	// aloneLeaseSeconds lets a standalone scheduler stay leader when its machine is very busy. The
-	// long lease doesn't delay the election after a restart, because a member that finds its own id
-	// in the leader key overwrites the key at once.
+	// aloneLeaseSeconds lets a standalone scheduler remain leader when its machine is under heavy
+	// load. The long lease doesn't delay the election after a restart, because a member that finds
+	// its own id in the leader key overwrites the key immediately.
 	aloneLeaseSeconds = 60
-	// A lease is renewed when a third of it has passed, and after a failure every
-	// renewRetryInterval until it has expired.
+	// A lease is renewed a third of the way through. A failed renewal is retried every
+	// renewRetryInterval until the lease expires.
 	renewRetryInterval = 100 * time.Millisecond
-	// resignTimeout bounds a resignation. If it fails, the lease expires.
+	// resignTimeout is the time limit for resigning. If resigning fails, the lease expires.
 	resignTimeout = time.Second
 )
 
@@ -49,14 +49,14 @@ const (
 type member struct {
 	etcd       *etcdserver.EtcdServer
 	client     *clientv3.Client
-	name       string // the value of leaderKey while this member leads
+	name       string // the value of leaderKey while this member is leader
 	ttlSeconds int64
-	now        func() time.Duration       // the clock of leases
+	now        func() time.Duration       // the clock used for leases
 	leadership atomic.Pointer[leadership] // the latest leadership, which may have ended; nil before the first
 }
 
-// newMember returns the member of a scheduler. Each scheduler is also a member of etcd, and uses
-// its etcd member id as its name.
+// newMember returns a scheduler's member. Each scheduler is also an etcd member and uses its etcd
+// member id as its name.
 func newMember(etcd *etcdserver.EtcdServer, client *clientv3.Client, alone bool) *member {
 	name := memberID(uint64(etcd.MemberID()))
 	m := &member{etcd: etcd, client: client, name: name, ttlSeconds: leaseSeconds, now: clock.Now}
@@ -66,11 +66,11 @@ func newMember(etcd *etcdserver.EtcdServer, client *clientv3.Client, alone bool)
 	return m
 }
 
-// ttl returns how long a lease lasts. It is also the time limit for each request to etcd. A request
-// needs a limit, because it may never get an answer if etcd's leader changes.
+// ttl returns the lease duration, which is also the timeout for each etcd request. Requests need a
+// timeout because they may never get a response if the etcd leader changes.
 func (m *member) ttl() time.Duration { return time.Duration(m.ttlSeconds) * time.Second }
 
-// get reads from etcd. It first waits until etcd is ready.
+// get waits until etcd is ready and then reads from it.
 func (m *member) get(ctx context.Context, key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.ttl())
 	defer cancel()
@@ -89,7 +89,7 @@ func (m *member) get(ctx context.Context, key string, options ...clientv3.OpOpti
 	return res, nil
 }
 
-// noMajority returns the error of a member whose etcd has no leader.
+// noMajority returns the error that a member reports when its etcd has no leader.
 func (m *member) noMajority() error {
 	var all []string
 	for _, e := range m.etcd.Cluster().Members() {
@@ -100,7 +100,7 @@ func (m *member) noMajority() error {
 		m.etcd.Cfg.Name, strings.Join(all, ", "), recoveryAdvice(m.etcd))
 }
 
-// recoveryAdvice returns the end of a message about missing schedulers, or "" if there is no
+// recoveryAdvice returns the suffix for a message about missing schedulers, or "" if there is no
 // cluster yet.
 func recoveryAdvice(etcd *etcdserver.EtcdServer) string {
 	id := localMeta(etcd).ClusterID
@@ -110,18 +110,19 @@ func recoveryAdvice(etcd *etcdserver.EtcdServer) string {
 	return fmt.Sprintf("; if they are permanently lost, restart this scheduler with --recover-cluster %d", id)
 }
 
-// localMeta returns this member's copy of the cluster's record, or the zero Meta if there is none.
-// It needs no majority, because a Serializable read uses only the local data.
+// localMeta returns this member's copy of the cluster record, or the zero Meta if there is none. It
+// doesn't need a majority, because a Serializable read uses only local data.
 //
-// etcd stops by itself when it learns that this member was removed, and a read of its closed
-// database would panic. GoAttach runs the read only if etcd is not stopping, and delays the stop.
+// etcd stops itself when it learns that this member has been removed, and reading its closed
+// database would panic. GoAttach runs the read only if etcd is not stopping, and delays the
+// shutdown.
 func localMeta(etcd *etcdserver.EtcdServer) cluster.Meta {
 	found := make(chan cluster.Meta, 1)
 	etcd.GoAttach(func() {
 		var meta cluster.Meta
 		req := &etcdserverpb.RangeRequest{Key: []byte(recordPrefix + server.RecordCluster), Serializable: true}
 		if res, err := etcd.Range(context.Background(), req); err == nil && len(res.Kvs) > 0 {
-			_ = json.Unmarshal(res.Kvs[0].Value, &meta) // if the record is damaged, the leader reports that
+			_ = json.Unmarshal(res.Kvs[0].Value, &meta) // if the record is corrupt, the leader reports it
 		}
 		found <- meta
 	})
@@ -133,14 +134,14 @@ func localMeta(etcd *etcdserver.EtcdServer) cluster.Meta {
 	}
 }
 
-// hasTiDB implements server.Options.HasTiDB. TiDB writes this key at its first start, and never
+// hasTiDB implements server.Options.HasTiDB. TiDB writes this key when it first starts and never
 // removes it.
 func (m *member) hasTiDB(ctx context.Context) (bool, error) {
 	res, err := m.get(ctx, "/tidb/ddl/global_schema_version")
 	return err == nil && res.Count > 0, err
 }
 
-// etcdError adds the remedy to an error of etcd.
+// etcdError adds a remedy to an etcd error.
 func etcdError(what string, err error) error {
 	remedy := "check that a majority of its members is running"
 	switch {
@@ -154,7 +155,7 @@ func etcdError(what string, err error) error {
 	return fmt.Errorf("%s (%w): %s", what, err, remedy)
 }
 
-// memberID returns an id as etcdctl prints it.
+// memberID formats an id the way etcdctl prints it.
 func memberID(id uint64) string { return strconv.FormatUint(id, 16) }
 
 // Load implements server.Member.
@@ -170,11 +171,11 @@ func (m *member) Load(ctx context.Context, prefix string) (map[string][]byte, er
 	return records, nil
 }
 
-// Members implements server.Member. A member without a majority returns an error, so that clients
-// ask another one.
+// Members implements server.Member. A member without a majority returns an error so that clients
+// try another member.
 func (m *member) Members(ctx context.Context) (all []server.MemberInfo, leader *server.MemberInfo, err error) {
 	if m.etcd.Leader() == 0 {
-		return nil, nil, m.noMajority() // at once, so that the client hears it before its deadline
+		return nil, nil, m.noMajority() // fail fast, so the client is told before its deadline
 	}
 	res, err := m.get(ctx, leaderKey)
 	if err != nil {
@@ -187,7 +188,7 @@ func (m *member) Members(ctx context.Context) (all []server.MemberInfo, leader *
 	}
 	if leaderName == m.name {
 		if l := m.leadership.Load(); l == nil || !l.Valid() {
-			leaderName = "" // the key is from before a restart, or this member has lost its lease
+			leaderName = "" // the key predates a restart, or this member has lost its lease
 		}
 	}
 
@@ -210,38 +211,38 @@ func (m *member) Campaign(ctx context.Context) (server.Leadership, error) {
 		if err != nil {
 			return nil, err
 		}
-		revision := int64(0) // the revision of the leader key; 0: there is no key
+		revision := int64(0) // the leader key's revision; 0 means there is no key
 		if len(res.Kvs) > 0 {
 			if string(res.Kvs[0].Value) != m.name {
-				// Another member leads. Wait for a deletion of the key that comes after this read.
+				// Another member is leader. Wait for the key to be deleted after this read.
 				m.awaitDeletion(ctx, res.Header.Revision+1)
 				continue
 			}
-			// The key has this member's id. Only one process has that id, so the key is left from
-			// an earlier leadership that has ended, and may be overwritten.
+			// The key holds this member's id. Only one process has that id, so the key is left over
+			// from a leadership that has ended and is safe to overwrite.
 			revision = res.Kvs[0].ModRevision
 		}
 		l, err := m.lead(ctx, revision)
 		if err != nil {
 			return nil, err
 		}
-		if l != nil { // nil means that another member was faster
+		if l != nil { // nil means another member won the race
 			return l, nil
 		}
 	}
 }
 
-// awaitDeletion returns when the leader key is deleted at or after the given revision. It returns
-// after the duration of a lease at the latest, because the local member of etcd may be cut off from
-// the others, and would then never see the deletion.
+// awaitDeletion returns when the leader key is deleted at or after the given revision. It waits for
+// at most one lease duration, because the local etcd member may be cut off from the others and
+// would then never see the deletion.
 func (m *member) awaitDeletion(ctx context.Context, from int64) {
 	ctx, cancel := context.WithTimeout(ctx, m.ttl())
 	defer cancel()
 	<-m.client.Watch(ctx, leaderKey, clientv3.WithRev(from), clientv3.WithFilterPut())
 }
 
-// lead tries to make this member the leader. It writes the leader key, with a new lease, if the key
-// still has the given revision. A revision of 0 means that the key must not exist. If the key has
+// lead tries to make this member the leader. It writes the leader key with a new lease if the key
+// is still at the given revision. A revision of 0 means that the key must not exist. If the key has
 // changed, lead returns nil and no error.
 func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.ttl())
@@ -258,7 +259,7 @@ func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, e
 		return nil, etcdError("write to etcd", err)
 	}
 	if !res.Succeeded {
-		return nil, nil // another member was faster; the unused lease expires by itself
+		return nil, nil // another member won the race; the unused lease expires on its own
 	}
 	l := &leadership{
 		client:   m.client,
@@ -278,8 +279,8 @@ func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, e
 //
 // Invariants:
 //
-//  1. The lease expires in this member before it expires in etcd. The member counts the lease from
-//     before it sent the renewal, and its clock keeps running while its machine sleeps.
+//  1. The lease expires on this member before it expires in etcd. The member measures the lease
+//     from before it sent the renewal, and its clock keeps running while the machine is asleep.
 //  2. A write succeeds only if the leader key has not changed since this leadership wrote it.
 type leadership struct {
 	client   *clientv3.Client
@@ -288,13 +289,13 @@ type leadership struct {
 	revision int64 // the revision at which this leadership wrote leaderKey
 	now      func() time.Duration
 
-	expires atomic.Int64 // when the lease ends, by the clock l.now
+	expires atomic.Int64 // when the lease expires, according to l.now
 	end     sync.Once
 	done    chan struct{} // closed by end
 }
 
-// extend lets the lease end l.ttl after the given time. That is the time just before the grant or
-// the renewal was requested.
+// extend makes the lease expire l.ttl after the given time, which is the time just before the grant
+// or renewal was requested.
 func (l *leadership) extend(from time.Duration) { l.expires.Store(int64(from + l.ttl)) }
 
 // Valid implements server.Leadership.
@@ -338,9 +339,9 @@ func (l *leadership) renew() {
 	}
 }
 
-// Save implements server.Leadership. If the write fails, the leadership ends, because the failed
-// write may still take effect later. If the leadership went on, that late write could overwrite one
-// of its newer writes.
+// Save implements server.Leadership. A failed write ends the leadership, because the write may
+// still take effect later. If the leadership continued, that late write could overwrite one of its
+// newer writes.
 func (l *leadership) Save(records map[string][]byte) error {
 	var writes []clientv3.Op
 	for name, value := range records {
@@ -370,5 +371,5 @@ func (l *leadership) Resign(ctx context.Context) {
 	l.stop()
 	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
 	defer cancel()
-	_, _ = l.client.Revoke(ctx, l.lease) // etcd deletes the leader key with its lease
+	_, _ = l.client.Revoke(ctx, l.lease) // etcd deletes the leader key along with its lease
 }

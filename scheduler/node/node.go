@@ -1,4 +1,4 @@
-// Node: how its parts are started, and stopped in the reverse order.
+// Node: how its parts are started, and then stopped in reverse order.
 
 package node
 
@@ -29,39 +29,40 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// Config of a scheduler. Errors name the flags of "tinykv scheduler".
+// Config configures a scheduler. Errors refer to the flags of "tinykv scheduler".
 type Config struct {
 	Listener net.Listener     // required: where clients connect; Close closes it
-	TLS      *security.TLS    // secures all connections; nil: plain ones
-	Recover  *server.Recovery // set after a loss of records; nil: a normal start
+	TLS      *security.TLS    // secures all connections; nil means plaintext
+	Recover  *server.Recovery // set after losing the records; nil means a normal start
 	API      cluster.API      // the API of a new cluster: see server.Options
 	Balance  balance.Options
-	Logger   *slog.Logger // nil: no log
+	Logger   *slog.Logger // nil disables logging
 
-	// AllowedHosts are the names by which HTTP clients may reach Listener, in addition to the hosts
-	// in AdvertiseClientURLs.
+	// AllowedHosts lists the names that HTTP clients may use to reach Listener, in addition to the
+	// hosts in AdvertiseClientURLs.
 	AllowedHosts []string
 
 	DataDir             string    // required; created if it doesn't exist
 	AdvertiseClientURLs []url.URL // required: how clients reach Listener
 
 	// Advice says what to do if the files in DataDir are corrupt. The default is the advice for a
-	// scheduler that is a process of its own.
+	// scheduler that runs in its own process.
 	Advice string
 
-	// The addresses in a group of schedulers, each as HOST:PORT. A standalone scheduler has none.
+	// The addresses used within a scheduler group, each as HOST:PORT. A standalone scheduler has
+	// none.
 	PeerAddr          string   // where this scheduler listens for the others; the host is an IP address
 	AdvertisePeerAddr string   // how the other schedulers reach PeerAddr
-	Peers             []string // the AdvertisePeerAddr of each scheduler of the group
+	Peers             []string // the AdvertisePeerAddr of each scheduler in the group
 }
 
 // alone reports whether no other scheduler can join.
 func (c *Config) alone() bool { return len(c.Peers) == 0 }
 
-// name returns the name of this scheduler in its group.
+// name returns this scheduler's name within its group.
 func (c *Config) name() string { return cmp.Or(c.AdvertisePeerAddr, "scheduler") }
 
-// advice returns what to do with corrupt files.
+// advice returns what to do about corrupt files.
 func (c *Config) advice() string { return cmp.Or(c.Advice, damagedAdvice) }
 
 func (c *Config) peerURL(addr string) *url.URL { return &url.URL{Scheme: c.TLS.Scheme(), Host: addr} }
@@ -95,8 +96,8 @@ func (c *Config) checkAddresses() error {
 	return nil
 }
 
-// checkCertificate reports a problem with the TLS files, such as a certificate that expires soon.
-// It is a server.Check.
+// checkCertificate reports a problem with the TLS files, such as a certificate that is about to
+// expire. It is a server.Check.
 func (c *Config) checkCertificate(context.Context) cluster.Health {
 	what, remedy, critical := c.TLS.Check()
 	if what == "" {
@@ -107,11 +108,11 @@ func (c *Config) checkCertificate(context.Context) cluster.Health {
 	}
 }
 
-// Node is a scheduler that serves. Make it with Start. It is safe for concurrent use.
+// Node is a running scheduler. Create one with Start. It is safe for concurrent use.
 type Node struct {
 	lock   *os.File // keeps other processes out of the data directory
 	etcd   *etcd
-	client *clientv3.Client // calls the embedded etcd
+	client *clientv3.Client // client for the embedded etcd
 	server *server.Server
 	http   *http.Server
 
@@ -119,9 +120,9 @@ type Node struct {
 	closing sync.Once
 }
 
-// Start starts a scheduler, and returns when it serves and a scheduler leads. With several members,
-// that takes until a majority of them runs, or ctx ends; ctx has no influence after Start. An error
-// is one line that says what to do.
+// Start starts a scheduler and returns once it is serving and there is a leader. With several
+// members, it blocks until a majority of them are running or ctx is done; ctx has no effect after
+// Start returns. Any error is a single line that says what to do.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	n := &Node{err: make(chan error, 1)}
@@ -137,8 +138,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 
-	// The scheduler's service is added to etcd's gRPC server, because TiKV's clients expect both
-	// services at one address.
+	// Register the scheduler's service on etcd's gRPC server, because TiKV clients expect both
+	// services at the same address.
 	m := newMember(n.etcd.Server, n.client, cfg.alone())
 	options := append(server.GRPCOptions(), grpc.ConnectionTimeout(listener.HandshakeTimeout))
 	grpcServer := v3rpc.Server(n.etcd.Server, nil, nil, options...) // no TLS config, no extra interceptor
@@ -156,11 +157,12 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		Checks:      []server.Check{httpapi.CheckOthers(m, cfg.name(), cfg.TLS.Transport()), cfg.checkCertificate},
 	})
 
-	// The node serves before a leader is elected. While no scheduler leads, clients learn the
-	// reason at this port, and an administrator can clear etcd's alarms through it.
+	// Start serving before a leader is elected. While there is no leader, this port tells clients
+	// why, and an administrator can use it to clear etcd's alarms.
 	n.serve(&cfg)
 
-	// Wait for a leader. If etcd stops, now or after Start, the node has failed and the wait ends.
+	// Wait for a leader. If etcd stops, now or after Start returns, the node has failed and the
+	// wait ends.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -170,7 +172,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}()
 	if err := n.server.AwaitLeader(ctx); err != nil {
 		select {
-		case err = <-n.err: // a failure of the node is the real cause
+		case err = <-n.err: // a node failure is the real cause
 		default:
 		}
 		return nil, err
@@ -178,7 +180,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	return n, n.etcd.updatePeerAddr(ctx, &cfg)
 }
 
-// openEtcd locks the data directory, starts this scheduler's member of etcd, and connects to it.
+// openEtcd locks the data directory, starts this scheduler's etcd member, and connects to it.
 func (n *Node) openEtcd(ctx context.Context, cfg *Config) (err error) {
 	if n.lock, err = lockDir(cfg.DataDir); err != nil {
 		return err
@@ -190,7 +192,7 @@ func (n *Node) openEtcd(ctx context.Context, cfg *Config) (err error) {
 	return nil
 }
 
-// fail sends err to the channel of Err, unless err is nil or an earlier error waits there.
+// fail sends err on the Err channel, unless err is nil or the channel still holds an earlier error.
 func (n *Node) fail(err error) {
 	if err == nil {
 		return
@@ -201,11 +203,11 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// ClusterID returns the id of the cluster, which is never 0.
+// ClusterID returns the cluster id, which is never 0.
 func (n *Node) ClusterID() uint64 { return n.server.ClusterID() }
 
-// Operators returns the last operators that this scheduler has started, the oldest first. It
-// returns none unless this scheduler leads.
+// Operators returns the operators that this scheduler started most recently, oldest first. It
+// returns none unless this scheduler is the leader.
 func (n *Node) Operators() (started []server.StartedOperator) {
 	_ = n.server.Inspect(func(s server.State) error {
 		started = slices.Clone(s.History)
@@ -214,20 +216,20 @@ func (n *Node) Operators() (started []server.StartedOperator) {
 	return started
 }
 
-// Err returns a channel with the first error after which the scheduler can't serve. The program
-// should end then.
+// Err returns a channel that delivers the first error that leaves the scheduler unable to serve.
+// The program should then exit.
 func (n *Node) Err() <-chan error { return n.err }
 
-// Close stops the scheduler. If it leads, another one is elected at once. Calls in flight may take
-// until ctx ends. Calling Close again has no effect.
+// Close stops the scheduler. If it is the leader, another one is elected immediately. In-flight
+// calls may continue until ctx is done. Calling Close again has no effect.
 func (n *Node) Close(ctx context.Context) (err error) {
 	n.closing.Do(func() {
 		if n.server != nil {
 			err = n.server.Close(ctx)
-			_ = n.http.Close() // the error says that the listener is closed already
+			_ = n.http.Close() // the error says that the listener is already closed
 		}
 		if n.client != nil {
-			_ = n.client.Close() // it always returns an error: its context has ended
+			_ = n.client.Close() // always returns an error, because its context is done
 		}
 		if n.etcd != nil {
 			n.etcd.stop()

@@ -1,4 +1,4 @@
-// One port for gRPC and HTTP, as in PD.
+// Serving gRPC and HTTP on one port, as PD does.
 
 package node
 
@@ -13,17 +13,17 @@ import (
 	"tinykv/scheduler/httpapi"
 )
 
-// httpTimeout bounds the transfer of a request, the transfer of a response, and the time between
-// requests.
+// httpTimeout limits the time to read a request, the time to write a response, and the idle time
+// between requests.
 const httpTimeout = time.Minute
 
-// serve gives each connection to the gRPC server if it begins with HTTP/2, and to the HTTP server
-// if it begins with HTTP/1. gRPC could also run inside the HTTP server, but it is slower there.
+// serve hands each connection to the gRPC server if it starts with HTTP/2, or to the HTTP server if
+// it starts with HTTP/1. gRPC could also run inside the HTTP server, but that is slower.
 func (n *Node) serve(cfg *Config) {
 	port := cmux.New(cfg.TLS.Listener(cfg.Listener))
 	port.SetReadTimeout(listener.HandshakeTimeout)
 	forGRPC := port.Match(cmux.HTTP2())
-	forHTTP := port.Match(cmux.HTTP1Fast(http.MethodPatch)) // the default methods, and PATCH
+	forHTTP := port.Match(cmux.HTTP1Fast(http.MethodPatch)) // the default methods plus PATCH
 	hosts := slices.Clone(cfg.AllowedHosts)
 	for _, u := range cfg.AdvertiseClientURLs {
 		hosts = append(hosts, u.Hostname())
@@ -33,8 +33,8 @@ func (n *Node) serve(cfg *Config) {
 	n.http.ReadTimeout = httpTimeout
 	n.http.WriteTimeout = httpTimeout
 
-	// All three goroutines end when the listener fails or is closed. Only n.server.Serve tells the
-	// two cases apart: it returns nil after Close. So only its error is reported.
+	// All three goroutines exit when the listener fails or is closed. Only n.server.Serve
+	// distinguishes the two cases (it returns nil after Close), so only its error is reported.
 	go func() { _ = port.Serve() }()
 	go func() { _ = n.http.Serve(forHTTP) }()
 	go func() { n.fail(n.server.Serve(forGRPC)) }()

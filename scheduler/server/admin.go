@@ -1,5 +1,5 @@
-// The methods with which administrators inspect and steer the scheduler. Each method returns
-// ErrNotLeader if this server does not lead.
+// The methods that administrators use to inspect and control the scheduler. Each returns
+// ErrNotLeader if this server is not the leader.
 
 package server
 
@@ -11,16 +11,16 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// State is the leader's state, as Inspect and Schedule pass it to a function. It is valid only
-// until that function returns. The leader's lock is held meanwhile, so heartbeats wait.
+// State is the leader's state, which Inspect and Schedule pass to a callback. It is valid only
+// until the callback returns. The leader's lock is held for that time, so heartbeats block.
 type State struct {
 	Cluster  *cluster.Cluster
 	Balancer *balance.Balancer
-	History  []StartedOperator // the latest operators of this leadership, the oldest first
+	History  []StartedOperator // this leadership's most recent operators, oldest first
 	Now      int64             // milliseconds since 1970
 }
 
-// StartedOperator is an operator as it was at its start.
+// StartedOperator is an operator as it was when it started.
 type StartedOperator struct {
 	Operator balance.Operator
 	At       time.Time
@@ -30,7 +30,7 @@ func (l *leader) state() State {
 	return State{Cluster: l.cluster, Balancer: l.balancer, History: l.history, Now: l.now().UnixMilli()}
 }
 
-// Inspect calls the function read, which must change nothing, and returns its error.
+// Inspect calls read, which must not change anything, and returns its error.
 func (s *Server) Inspect(read func(State) error) error {
 	l, err := s.leading()
 	if err != nil {
@@ -41,8 +41,8 @@ func (s *Server) Inspect(read func(State) error) error {
 	return read(l.state())
 }
 
-// Schedule calls the function decide, which may change the balancer, and returns its results.
-// Schedule also sends the first order of each operator that the function has returned.
+// Schedule calls decide, which may modify the balancer, and returns its results. It also sends the
+// first order for each operator that decide returns.
 func (s *Server) Schedule(decide func(State) ([]balance.Operator, error)) (started []balance.Operator, err error) {
 	l, err := s.leading()
 	if err != nil {
@@ -54,9 +54,9 @@ func (s *Server) Schedule(decide func(State) ([]balance.Operator, error)) (start
 	return decide(l.state())
 }
 
-// SetLeaderPolicy sets the policy of a store: evict all leaders from the store, make the store the
-// leader of all its regions, or neither. The policy is durable, and cluster.Store.Leaders shows it.
-// Errors come from cluster.Cluster.SetLeaderPolicy.
+// SetLeaderPolicy sets a store's policy: evict all leaders from the store, make it the leader of
+// all its regions, or neither. The policy is durable and appears in cluster.Store.Leaders. Errors
+// come from cluster.Cluster.SetLeaderPolicy.
 func (s *Server) SetLeaderPolicy(storeID uint64, policy cluster.LeaderPolicy) error {
 	l, err := s.leading()
 	if err != nil {
@@ -65,7 +65,8 @@ func (s *Server) SetLeaderPolicy(storeID uint64, policy cluster.LeaderPolicy) er
 	return l.updateMeta(func() (cluster.Change, error) { return l.cluster.SetLeaderPolicy(storeID, policy) })
 }
 
-// DrainStore moves all replicas of a store to others. Errors come from cluster.Cluster.DrainStore.
+// DrainStore moves all replicas on a store to other stores. Errors come from
+// cluster.Cluster.DrainStore.
 func (s *Server) DrainStore(storeID uint64) error {
 	l, err := s.leading()
 	if err != nil {
@@ -74,8 +75,8 @@ func (s *Server) DrainStore(storeID uint64) error {
 	return l.updateMeta(func() (cluster.Change, error) { return l.cluster.DrainStore(storeID) })
 }
 
-// UndrainStore ends a drain: the store is up again, and gets its share of replicas. Errors come
-// from cluster.Cluster.UndrainStore.
+// UndrainStore cancels a drain: the store is up again and receives its share of replicas. Errors
+// come from cluster.Cluster.UndrainStore.
 func (s *Server) UndrainStore(storeID uint64) error {
 	l, err := s.leading()
 	if err != nil {
@@ -84,8 +85,8 @@ func (s *Server) UndrainStore(storeID uint64) error {
 	return l.updateMeta(func() (cluster.Change, error) { return l.cluster.UndrainStore(storeID) })
 }
 
-// ScatterLeaders spreads the leaders of the regions in a range evenly, once. It returns the
-// operators that it has started.
+// ScatterLeaders evenly spreads the leaders of the regions in a range, as a one-time operation. It
+// returns the operators it started.
 func (s *Server) ScatterLeaders(keys region.Range) ([]balance.Operator, error) {
 	return s.Schedule(func(state State) ([]balance.Operator, error) {
 		return state.Balancer.ScatterLeaders(state.Cluster, keys, state.Now), nil

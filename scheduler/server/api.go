@@ -1,4 +1,4 @@
-// The settings of the cluster that stores and clients ask for.
+// The cluster settings that stores and clients request.
 
 package server
 
@@ -11,9 +11,9 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// LoadGlobalConfig returns the requested settings of the cluster. There are two. The setting "api"
-// is the cluster.API. The setting "tidb" is true if TiDB has ever started on the cluster, and
-// otherwise false: see Options.HasTiDB.
+// LoadGlobalConfig returns the requested cluster settings. There are two: "api" is the cluster.API,
+// and "tidb" is true if TiDB has ever started on the cluster and false otherwise (see
+// Options.HasTiDB).
 func (s *Server) LoadGlobalConfig(
 	ctx context.Context, req *pdpb.LoadGlobalConfigRequest,
 ) (*pdpb.LoadGlobalConfigResponse, error) {
@@ -44,8 +44,8 @@ func (s *Server) LoadGlobalConfig(
 	return res, nil
 }
 
-// checkAPI returns an error if the API of an existing cluster differs from the argument wanted. If
-// that argument is empty, any API is accepted.
+// checkAPI returns an error if an existing cluster's API differs from wanted. If wanted is empty,
+// any API is accepted.
 func checkAPI(meta cluster.Meta, wanted cluster.API) error {
 	if wanted != "" && wanted != meta.API {
 		return invalidRecords{

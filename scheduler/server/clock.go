@@ -9,10 +9,10 @@ import (
 	"tinykv/scheduler/tso"
 )
 
-// steadyClock follows the wall clock, except that it never goes back. Any goroutine may use it.
+// steadyClock follows the wall clock but never goes backwards. It is safe for concurrent use.
 type steadyClock struct {
 	wall    func() time.Time
-	started time.Time // the origin of the monotonic times that are passed to tso.Clock
+	started time.Time // the origin of the monotonic times passed to tso.Clock
 
 	mu    sync.Mutex
 	clock tso.Clock
@@ -27,7 +27,7 @@ func (c *steadyClock) now() time.Time {
 	return now
 }
 
-// read returns the time, and by how much it is ahead of the wall clock.
+// read returns the time and how far ahead of the wall clock it is.
 func (c *steadyClock) read() (now time.Time, lead time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -37,7 +37,7 @@ func (c *steadyClock) read() (now time.Time, lead time.Duration) {
 	return now, now.Sub(wall.Truncate(time.Millisecond))
 }
 
-// advance sets the clock ahead, to a time in milliseconds since 1970.
+// advance moves the clock forward to a time given in milliseconds since 1970.
 func (c *steadyClock) advance(to int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

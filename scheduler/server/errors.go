@@ -1,4 +1,4 @@
-// The translation of errors into responses.
+// Translating errors into responses.
 
 package server
 
@@ -16,13 +16,13 @@ import (
 	"tinykv/scheduler/tso"
 )
 
-// header returns the header of a successful response.
+// header returns the header for a successful response.
 func (s *Server) header() *pdpb.ResponseHeader {
 	return &pdpb.ResponseHeader{ClusterId: s.ClusterID()}
 }
 
-// checkCluster refuses a request for another cluster, with a text that PD's clients recognise. It
-// refuses every request while the server is closing or doesn't know its own cluster id yet.
+// checkCluster rejects a request for another cluster, with a message that PD clients recognize. It
+// rejects every request while the server is closing or doesn't yet know its own cluster id.
 func (s *Server) checkCluster(h *pdpb.RequestHeader) error {
 	if s.ctx.Err() != nil || s.ClusterID() == 0 {
 		return toStatus(ErrNotLeader)
@@ -36,7 +36,7 @@ func (s *Server) checkCluster(h *pdpb.RequestHeader) error {
 	return nil
 }
 
-// logOtherCluster logs a warning if id is the id of another cluster, unless the last warning was
+// logOtherCluster logs a warning if id belongs to another cluster, unless the last warning was
 // about the same id. That cluster's scheduler may have run at this address and lost its data.
 func (s *Server) logOtherCluster(id uint64) {
 	if id == 0 || s.ClusterID() == 0 || id == s.ClusterID() {
@@ -51,9 +51,9 @@ func (s *Server) logOtherCluster(id uint64) {
 		id, s.ClusterID(), id, id))
 }
 
-// reply turns the result of a call into the header of its response. If err is nil, the header has
-// no error. If err is about the cluster (see errorType), the header contains it. For any other err,
-// reply returns no header, and a gRPC status as its error.
+// reply turns the result of a call into a response header. If err is nil, the header has no error.
+// If err is about the cluster (see errorType), the header contains it. For any other err, reply
+// returns a nil header and a gRPC status error.
 func (s *Server) reply(err error) (*pdpb.ResponseHeader, error) {
 	h := s.header()
 	if err == nil {
@@ -67,7 +67,8 @@ func (s *Server) reply(err error) (*pdpb.ResponseHeader, error) {
 	return h, nil
 }
 
-// errorType returns PD's type for an error about the cluster. It returns false for any other error.
+// errorType returns the PD error type for an error about the cluster. It returns false for any
+// other error.
 func errorType(err error) (pdpb.ErrorType, bool) {
 	switch {
 	case errors.Is(err, cluster.ErrNotBootstrapped):
@@ -94,13 +95,13 @@ func toStatus(err error) error {
 	case errors.Is(err, tso.ErrExhausted):
 		return status.Error(codes.OutOfRange, err.Error())
 	}
-	// The remaining errors mean that another scheduler leads, the disk has failed, or too many
-	// requests wait. Unavailable tells the client to look for the leader and retry.
+	// The remaining errors mean that another scheduler is the leader, the disk has failed, or too
+	// many requests are waiting. Unavailable tells the client to look for the leader and retry.
 	return status.Error(codes.Unavailable, err.Error())
 }
 
-// streamError returns what a stream's handler returns after Recv has failed with err. io.EOF is no
-// failure: the client has closed the stream.
+// streamError returns what a stream handler should return when Recv fails with err. io.EOF is not a
+// failure: it means the client closed the stream.
 func streamError(err error) error {
 	if errors.Is(err, io.EOF) {
 		return nil

@@ -1,4 +1,5 @@
-// Health: the problems that this scheduler finds in itself and, while it leads, in the cluster.
+// Health: the problems that this scheduler finds in itself and, while it is the leader, in the
+// cluster.
 
 package server
 
@@ -15,18 +16,18 @@ import (
 )
 
 const (
-	// healthInterval is the time between two rounds of watchHealth.
+	// healthInterval is the time between rounds of watchHealth.
 	healthInterval = 2 * time.Second
-	// checkTimeout bounds a Check.
+	// checkTimeout is the time limit for a Check.
 	checkTimeout = 5 * time.Second
 )
 
-// Check returns problems that the state of the cluster doesn't show, such as a certificate that
-// expires. It should set the field Scheduler of each problem.
+// Check returns problems that don't show in the cluster state, such as an expiring certificate. It
+// should set each problem's Scheduler field.
 type Check func(ctx context.Context) cluster.Health
 
-// watchHealth runs Options.Checks and computes Health in rounds, until the server closes. It keeps
-// the results in s.checked and s.health, and logs each problem that has begun or ended.
+// watchHealth periodically runs Options.Checks and computes Health until the server closes. It
+// stores the results in s.checked and s.health, and logs each problem that has appeared or cleared.
 func (s *Server) watchHealth() {
 	var logged cluster.Health
 	for sleep(s.ctx, healthInterval) {
@@ -47,8 +48,8 @@ func (s *Server) watchHealth() {
 	}
 }
 
-// Health returns the health report, with the critical problems first. If this server doesn't lead,
-// it has only the results of Options.Checks, and the error is ErrNotLeader.
+// Health returns the health report, with critical problems first. If this server isn't the leader,
+// the report contains only the results of Options.Checks, and the error is ErrNotLeader.
 func (s *Server) Health() (cluster.Health, error) {
 	health := slices.Clone(*s.checked.Load())
 	if l, err := s.leading(); err == nil {
@@ -67,7 +68,8 @@ func (s *Server) Health() (cluster.Health, error) {
 	return health.Sorted(), err
 }
 
-// restoreProblem is what the health report shows from the first write of a restore until its end.
+// restoreProblem appears in the health report from a restore's first write until the restore
+// completes.
 var restoreProblem = cluster.Problem{
 	Kind: cluster.UnfinishedRestore, Critical: true,
 	What:   "a restore has not finished, so the cluster has only part of the backup",
@@ -77,22 +79,22 @@ var restoreProblem = cluster.Problem{
 // Name returns Options.Name.
 func (s *Server) Name() string { return s.opts.Name }
 
-// storeReport returns the report in the gRPC metadata of a store's heartbeat. A store of TiKV sends
-// no report, and the result is empty then.
+// storeReport returns the report in the gRPC metadata of a store heartbeat. A TiKV store doesn't
+// send a report, in which case the result is empty.
 func storeReport(ctx context.Context) (report cluster.StoreReport) {
 	for _, value := range metadata.ValueFromIncomingContext(ctx, cluster.HealthKey) {
-		_ = json.Unmarshal([]byte(value), &report) // the rest of the heartbeat is still good
+		_ = json.Unmarshal([]byte(value), &report) // the rest of the heartbeat is still usable
 	}
 	return report
 }
 
-// sendHealth adds a list of problems to the response to a store's heartbeat, as a gRPC trailer.
-// The argument previous describes that store before the heartbeat, and the argument stores has all
-// stores of the cluster. The list has:
+// sendHealth attaches a list of problems to a store heartbeat response as a gRPC trailer. previous
+// describes the store before the heartbeat, and stores lists all stores in the cluster. The trailer
+// contains:
 //
 //   - the store's own problems, from the last round of watchHealth
-//   - for each other store, OutOfSpace if it is out of space, LowSpace if it is nearly full, or
-//     UnknownSpace if it hasn't reported to this leader of the scheduler
+//   - for every other store, OutOfSpace if it is out of space, LowSpace if it is nearly full, or
+//     UnknownSpace if it hasn't reported to this scheduler leader
 //   - if mustReport is set, recoveryProblem, which makes the store report its highest timestamp
 func (s *Server) sendHealth(
 	ctx context.Context, stores []cluster.StoreInfo, previous *cluster.StoreInfo, mustReport bool,
@@ -120,15 +122,15 @@ func (s *Server) sendHealth(
 }
 
 // problemsOf returns a store's own problems from the last round of watchHealth. The argument
-// describes the store before its current heartbeat. The result leaves out the problems that this
-// heartbeat may have ended: the store's silence, and the problems in its previous report.
+// describes the store before its current heartbeat. The result omits problems that this heartbeat
+// may have cleared: the store's silence and the problems in its previous report.
 func (s *Server) problemsOf(previous *cluster.StoreInfo) []cluster.Problem {
 	health := slices.DeleteFunc(slices.Clone(*s.health.Load()), func(p cluster.Problem) bool {
 		isSilence := p.Kind == cluster.Disconnected || p.Kind == cluster.Down
 		return p.Store != previous.Store.ID || isSilence || previous.Stats.Problems.Has(p.Kind)
 	})
 	for i, p := range health {
-		if len(p.Regions) > 0 { // the list of regions may be too long for metadata
+		if len(p.Regions) > 0 { // the region list may be too long for metadata
 			health[i].What = p.Subject() + ": " + p.What
 			health[i].Regions = nil
 		}

@@ -1,4 +1,4 @@
-// The type leader: the state that a server has only while it leads.
+// The leader type: the state that a server has only while it is the leader.
 
 package server
 
@@ -19,7 +19,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// leader is the state of the cluster, from one election until the next.
+// leader holds the cluster state from one election to the next.
 type leader struct {
 	Leadership
 	clusterID uint64
@@ -29,49 +29,49 @@ type leader struct {
 	dial      []grpc.DialOption // for calls to stores
 	flags     balance.Options   // Options.Balance, with the saved placement
 
-	// clock gives the balancer a time that never goes back. If the balancer used the wall clock,
-	// and that clock jumped back, its timeouts would be late.
+	// clock gives the balancer a time that never goes backwards. If the balancer used the wall
+	// clock and that clock jumped back, its timeouts would fire late.
 	clock *steadyClock
 
 	timestamps *timestamps
 	safePoints *safePoints
 
-	// metaMu lets only one change of the stores or the settings run at a time. It is held from the
-	// decision about the change until its commit. Take it before mu.
+	// metaMu serializes changes to the stores and the settings. It is held from deciding on a
+	// change until the change is committed. Acquire it before mu.
 	metaMu   sync.Mutex
 	settings Settings // guarded by metaMu
 
-	settingsExpiry *time.Timer // ends the settings of ConfigureFor; guarded by metaMu
+	settingsExpiry *time.Timer // expires the settings from ConfigureFor; guarded by metaMu
 
 	mu       sync.RWMutex // guards cluster, balancer, history, reported and stores
 	cluster  *cluster.Cluster
 	balancer *balance.Balancer
 	history  []StartedOperator
-	reported map[uint64]bool      // the stores whose highest timestamp is known, during a recovery
-	stores   map[uint64]responses // by store id: the queue of responses to its region heartbeats
+	reported map[uint64]bool      // during a recovery, the stores whose highest timestamp is known
+	stores   map[uint64]responses // by store id: the queue of region heartbeat responses
 
 	idsMu sync.Mutex // guards ids
 	ids   *cluster.IDs
 
-	recovering atomic.Bool // timestamps wait for the reports of the stores: see lost_records.go
-	idsKnown   atomic.Bool // false while a recovery has heard from no store
+	recovering atomic.Bool // timestamps are waiting for store reports: see lost_records.go
+	idsKnown   atomic.Bool // false during a recovery until a store reports
 
 	regionsChanged chan struct{}           // has capacity 1; tells flushRegions to save the regions
 	savedRegions   map[uint64]region.Epoch // by region id: the epoch in the region's record
 	stopping       chan struct{}           // closed by stop
-	background     sync.WaitGroup          // the goroutines flushRegions and patrol
+	background     sync.WaitGroup          // the flushRegions and patrol goroutines
 }
 
-// newLeader builds the leader's state after an election, and starts its goroutines. It loads the
-// records, and creates them for a new cluster. The error is invalidRecords if another attempt would
-// fail in the same way.
+// newLeader builds the leader's state after an election and starts its goroutines. It loads the
+// records, or creates them for a new cluster. It returns invalidRecords if a retry would fail in
+// the same way.
 func newLeader(ctx context.Context, leadership Leadership, opts *Options, m *metrics) (*leader, error) {
 	found, err := loadRecords(ctx, opts.Member)
 	if err != nil {
 		return nil, err
 	}
 
-	// Complete the records for a recovery or for a new cluster, and check them.
+	// Fill in the records for a recovery or a new cluster, and check them.
 	switch {
 	case opts.Recover != nil:
 		if err := opts.Recover.apply(found, opts.Now()); err != nil {
@@ -100,7 +100,7 @@ func newLeader(ctx context.Context, leadership Leadership, opts *Options, m *met
 	}
 	found.placement.warnOfSurprises(opts.Logger, opts.Balance, balancing)
 
-	// Save the records that a recovery or a new cluster has changed.
+	// Save the records that were changed for a recovery or a new cluster.
 	err = save(leadership, map[string]any{
 		RecordCluster:    found.meta,
 		recordTimestamp:  found.timestamp,
@@ -147,8 +147,8 @@ func newLeader(ctx context.Context, leadership Leadership, opts *Options, m *met
 
 func (l *leader) now() time.Time { return l.clock.now() }
 
-// stop rejects the calls that wait for timestamps, and ends the leader's goroutines. Then it saves
-// the regions, if the leadership is still valid.
+// stop rejects calls waiting for timestamps and stops the leader's goroutines. It then saves the
+// regions if the leadership is still valid.
 func (l *leader) stop() error {
 	l.timestamps.stop()
 	close(l.stopping)
@@ -160,8 +160,8 @@ func (l *leader) stop() error {
 	return l.saveRegions()
 }
 
-// leaderOf returns the leader's state if this server leads and the request is for its cluster.
-// Otherwise it returns a gRPC status.
+// leaderOf returns the leader's state if this server is the leader and the request is for its
+// cluster. Otherwise it returns a gRPC status.
 func (s *Server) leaderOf(h *pdpb.RequestHeader) (*leader, error) {
 	if err := s.checkCluster(h); err != nil {
 		return nil, err

@@ -1,5 +1,5 @@
-// What a Server needs from the group of schedulers that it belongs to: an elected leader, and
-// records that only the leader writes.
+// What a Server needs from its scheduler group: an elected leader, and records that only the leader
+// writes.
 
 package server
 
@@ -8,11 +8,11 @@ import (
 	"errors"
 )
 
-// ErrNotLeader: another scheduler leads, or may lead. TiKV's clients recognise the text, and look
-// for the leader.
+// ErrNotLeader means that another scheduler is, or may be, the leader. TiKV clients recognize the
+// message and look for the leader.
 var ErrNotLeader = errors.New("not leader: another scheduler leads, or none does at present")
 
-// The limits of one Save. A larger one would fail, and that ends the leadership.
+// Limits on a single Save. A larger one would fail, which ends the leadership.
 const (
 	// MaxRecords is how many records one Save may write. That many regions fit in MaxSaveBytes,
 	// even with the longest keys.
@@ -21,15 +21,15 @@ const (
 	MaxSaveBytes = 4<<20 - 64<<10
 )
 
-// Member is one scheduler of a group, which has one leader at a time. Package node implements it on
-// etcd; Memory is a group of one.
+// Member is one scheduler in a group, which has one leader at a time. Package node implements it on
+// top of etcd; Memory is a group of one.
 type Member interface {
 	// Load returns the records whose names begin with prefix, as of the last acknowledged Save.
 	Load(ctx context.Context, prefix string) (map[string][]byte, error)
-	// Members describes all schedulers of the group, and the one that leads. The second result is
-	// nil if this member knows no leader.
+	// Members describes all schedulers in the group, and the leader. The second result is nil if
+	// this member doesn't know of a leader.
 	Members(ctx context.Context) (all []MemberInfo, leader *MemberInfo, err error)
-	// Campaign blocks until this member is elected, and returns its leadership.
+	// Campaign blocks until this member is elected and returns its leadership.
 	Campaign(ctx context.Context) (Leadership, error)
 }
 
@@ -40,16 +40,17 @@ type MemberInfo struct {
 	ClientURLs, PeerURLs []string // http://host:port
 }
 
-// Leadership is the time in which one member leads.
+// Leadership is the period during which one member is the leader.
 type Leadership interface {
-	// Save writes at most MaxRecords records, all or none of them. A nil value deletes a record. It
-	// returns ErrNotLeader, and writes nothing, if this leadership has ended. After another error
+	// Save atomically writes at most MaxRecords records. A nil value deletes a record. If this
+	// leadership has ended, Save writes nothing and returns ErrNotLeader. After any other error,
 	// the outcome is unknown until the next leadership begins.
 	Save(records map[string][]byte) error
-	// Valid reports whether this member leads. While it returns true, no other member is elected.
+	// Valid reports whether this member is the leader. While it returns true, no other member is
+	// elected.
 	Valid() bool
-	// Done is closed when the leadership has ended.
+	// Done is closed when the leadership ends.
 	Done() <-chan struct{}
-	// Resign ends the leadership, so that another member can be elected at once.
+	// Resign ends the leadership so that another member can be elected immediately.
 	Resign(ctx context.Context)
 }

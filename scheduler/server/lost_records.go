@@ -1,11 +1,10 @@
-// The recovery of a scheduler that has lost its records.
+// Recovering a scheduler that has lost its records.
 //
-// The new scheduler must continue above all timestamps and ids of the lost one. The current time is
-// no safe starting point: the lost scheduler may have been ahead of it, after a recovery of its own
-// or a jump of its clock. So the new scheduler asks each store for the highest timestamp and id
-// that the store has, and continues above them. It grants timestamps once a majority of the
-// voters of each region has answered, because every committed write is on at least one voter of
-// such a majority.
+// The new scheduler must resume above every timestamp and id that the lost one issued. The current
+// time is not a safe starting point: the lost scheduler may have been ahead of it after its own
+// recovery or a clock jump. So the new scheduler asks each store for its highest timestamp and id,
+// and resumes above them. It grants timestamps once a majority of each region's voters have
+// responded, because every committed write is on at least one voter in such a majority.
 
 package server
 
@@ -20,18 +19,18 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// recoveryMargin covers the timestamps and ids that the lost scheduler has allocated but no store
-// has seen. Timestamps skip this much time. Ids skip one id for each millisecond of it.
+// recoveryMargin covers timestamps and ids that the lost scheduler allocated but no store has seen.
+// Timestamps skip ahead by this duration, and ids by one per millisecond of it.
 const recoveryMargin = time.Minute
 
-// Recovery continues a cluster whose scheduler has lost its records. The administrator gives only
+// Recovery resumes a cluster whose scheduler has lost its records. The administrator supplies only
 // the cluster id. The stores report everything else.
 type Recovery struct {
 	ClusterID uint64
 }
 
 // Check returns an error if the recovery would overwrite another cluster. The argument is the
-// cluster's record that the scheduler's data directory has now.
+// cluster record currently in the scheduler's data directory.
 func (r *Recovery) Check(found cluster.Meta) error {
 	if found.ClusterID != r.ClusterID && len(found.Stores) > 0 {
 		return fmt.Errorf("cannot recover cluster %d in the directory of cluster %d, which has stores: "+
@@ -41,12 +40,12 @@ func (r *Recovery) Check(found cluster.Meta) error {
 	return nil
 }
 
-// apply changes the loaded records so that they continue the lost cluster. Before that, they may be
-// empty, an old copy of the lost records, or the records of a new cluster without stores.
+// apply updates the loaded records to resume the lost cluster. Before the call, they may be empty,
+// an old copy of the lost records, or the records of a new cluster with no stores.
 //
-// Timestamps and ids both continue no lower than the current time in milliseconds since 1970. So
-// new ids are also above the ids on stores that never report, unless the lost scheduler had
-// allocated more ids than there have been milliseconds.
+// Timestamps and ids both resume at or above the current time in milliseconds since 1970. New ids
+// are therefore also above the ids on stores that never report, unless the lost scheduler allocated
+// more ids than that number of milliseconds.
 func (r *Recovery) apply(found *records, now time.Time) error {
 	if err := r.Check(found.meta); err != nil {
 		return invalidRecords{err}
@@ -62,9 +61,9 @@ func (r *Recovery) apply(found *records, now time.Time) error {
 	return nil
 }
 
-// skipReported moves the next id and the next timestamp above the highest ones in a store's
+// skipReported advances the next id and the next timestamp past the highest ones in a store's
 // heartbeat. It returns true if the store has yet to report its highest timestamp. Outside a
-// recovery, only the id moves: the records may be an old copy.
+// recovery, only the id advances, in case the records are an old copy.
 func (l *leader) skipReported(ctx context.Context, stats *cluster.StoreStats) (missing bool, err error) {
 	if !l.recovering.Load() {
 		return false, l.skipIDs(stats.HighestID)
@@ -100,8 +99,8 @@ func (l *leader) maybeEndRecovery() {
 	l.log.Info("the stores have reported; recovery is complete")
 }
 
-// majoritiesHaveReported reports whether the known regions cover all keys, and a majority of the
-// voters of each region has reported its highest timestamp.
+// majoritiesHaveReported reports whether the known regions cover all keys and a majority of each
+// region's voters have reported their highest timestamp.
 func (l *leader) majoritiesHaveReported() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -119,7 +118,7 @@ func (l *leader) majoritiesHaveReported() bool {
 				reported++
 			}
 		}
-		// Without a term, the region is known only from an old record, not from a heartbeat.
+		// A region without a term is known only from an old record, not from a heartbeat.
 		if r.Term == 0 || reported <= voters/2 {
 			return false
 		}
@@ -127,7 +126,7 @@ func (l *leader) majoritiesHaveReported() bool {
 	return true
 }
 
-// recoveryProblem is what the health report shows during a recovery.
+// recoveryProblem appears in the health report during a recovery.
 var recoveryProblem = cluster.Problem{
 	Kind: cluster.Recovering, Critical: true,
 	What:   "the scheduler has lost its records and won't grant timestamps until the stores have reported theirs",

@@ -1,4 +1,4 @@
-// The members of the scheduler group. Every client asks for them first.
+// The members of the scheduler group, which every client asks for first.
 
 package server
 
@@ -12,8 +12,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// GetMembers lists the schedulers, and says which one leads, if this one knows it. Clients learn
-// the cluster id from it, so it accepts requests with any cluster id.
+// GetMembers lists the schedulers and identifies the leader, if this server knows it. Clients use
+// it to learn the cluster id, so it accepts requests with any cluster id.
 func (s *Server) GetMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
 	s.logOtherCluster(req.GetHeader().GetClusterId())
 	members, leader, err := s.opts.Member.Members(ctx)
@@ -21,11 +21,11 @@ func (s *Server) GetMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*
 	case err != nil:
 		return nil, toStatus(fmt.Errorf("%w: %w", cluster.ErrNoScheduler, err))
 	case s.ClusterID() == 0 || (leader == nil && s.noElection.Load() != nil):
-		// The cluster id is not known yet, or no scheduler leads and the last campaign has failed.
+		// The cluster id is not known yet, or there is no leader and the last campaign failed.
 		return nil, toStatus(s.noLeader(errors.New("the schedulers are starting")))
 	case leader != nil:
-		// A scheduler leads, so the error of the last campaign is out of date. The campaign loop
-		// clears that error only when this server is elected, so a follower clears it here.
+		// There is a leader, so the error from the last campaign is stale. The campaign loop clears
+		// that error only when this server is elected, so a follower clears it here.
 		s.noElection.Store(nil)
 	}
 	res := &pdpb.GetMembersResponse{Header: s.header()}
@@ -43,7 +43,7 @@ func fromMember(m *MemberInfo) *pdpb.Member {
 	return &pdpb.Member{Name: m.Name, MemberId: m.ID, ClientUrls: m.ClientURLs, PeerUrls: m.PeerURLs}
 }
 
-// GetClusterInfo says that this server provides all services.
+// GetClusterInfo reports that this server provides all services.
 func (s *Server) GetClusterInfo(context.Context, *pdpb.GetClusterInfoRequest) (*pdpb.GetClusterInfoResponse, error) {
 	return &pdpb.GetClusterInfoResponse{
 		Header: s.header(), ServiceModes: []pdpb.ServiceMode{pdpb.ServiceMode_PD_SVC_MODE},

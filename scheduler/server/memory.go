@@ -9,15 +9,15 @@ import (
 	"sync"
 )
 
-// Memory is a Member that always leads and keeps its records in memory, for tests and simulations.
-// The records remain when its server closes, so that the next server continues with them.
+// Memory is a Member for tests and simulations that is always the leader and keeps its records in
+// memory. The records outlive its server, so the next server can resume from them.
 type Memory struct {
 	info    MemberInfo
 	mu      sync.Mutex
 	records map[string][]byte
 }
 
-// NewMemory returns a member without records. url is where clients reach its server,
+// NewMemory returns a member with no records. url is where clients reach its server, as
 // http://host:port.
 func NewMemory(url string) *Memory {
 	return &Memory{info: MemberInfo{ID: 1, Name: "scheduler", ClientURLs: []string{url}}, records: map[string][]byte{}}
@@ -37,7 +37,7 @@ func (m *Memory) Members(context.Context) ([]MemberInfo, *MemberInfo, error) {
 	return []MemberInfo{m.info}, &m.info, nil
 }
 
-// Campaign implements Member. A Memory is elected at once, and is its own Leadership.
+// Campaign implements Member. A Memory is elected immediately and is its own Leadership.
 func (m *Memory) Campaign(ctx context.Context) (Leadership, error) { return m, ctx.Err() }
 
 // Save implements Leadership.

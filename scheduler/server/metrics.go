@@ -1,4 +1,4 @@
-// Metrics of the server's work, with PD's names.
+// Server metrics, using PD's names.
 
 package server
 
@@ -26,7 +26,7 @@ func newMetrics() *metrics {
 	}
 }
 
-// Metrics returns collectors that count over all leaderships of this server.
+// Metrics returns collectors that accumulate across all of this server's leaderships.
 func (s *Server) Metrics() []prometheus.Collector {
 	return []prometheus.Collector{s.metrics.timestamps, s.metrics.heartbeats, s.metrics.operators}
 }

@@ -1,6 +1,6 @@
 // Operators. An operator is the balancer's plan for one region: a list of steps, such as "add a
-// learner on store 4". An order tells the region's leader to carry out the next step. Orders travel
-// as responses on the streams of region heartbeats.
+// learner on store 4". An order tells the region's leader to carry out the next step. Orders are
+// sent as responses on the region heartbeat streams.
 
 package server
 
@@ -19,16 +19,16 @@ import (
 )
 
 const (
-	// patrolInterval is the time between two patrols, in which the balancer looks for work.
+	// patrolInterval is the time between patrols, in which the balancer looks for work.
 	patrolInterval = 100 * time.Millisecond
-	// maxResponses is how many responses may wait for a store that is slow to receive them. Further
-	// responses are dropped. That is safe, because the scheduler repeats overdue orders.
+	// maxResponses is how many responses may be queued for a store that is slow to receive them.
+	// Further responses are dropped, which is safe because the scheduler resends overdue orders.
 	maxResponses = 1024
 	// maxHistory is how many started operators the scheduler remembers.
 	maxHistory = 1000
 )
 
-// responses is the queue of responses to the region heartbeats of one store.
+// responses is the queue of responses to one store's region heartbeats.
 type responses chan *pdpb.RegionHeartbeatResponse
 
 // add queues res, or drops it if the queue is full.
@@ -39,7 +39,7 @@ func (r responses) add(res *pdpb.RegionHeartbeatResponse) {
 	}
 }
 
-// patrol starts operators and repeats overdue orders, until this scheduler stops leading.
+// patrol starts operators and resends overdue orders until this scheduler is no longer the leader.
 func (l *leader) patrol() {
 	ticker := time.NewTicker(patrolInterval)
 	defer ticker.Stop()
@@ -61,8 +61,8 @@ func (l *leader) patrol() {
 	}
 }
 
-// startOperators logs, counts and remembers the operators that the balancer has just started, and
-// sends the first order of each. The caller must not hold mu.
+// startOperators logs, counts and records the operators that the balancer has just started, and
+// sends the first order for each. The caller must not hold mu.
 func (l *leader) startOperators(started []balance.Operator) {
 	for _, o := range started {
 		l.log.Info("operator started", "region", o.RegionID, "reason", o.Reason, "steps", o.Steps)
@@ -88,20 +88,20 @@ func (l *leader) sendOrder(regionID uint64) {
 		return
 	}
 
-	// Find the peer that the step is about. A new learner has no peer yet, and needs an id.
+	// Find the peer that the step applies to. A new learner has no peer yet and needs an id.
 	peer, _ := r.Region.PeerOn(step.Store)
 	if step.Kind == balance.AddLearner {
 		id, err := l.allocIDs(1)
 		if err != nil {
-			return // this scheduler no longer leads
+			return // this scheduler is no longer the leader
 		}
 		peer.ID, peer.StoreID = id, step.Store
 	}
 
 	res := toOrder(&r, &o, regionpb.FromPeer(peer))
 	if voter, joint := o.Replaced(&r); joint {
-		// The step promotes a learner that replaces a voter. One joint change promotes the learner
-		// and demotes the voter.
+		// The step promotes a learner that replaces a voter. A single joint change promotes the
+		// learner and demotes the voter.
 		demote := &pdpb.ChangePeer{Peer: regionpb.FromPeer(voter), ChangeType: eraftpb.ConfChangeType_AddLearnerNode}
 		promote := res.ChangePeer
 		res.ChangePeer = nil
@@ -111,8 +111,8 @@ func (l *leader) sendOrder(regionID uint64) {
 	queue.add(res)
 }
 
-// toOrder returns the order for the first of the operator's remaining steps. peer is the peer that
-// this step is about.
+// toOrder returns the order for the operator's first remaining step. peer is the peer that the step
+// applies to.
 func toOrder(r *cluster.RegionInfo, o *balance.Operator, peer *metapb.Peer) *pdpb.RegionHeartbeatResponse {
 	res := &pdpb.RegionHeartbeatResponse{
 		RegionId: r.Region.ID, RegionEpoch: regionpb.FromEpoch(r.Region.Epoch), TargetPeer: regionpb.FromPeer(r.Leader),
@@ -125,7 +125,7 @@ func toOrder(r *cluster.RegionInfo, o *balance.Operator, peer *metapb.Peer) *pdp
 		res.ChangePeer = &pdpb.ChangePeer{Peer: peer, ChangeType: eraftpb.ConfChangeType_AddNode}
 	case balance.Remove:
 		res.ChangePeer = &pdpb.ChangePeer{Peer: peer, ChangeType: eraftpb.ConfChangeType_RemoveNode}
-		// A voter first becomes a learner. The next order removes that learner.
+		// A voter is first demoted to a learner. The next order removes that learner.
 		if o.Demotes(r) {
 			res.ChangePeer.ChangeType = eraftpb.ConfChangeType_AddLearnerNode
 		}
@@ -137,8 +137,8 @@ func toOrder(r *cluster.RegionInfo, o *balance.Operator, peer *metapb.Peer) *pdp
 	return res
 }
 
-// ScatterRegion spreads regions over the stores. Regions that can't be scattered at present are
-// tried again. It is an error if no region can be scattered.
+// ScatterRegion spreads regions across the stores. It retries regions that can't currently be
+// scattered. It is an error if no region can be scattered.
 func (s *Server) ScatterRegion(
 	ctx context.Context, req *pdpb.ScatterRegionRequest,
 ) (*pdpb.ScatterRegionResponse, error) {
@@ -151,8 +151,8 @@ func (s *Server) ScatterRegion(
 		ids = []uint64{req.GetRegionId()}
 	}
 
-	// Retry with the same pauses and the same default limit as SplitRegions.
-	left := ids // the regions that are not scattered yet
+	// Retry with the same backoff and default limit as SplitRegions.
+	left := ids // the regions not yet scattered
 	backoff := minSplitBackoff
 	retries := cmp.Or(req.GetRetryLimit(), defaultSplitRetries)
 	for {
@@ -181,7 +181,8 @@ func (s *Server) ScatterRegion(
 	return res, nil
 }
 
-// GetOperator returns what is being done to a region. The status is SUCCESS if it has no operator.
+// GetOperator reports what is being done to a region. The status is SUCCESS if the region has no
+// operator.
 func (s *Server) GetOperator(_ context.Context, req *pdpb.GetOperatorRequest) (*pdpb.GetOperatorResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {

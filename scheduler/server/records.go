@@ -1,4 +1,4 @@
-// The durable records of a cluster, in JSON.
+// A cluster's durable records, stored as JSON.
 
 package server
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// RecordCluster is the name of the record that has the cluster.Meta, in JSON.
+// RecordCluster is the name of the record that holds the cluster.Meta as JSON.
 const RecordCluster = "cluster"
 
 // The names of the other records. The comment beside each name gives the type of its value.
@@ -29,9 +29,9 @@ const (
 
 type boundRecord struct{ Bound uint64 }
 
-// records is the whole durable state.
+// records is the entire durable state.
 type records struct {
-	meta           cluster.Meta // the zero Meta: there is no cluster yet
+	meta           cluster.Meta // the zero Meta means there is no cluster yet
 	timestamp, ids boundRecord
 	safePoints     cluster.SafePoints
 	settings       Settings
@@ -40,18 +40,18 @@ type records struct {
 	regions        []region.Region
 }
 
-// invalidRecords is an error about the content of the records. Another attempt to lead would find
-// the same records, so the server gives up.
+// invalidRecords is an error in the contents of the records. Another attempt to become leader would
+// find the same records, so the server gives up.
 type invalidRecords struct{ error }
 
-// loadRecords returns all records. The error is invalidRecords if one can't be decoded.
+// loadRecords returns all records. It returns invalidRecords if one can't be decoded.
 func loadRecords(ctx context.Context, m Member) (*records, error) {
 	values, err := m.Load(ctx, "")
 	if err != nil {
 		return nil, fmt.Errorf("load the scheduler's records: %w", err)
 	}
 	r := &records{}
-	// For each record with a fixed name: the field into which it is decoded.
+	// Map each record with a fixed name to the field it is decoded into.
 	fixed := map[string]any{
 		RecordCluster:    &r.meta,
 		recordTimestamp:  &r.timestamp,
@@ -81,7 +81,7 @@ func loadRecords(ctx context.Context, m Member) (*records, error) {
 	return r, nil
 }
 
-// encode converts each value to JSON. The result is the argument for Leadership.Save.
+// encode converts each value to JSON. The result can be passed to Leadership.Save.
 func encode(values map[string]any) (map[string][]byte, error) {
 	encoded := map[string][]byte{}
 	for name, value := range values {
@@ -113,5 +113,5 @@ func save(l Leadership, values map[string]any) error {
 	return l.Save(encoded)
 }
 
-// regionRecord returns the name of the record of a region.
+// regionRecord returns the name of a region's record.
 func regionRecord(id uint64) string { return regionPrefix + strconv.FormatUint(id, 10) }

@@ -1,5 +1,5 @@
-// The scheduler's part in the recovery of regions that have lost a majority of their replicas: it
-// removes the failed stores. For the recovery of the scheduler itself, see lost_records.go.
+// The scheduler's part in recovering regions that have lost a majority of their replicas: removing
+// the failed stores. For recovery of the scheduler itself, see lost_records.go.
 
 package server
 
@@ -10,7 +10,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// RemoveFailedStore makes a store a tombstone, even if the store still has replicas. It returns
+// RemoveFailedStore marks a store as a tombstone, even if it still has replicas. It returns
 // balance.ErrNotNow if the store has sent a heartbeat recently. Other errors come from
 // cluster.Cluster.RemoveFailedStore.
 func (s *Server) RemoveFailedStore(storeID uint64) error {
@@ -20,8 +20,8 @@ func (s *Server) RemoveFailedStore(storeID uint64) error {
 	}
 	return l.updateMeta(func() (cluster.Change, error) {
 		if info, err := l.cluster.Store(storeID); err == nil && info.Store.State != cluster.Tombstone {
-			// For a store that is being drained, StoreStatus returns Offline, even if the store
-			// sends no heartbeats. So ask about a copy of the store whose state is Up.
+			// StoreStatus returns Offline for a draining store even if it isn't sending heartbeats,
+			// so check a copy of the store with its state set to Up.
 			info.Store.State = cluster.Up
 			status := l.balancer.StoreStatus(&info, l.now().UnixMilli())
 			if status != balance.Disconnected && status != balance.Down {

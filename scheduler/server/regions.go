@@ -1,4 +1,4 @@
-// Region calls: heartbeats of leaders, and lookups.
+// Region calls: leader heartbeats and lookups.
 
 package server
 
@@ -20,24 +20,24 @@ import (
 )
 
 const (
-	// defaultScanLimit applies to a ScanRegions without a limit. maxScanLimit limits the response
-	// to about 10 MB.
+	// defaultScanLimit applies to a ScanRegions call with no limit. maxScanLimit caps the response
+	// at about 10 MB.
 	defaultScanLimit = 128
 	maxScanLimit     = 65536
-	// regionSaveInterval is the minimum time between two writes of the regions. A burst of splits
-	// costs one write.
+	// regionSaveInterval is the minimum time between writes of the regions. A burst of splits costs
+	// one write.
 	regionSaveInterval = time.Second
 )
 
-// RegionHeartbeat receives the heartbeats of the regions that a store leads. Most heartbeats get no
-// response. The server responds if a heartbeat is invalid, or if it has an order for the leader of
-// a region.
+// RegionHeartbeat receives heartbeats for the regions that a store leads. Most heartbeats get no
+// response. The server responds if a heartbeat is invalid or if it has an order for a region's
+// leader.
 func (s *Server) RegionHeartbeat(
 	stream grpc.BidiStreamingServer[pdpb.RegionHeartbeatRequest, pdpb.RegionHeartbeatResponse],
 ) error {
 	out := make(responses, maxResponses)
-	// This goroutine sends the queued responses. It ends with the stream's context, which gRPC
-	// cancels when the handler has returned.
+	// This goroutine sends the queued responses. It exits when the stream's context is cancelled,
+	// which gRPC does once the handler returns.
 	go func() {
 		for {
 			select {
@@ -63,16 +63,16 @@ func (s *Server) RegionHeartbeat(
 		s.log.Warn("refused a region heartbeat", "region", req.GetRegion().GetId(), "err", refusal)
 		h, err := s.reply(refusal)
 		if err != nil {
-			return err // a header can't carry this refusal, so it ends the stream
+			return err // a header can't carry this error, so it ends the stream
 		}
 		out.add(&pdpb.RegionHeartbeatResponse{Header: h, RegionId: req.GetRegion().GetId()})
 		return nil
 	})
 }
 
-// handleHeartbeat updates the cluster from the heartbeat of a region, and sends the region's next
-// order, if there is one. The argument out is the response queue of the stream that the heartbeat
-// came on. Later orders for the same store go to that queue, too.
+// handleHeartbeat updates the cluster from a region heartbeat and sends the region's next order, if
+// there is one. out is the response queue for the stream that the heartbeat arrived on. Later
+// orders for the same store also go to that queue.
 func (l *leader) handleHeartbeat(req *pdpb.RegionHeartbeatRequest, out responses) error {
 	if err := l.checkSender(req.GetLeader().GetStoreId()); err != nil {
 		return err
@@ -116,9 +116,9 @@ func (l *leader) handleHeartbeat(req *pdpb.RegionHeartbeatRequest, out responses
 	return nil
 }
 
-// stillPending returns the voters that count as pending although the heartbeat info doesn't say so.
-// A new leader reports immediately, but needs an election timeout to notice that a voter lags. So
-// what the previous leader has reported holds until the new leader's second heartbeat, which a
+// stillPending returns the voters that count as pending even though the heartbeat info doesn't list
+// them. A new leader reports immediately but needs an election timeout to notice that a voter is
+// lagging. So the previous leader's report stands until the new leader's second heartbeat, which a
 // store sends after two election timeouts.
 func stillPending(previous, info cluster.RegionInfo) (ids []uint64) {
 	if info.Term <= previous.Term {
@@ -144,8 +144,8 @@ func (l *leader) checkSender(storeID uint64) error {
 	return err
 }
 
-// toFlow returns the bytes and keys per second that a region has read and written. If the heartbeat
-// gives no interval, the result is the zero Flow, which means "not measured".
+// toFlow returns a region's read and write rates in bytes and keys per second. If the heartbeat has
+// no interval, the result is the zero Flow, which means "not measured".
 func toFlow(req *pdpb.RegionHeartbeatRequest) cluster.Flow {
 	start := req.GetInterval().GetStartTimestamp()
 	end := req.GetInterval().GetEndTimestamp()
@@ -160,15 +160,15 @@ func toFlow(req *pdpb.RegionHeartbeatRequest) cluster.Flow {
 	}
 }
 
-// requestSave lets flushRegions save the regions soon.
+// requestSave asks flushRegions to save the regions soon.
 func (l *leader) requestSave() {
 	select {
 	case l.regionsChanged <- struct{}{}:
-	default: // a save is pending
+	default: // a save is already pending
 	}
 }
 
-// flushRegions saves the regions after they have changed, until the leadership ends.
+// flushRegions saves the regions after they change, until the leadership ends.
 func (l *leader) flushRegions() {
 	for {
 		select {
@@ -187,14 +187,14 @@ func (l *leader) flushRegions() {
 	}
 }
 
-// saveRegions writes the regions whose epoch differs from their record, and deletes the records of
-// regions that no longer exist. Only one call may run at a time.
+// saveRegions writes the regions whose epoch differs from the one in their record, and deletes the
+// records of regions that no longer exist. Only one call may run at a time.
 func (l *leader) saveRegions() error {
 	l.mu.RLock()
 	regions := l.cluster.Regions()
 	l.mu.RUnlock()
 
-	// Collect the writes and the deletions.
+	// Collect the writes and deletions.
 	current := make(map[uint64]region.Epoch, len(regions))
 	changed := map[string]any{}
 	for _, r := range regions {
@@ -213,7 +213,7 @@ func (l *leader) saveRegions() error {
 		}
 	}
 
-	// One Save takes at most MaxRecords records.
+	// A single Save accepts at most MaxRecords records.
 	names := slices.Sorted(maps.Keys(records))
 	for part := range slices.Chunk(names, MaxRecords) {
 		batch := make(map[string][]byte, len(part))
@@ -228,8 +228,8 @@ func (l *leader) saveRegions() error {
 	return nil
 }
 
-// GetRegion returns the region that contains a key. The response is empty if it is unknown: retry
-// later.
+// GetRegion returns the region that contains a key. If the region is unknown, the response is empty
+// and the caller should retry later.
 func (s *Server) GetRegion(_ context.Context, req *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
 	return s.lookup(req.GetHeader(), func(c *cluster.Cluster) (cluster.RegionInfo, bool) {
 		return c.RegionByKey(req.GetRegionKey())
@@ -243,14 +243,15 @@ func (s *Server) GetPrevRegion(_ context.Context, req *pdpb.GetRegionRequest) (*
 	})
 }
 
-// GetRegionByID returns the region with an id. The response is empty if it is unknown.
+// GetRegionByID returns the region with the given id. The response is empty if the region is
+// unknown.
 func (s *Server) GetRegionByID(_ context.Context, req *pdpb.GetRegionByIDRequest) (*pdpb.GetRegionResponse, error) {
 	return s.lookup(req.GetHeader(), func(c *cluster.Cluster) (cluster.RegionInfo, bool) {
 		return c.RegionByID(req.GetRegionId())
 	})
 }
 
-// lookup answers a request for one region. The function find selects it, under the read lock.
+// lookup handles a request for one region. find selects the region under the read lock.
 func (s *Server) lookup(
 	h *pdpb.RequestHeader, find func(*cluster.Cluster) (cluster.RegionInfo, bool),
 ) (*pdpb.GetRegionResponse, error) {
@@ -316,8 +317,8 @@ func (s *Server) BatchScanRegions(
 	return &pdpb.BatchScanRegionsResponse{Header: h, Regions: found}, nil
 }
 
-// scan returns the regions that overlap the ranges, each region once and at most limit in all, and
-// the header for the response. A limit of 0 or less means defaultScanLimit.
+// scan returns the regions that overlap the ranges, along with the response header. It returns each
+// region once, and at most limit in total. A limit of 0 or less means defaultScanLimit.
 func (s *Server) scan(
 	h *pdpb.RequestHeader, ranges []region.Range, limit int32,
 ) ([]*pdpb.Region, *pdpb.ResponseHeader, error) {
@@ -339,8 +340,8 @@ func (s *Server) scan(
 	var found []*pdpb.Region
 	seen := map[uint64]bool{}
 	for _, keys := range ranges {
-		// Ask for one more region than the limit still allows. The first region of this range may
-		// be the last region of the previous range, and is skipped then.
+		// Ask for one more region than the remaining limit. The first region in this range may be
+		// the last region in the previous range, in which case it is skipped.
 		for _, info := range l.cluster.ScanRegions(keys, left+1) {
 			if left == 0 || seen[info.Region.ID] {
 				continue
@@ -383,7 +384,7 @@ func covers(found []*pdpb.Region, keys region.Range) bool {
 			continue
 		}
 		if len(r.End) == 0 {
-			return true // the region reaches the end of the key space
+			return true // the region extends to the end of the key space
 		}
 		uncovered.Start = r.End
 	}

@@ -1,5 +1,5 @@
-// The calls about the GC safe point (GC). Stores may delete a version if no read
-// at or above the safe point needs it.
+// The GC safe point calls. Stores may delete a version if no read at or above the safe point needs
+// it.
 
 package server
 
@@ -14,8 +14,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// maxServiceIDBytes limits the id of a service, because all services share one record, and the
-// size of a record is limited.
+// maxServiceIDBytes limits the length of a service id, because all services share one record and a
+// record's size is limited.
 const maxServiceIDBytes = 256
 
 // safePoints holds the GC safe points. A change is durable before a store or client learns about
@@ -32,7 +32,7 @@ func (p *safePoints) get() cluster.SafePoints {
 	return p.SafePoints
 }
 
-// update applies a function to the safe points, saves the result and returns it.
+// update applies a function to the safe points, then saves and returns the result.
 func (p *safePoints) update(change func(cluster.SafePoints) cluster.SafePoints) (cluster.SafePoints, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -44,7 +44,8 @@ func (p *safePoints) update(change func(cluster.SafePoints) cluster.SafePoints) 
 	return next, nil
 }
 
-// SafePoints returns the safe point, and the services that hold it back now. Error: ErrNotLeader.
+// SafePoints returns the safe point and the services currently holding it back. It may return
+// ErrNotLeader.
 func (s *Server) SafePoints() (cluster.SafePoints, error) {
 	l, err := s.leading()
 	if err != nil {
@@ -64,9 +65,9 @@ func (s *Server) GetGCSafePoint(
 	return &pdpb.GetGCSafePointResponse{Header: s.header(), SafePoint: l.safePoints.get().Bound}, nil
 }
 
-// UpdateGCSafePoint advances the safe point and returns it. The safe point never moves back.
-// As in PD, the call doesn't look at the services. The collector must first register as
-// cluster.GCWorker (UpdateServiceGCSafePoint), and must not pass the MinSafePoint that it gets.
+// UpdateGCSafePoint advances the safe point and returns it. The safe point never moves backwards.
+// As in PD, the call ignores the services. The collector must first register as cluster.GCWorker
+// (UpdateServiceGCSafePoint) and must not go beyond the MinSafePoint it receives.
 func (s *Server) UpdateGCSafePoint(
 	_ context.Context, req *pdpb.UpdateGCSafePointRequest,
 ) (*pdpb.UpdateGCSafePointResponse, error) {
@@ -86,7 +87,7 @@ func (s *Server) UpdateGCSafePoint(
 
 // UpdateServiceGCSafePoint holds the safe point back for a service that reads old versions, such as
 // a backup. If MinSafePoint in the response is above the requested safe point, the request had no
-// effect: those versions may be deleted already.
+// effect: those versions may already have been deleted.
 func (s *Server) UpdateServiceGCSafePoint(
 	_ context.Context, req *pdpb.UpdateServiceGCSafePointRequest,
 ) (*pdpb.UpdateServiceGCSafePointResponse, error) {
@@ -94,7 +95,8 @@ func (s *Server) UpdateServiceGCSafePoint(
 	if err != nil {
 		return nil, err
 	}
-	// The id must be UTF-8, because the record is JSON, and JSON would replace the invalid bytes.
+	// The id must be valid UTF-8 because the record is JSON, and encoding it would replace invalid
+	// bytes.
 	if id := req.GetServiceId(); len(id) > maxServiceIDBytes || !utf8.Valid(id) {
 		h, err := s.reply(fmt.Errorf("%w: service id %.40q: use at most %d bytes of UTF-8",
 			cluster.ErrInvalid, id, maxServiceIDBytes))
@@ -109,7 +111,7 @@ func (s *Server) UpdateServiceGCSafePoint(
 		return &pdpb.UpdateServiceGCSafePointResponse{Header: h}, err
 	}
 
-	// The response describes the service that holds the safe point back the furthest.
+	// The response describes the service that is holding the safe point back the furthest.
 	service, least := after.Least(now)
 	ttl := least.Expires - now
 	if least.Expires == math.MaxInt64 { // it never expires

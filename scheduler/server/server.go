@@ -1,4 +1,4 @@
-// Server: start, serve and close.
+// Starting, running and closing a Server.
 
 package server
 
@@ -26,17 +26,17 @@ import (
 )
 
 const (
-	// campaignInterval is the time between two attempts to lead, if one fails, and between two
+	// campaignInterval is the delay before retrying a failed campaign, and the interval between
 	// checks for another leader at startup.
 	campaignInterval = 50 * time.Millisecond
-	// warningInterval is the time between two log lines about failed campaigns.
+	// warningInterval is the interval between log lines about failed campaigns.
 	warningInterval = 10 * time.Second
-	// drainTimeout bounds how long Close waits for calls in flight. Some, such as etcd's watches,
-	// never end by themselves.
+	// drainTimeout bounds how long Close waits for in-flight calls. Some, such as etcd's watches,
+	// never finish on their own.
 	drainTimeout = time.Second
 )
 
-// GRPCOptions returns the options that the gRPC server of a scheduler needs.
+// GRPCOptions returns the options that a scheduler's gRPC server needs.
 func GRPCOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		// TiKV's clients ping an idle connection every 10 seconds. By default gRPC closes such
@@ -45,36 +45,36 @@ func GRPCOptions() []grpc.ServerOption {
 			MinTime:             5 * time.Second,
 			PermitWithoutStream: true,
 		}),
-		// Use flow-control windows of a fixed size. Otherwise gRPC answers each request for a
-		// timestamp with a ping, to measure the bandwidth.
+		// Use fixed-size flow-control windows. Otherwise gRPC responds to each timestamp request
+		// with a ping to measure the bandwidth.
 		grpc.StaticStreamWindowSize(1 << 20), grpc.StaticConnWindowSize(2 << 20),
 	}
 }
 
-// Options of a Server.
+// Options configures a Server.
 type Options struct {
 	Member      Member            // required; the caller closes it after the server
-	GRPC        *grpc.Server      // gets the PD service added; nil: a new server, with a health service
+	GRPC        *grpc.Server      // where the PD service is registered; nil means a new server with a health service
 	DialOptions []grpc.DialOption // additional options for calls to stores
-	Logger      *slog.Logger      // nil: no log
-	Now         func() time.Time  // nil: time.Now
-	ClusterID   uint64            // the id of a new cluster; 0: random
-	Recover     *Recovery         // set after a loss of records; nil: a normal start
+	Logger      *slog.Logger      // nil disables logging
+	Now         func() time.Time  // nil means time.Now
+	ClusterID   uint64            // the id for a new cluster; 0 means random
+	Recover     *Recovery         // set after losing the records; nil means a normal start
 	Balance     balance.Options
-	// API is the API of a new cluster; "" means cluster.TxnAPI. If API is set and the cluster
-	// exists, the cluster must have this API.
+	// API is the API for a new cluster; "" means cluster.TxnAPI. If API is set and the cluster
+	// already exists, the cluster's API must match.
 	API    cluster.API
-	Checks []Check // run every two seconds, also while no scheduler leads
+	Checks []Check // run every two seconds, even when there is no leader
 
-	// Name is what the health report calls this scheduler.
+	// Name identifies this scheduler in the health report.
 	Name string
 
-	// HasTiDB reports whether TiDB has ever started on the cluster. nil: it has not.
+	// HasTiDB reports whether TiDB has ever started on the cluster. nil means it has not.
 	HasTiDB func(context.Context) (bool, error)
 }
 
-// Server is a scheduler. It answers questions about the cluster while it leads, and otherwise says
-// which scheduler does.
+// Server is a scheduler. It answers queries about the cluster while it is the leader, and otherwise
+// reports which scheduler is.
 type Server struct {
 	pdpb.UnimplementedPDServer
 
@@ -83,25 +83,25 @@ type Server struct {
 	grpc    *grpc.Server
 	metrics *metrics
 
-	clusterID    atomic.Uint64          // 0: no scheduler has led since the start
-	leader       atomic.Pointer[leader] // nil: this server does not lead
-	noElection   atomic.Pointer[error]  // why the last campaign has failed; nil: it hasn't
-	otherCluster atomic.Uint64          // the last cluster for which this scheduler got a request by mistake
+	clusterID    atomic.Uint64          // 0 if there has been no leader since startup
+	leader       atomic.Pointer[leader] // nil if this server is not the leader
+	noElection   atomic.Pointer[error]  // why the last campaign failed; nil if it didn't
+	otherCluster atomic.Uint64          // the cluster id in the last misdirected request
 
-	checked, health atomic.Pointer[cluster.Health] // the last results of Options.Checks, and of Health
+	checked, health atomic.Pointer[cluster.Health] // the latest results of Options.Checks and Health
 
-	ctx        context.Context // ends with Close
+	ctx        context.Context // cancelled by Close
 	cancel     context.CancelFunc
 	closeOnce  sync.Once
-	campaigner sync.WaitGroup // the goroutines campaign and watchHealth
-	led        chan struct{}  // closed when this server leads for the first time
-	failed     chan struct{}  // closed when this server can never lead
-	failure    error          // why it can never lead; valid once the channel failed is closed
+	campaigner sync.WaitGroup // the campaign and watchHealth goroutines
+	led        chan struct{}  // closed when this server first becomes the leader
+	failed     chan struct{}  // closed if this server can never lead
+	failure    error          // why it can never lead; valid once failed is closed
 	stopped    error          // the error from stopping the last leadership; valid once campaigner is done
 }
 
-// New returns a server that doesn't listen yet, as soon as it leads or knows the leader. Errors
-// come from AwaitLeader.
+// New returns a server as soon as it is the leader or knows the leader. The server isn't listening
+// yet. Errors come from AwaitLeader.
 func New(ctx context.Context, opts Options) (*Server, error) {
 	s := Start(opts)
 	if err := s.AwaitLeader(ctx); err != nil {
@@ -111,9 +111,9 @@ func New(ctx context.Context, opts Options) (*Server, error) {
 	return s, nil
 }
 
-// Start returns a server that campaigns, and doesn't listen yet. The server refuses the calls of
-// the PD service until it leads or AwaitLeader has returned. The other services of Options.GRPC
-// need no leader.
+// Start returns a server that is campaigning but not yet listening. The server rejects calls to the
+// PD service until it becomes the leader or AwaitLeader returns. The other services on Options.GRPC
+// don't need a leader.
 func Start(opts Options) *Server {
 	s := &Server{
 		opts:    opts.withDefaults(),
@@ -155,9 +155,9 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// AwaitLeader waits until a scheduler leads, and learns the id of the cluster from the records. For
-// a recovery, it waits until this server leads. It fails if a record is corrupt or ctx ends. The
-// error is one line with the remedy.
+// AwaitLeader waits until there is a leader and reads the cluster id from the records. If
+// Options.Recover is set, it waits until this server is the leader. It fails if a record is corrupt
+// or ctx is done. The error is a single line that includes the remedy.
 func (s *Server) AwaitLeader(ctx context.Context) error {
 	for {
 		select {
@@ -170,7 +170,8 @@ func (s *Server) AwaitLeader(ctx context.Context) error {
 		case <-time.After(campaignInterval):
 		}
 
-		// This server doesn't lead. Unless it is to recover the cluster, any other leader will do.
+		// This server isn't the leader. Unless it has to recover the cluster, any other leader will
+		// do.
 		if s.opts.Recover != nil {
 			continue
 		}
@@ -184,8 +185,8 @@ func (s *Server) AwaitLeader(ctx context.Context) error {
 	}
 }
 
-// noLeader returns an error that says why no scheduler leads. The reason is the error of the last
-// failed campaign. If there is no such error, the reason is the argument.
+// noLeader returns an error explaining why there is no leader. The reason is the error from the
+// last failed campaign or, if there is none, cause.
 func (s *Server) noLeader(cause error) error {
 	if last := s.noElection.Load(); last != nil {
 		cause = *last
@@ -193,7 +194,7 @@ func (s *Server) noLeader(cause error) error {
 	return fmt.Errorf("%w: %w", cluster.ErrNoScheduler, cause)
 }
 
-// campaign leads whenever this member is elected, until the server closes.
+// campaign acts as the leader whenever this member is elected, until the server closes.
 func (s *Server) campaign() {
 	var lastWarning time.Time
 	markLed := sync.OnceFunc(func() { close(s.led) })
@@ -223,7 +224,7 @@ func (s *Server) campaign() {
 			pauseAfter(err)
 			continue
 		}
-		opts.Recover = nil // the records now say whether a later leader has to go on with the recovery
+		opts.Recover = nil // the records now determine whether a later leader must continue the recovery
 
 		// Lead until the leadership ends or the server closes.
 		s.clusterID.Store(l.clusterID)
@@ -241,7 +242,7 @@ func (s *Server) campaign() {
 	}
 }
 
-// sleep pauses. It returns false if ctx ended first.
+// sleep pauses for d. It returns false if ctx is done first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -251,8 +252,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// CheckURL returns an error for a URL that clients can't use. The error is one line with the
-// remedy.
+// CheckURL returns an error if clients can't use the URL. The error is a single line that includes
+// the remedy.
 func CheckURL(text string) error {
 	u, err := url.Parse(text)
 	if err != nil || !isHTTPWithPort(u) {
@@ -266,16 +267,15 @@ func CheckURL(text string) error {
 	return nil
 }
 
-// isHTTPWithPort reports whether a URL has the scheme http or https, a host, and a port other
-// than 0.
+// isHTTPWithPort reports whether u has an http or https scheme, a host and a nonzero port.
 func isHTTPWithPort(u *url.URL) bool {
 	isHTTP := u.Scheme == "http" || u.Scheme == "https"
 	hasPort := u.Port() != "" && u.Port() != "0"
 	return isHTTP && u.Hostname() != "" && hasPort
 }
 
-// Serve serves lis, which it owns, until Close. Then it returns nil. It also ends if this server is
-// elected but can't lead.
+// Serve takes ownership of lis and serves on it until Close, then returns nil. It also returns if
+// this server is elected but can't lead.
 func (s *Server) Serve(lis net.Listener) error {
 	served := make(chan error, 1)
 	go func() { served <- s.grpc.Serve(lis) }()
@@ -292,8 +292,9 @@ func (s *Server) Serve(lis net.Listener) error {
 	}
 }
 
-// Close ends all streams. If the server leads, Close saves the regions and resigns. Then it waits a
-// second for calls in flight, or less if ctx ends. Calling Close again has no effect.
+// Close ends all streams. If the server is the leader, Close saves the regions and resigns. It then
+// waits up to a second for in-flight calls, or less if ctx is done. Calling Close again has no
+// effect.
 func (s *Server) Close(ctx context.Context) error {
 	var err error
 	s.closeOnce.Do(func() {

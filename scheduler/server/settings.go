@@ -1,5 +1,5 @@
-// The options of the balancer, under the names that PD gives them. They are flags at the start, and
-// settings that an administrator can change while the scheduler runs.
+// The balancer's options, under their PD names. They are both startup flags and settings that an
+// administrator can change while the scheduler is running.
 
 package server
 
@@ -17,15 +17,15 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// minStoreDownTime is the time in which a store sends two heartbeats. With a shorter time, the
-// balancer would replace the replicas of a healthy store.
+// minStoreDownTime is the time a store takes to send two heartbeats. With a shorter time, the
+// balancer would replace the replicas on a healthy store.
 const minStoreDownTime = 20 * time.Second
 
-// labelKey matches a valid key of a location label, such as "zone" or "example.com/rack-id".
+// labelKey matches a valid location label key, such as "zone" or "example.com/rack-id".
 var labelKey = regexp.MustCompile(`^[\w./-]+$`)
 
-// DefaultBalance returns PD's defaults, except for AddLimit. PD allows more snapshots at a time,
-// but also limits their rate.
+// DefaultBalance returns PD's defaults, except for AddLimit. PD allows more concurrent snapshots
+// but also rate-limits them.
 func DefaultBalance() balance.Options {
 	return balance.Options{
 		Replicas:           3,
@@ -36,8 +36,8 @@ func DefaultBalance() balance.Options {
 	}
 }
 
-// BalanceFlags returns flags that write to the fields of o. The current value of each field is the
-// default of its flag.
+// BalanceFlags returns flags bound to the fields of o. Each flag defaults to the current value of
+// its field.
 func BalanceFlags(o *balance.Options) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("balance", pflag.ContinueOnError)
 	flags.IntVar(&o.Replicas, "max-replicas", o.Replicas, "replicas per region, an odd number")
@@ -74,15 +74,15 @@ func CheckBalance(o balance.Options) error {
 	return nil
 }
 
-// placement has the flags that decide which failures the data survives. Each leader saves them.
-// Otherwise a later leader that was started without these flags would remove replicas, or move them
-// into one zone.
+// placement holds the flags that determine which failures the data can survive. Each leader saves
+// them. Otherwise a later leader started without these flags would remove replicas or move them
+// into a single zone.
 type placement struct {
 	Replicas       int
 	LocationLabels []string
 }
 
-// apply returns o with at least p's replicas, and with p's labels unless it has its own.
+// apply returns o with at least as many replicas as p, and with p's labels unless o has its own.
 func (p placement) apply(o balance.Options) balance.Options {
 	o.Replicas = max(o.Replicas, p.Replicas)
 	if len(o.LocationLabels) == 0 {
@@ -91,10 +91,11 @@ func (p placement) apply(o balance.Options) balance.Options {
 	return o
 }
 
-// warnOfSurprises warns if a saved value overrides a flag, or if a flag replaces the labels of p.
-// Either can change which failures the data survives.
+// warnOfSurprises warns if a saved value overrides a flag, or if a flag replaces p's labels. Either
+// can change which failures the data can survive.
 func (p placement) warnOfSurprises(log *slog.Logger, flags, used balance.Options) {
-	// More replicas than any flag has asked for come from an administrator, and are no surprise.
+	// A replica count higher than any flag requested was set by an administrator, so it is no
+	// surprise.
 	if used.Replicas != flags.Replicas && used.Replicas <= max(flags.Replicas, p.Replicas) {
 		log.Warn("the saved number of replicas overrides --max-replicas: change it with POST /pd/api/v1/config",
 			"flag", flags.Replicas, "replicas", used.Replicas)
@@ -110,7 +111,7 @@ func (p placement) warnOfSurprises(log *slog.Logger, flags, used balance.Options
 	}
 }
 
-// Settings are values of BalanceFlags, by name. They are durable, and have priority over
+// Settings holds values for BalanceFlags, keyed by name. They are durable and take precedence over
 // Options.Balance.
 type Settings map[string]string
 
@@ -140,7 +141,7 @@ func (s Settings) check() error {
 	return nil
 }
 
-// Configure changes all of the settings or none. Errors: ErrNotLeader, cluster.ErrInvalid.
+// Configure applies either all of the changes or none. Errors: ErrNotLeader, cluster.ErrInvalid.
 func (s *Server) Configure(changes Settings) error {
 	l, err := s.leading()
 	if err != nil {
@@ -169,9 +170,9 @@ func (s *Server) Configure(changes Settings) error {
 	return nil
 }
 
-// ConfigureFor changes settings for the time ttl, as BR, TiDB's backup and restore tool, does
-// during a restore. The changes are not saved, and the next change of any setting ends them early.
-// A ttl of 0 only returns to the saved settings. Errors: ErrNotLeader, cluster.ErrInvalid.
+// ConfigureFor changes settings for the duration ttl, as BR (TiDB's backup and restore tool) does
+// during a restore. The changes are not saved, and the next change to any setting cancels them. A
+// ttl of 0 just reverts to the saved settings. Errors: ErrNotLeader, cluster.ErrInvalid.
 func (s *Server) ConfigureFor(changes Settings, ttl time.Duration) error {
 	l, err := s.leading()
 	if err != nil {
@@ -196,15 +197,15 @@ func (s *Server) ConfigureFor(changes Settings, ttl time.Duration) error {
 	return nil
 }
 
-// expireSettings makes leadership l return to its saved settings after ttl. A later leadership is
-// not affected. The caller holds l.metaMu.
+// expireSettings reverts leadership l to its saved settings after ttl. Later leaderships are not
+// affected. The caller must hold l.metaMu.
 func (s *Server) expireSettings(l *leader, ttl time.Duration) {
 	var expiry *time.Timer
 	expiry = time.AfterFunc(ttl, func() {
 		l.metaMu.Lock()
 		defer l.metaMu.Unlock()
 		if l.settingsExpiry != expiry {
-			return // newer temporary settings came while this function waited for the lock
+			return // newer temporary settings arrived while this function was waiting for the lock
 		}
 		saved, _ := l.settings.apply(l.flags)
 		l.mu.Lock()

@@ -1,4 +1,4 @@
-// Calls about splits: ids for new regions, reports of stores, and splits that clients want.
+// Split-related calls: ids for new regions, reports from stores, and splits requested by clients.
 
 package server
 
@@ -24,16 +24,17 @@ import (
 )
 
 const (
-	// defaultSplitRetries applies to a SplitRegions without a limit. The pause before a retry
-	// doubles from minSplitBackoff.
+	// defaultSplitRetries applies when a SplitRegions request sets no limit. The backoff starts at
+	// minSplitBackoff and doubles with each retry.
 	defaultSplitRetries = 5
 	minSplitBackoff     = 50 * time.Millisecond
-	// storeTimeout bounds a call to a store.
+	// storeTimeout is the timeout for a call to a store.
 	storeTimeout = 2 * time.Second
 )
 
-// AskBatchSplit allocates ids for the regions of a split, and for their peers in the order of the
-// region's peers. The store that leads the region calls it before it proposes the split.
+// AskBatchSplit allocates ids for the regions a split will create and for their peers. The peer ids
+// are in the same order as the original region's peers. The store that leads the region calls
+// AskBatchSplit before proposing the split.
 func (s *Server) AskBatchSplit(
 	_ context.Context, req *pdpb.AskBatchSplitRequest,
 ) (*pdpb.AskBatchSplitResponse, error) {
@@ -49,8 +50,8 @@ func (s *Server) AskBatchSplit(
 	return &pdpb.AskBatchSplitResponse{Header: h, Ids: ids}, nil
 }
 
-// splitIDs allocates the ids for count new regions that split off r. Each new region needs one id
-// for itself, and one id for each of its peers.
+// splitIDs allocates ids for count new regions to be split off from r. Each new region needs one id
+// for itself and one for each of its peers.
 func (l *leader) splitIDs(r region.Region, count int) ([]*pdpb.SplitID, error) {
 	l.mu.RLock()
 	err := l.cluster.CheckSplit(r, count)
@@ -74,8 +75,8 @@ func (l *leader) splitIDs(r region.Region, count int) ([]*pdpb.SplitID, error) {
 	return ids, nil
 }
 
-// ReportBatchSplit tells the scheduler about the regions that a split has made, so that it knows
-// them before their first heartbeats.
+// ReportBatchSplit tells the scheduler about the regions produced by a split, so that it knows
+// about them before their first heartbeats.
 func (s *Server) ReportBatchSplit(
 	_ context.Context, req *pdpb.ReportBatchSplitRequest,
 ) (*pdpb.ReportBatchSplitResponse, error) {
@@ -101,13 +102,13 @@ func (s *Server) ReportBatchSplit(
 }
 
 // SplitRegions makes each key the start of a region. It asks the stores that lead the regions to
-// split them, and tries failed splits again.
+// split them, and retries failed splits.
 //
-// In a cluster for transactions, regions begin only at keys in the memcomparable encoding, but a
-// raw client may send any bytes. So in such a cluster, each key is rounded up to an encoded key.
+// In a transactional cluster, regions start only at memcomparable-encoded keys, but a raw client
+// may send arbitrary bytes. In such a cluster, each key is therefore rounded up to an encoded key.
 //
-// The response has the ids of the new regions, and the percentage of the keys that are now region
-// boundaries. If no key is a boundary, the response has the error of the last attempt.
+// The response contains the ids of the new regions and the percentage of keys that are now region
+// boundaries. If none of them is, it contains the error from the last attempt.
 func (s *Server) SplitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest) (*pdpb.SplitRegionsResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
@@ -137,7 +138,7 @@ func (s *Server) SplitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest
 			break
 		}
 		if !sleep(ctx, backoff) {
-			break // ctx has ended
+			break // ctx is done
 		}
 		backoff *= 2
 		retries--
@@ -152,8 +153,8 @@ func (s *Server) SplitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest
 	return res, nil
 }
 
-// splitAt tries once to make each key the start of a region. It returns the ids of the new regions,
-// the keys that are not boundaries yet, and the last error that left such a key.
+// splitAt makes one attempt to start a region at each key. It returns the ids of the new regions,
+// the keys that are not boundaries yet, and the last error for any of those keys.
 func (l *leader) splitAt(ctx context.Context, keys [][]byte) (created []uint64, left [][]byte, lastErr error) {
 	l.mu.RLock()
 	splits, left := l.cluster.SplitsAt(keys)
@@ -174,8 +175,8 @@ func (l *leader) splitAt(ctx context.Context, keys [][]byte) (created []uint64, 
 }
 
 // splitRegion asks the store that leads a region to split it, and returns the ids of the new
-// regions. If that store doesn't answer, it asks the other peers, as a client would. A store with
-// many regions may delay the region's election until such a request comes.
+// regions. If that store doesn't respond, splitRegion tries the other peers, as a client would. A
+// store with many regions may delay the region's election until such a request arrives.
 func (l *leader) splitRegion(ctx context.Context, split cluster.Split) ([]uint64, error) {
 	created, leaderErr := l.askToSplit(ctx, split, split.Leader)
 	if code := status.Code(leaderErr); code != codes.Unavailable && code != codes.DeadlineExceeded {
@@ -192,7 +193,7 @@ func (l *leader) splitRegion(ctx context.Context, split cluster.Split) ([]uint64
 	return nil, leaderErr
 }
 
-// askToSplit sends a split to a peer that may lead the region.
+// askToSplit sends a split request to a peer that may be the region's leader.
 func (l *leader) askToSplit(ctx context.Context, split cluster.Split, peer region.Peer) ([]uint64, error) {
 	r := split.Region
 	l.mu.RLock()

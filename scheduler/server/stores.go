@@ -1,4 +1,4 @@
-// Calls about the bootstrap, ids and stores.
+// Calls for bootstrapping, ids and stores.
 
 package server
 
@@ -19,12 +19,12 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// maxStoreBytes limits a store in JSON. All stores are in one record, and one store must not use up
-// the room of the others.
+// maxStoreBytes limits the size of a store's JSON encoding. All stores share one record, so one
+// store must not use up the others' space.
 const maxStoreBytes = 2 << 10
 
-// AllocID allocates an id for a store, a region or a peer. Each id is unique in the life of the
-// cluster.
+// AllocID allocates an id for a store, a region or a peer. Each id is unique for the lifetime of
+// the cluster.
 func (s *Server) AllocID(_ context.Context, req *pdpb.AllocIDRequest) (*pdpb.AllocIDResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
@@ -58,7 +58,7 @@ func (l *leader) allocIDs(count uint64) (first uint64, err error) {
 	return l.ids.Take(count), nil
 }
 
-// skipIDs ensures that all ids allocated from now on are greater than the argument.
+// skipIDs ensures that all ids allocated from now on are greater than last.
 func (l *leader) skipIDs(last uint64) error {
 	l.idsMu.Lock()
 	defer l.idsMu.Unlock()
@@ -92,7 +92,8 @@ func (s *Server) IsBootstrapped(
 }
 
 // Bootstrap creates the cluster with its first store and a region that covers all keys. The region
-// may have peers on stores that join later. AllocID never returns an id that occurs in the request.
+// may have peers on stores that join later. AllocID never returns an id that appears in the
+// request.
 func (s *Server) Bootstrap(_ context.Context, req *pdpb.BootstrapRequest) (*pdpb.BootstrapResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
@@ -116,9 +117,9 @@ func (s *Server) Bootstrap(_ context.Context, req *pdpb.BootstrapRequest) (*pdpb
 	return &pdpb.BootstrapResponse{Header: h}, nil
 }
 
-// PutStore adds a store or updates its address. If the request has the state Offline, PutStore
-// drains the store. If it has the state Tombstone, PutStore removes the store permanently. PD has
-// HTTP commands for these two changes.
+// PutStore adds a store or updates its address. If the state in the request is Offline, PutStore
+// drains the store. If it is Tombstone, PutStore removes the store permanently. PD has HTTP
+// commands for these two changes.
 func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.PutStoreResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
@@ -126,7 +127,7 @@ func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.P
 	}
 	store := toStore(req.GetStore())
 	err = l.updateMeta(func() (cluster.Change, error) {
-		// Use the state in the request. toStore has cut store.State down to one byte, which can
+		// Use the state from the request. toStore has truncated store.State to one byte, which can
 		// make an undefined state look valid.
 		switch state := req.GetStore().GetState(); state {
 		case metapb.StoreState_Tombstone:
@@ -150,9 +151,9 @@ func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.P
 	return &pdpb.PutStoreResponse{Header: h}, nil
 }
 
-// removeStore returns the change that removes a store. It refuses if an operator is about to add a
-// replica to the store: no heartbeat shows that replica yet, so l.cluster doesn't know it. The
-// caller must hold mu.
+// removeStore returns the change that removes a store. It fails if an operator is about to add a
+// replica to the store: no heartbeat has reported that replica yet, so l.cluster doesn't know about
+// it. The caller must hold mu.
 func (l *leader) removeStore(id uint64) (cluster.Change, error) {
 	for _, o := range l.balancer.Operators() {
 		if slices.Contains(o.Steps, balance.Step{Kind: balance.AddLearner, Store: id}) {
@@ -163,7 +164,7 @@ func (l *leader) removeStore(id uint64) (cluster.Change, error) {
 	return l.cluster.RemoveStore(id)
 }
 
-// checkStore checks the size and the labels of a store that registers. The caller must hold mu.
+// checkStore checks the size and labels of a store that is registering. The caller must hold mu.
 func (l *leader) checkStore(s cluster.Store) error {
 	if err := checkSize(s); err != nil {
 		return err
@@ -181,12 +182,12 @@ func checkSize(s cluster.Store) error {
 	return err
 }
 
-// checkLabels refuses a label whose key is not in the setting location-labels, unless that setting
-// is empty. With a misspelt key, the store would seem to be in a zone of its own. A label that the
-// store has registered before is always accepted. The caller must hold mu.
+// checkLabels rejects a label whose key is not in the location-labels setting, unless that setting
+// is empty. With a misspelt key, the store would appear to be in its own zone. A label that the
+// store has already registered is always accepted. The caller must hold mu.
 func (l *leader) checkLabels(s cluster.Store) error {
 	keys := l.balancer.Options().LocationLabels
-	old, _ := l.cluster.Store(s.ID) // without labels if the store is new
+	old, _ := l.cluster.Store(s.ID) // has no labels if the store is new
 	for _, label := range s.Labels {
 		isAllowed := len(keys) == 0 || slices.Contains(keys, label.Key)
 		if !isAllowed && !slices.Contains(old.Store.Labels, label) {
@@ -197,9 +198,9 @@ func (l *leader) checkLabels(s cluster.Store) error {
 	return nil
 }
 
-// updateMeta changes the cluster.Meta in three steps. It gets the change from the function decide,
-// with mu held for reading. It makes the change durable. Then it commits the change to l.cluster.
-// Only one change runs at a time.
+// updateMeta changes the cluster.Meta in three steps. It calls decide, with mu held for reading, to
+// get the change. It then makes the change durable, and finally commits it to l.cluster. Only one
+// change runs at a time.
 func (l *leader) updateMeta(decide func() (cluster.Change, error)) error {
 	l.metaMu.Lock()
 	defer l.metaMu.Unlock()
@@ -249,7 +250,7 @@ func (s *Server) GetStore(ctx context.Context, req *pdpb.GetStoreRequest) (*pdpb
 	return &pdpb.GetStoreResponse{Header: h, Store: fromStore(info), Stats: fromStats(info.Stats)}, nil
 }
 
-// GetAllStores returns all stores, optionally without tombstones.
+// GetAllStores returns all stores, optionally excluding tombstones.
 func (s *Server) GetAllStores(_ context.Context, req *pdpb.GetAllStoresRequest) (*pdpb.GetAllStoresResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
@@ -273,7 +274,7 @@ func (s *Server) GetAllStores(_ context.Context, req *pdpb.GetAllStoresRequest) 
 	return res, nil
 }
 
-// StoreHeartbeat records the statistics of a store.
+// StoreHeartbeat records a store's statistics.
 func (s *Server) StoreHeartbeat(
 	ctx context.Context, req *pdpb.StoreHeartbeatRequest,
 ) (*pdpb.StoreHeartbeatResponse, error) {
@@ -285,9 +286,9 @@ func (s *Server) StoreHeartbeat(
 	stats := toStats(req.GetStats())
 	stats.StoreReport = storeReport(ctx)
 	if stats.ClockMillis != 0 {
-		// The health check compares the store's wall clock with the time of l.clock, which may be
-		// ahead of the scheduler's wall clock. Move the store's time ahead by the same amount, so
-		// that the check sees the difference between the two wall clocks.
+		// The health check compares the store's wall clock with l.clock, which may be ahead of the
+		// scheduler's wall clock. Advance the store's time by the same amount, so that the check
+		// sees the difference between the two wall clocks.
 		stats.ClockMillis += lead.Milliseconds()
 	}
 	l.mu.Lock()

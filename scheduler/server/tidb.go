@@ -1,8 +1,8 @@
-// The calls that TiDB and its tools need besides regions and timestamps.
+// The calls that TiDB and its tools need, other than those for regions and timestamps.
 //
-// Most are about resource groups, with which TiDB limits the load of its users. TinyKV has one
-// resource group, which has no limit. The calls that would create other groups are left out of the
-// protocol, so gRPC refuses them as unknown methods.
+// Most concern resource groups, which TiDB uses to limit the load from its users. TinyKV has a
+// single, unlimited resource group. The calls that would create other groups are omitted from the
+// protocol, so gRPC rejects them as unknown methods.
 
 package server
 
@@ -23,8 +23,8 @@ import (
 	"tinykv/scheduler/tso"
 )
 
-// defaultGroup is the only resource group. It has the settings with which PD starts: its token
-// bucket fills at the highest rate and has no burst limit.
+// defaultGroup is the only resource group. It has PD's initial settings: its token bucket fills at
+// the maximum rate and has no burst limit.
 var defaultGroup = &rmpb.ResourceGroup{
 	Name: "default", Mode: rmpb.GroupMode_RUMode, Priority: 8,
 	RUSettings: &rmpb.GroupRequestUnitSettings{
@@ -32,8 +32,8 @@ var defaultGroup = &rmpb.ResourceGroup{
 	},
 }
 
-// resourceGroups serves the groups and their settings. They never change, so every scheduler
-// answers.
+// resourceGroups serves the groups and their settings. They never change, so any scheduler can
+// respond.
 type resourceGroups struct {
 	rmpb.UnimplementedResourceManagerServer
 	meta_storagepb.UnimplementedMetaStorageServer
@@ -52,7 +52,7 @@ func (*resourceGroups) ListResourceGroups(
 	return &rmpb.ListResourceGroupsResponse{Groups: []*rmpb.ResourceGroup{defaultGroup}}, nil
 }
 
-// GetResourceGroup returns the default group, and an error for any other.
+// GetResourceGroup returns the default group, or an error for any other group.
 func (*resourceGroups) GetResourceGroup(
 	_ context.Context, req *rmpb.GetResourceGroupRequest,
 ) (*rmpb.GetResourceGroupResponse, error) {
@@ -63,7 +63,8 @@ func (*resourceGroups) GetResourceGroup(
 	return &rmpb.GetResourceGroupResponse{Group: defaultGroup}, nil
 }
 
-// AcquireTokenBuckets acknowledges each report that TiDB sends about a group. It grants no tokens.
+// AcquireTokenBuckets acknowledges each report that TiDB sends about a group. It doesn't grant any
+// tokens.
 func (g *resourceGroups) AcquireTokenBuckets(
 	stream grpc.BidiStreamingServer[rmpb.TokenBucketsRequest, rmpb.TokenBucketsResponse],
 ) error {
@@ -77,13 +78,13 @@ func (g *resourceGroups) AcquireTokenBuckets(
 	})
 }
 
-// Get finds no saved settings, so TiDB uses its defaults.
+// Get never finds any saved settings, so TiDB uses its defaults.
 func (g *resourceGroups) Get(_ context.Context, req *meta_storagepb.GetRequest) (*meta_storagepb.GetResponse, error) {
 	header := &meta_storagepb.ResponseHeader{ClusterId: g.server.ClusterID()}
 	return &meta_storagepb.GetResponse{Header: header}, checkGroupKey(req.GetKey())
 }
 
-// Watch sends nothing until the client or the server leaves.
+// Watch blocks without sending anything until the client leaves or the server closes.
 func (g *resourceGroups) Watch(
 	req *meta_storagepb.WatchRequest, stream grpc.ServerStreamingServer[meta_storagepb.WatchResponse],
 ) error {
@@ -97,7 +98,7 @@ func (g *resourceGroups) Watch(
 	return nil
 }
 
-// checkGroupKey refuses a key of the MetaStorage service that is not about resource groups.
+// checkGroupKey rejects MetaStorage keys that are unrelated to resource groups.
 func checkGroupKey(key []byte) error {
 	if !bytes.HasPrefix(key, []byte("resource_group/")) {
 		return status.Errorf(codes.Unimplemented,
@@ -106,7 +107,7 @@ func checkGroupKey(key []byte) error {
 	return nil
 }
 
-// GetExternalTimestamp returns 0: no other cluster copies its data into this one.
+// GetExternalTimestamp returns 0 because no other cluster replicates its data to this one.
 func (s *Server) GetExternalTimestamp(
 	_ context.Context, req *pdpb.GetExternalTimestampRequest,
 ) (*pdpb.GetExternalTimestampResponse, error) {
@@ -114,9 +115,9 @@ func (s *Server) GetExternalTimestamp(
 	return &pdpb.GetExternalTimestampResponse{Header: s.header()}, err
 }
 
-// AdvanceTimestamps makes all later timestamps greater than ts, durably. A restore needs that: its
-// versions have the timestamps of another cluster. Errors: ErrNotLeader, cluster.ErrInvalid, or an
-// error from package tso.
+// AdvanceTimestamps durably ensures that all later timestamps are greater than ts. A restore needs
+// this because its versions carry timestamps from another cluster. Errors: ErrNotLeader,
+// cluster.ErrInvalid, or an error from package tso.
 func (s *Server) AdvanceTimestamps(ctx context.Context, ts uint64) error {
 	l, err := s.leading()
 	if err != nil {

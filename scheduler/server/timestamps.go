@@ -1,4 +1,4 @@
-// The driver of tso.Oracle, and the Tso stream.
+// The driver for tso.Oracle, and the Tso stream.
 
 package server
 
@@ -20,16 +20,16 @@ import (
 type timestamps struct {
 	records Leadership
 	opts    *Options
-	clock   *steadyClock   // gives the oracle its time
-	persist sync.WaitGroup // the write in flight
+	clock   *steadyClock   // the oracle's time source
+	persist sync.WaitGroup // the in-flight write
 
 	mu      sync.Mutex // guards the fields below; not held while writing
 	oracle  *tso.Oracle
 	nextID  uint64                       // the id of the latest request
-	waiting map[uint64]chan<- tso.Effect // by request id: where its Grant or Reject goes
+	waiting map[uint64]chan<- tso.Effect // where to send the Grant or Reject, by request id
 }
 
-// newTimestamps continues at the durable bound: the argument saved, in milliseconds since 1970.
+// newTimestamps resumes from saved, the durable bound in milliseconds since 1970.
 func newTimestamps(records Leadership, opts *Options, saved int64) *timestamps {
 	t := &timestamps{
 		records: records,
@@ -42,12 +42,11 @@ func newTimestamps(records Leadership, opts *Options, saved int64) *timestamps {
 	return t
 }
 
-// skip makes sure that all later timestamps have a physical part above millis, also after a
-// restart.
+// skip ensures that all later timestamps have a physical part above millis, even after a restart.
 func (t *timestamps) skip(ctx context.Context, millis int64) error {
 	t.clock.advance(millis + 1)
-	// Request timestamps until one is high enough. The first may not be: while the oracle saves a
-	// bound, it stays below that bound, whatever the clock says.
+	// Request timestamps until one is high enough. The first may not be: while the oracle is saving
+	// a bound, it stays below that bound regardless of the clock.
 	for {
 		grant, err := t.get(ctx, 1)
 		if err != nil {
@@ -59,11 +58,11 @@ func (t *timestamps) skip(ctx context.Context, millis int64) error {
 	}
 }
 
-// maxLead is how far timestamps may be ahead of the wall clock without a warning. Each recovery of
-// the scheduler adds a minute.
+// maxLead is how far timestamps may be ahead of the wall clock without a warning. Each scheduler
+// recovery adds a minute.
 const maxLead = 10 * time.Minute
 
-// health returns a problem if timestamps are far ahead of the wall clock.
+// health reports a problem if timestamps are far ahead of the wall clock.
 func (t *timestamps) health() cluster.Health {
 	_, lead := t.clock.read()
 	if lead <= maxLead {
@@ -77,7 +76,7 @@ func (t *timestamps) health() cluster.Health {
 	}}
 }
 
-// get returns count timestamps, or an error of package tso.
+// get returns count timestamps, or an error from package tso.
 func (t *timestamps) get(ctx context.Context, count uint32) (tso.Grant, error) {
 	answer := make(chan tso.Effect, 1)
 	t.mu.Lock()
@@ -98,7 +97,7 @@ func (t *timestamps) get(ctx context.Context, count uint32) (tso.Grant, error) {
 		}
 		return e.(tso.Grant), nil
 	case <-ctx.Done():
-		return tso.Grant{}, ctx.Err() // the timestamps stay unused
+		return tso.Grant{}, ctx.Err() // the timestamps go unused
 	}
 }
 
@@ -117,14 +116,13 @@ func (t *timestamps) execute(effects []tso.Effect) {
 	}
 }
 
-// answer passes a Grant or a Reject to the call of get that made the request. The caller must hold
-// mu.
+// answer passes a Grant or a Reject to the get call that made the request. The caller must hold mu.
 func (t *timestamps) answer(id uint64, e tso.Effect) {
 	t.waiting[id] <- e // never blocks: the channel has room for the only answer
 	delete(t.waiting, id)
 }
 
-// save writes the bound upTo, and tells the oracle the outcome. It runs in a goroutine of its own.
+// save writes the bound upTo and reports the outcome to the oracle. It runs in its own goroutine.
 func (t *timestamps) save(upTo int64) {
 	defer t.persist.Done()
 	err := save(t.records, map[string]any{recordTimestamp: boundRecord{uint64(upTo)}})
@@ -146,10 +144,10 @@ func (t *timestamps) stop() {
 	t.execute(t.oracle.Stop())
 }
 
-// wait waits for the write in flight. Call stop first.
+// wait waits for the in-flight write. Call stop first.
 func (t *timestamps) wait() { t.persist.Wait() }
 
-// Tso answers the requests of a stream in order.
+// Tso responds to the requests on a stream in order.
 func (s *Server) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoResponse]) error {
 	return handleStream(s.ctx, stream, func(req *pdpb.TsoRequest) error {
 		l, err := s.leaderOf(req.GetHeader())
@@ -157,7 +155,7 @@ func (s *Server) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoRe
 			return err
 		}
 		if l.recovering.Load() {
-			return toStatus(cluster.ErrRecovering) // clients try again
+			return toStatus(cluster.ErrRecovering) // clients retry
 		}
 		start := time.Now()
 		grant, err := l.timestamps.get(stream.Context(), req.GetCount())
@@ -173,9 +171,9 @@ func (s *Server) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoRe
 	})
 }
 
-// handleStream calls handle for every message of a stream, until the client ends the stream, handle
-// fails, or ctx ends. The caller passes the server's context as ctx. Without it, a stream could
-// delay the shutdown of the server indefinitely.
+// handleStream calls handle for each message on a stream until the client closes the stream, handle
+// fails, or ctx is done. The caller passes the server's context as ctx. Without it, a stream could
+// delay server shutdown indefinitely.
 func handleStream[Req, Res any](
 	ctx context.Context, stream grpc.BidiStreamingServer[Req, Res], handle func(*Req) error,
 ) error {
@@ -184,8 +182,8 @@ func handleStream[Req, Res any](
 		err error
 	}
 	messages := make(chan received)
-	// Recv can't be interrupted by ctx, so a goroutine calls it. That goroutine ends with the
-	// stream's context, which gRPC cancels when the handler has returned.
+	// ctx can't interrupt Recv, so call it in a goroutine. The goroutine exits when the stream's
+	// context is cancelled, which gRPC does once the handler returns.
 	go func() {
 		for {
 			req, err := stream.Recv()
@@ -203,7 +201,7 @@ func handleStream[Req, Res any](
 		select {
 		case <-ctx.Done():
 			return toStatus(ErrNotLeader)
-		case <-stream.Context().Done(): // the goroutine may end without passing on the error of Recv
+		case <-stream.Context().Done(): // the goroutine may exit without forwarding Recv's error
 			return toStatus(stream.Context().Err())
 		case m := <-messages:
 			if m.err != nil {

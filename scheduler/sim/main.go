@@ -23,7 +23,7 @@ func main() {
 	if *isFull {
 		size = full
 	} else {
-		memlimit.Enforce(memlimit.DefaultMiB, nil) // make balance runs a student's code
+		memlimit.Enforce(memlimit.DefaultMiB, nil) // "make balance" runs a student's code
 	}
 	r := newRun(exitOnFailure{}, size, *seed)
 	err := r.play(os.Stdout)
@@ -36,8 +36,8 @@ func main() {
 	r.Must("the simulation failed", err)
 }
 
-// exitOnFailure implements balancetest.Test for the command. It drops the log, and ends the process
-// at the first failure.
+// exitOnFailure implements balancetest.Test for the command. It discards log output and exits the
+// process on the first failure.
 type exitOnFailure struct{}
 
 func (exitOnFailure) Logf(string, ...any) {}
@@ -53,9 +53,8 @@ func (exitOnFailure) Must(operation string, err error) {
 	}
 }
 
-// printCosts measures and prints three costs: the live heap per region, which includes the
-// simulation's own records, the time for one region heartbeat, and the time for one patrol of the
-// balancer.
+// printCosts measures and prints three costs: the live heap per region (including the simulation's
+// own records), the time per region heartbeat, and the time per balancer patrol.
 func (r *run) printCosts(out io.Writer) {
 	var memory runtime.MemStats
 	runtime.GC()

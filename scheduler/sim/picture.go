@@ -1,4 +1,4 @@
-// The samples of a run as an SVG picture: charts above each other, with one time axis.
+// Plots a run's samples as an SVG image: stacked charts that share a time axis.
 
 package main
 
@@ -17,7 +17,7 @@ const (
 	chartSpace = 150 // from the top of one chart to the top of the next
 )
 
-// colors has the color of the first and the second curve of a chart: blue and orange.
+// colors holds the colors of a chart's first and second curves: blue and orange.
 var colors = []string{"#0072b2", "#d55e00"}
 
 type curve struct {
@@ -45,7 +45,7 @@ var charts = []chart{
 	}},
 }
 
-// draw returns the picture of the run, as an SVG file.
+// draw returns a plot of the run as an SVG file.
 func (r *run) draw() []byte {
 	var b bytes.Buffer
 	bottom := top + (len(charts)-1)*chartSpace + height
@@ -79,9 +79,9 @@ func (r *run) draw() []byte {
 	return b.Bytes()
 }
 
-// drawChart draws one chart, whose top edge is at y.
+// drawChart draws one chart with its top edge at y.
 func (r *run) drawChart(b *bytes.Buffer, c chart, y int) {
-	// Write the title and the names of the curves, and find the highest value.
+	// Write the title and the curve names, and find the maximum value.
 	limit := 1.0
 	fmt.Fprintf(b, `<text x="%d" y="%d"><tspan font-weight="bold">%s</tspan>`, left+4, y-8, c.title)
 	for i, curve := range c.curves {
@@ -92,8 +92,8 @@ func (r *run) drawChart(b *bytes.Buffer, c chart, y int) {
 	}
 	b.WriteString("</text>\n")
 
-	// Round the end of the vertical axis up to one significant digit, such as 340 to 400. Draw grid
-	// lines with labels at 0, at half of the axis and at its end.
+	// Round the top of the vertical axis up to one significant digit, so 340 becomes 400. Draw
+	// labelled grid lines at 0, at the midpoint and at the top.
 	unit := math.Pow10(int(math.Log10(limit)))
 	limit = unit * math.Ceil(limit/unit)
 	for i := range 3 {

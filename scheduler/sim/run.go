@@ -1,5 +1,5 @@
-// A run: time passes, samples are taken, and the outcome of each event is checked. A phase is the
-// time from one event to the next. S2 to S4 are the conditions that doc.go lists.
+// A run advances time, takes samples and checks the outcome of each event. A phase is the time from
+// one event to the next. S2 to S4 are the conditions listed in doc.go.
 
 package main
 
@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// samplesPerPhase is how many samples are taken in one phase.
+	// samplesPerPhase is the number of samples taken per phase.
 	samplesPerPhase = 120
-	// maxMoves is the limit of moves, relative to the minimum (S4), and maxDeviation limits how far
-	// a store's bytes may differ from the average (S3).
+	// maxMoves limits the number of moves relative to the minimum (S4), and maxDeviation limits how
+	// far a store's byte count may differ from the average (S3).
 	maxMoves, maxDeviation = 1.2, 0.1
 )
 
@@ -30,20 +30,20 @@ type run struct {
 	begun      int64          // the value of Now at the first event, in milliseconds
 	zone       map[uint64]int // the zone of each store, by store id
 	hot        []uint64       // the ids of the hot regions
-	nextReport []byte         // the key of the next idle region that reports
+	nextReport []byte         // the key of the next idle region to report
 	samples    []sample
 }
 
-// sample is the state of the cluster at some time.
+// sample is the state of the cluster at a point in time.
 type sample struct {
 	hours                      float64 // since the start
-	emptiest, average, fullest float64 // GiB on the stores that serve
+	emptiest, average, fullest float64 // GiB per serving store
 	stranded                   float64 // replicas on dead or drained stores
-	reads, writes              float64 // MiB/s of the hottest store
-	moves, transfers           float64 // moves of replicas and transfers of leaders, since the start
+	reads, writes              float64 // MiB/s on the hottest store
+	moves, transfers           float64 // replica moves and leader transfers since the start
 }
 
-// newRun returns a cluster at rest.
+// newRun returns a cluster that has settled.
 func newRun(t balancetest.Test, size size, seed uint64) *run {
 	opts := balance.Options{Replicas: replicas, LocationLabels: []string{"zone", "rack"}, MaxMergeMiB: 20}
 	r := &run{Simulation: balancetest.New(t, seed, opts), size: size, zone: map[uint64]int{}}
@@ -58,15 +58,14 @@ func newRun(t balancetest.Test, size size, seed uint64) *run {
 
 func (r *run) elapsed() time.Duration { return time.Duration(r.Now-r.begun) * time.Millisecond }
 
-// play runs all events, and prints a table of their outcomes. It returns the violations of S2 to
-// S4.
+// play runs all events and prints a table of their outcomes. It returns any violations of S2 to S4.
 func (r *run) play(out io.Writer) (violations error) {
 	const row = "%-18s %7v %7v %6v %9v %8v %14v\n"
 	fmt.Fprintf(out, row, "event", "moves", "minimal", "ratio", "transfers", "regions", "GiB per store")
-	var made, needed int // the actual and the minimal moves, summed over the events with a known minimum
+	var made, needed int // actual and minimum moves, summed over the events with a known minimum
 	for i, e := range events {
-		// Play the event and its phase. The cluster should be at rest in the last tenth of the
-		// phase, so record how much work was done before that.
+		// Run the event and its phase. The cluster should have settled by the last tenth of the
+		// phase, so record how much work was done before then.
 		movesBefore, transfersBefore := r.Moves, r.Transfers
 		end := time.Duration(i+1) * r.phase
 		minimal := e.apply(r)
@@ -76,7 +75,7 @@ func (r *run) play(out io.Writer) (violations error) {
 		moves := r.Moves - movesBefore
 		transfers := r.Transfers - transfersBefore
 
-		// Print the event's row of the table.
+		// Print the table row for this event.
 		s := r.sample()
 		minimalText := "-"
 		ratio := "-"
@@ -97,7 +96,7 @@ func (r *run) play(out io.Writer) (violations error) {
 		}
 		late := r.Moves + r.Transfers - workBeforeLastTenth
 		misplaced := r.misplaced()
-		// A few late moves are normal, because sizes keep changing.
+		// A few late moves are normal because sizes keep changing.
 		check(late <= 2+r.stores/100, "%d moves and transfers in the last tenth of the phase (S2)", late)
 		check(misplaced == 0 && s.stranded == 0,
 			"%d regions are not in three zones, and %v replicas are on lost stores (S2)", misplaced, s.stranded)
@@ -114,8 +113,8 @@ func (r *run) play(out io.Writer) (violations error) {
 	return violations
 }
 
-// passUntil lets time pass, in periods of ten seconds, until the run has lasted for the given time.
-// The balancer patrols once in each period, and every second while operators run.
+// passUntil advances time in ten-second periods until the elapsed time reaches end. The balancer
+// patrols once per period, and every second while operators are running.
 func (r *run) passUntil(end time.Duration) {
 	for r.elapsed() < end {
 		r.reportLoad()
@@ -134,7 +133,7 @@ func (r *run) passUntil(end time.Duration) {
 	}
 }
 
-// sample measures the cluster now.
+// sample measures the current state of the cluster.
 func (r *run) sample() sample {
 	s := sample{
 		hours:     r.elapsed().Hours(),
@@ -143,8 +142,8 @@ func (r *run) sample() sample {
 		transfers: float64(r.Transfers),
 	}
 
-	// Add up the load of the hot regions by store, in MiB/s. A read goes only to the leader, and a
-	// write goes to every replica.
+	// Sum the load of the hot regions per store, in MiB/s. Reads go only to the leader, while
+	// writes go to every replica.
 	reads := map[uint64]float64{}
 	writes := map[uint64]float64{}
 	for _, h := range r.View.HotRegions() {
@@ -155,7 +154,7 @@ func (r *run) sample() sample {
 		}
 	}
 
-	// Find the extremes and the average among the stores that serve.
+	// Find the extremes and the average across the serving stores.
 	var total, serving float64
 	for _, info := range r.View.Stores() {
 		id := info.Store.ID
@@ -175,7 +174,7 @@ func (r *run) sample() sample {
 	return s
 }
 
-// misplaced counts the regions that are in too few zones, or have too many replicas and no
+// misplaced counts the regions that span too few zones, or that have too many replicas and no
 // operator.
 func (r *run) misplaced() (count int) {
 	for _, info := range r.Regions() {

@@ -17,7 +17,7 @@ const (
 	replicas = 3
 )
 
-// size says how large the simulated cluster is, and how long it runs.
+// size specifies how large the simulated cluster is and how long it runs.
 type size struct {
 	stores, storesPerRack, regions int
 	phase                          time.Duration // from one event to the next
@@ -28,14 +28,14 @@ var (
 	full  = size{stores: 1000, storesPerRack: 25, regions: 100_000, phase: 8 * time.Hour}
 )
 
-// event is a change of the cluster. Its function makes the change, and returns the minimal number
-// of replica moves that the change needs, or 0 if that is unknown.
+// event is a change to the cluster. Its function makes the change and returns the minimum number of
+// replica moves required, or 0 if that is unknown.
 type event struct {
 	name  string
 	apply func(r *run) (minimal int)
 }
 
-// events is the scenario. The store that dies, 2, and the store that is drained, 4, are in
+// events is the scenario. The store that dies (2) and the store that is drained (4) are in
 // different zones, and neither is in the rack that fails.
 var events = []event{
 	{"regions get hot", (*run).heatStore},
@@ -46,9 +46,8 @@ var events = []event{
 	{"a table is deleted", (*run).deleteTable},
 }
 
-// addStores adds stores of 1 TiB to the zones in turn, and fills one rack after the other. The
-// first stores of a run get the ids 1, 2, 3, ..., so store number k of zone z, both counted from 0,
-// has the id 1 + z + zones*k.
+// addStores adds 1 TiB stores to the zones in turn, filling one rack at a time. The first stores in
+// a run get ids 1, 2, 3, ..., so store k in zone z (both counted from 0) has id 1 + z + zones*k.
 func (r *run) addStores(count int) {
 	for range count {
 		i := len(r.zone) // the number of stores so far
@@ -59,11 +58,11 @@ func (r *run) addStores(count int) {
 	}
 }
 
-// addRegions creates regions that cover all keys. Each region has 64 to 128 MiB, and its replicas
-// are in different zones. The stores of a zone take turns in random order, so each store gets the
-// same number of replicas.
+// addRegions creates regions that cover all keys. Each region holds 64 to 128 MiB, and its replicas
+// are in different zones. The stores in a zone take turns in random order, so each gets the same
+// number of replicas.
 func (r *run) addRegions() {
-	var next [zones][]int // by zone: the numbers, within the zone, of the stores that have not had their turn
+	var next [zones][]int // for each zone, the indexes within it of the stores that haven't had their turn
 	var start []byte
 	for i := range r.regions {
 		created := region.Region{
@@ -103,10 +102,10 @@ func (r *run) heatStore() int {
 	return 0
 }
 
-// reportLoad sends the heartbeats that are due in a period of ten seconds.
+// reportLoad sends the heartbeats that are due in one ten-second period.
 func (r *run) reportLoad() {
-	// Every hot region reports. Half of them are read, and half are written, at about 1 MiB/s. That
-	// rate varies between 50 % and 150 % during a day, and by up to 10 % at random.
+	// Every hot region reports. Half of them serve reads and half serve writes, at about 1 MiB/s.
+	// That rate varies between 50% and 150% over a day, and randomly by up to 10%.
 	daily := 1 + math.Sin(2*math.Pi*r.elapsed().Hours()/24)/2
 	for i, id := range r.hot {
 		info, _ := r.View.RegionByID(id)
@@ -121,8 +120,8 @@ func (r *run) reportLoad() {
 		r.Report(info)
 	}
 
-	// All regions take turns, so that each reports about once an hour. Its size has then grown or
-	// shrunk by up to one percent.
+	// All regions take turns, so each reports about once an hour. With each report, its size grows
+	// or shrinks by up to one percent.
 	const periodsPerHour = 360
 	for _, info := range r.View.ScanRegions(region.Range{Start: r.nextReport}, r.regions/periodsPerHour) {
 		percent := info.ApproximateSize / 100
@@ -148,8 +147,8 @@ func (r *run) drain(store uint64) (leaving int) {
 	return r.replicasOn(store)
 }
 
-// grow adds 10 % more stores. It returns the number of replicas that the new stores need for an
-// equal share.
+// grow adds 10% more stores. It returns the number of replicas the new stores need to hold an equal
+// share.
 func (r *run) grow() int {
 	added := r.stores / 10
 	r.addStores(added)
@@ -157,7 +156,7 @@ func (r *run) grow() int {
 	return replicas * r.regions * added / liveStores
 }
 
-// failRack kills the first rack of the third zone.
+// failRack kills the first rack in the third zone.
 func (r *run) failRack() (lost int) {
 	const zone = 2
 	for i := range r.storesPerRack {

@@ -8,18 +8,18 @@ import (
 )
 
 const (
-	// MaxCount is the maximum count of one request. A grant never spans two milliseconds.
+	// MaxCount is the maximum count per request. A grant never spans two milliseconds.
 	MaxCount = MaxLogical + 1
 	// DefaultWindowMillis is the default window: how far a newly saved bound is ahead of the next
 	// timestamp. PD uses the same value. Under load, the bound is written every 1.5 seconds. After
 	// a restart, physical time jumps ahead by at most 3 seconds.
 	DefaultWindowMillis = 3000
-	// maxWaiting limits the requests that wait for the disk. Clients batch requests, so a healthy
-	// scheduler doesn't reach it.
+	// maxWaiting limits the number of requests waiting for the disk. Clients batch requests, so a
+	// healthy scheduler doesn't reach this limit.
 	maxWaiting = 1 << 16
 )
 
-// Options of an Oracle. The zero value is a good default.
+// Options configures an Oracle. The zero value is a good default.
 type Options struct {
 	WindowMillis int64 // how far a new bound is ahead of the next timestamp; default: DefaultWindowMillis
 }
@@ -29,14 +29,14 @@ type Oracle struct {
 	window int64
 
 	// The position: the next timestamp is at or after (physical, logical). It only advances (T1).
-	// logical may be MaxLogical+1: then this millisecond is used up.
+	// logical may be MaxLogical+1, which means this millisecond is used up.
 	physical int64
 	logical  int64
 
 	saved  int64 // the durable bound; grants stay below it (T2)
-	saving int64 // the bound that is being saved, or 0; never below the durable bound (T3)
+	saving int64 // the bound being saved, or 0; never below the durable bound (T3)
 
-	waiting []request // in order of arrival; empty unless saving != 0
+	waiting []request // in arrival order; empty unless saving != 0
 	stopped bool
 }
 
@@ -45,9 +45,9 @@ type request struct {
 	count uint32
 }
 
-// New returns an Oracle that continues after earlier ones. The argument saved is the greatest bound
-// that one of their Persist effects may have made durable, or 0 if there was none. The Oracle
-// grants nothing before it has saved a bound of its own.
+// New returns an Oracle that continues from earlier ones. saved is the highest bound that any of
+// their Persist effects may have made durable, or 0 if there was none. The Oracle doesn't grant
+// anything until it has saved its own bound.
 func New(saved int64, opts Options) *Oracle {
 	if opts.WindowMillis <= 0 {
 		opts.WindowMillis = DefaultWindowMillis
@@ -56,8 +56,8 @@ func New(saved int64, opts Options) *Oracle {
 	return &Oracle{window: opts.WindowMillis, physical: saved, saved: saved}
 }
 
-// Request asks for count timestamps. now is in milliseconds since 1970. The answer, Grant or
-// Reject, contains id; this call or a later one returns it.
+// Request asks for count timestamps. now is in milliseconds since 1970. The answer, a Grant or a
+// Reject, carries id and is returned by this call or a later one.
 func (o *Oracle) Request(now int64, id uint64, count uint32) []Effect {
 	switch {
 	case o.stopped:
@@ -72,8 +72,8 @@ func (o *Oracle) Request(now int64, id uint64, count uint32) []Effect {
 	return o.serve()
 }
 
-// Persisted reports that the bound of the last Persist is durable. Without a Persist in flight it
-// does nothing.
+// Persisted reports that the bound from the last Persist is durable. It does nothing if no Persist
+// is in flight.
 func (o *Oracle) Persisted(now int64) []Effect {
 	if o.saving == 0 || o.stopped {
 		return nil
@@ -83,8 +83,8 @@ func (o *Oracle) Persisted(now int64) []Effect {
 	return o.serve()
 }
 
-// PersistFailed reports that the bound of the last Persist may not be durable. Waiting requests are
-// rejected with ErrStorage; the next request tries again.
+// PersistFailed reports that the bound from the last Persist may not be durable. Waiting requests
+// are rejected with ErrStorage; the next request triggers a retry.
 func (o *Oracle) PersistFailed(err error) []Effect {
 	if o.saving == 0 || o.stopped {
 		return nil
@@ -95,8 +95,8 @@ func (o *Oracle) PersistFailed(err error) []Effect {
 	return o.rejectWaiting(fmt.Errorf("%w: %w", ErrStorage, err))
 }
 
-// Stop rejects all waiting and all future requests with ErrStopped. Call it when another scheduler
-// becomes the leader, or at shutdown. To continue later, load the saved bound and create a new
+// Stop rejects all waiting and future requests with ErrStopped. Call it when another scheduler
+// becomes the leader, or at shutdown. To resume later, load the saved bound and create a new
 // Oracle.
 func (o *Oracle) Stop() []Effect {
 	o.stopped = true
@@ -104,7 +104,7 @@ func (o *Oracle) Stop() []Effect {
 }
 
 // followClock advances the position to the wall clock. It ignores a clock that is behind the
-// position or after MaxPhysical. While a bound is being saved, the position stays below that bound.
+// position or beyond MaxPhysical. While a bound is being saved, the position stays below it.
 // Otherwise, if each write took longer than the window, the position would pass every bound before
 // it became durable, and requests would wait forever (T5).
 func (o *Oracle) followClock(now int64) {
@@ -119,8 +119,8 @@ func (o *Oracle) followClock(now int64) {
 	}
 }
 
-// serve grants the requests that fit below the durable bound, in order of arrival, and asks for a
-// new bound if one is needed.
+// serve grants the requests that fit below the durable bound, in arrival order, and asks for a new
+// bound if needed.
 func (o *Oracle) serve() []Effect {
 	var effects []Effect
 	served := 0
@@ -142,8 +142,8 @@ func (o *Oracle) serve() []Effect {
 	return append(effects, o.extend()...)
 }
 
-// allocate returns the first timestamp of a grant: in this millisecond, or in the next one if this
-// one has too few left. It doesn't advance the position.
+// allocate returns the first timestamp of a grant, in the current millisecond or, if that has too
+// few timestamps left, in the next. It doesn't advance the position.
 func (o *Oracle) allocate(count uint32) (physical, logical int64) {
 	if o.logical+int64(count) > MaxCount {
 		return o.physical + 1, 0
@@ -151,8 +151,8 @@ func (o *Oracle) allocate(count uint32) (physical, logical int64) {
 	return o.physical, o.logical
 }
 
-// extend returns a Persist for a new bound if requests wait for one, or if half of the window is
-// used. It returns nothing while another Persist is in flight.
+// extend returns a Persist for a new bound if requests are waiting for one or half the window is
+// used up. It returns nothing while another Persist is in flight.
 func (o *Oracle) extend() []Effect {
 	isNeeded := len(o.waiting) > 0 || o.physical+o.window/2 >= o.saved
 	if o.saving != 0 || !isNeeded {

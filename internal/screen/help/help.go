@@ -1,4 +1,4 @@
-// Package help wraps the --help of a program to the width of the terminal.
+// Package help wraps a program's --help output to the terminal width.
 package help
 
 import (
@@ -11,14 +11,14 @@ import (
 	"tinykv/internal/screen"
 )
 
-// maxColumns bounds the width of help on a wide terminal.
+// maxColumns caps the width of help text on a wide terminal.
 const maxColumns = 100
 
-// Columns returns the width of help on the standard output.
+// Columns returns the width of help text on standard output.
 func Columns() int { return min(screen.Columns(os.Stdout), maxColumns) }
 
-// Wrap edits cobra's default templates for a command and its subcommands, so that the description
-// and the flags are wrapped to columns().
+// Wrap edits cobra's default templates for a command and its subcommands so that the description
+// and flags are wrapped to columns().
 func Wrap(command *cobra.Command, columns func() int) {
 	cobra.AddTemplateFunc("prose", func(text string) string { return prose(text, columns()) })
 	cobra.AddTemplateFunc("fit", func(text string) string { return screen.Fit(text, columns()) })
@@ -31,7 +31,8 @@ func Wrap(command *cobra.Command, columns func() int) {
 		"Flags.FlagUsages | trimTrailingWhitespaces", "Flags | fitFlags | trimTrailingWhitespaces"))
 }
 
-// prose wraps the paragraphs of a text. Indented paragraphs, such as examples, keep their lines.
+// prose wraps the paragraphs in text. Indented paragraphs, such as examples, keep their line
+// breaks.
 func prose(text string, columns int) string {
 	var out []string
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {

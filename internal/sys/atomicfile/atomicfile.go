@@ -1,8 +1,8 @@
-// Package atomicfile replaces small files so that a crash can't damage them.
+// Package atomicfile replaces small files in such a way that a crash can't corrupt them.
 //
 //	write PATH.tmp ─► sync PATH.tmp ─► rename to PATH ─► sync the directory ─► Write returns
 //
-// After a crash at any point, PATH holds the old content or the new, as a whole.
+// After a crash at any point, PATH holds either the old or the new content in full.
 package atomicfile
 
 import (
@@ -14,13 +14,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TempSuffix ends the name of the file that a crash may leave beside PATH. The next Write of PATH
-// replaces it.
+// TempSuffix is the suffix of the file that a crash may leave next to PATH. The next Write to PATH
+// replaces that file.
 const TempSuffix = ".tmp"
 
-// Write replaces the content of the file at path, which it creates if it is missing. When it
-// returns nil, the new content is durable. After an error the file holds the old content or the
-// new.
+// Write replaces the content of the file at path, creating the file if necessary. If it returns
+// nil, the new content is durable. After an error, the file holds either the old or the new
+// content.
 func Write(fs vfs.FS, path string, data []byte) error {
 	temp := path + TempSuffix
 	err := writeSynced(fs, temp, data)
@@ -46,9 +46,9 @@ func writeSynced(fs vfs.FS, path string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// MakeDir creates a directory and its missing parents durably: it syncs the parent of each new
-// directory. Without that sync, a power failure could remove the directory, with all files that
-// were synced in it. MakeDir returns an error for a path that CheckLocal refuses.
+// MakeDir durably creates a directory and any missing parents by syncing the parent of each new
+// directory. Without that sync, a power failure could lose the directory, along with all the synced
+// files in it. MakeDir returns an error if CheckLocal rejects the path.
 func MakeDir(fs vfs.FS, path string, mode os.FileMode) error {
 	if err := CheckLocal(path); err != nil {
 		return err
@@ -56,8 +56,8 @@ func MakeDir(fs vfs.FS, path string, mode os.FileMode) error {
 	parent := filepath.Dir(filepath.Clean(path))
 	_, err := fs.Stat(path)
 	if err == nil {
-		// The path exists, but an earlier call may have crashed before its sync. An error of the
-		// sync is ignored, because the parent of a mount point may refuse a sync.
+		// The path exists, but an earlier call may have crashed before syncing. Ignore sync errors,
+		// because the parent of a mount point may reject a sync.
 		_ = SyncDir(fs, parent)
 		return fs.MkdirAll(path, mode) // fails if the path is not a directory
 	}
@@ -73,7 +73,7 @@ func MakeDir(fs vfs.FS, path string, mode os.FileMode) error {
 	return SyncDir(fs, parent)
 }
 
-// SyncDir makes the entries of a directory durable: which files it contains, and their names.
+// SyncDir makes a directory's entries durable: which files it contains, and their names.
 func SyncDir(fs vfs.FS, path string) error {
 	dir, err := fs.OpenDir(path)
 	if err != nil {

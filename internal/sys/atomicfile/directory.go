@@ -1,4 +1,4 @@
-// Directories that a user names: which ones are local, and which ones are empty.
+// User-specified directories: which ones are local and which are empty.
 
 package atomicfile
 
@@ -13,13 +13,14 @@ import (
 	"tinykv/internal/sys/tilde"
 )
 
-// volumeEntries are what file systems, file servers and desktops put into a new volume or folder.
+// volumeEntries lists what file systems, file servers and desktops put in a new volume or
+// directory.
 var volumeEntries = []string{
 	"lost+found", ".snapshot", ".snapshots", ".zfs", ".DS_Store", ".Trashes", ".fseventsd", ".Spotlight-V100",
 	".TemporaryItems", "System Volume Information", "$RECYCLE.BIN",
 }
 
-// List returns the names in a directory, except the names in volumeEntries, such as lost+found. So
+// List returns the names in a directory, except those in volumeEntries, such as lost+found, so that
 // a new volume counts as empty.
 func List(fs vfs.FS, path string) ([]string, error) {
 	names, err := fs.List(path)
@@ -27,7 +28,7 @@ func List(fs vfs.FS, path string) ([]string, error) {
 }
 
 // CheckLocal returns an error for a path such as s3://bucket/x, host:/x or ~/x. The system would
-// take it for a relative path, and the user would believe that the files are elsewhere.
+// treat it as a relative path, while the user would believe the files were elsewhere.
 func CheckLocal(path string) error {
 	withoutDrive := strings.TrimPrefix(path, filepath.VolumeName(path)) // "C:" on Windows is local
 	first, _, hasMore := strings.Cut(withoutDrive, "/")

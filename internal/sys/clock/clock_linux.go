@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Now returns the time of a monotonic clock that also runs while the machine sleeps. Only
-// differences have a meaning.
+// Now reads a monotonic clock that keeps running while the machine sleeps. Only differences between
+// readings are meaningful.
 func Now() time.Duration {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {

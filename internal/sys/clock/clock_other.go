@@ -6,6 +6,6 @@ import "time"
 
 var processStart = time.Now()
 
-// Now returns the time of Go's monotonic clock, which may stop while the machine sleeps. Only
-// differences have a meaning.
+// Now reads Go's monotonic clock, which may stop while the machine sleeps. Only differences between
+// readings are meaningful.
 func Now() time.Duration { return time.Since(processStart) }

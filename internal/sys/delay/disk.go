@@ -1,4 +1,4 @@
-// Files whose syncs take longer.
+// Files with slower syncs.
 
 package delay
 
@@ -9,9 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// FS returns a file system in which the sync of a file takes a random time from 0.5 to 1.5 times
-// mean. The real sync happens within that time, unless it takes longer. With equal times, the
-// stores of a cluster would run in lockstep.
+// FS returns a file system in which syncing a file takes a random time between 0.5 and 1.5 times
+// mean. That time includes the real sync, unless the real sync takes longer. With a fixed time, the
+// stores in a cluster would run in lockstep.
 func FS(fs vfs.FS, mean time.Duration) vfs.FS {
 	if mean == 0 {
 		return fs

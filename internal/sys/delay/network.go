@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Each direction of a connection holds at most maxChunks reads of up to chunkBytes. After that the
-// sender waits, as it does for a full TCP window.
+// Each direction of a connection buffers at most maxChunks reads of up to chunkBytes each. Beyond
+// that, the sender blocks, as it does when the TCP window is full.
 const (
 	chunkBytes = 32 << 10
 	maxChunks  = 4096
@@ -18,7 +18,8 @@ const (
 // linger is how long the peer of a closed connection may take to read the remaining bytes.
 const linger = 10 * time.Second
 
-// Listener returns a listener that adds roundTrip to each round trip on the connections of lis.
+// Listener returns a listener that adds roundTrip to each round trip on connections accepted by
+// lis.
 func Listener(lis net.Listener, roundTrip time.Duration) net.Listener {
 	if roundTrip == 0 {
 		return lis
@@ -56,9 +57,9 @@ func (c conn) LocalAddr() net.Addr { return c.socket.LocalAddr() }
 // RemoteAddr implements net.Conn.
 func (c conn) RemoteAddr() net.Addr { return c.socket.RemoteAddr() }
 
-// Close implements net.Conn. The relay closes the socket when the last bytes have arrived.
+// Close implements net.Conn. The relay closes the socket once the last bytes have arrived.
 func (c conn) Close() error {
-	_ = c.socket.SetWriteDeadline(time.Now().Add(linger)) // it fails only if the socket is closed
+	_ = c.socket.SetWriteDeadline(time.Now().Add(linger)) // fails only if the socket is closed
 	return c.Conn.Close()
 }
 
@@ -68,14 +69,15 @@ type chunk struct {
 	due  time.Time
 }
 
-// relay copies bytes, each oneWay after it was read. When the source ends, relay closes the target.
+// relay copies bytes, delaying each by oneWay from the time it was read. When the source ends,
+// relay closes the target.
 func relay(source, target net.Conn, oneWay time.Duration) {
 	defer target.Close()
 	inFlight := make(chan chunk, maxChunks)
 	go readChunks(source, inFlight, oneWay)
 
-	// A failed write means that the target has ended. The opposite relay then closes the source,
-	// and until then this loop discards what arrives.
+	// A failed write means that the target is closed. The opposite relay then closes the source.
+	// Until it does, this loop discards whatever arrives.
 	var err error
 	for c := range inFlight {
 		time.Sleep(time.Until(c.due))
@@ -85,7 +87,7 @@ func relay(source, target net.Conn, oneWay time.Duration) {
 	}
 }
 
-// readChunks fills inFlight until the source ends, and then closes it.
+// readChunks fills inFlight until the source ends, and then closes the channel.
 func readChunks(source net.Conn, inFlight chan<- chunk, oneWay time.Duration) {
 	defer close(inFlight)
 	buffer := make([]byte, chunkBytes)

@@ -1,7 +1,7 @@
-// Package dial makes the gRPC connections between the processes of a cluster, and from its clients.
+// Package dial creates the gRPC connections between a cluster's processes and from its clients.
 //
-// They never go through a proxy. HTTPS_PROXY is meant for the internet, but gRPC applies it to
-// every address other than localhost. A store would then wait for ever for a scheduler that the
+// These connections never use a proxy. HTTPS_PROXY is meant for the internet, but gRPC applies it
+// to every address other than localhost. A store would then wait forever for a scheduler that the
 // proxy can't reach.
 //
 // Example:

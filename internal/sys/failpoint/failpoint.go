@@ -1,4 +1,4 @@
-// Set: the fail points of a program, and their actions.
+// Set: a program's fail points and their actions.
 
 package failpoint
 
@@ -16,24 +16,24 @@ import (
 	"time"
 )
 
-// ErrInjected is the error of a point whose task is "fail".
+// ErrInjected is the error from a point whose task is "fail".
 var ErrInjected = errors.New("injected failure")
 
 // State describes a fail point.
 type State struct {
 	Name   string `json:"name"`
 	Action string `json:"action"`
-	Fired  int    `json:"fired"` // how often the task of this action has begun
+	Fired  int    `json:"fired"` // how many times this action's task has started
 }
 
-// Set is the fail points of a program. It is safe for concurrent use. Hit and Clear may be called
-// on nil.
+// Set holds a program's fail points. It is safe for concurrent use. Hit and Clear may be called on
+// a nil Set.
 type Set struct {
 	names []string
 	log   *slog.Logger
 	crash func()
 
-	mu      sync.Mutex // guards actions, and the counts in them
+	mu      sync.Mutex // guards actions and their counts
 	actions map[string]*action
 }
 
@@ -41,21 +41,21 @@ type Set struct {
 type action struct {
 	text     string // the whole action, such as "10%3*fail"
 	task     string // off, crash, pause or fail; empty for sleep
-	percent  int    // the share of hits at which the task runs
-	limit    int    // how often the task may run
-	fired    int    // how often the task has begun
+	percent  int    // the percentage of hits that run the task
+	limit    int    // how many times the task may run
+	fired    int    // how many times the task has started
 	sleep    time.Duration
-	replaced chan struct{} // is closed when the point gets another action
+	replaced chan struct{} // closed when the point's action is replaced
 }
 
-// NewSet returns fail points that are all off. A point with the task "crash" logs its name, and
-// then calls the function in the argument crash.
+// NewSet returns a set of fail points, all turned off. A point whose task is "crash" logs its name
+// and then calls the given crash function.
 func NewSet(names []string, log *slog.Logger, crash func()) *Set {
 	return &Set{names: names, log: log, crash: crash, actions: map[string]*action{}}
 }
 
 // syntax matches an action, such as "10%3*fail" or "sleep(30)". Its four groups are the percentage
-// (10), the limit (3), a task other than sleep (fail), and the milliseconds of a sleep (30).
+// (10), the limit (3), a task other than sleep (fail), and the sleep time in milliseconds (30).
 var syntax = regexp.MustCompile(`^(?:(100|\d\d?)%)?(?:(\d{1,9})\*)?(?:(off|crash|pause|fail)|sleep\((\d{1,9})\))$`)
 
 func parse(text string) (*action, error) {
@@ -83,7 +83,7 @@ func parse(text string) (*action, error) {
 	}, nil
 }
 
-// Enable gives a point an action, and wakes the goroutines that wait there. An error is one line
+// Enable sets a point's action and wakes the goroutines waiting there. Any error is a single line
 // that says what is valid.
 func (s *Set) Enable(name, action string) error {
 	if !slices.Contains(s.names, name) {
@@ -114,7 +114,7 @@ func (s *Set) Clear() {
 	}
 }
 
-// remove turns a point off, and wakes the goroutines that wait there. The caller holds s.mu.
+// remove turns a point off and wakes the goroutines waiting there. The caller must hold s.mu.
 func (s *Set) remove(name string) {
 	if a := s.actions[name]; a != nil {
 		close(a.replaced)
@@ -122,7 +122,7 @@ func (s *Set) remove(name string) {
 	}
 }
 
-// States returns all points, in the order of their names in NewSet.
+// States returns all points, in the order their names were passed to NewSet.
 func (s *Set) States() []State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,7 +136,7 @@ func (s *Set) States() []State {
 	return states
 }
 
-// Hit carries out the action of a point. The error wraps ErrInjected.
+// Hit performs a point's action. Any error it returns wraps ErrInjected.
 func (s *Set) Hit(name string) error {
 	if s == nil {
 		return nil
@@ -168,8 +168,8 @@ func (s *Set) hit(name string) error {
 	return nil
 }
 
-// fire returns the action of a point if its task runs at this hit, and whether it runs for the
-// first time.
+// fire returns a point's action if its task runs on this hit, and reports whether this is the
+// task's first run.
 func (s *Set) fire(name string) (a *action, first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

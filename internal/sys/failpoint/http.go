@@ -1,4 +1,4 @@
-// Fail points over HTTP, at the paths that TiKV has.
+// Fail points over HTTP, at the same paths as in TiKV.
 
 package failpoint
 
@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// maxActionBytes bounds the body of a request.
+// maxActionBytes limits the size of a request body.
 const maxActionBytes = 100
 
-// Register adds these requests to mux:
+// Register adds these routes to mux:
 //
 //	GET /fail           all points, as a list of State in JSON
 //	PUT /fail/NAME      give a point the action in the body
@@ -28,10 +28,10 @@ func (s *Set) Register(mux *http.ServeMux) {
 	}
 	mux.HandleFunc("GET /fail", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(s.States()) // an error means that the client has left
+		_ = json.NewEncoder(w).Encode(s.States()) // an error means the client has disconnected
 	})
 	mux.HandleFunc("PUT /fail/{name}", func(w http.ResponseWriter, r *http.Request) {
-		// After a read error the action is incomplete, and Enable refuses it.
+		// After a read error, the action is incomplete and Enable rejects it.
 		body, _ := io.ReadAll(io.LimitReader(r.Body, maxActionBytes))
 		enable(w, r, strings.TrimSpace(string(body)))
 	})

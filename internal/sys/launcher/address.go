@@ -1,4 +1,4 @@
-// Addresses that are known before a server starts, and stay the same after its restart.
+// Addresses that are known before a server starts and stay the same across restarts.
 
 package launcher
 
@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// Ports are chosen below those that systems use for outgoing connections (Linux from 32768, others
-// from 49152), so that no connection takes the port of a server that is down.
+// Ports are chosen below the range that systems use for outgoing connections (from 32768 on Linux,
+// from 49152 elsewhere), so that no connection takes a server's port while it is down.
 const firstPort, lastPort = 22000, 31999
 
-// Address is a reserved TCP port of the loopback interface. The reservation is a UDP socket with
-// the same port number. Every caller of ReserveAt, in any process, binds the UDP port first, and so
+// Address is a reserved TCP port on the loopback interface. The reservation is a UDP socket with
+// the same port number. Every call to ReserveAt, in any process, binds the UDP port first, so it
 // fails while the reservation exists. The TCP port stays free for the server, and the reservation
 // holds while the server stops and restarts.
 type Address struct{ reservation net.PacketConn }
@@ -32,16 +32,16 @@ func Reserve() (a *Address, err error) {
 	return nil, fmt.Errorf("cannot find a free port: %w", err)
 }
 
-// ReserveAt reserves HOST:PORT. It is an error if the address is reserved, or if a server listens
-// on it.
+// ReserveAt reserves HOST:PORT. It returns an error if the address is already reserved or a server
+// is listening on it.
 func ReserveAt(addr string) (*Address, error) {
 	reservation, err := net.ListenPacket("udp", addr)
 	if err != nil {
 		return nil, err
 	}
-	// Find out by dialing whether a server listens on the port. Listening would be a worse test: a
-	// child process that starts meanwhile keeps a copy of the listener for a moment, and so would
-	// block the port.
+	// Dial the port to find out whether a server is listening. Listening would be a worse test: a
+	// child process started in the meantime briefly holds a copy of the listener, which would block
+	// the port.
 	if conn, err := net.DialTimeout("tcp", addr, time.Second); err == nil {
 		conn.Close()
 		reservation.Close()
@@ -53,7 +53,7 @@ func ReserveAt(addr string) (*Address, error) {
 // String returns HOST:PORT.
 func (a *Address) String() string { return a.reservation.LocalAddr().String() }
 
-// Release ends the reservation. It may be called on nil.
+// Release ends the reservation. It may be called on a nil Address.
 func (a *Address) Release() {
 	if a != nil {
 		a.reservation.Close()

@@ -12,8 +12,9 @@ import (
 	"strings"
 )
 
-// Build compiles main packages of the module in the directory root. output is an absolute path: an
-// existing directory, or a file if there is one package. The error has the compiler's messages.
+// Build compiles main packages from the module in the directory root. output is an absolute path:
+// an existing directory, or a file if there is only one package. The error includes the compiler's
+// messages.
 func Build(ctx context.Context, root, output string, packages ...string) error {
 	args := append([]string{"build", "-trimpath", "-o", output}, packages...)
 	build := exec.CommandContext(ctx, "go", args...)
@@ -24,8 +25,8 @@ func Build(ctx context.Context, root, output string, packages ...string) error {
 	return nil
 }
 
-// BuildKV compiles the program tinykv into dir, which is an absolute path. The working directory
-// must be inside TinyKV's tree, in any of its modules.
+// BuildKV compiles the tinykv program into dir, which must be an absolute path. The working
+// directory must be inside TinyKV's tree, in any of its modules.
 func BuildKV(ctx context.Context, dir string) (Program, error) {
 	root, err := findRoot()
 	if err != nil {
@@ -35,13 +36,14 @@ func BuildKV(ctx context.Context, dir string) (Program, error) {
 	return Program{Command: []string{path}}, Build(ctx, root, path, "./kv/cmd/tinykv")
 }
 
-// findRoot returns the nearest directory above the working directory that has the source of tinykv.
+// findRoot returns the nearest directory at or above the working directory that contains the tinykv
+// source.
 func findRoot() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {
 		return "", err
 	}
-	for dir != filepath.Dir(dir) { // the root of the file system is its own parent
+	for dir != filepath.Dir(dir) { // the file system root is its own parent
 		if _, err := os.Stat(filepath.Join(dir, "kv", "cmd", "tinykv", "main.go")); err == nil {
 			return dir, nil
 		}

@@ -1,4 +1,4 @@
-// Certificates for processes with TLS.
+// Certificates for processes that use TLS.
 
 package launcher
 
@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 )
 
-// Certificates are the files of a CA and of one certificate for the loopback interface. A nil
+// Certificates holds the files for a CA and one certificate for the loopback interface. A nil
 // *Certificates means no TLS, and its methods return nil.
 type Certificates struct {
 	CA, Cert, Key string // paths
@@ -41,7 +41,7 @@ func NewCertificates(ctx context.Context, kv Program, dir string) (*Certificates
 	return c, nil
 }
 
-// flags returns the flags with which tinykv uses the certificates.
+// flags returns the flags that make tinykv use the certificates.
 func (c *Certificates) flags() []string {
 	if c == nil {
 		return nil
@@ -49,7 +49,7 @@ func (c *Certificates) flags() []string {
 	return []string{"--ca-path", c.CA, "--cert-path", c.Cert, "--key-path", c.Key}
 }
 
-// Config returns a new configuration for a client.
+// Config returns a new client configuration.
 func (c *Certificates) Config() *tls.Config {
 	if c == nil {
 		return nil

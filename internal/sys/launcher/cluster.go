@@ -1,4 +1,4 @@
-// Cluster: its start, its addresses, and its end.
+// Cluster: startup, addresses and shutdown.
 
 package launcher
 
@@ -16,36 +16,36 @@ import (
 	"sync"
 )
 
-// ClusterConfig describes a cluster. It needs a Dir.
+// ClusterConfig describes a cluster. Dir is required.
 type ClusterConfig struct {
-	Dir     string  // a directory without an earlier cluster, for data and logs
+	Dir     string  // for data and logs; must not hold an earlier cluster
 	LogDir  string  // an existing directory for the logs; "" means Dir
-	Program Program // how to start the program tinykv
+	Program Program // how to start the tinykv program
 
 	Stores     int  // how many stores StartCluster starts; more can be added
 	Schedulers int  // how many schedulers form a group; 0 means one
-	Standalone bool // one store without replicas, whose process has the scheduler; Stores is 1
+	Standalone bool // one store without replicas, whose process hosts the scheduler; Stores is 1
 
-	StoreFlags     []string      // more flags of "tinykv serve"
-	SchedulerFlags []string      // more flags of "tinykv scheduler"
-	TLS            *Certificates // nil means plain connections
+	StoreFlags     []string      // extra flags for "tinykv serve"
+	SchedulerFlags []string      // extra flags for "tinykv scheduler"
+	TLS            *Certificates // nil means plaintext connections
 
-	PreferredAddr string // the address of the first scheduler; if it is empty or in use, any free one
+	PreferredAddr string // the first scheduler's address; if empty or in use, any free one is chosen
 }
 
-// Cluster is schedulers and stores. It is safe for concurrent use.
+// Cluster is a set of schedulers and stores. It is safe for concurrent use.
 type Cluster struct {
 	cfg  ClusterConfig
 	http *http.Client
 
-	mu         sync.Mutex   // guards all below, so there is one change at a time
+	mu         sync.Mutex   // guards the fields below, which serializes changes
 	schedulers []*scheduler // the list and the addresses are fixed; only the processes change
 	stores     map[uint64]*store
-	usesCuts   bool // Cut or Heal was called
+	usesCuts   bool // Cut or Heal has been called
 }
 
-// StartCluster starts the schedulers and the stores, and returns when the first region has all its
-// replicas. After an error nothing runs.
+// StartCluster starts the schedulers and stores and returns once the first region has all its
+// replicas. On error, nothing is left running.
 func StartCluster(ctx context.Context, cfg ClusterConfig) (*Cluster, error) {
 	c, err := NewCluster(cfg)
 	if err != nil {
@@ -70,13 +70,13 @@ func (c *Cluster) start(ctx context.Context) error {
 	return c.AwaitReplicas(ctx)
 }
 
-// NewCluster returns a cluster in which nothing runs yet. Before the caller adds stores, it calls
-// StartSchedulers, or runs a scheduler of its own at SchedulerAddr.
+// NewCluster returns a cluster with nothing running yet. Before adding stores, the caller must call
+// StartSchedulers or run its own scheduler at SchedulerAddr.
 func NewCluster(cfg ClusterConfig) (*Cluster, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the cluster directory: %w", err)
 	}
-	// Keep-alives are off, so that no request reuses a connection to a process that was killed.
+	// Keep-alives are off so that no request reuses a connection to a killed process.
 	transport := &http.Transport{TLSClientConfig: cfg.TLS.Config(), DisableKeepAlives: true}
 	c := &Cluster{cfg: cfg, http: &http.Client{Transport: transport}, stores: map[uint64]*store{}}
 	if err := c.reserveSchedulers(); err != nil {
@@ -86,17 +86,17 @@ func NewCluster(cfg ClusterConfig) (*Cluster, error) {
 	return c, nil
 }
 
-// dataDir returns the data directory of the server with this name.
+// dataDir returns the named server's data directory.
 func (c *Cluster) dataDir(name string) string { return filepath.Join(c.cfg.Dir, name) }
 
-// LogFile returns the path of the log of the server with this name, such as "store1".
+// LogFile returns the log path for the named server, such as "store1".
 func (c *Cluster) LogFile(name string) string {
 	return filepath.Join(cmp.Or(c.cfg.LogDir, c.cfg.Dir), name+".log")
 }
 
-// launch starts the server with this name, and waits until it serves. It returns the fields of the
-// server's "ready" line. If the server starts but doesn't serve, launch kills it, and returns the
-// dead process together with the error.
+// launch starts the named server and waits until it is serving. It returns the fields of the
+// server's "ready" line. If the server starts but doesn't begin serving, launch kills it and
+// returns the dead process along with the error.
 func (c *Cluster) launch(
 	ctx context.Context, name string, program Program, args []string,
 ) (*Process, map[string]string, error) {
@@ -112,7 +112,7 @@ func (c *Cluster) launch(
 	return p, fields, nil
 }
 
-// inParallel calls f for all items at once, and returns all errors.
+// inParallel calls f on all items concurrently and returns all the errors.
 func inParallel[T any](items []T, f func(T) error) error {
 	errs := make([]error, len(items))
 	var running sync.WaitGroup
@@ -123,7 +123,7 @@ func inParallel[T any](items []T, f func(T) error) error {
 	return errors.Join(errs...)
 }
 
-// sortedStores returns the stores in the order of their ids. The caller holds c.mu.
+// sortedStores returns the stores sorted by id. The caller must hold c.mu.
 func (c *Cluster) sortedStores() (stores []*store) {
 	for _, id := range slices.Sorted(maps.Keys(c.stores)) {
 		stores = append(stores, c.stores[id])
@@ -131,7 +131,7 @@ func (c *Cluster) sortedStores() (stores []*store) {
 	return stores
 }
 
-// Listeners returns all addresses on which the servers listen.
+// Listeners returns all the addresses the servers listen on.
 func (c *Cluster) Listeners() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -142,7 +142,7 @@ func (c *Cluster) Listeners() []string {
 	return addrs
 }
 
-// URL returns the URL of an address of this cluster.
+// URL returns the URL for an address in this cluster.
 func (c *Cluster) URL(addr string) string {
 	if c.cfg.TLS != nil {
 		return "https://" + addr
@@ -150,7 +150,7 @@ func (c *Cluster) URL(addr string) string {
 	return "http://" + addr
 }
 
-// Shell runs a command of "tinykv shell", such as "merge 7 1". An error has the shell's output.
+// Shell runs a "tinykv shell" command, such as "merge 7 1". Any error includes the shell's output.
 func (c *Cluster) Shell(ctx context.Context, command ...any) error {
 	schedulers := strings.Join(c.SchedulerAddrs(), ",")
 	args := []string{"shell", "--scheduler", schedulers, "--timeout", requestTimeout.String()}
@@ -164,8 +164,8 @@ func (c *Cluster) Shell(ctx context.Context, command ...any) error {
 	return nil
 }
 
-// processes returns the last process of each server that was started: the stores, and then the
-// schedulers.
+// processes returns the latest process of each server that has been started: first the stores, then
+// the schedulers.
 func (c *Cluster) processes() (all []*Process) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -180,7 +180,7 @@ func (c *Cluster) processes() (all []*Process) {
 	return all
 }
 
-// Log returns the end of each server's log. Call it before Close.
+// Log returns the tail of each server's log. Call it before Close.
 func (c *Cluster) Log() string {
 	const tailBytes = 8 << 10 // enough to explain a failure
 	var tails []string
@@ -192,8 +192,8 @@ func (c *Cluster) Log() string {
 	return strings.Join(tails, "\n")
 }
 
-// Shutdown ends the running stores and then the schedulers with SIGTERM, one by one. It is an error
-// if an exit status is not 0. The caller must still call Close.
+// Shutdown stops the running stores and then the schedulers with SIGTERM, one at a time. It returns
+// an error if any exit status is not 0. The caller must still call Close.
 func (c *Cluster) Shutdown(ctx context.Context) error {
 	var errs []error
 	for _, p := range c.processes() {
@@ -207,7 +207,7 @@ func (c *Cluster) Shutdown(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Close kills all servers, and releases their addresses. Data and logs stay.
+// Close kills all servers and releases their addresses. Data and logs are kept.
 func (c *Cluster) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,4 +1,4 @@
-// Network partitions between the stores of a cluster. The stores need the flag --faults.
+// Network partitions between the stores in a cluster. The stores need the --faults flag.
 
 package launcher
 
@@ -9,14 +9,14 @@ import (
 	"net/http"
 )
 
-// Cut cuts the connections between a store and all others. Clients and the scheduler still reach
-// it.
+// Cut cuts the connections between a store and all other stores. Clients and the scheduler can
+// still reach it.
 func (c *Cluster) Cut(ctx context.Context, id uint64) error { return c.setCut(ctx, id, true) }
 
-// Heal restores the connections of a store.
+// Heal restores a store's connections.
 func (c *Cluster) Heal(ctx context.Context, id uint64) error { return c.setCut(ctx, id, false) }
 
-// setCut records whether a store is cut off, and tells all stores.
+// setCut records whether a store is cut off and notifies all stores.
 func (c *Cluster) setCut(ctx context.Context, id uint64, cut bool) error {
 	return c.withStore(id, func(s *store) error {
 		s.cut = cut
@@ -29,11 +29,11 @@ func (c *Cluster) setCut(ctx context.Context, id uint64, cut bool) error {
 	})
 }
 
-// applyCuts tells a store which of its connections are cut. It skips a store that is dead or
-// paused, because startStore and Resume call applyCuts again. The caller holds c.mu.
+// applyCuts tells a store which of its connections are cut. It skips a dead or paused store,
+// because startStore and Resume call applyCuts again. The caller must hold c.mu.
 func (c *Cluster) applyCuts(ctx context.Context, s *store) error {
 	if !c.usesCuts {
-		return nil // the stores may lack the flag --faults
+		return nil // the stores may not have the --faults flag
 	}
 	if !s.process.Running() || s.paused {
 		return nil

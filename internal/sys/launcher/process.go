@@ -1,4 +1,4 @@
-// Process: a server in a process of its own.
+// Process: a server running in its own process.
 
 package launcher
 
@@ -23,24 +23,24 @@ import (
 )
 
 const (
-	// waitTimeout bounds the start and the stop of a server. Each takes less than a second on an
-	// idle machine.
+	// waitTimeout bounds how long a server may take to start or stop. Each takes less than a second
+	// on an idle machine.
 	waitTimeout = 3 * time.Minute
-	// childVariable is an environment variable that Start sets for a server. It turns
-	// ExitWithParent on.
+	// childVariable is an environment variable that Start sets for a server. It enables
+	// ExitWithParent.
 	childVariable = "TINYKV_EXIT_WITH_PARENT"
 )
 
-// Program says how to start a server. The zero value starts the executable of the current process.
+// Program describes how to start a server. The zero value starts the current executable.
 type Program struct {
-	Command []string // the executable and its first arguments; nil means the current executable
-	Env     []string // in addition to the environment of this process
-	// MaxLogBytes limits the size of a server's log, if it isn't 0. A loop that prints would
+	Command []string // the executable and its leading arguments; nil means the current executable
+	Env     []string // added to this process's environment
+	// MaxLogBytes, if nonzero, limits the size of a server's log. A loop that prints would
 	// otherwise fill the disk.
 	MaxLogBytes int64
 }
 
-// command returns the command that runs the program with arguments. The end of ctx kills it.
+// command returns a command that runs the program with args. It is killed when ctx is done.
 func (p Program) command(ctx context.Context, args []string) (*exec.Cmd, error) {
 	if len(p.Command) == 0 {
 		path, err := os.Executable()
@@ -54,7 +54,8 @@ func (p Program) command(ctx context.Context, args []string) (*exec.Cmd, error) 
 	return cmd, nil
 }
 
-// run runs a command that is not a server, and waits for its end. An error has its output.
+// run runs a non-server command and waits for it to exit. On failure, the error includes its
+// output.
 func (p Program) run(ctx context.Context, args ...string) error {
 	cmd, err := p.command(ctx, args)
 	if err != nil {
@@ -66,19 +67,19 @@ func (p Program) run(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// Process is a server that runs, or has run. It is safe for concurrent use.
+// Process is a server that is running or has exited. It is safe for concurrent use.
 type Process struct {
 	cmd    *exec.Cmd
-	log    string        // path of the file with its output
-	begin  atomic.Int64  // where the output of this process begins in that file
+	log    string        // path to its output file
+	begin  atomic.Int64  // where this process's output begins in that file
 	input  io.Closer     // its standard input, which closes when the parent exits
 	ready  chan string   // receives its "ready" line
-	exited chan struct{} // is closed when it has exited
+	exited chan struct{} // closed once it has exited
 }
 
-// parentThread returns a channel. Functions that are sent to the channel run in one thread, which
-// lives as long as this process. Start needs such a thread, because on Linux the kernel kills a
-// child when the thread that has started it ends (see parent_linux.go).
+// parentThread returns a channel. Functions sent on it run on a single thread that lives as long as
+// this process. Start needs such a thread because on Linux the kernel kills a child when the thread
+// that started it exits (see parent_linux.go).
 var parentThread = sync.OnceValue(func() chan<- func() {
 	work := make(chan func())
 	go func() {
@@ -90,8 +91,8 @@ var parentThread = sync.OnceValue(func() chan<- func() {
 	return work
 })
 
-// Start starts a program with arguments, and doesn't wait until it serves. The program's output
-// is appended to a file, whose path is the argument log.
+// Start starts a program with args but doesn't wait for it to be ready. The program's output is
+// appended to the file at the path log.
 func Start(p Program, log string, args ...string) (_ *Process, err error) {
 	cmd, err := p.command(context.Background(), args)
 	if err != nil {
@@ -107,7 +108,7 @@ func Start(p Program, log string, args ...string) (_ *Process, err error) {
 	}
 	defer func() {
 		if err != nil {
-			file.Close() // otherwise the method wait closes it
+			file.Close() // otherwise the wait method closes it
 		}
 	}()
 	size, err := file.Seek(0, io.SeekEnd)
@@ -136,12 +137,12 @@ func Start(p Program, log string, args ...string) (_ *Process, err error) {
 	return child, nil
 }
 
-// limitLog cuts the log to half of the limit whenever it exceeds the limit, until the process ends.
-// So the log keeps its beginning and the newest output.
+// limitLog truncates the log to half the limit whenever it exceeds the limit, until the process
+// exits. The log thus keeps its beginning and the latest output.
 func (p *Process) limitLog(log *os.File, limit int64) {
 	const interval = 100 * time.Millisecond
 	for p.Running() {
-		// After an error, the next round tries again.
+		// On error, the next iteration retries.
 		if info, err := log.Stat(); err == nil && info.Size() > limit && log.Truncate(limit/2) == nil {
 			p.begin.Store(min(p.begin.Load(), limit/2))
 			fmt.Fprintf(log, "\n(output omitted here because the log exceeded %d KiB)\n", limit>>10)
@@ -150,8 +151,8 @@ func (p *Process) limitLog(log *os.File, limit int64) {
 	}
 }
 
-// ExitWithParent makes this process exit when its parent ends, if Start has started it. It returns
-// at once. A server that calls it must not read its standard input.
+// ExitWithParent makes this process exit when its parent does, provided it was started by Start. It
+// returns immediately. A server that calls it must not read from standard input.
 func ExitWithParent() {
 	if os.Getenv(childVariable) != "" {
 		go func() {
@@ -161,18 +162,18 @@ func ExitWithParent() {
 	}
 }
 
-// readyLine matches the line with which a server says that it serves. It is strict, because the
-// debug prints of Raft code may well begin with the same word.
+// readyLine matches the line a server prints once it is serving. It is strict because debug output
+// from Raft code could easily begin with the same word.
 var readyLine = regexp.MustCompile(`\bready (store|scheduler|addr|name)=\S+( \w+=\S*)*\n`)
 
-// wait copies the standard output to the log, except for the "ready" line. Then it waits for the
+// wait copies standard output to the log, except for the "ready" line, and then waits for the
 // process to exit.
 func (p *Process) wait(out io.Reader, log io.WriteCloser) {
 	defer log.Close()
 	lines := bufio.NewReaderSize(out, 1<<20)
 	serves := false
 	for {
-		line, err := lines.ReadSlice('\n') // an endless line comes in parts
+		line, err := lines.ReadSlice('\n') // a very long line arrives in pieces
 		if !serves && readyLine.Match(line) {
 			serves = true
 			p.ready <- string(readyLine.Find(line))
@@ -187,8 +188,8 @@ func (p *Process) wait(out io.Reader, log io.WriteCloser) {
 	close(p.exited)
 }
 
-// AwaitReady waits until the process serves, and returns the name=value fields of its "ready" line.
-// If the process has exited, the error is its LastLine.
+// AwaitReady waits until the process is serving and returns the name=value fields from its "ready"
+// line. If the process has exited, the error is its LastLine.
 func (p *Process) AwaitReady(ctx context.Context) (map[string]string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, waitTimeout,
 		fmt.Errorf("the process is not serving after %v", waitTimeout))
@@ -208,10 +209,10 @@ func (p *Process) AwaitReady(ctx context.Context) (map[string]string, error) {
 	}
 }
 
-// PID returns the id of the process.
+// PID returns the process id.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Running reports whether the process has not ended.
+// Running reports whether the process is still running.
 func (p *Process) Running() bool {
 	select {
 	case <-p.exited:
@@ -221,14 +222,14 @@ func (p *Process) Running() bool {
 	}
 }
 
-// Kill ends the process as "kill -9" does, and waits for its end.
+// Kill kills the process, like "kill -9", and waits for it to exit.
 func (p *Process) Kill() {
-	_ = p.cmd.Process.Kill() // an error means that it has ended already
+	_ = p.cmd.Process.Kill() // an error means it has already exited
 	<-p.exited
 }
 
-// Stop sends SIGTERM and waits for the end of the process. It is an error if the exit status is not
-// 0, or if the process had to be killed because it did not end in time.
+// Stop sends SIGTERM and waits for the process to exit. It returns an error if the exit status is
+// not 0, or if the process had to be killed because it did not exit in time.
 func (p *Process) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, waitTimeout,
 		fmt.Errorf("the process did not stop within %v", waitTimeout))
@@ -242,10 +243,10 @@ func (p *Process) Stop(ctx context.Context) error {
 	return err
 }
 
-// Signal sends a signal to the process. Nothing happens if it has ended.
+// Signal sends a signal to the process. It does nothing if the process has exited.
 func (p *Process) Signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
 
-// Wait waits for the end of the process and returns its exit status, -1 after a signal.
+// Wait waits for the process to exit and returns its exit status, or -1 if a signal killed it.
 func (p *Process) Wait(ctx context.Context) (status int, err error) {
 	select {
 	case <-p.exited:
@@ -255,30 +256,30 @@ func (p *Process) Wait(ctx context.Context) (status int, err error) {
 	}
 }
 
-// State waits for the end of the process, and returns how it ended and what it used.
+// State waits for the process to exit and returns its exit state and resource usage.
 func (p *Process) State() *os.ProcessState {
 	<-p.exited
 	return p.cmd.ProcessState
 }
 
-// Log returns the content of the log file: the output of p, and of earlier processes with
-// the same file.
+// Log returns the contents of the log file: the output of p and of earlier processes that used the
+// same file.
 func (p *Process) Log() string {
-	data, _ := os.ReadFile(p.log) // the file exists since the start
+	data, _ := os.ReadFile(p.log) // the file has existed since Start
 	return string(data)
 }
 
 var (
-	// crash matches the runtime's report of a panic or a fatal error. Its groups are the first
-	// line, and the stack trace of the goroutine that has crashed.
+	// crash matches the runtime's report of a panic or fatal error. It captures the first line and
+	// the stack trace of the goroutine that crashed.
 	crash = regexp.MustCompile(
 		`(?ms)^((?:panic|fatal error): .*?)(?: \[recovered[^\n]*)?$.*?^goroutine \d+ (.*?)(?:\n\n|\z)`)
-	// frame matches a call in a stack trace. Its groups are the function, and its file and line.
+	// frame matches a call in a stack trace. It captures the function and its file and line.
 	frame = regexp.MustCompile(`(?m)^(\S+)\(.*\n\t(\S+:\d+)`)
 )
 
-// LastLine returns the last line that the process has logged. If it has crashed, LastLine returns
-// the message of the panic instead, with its file and line.
+// LastLine returns the last line the process logged. If the process crashed, LastLine instead
+// returns the panic message, with its file and line.
 func (p *Process) LastLine() string {
 	log := p.Log()
 	log = strings.TrimSpace(log[min(int(p.begin.Load()), len(log)):])
@@ -288,8 +289,8 @@ func (p *Process) LastLine() string {
 	return log[strings.LastIndexByte(log, '\n')+1:]
 }
 
-// origin returns the places of the two innermost calls in a stack trace that belong to this module.
-// The second one helps if the first only checks its caller's arguments.
+// origin returns the locations of this module's two innermost calls in a stack trace. The second is
+// useful when the first only checks its caller's arguments.
 func origin(trace string) string {
 	module, _, _ := strings.Cut(reflect.TypeFor[Process]().PkgPath(), "internal/sys/")
 	var places []string
@@ -297,7 +298,7 @@ func origin(trace string) string {
 		function, place := call[1], call[2]
 		switch {
 		case function == "panic":
-			places = nil // the calls so far have only recovered the panic, and raised it again
+			places = nil // the calls so far only recovered the panic and raised it again
 		case strings.HasPrefix(function, module):
 			places = append(places, strings.TrimPrefix(place, module))
 		}

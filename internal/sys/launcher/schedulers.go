@@ -1,4 +1,4 @@
-// The schedulers of a cluster.
+// A cluster's schedulers.
 
 package launcher
 
@@ -9,18 +9,18 @@ import (
 	"strings"
 )
 
-// scheduler is one scheduler of the cluster. It keeps its name and its addresses while its process
+// scheduler is one of the cluster's schedulers. It keeps its name and addresses while its process
 // is dead.
 type scheduler struct {
-	name    string   // the name of its directory and its log
+	name    string   // the name of its directory and log
 	addr    *Address // for clients
 	peer    *Address // for the other schedulers; nil if there are none
-	process *Process // the latest process; nil before the first start
+	process *Process // the latest process; nil until first started
 }
 
 func (s *scheduler) running() bool { return s.process != nil && s.process.Running() }
 
-// release kills the scheduler, and frees its addresses.
+// release kills the scheduler and frees its addresses.
 func (s *scheduler) release() {
 	if s.running() {
 		s.process.Kill()
@@ -29,7 +29,7 @@ func (s *scheduler) release() {
 	s.peer.Release()
 }
 
-// reserveSchedulers gives the cluster its schedulers, and gives them their addresses.
+// reserveSchedulers creates the cluster's schedulers and reserves their addresses.
 func (c *Cluster) reserveSchedulers() (err error) {
 	count := max(1, c.cfg.Schedulers)
 	for i := range count {
@@ -52,7 +52,7 @@ func (c *Cluster) reserveSchedulers() (err error) {
 	return nil
 }
 
-// SchedulerAddr returns the address of the first scheduler, which clients are given.
+// SchedulerAddr returns the first scheduler's address, which is the one given to clients.
 func (c *Cluster) SchedulerAddr() string { return c.schedulers[0].addr.String() }
 
 // SchedulerAddrs returns the addresses of all schedulers.
@@ -74,8 +74,8 @@ func (c *Cluster) peerAddrs() (addrs []string) {
 	return addrs
 }
 
-// StartSchedulers starts the schedulers that don't run, and waits until they serve. It starts them
-// in parallel, because a scheduler serves only when a majority runs.
+// StartSchedulers starts any schedulers that aren't running and waits until they are serving. It
+// starts them in parallel because a scheduler serves only when a majority is running.
 func (c *Cluster) StartSchedulers(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -95,7 +95,7 @@ func (c *Cluster) schedulerArgs(s *scheduler) []string {
 	return slices.Concat(args, c.cfg.TLS.flags(), c.cfg.SchedulerFlags)
 }
 
-// KillScheduler ends the scheduler with this address as "kill -9" does.
+// KillScheduler kills the scheduler at addr, like "kill -9".
 func (c *Cluster) KillScheduler(addr string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

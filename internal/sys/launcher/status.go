@@ -1,4 +1,4 @@
-// What the stores of a cluster say about themselves, and waiting for a leader or for replicas.
+// The status that a cluster's stores report, and ways to wait for a leader or for replicas.
 
 package launcher
 
@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// statusTimeout bounds a request for the status of a store, which may hang.
+	// statusTimeout bounds a status request to a store, which may hang.
 	statusTimeout = time.Second
 	// requestTimeout bounds other requests. They take less than a second on an idle machine.
 	requestTimeout = 30 * time.Second
-	// pollInterval is the time between two attempts of Poll.
+	// pollInterval is how long Poll waits between attempts.
 	pollInterval = 20 * time.Millisecond
-	// fullReplicas is the number of replicas of a region, if there are enough stores.
+	// fullReplicas is the number of replicas per region, given enough stores.
 	fullReplicas = 3
 )
 
@@ -30,8 +30,8 @@ const (
 type StoreState struct {
 	ID      uint64
 	Address string
-	PID     int             // 0: it does not run
-	State   string          // alive, paused, killed, or what else happened to it
+	PID     int             // 0 if it isn't running
+	State   string          // alive, paused, killed, or whatever else happened to it
 	Cut     bool            // it is cut off from all other stores
 	Status  json.RawMessage // its status page (package statusapi); nil unless it is alive
 
@@ -47,7 +47,7 @@ type replicaStatus struct {
 	Installing  bool     `json:"installing"`
 }
 
-// States asks every store for its state. The list is in the order of the ids.
+// States asks every store for its state. The result is sorted by id.
 func (c *Cluster) States(ctx context.Context) []StoreState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -80,7 +80,7 @@ func (c *Cluster) stateOf(ctx context.Context, s *store) StoreState {
 	return state
 }
 
-// askStatus adds the status page of a store to its state.
+// askStatus adds a store's status page to its state.
 func (c *Cluster) askStatus(ctx context.Context, s *store, state *StoreState) error {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -97,7 +97,7 @@ func (c *Cluster) askStatus(ctx context.Context, s *store, state *StoreState) er
 	return nil
 }
 
-// request sends a request to the status address of a store, and returns the body of the response.
+// request sends a request to a store's status address and returns the response body.
 func (c *Cluster) request(ctx context.Context, s *store, method, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -111,7 +111,7 @@ func (c *Cluster) request(ctx context.Context, s *store, method, path string) ([
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	if err == nil && response.StatusCode/100 != 2 { // any status but 2xx
+	if err == nil && response.StatusCode/100 != 2 { // any non-2xx status
 		err = fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(body))
 	}
 	return body, err
@@ -122,7 +122,7 @@ func (c *Cluster) Leaders(ctx context.Context) map[uint64]uint64 { return leader
 
 func leadersOf(states []StoreState) map[uint64]uint64 {
 	leaders := map[uint64]uint64{} // store ids by region id
-	terms := map[uint64]uint64{}   // the terms of these leaders, by region id
+	terms := map[uint64]uint64{}   // those leaders' terms, by region id
 	for _, s := range states {
 		for _, r := range s.replicas {
 			if r.LeaderStore == s.ID && r.Term > terms[r.RegionID] {
@@ -145,7 +145,7 @@ func firstLeader(states []StoreState) uint64 {
 	return leadersOf(states)[first]
 }
 
-// Leader waits until a store leads the first region, and returns its id.
+// Leader waits until a store leads the first region and returns that store's id.
 func (c *Cluster) Leader(ctx context.Context) (leader uint64, err error) {
 	err = Poll(ctx, func() error {
 		leader = firstLeader(c.States(ctx))
@@ -157,8 +157,7 @@ func (c *Cluster) Leader(ctx context.Context) (leader uint64, err error) {
 	return leader, err
 }
 
-// AwaitReplicas waits until the first region has its full number of replicas, and all of them have
-// its data.
+// AwaitReplicas waits until the first region is fully replicated and every replica has its data.
 func (c *Cluster) AwaitReplicas(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
@@ -173,7 +172,8 @@ func checkReplicas(states []StoreState) error {
 	}
 	leader := firstLeader(states)
 
-	// A replica is ready if it knows all voters and the leader, and is not installing a snapshot.
+	// A replica is ready if it knows all the voters and the leader and is not installing a
+	// snapshot.
 	ready := 0
 	for _, s := range states {
 		if len(s.replicas) == 0 {
@@ -198,8 +198,8 @@ func checkReplicas(states []StoreState) error {
 	return errors.New(problem)
 }
 
-// Poll calls the function try until it succeeds. When ctx ends, Poll returns the last error from
-// before the end of ctx, because a later error would only say that ctx has ended.
+// Poll calls try until it succeeds. Once ctx is done, Poll returns the last error from before that
+// point, because a later error would only say that ctx is done.
 func Poll(ctx context.Context, try func() error) (last error) {
 	for {
 		err := try()

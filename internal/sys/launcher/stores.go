@@ -1,4 +1,4 @@
-// The stores of a cluster, and what can be done to their processes.
+// A cluster's stores and the operations on their processes.
 
 package launcher
 
@@ -11,22 +11,22 @@ import (
 	"strings"
 )
 
-// store is one store of the cluster. It keeps its id and its addresses while its process is dead.
+// store is one of the cluster's stores. It keeps its id and addresses while its process is dead.
 type store struct {
 	id      uint64
-	name    string   // the name of its directory and its log
+	name    string   // the name of its directory and log
 	addr    *Address // for clients and other stores
 	status  *Address // for HTTP
 	program Program
 	flags   []string // in addition to ClusterConfig.StoreFlags
 
 	process *Process // the latest process, which may be dead
-	stopped bool     // Kill or Stop has ended the process
+	stopped bool     // the process was terminated by Kill or Stop
 	paused  bool
 	cut     bool // it is cut off from all other stores
 }
 
-// reserve gives a new store its addresses.
+// reserve reserves addresses for a new store.
 func (s *store) reserve() (err error) {
 	if s.addr, err = Reserve(); err != nil {
 		return err
@@ -35,7 +35,7 @@ func (s *store) reserve() (err error) {
 	return err
 }
 
-// release kills the store, and frees its addresses.
+// release kills the store and frees its addresses.
 func (s *store) release() {
 	if s.process != nil {
 		s.process.Kill()
@@ -44,9 +44,9 @@ func (s *store) release() {
 	s.status.Release()
 }
 
-// AddStores starts n new stores, one after the other. So the first three stores of a cluster have
-// the ids 1, 2 and 3. A fourth store need not get the id 4, because new replicas have taken ids
-// from the same sequence by then.
+// AddStores starts n new stores one at a time, so a cluster's first three stores get ids 1, 2
+// and 3. A fourth store won't necessarily get id 4, because by then new replicas have taken ids
+// from the same sequence.
 func (c *Cluster) AddStores(ctx context.Context, n int) error {
 	for range n {
 		if _, err := c.AddStore(ctx); err != nil {
@@ -56,7 +56,7 @@ func (c *Cluster) AddStores(ctx context.Context, n int) error {
 	return nil
 }
 
-// AddStore starts a new store and returns its id. flags are extra flags of "tinykv serve" for this
+// AddStore starts a new store and returns its id. flags are extra "tinykv serve" flags for this
 // store only.
 func (c *Cluster) AddStore(ctx context.Context, flags ...string) (id uint64, err error) {
 	c.mu.Lock()
@@ -74,10 +74,10 @@ func (c *Cluster) AddStore(ctx context.Context, flags ...string) (id uint64, err
 	return s.id, nil
 }
 
-// startStore starts the process of a store, and waits until it serves. The caller holds c.mu.
+// startStore starts a store's process and waits until it is serving. The caller must hold c.mu.
 func (c *Cluster) startStore(ctx context.Context, s *store) error {
 	process, fields, err := c.launch(ctx, s.name, s.program, c.storeArgs(s))
-	if process != nil { // keep even a process that has failed to start, because its log says why
+	if process != nil { // keep the process even if it failed to start, because its log says why
 		s.process = process
 		s.stopped, s.paused = false, false
 	}
@@ -104,14 +104,14 @@ func (c *Cluster) storeArgs(s *store) []string {
 	return slices.Concat(args, c.cfg.TLS.flags(), c.cfg.StoreFlags, s.flags)
 }
 
-// Stores returns the ids of the stores, ascending.
+// Stores returns the store ids in ascending order.
 func (c *Cluster) Stores() []uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Sorted(maps.Keys(c.stores))
 }
 
-// Crashes returns a line for each store whose last process has ended by itself, with the reason.
+// Crashes returns one line, with the reason, for each store whose latest process exited on its own.
 func (c *Cluster) Crashes() (lines []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -129,7 +129,7 @@ func (c *Cluster) Addr(id uint64) string { return c.existing(id).addr.String() }
 // StatusAddr returns the address of a store's status page and metrics. The store must exist.
 func (c *Cluster) StatusAddr(id uint64) string { return c.existing(id).status.String() }
 
-// Process returns the last process of a store. The store must exist.
+// Process returns a store's latest process. The store must exist.
 func (c *Cluster) Process(id uint64) *Process { return c.existing(id).process }
 
 // existing returns a copy of a store.
@@ -139,8 +139,8 @@ func (c *Cluster) existing(id uint64) store {
 	return *c.stores[id]
 }
 
-// find returns the store with an id. An unknown id is an error and not a panic, because a user may
-// have typed it. The caller holds c.mu.
+// find returns the store with the given id. An unknown id is an error rather than a panic, because
+// a user may have typed it. The caller must hold c.mu.
 func (c *Cluster) find(id uint64) (*store, error) {
 	s, ok := c.stores[id]
 	if !ok {
@@ -149,7 +149,7 @@ func (c *Cluster) find(id uint64) (*store, error) {
 	return s, nil
 }
 
-// withStore runs f while no other call changes a store.
+// withStore runs f while no other call can change a store.
 func (c *Cluster) withStore(id uint64, f func(s *store) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,7 +160,7 @@ func (c *Cluster) withStore(id uint64, f func(s *store) error) error {
 	return f(s)
 }
 
-// whileRunning is withStore for a store whose process runs.
+// whileRunning is like withStore, but the store's process must be running.
 func (c *Cluster) whileRunning(id uint64, f func(s *store) error) error {
 	return c.withStore(id, func(s *store) error {
 		if !s.process.Running() {
@@ -170,7 +170,7 @@ func (c *Cluster) whileRunning(id uint64, f func(s *store) error) error {
 	})
 }
 
-// Kill ends a store as "kill -9" does.
+// Kill kills a store, like "kill -9".
 func (c *Cluster) Kill(id uint64) error {
 	return c.whileRunning(id, func(s *store) error {
 		s.process.Kill()
@@ -179,7 +179,7 @@ func (c *Cluster) Kill(id uint64) error {
 	})
 }
 
-// Stop ends a store with SIGTERM. It is an error if the exit status is not 0.
+// Stop stops a store with SIGTERM. It returns an error if the exit status is not 0.
 func (c *Cluster) Stop(ctx context.Context, id uint64) error {
 	return c.whileRunning(id, func(s *store) error {
 		s.stopped, s.paused = true, false
@@ -190,7 +190,7 @@ func (c *Cluster) Stop(ctx context.Context, id uint64) error {
 	})
 }
 
-// Restart starts stores, all at once. It first kills each one that runs.
+// Restart starts the given stores concurrently, first killing any that are running.
 func (c *Cluster) Restart(ctx context.Context, ids ...uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -204,7 +204,7 @@ func (c *Cluster) Restart(ctx context.Context, ids ...uint64) error {
 	})
 }
 
-// RestartWith restarts a store with another program. Later restarts use that program, too.
+// RestartWith restarts a store with a different program, which later restarts also use.
 func (c *Cluster) RestartWith(ctx context.Context, id uint64, p Program) error {
 	return c.withStore(id, func(s *store) error {
 		s.process.Kill()
@@ -213,7 +213,7 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, p Program) error {
 	})
 }
 
-// Pause stops a store as SIGSTOP does: until Resume it does nothing and notices nothing.
+// Pause suspends a store, like SIGSTOP: it does nothing and notices nothing until Resume.
 func (c *Cluster) Pause(id uint64) error {
 	return c.whileRunning(id, func(s *store) error {
 		if s.paused {
@@ -225,7 +225,7 @@ func (c *Cluster) Pause(id uint64) error {
 	})
 }
 
-// Resume lets a paused store continue.
+// Resume resumes a paused store.
 func (c *Cluster) Resume(id uint64) error {
 	return c.whileRunning(id, func(s *store) error {
 		if !s.paused {

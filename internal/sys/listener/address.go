@@ -37,22 +37,22 @@ func CheckDialable(addr string) error {
 	return CheckHost(host)
 }
 
-// IsLoopback reports whether the host of addr, HOST:PORT, is localhost or a loopback IP address.
+// IsLoopback reports whether the host in addr (HOST:PORT) is localhost or a loopback IP address.
 func IsLoopback(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr)
 	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
-// WithPort returns the host of addr with another port.
+// WithPort returns addr with a different port.
 func WithPort(addr, port string) string {
-	host, _, _ := net.SplitHostPort(addr) // the caller reports an invalid addr, with the name of its flag
+	host, _, _ := net.SplitHostPort(addr) // the caller reports an invalid addr, along with its flag name
 	return net.JoinHostPort(host, port)
 }
 
-// Advertised returns the address that others dial to reach a listener. addr is the address that the
-// user has given, and flag is the name of its flag, for errors. bound is the address that the
-// listener really has. advertiseHost replaces the host of addr, unless it is empty. It is an error
-// if others could not connect to the result.
+// Advertised returns the address that others dial to reach a listener. addr is the address the user
+// gave, and flag is its flag name, for use in errors. bound is the listener's actual address. If
+// advertiseHost is not empty, it replaces the host in addr. Advertised returns an error if others
+// would be unable to connect to the result.
 func Advertised(flag, addr, advertiseHost string, bound net.Addr) (string, error) {
 	host, _, _ := net.SplitHostPort(addr)
 	if err := CheckHost(host); err != nil && advertiseHost == "" {
@@ -66,8 +66,8 @@ func Advertised(flag, addr, advertiseHost string, bound net.Addr) (string, error
 	_, port, _ := net.SplitHostPort(bound.String())
 	advertised := net.JoinHostPort(host, port)
 
-	// Many systems resolve their own name to a loopback address. So addr may look reachable, and
-	// only the bound address shows that the listener is on the loopback interface.
+	// Many systems resolve their own name to a loopback address, so addr may look reachable. Only
+	// the bound address shows that the listener is on the loopback interface.
 	if IsLoopback(bound.String()) && !IsLoopback(advertised) {
 		return "", fmt.Errorf(
 			"--%s %s listens on %s, so other machines can't reach %s: use --%[1]s 0.0.0.0:%[5]s --advertise-host %[6]s",

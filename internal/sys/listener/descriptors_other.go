@@ -1,4 +1,4 @@
-// MaxConnections for systems without a limit on file descriptors.
+// MaxConnections for systems with no file descriptor limit.
 
 //go:build !unix
 

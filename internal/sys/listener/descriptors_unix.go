@@ -1,4 +1,4 @@
-// The file descriptors of a process, where the system limits them.
+// A process's file descriptors, on systems that limit them.
 
 //go:build unix
 

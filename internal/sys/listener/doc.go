@@ -1,20 +1,20 @@
-// Package listener accepts connections for the servers of a process, and bounds how many are open
-// at the same time.
+// Package listener accepts connections for the servers in a process and limits how many are open at
+// the same time.
 //
 //	clients ──► Accept ── below the limit ──► gRPC server, status page
 //	                  └── at the limit ────► closed, counted, logged
 //
-// A connection takes a file descriptor, and so does every file of the storage engine. A process
-// that gives all of them to connections can't open its next file, and writes fail. So all servers
-// of a process share one [Limit], which leaves enough descriptors for the engines.
+// Each connection uses a file descriptor, as does each storage engine file. A process that uses
+// them all for connections can't open another file, and writes fail. All servers in a process
+// therefore share one [Limit], which leaves enough descriptors for the engines.
 //
 // # Invariants
 //
-//  1. All listeners of a Limit together have at most the number of connections that NewLimit was
-//     given.
-//  2. Half a second after Close of a listener, none of its connections is in a handshake. A gRPC
-//     server waits for handshakes when it stops, so a client that never sends anything would delay
-//     the stop.
+//  1. The listeners sharing a Limit together have at most the number of connections passed to
+//     NewLimit.
+//  2. Half a second after a listener's Close, none of its connections is still in a handshake. A
+//     gRPC server waits for handshakes when it stops, so a client that never sends anything would
+//     delay shutdown.
 //
 // # Example
 //

@@ -1,4 +1,4 @@
-// The guard of all HTTP servers.
+// The guard for all HTTP servers.
 
 package listener
 
@@ -12,13 +12,13 @@ import (
 	"strings"
 )
 
-// NewHTTPServer returns a server that refuses, with 403, the requests that a website can make its
+// NewHTTPServer returns a server that responds with 403 to the requests a website can make a
 // visitor's browser send:
 //
-//   - A request from another origin that could change something.
+//   - A cross-origin request that could change state.
 //   - A request for a host name that is neither localhost nor in hosts. A site can make its own
-//     name resolve to this machine (DNS rebinding), and the browser then takes this server for the
-//     same origin. That attack needs a name, so requests for any IP address are accepted.
+//     name resolve to this machine (DNS rebinding), and the browser then treats this server as the
+//     same origin. The attack requires a name, so requests for any IP address are accepted.
 //
 // A nil log discards the server's warnings.
 func NewHTTPServer(handler http.Handler, log *slog.Logger, hosts ...string) *http.Server {
@@ -36,7 +36,7 @@ func NewHTTPServer(handler http.Handler, log *slog.Logger, hosts ...string) *htt
 			http.Error(w, reason, http.StatusForbidden)
 			return
 		}
-		w.Header().Set("X-Frame-Options", "DENY") // in a frame, a site could trick its visitor into a click
+		w.Header().Set("X-Frame-Options", "DENY") // a site could use a frame to trick a visitor into clicking
 		handler.ServeHTTP(w, r)
 	}
 	return &http.Server{
@@ -46,7 +46,7 @@ func NewHTTPServer(handler http.Handler, log *slog.Logger, hosts ...string) *htt
 	}
 }
 
-// isAllowed reports whether host is an IP address, or one of the names.
+// isAllowed reports whether host is an IP address or is listed in names.
 func isAllowed(host string, names []string) bool {
 	address, _, _ := strings.Cut(host, "%") // an IPv6 address may name an interface
 	if net.ParseIP(address) != nil {

@@ -9,22 +9,23 @@ import (
 	"time"
 )
 
-// HandshakeTimeout is how long a client may take for its handshake. Give it to gRPC as
-// ConnectionTimeout: a client that connects and stays silent then loses its connection.
+// HandshakeTimeout is how long a client has to complete its handshake. Pass it to gRPC as
+// ConnectionTimeout so that a client that connects and stays silent is disconnected.
 const HandshakeTimeout = 10 * time.Second
 
-// closeGrace is how long a handshake may go on after the Close of its listener.
+// closeGrace is how long a handshake may continue after its listener is closed.
 const closeGrace = 500 * time.Millisecond
 
-// warningInterval is the shortest time between two log lines about refused connections.
+// warningInterval is the minimum time between log lines about refused connections.
 const warningInterval = 10 * time.Second
 
-// Limit bounds the connections of the listeners that it makes. It is safe for concurrent use.
+// Limit bounds the number of connections across the listeners it creates. It is safe for concurrent
+// use.
 type Limit struct {
 	max int
 	log *slog.Logger
 
-	mu       sync.Mutex // guards all below
+	mu       sync.Mutex // guards the fields below
 	open     int
 	refused  uint64
 	warnedAt time.Time
@@ -38,7 +39,7 @@ func NewLimit(connections int, log *slog.Logger) *Limit {
 	return &Limit{max: connections, log: log}
 }
 
-// Refused returns how many connections were closed at once because of the limit.
+// Refused returns how many connections were closed immediately because of the limit.
 func (l *Limit) Refused() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,13 +62,12 @@ func (l *Limit) Listen(address string) (net.Listener, error) {
 	return l.Wrap(lis), nil
 }
 
-// Wrap returns a listener that accepts the connections of lis, and counts them towards the limit.
+// Wrap returns a listener that accepts connections from lis and counts them towards the limit.
 func (l *Limit) Wrap(lis net.Listener) net.Listener {
 	return &listener{Listener: lis, limit: l, handshakes: map[*conn]bool{}}
 }
 
-// acquire reports whether one more connection may be open. It counts the connection as open or as
-// refused.
+// acquire reports whether another connection is allowed, and counts it as either open or refused.
 func (l *Limit) acquire(from net.Addr) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -91,15 +91,15 @@ func (l *Limit) release() {
 	l.open--
 }
 
-// listener accepts connections within a Limit. It tracks the connections that are in their
-// handshake, so that Close can end them.
+// listener accepts connections within a Limit. It tracks connections that are still in their
+// handshake so that Close can terminate them.
 type listener struct {
 	net.Listener
 	limit *Limit
 
-	mu         sync.Mutex // guards all below
+	mu         sync.Mutex // guards the fields below
 	closed     bool
-	handshakes map[*conn]bool // connections whose handshake is not over
+	handshakes map[*conn]bool // connections still in their handshake
 }
 
 // Accept implements net.Listener.
@@ -120,11 +120,12 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener. It returns at once, and closes the connections whose handshake is
-// not over after closeGrace.
+// Close implements net.Listener. It returns immediately. After closeGrace, it closes any
+// connections that are still in their handshake.
 //
-// A handshake ends earlier for the client than for the server, so a request may be on its way
-// already. If its connection were closed now, the client could not know that it never began.
+// A handshake completes on the client before it does on the server, so a request may already be in
+// flight. If its connection were closed now, the client couldn't tell that the request never
+// started.
 func (l *listener) Close() error {
 	err := l.Listener.Close()
 	l.mu.Lock()
@@ -134,16 +135,17 @@ func (l *listener) Close() error {
 	return err
 }
 
-// closeHandshakes closes the connections that are in a handshake.
+// closeHandshakes closes any connections still in their handshake.
 func (l *listener) closeHandshakes() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c := range l.handshakes {
-		_ = c.Conn.Close() // its server reads an error, and then calls Close
+		_ = c.Conn.Close() // its server gets a read error and then calls Close
 	}
 }
 
-// begin records that the handshake of c has begun. If Close was called meanwhile, it closes c.
+// begin records that c's handshake has begun. If Close has been called in the meantime, it closes
+// c.
 func (l *listener) begin(c *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -153,21 +155,21 @@ func (l *listener) begin(c *conn) {
 	}
 }
 
-// end records that the handshake of c is over.
+// end records that c's handshake is over.
 func (l *listener) end(c *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.handshakes, c)
 }
 
-// conn is an accepted connection. It counts until it is closed.
+// conn is an accepted connection. It counts towards the limit until it is closed.
 type conn struct {
 	net.Conn
 	listener *listener
 	closing  sync.Once
 }
 
-// SetDeadline implements net.Conn. gRPC sets a deadline for the handshake, and removes it when the
+// SetDeadline implements net.Conn. gRPC sets a deadline for the handshake and clears it when the
 // handshake is over.
 func (c *conn) SetDeadline(t time.Time) error {
 	if t.IsZero() {

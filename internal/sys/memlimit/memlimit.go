@@ -1,4 +1,4 @@
-// Enforce, and the search for the code that has allocated the most.
+// Enforce, and the search for the code that allocated the most.
 
 package memlimit
 
@@ -17,24 +17,24 @@ import (
 )
 
 const (
-	// DefaultMiB lets three stores reach the limit on a laptop with 8 GB.
+	// DefaultMiB is low enough for three stores to reach the limit on an 8 GB laptop.
 	DefaultMiB = 1024
-	// Variable is an environment variable with a limit in MiB, or 0 for none. It overrides
-	// the argument of Enforce.
+	// Variable names an environment variable that holds a limit in MiB, or 0 for none. It overrides
+	// the argument to Enforce.
 	Variable = "TINYKV_MAX_MIB"
 
-	// pollInterval lets a loop that allocates 2 GB/s exceed the limit by 100 MB.
+	// pollInterval allows a loop allocating 2 GB/s to overshoot the limit by 100 MB.
 	pollInterval = 50 * time.Millisecond
-	// maxPlaces is enough to lead from a given helper to the loop that calls it.
+	// maxPlaces is enough to get from a provided helper to the loop that calls it.
 	maxPlaces = 3
 )
 
 // Enforce returns immediately. When the heap exceeds limitMiB, it prints one line to standard
-// error, calls cleanUp unless that is nil, and exits with status 2. A limit of 0 means none.
-// Enforce also exits if Variable is set and not a number.
+// error, calls cleanUp if it is non-nil, and exits with status 2. A limit of 0 means no limit.
+// Enforce also exits if Variable is set but is not a number.
 func Enforce(limitMiB int, cleanUp func()) {
 	exit := func(format string, args ...any) {
-		// The line comes first, because cleanUp may make the program end with another error.
+		// Print first, because cleanUp may make the program exit with a different error.
 		fmt.Fprintf(os.Stderr, format+"\n", args...)
 		if cleanUp != nil {
 			cleanUp()
@@ -55,7 +55,7 @@ func Enforce(limitMiB int, cleanUp func()) {
 	limit := int64(limitMiB) << 20
 	const unchanged = -1
 	debug.SetMemoryLimit(min(debug.SetMemoryLimit(unchanged), limit/4*3))
-	debug.SetMaxStack(int(limit / 16)) // the stack of an endless recursion is no part of the heap
+	debug.SetMaxStack(int(limit / 16)) // an infinite recursion fills the stack, not the heap
 	go func() {
 		for heapBytes() <= limit {
 			time.Sleep(pollInterval)
@@ -70,10 +70,10 @@ func heapBytes() int64 {
 	return int64(sample[0].Value.Uint64())
 }
 
-// origin names the innermost calls of this module in the stack that has allocated most of the heap.
-// It returns "" if the heap profile has no such calls.
+// origin describes this module's innermost calls in the stack that allocated most of the heap. It
+// returns "" if the heap profile has no such calls.
 func origin() string {
-	const spare = 100 // for records that are added between the two calls
+	const spare = 100 // for records added between the two calls
 	count, _ := runtime.MemProfile(nil, false)
 	records := make([]runtime.MemProfileRecord, count+spare)
 	count, ok := runtime.MemProfile(records, false)

@@ -9,11 +9,11 @@ import (
 
 var (
 	mu      sync.Mutex
-	running int // the number of tests that run in virtual time now
+	running int // the number of tests now running in virtual time
 	threads int // GOMAXPROCS before the first of these tests began
 )
 
-// protectDetector limits the process to one thread, until all callers have called done. With more
+// protectDetector limits the process to one thread until all callers have called done. With more
 // threads, synctest's timers can crash the race detector (see the package comment).
 func protectDetector() (done func()) {
 	mu.Lock()

@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 )
 
-// Test is synctest.Test: it runs f on a clock that jumps whenever all goroutines of f wait. Tests
-// may call it in parallel.
+// Test is like synctest.Test: it runs f on a clock that jumps ahead whenever all of f's goroutines
+// are blocked. Tests may call it in parallel.
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	done := protectDetector()

@@ -1,5 +1,5 @@
-// The commit of a transaction. Percolator commits in two phases. The two fast commits, async commit
-// and the commit in one phase, need only the prewrite:
+// Committing a transaction. Percolator commits in two phases. The two fast commits, async commit
+// and one-phase commit, need only the prewrite:
 //
 //	two phases      Prewrite ──► Timestamp ──► CommitPrimary │ Commit the other keys
 //	async commit    Timestamp ──► Prewrite                   │ Commit all keys
@@ -20,24 +20,26 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Mode says which commits a transaction may use. If the stores refuse a fast commit, the
-// transaction commits in two phases. Package client exports this type, so it is stable within 1.x.
+// Mode specifies which kinds of commit a transaction may use. If the stores refuse a fast commit,
+// the transaction commits in two phases. Package client exports this type, so it is stable within
+// 1.x.
 type Mode uint8
 
-// The modes, from the fastest one.
+// The modes, fastest first.
 const (
-	OnePhase    Mode = iota // as AsyncCommit, but in one phase if one request can hold the transaction
-	AsyncCommit             // as an async commit if the transaction has few keys, otherwise as TwoPhase
+	OnePhase    Mode = iota // like AsyncCommit, but in one phase if the transaction fits in one request
+	AsyncCommit             // async commit if the transaction has few keys, otherwise like TwoPhase
 	TwoPhase
 )
 
-// Limits of an async commit, as in TiKV's client: the lock of the primary lists all other keys.
+// Async commit limits, as in TiKV's client: the primary's lock lists all the other keys.
 //
-// A commit in one phase has the same limits. If its response is lost and the region splits, the
-// client repeats it in parts. Only as an async commit do these parts learn that it has committed.
+// A one-phase commit has the same limits. If its response is lost and the region splits, the client
+// retries it in parts. Those parts can detect that it has committed only if it is also an async
+// commit.
 const (
 	maxAsyncKeys  = 256
-	maxAsyncBytes = 4096 // counts all keys together
+	maxAsyncBytes = 4096 // total across all keys
 )
 
 // commit is the state of a transaction that is being committed or rolled back.
@@ -48,44 +50,44 @@ type commit struct {
 	primary   []byte
 	mutations []txn.Mutation // the primary's mutation comes first
 
-	// async says that the transaction tries an async commit, and no store has refused it so far. A
-	// commit in one phase is always tried as an async commit too.
+	// async means that the transaction is attempting an async commit and no store has refused it so
+	// far. A one-phase commit is always attempted as an async commit too.
 	async      bool
 	unanswered bool // some prewrite request got no response, so a copy of it may still reach a store
 
-	minCommitTS uint64 // the transaction must not commit below it
+	minCommitTS uint64 // lower bound on the commit timestamp
 	commitTS    uint64 // set once the transaction is committed
 	outcome     outcome
-	rest        [][]byte // keys that may be locked, and that Finish has to commit or roll back
+	rest        [][]byte // keys that may be locked, which Finish must commit or roll back
 }
 
-// outcome is how a transaction has ended, as far as its client knows.
+// outcome is how a transaction ended, as far as its client knows.
 type outcome uint8
 
 const (
-	unknown    outcome = iota // a request that commits the transaction may have succeeded, or may yet
+	unknown    outcome = iota // a request that commits the transaction may have succeeded, or still may
 	committed                 // at commitTS
-	rolledBack                // the transaction has not committed, and never will
+	rolledBack                // the transaction has not committed and never will
 )
 
-// Commit commits the transaction and returns its commit timestamp, or 0 if it has changed nothing.
-// Then call Finish.
+// Commit commits the transaction and returns its commit timestamp, or 0 if it made no changes. Call
+// Finish afterwards.
 //
 // The errors are:
 //   - WriteConflictError if another transaction has written or locked one of the keys since this
 //     transaction began. The caller should begin a new transaction.
 //   - TxnLockNotFoundError if another client has rolled back this transaction because it took too
 //     long.
-//   - KeyIsLockedError if another transaction still has a lock on a key when ctx ends.
+//   - KeyIsLockedError if another transaction still holds a lock on a key when ctx is done.
 //   - ErrUndetermined if the transaction may or may not have committed.
-//   - ErrEnded if the transaction has ended before.
+//   - ErrEnded if the transaction has already ended.
 func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, err error) {
 	if t.failed != nil {
 		return 0, t.failed
 	}
 	t.failed = ErrEnded
 
-	// The keys of LockAtCommit are prewritten too, but their values don't change.
+	// Keys passed to LockAtCommit are prewritten too, but their values don't change.
 	for key := range t.checked {
 		if _, known := t.changes[key]; !known {
 			t.changes[key] = Change{Key: []byte(key), op: txn.OpLock}
@@ -113,7 +115,7 @@ func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, e
 	return t.end.commitTS, nil
 }
 
-// newCommit turns the transaction's changes into mutations, and decides which fast commits to try.
+// newCommit turns the transaction's changes into mutations and decides which fast commits to try.
 func (t *Transaction) newCommit(mode Mode) *commit {
 	c := &commit{Transaction: t, mode: mode, minCommitTS: max(t.TS, t.newestLock) + 1}
 	keys := slices.Sorted(maps.Keys(t.changes))
@@ -127,9 +129,9 @@ func (t *Transaction) newCommit(mode Mode) *commit {
 		}
 		switch {
 		case change.locked:
-			// The key must still have the very lock that LockKeys took at lockedAt. Suppose that
-			// this lock was lost, and another transaction wrote the key. A late copy of the lock
-			// request could then lock the key again, and hide that write.
+			// The key must still have the same lock that LockKeys took at lockedAt. Suppose that
+			// lock was lost and another transaction wrote the key. A delayed copy of the lock
+			// request could then lock the key again and hide that write.
 			m.Check, m.ForUpdateTS = txn.CheckLock, change.lockedAt
 		case t.forUpdateTS > 0: // LockKeys has locked other keys, but not this one
 			m.Check = txn.CheckConflict
@@ -143,16 +145,16 @@ func (t *Transaction) newCommit(mode Mode) *commit {
 
 	fitsAsync := len(keys) <= maxAsyncKeys && size <= maxAsyncBytes
 	c.async = mode != TwoPhase && fitsAsync
-	if t.forUpdateTS > 0 { // LockKeys has left locks, which Finish must release even if no prewrite succeeds
+	if t.forUpdateTS > 0 { // LockKeys left locks that Finish must release even if no prewrite succeeds
 		c.rest = c.keys()
 	}
 	return c
 }
 
-// keys returns the keys of the transaction, the primary first.
+// keys returns the transaction's keys, primary first.
 func (c *commit) keys() [][]byte { return keysOf(c.mutations) }
 
-// keysOf returns the keys of the mutations, in their order.
+// keysOf returns the mutations' keys, in order.
 func keysOf(mutations []txn.Mutation) [][]byte {
 	keys := make([][]byte, len(mutations))
 	for i, m := range mutations {
@@ -161,23 +163,23 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 	return keys
 }
 
-// run takes the transaction to its commit point: with the prewrite alone if it tries a fast commit
-// and the stores agree, otherwise in two phases. It sends no rollback, and no request after the
-// commit point; Finish does that.
+// run takes the transaction to its commit point: with the prewrite alone if it attempts a fast
+// commit and the stores agree, otherwise in two phases. It does not send a rollback, or any request
+// after the commit point; Finish does that.
 //
-// Afterwards c.outcome, c.commitTS and c.rest say what the client knows. c.rest can already hold
-// pessimistic locks when run begins. run returns nil if and only if the transaction is committed.
-// Otherwise it returns the cause. If the outcome is unknown, Commit adds [ErrUndetermined], unless
-// it can prove that some key was never prewritten.
+// On return, c.outcome, c.commitTS and c.rest reflect what the client knows. c.rest may already
+// hold pessimistic locks when run starts. run returns nil if and only if the transaction is
+// committed. Otherwise it returns the cause. If the outcome is unknown, Commit adds
+// [ErrUndetermined] unless it can prove that some key was never prewritten.
 //
-// The commit timestamp is above every timestamp that was allocated before run began, and not below
-// any minimum that a store has named. An async commit takes the lowest timestamp that all its locks
+// The commit timestamp is above every timestamp allocated before run started, and not below any
+// minimum that a store has reported. An async commit uses the lowest timestamp that all its locks
 // allow. A [txn.CommitTSExpiredError] does not fail the transaction. Neither does a blocked [Part],
-// if [commit.checkWait] lets the commit [resolve] its locks; only blocked parts are sent again. Any
-// other error ends run.
+// if [commit.checkWait] lets the commit [resolve] its locks; only blocked parts are resent. Any
+// other error makes run return.
 //
 // See [commit.keys], [commit.request], [commit.commitTimestamp] and [isRefusal]. These methods read
-// the fields of c, which must reflect all responses so far.
+// c's fields, which must reflect all responses so far.
 func (c *commit) run(ctx context.Context) error {
 	if err := c.prewrite(ctx); err != nil {
 		if c.async && c.unanswered && !isRefusal(err) { // the copy would commit the transaction
@@ -202,22 +204,22 @@ func (c *commit) run(ctx context.Context) error {
 	return c.commitPrimary(ctx)
 }
 
-// isRefusal reports whether a store has refused a prewrite for a reason that will not go away, so
-// that a late copy of the request fails, too. A lost pessimistic lock is no such reason: the
-// transaction that has the key now may release it unchanged, and then the copy can succeed.
+// isRefusal reports whether a store refused a prewrite for a permanent reason, so that a delayed
+// copy of the request will fail too. A lost pessimistic lock is not such a reason: the transaction
+// that now holds the key may release it unchanged, and then the copy can succeed.
 func isRefusal(err error) bool { return errors.As(err, new(*txn.WriteConflictError)) }
 
-// prewrite locks all keys with their new values. Even after an error, c.rest has the keys that
-// prewrite has locked, and c.unanswered says whether any request was Unanswered.
+// prewrite locks all keys with their new values. Even on error, c.rest holds the keys that prewrite
+// locked, and c.unanswered records whether any request was Unanswered.
 //
-// After a success there are three cases:
+// On success, there are three cases:
 //   - c.commitTS is set: a store has committed the transaction in one phase.
 //   - c.async is still true: the transaction is committed at c.minCommitTS.
 //   - Otherwise the transaction needs the second phase.
 func (c *commit) prewrite(ctx context.Context) error {
 	if c.async {
-		// The stores choose the commit timestamp. It must be above the commit timestamps of all
-		// transactions so far.
+		// The stores choose the commit timestamp. It must be above that of every transaction
+		// committed so far.
 		ts, err := c.Cluster.Timestamp(ctx)
 		if err != nil {
 			return err
@@ -254,16 +256,16 @@ func (c *commit) prewrite(ctx context.Context) error {
 	return nil
 }
 
-// checkWait decides whether the commit may wait for the locks that an attempt of the prewrite has
-// met. If a wait could cause a deadlock or is useless (see txn.PrewriteMayWait), checkWait returns
-// a WriteConflictError. Attempts count from 0. Other errors come from the cluster.
+// checkWait decides whether the commit may wait for the locks that a prewrite attempt encountered.
+// If waiting could cause a deadlock or is pointless (see txn.PrewriteMayWait), it returns a
+// WriteConflictError. Attempts are numbered from 0. Other errors come from the cluster.
 func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsLockedError) error {
 	at := slices.IndexFunc(locks, func(l *txn.KeyIsLockedError) bool {
-		// The holder of the lock may be dead, and a commit resolves only the locks that it waits
-		// for. PrewriteMayWait never allows a wait for a pessimistic lock, so a dead client's lock
-		// would make every commit fail. So the first attempt lets resolve check such a lock, if it
-		// has expired. A prewritten lock needs no exception: after the conflict, this client begins
-		// a new transaction, which is younger than the holder and may wait.
+		// The lock holder may be dead, and a commit resolves only the locks it waits for.
+		// PrewriteMayWait never allows waiting for a pessimistic lock, so a dead client's lock
+		// would make every commit fail. The first attempt therefore lets resolve check such a lock
+		// if it has expired. A prewritten lock needs no exception: after the conflict, this client
+		// begins a new transaction, which is younger than the holder and may wait.
 		if attempt == 0 && l.Lock.Kind == mvcc.KindPessimistic && expired(l.Lock, c.estimatedNow()) {
 			return false
 		}
@@ -275,7 +277,7 @@ func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsL
 	locked := locks[at]
 	if c.unanswered && c.async {
 		// A copy of the prewrite could still commit the transaction. This check either finds that
-		// the copy has locked the key, or leaves a rollback record that stops the copy.
+		// the copy has locked the key or leaves a rollback record that stops the copy.
 		status, err := c.Cluster.CheckSecondaryLocks(ctx, [][]byte{locked.Key}, c.TS)
 		if err != nil {
 			return err
@@ -293,7 +295,7 @@ func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsL
 	}
 }
 
-// request returns the prewrite of some of the mutations.
+// request returns the prewrite request for a subset of the mutations.
 func (c *commit) request(mutations []txn.Mutation) txn.PrewriteRequest {
 	req := txn.PrewriteRequest{
 		Mutations:   mutations,
@@ -312,11 +314,11 @@ func (c *commit) request(mutations []txn.Mutation) txn.PrewriteRequest {
 	return req
 }
 
-// commitPrimary commits the primary, after all keys are prewritten. This is the instant at which
-// the transaction commits. Afterwards outcome, commitTS and rest are set as in run.
+// commitPrimary commits the primary once all keys are prewritten. This is the instant at which the
+// transaction commits. On return, outcome, commitTS and rest are set as in run.
 func (c *commit) commitPrimary(ctx context.Context) error {
 	for {
-		// Only a timestamp from after the prewrite is above all reads that have missed the locks.
+		// Only a timestamp allocated after the prewrite is above all reads that missed the locks.
 		commitTS, err := c.commitTimestamp(ctx)
 		if err != nil {
 			c.outcome = rolledBack
@@ -342,12 +344,12 @@ func (c *commit) commitPrimary(ctx context.Context) error {
 	}
 }
 
-// commitTimestamp allocates a timestamp that is at least c.minCommitTS, and above all versions of
-// the keys that LockKeys has locked. Errors come from the cluster.
+// commitTimestamp allocates a timestamp that is at least c.minCommitTS and above all versions of
+// the keys locked by LockKeys. Errors come from the cluster.
 //
-// The first timestamp is high enough, unless a client has read at a timestamp in the future, and so
-// has raised c.minCommitTS. Then commitTimestamp waits until the scheduler has caught up, because a
-// lock that was prewritten for an async commit can't be committed below its MinCommitTS.
+// The first timestamp is high enough unless a client has raised c.minCommitTS by reading at a
+// future timestamp. In that case, commitTimestamp waits for the scheduler to catch up, because a
+// lock prewritten for an async commit can't be committed below its MinCommitTS.
 func (c *commit) commitTimestamp(ctx context.Context) (uint64, error) {
 	for attempt := 0; ; attempt++ {
 		ts, err := c.Cluster.Timestamp(ctx)
@@ -364,7 +366,8 @@ func (c *commit) commitTimestamp(ctx context.Context) (uint64, error) {
 	}
 }
 
-// Rollback ends the transaction without a change. Then call Finish. After Commit it does nothing.
+// Rollback ends the transaction without changing anything. Call Finish afterwards. After Commit,
+// Rollback does nothing.
 func (t *Transaction) Rollback() {
 	if t.end == nil && t.forUpdateTS > 0 { // LockKeys has locked some keys
 		t.end = t.newCommit(TwoPhase)
@@ -378,8 +381,8 @@ func (t *Transaction) Unfinished() bool {
 	return t.end != nil && len(t.end.rest) > 0 && t.end.outcome != unknown
 }
 
-// Finish releases the locks that Commit or Rollback has left. It may run in the background. If it
-// never does, the next clients that meet the locks do its work.
+// Finish releases the locks left by Commit or Rollback. It may run in the background. If it never
+// runs, the next clients to encounter the locks do its work.
 func (t *Transaction) Finish(ctx context.Context) error {
 	if !t.Unfinished() {
 		return nil
@@ -391,8 +394,8 @@ func (t *Transaction) Finish(ctx context.Context) error {
 	return t.rollBack(ctx)
 }
 
-// rollBack rolls back the keys that may be locked. The primary goes first, because it decides the
-// outcome. If the rollback of the primary fails, no other key may be rolled back.
+// rollBack rolls back the keys that may be locked. The primary goes first because it decides the
+// outcome. If rolling back the primary fails, the other keys must not be rolled back.
 func (t *Transaction) rollBack(ctx context.Context) error {
 	c := t.end
 	others := slices.DeleteFunc(slices.Clone(c.rest), func(key []byte) bool { return bytes.Equal(key, c.primary) })

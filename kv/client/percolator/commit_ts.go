@@ -8,21 +8,21 @@ import (
 	"tinykv/kv/txn"
 )
 
-// GetCommitted returns the value of key in the snapshot and its commit timestamp, which is 0 if
+// GetCommitted returns key's value in the snapshot and the value's commit timestamp, which is 0 if
 // there is no value. Errors come from BatchGet.
 func (t *Transaction) GetCommitted(ctx context.Context, key []byte) (value []byte, commitTS uint64, err error) {
 	if t.failed != nil {
 		return nil, 0, t.failed
 	}
-	// Snapshot.BatchGet resolves locks, but returns only values.
+	// Snapshot.BatchGet resolves locks but returns only values.
 	reader := &commitTSReader{Cluster: t.Cluster}
 	snapshot := Snapshot{Cluster: reader, TS: t.TS}
 	values, err := snapshot.BatchGet(ctx, [][]byte{key})
 	return values[string(key)], reader.commitTS, err
 }
 
-// commitTSReader wraps a Cluster for the read of one key. Its BatchGet also asks the store for the
-// commit timestamp of the value, and saves the answer in commitTS.
+// commitTSReader wraps a Cluster for a single-key read. Its BatchGet also asks the store for the
+// value's commit timestamp and saves it in commitTS.
 type commitTSReader struct {
 	Cluster
 	commitTS uint64

@@ -1,4 +1,4 @@
-// Pessimistic locks: they keep other transactions away from a key before the commit, so that the
+// Pessimistic locks, which keep other transactions away from a key ahead of the commit so that the
 // commit can't conflict.
 
 package percolator
@@ -19,7 +19,7 @@ const (
 	// lockTTL is how long a transaction keeps its locks without a heartbeat. After that, others
 	// assume that its client is dead.
 	lockTTL = 3 * time.Second
-	// HeartbeatInterval is how often a client has to call Heartbeat while its transaction has
+	// HeartbeatInterval is how often a client must call Heartbeat while its transaction holds
 	// locks.
 	HeartbeatInterval = time.Second
 	// heartbeatTTL is how long the locks live after a heartbeat. It is longer than a Raft election,
@@ -28,17 +28,17 @@ const (
 )
 
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked
-// any of them. From then on the transaction sees the newest value of the key, and no other
-// transaction can change it.
+// any of them. From then on, the transaction sees each key's latest value, and no other transaction
+// can change it.
 //
-// The keys are locked in their sort order, so two calls can't deadlock with each other.
+// The keys are locked in sorted order, so two calls can't deadlock with each other.
 //
-// The request sets txn.LockRequest.Force, which locks a key even if the key has a version newer
-// than the request. Without Force, the commit of the previous holder would be a write conflict, and
-// the request would lose its place in the store's queue of waiters.
+// The request sets txn.LockRequest.Force, which locks a key even if it has a version newer than the
+// request. Without Force, the previous holder's commit would cause a write conflict, and the
+// request would lose its place in the store's wait queue.
 //
-// After an error the transaction can only be rolled back. Errors: KeyIsLockedError, if ctx ends
-// during the wait; errors of the cluster, such as a deadlock; ErrTooLarge, because the values of
+// After an error, the transaction can only be rolled back. Errors: KeyIsLockedError if ctx is done
+// while waiting; errors from the cluster, such as a deadlock; ErrTooLarge, because the values of
 // locked keys count towards the transaction's size.
 func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	if t.failed != nil {
@@ -64,7 +64,7 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	if len(req.Keys) == 0 {
 		return nil
 	}
-	// A request with several keys may lock the primary, and then wait for another key.
+	// A request with several keys may lock the primary and then wait for another key.
 	t.awaitsPrimary.Store(t.primary.Load() == nil && len(req.Keys) == 1)
 	defer t.awaitsPrimary.Store(false)
 	req.Primary = t.choosePrimary(req.Keys[0].Key)
@@ -84,11 +84,11 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	return t.failed
 }
 
-// recordLocks records the locks of keys, and the values that the transaction sees from now on.
+// recordLocks records the locks on keys and the values that the transaction sees from now on.
 func (t *Transaction) recordLocks(keys []txn.LockKey, values []txn.LockedKey) {
 	for i, k := range keys {
 		c := t.changes[string(k.Key)]
-		// If the key had a newer version, Force has locked it at that version's commit timestamp.
+		// If the key had a newer version, Force locked it at that version's commit timestamp.
 		c.lockedAt = max(t.forUpdateTS, values[i].ConflictTS)
 		t.newestLock = max(t.newestLock, c.lockedAt)
 		if c.op == txn.OpLock { // the transaction has not written the key itself
@@ -99,10 +99,10 @@ func (t *Transaction) recordLocks(keys []txn.LockKey, values []txn.LockedKey) {
 	}
 }
 
-// lockKeys sends req until no lock of another transaction blocks it. Between two attempts it
-// resolves the blocking lock, whose client may be dead.
+// lockKeys retries req until no other transaction's lock blocks it. Between attempts, it resolves
+// the blocking lock, whose client may be dead.
 func (t *Transaction) lockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
-	// With Force the store locks the newest version, so the request needs no new timestamp.
+	// With Force, the store locks the latest version, so the request doesn't need a new timestamp.
 	t.forUpdateTS = max(t.forUpdateTS, t.TS)
 	for {
 		req.ForUpdateTS = t.forUpdateTS
@@ -112,12 +112,12 @@ func (t *Transaction) lockKeys(ctx context.Context, req txn.LockRequest) ([]txn.
 		if !errors.As(err, &locked) {
 			return values, err
 		}
-		// The request has already waited in the store, so resolve gets attempt 0, which has the
-		// shortest delay. The empty Read says that the request is a write.
+		// The request has already waited in the store, so pass attempt 0, which has the shortest
+		// delay. The empty Read tells resolve that the request is a write.
 		if err := resolve(ctx, t.Cluster, 0, &txn.Read{}, []*txn.KeyIsLockedError{locked}); err != nil {
 			return nil, err
 		}
-		// After so long a wait, a greater ForUpdateTS renews the locks that the request has taken.
+		// After such a long wait, a higher ForUpdateTS renews the locks the request has taken.
 		ts, err := t.Cluster.Timestamp(ctx)
 		if err != nil {
 			return nil, err
@@ -129,8 +129,8 @@ func (t *Transaction) lockKeys(ctx context.Context, req txn.LockRequest) ([]txn.
 	}
 }
 
-// Keys returns the keys that the transaction has written, has locked, or has tried to lock. It
-// leaves out the keys that only LockFirst has locked.
+// Keys returns the keys that the transaction has written, locked or tried to lock. It omits keys
+// locked only by LockFirst.
 func (t *Transaction) Keys() (keys [][]byte) {
 	for _, key := range slices.Sorted(maps.Keys(t.changes)) {
 		if !t.changes[key].unused {
@@ -146,8 +146,8 @@ func (t *Transaction) choosePrimary(key []byte) []byte {
 	return *t.primary.Load()
 }
 
-// Heartbeat prolongs the life of the transaction's locks, if it has any. Error: TxnNotFoundError,
-// if others have removed them.
+// Heartbeat extends the lifetime of the transaction's locks, if any. It returns TxnNotFoundError if
+// other clients have removed them.
 func (t *Transaction) Heartbeat(ctx context.Context) error {
 	primary := t.primary.Load()
 	if primary == nil || t.awaitsPrimary.Load() {
@@ -157,11 +157,11 @@ func (t *Transaction) Heartbeat(ctx context.Context) error {
 }
 
 // ttl returns the TTL, in milliseconds, of a lock that expires fromNow after the current time. A
-// TTL counts from the start of the transaction.
+// TTL is measured from the start of the transaction.
 func (t *Transaction) ttl(fromNow time.Duration) uint64 {
 	age := t.Cluster.Now().Sub(t.began)
 	return uint64((age + fromNow).Milliseconds())
 }
 
-// estimatedNow estimates the scheduler's current timestamp, without a request.
+// estimatedNow estimates the scheduler's current timestamp without sending a request.
 func (t *Transaction) estimatedNow() uint64 { return t.TS + t.ttl(0)<<logicalBits }

@@ -1,8 +1,9 @@
-// A transaction that locks keys first, and takes its snapshot afterwards.
+// A transaction that locks keys first and takes its snapshot afterwards.
 //
-// It sees the newest values of the locked keys, so only a snapshot from after the locks can agree
-// with them. And even that one doesn't if a lock expires, and another transaction writes the key.
-// The commit then fails, but until then the transaction must not see a state that never existed.
+// It sees the latest values of the locked keys, so only a snapshot taken after locking can be
+// consistent with them. Even that snapshot is inconsistent if a lock expires and another
+// transaction writes the key. The commit then fails, but until it does, the transaction must not
+// see a state that never existed.
 
 package percolator
 
@@ -16,11 +17,11 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// LockFirst locks keys, and returns the snapshot that the transaction must read from now on: see
+// LockFirst locks keys and returns the snapshot that the transaction must read from now on; see
 // [Transaction.Over]. The transaction must not have done anything yet.
 //
-// If the snapshot doesn't have the values of the locked keys, LockFirst or the snapshot's reads
-// return a WriteConflictError. Other errors come from LockKeys and from the cluster.
+// If the snapshot doesn't match the values of the locked keys, LockFirst or the snapshot's reads
+// return a WriteConflictError. Other errors come from LockKeys and the cluster.
 func (t *Transaction) LockFirst(ctx context.Context, keys [][]byte) (Snapshot, error) {
 	if err := t.LockKeys(ctx, keys...); err != nil {
 		return Snapshot{}, err
@@ -36,16 +37,16 @@ func (t *Transaction) LockFirst(ctx context.Context, keys [][]byte) (Snapshot, e
 	}
 	reader := &checkingReader{Cluster: t.Cluster, startTS: t.TS, readTS: ts, keys: keys, locked: maps.Clone(t.changes)}
 
-	// Locks expire by the scheduler's timestamps. If none can have expired at ts, the transaction
-	// held all of them at that moment, so their values agree with each other. The check is then
-	// needed only before a read of other keys, which many transactions never make.
+	// Lock expiry is based on the scheduler's timestamps. If no lock could have expired by ts, the
+	// transaction held them all at that moment, so their values are mutually consistent. The check
+	// is then needed only before reading other keys, which many transactions never do.
 	if expired(mvcc.Lock{StartTS: t.TS, TTL: uint64(lockTTL.Milliseconds())}, ts) {
 		err = reader.check(ctx)
 	}
 	return Snapshot{Cluster: reader, TS: ts}, err
 }
 
-// Over returns a view for one read: the transaction's changes over a snapshot.
+// Over returns a view for a single read: the transaction's changes on top of a snapshot.
 func (t *Transaction) Over(snapshot Snapshot) *Transaction {
 	return &Transaction{Snapshot: snapshot, changes: t.changes, failed: t.failed}
 }
@@ -56,7 +57,7 @@ type checkingReader struct {
 	Cluster
 	startTS, readTS uint64
 	keys            [][]byte
-	locked          map[string]Change // what LockKeys has read
+	locked          map[string]Change // what LockKeys read
 	agrees          atomic.Bool       // the check has succeeded
 }
 
@@ -76,10 +77,10 @@ func (r *checkingReader) Scan(ctx context.Context, options txn.ScanOptions, read
 	return r.Cluster.Scan(ctx, options, read)
 }
 
-// check returns a WriteConflictError unless the snapshot has the values that LockKeys has read.
+// check returns a WriteConflictError unless the snapshot has the values that LockKeys read.
 //
-// The locks' age can't replace this read. If they expire later, a fast commit can still land below
-// readTS, unless the store has served a read at readTS.
+// Checking the locks' age can't replace this read. If they expire later, a fast commit can still
+// commit below readTS unless the store has served a read at readTS.
 func (r *checkingReader) check(ctx context.Context) error {
 	if r.agrees.Load() {
 		return nil

@@ -1,5 +1,5 @@
-// Locks of other transactions: a client that meets one finds out whether its transaction has
-// committed, and finishes the work of a client that has died.
+// Other transactions' locks. A client that encounters one finds out whether its transaction has
+// committed, and finishes the work of a dead client.
 
 package percolator
 
@@ -13,17 +13,17 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// resolve deals with the locks that have blocked a request, so that the caller can send it again.
-// read belongs to the blocked read, and is empty for a write. attempt counts the caller's attempts
-// from 0. Without locks, resolve makes no call.
+// resolve handles the locks that blocked a request so that the caller can retry it. read belongs to
+// the blocked read and is empty for a write. attempt is the caller's attempt number, starting at 0.
+// If there are no locks, resolve doesn't make any calls.
 //
-// Each group of [byTransaction] is checked once, in order ([endDead]), and all these checks use the
-// same new timestamp as the current time. Afterwards no ended transaction has one of these locks,
-// and read.Resolved includes each transaction that is alive and whose locks the read may bypass.
+// Each group from [byTransaction] is checked once, in order ([endDead]), and all the checks use the
+// same new timestamp as the current time. On return, no ended transaction holds any of these locks,
+// and read.Resolved includes every live transaction whose locks the read may bypass.
 //
-// If a lock still blocks the request, resolve ends with one Cluster.Wait. If the wait fails, the
-// error wraps both the wait's error and an element of locks that still blocks the request. Errors
-// of the cluster are returned.
+// If a lock still blocks the request, resolve finishes by calling Cluster.Wait once. If the wait
+// fails, the error wraps both the wait's error and an element of locks that still blocks the
+// request. Errors from the cluster are returned.
 func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, locks []*txn.KeyIsLockedError) error {
 	if len(locks) == 0 {
 		return nil
@@ -55,18 +55,18 @@ func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, 
 	return nil
 }
 
-// LockScanner returns one page of locks, beginning at the key start. An empty start is the first
-// key. It returns only locks with a start timestamp at or below maxTS. If more is true, the scan
-// continues at the key next.
+// LockScanner returns one page of locks, beginning at start. An empty start means the first key. It
+// returns only locks with a start timestamp at or below maxTS. If more is true, the scan continues
+// at next.
 type LockScanner func(
 	ctx context.Context, start []byte, maxTS uint64,
 ) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error)
 
-// SafePoint prepares a garbage collection, and returns the timestamp up to which the collection may
-// go. That is upTo, or less if an older transaction is alive. The scheduler's timestamps must have
-// reached upTo. Errors come from scan and from the cluster.
+// SafePoint prepares for garbage collection and returns the timestamp up to which garbage may be
+// collected. This is upTo, or less if an older transaction is alive. The scheduler's timestamps
+// must have reached upTo. Errors come from scan and the cluster.
 //
-// SafePoint resolves the locks of dead clients. This must happen before the collection, because a
+// SafePoint resolves dead clients' locks. This must happen before garbage collection, because a
 // version of the primary key records a transaction's outcome, and the collection may delete that
 // version.
 func SafePoint(ctx context.Context, cluster Cluster, scan LockScanner, upTo uint64) (uint64, error) {
@@ -88,9 +88,9 @@ func SafePoint(ctx context.Context, cluster Cluster, scan LockScanner, upTo uint
 	}
 }
 
-// EndDead commits or rolls back each of the locks whose transaction is decided, or whose client
-// seems to be dead. It returns the start timestamp of the oldest transaction that is alive, or
-// txn.MaxTimestamp if none is alive. Errors come from the cluster.
+// EndDead commits or rolls back each lock whose transaction is decided or whose client appears to
+// be dead. It returns the start timestamp of the oldest live transaction, or txn.MaxTimestamp if
+// there is none. Errors come from the cluster.
 func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError) (oldest uint64, err error) {
 	oldest = txn.MaxTimestamp
 	if len(locks) == 0 {
@@ -113,20 +113,20 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 	return oldest, nil
 }
 
-// endDead returns the status of the transaction that owns locks, which is one group of
-// [byTransaction]. If that transaction has ended, the locks get its outcome. If it can still
-// commit, it is alive, and keeps its locks.
+// endDead returns the status of the transaction that owns locks, which is one group from
+// [byTransaction]. If that transaction has ended, its outcome is applied to the locks. If it can
+// still commit, it is alive and keeps its locks.
 //
 // callerTS is the timestamp of the blocked read, or 0 for a write. now is a recent timestamp.
-// Errors of the cluster are returned, except for a [txn.TxnNotFoundError]. That error says
-// something about the transaction, and endDead then returns an empty status and no error.
+// Errors from the cluster are returned, except for a [txn.TxnNotFoundError]. That error says
+// something about the transaction, and in that case endDead returns an empty status and no error.
 //
 // See [statusOf], [endOther] and [txn.Status].
 func endDead(
 	ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError, callerTS, now uint64,
 ) (status txn.Status, alive bool, err error) {
 	status, err = statusOf(ctx, cluster, locks[0].Lock, callerTS, now)
-	if errors.As(err, new(*txn.TxnNotFoundError)) { // its prewrite of the primary may be on the way
+	if errors.As(err, new(*txn.TxnNotFoundError)) { // its primary's prewrite may be in flight
 		return txn.Status{}, true, nil
 	}
 	if err != nil || status.Lock != nil || status.Action == txn.MinCommitTSPushed {
@@ -150,9 +150,9 @@ func byTransaction(locks []*txn.KeyIsLockedError) (groups [][]*txn.KeyIsLockedEr
 	return groups
 }
 
-// endOther commits the locks of another transaction at commitTS, or rolls them back if commitTS is
-// 0. All locks must have the same transaction and the same kind. Pessimistic locks hold no values,
-// so endOther only removes them.
+// endOther commits another transaction's locks at commitTS, or rolls them back if commitTS is 0.
+// All locks must be from the same transaction and of the same kind. Pessimistic locks don't hold
+// values, so endOther just removes them.
 func endOther(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError, commitTS uint64) error {
 	var keys [][]byte
 	var forUpdateTS uint64
@@ -167,9 +167,9 @@ func endOther(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedErro
 	return cluster.Resolve(ctx, keys, lock.StartTS, commitTS)
 }
 
-// statusOf returns the status of the transaction that has left a lock. If the lock of the primary
-// has expired, statusOf also decides the transaction, which is then committed or rolled back.
-// callerTS is the timestamp of a read that has met the lock, or 0.
+// statusOf returns the status of the transaction that left a lock. If the primary's lock has
+// expired, statusOf also decides the transaction, which is then committed or rolled back. callerTS
+// is the timestamp of the read that encountered the lock, or 0.
 func statusOf(ctx context.Context, cluster Cluster, lock mvcc.Lock, callerTS, now uint64) (txn.Status, error) {
 	status, err := cluster.CheckStatus(ctx, txn.StatusRequest{
 		Primary:                  lock.Primary,
@@ -181,14 +181,14 @@ func statusOf(ctx context.Context, cluster Cluster, lock mvcc.Lock, callerTS, no
 		VerifyIsPrimary:          true,
 	})
 	if errors.As(err, new(*txn.PrimaryMismatchError)) && lock.Kind == mvcc.KindPessimistic {
-		return txn.Status{}, nil // the transaction has another primary now, and has forgotten this lock
+		return txn.Status{}, nil // the transaction now has a different primary and has forgotten this lock
 	}
 	if err != nil {
 		return status, err
 	}
 
-	// An async commit is committed once all its keys are prewritten. So the primary alone can't
-	// decide it, even after the primary's lock has expired.
+	// An async commit is committed once all its keys are prewritten, so the primary alone can't
+	// decide the outcome, even after its lock has expired.
 	expiredAsync := status.Lock != nil && status.Lock.AsyncCommit && expired(*status.Lock, now)
 	if !expiredAsync {
 		return status, nil
@@ -196,12 +196,12 @@ func statusOf(ctx context.Context, cluster Cluster, lock mvcc.Lock, callerTS, no
 	return endAsyncCommit(ctx, cluster, *status.Lock, now)
 }
 
-// endAsyncCommit decides an async commit whose client seems to be dead. It then commits or rolls
-// back the primary, where other clients find the outcome.
+// endAsyncCommit decides the outcome of an async commit whose client appears to be dead. It then
+// commits or rolls back the primary, where other clients look up the outcome.
 //
-// If all keys are locked, the transaction is committed at the greatest MinCommitTS of the locks. If
-// a key is neither locked nor committed, the transaction is rolled back. That is safe, because
-// CheckSecondaryLocks makes sure that a late prewrite can't lock that key any more.
+// If all keys are locked, the transaction is committed at the highest MinCommitTS among the locks.
+// If a key is neither locked nor committed, the transaction is rolled back. This is safe because
+// CheckSecondaryLocks ensures that a delayed prewrite can no longer lock that key.
 func endAsyncCommit(ctx context.Context, cluster Cluster, primary mvcc.Lock, now uint64) (txn.Status, error) {
 	secondaries, err := cluster.CheckSecondaryLocks(ctx, primary.Secondaries, primary.StartTS)
 	if err != nil {
@@ -210,8 +210,8 @@ func endAsyncCommit(ctx context.Context, cluster Cluster, primary mvcc.Lock, now
 	commitTS := primary.MinCommitTS
 	for _, l := range secondaries.Locks {
 		if !l.Lock.AsyncCommit && secondaries.CommitTS == 0 {
-			// A store has refused the async commit, so the transaction has fallen back to two
-			// phases. ForceSyncCommit lets the primary alone decide the outcome.
+			// A store refused the async commit, so the transaction fell back to two-phase commit.
+			// ForceSyncCommit lets the primary alone decide the outcome.
 			return cluster.CheckStatus(ctx, txn.StatusRequest{
 				Primary: primary.Primary, StartTS: primary.StartTS, CurrentTS: now, ForceSyncCommit: true,
 			})
@@ -228,7 +228,7 @@ func endAsyncCommit(ctx context.Context, cluster Cluster, primary mvcc.Lock, now
 	return txn.Status{CommitTS: commitTS}, err
 }
 
-// logicalBits is the number of bits below the milliseconds of a timestamp.
+// logicalBits is the number of bits below the millisecond part of a timestamp.
 const logicalBits = 18
 
 // expired reports whether a lock has outlived its time to live.

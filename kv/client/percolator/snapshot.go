@@ -1,5 +1,5 @@
-// Reads at one timestamp. If a read meets the lock of another transaction, it resolves the lock
-// (see resolve.go) and reads the key again.
+// Reads at a single timestamp. If a read encounters another transaction's lock, it resolves the
+// lock (see resolve.go) and reads the key again.
 
 package percolator
 
@@ -10,19 +10,19 @@ import (
 	"tinykv/kv/txn"
 )
 
-// Snapshot reads all keys as they were at the timestamp TS. It has no state that changes, so its
-// methods may run concurrently.
+// Snapshot reads all keys as of timestamp TS. It has no mutable state, so its methods may be called
+// concurrently.
 type Snapshot struct {
 	Cluster Cluster
 	TS      uint64
 }
 
-// BatchGet returns the values that keys have at s.TS. A key without a value is not in the map.
+// BatchGet returns the values of keys at s.TS. Keys without a value are omitted from the map.
 // BatchGet does not modify keys.
 //
-// It resolves the locks that it encounters, and reads only the blocked keys again. If ctx ends
-// while it waits for a lock, the error wraps a [txn.KeyIsLockedError]. Any other error of the
-// cluster, or of a single key, is returned.
+// It resolves the locks it encounters and rereads only the blocked keys. If ctx is done while it is
+// waiting for a lock, the error wraps a [txn.KeyIsLockedError]. Any other error, from the cluster
+// or for a single key, is returned.
 func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	values := map[string][]byte{}
 	read := txn.Read{TS: s.TS}
@@ -32,7 +32,7 @@ func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byt
 			return nil, err
 		}
 		// A value at s.TS never changes, so only the blocked keys need another attempt. They go
-		// into a new slice, because the first one belongs to the caller.
+		// into a new slice because the original belongs to the caller.
 		keys = nil
 		var locks []*txn.KeyIsLockedError
 		for _, pair := range pairs {
@@ -54,7 +54,7 @@ func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byt
 	return values, nil
 }
 
-// Scan returns the next pairs of a range. Errors come from Cluster.Scan and from BatchGet.
+// Scan returns the next pairs in a range. Errors come from Cluster.Scan and BatchGet.
 func (s Snapshot) Scan(ctx context.Context, options txn.ScanOptions) (Page, error) {
 	page, err := s.Cluster.Scan(ctx, options, txn.Read{TS: s.TS})
 	if err != nil {
@@ -70,7 +70,7 @@ func (s Snapshot) Scan(ctx context.Context, options txn.ScanOptions) (Page, erro
 		return page, nil
 	}
 
-	// Read the locked keys again, and replace their pairs. A key without a value is left out.
+	// Reread the locked keys and replace their pairs. Keys without a value are omitted.
 	values, err := s.BatchGet(ctx, locked)
 	if err != nil {
 		return page, err

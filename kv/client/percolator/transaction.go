@@ -1,4 +1,4 @@
-// Transaction: a snapshot, and the writes that stay in memory until the commit.
+// Transaction: a snapshot plus the writes buffered in memory until commit.
 
 package percolator
 
@@ -14,39 +14,41 @@ import (
 	"tinykv/kv/txn"
 )
 
-// MaxBytes bounds the keys and values that a transaction writes or locks, and so its memory.
+// MaxBytes limits the size of the keys and values a transaction writes or locks, and thus its
+// memory use.
 const MaxBytes = 100 << 20
 
-// Transaction is a client's transaction. One goroutine may use it at a time; Heartbeat may run
-// beside it.
+// Transaction is a client's transaction. Only one goroutine may use it at a time, but Heartbeat may
+// run concurrently.
 type Transaction struct {
 	Snapshot // at the start timestamp, which identifies the transaction
 	began    time.Time
 
 	changes map[string]Change // by key
 	bytes   int               // the size of their keys and values
-	checked map[string]bool   // the keys of LockAtCommit
+	checked map[string]bool   // keys passed to LockAtCommit
 
 	// primary is the primary key. It is nil until LockKeys or Commit chooses it. It is atomic
 	// because Heartbeat reads it concurrently.
 	primary     atomic.Pointer[[]byte]
 	forUpdateTS uint64 // the ForUpdateTS of the last LockKeys, or 0 if there was none
-	newestLock  uint64 // the greatest lockedAt of its changes
+	newestLock  uint64 // the highest lockedAt among its changes
 
-	awaitsPrimary atomic.Bool // LockKeys waits for the first lock, so Heartbeat has nothing to prolong
+	awaitsPrimary atomic.Bool // LockKeys is waiting for the first lock, so Heartbeat has nothing to extend
 
 	failed error   // why the transaction can't continue
 	end    *commit // set by Commit or Rollback; stays nil if they have no keys to commit or unlock
 }
 
-// Change is a key that a transaction has written or locked, and what the transaction sees there.
+// Change is a key that a transaction has written or locked, and the value the transaction sees for
+// it.
 type Change struct {
 	Key, Value []byte
 	Found      bool   // the key has a value
 	op         txn.Op // OpPut, OpDelete, or OpLock for a key that the transaction has only locked
-	locked     bool   // LockKeys has locked the key, or has tried to
-	lockedAt   uint64 // the ForUpdateTS of that lock
-	unused     bool   // LockFirst has locked the key, and no call has written or locked it since
+	locked     bool   // LockKeys has locked the key or tried to
+	lockedAt   uint64 // that lock's ForUpdateTS
+	unused     bool   // LockFirst locked the key, and no call has written or locked it since
 }
 
 // Begin starts a transaction.
@@ -64,8 +66,8 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 	}, nil
 }
 
-// BatchGet is like [Snapshot.BatchGet], but sees the transaction's own changes. It sends no request
-// for a key that the transaction has written or locked.
+// BatchGet is like [Snapshot.BatchGet] but sees the transaction's own changes. It doesn't send
+// requests for keys the transaction has written or locked.
 //
 // If the transaction can't continue, BatchGet returns the reason, such as [ErrEnded].
 func (t *Transaction) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
@@ -80,7 +82,7 @@ func (t *Transaction) BatchGet(ctx context.Context, keys [][]byte) (map[string][
 		case !known:
 			unchanged = append(unchanged, key)
 		case c.Found:
-			values[string(key)] = bytes.Clone(c.Value) // the caller may change it
+			values[string(key)] = bytes.Clone(c.Value) // the caller may modify it
 		}
 	}
 	stored, err := t.Snapshot.BatchGet(ctx, unchanged)
@@ -88,7 +90,7 @@ func (t *Transaction) BatchGet(ctx context.Context, keys [][]byte) (map[string][
 	return values, err
 }
 
-// Changes returns the changes to the keys from lower, inclusive, to upper, exclusive, in order. An
+// Changes returns the changes to keys from lower (inclusive) to upper (exclusive), in order. An
 // empty key means no bound. To scan the transaction, scan its Snapshot and apply these changes.
 // Error: ErrEnded.
 func (t *Transaction) Changes(lower, upper []byte) ([]Change, error) {
@@ -110,13 +112,13 @@ func (t *Transaction) Set(key, value []byte) error {
 	return t.change(Change{Key: bytes.Clone(key), Value: copied, Found: true, op: txn.OpPut})
 }
 
-// Delete removes a key when the transaction commits. It has the same errors as Set.
+// Delete removes a key when the transaction commits. It returns the same errors as Set.
 func (t *Transaction) Delete(key []byte) error {
 	return t.change(Change{Key: bytes.Clone(key), op: txn.OpDelete})
 }
 
-// LockAtCommit makes Commit lock keys as if the transaction had written them, and leave their
-// values as they are. It has the same errors as Set.
+// LockAtCommit makes Commit lock keys as if the transaction had written them, but leave their
+// values unchanged. It returns the same errors as Set.
 func (t *Transaction) LockAtCommit(keys ...[]byte) error {
 	if t.failed != nil {
 		return t.failed
@@ -141,7 +143,7 @@ func checkSize(size int) error {
 	return nil
 }
 
-// change records a write. It replaces an earlier change of the key, but keeps the key's lock.
+// change records a write. It replaces any earlier change to the key but keeps the key's lock.
 func (t *Transaction) change(c Change) error {
 	if t.failed != nil {
 		return t.failed

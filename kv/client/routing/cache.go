@@ -11,24 +11,24 @@ import (
 	"tinykv/kv/region"
 )
 
-// Location is a region, and the peer to which requests for it go.
+// Location is a region and the peer to send its requests to.
 type Location struct {
 	Region region.Region
 	Peer   region.Peer
-	// Outdated is set if the region may have changed. Then the client asks the scheduler. While the
-	// scheduler doesn't respond, the client still uses the region. That is safe, because a store
-	// refuses a request for a region that has changed.
+	// Outdated is set if the region may have changed, in which case the client asks the scheduler.
+	// While the scheduler isn't responding, the client keeps using the region. This is safe because
+	// a store rejects requests for a region that has changed.
 	Outdated bool
 }
 
 // entry is a cached region. Its peer is the leader, as far as the client knows.
 type entry struct {
 	Location
-	failures int // calls of MarkUnreachable since a leader last responded
+	failures int // MarkUnreachable calls since a leader last responded
 }
 
-// Cache holds regions that don't overlap, in the order of their keys. It may have gaps. The zero
-// value is empty. It is not safe for concurrent use.
+// Cache holds non-overlapping regions in key order. It may have gaps. The zero value is an empty
+// cache. It is not safe for concurrent use.
 type Cache struct {
 	entries []*entry
 }
@@ -42,8 +42,8 @@ func (c *Cache) Find(key []byte) (Location, bool) {
 	return Location{}, false
 }
 
-// FindBefore returns the region that contains the keys right before end, for reverse scans. An
-// empty end is beyond the last key.
+// FindBefore returns the region that contains the keys just before end, for reverse scans. An empty
+// end means past the last key.
 func (c *Cache) FindBefore(end []byte) (Location, bool) {
 	if i := c.firstReaching(end); i < len(c.entries) && HoldsBefore(c.entries[i].Region.Range, end) {
 		return c.entries[i].Location, true
@@ -51,7 +51,7 @@ func (c *Cache) FindBefore(end []byte) (Location, bool) {
 	return Location{}, false
 }
 
-// HoldsBefore reports whether r contains the keys right before end.
+// HoldsBefore reports whether r contains the keys just before end.
 func HoldsBefore(r region.Range, end []byte) bool {
 	if len(end) == 0 {
 		return len(r.End) == 0
@@ -62,15 +62,15 @@ func HoldsBefore(r region.Range, end []byte) bool {
 	return len(r.End) == 0 || bytes.Compare(end, r.End) <= 0
 }
 
-// Insert adds a region and removes the regions that overlap with it. If one of them is newer,
-// Insert changes nothing and returns false: after a split, the scheduler can return outdated
-// regions for a moment. A cached region that is marked Outdated never counts as newer.
+// Insert adds a region and removes any regions that overlap it. If one of them is newer, Insert
+// does nothing and returns false, because the scheduler may briefly return outdated regions after a
+// split. A cached region marked Outdated never counts as newer.
 func (c *Cache) Insert(r region.Region, leader region.Peer) bool {
 	if len(r.Peers) == 0 || r.Range.IsEmpty() {
 		return false
 	}
 
-	// Find the entries that overlap with r: c.entries[from:to].
+	// Find the entries that overlap r: c.entries[from:to].
 	from := c.firstEndingAfter(r.Range.Start)
 	to := from
 	for ; to < len(c.entries) && c.entries[to].Region.Range.Overlaps(r.Range); to++ {
@@ -80,14 +80,14 @@ func (c *Cache) Insert(r region.Region, leader region.Peer) bool {
 		}
 	}
 	if !slices.Contains(r.Peers, leader) {
-		leader = r.Peers[0] // any peer will do: a follower names the leader in its error
+		leader = r.Peers[0] // any peer will do: a follower reports the leader in its error
 	}
 	c.entries = slices.Replace(c.entries, from, to, &entry{Location: Location{Region: r, Peer: leader}})
 	return true
 }
 
-// olderThan reports whether r is older than a region that overlaps with it. Between two different
-// regions, only the versions can be compared.
+// olderThan reports whether r is older than an overlapping region. For two different regions, only
+// the versions are comparable.
 func olderThan(r, other region.Region) bool {
 	if r.ID == other.ID {
 		return r.Epoch.OlderThan(other.Epoch)
@@ -95,7 +95,7 @@ func olderThan(r, other region.Region) bool {
 	return r.Epoch.Version < other.Epoch.Version
 }
 
-// SetOutdated marks a region as outdated or not, unless the cache has it with another epoch.
+// SetOutdated sets whether a region is outdated, unless it is cached with a different epoch.
 func (c *Cache) SetOutdated(r region.Region, outdated bool) {
 	if i, ok := c.index(r); ok {
 		c.entries[i].Outdated = outdated
@@ -115,8 +115,9 @@ func (c *Cache) SetLeader(r region.Region, peer region.Peer) {
 	c.entries[i].Peer = peer
 }
 
-// MarkUnreachable records that at.Peer didn't respond, and selects the region's next peer, which
-// may know the leader. After as many failures as it has peers, the region is marked as outdated.
+// MarkUnreachable records that at.Peer didn't respond and selects the region's next peer, which may
+// know the leader. Once the region has had as many failures as it has peers, it is marked as
+// outdated.
 func (c *Cache) MarkUnreachable(at Location) {
 	i, ok := c.index(at.Region)
 	if !ok || c.entries[i].Peer != at.Peer {
@@ -132,9 +133,9 @@ func (c *Cache) MarkUnreachable(at Location) {
 	e.Peer = at.Region.Peers[next%len(at.Region.Peers)]
 }
 
-// Correct updates the cache after at.Peer has responded. err is an error of package region, or nil
-// after a success. Any response but a NotLeaderError resets the count of failures. That error
-// proves nothing: a learner that is cut off names its last leader for ever, even a dead one.
+// Correct updates the cache after at.Peer has responded. err is an error from package region, or
+// nil on success. Any response other than a NotLeaderError resets the failure count. That error
+// proves nothing: an isolated learner reports its last leader forever, even a dead one.
 func (c *Cache) Correct(at Location, err error) {
 	if i, ok := c.index(at.Region); ok && c.entries[i].Peer == at.Peer && !is[*region.NotLeaderError](err) {
 		c.entries[i].failures = 0
@@ -156,7 +157,7 @@ func (c *Cache) Correct(at Location, err error) {
 	}
 }
 
-// regionHasMoved reports whether err says that only the scheduler knows where the region is.
+// regionHasMoved reports whether err means that only the scheduler knows where the region is.
 func regionHasMoved(err error) bool {
 	return is[*region.NotFoundError](err) ||
 		is[*region.KeyNotInRegionError](err) ||
@@ -169,7 +170,7 @@ func is[E error](err error) bool {
 	return ok
 }
 
-// index returns the position of r, if the cache has it with the same epoch.
+// index returns the position of r if it is cached with the same epoch.
 func (c *Cache) index(r region.Region) (int, bool) {
 	i := c.firstEndingAfter(r.Range.Start)
 	if i < len(c.entries) && c.entries[i].Region.ID == r.ID && c.entries[i].Region.Epoch == r.Epoch {
@@ -187,8 +188,8 @@ func (c *Cache) firstEndingAfter(key []byte) int {
 	})
 }
 
-// firstReaching returns the position of the first entry that ends at end or after it, or
-// len(c.entries). An empty end is beyond the last key.
+// firstReaching returns the position of the first entry that ends at or after end, or
+// len(c.entries). An empty end means past the last key.
 func (c *Cache) firstReaching(end []byte) int {
 	return sort.Search(len(c.entries), func(i int) bool {
 		entryEnd := c.entries[i].Region.Range.End

@@ -1,4 +1,4 @@
-// The commands "backup", "restore" and "verify-backup".
+// The "backup", "restore" and "verify-backup" commands.
 
 package main
 
@@ -17,9 +17,9 @@ import (
 	"tinykv/kv/tools/backup"
 )
 
-// jobMemoryBytes is the memory that a backup or a restore may need for each region in progress.
-// It determines the memory limit of Go's garbage collector. With large values, one page of a scan
-// takes 32 MiB, and as much again while it is decoded.
+// jobMemoryBytes is the memory that a backup or restore may need per region in progress. It
+// determines the memory limit for Go's garbage collector. With large values, one scan page takes 32
+// MiB, and the same amount again while it is being decoded.
 const jobMemoryBytes = 96 << 20
 
 func newBackupCommand() *cobra.Command {
@@ -63,8 +63,8 @@ func newVerifyBackupCommand() *cobra.Command {
 	}
 }
 
-// withJob makes a command run a backup or a restore. The argument done is the first word of its
-// report, such as "saved".
+// withJob makes a command run a backup or a restore. done is the first word of its report, such as
+// "saved".
 func withJob(
 	run func(backup.Job, context.Context) (*backup.Manifest, error), done string, cmd *cobra.Command,
 ) *cobra.Command {
@@ -93,8 +93,8 @@ func withJob(
 	})
 }
 
-// printManifest prints the report of a finished command, with the checksum of each kind of pairs.
-// The argument done is the first word of the report.
+// printManifest prints the report for a completed command, with a checksum for each kind of pair.
+// done is the first word of the report.
 func printManifest(out io.Writer, done string, m *backup.Manifest, begun time.Time) {
 	fmt.Fprintf(out, "%s cluster %d at timestamp %d in %v\n",
 		done, m.ClusterID, m.TS, time.Since(begun).Round(time.Millisecond))

@@ -1,4 +1,4 @@
-// The command "blacklist".
+// The "blacklist" command.
 
 package main
 

@@ -1,4 +1,4 @@
-// The command "certs".
+// The "certs" command.
 
 package main
 

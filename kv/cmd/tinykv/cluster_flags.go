@@ -1,4 +1,4 @@
-// What the commands that work on a whole cluster share.
+// Code shared by the commands that operate on a whole cluster.
 
 package main
 
@@ -14,8 +14,8 @@ import (
 	"tinykv/kv/security"
 )
 
-// withCluster gives a command the flags that name a cluster, and makes it call the function run
-// with a client. A signal cancels the context that this function gets.
+// withCluster adds the flags that identify a cluster to a command and makes the command call run
+// with a client. A signal cancels the context passed to run.
 func withCluster(
 	cmd *cobra.Command, run func(ctx context.Context, c *client.Client, tls *security.TLS, args []string) error,
 ) *cobra.Command {

@@ -1,11 +1,11 @@
-// The configuration file of the commands "serve" and "scheduler". It is written in TOML, and each
-// setting has the name of a flag.
+// The configuration file for the "serve" and "scheduler" commands. It is written in TOML, and each
+// setting is named after a flag.
 //
 //	data-dir = "/var/lib/tinykv"
 //	scheduler = "10.0.0.9:2379"
 //	addr = "10.0.0.1:20160"
 //
-// The command line has priority.
+// The command line takes precedence.
 
 package main
 
@@ -26,8 +26,8 @@ import (
 // configFlag is the flag that names the file.
 const configFlag = "config"
 
-// applyConfig sets flags from the file at path, except flags that the command line has set. An
-// error is one line.
+// applyConfig sets flags from the file at path, except those set on the command line. Any error is
+// a single line.
 func applyConfig(cmd *cobra.Command, path string) error {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -76,7 +76,7 @@ func settingText(value any, listAllowed bool) (string, error) {
 		}
 		var parts []string
 		for _, element := range v {
-			text, err := settingText(element, false) // no list inside a list
+			text, err := settingText(element, false) // no nested lists
 			if err != nil {
 				return "", err
 			}

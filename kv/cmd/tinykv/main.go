@@ -4,16 +4,16 @@
 //   - "serve" runs a standalone store with its own scheduler or, with --scheduler, a cluster store.
 //   - "scheduler" runs a cluster's scheduler.
 //   - "shell" talks to a cluster.
-//   - "play" starts a temporary cluster of three stores, and a shell.
-//   - "sql" does the same with TiDB, and opens a SQL prompt.
+//   - "play" starts a temporary three-store cluster and a shell.
+//   - "sql" does the same with TiDB and opens a SQL prompt.
 //   - "certs" creates certificates for a cluster with TLS.
 //   - "backup" saves a cluster, and "restore" loads a backup into an empty cluster.
 //   - "verify-backup" checks a backup without a cluster.
 //   - "remove-failed-stores" is the last resort after quorum loss.
 //   - "blacklist" prints the SQL that prepares TiDB for these stores.
 //
-// This package has flags and commands only. The server is in package node. The cluster that the
-// command "play" starts is in package play.
+// This package contains only flags and commands. The server is in package node. The cluster that
+// the "play" command starts is in package play.
 package main
 
 import (
@@ -65,13 +65,13 @@ func newRootCommand() *cobra.Command {
 	return root
 }
 
-// oneLine returns the text of an error in one line, even if it joins several errors.
+// oneLine returns an error's text on a single line, even if it joins several errors.
 func oneLine(err error) string { return strings.ReplaceAll(strings.TrimSpace(err.Error()), "\n", "; ") }
 
-// release is the newest version in CHANGELOG.md.
+// release is the latest version in CHANGELOG.md.
 const release = "1.0.0"
 
-// version returns a text such as "1.0.0 (commit 0123456789ab, go1.26.0)".
+// version returns a string such as "1.0.0 (commit 0123456789ab, go1.26.0)".
 func version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -80,13 +80,13 @@ func version() string {
 	return versionOf(info)
 }
 
-// versionOf returns the version of a build. Only a build in a Git clone knows its commit.
+// versionOf returns a build's version. The commit is known only for builds made in a Git clone.
 func versionOf(info *debug.BuildInfo) string {
 	revision, modified := "", ""
 	for _, s := range info.Settings {
 		switch {
 		case s.Key == "vcs.revision":
-			revision = s.Value[:min(12, len(s.Value))] // the start of the commit's hash
+			revision = s.Value[:min(12, len(s.Value))] // a prefix of the commit hash
 		case s.Key == "vcs.modified" && s.Value == "true":
 			modified = "+changes"
 		}

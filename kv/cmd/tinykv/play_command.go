@@ -1,4 +1,4 @@
-// The command "play": a cluster on a temporary directory, and the shell to talk to it.
+// The "play" command: a cluster in a temporary directory, and a shell to talk to it.
 
 package main
 
@@ -61,17 +61,17 @@ Tab completes, help lists all commands, and quit or ctrl-D exits.
 
 const (
 	maxPlayStores = 9
-	// playStartTimeout bounds the start of the stores, which takes about a second.
+	// playStartTimeout bounds store startup, which takes about a second.
 	playStartTimeout = time.Minute
-	// playReplicasTimeout bounds the wait for replicas, which takes about a second, too.
+	// playReplicasTimeout bounds the wait for replicas, which also takes about a second.
 	playReplicasTimeout = 10 * time.Second
-	// playLogEntries makes logs so short that people see them compacted.
+	// playLogEntries keeps logs short enough for users to see them being compacted.
 	playLogEntries = "100"
 )
 
 const logDirUsage = "keep the stores' logs and output in this `directory`, replacing the last run's"
 
-// playFlags are the flags of play.
+// playFlags holds the flags for "play".
 type playFlags struct {
 	engine  string
 	stores  int
@@ -82,7 +82,7 @@ type playFlags struct {
 	logDir  string
 }
 
-// playground is a cluster that runs on a temporary directory.
+// playground is a cluster running in a temporary directory.
 type playground struct {
 	dir     string
 	cluster *play.Cluster
@@ -146,21 +146,21 @@ func runPlay(ctx context.Context, f playFlags, t terminal) error {
 			}
 		}
 		s := newShell(p.client, nil /* no TLS */, t, f.asJSON, defaultCommandTimeout, processes{p.cluster})
-		return t.run(ctx, s, nil) // without arguments, the shell reads its commands from the input
+		return t.run(ctx, s, nil) // with no arguments, the shell reads commands from its input
 	})
 }
 
-// withPlayground starts a cluster on a temporary directory, and passes it to the callback. Then it
-// stops the cluster and removes the directory. Each store gets serveFlags after its other flags, so
-// serveFlags override them.
+// withPlayground starts a cluster in a temporary directory and passes it to the callback. It then
+// stops the cluster and removes the directory. serveFlags are passed to each store after its other
+// flags, so they take precedence.
 func withPlayground(
 	ctx context.Context, f playFlags, t terminal, serveFlags []string, use func(context.Context, playground) error,
 ) (err error) {
 	if f.stores < 1 || f.stores > maxPlayStores {
 		return fmt.Errorf("--stores %d: use 1 to %d", f.stores, maxPlayStores)
 	}
-	// Catch the signals before creating the directory, so that it is removed after any of them.
-	// SIGHUP comes from a closed terminal.
+	// Catch the signals before creating the directory, so that it is removed whichever one arrives.
+	// SIGHUP is sent when the terminal closes.
 	surviveBrokenPipe()
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
@@ -186,7 +186,7 @@ func withPlayground(
 	}
 	defer cluster.Close()
 
-	// A failure of the scheduler ends ctx, and becomes the result.
+	// A scheduler failure cancels ctx and becomes the returned error.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
@@ -213,13 +213,13 @@ func withPlayground(
 	return err
 }
 
-// limitOwnMemory ends this process if it runs out of memory: the scheduler and the client in it may
-// be a student's. The stores end with it.
+// limitOwnMemory makes this process exit if it runs out of memory, since its scheduler and client
+// may be a student's code. The stores exit with it.
 func limitOwnMemory(dir string) {
 	stdin := int(os.Stdin.Fd())
 	mode, notATerminal := term.GetState(stdin)
 	memlimit.Enforce(memlimit.DefaultMiB, func() {
-		if notATerminal == nil { // the shell may have switched the echo off
+		if notATerminal == nil { // the shell may have turned off echo
 			_ = term.Restore(stdin, mode)
 		}
 		if err := os.RemoveAll(dir); err != nil {
@@ -231,7 +231,7 @@ func limitOwnMemory(dir string) {
 // serverLog matches the name of a server's log file.
 var serverLog = regexp.MustCompile(`^(store\d+|scheduler)\.log$`)
 
-// clearLogs creates a directory for logs, or removes the logs of an earlier run from it.
+// clearLogs creates a log directory, or removes an earlier run's logs from it.
 func clearLogs(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -245,7 +245,7 @@ func clearLogs(dir string) error {
 	return err
 }
 
-// clusterConfig describes the cluster that the flags ask for.
+// clusterConfig describes the cluster specified by the flags.
 func (f playFlags) clusterConfig(dir string, serveFlags []string) play.Config {
 	const maxLogBytes = 8 << 20
 	limitMiB := cmp.Or(os.Getenv(memlimit.Variable), strconv.Itoa(memlimit.DefaultMiB))
@@ -265,7 +265,7 @@ func (f playFlags) clusterConfig(dir string, serveFlags []string) play.Config {
 	return cfg
 }
 
-// launchCluster starts a cluster, and waits for the replicas of its first region.
+// launchCluster starts a cluster and waits for its first region's replicas.
 func launchCluster(ctx context.Context, cfg play.Config, t terminal) (*play.Cluster, error) {
 	starting, cancelStart := context.WithTimeout(ctx, playStartTimeout)
 	defer cancelStart()
@@ -276,21 +276,21 @@ func launchCluster(ctx context.Context, cfg play.Config, t terminal) (*play.Clus
 
 	awaiting, cancelWait := context.WithTimeout(ctx, playReplicasTimeout)
 	defer cancelWait()
-	// If the replicas don't appear, only warn. A student whose Raft is unfinished still wants to
-	// see what the stores do.
+	// If the replicas don't appear, just warn. A student whose Raft is unfinished still wants to
+	// see what the stores are doing.
 	if err := cluster.AwaitReplicas(awaiting); err != nil && ctx.Err() == nil {
 		fmt.Fprintf(t.err, "warning: %v (waited %v; status shows the stores)\n", err, playReplicasTimeout)
 	}
 	return cluster, nil
 }
 
-// servePage serves the page of the cluster until ctx ends, and returns its URL.
+// servePage serves the cluster's web page until ctx is done, and returns its URL.
 func servePage(ctx context.Context, cluster *play.Cluster, c *client.Client) (url string, err error) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", fmt.Errorf("cannot serve the cluster page: %w", err)
 	}
-	// The page's buttons send lines of shell commands. This function runs them, and returns their
+	// The page's buttons send shell command lines. This function runs them and returns their
 	// output.
 	run := func(ctx context.Context, lines string) (string, error) {
 		var output bytes.Buffer
@@ -302,7 +302,7 @@ func servePage(ctx context.Context, cluster *play.Cluster, c *client.Client) (ur
 	}
 	health := admin.Regions{Scheduler: c.Scheduler()}.Health
 	handler := page.New(page.Config{Cluster: cluster, Scheduler: c.Scheduler(), Health: health, Run: run})
-	server := listener.NewHTTPServer(handler, nil) // without a log
+	server := listener.NewHTTPServer(handler, nil) // no logging
 	context.AfterFunc(ctx, func() { server.Close() })
 	go func() { _ = server.Serve(lis) }() // until Close
 	return "http://" + lis.Addr().String(), nil

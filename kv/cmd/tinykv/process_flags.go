@@ -1,4 +1,4 @@
-// What a store and a scheduler share: the flags of a server, and its log.
+// What stores and schedulers have in common: server flags and logging.
 
 package main
 
@@ -15,7 +15,7 @@ import (
 	"tinykv/kv/security"
 )
 
-// processFlags are the flags that mean the same for "serve" and "scheduler".
+// processFlags holds the flags that have the same meaning for "serve" and "scheduler".
 type processFlags struct {
 	configFile, dataDir, addr, advertiseHost string
 	allowedHosts                             []string
@@ -23,7 +23,7 @@ type processFlags struct {
 	certificates                             security.Files
 }
 
-// add defines the flags on cmd. defaultAddr is the default of --addr.
+// add defines the flags on cmd. defaultAddr is the default for --addr.
 func (f *processFlags) add(cmd *cobra.Command, defaultAddr string) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.configFile, configFlag, "", "TOML file of flags")
@@ -38,8 +38,8 @@ func (f *processFlags) add(cmd *cobra.Command, defaultAddr string) {
 	f.certificates.AddFlags(flags)
 }
 
-// load applies the configuration file to the flags. It returns the logger, and the TLS settings
-// with the loaded certificates.
+// load applies the configuration file to the flags. It returns the logger and the TLS settings,
+// with the certificates loaded.
 func (f *processFlags) load(cmd *cobra.Command) (*slog.Logger, *security.TLS, error) {
 	if f.configFile != "" {
 		if err := applyConfig(cmd, f.configFile); err != nil {
@@ -68,7 +68,7 @@ func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 	return nil, fmt.Errorf("--log-format %q: use text or json", format)
 }
 
-// surviveBrokenPipe makes a write to a closed output fail, instead of ending the process. In
-// "tinykv serve 2>&1 | tee log", ctrl-C ends tee first, and the server must still stop in order.
-// signal.Ignore would do the same, but child processes would inherit it.
+// surviveBrokenPipe makes a write to a closed output fail instead of killing the process. In
+// "tinykv serve 2>&1 | tee log", ctrl-C kills tee first, and the server must still shut down
+// cleanly. signal.Ignore would have the same effect, but child processes would inherit it.
 func surviveBrokenPipe() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }

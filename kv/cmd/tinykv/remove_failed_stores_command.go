@@ -1,4 +1,4 @@
-// The command "remove-failed-stores".
+// The "remove-failed-stores" command.
 
 package main
 
@@ -38,7 +38,7 @@ restart. If the command is interrupted, run it again. See doc/operations/recover
 		if err != nil {
 			return err
 		}
-		in := bufio.NewReader(cmd.InOrStdin()) // one reader for all questions, so that no buffered answer is lost
+		in := bufio.NewReader(cmd.InOrStdin()) // all prompts share one reader so that no buffered answer is lost
 		r := admin.Recovery{Scheduler: c.Scheduler(), TLS: tls, Out: cmd.OutOrStdout()}
 		r.Confirm = func() error {
 			if yes {
@@ -67,7 +67,7 @@ func parseStoreIDs(args []string) ([]uint64, error) {
 // confirm returns an error unless the user types "yes".
 func confirm(ctx context.Context, in *bufio.Reader, out io.Writer) error {
 	fmt.Fprint(out, "Type yes to continue: ")
-	// A read can't be cancelled. It runs in a goroutine, so that a signal can end the wait.
+	// A read can't be cancelled, so run it in a goroutine to let a signal interrupt the wait.
 	answer := make(chan string, 1)
 	go func() {
 		line, _ := in.ReadString('\n')

@@ -125,7 +125,7 @@ type load struct {
 	clients sync.WaitGroup
 	end     func() // stops the clients, and waits for them
 
-	mu      sync.Mutex      // guards all below
+	mu      sync.Mutex      // guards the fields below
 	took    []time.Duration // the duration of each call since the last report
 	unknown int             // writes with an unknown outcome since the last report
 }

@@ -1,4 +1,4 @@
-// The command "scheduler".
+// The "scheduler" command.
 
 package main
 
@@ -24,12 +24,12 @@ import (
 )
 
 const (
-	// schedulerStopTimeout is how long calls in flight may take after SIGTERM.
+	// schedulerStopTimeout is how long in-flight calls have to finish after SIGTERM.
 	schedulerStopTimeout = 5 * time.Second
 	defaultPeerPort      = "2380"
 )
 
-// schedulerFlags are the flags of scheduler.
+// schedulerFlags holds the flags for "scheduler".
 type schedulerFlags struct {
 	node.Config
 	process        processFlags
@@ -56,8 +56,8 @@ Any flag can be set by name in a TOML file: --config FILE. The command line take
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			launcher.ExitWithParent()
-			// The embedded etcd would reach its other members through the proxy in HTTP_PROXY. Only
-			// the variable NO_PROXY can prevent that.
+			// The embedded etcd would connect to the other members through the proxy in HTTP_PROXY.
+			// Setting NO_PROXY is the only way to prevent that.
 			os.Setenv("NO_PROXY", "*")
 			if err := f.complete(cmd); err != nil {
 				return err
@@ -105,11 +105,11 @@ func (f *schedulerFlags) complete(cmd *cobra.Command) (err error) {
 	return server.CheckBalance(f.Balance)
 }
 
-// listen opens the port for clients, and sets the addresses that others dial.
+// listen opens the client port and sets the addresses that others dial.
 func (f *schedulerFlags) listen() (err error) {
 	if f.PeerAddr != "" {
-		// Try the port now, although etcd listens on it only later. A scheduler that can't listen
-		// must not join a group, because the group may then need it for a majority.
+		// Test the port now, even though etcd won't listen on it until later. A scheduler that
+		// can't listen must not join a group, because the group may then need it for a majority.
 		trial, err := net.Listen("tcp", f.PeerAddr)
 		if err != nil {
 			return fmt.Errorf("cannot listen (%w): set --peer-addr to a free port on this machine", err)
@@ -135,7 +135,7 @@ func (f *schedulerFlags) listen() (err error) {
 	return nil
 }
 
-// run serves until a signal or a failure.
+// run serves until a signal arrives or a failure occurs.
 func (f *schedulerFlags) run(ctx context.Context, out io.Writer) error {
 	surviveBrokenPipe()
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
@@ -147,7 +147,7 @@ func (f *schedulerFlags) run(ctx context.Context, out io.Writer) error {
 	prometheus.MustRegister(f.TLS.Metrics()...) // /metrics serves Prometheus's default registry
 	n, err := node.Start(ctx, f.Config)
 	if err != nil && ctx.Err() != nil {
-		return nil // stopped before it served
+		return nil // stopped before it began serving
 	}
 	if err != nil {
 		return err
@@ -158,7 +158,7 @@ func (f *schedulerFlags) run(ctx context.Context, out io.Writer) error {
 	case err = <-n.Err():
 	case <-ctx.Done():
 	}
-	stop() // a second signal now ends the process at once
+	stop() // a second signal now kills the process immediately
 	limit, cancel := context.WithTimeout(context.Background(), schedulerStopTimeout)
 	defer cancel()
 	return errors.Join(err, n.Close(limit))

@@ -173,7 +173,7 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 	require.NoError(t, err)
 	defer pd.Close()
 
-	var mu sync.Mutex // guards all below
+	var mu sync.Mutex // guards the fields below
 	var last uint64   // the greatest timestamp
 	ids := map[uint64]bool{}
 	// allocate gets a timestamp and an id. The timestamp must be above every timestamp that any

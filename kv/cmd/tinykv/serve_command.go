@@ -1,4 +1,4 @@
-// The command "serve".
+// The "serve" command.
 
 package main
 
@@ -23,11 +23,11 @@ import (
 	"tinykv/raft"
 )
 
-// stopTimeout is how long requests in flight may take after SIGTERM. All acknowledged writes are
-// durable already.
+// stopTimeout is how long in-flight requests have to finish after SIGTERM. All acknowledged writes
+// are already durable.
 const stopTimeout = 15 * time.Second
 
-// Flags that this file names more than once.
+// Flag names used more than once in this file.
 const (
 	schedulerFlag     = "scheduler"
 	schedulerAddrFlag = "scheduler-addr"
@@ -35,7 +35,7 @@ const (
 	blockCacheFlag    = "block-cache-size"
 )
 
-// clusterFlags are the flags that have an effect only with --scheduler.
+// clusterFlags lists the flags that take effect only with --scheduler.
 var clusterFlags = []string{
 	"labels", "reads", "with", "without", "tick", "log-entries", "faults", "region-max-size", "region-max-keys",
 	"region-split-size", "region-split-qps", "grpc-compression-type", "network-delay", "sync-delay",
@@ -44,7 +44,7 @@ var clusterFlags = []string{
 // readModes are the values of --reads.
 var readModes = map[string]raft.ReadMode{"lease": raft.ReadLease, "index": raft.ReadQuorum}
 
-// serveFlags are the flags of serve.
+// serveFlags holds the flags for "serve".
 type serveFlags struct {
 	node.Config
 	process processFlags
@@ -55,11 +55,11 @@ func newServeCommand() *cobra.Command {
 	cmd, flags := serveCommand()
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		launcher.ExitWithParent()
-		memlimit.Enforce(0, nil) // only if the environment has a limit, as under play
+		memlimit.Enforce(0, nil) // only if the environment sets a limit, as it does under play
 		if err := flags.complete(cmd); err != nil {
 			return err
 		}
-		// The command remove-failed-stores makes a running store start again, with ErrRestart.
+		// The remove-failed-stores command restarts a running store by way of ErrRestart.
 		for {
 			err := serve(cmd.Context(), flags.Config, cmd.OutOrStdout())
 			if !errors.Is(err, node.ErrRestart) {
@@ -147,7 +147,7 @@ Any flag can be set by name in a TOML file: --config FILE. The command line take
 	return cmd, f
 }
 
-// complete reads the configuration file, and derives the settings that flags don't set directly,
+// complete reads the configuration file and derives the settings that flags don't set directly,
 // such as the logger and TLS.
 func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 	if f.Logger, f.TLS, err = f.process.load(cmd); err != nil {
@@ -163,7 +163,7 @@ func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 	}
 	f.ReadMode = mode
 
-	// Refuse the flags that would have no effect on this kind of store.
+	// Reject flags that would have no effect on this kind of store.
 	if f.Engine != open.Default && cmd.Flags().Changed(blockCacheFlag) {
 		return fmt.Errorf("--%s is for %s and can't be used with --engine %s", blockCacheFlag, open.Default, f.Engine)
 	}
@@ -183,14 +183,14 @@ func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 	return nil
 }
 
-// serve runs a store until a signal, a failure, or node.ErrRestart.
+// serve runs a store until it is stopped by a signal, a failure, or node.ErrRestart.
 func serve(ctx context.Context, cfg node.Config, out io.Writer) error {
 	surviveBrokenPipe()
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	n, err := node.Start(ctx, cfg)
 	if err != nil && ctx.Err() != nil {
-		return nil // stopped before it served
+		return nil // stopped before it began serving
 	}
 	if err != nil {
 		return err
@@ -200,12 +200,12 @@ func serve(ctx context.Context, cfg node.Config, out io.Writer) error {
 	select {
 	case err = <-n.Err():
 		if !errors.Is(err, node.ErrRestart) {
-			return err // without Close: it would wait for a disk that has failed
+			return err // skip Close, which would wait for a failed disk
 		}
 	case <-ctx.Done():
 		cfg.Logger.Info("stopping; a second signal stops immediately")
 	}
-	stop() // a second signal now ends the process at once
+	stop() // a second signal now kills the process immediately
 	limit, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if closeErr := n.Close(limit); closeErr != nil {

@@ -1,4 +1,4 @@
-// The command "shell". It takes its commands from a prompt or from a pipe, or runs the one command
+// The "shell" command. It reads commands from a prompt or a pipe, or runs the single command given
 // in its arguments.
 
 package main
@@ -24,9 +24,9 @@ import (
 
 const (
 	historyName = ".tinykv_history" // in the home directory
-	// defaultCommandTimeout is how long one command of the shell may take.
+	// defaultCommandTimeout is how long a single shell command may take.
 	defaultCommandTimeout = 10 * time.Second
-	// connectTimeout is how long the shell waits for the scheduler at the start.
+	// connectTimeout is how long the shell waits for the scheduler at startup.
 	connectTimeout = 3 * time.Second
 )
 
@@ -60,14 +60,14 @@ commands.`,
 				return err
 			}
 			defer c.Close()
-			onlyHelp := len(args) > 0 && args[0] == "help" // help needs no cluster
+			onlyHelp := len(args) > 0 && args[0] == "help" // help doesn't need a cluster
 			if !onlyHelp {
 				if err := checkScheduler(ctx, c, min(timeout, connectTimeout)); err != nil {
 					return err
 				}
 			}
 			t := terminalOf(cmd)
-			s := newShell(c, tls, t, asJSON, timeout, nil) // this shell controls no processes
+			s := newShell(c, tls, t, asJSON, timeout, nil) // this shell doesn't control any processes
 			return t.run(ctx, s, args)
 		},
 	}
@@ -79,8 +79,8 @@ commands.`,
 	return cmd
 }
 
-// checkScheduler returns an error if no scheduler answers within timeout. Commands call it first,
-// so that the user learns of a wrong address at once.
+// checkScheduler returns an error if no scheduler responds within timeout. Commands call it first
+// so that a wrong address is reported immediately.
 func checkScheduler(ctx context.Context, c *client.Client, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -88,23 +88,23 @@ func checkScheduler(ctx context.Context, c *client.Client, timeout time.Duration
 	return err
 }
 
-// terminal has the input and the outputs of the shell.
+// terminal holds the shell's input and outputs.
 type terminal struct {
 	in       *os.File
 	out, err io.Writer
-	language shell.Language // a language such as SQL that gets each line before the shell does; may be nil
+	language shell.Language // a language, such as SQL, that sees each line before the shell does; may be nil
 
-	stopAtError bool // a pipe ends at the first line that fails
+	stopAtError bool // stop reading a pipe at the first line that fails
 }
 
-// terminalOf returns the terminal of a command. Its errors and notices are wrapped at words.
+// terminalOf returns a command's terminal. Its errors and notices are word-wrapped.
 func terminalOf(cmd *cobra.Command) terminal {
 	return terminal{in: os.Stdin, out: cmd.OutOrStdout(), err: screen.NewWriter(cmd.ErrOrStderr())}
 }
 
-// newShell returns a shell on the cluster of c. tls is nil for a cluster without TLS. timeout
-// bounds each command. The last argument lets commands such as "kill" control the stores'
-// processes. It is nil unless this program has started the stores.
+// newShell returns a shell for c's cluster. tls is nil if the cluster doesn't use TLS. timeout
+// bounds each command. The last argument lets commands such as "kill" control the store processes.
+// It is nil unless this program started the stores.
 func newShell(
 	c *client.Client, tls *security.TLS, t terminal, asJSON bool, timeout time.Duration, processes shell.Processes,
 ) *shell.Shell {
@@ -124,8 +124,8 @@ func newShell(
 	})
 }
 
-// run runs the one command in args. If args is empty, it runs all commands from the prompt or from
-// a pipe.
+// run runs the single command in args. If args is empty, it runs all commands from the prompt or a
+// pipe.
 func (t terminal) run(ctx context.Context, s *shell.Shell, args []string) error {
 	switch {
 	case len(args) > 0:
@@ -149,7 +149,8 @@ func (t terminal) interactive() bool {
 	return screen.IsTerminal(t.in)
 }
 
-// historyFile returns the path of the shell's history, or "" if the user has no home directory.
+// historyFile returns the path to the shell's history file, or "" if the user has no home
+// directory.
 func historyFile() string {
 	home, err := os.UserHomeDir()
 	if err != nil {

@@ -1,4 +1,4 @@
-// The command "sql": the cluster of "play" with TiDB on top, and a SQL prompt.
+// The "sql" command: the "play" cluster with TiDB on top, and a SQL prompt.
 
 package main
 
@@ -22,8 +22,8 @@ import (
 	"tinykv/kv/tools/tidb"
 )
 
-// sqlStoreFlags restore the defaults of "serve" for the length of logs and for the tick. The short
-// logs and ticks of "play" would slow TiDB down.
+// sqlStoreFlags restores the "serve" defaults for log length and tick interval. The short logs and
+// ticks that "play" uses would slow TiDB down.
 var sqlStoreFlags = []string{"--log-entries=0", "--tick=100ms"}
 
 func newSQLCommand() *cobra.Command {
@@ -77,7 +77,7 @@ committing any open transaction and exits with status 1.`,
 }
 
 // runSQL bootstraps TiDB with the SQL statements in setup, starts the given number of TiDB servers,
-// and runs the prompt. Only the results of statements go to the standard output.
+// and runs the prompt. Only statement results go to standard output.
 func runSQL(ctx context.Context, p playground, t terminal, program string, servers int, setup string) error {
 	url, err := servePage(ctx, p.cluster, p.client)
 	if err != nil {
@@ -89,8 +89,8 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 		"seconds.\n",
 		url, p.dir)
 
-	// The end of any TiDB server cancels ctx. While the servers start, ctrl-C cancels the context
-	// named "starting". Afterwards the prompt handles ctrl-C itself.
+	// If any TiDB server exits, ctx is cancelled. While the servers are starting, ctrl-C cancels
+	// the "starting" context. After that, the prompt handles ctrl-C itself.
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	starting, releaseCtrlC := signal.NotifyContext(ctx, os.Interrupt)
@@ -108,7 +108,7 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 		}
 		defer s.Close()
 		go func() {
-			state := s.State() // waits for the end of the server
+			state := s.State() // waits for the server to exit
 			fail(fmt.Errorf("TiDB has exited (%v); its log ends with: %.500s", state, s.LastLine()))
 		}()
 		host, port := s.Addr()
@@ -120,7 +120,7 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 	return runPrompt(ctx, p.client, processes{p.cluster}, t, databases)
 }
 
-// runPrompt runs the SQL prompt until the user leaves, the input ends, or ctx ends.
+// runPrompt runs the SQL prompt until the user quits, the input ends, or ctx is done.
 func runPrompt(ctx context.Context, c *client.Client, stores shell.Processes, t terminal, databases []*sql.DB) error {
 	if t.interactive() {
 		fmt.Fprint(t.err,
@@ -132,10 +132,10 @@ func runPrompt(ctx context.Context, c *client.Client, stores shell.Processes, t 
 	t.language = prompt
 	const asJSON = false
 	s := newShell(c, nil /* no TLS */, t, asJSON, defaultCommandTimeout, stores)
-	err := t.run(ctx, s, nil) // without arguments, the shell reads its commands from the input
+	err := t.run(ctx, s, nil) // with no arguments, the shell reads commands from its input
 
-	// At the end of a pipe, a statement may lack its semicolon, or still run in the background.
-	// ErrFailed means that the whole input was read, and some of its lines have failed.
+	// When piped input ends, a statement may be missing its semicolon or still be running in the
+	// background. ErrFailed means that all the input was read but some lines failed.
 	inputEnded := err == nil || errors.Is(err, shell.ErrFailed)
 	if !t.interactive() && inputEnded {
 		finishing, releaseCtrlC := signal.NotifyContext(ctx, os.Interrupt)
@@ -143,8 +143,7 @@ func runPrompt(ctx context.Context, c *client.Client, stores shell.Processes, t 
 		err = errors.Join(prompt.Finish(finishing), err)
 	}
 
-	// If a TiDB server or the scheduler has ended, report that instead of the errors that it
-	// caused.
+	// If a TiDB server or the scheduler has exited, report that instead of the resulting errors.
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		return cause
 	}

@@ -1,5 +1,5 @@
-// Aggregate functions. A store computes their partial results, and TiDB merges the results of all
-// regions: it adds the counts and the sums, and divides at the end for AVG.
+// Aggregate functions. A store computes partial results, and TiDB merges the results from all
+// regions: it adds up the counts and sums and, for AVG, divides at the end.
 
 package expr
 
@@ -19,14 +19,14 @@ type Aggregate struct {
 	arg  Expr
 }
 
-// Partial is the result of an aggregate function over the rows of one group so far. The zero value
-// is the result for no rows.
+// Partial is the result of an aggregate function over the rows seen so far in one group. The zero
+// value is the result for no rows.
 type Partial struct {
-	count int64 // how many arguments were added, without the NULLs that Add skips
+	count int64 // the number of arguments added, excluding the NULLs that Add skips
 	value datum // the sum, the minimum, the maximum, or the first argument
 }
 
-// CompileAggregate is Compile for an aggregate function.
+// CompileAggregate is like Compile, but for an aggregate function.
 func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) {
 	a := Aggregate{kind: node.GetTp()}
 	f, known := aggregates[a.kind]
@@ -49,7 +49,7 @@ func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) 
 		return a, err
 	}
 
-	// SUM and AVG add decimals or reals, as the type of their result says.
+	// SUM and AVG add decimals or reals, depending on their result type.
 	switch {
 	case a.kind != tipb.ExprType_Sum && a.kind != tipb.ExprType_Avg:
 		a.arg = arg
@@ -61,9 +61,9 @@ func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) 
 	return a, nil
 }
 
-// nullIfAnyIs returns an evaluator whose result is NULL if any of args is NULL, and otherwise 1. It
-// is the single argument for COUNT(a, b), which counts the rows in which neither a nor b is NULL.
-// TiDB turns COUNT(DISTINCT a, b) into such a call if a is a unique key.
+// nullIfAnyIs returns an evaluator that yields NULL if any of args is NULL, and 1 otherwise. It
+// serves as the single argument to COUNT(a, b), which counts the rows in which neither a nor b is
+// NULL. TiDB turns COUNT(DISTINCT a, b) into such a call if a is a unique key.
 func nullIfAnyIs(args []Expr) evaluator {
 	return func(row table.Row) (datum, error) {
 		for i := range args {
@@ -78,14 +78,14 @@ func nullIfAnyIs(args []Expr) evaluator {
 // Argument returns the function's argument for a row. Errors come from Expr.Eval.
 func (a *Aggregate) Argument(row table.Row) (table.Datum, error) { return a.arg.Eval(row) }
 
-// Merges reports whether Add accepts different arguments for one Partial. It is false only for MIN
-// and MAX of a type whose order we don't know.
+// Merges reports whether Add accepts different arguments for the same Partial. It is false only for
+// MIN and MAX over a type we don't know how to order.
 func (a *Aggregate) Merges() bool {
 	compares := a.kind == tipb.ExprType_Min || a.kind == tipb.ExprType_Max
 	return !compares || a.arg.Ordered()
 }
 
-// Add adds an argument to p, and returns by how many bytes p has grown. Error: *Error.
+// Add adds an argument to p and returns the number of bytes by which p grew. Error: *Error.
 func (a *Aggregate) Add(p *Partial, d table.Datum) (grown int, err error) {
 	// Aggregate functions skip NULL. The exception is First, the value in the group's first row.
 	if d.Kind == table.Null && a.kind != tipb.ExprType_First {
@@ -94,7 +94,7 @@ func (a *Aggregate) Add(p *Partial, d table.Datum) (grown int, err error) {
 	p.count++
 	sums := a.kind == tipb.ExprType_Sum || a.kind == tipb.ExprType_Avg
 	switch {
-	case a.kind == tipb.ExprType_Count: // it needs only p.count
+	case a.kind == tipb.ExprType_Count: // only p.count is needed
 	case sums && d.Kind == table.Float:
 		p.value = table.NewFloat(p.value.Float() + d.Float())
 	case sums: // d is a decimal
@@ -115,7 +115,7 @@ func (a *Aggregate) Add(p *Partial, d table.Datum) (grown int, err error) {
 	return grown, err
 }
 
-// AppendResult appends the partial result to a row: two columns for AVG, and otherwise one.
+// AppendResult appends the partial result to a row: two columns for AVG and one otherwise.
 func (a *Aggregate) AppendResult(row table.Row, p Partial) table.Row {
 	switch a.kind {
 	case tipb.ExprType_Count:

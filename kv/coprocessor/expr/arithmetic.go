@@ -1,7 +1,7 @@
-// Arithmetic. A result that doesn't fit its type is an error, and a division by zero is NULL with a
-// warning.
+// Arithmetic. A result that doesn't fit in its type is an error, and division by zero yields NULL
+// with a warning.
 //
-// A builder is a function that makes the evaluator for one call in a plan: see the type call.
+// A builder is a function that creates the evaluator for one call in a plan; see the call type.
 
 package expr
 
@@ -32,10 +32,10 @@ func overflow(sqlType string, a datum, operator string, b datum) error {
 }
 
 // integerOperator returns the builder for +, -, *, DIV or % on integers. Its evaluator computes the
-// exact result with big integers, and then checks that the type of the call can hold the result.
+// exact result using big integers and then checks that it fits in the call's type.
 func integerOperator(operator string) func(*call) evaluator {
 	return binary(func(c *call, a, b datum) (datum, error) {
-		if operator == "*" && c.typ.Unsigned { // TiDB takes the bits of a negative factor as unsigned
+		if operator == "*" && c.typ.Unsigned { // TiDB interprets the bits of a negative factor as unsigned
 			a.Kind, b.Kind = table.Uint, table.Uint
 		}
 		var x, y apd.BigInt
@@ -49,7 +49,7 @@ func integerOperator(operator string) func(*call) evaluator {
 		case operator == "+":
 			x.Add(&x, &y)
 		case operator == "-" && aIsZero && bIsMinInt:
-			return b, nil // 0 - MinInt64 overflows, but TiDB doesn't notice, and we must agree with TiDB
+			return b, nil // 0 - MinInt64 overflows, but TiDB doesn't notice, and we must match TiDB
 		case operator == "-":
 			x.Sub(&x, &y)
 		case operator == "*":
@@ -100,8 +100,8 @@ func realOperator(operator string) func(*call) evaluator {
 	})
 }
 
-// exact is the context for all arithmetic on decimals. Its precision is four times the digits of
-// TiDB's largest decimal, so no operator has to round. Only rescale rounds, by cutting digits off.
+// exact is the context for all decimal arithmetic. Its precision is four times the number of digits
+// in TiDB's largest decimal, so no operator has to round. Only rescale rounds, by truncating.
 var exact = apd.Context{
 	Precision: 4 * table.MaxWords * table.WordDigits, Rounding: apd.RoundDown,
 	MaxExponent: apd.MaxExponent, MinExponent: apd.MinExponent, Traps: apd.DefaultTraps,
@@ -128,8 +128,9 @@ func decimalOperator(operator string) func(*call) evaluator {
 	})
 }
 
-// fitDecimal returns result as a datum, or an error if TiDB's decimals can't hold it. TiDB stores a
-// decimal in at most table.MaxWords words of nine digits. The other arguments are for the error.
+// fitDecimal returns result as a datum, or an error if it doesn't fit in a TiDB decimal. TiDB
+// stores a decimal in at most table.MaxWords nine-digit words. The other arguments are for the
+// error message.
 func fitDecimal(result *apd.Decimal, a datum, operator string, b datum) (datum, error) {
 	whole := table.Words(table.WholeDigits(result))
 	switch {
@@ -142,13 +143,14 @@ func fitDecimal(result *apd.Decimal, a datum, operator string, b datum) (datum, 
 }
 
 // multiplyDecimals returns a * b, with the same loss of precision as in TiDB. If the product needs
-// more than nine words, TiDB first drops words from the ends of the factors, half from each factor.
-// The product keeps at most four words after the point.
+// more than nine words, TiDB first drops trailing words from the factors, half from each. The
+// product keeps at most four words after the decimal point.
 func multiplyDecimals(_ *call, a, b datum) (datum, error) {
 	const maxScale = 4 * table.WordDigits
 	x, y := a.Decimal, b.Decimal
-	// whole counts the product's words before the point. In a decimal datum, Bits is the number of
-	// digits that TiDB reserves there. xWords and yWords count the factors' words after the point.
+	// whole counts the product's words before the decimal point. In a decimal datum, Bits is the
+	// number of digits TiDB reserves there. xWords and yWords count the factors' words after the
+	// point.
 	whole := table.Words(int(a.Bits + b.Bits))
 	xWords := table.Words(scale(x))
 	yWords := table.Words(scale(y))
@@ -157,7 +159,7 @@ func multiplyDecimals(_ *call, a, b datum) (datum, error) {
 	}
 	productScale := min(scale(x)+scale(y), maxScale, (table.MaxWords-whole)*table.WordDigits)
 	if excess := whole + xWords + yWords - table.MaxWords; excess > 0 {
-		// If excess is odd, the factor with more words loses one more. Make y that factor.
+		// If excess is odd, the factor with more words loses the extra one. Make y that factor.
 		if xWords > yWords {
 			x, y = y, x
 			xWords, yWords = yWords, xWords
@@ -176,17 +178,17 @@ func multiplyDecimals(_ *call, a, b datum) (datum, error) {
 	return fitDecimal(product, a, "*", b)
 }
 
-// scale returns the number of digits after the point.
+// scale returns the number of digits after the decimal point.
 func scale(d *apd.Decimal) int { return int(-d.Exponent) }
 
-// rescale returns a copy of d with this many digits after the point. It cuts off further ones.
+// rescale returns a copy of d with scale digits after the decimal point, truncating any others.
 func rescale(d *apd.Decimal, scale int) *apd.Decimal {
 	result := new(apd.Decimal)
-	_, _ = exact.Quantize(result, d, int32(-scale)) // it fails only beyond the precision
+	_, _ = exact.Quantize(result, d, int32(-scale)) // fails only if the precision is exceeded
 	return result
 }
 
-// negate is -a.
+// negate returns -a.
 func negate(_ *call, a datum) (datum, error) {
 	switch {
 	case a.Kind == table.Float:

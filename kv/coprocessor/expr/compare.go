@@ -1,6 +1,6 @@
-// Comparisons and logic. SQL's logic has three values: NULL means "unknown".
+// Comparisons and logic. SQL uses three-valued logic, in which NULL means "unknown".
 //
-// A builder is a function that makes the evaluator for one call in a plan: see the type call.
+// A builder is a function that creates the evaluator for one call in a plan; see the call type.
 
 package expr
 
@@ -13,9 +13,9 @@ import (
 	"tinykv/kv/coprocessor/table"
 )
 
-// compare orders two values of one type, like cmp.Compare. One integer may be signed and the other
-// unsigned. NULL is the smallest value. Strings are compared by their bytes, so the caller must
-// have replaced them by their sort keys (table.Collation.SortKey).
+// compare compares two values of the same type, like cmp.Compare. One integer may be signed and the
+// other unsigned. NULL is the smallest value. Strings are compared bytewise, so the caller must
+// have replaced them with their sort keys (table.Collation.SortKey).
 func compare(a, b datum) int {
 	switch {
 	case a.Kind == table.Int && b.Kind == table.Uint:
@@ -36,18 +36,18 @@ func compare(a, b datum) int {
 	return bytes.Compare(a.Bytes, b.Bytes)
 }
 
-// Ordered reports whether Compare knows the order of e's values.
+// Ordered reports whether Compare knows how to order e's values.
 func (e *Expr) Ordered() bool {
 	switch e.typ.Code {
 	case table.TypeEnum, table.TypeSet, table.TypeJSON, table.TypeVector:
-		// ENUM and SET have two orders: ORDER BY uses their numbers, but MIN and MAX use their
-		// names. We don't implement the order of JSON and of vectors.
+		// ENUM and SET have two orderings: ORDER BY uses their numbers, but MIN and MAX use their
+		// names. We don't implement ordering for JSON or vectors.
 		return false
 	}
 	return e.typ.Kind() != table.String || e.typ.Collation.Known()
 }
 
-// Compare orders two values of e, which must be Ordered. NULL is the smallest.
+// Compare compares two values of e, which must be Ordered. NULL is the smallest value.
 func (e *Expr) Compare(a, b table.Datum) int {
 	collation := e.typ.Collation
 	bothStrings := a.Kind == table.String && b.Kind == table.String
@@ -59,8 +59,8 @@ func (e *Expr) Compare(a, b table.Datum) int {
 }
 
 // comparison returns the builder for an operator such as <=. The arguments are the operator's
-// results if its first operand is less than, equal to, and greater than its second operand. For
-// example, <= is comparison(true, true, false).
+// results when its first operand is less than, equal to, and greater than its second, respectively.
+// For example, <= is comparison(true, true, false).
 func comparison(less, equal, greater bool) func(*call) evaluator {
 	return binary(func(_ *call, a, b datum) (datum, error) {
 		order := compare(a, b)
@@ -74,7 +74,7 @@ func comparison(less, equal, greater bool) func(*call) evaluator {
 	})
 }
 
-// nullSafeEqual evaluates "a <=> b", for which NULL is a value like any other.
+// nullSafeEqual evaluates "a <=> b", which treats NULL like any other value.
 func nullSafeEqual(c *call) evaluator {
 	return func(row table.Row) (datum, error) {
 		a, b, err := c.both(row)
@@ -82,11 +82,11 @@ func nullSafeEqual(c *call) evaluator {
 	}
 }
 
-// in evaluates "a IN (b, c, …)", which means "a = b OR a = c OR …". The list may have thousands of
-// constants, so the function sorts them once, and searches among them.
+// in evaluates "a IN (b, c, …)", which means "a = b OR a = c OR …". The list may contain thousands
+// of constants, so the function sorts them once and uses binary search.
 func in(c *call) evaluator {
 	var constants []datum
-	var others []Expr // the elements of the list that are evaluated for each row
+	var others []Expr // the list elements that are evaluated for each row
 	for _, arg := range c.args[1:] {
 		if arg.constant {
 			if d, err := arg.Eval(nil); err == nil {
@@ -98,7 +98,7 @@ func in(c *call) evaluator {
 	}
 	slices.SortFunc(constants, compare)
 
-	// If a is not found and the list has a NULL, the result is NULL. A NULL sorts first.
+	// If a is not found and the list contains a NULL, the result is NULL. NULLs sort first.
 	notFound := boolean(false)
 	if len(constants) > 0 && constants[0].Kind == table.Null {
 		notFound = null
@@ -127,8 +127,8 @@ func in(c *call) evaluator {
 	}
 }
 
-// connective returns the builder for AND or OR. The argument decisive is false for AND, and true
-// for OR. If one operand has that truth value, it is the result, even if the other operand is NULL.
+// connective returns the builder for AND or OR. decisive is false for AND and true for OR. If
+// either operand has that truth value, that is the result, even if the other operand is NULL.
 func connective(decisive bool) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {
@@ -151,8 +151,8 @@ func connective(decisive bool) func(*call) evaluator {
 
 func xor(_ *call, a, b datum) (datum, error) { return boolean((a.Bits != 0) != (b.Bits != 0)), nil }
 
-// is returns the builder for IS TRUE, IS FALSE or NOT. If the operand is NULL, the result is the
-// argument ifNull. Otherwise it says whether the operand's truth value equals the argument want.
+// is returns the builder for IS TRUE, IS FALSE or NOT. If the operand is NULL, the result is
+// ifNull. Otherwise the result is whether the operand's truth value equals want.
 func is(want bool, ifNull datum) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {
@@ -173,7 +173,7 @@ func isNull(c *call) evaluator {
 	}
 }
 
-// like evaluates "s LIKE pattern ESCAPE e". Trailing spaces count in every collation.
+// like evaluates "s LIKE pattern ESCAPE e". Trailing spaces are significant in every collation.
 func like(c *call) evaluator {
 	escape := c.args[2].as(integers)
 	c.args = []Expr{c.args[0].as(texts), c.args[1].as(texts)} // for c.both
@@ -191,11 +191,11 @@ func like(c *call) evaluator {
 	}
 }
 
-// match reports whether s matches a pattern, in which _ is any one character and % is any number
-// (also zero) of characters. In the pattern, the argument escape makes the next character literal.
+// match reports whether s matches a pattern in which _ matches any single character and % matches
+// zero or more characters. In the pattern, the escape character makes the next character literal.
 //
-// After a mismatch only the last % has to take one more character, so the time is at most the
-// product of the lengths.
+// After a mismatch, only the last % needs to consume one more character, so the running time is
+// bounded by the product of the lengths.
 func (c *call) match(s, pattern []byte, escape rune) bool {
 	next := utf8.DecodeRune
 	if c.typ.Collation == table.Bytewise {
@@ -206,7 +206,7 @@ func (c *call) match(s, pattern []byte, escape rune) bool {
 	for i < len(s) || j < len(pattern) {
 		c.env.Work++
 		if j < len(pattern) {
-			// Read the next character of the pattern, and try to match it.
+			// Read the next pattern character and try to match it.
 			want, n := next(pattern[j:])
 			j += n
 			literal := want == escape
@@ -227,7 +227,7 @@ func (c *call) match(s, pattern []byte, escape rune) bool {
 				}
 			}
 		}
-		// A mismatch: let the last % take one more character.
+		// Mismatch: make the last % consume one more character.
 		if retryJ < 0 || retryI == len(s) {
 			return false
 		}

@@ -1,8 +1,7 @@
-// Conversions between types. TiDB puts most of them into the plan as casts, but it leaves these to
-// the store:
-//   - An ENUM or a BIT is a number or a string, whichever the function needs.
+// Type conversions. TiDB puts most of them in the plan as casts, but leaves these to the store:
+//   - An ENUM or BIT acts as a number or a string, whichever the function needs.
 //   - A TIMESTAMP is compared in the session's time zone.
-//   - A value of any type can be a condition, or the argument of SUM.
+//   - A value of any type can be a condition or the argument to SUM.
 
 package expr
 
@@ -19,7 +18,7 @@ import (
 	"tinykv/kv/coprocessor/table"
 )
 
-// A class is the group of types to which a function's arguments are converted before the call.
+// A class is the group of types that a function's arguments are converted to before the call.
 type class uint8
 
 const (
@@ -39,16 +38,17 @@ func (e Expr) as(c class) Expr {
 	return e.then(func(d datum) (datum, error) { return e.convert(d, c) })
 }
 
-// sortKeys returns an expression that replaces each string of e by its sort key in a collation.
+// sortKeys returns an expression that replaces each string from e with its sort key in collation.
 func (e Expr) sortKeys(collation table.Collation) Expr {
 	return e.then(func(d datum) (datum, error) { return table.NewString(collation.SortKey(d.Bytes)), nil })
 }
 
-// then returns e with f applied to its values other than NULL. For a constant, f runs only once.
+// then returns e with f applied to its non-NULL values. For a constant, f runs only once.
 func (e Expr) then(f func(datum) (datum, error)) Expr {
 	result := e
 
-	// The last result. For a constant it is known after the first row, and serves all other rows.
+	// The most recent result. For a constant, it is computed on the first row and reused for the
+	// rest.
 	var d datum
 	var err error
 	var known bool
@@ -66,13 +66,13 @@ func (e Expr) then(f func(datum) (datum, error)) Expr {
 	return result
 }
 
-// convert converts d to class c. d is a value of e, and is not NULL.
+// convert converts d, a non-NULL value of e, to class c.
 func (e *Expr) convert(d datum, c class) (datum, error) {
 	isInteger := d.Kind == table.Int || d.Kind == table.Uint
 	switch {
 	case c == decimals && d.Kind == table.Decimal, c == texts && d.Kind == table.String:
 		return d, nil
-	case d.Kind == table.String && e.isBinaryLiteral(): // use the literal as an unsigned integer
+	case d.Kind == table.String && e.isBinaryLiteral(): // treat the literal as an unsigned integer
 		number, err := e.env.literalNumber(d.Bytes)
 		if err != nil {
 			return null, err
@@ -93,17 +93,17 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 	case c == decimals && isInteger:
 		value := new(apd.Decimal)
 		setInteger(&value.Coeff, d)
-		value.Negative = value.Coeff.Sign() < 0 // apd keeps the sign apart from the coefficient
+		value.Negative = value.Coeff.Sign() < 0 // apd stores the sign separately from the coefficient
 		value.Coeff.Abs(&value.Coeff)
 		return table.NewDecimal(value), nil
 	case c == texts && isInteger && e.typ.Code == table.TypeEnum:
-		names := e.field.GetElems() // the values of an ENUM count from 1
+		names := e.field.GetElems() // ENUM values are numbered from 1
 		if d.Bits >= 1 && d.Bits <= uint64(len(names)) {
 			return table.NewString(names[d.Bits-1]), nil
 		}
-		return table.NewString(nil), nil // the value 0 stands for an invalid one
+		return table.NewString(nil), nil // 0 represents an invalid value
 	case c == texts && isInteger && e.typ.Code == table.TypeBit:
-		// The string of a BIT(n) is its n bits as big-endian bytes. Flen is n.
+		// As a string, a BIT(n) is its n bits as big-endian bytes. Flen is n.
 		bits := max(0, min(e.field.GetFlen(), 64))
 		size := (bits + 7) / 8
 		var b []byte
@@ -116,19 +116,18 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 		ErrInvalid, e.typ.Code)
 }
 
-// isBinaryLiteral reports whether e is like 0x41 or b'101': a string that is also a number. TiDB
-// sends such a literal as a string constant in the binary collation. Only the field Decimal of its
-// type tells it apart: that field is 0 for the literal, and -1 for other strings.
+// isBinaryLiteral reports whether e is a literal like 0x41 or b'101': a string that is also a
+// number. TiDB sends these as string constants in the binary collation. Only the type's Decimal
+// field distinguishes them: it is 0 for a binary literal and -1 for other strings.
 func (e *Expr) isBinaryLiteral() bool {
 	isStringConstant := e.constant && e.typ.Code == table.TypeVarString
-	// TiDB may send the number of a collation with either sign.
+	// TiDB may send a collation number with either sign.
 	isBinary := e.typ.Collation == table.Bytewise || e.typ.Collation == -table.Bytewise
 	return isStringConstant && isBinary && e.field.GetDecimal() == 0
 }
 
-// literalNumber returns the bytes of a binary literal as a big-endian unsigned integer. If the
-// number needs more than 8 bytes, literalNumber returns the largest uint64 and reports a
-// truncation.
+// literalNumber interprets the bytes of a binary literal as a big-endian unsigned integer. If the
+// number needs more than 8 bytes, it returns the largest uint64 and reports a truncation.
 func (env *Env) literalNumber(b []byte) (datum, error) {
 	b = bytes.TrimLeft(b, "\x00")
 	if len(b) > 8 {
@@ -147,7 +146,7 @@ func (e *Expr) local(d datum) datum {
 	return d
 }
 
-// setInteger sets z to the signed or unsigned integer d, and returns z.
+// setInteger sets z to the signed or unsigned integer d and returns z.
 func setInteger(z *apd.BigInt, d datum) *apd.BigInt {
 	if d.Kind == table.Uint {
 		return z.SetUint64(d.Bits)
@@ -155,8 +154,8 @@ func setInteger(z *apd.BigInt, d datum) *apd.BigInt {
 	return z.SetInt64(d.Int())
 }
 
-// toFloat returns a value of e as a number. The date 2024-02-29 is 20240229, and the time 12:30:00
-// is 123000.
+// toFloat converts a value of e to a number. The date 2024-02-29 becomes 20240229, and the time
+// 12:30:00 becomes 123000.
 func (e *Expr) toFloat(d datum) (float64, error) {
 	code := e.typ.Code
 	switch {
@@ -172,7 +171,7 @@ func (e *Expr) toFloat(d datum) (float64, error) {
 			return e.env.parseFloat(scalar.Bytes) // TiDB doesn't accept an empty string in JSON
 		}
 		if scalar.Kind != table.Null {
-			untyped := &Expr{env: e.env} // the scalar doesn't have the type of e
+			untyped := &Expr{env: e.env} // the scalar doesn't have e's type
 			return untyped.toFloat(scalar)
 		}
 		return 0, e.env.truncated(&Error{
@@ -200,28 +199,28 @@ func (e *Expr) toFloat(d datum) (float64, error) {
 	return float64(d.Int()), nil
 }
 
-// numericPrefix matches the number at the start of a string, such as "-1.5e3" in "-1.5e3 apples",
-// or ".5" in ".5x".
+// numericPrefix matches the number at the start of a string, such as "-1.5e3" in "-1.5e3 apples" or
+// ".5" in ".5x".
 var numericPrefix = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?`)
 
-// parseFloat returns the number with which a string begins, or 0. It reports a truncation unless
-// the whole string is a number that fits into a float.
+// parseFloat returns the number at the start of a string, or 0 if there is none. It reports a
+// truncation unless the whole string is a number that fits in a float.
 func (env *Env) parseFloat(s []byte) (float64, error) {
 	s = bytes.TrimSpace(s)
 	prefix := numericPrefix.Find(s)
 	if len(prefix) < len(s) && s[len(prefix)] == 0 {
-		s = prefix // a zero byte ends the string
+		s = prefix // a zero byte terminates the string
 	}
 	f, err := strconv.ParseFloat(string(prefix), 64)
 	if err == nil && len(prefix) == len(s) {
 		return f, nil
 	}
-	f = max(-math.MaxFloat64, min(f, math.MaxFloat64)) // after an overflow, f is infinite
+	f = max(-math.MaxFloat64, min(f, math.MaxFloat64)) // f is infinite after an overflow
 	return f, env.truncated(&Error{codeTruncatedValue, fmt.Sprintf("Truncated incorrect DOUBLE value: '%.128s'", s)})
 }
 
-// castFloat is like parseFloat, but it accepts a blank string as 0. TiDB does so in a cast, and it
-// casts the arguments of SUM and AVG.
+// castFloat is like parseFloat but accepts a blank string as 0. TiDB does the same in casts, and it
+// casts the arguments to SUM and AVG.
 func (env *Env) castFloat(s []byte) (float64, error) {
 	if len(bytes.TrimSpace(s)) == 0 {
 		return 0, nil
@@ -229,11 +228,11 @@ func (env *Env) castFloat(s []byte) (float64, error) {
 	return env.parseFloat(s)
 }
 
-// AllHold reports whether all conditions are true for a row: neither NULL nor zero. Errors come
-// from Eval.
+// AllHold reports whether all conditions are true (neither NULL nor zero) for a row. Any errors
+// come from Eval.
 //
-// After a false condition, AllHold skips the remaining conditions, so they give no errors or
-// warnings. After a condition of an integer type that is NULL, AllHold goes on, as TiDB does.
+// Once a condition is false, AllHold skips the rest, so they produce no errors or warnings. If an
+// integer-typed condition is NULL, AllHold continues, as TiDB does.
 func AllHold(conditions []Expr, row table.Row) (bool, error) {
 	all := true
 	for i := range conditions {
@@ -278,11 +277,11 @@ func (env *Env) truth(d datum) (bool, error) {
 	return d.Bits != 0, nil
 }
 
-// castToReal is CAST(a AS DOUBLE) of an integer or a decimal. Its signatures have the class reals,
-// so the argument is already converted.
+// castToReal implements CAST(a AS DOUBLE) for an integer or a decimal. Its signatures use the reals
+// class, so the argument has already been converted.
 func castToReal(_ *call, a datum) (datum, error) { return a, nil }
 
-// castStringToReal is CAST(a AS DOUBLE) and CAST(a AS FLOAT).
+// castStringToReal implements CAST(a AS DOUBLE) and CAST(a AS FLOAT).
 func castStringToReal(c *call, a datum) (datum, error) {
 	f, err := c.env.castFloat(a.Bytes)
 	overflowsFloat32 := c.typ.Code == table.TypeFloat && math.Abs(f) > math.MaxFloat32
@@ -292,8 +291,8 @@ func castStringToReal(c *call, a datum) (datum, error) {
 	return table.NewFloat(f), err
 }
 
-// castIntToDecimal is CAST(a AS DECIMAL(precision, scale)). A number with too many digits becomes
-// the largest one that fits.
+// castIntToDecimal implements CAST(a AS DECIMAL(precision, scale)). A number with too many digits
+// is clamped to the largest one that fits.
 func castIntToDecimal(c *call, a datum) (_ datum, err error) {
 	const maxPrecision = 65
 	precision := c.field.GetFlen()
@@ -306,7 +305,7 @@ func castIntToDecimal(c *call, a datum) (_ datum, err error) {
 	}
 	value := rescale(a.Decimal, int(scale))
 	if table.WholeDigits(value) > int(precision-scale) {
-		// Replace all digits by nines: the coefficient becomes 10^precision - 1.
+		// Replace all digits with nines: the coefficient becomes 10^precision - 1.
 		tooLarge := rescale(apd.New(1, 0), int(precision)) // its coefficient is 10^precision
 		value.Coeff.Sub(&tooLarge.Coeff, apd.NewBigInt(1))
 		err = c.env.truncated(outOfRange("DECIMAL", fmt.Sprintf("(%d, %d)", precision, scale)))

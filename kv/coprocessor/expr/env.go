@@ -1,4 +1,4 @@
-// Env: the session in which expressions are evaluated, and the errors and warnings that they give.
+// Env: the session in which expressions are evaluated, and the errors and warnings they produce.
 
 package expr
 
@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// The bits of Env.Flags that we look at. TiDB sets them for each statement. A truncation is a
-// conversion that loses a part of the value, such as '1x' to the number 1.
+// The bits of Env.Flags that we use. TiDB sets them per statement. A truncation is a conversion
+// that loses part of the value, such as converting '1x' to the number 1.
 const (
 	ignoreTruncation    = 1 << 0
 	truncationIsWarning = 1 << 1
-	divisionIsWarning   = 1 << 8 // a division by zero is a warning
+	divisionIsWarning   = 1 << 8 // division by zero is a warning
 )
 
-// MySQL's numbers of errors.
+// MySQL error codes.
 const (
 	codeDataTruncated  = 1265
 	codeTruncatedValue = 1292
@@ -24,27 +24,27 @@ const (
 	codeOutOfRange     = 1690
 )
 
-// bytesPerStep is explained at Env.Work.
+// bytesPerStep is explained under Env.Work.
 const bytesPerStep = 16
 
-// maxWarnings bounds the warnings of a request. Further ones are dropped.
+// maxWarnings limits the number of warnings per request. Any more are dropped.
 const maxWarnings = 1024
 
 var (
-	// ErrUnsupported refuses a part of a plan that we don't implement.
+	// ErrUnsupported means that we don't implement part of a plan.
 	ErrUnsupported = errors.New("the store's coprocessor does not support")
-	// ErrInvalid refuses a plan that TiDB never makes.
+	// ErrInvalid indicates a plan that TiDB never generates.
 	ErrInvalid = errors.New("invalid plan")
 )
 
-// notEvaluated returns the error for a function that we don't implement. TiDB would not have sent
-// the function if the operator had installed our Blacklist, so the error says how to do that.
+// notEvaluated returns the error for a function we don't implement. TiDB would not have sent the
+// function if the operator had installed our Blacklist, so the error explains how to install it.
 func notEvaluated(what string) error {
 	return fmt.Errorf(`%w %s: run the SQL that "tinykv blacklist" prints, so that TiDB evaluates it`,
 		ErrUnsupported, what)
 }
 
-// Error is an error or a warning of SQL. It reaches TiDB's client with its code.
+// Error is a SQL error or warning. TiDB's client receives it along with its code.
 type Error struct {
 	Code    int32
 	Message string
@@ -57,20 +57,21 @@ func outOfRange(sqlType, expression string) *Error {
 	return &Error{codeOutOfRange, fmt.Sprintf("%s value is out of range in '%s'", sqlType, expression)}
 }
 
-// Env is the session of one request. Its expressions must be used by one goroutine.
+// Env is the session for one request. Its expressions must be used from a single goroutine.
 type Env struct {
 	Flags    uint64         // the statement's flags
 	Zone     *time.Location // the session's time zone
-	Warnings []*Error       // so far
+	Warnings []*Error       // the warnings so far
 
-	// Work counts the steps so far, so that the caller can limit the time of a request. Each of
-	// these is one step: reading a column, converting an argument, bytesPerStep bytes of a string,
-	// and a character that LIKE looks at.
+	// Work counts the steps taken so far, so that the caller can limit how long a request runs.
+	// Each of these is one step: reading a column, converting an argument, processing bytesPerStep
+	// bytes of a string, and examining a character in LIKE.
 	Work int
 }
 
-// report returns e as an error, unless env.Flags has the bit isWarning. Then report records e as a
-// warning and returns nil. For example, an UPDATE in strict mode fails where a SELECT only warns.
+// report returns e as an error, unless the isWarning bit is set in env.Flags, in which case it
+// records e as a warning and returns nil. For example, an UPDATE in strict mode fails where a
+// SELECT only warns.
 func (env *Env) report(e *Error, isWarning uint64) error {
 	if env.Flags&isWarning == 0 {
 		return e
@@ -81,8 +82,8 @@ func (env *Env) report(e *Error, isWarning uint64) error {
 	return nil
 }
 
-// truncated handles a truncation as env.Flags demand: it ignores e, records e as a warning, or
-// returns e.
+// truncated handles a truncation according to env.Flags: it ignores e, records it as a warning, or
+// returns it.
 func (env *Env) truncated(e *Error) error {
 	if env.Flags&ignoreTruncation != 0 {
 		return nil

@@ -1,5 +1,5 @@
-// The compiler, which turns TiDB's tree of an expression into closures. A node of the tree is a
-// column, a constant, or the call of a function.
+// The compiler, which turns TiDB's expression tree into closures. Each node is a column, a
+// constant, or a function call.
 
 package expr
 
@@ -25,12 +25,12 @@ type Expr struct {
 	Eval func(table.Row) (table.Datum, error)
 
 	typ      table.Type
-	field    *tipb.FieldType // TiDB's full description of the type, with details that typ lacks
+	field    *tipb.FieldType // TiDB's full description of the type, including details that typ omits
 	env      *Env
 	constant bool // Eval ignores the row
 }
 
-// Compile compiles an expression for rows of width columns. Errors: ErrUnsupported, ErrInvalid,
+// Compile compiles an expression for rows with width columns. Errors: ErrUnsupported, ErrInvalid,
 // table.ErrMalformed.
 func (env *Env) Compile(node *tipb.Expr, width int) (Expr, error) {
 	e := env.typed(node)
@@ -47,7 +47,7 @@ func (env *Env) Compile(node *tipb.Expr, width int) (Expr, error) {
 	return e, err
 }
 
-// CompileAll is Compile for a list.
+// CompileAll is like Compile but takes a list.
 func (env *Env) CompileAll(nodes []*tipb.Expr, width int) (exprs []Expr, err error) {
 	exprs = make([]Expr, len(nodes))
 	for i, node := range nodes {
@@ -58,7 +58,7 @@ func (env *Env) CompileAll(nodes []*tipb.Expr, width int) (exprs []Expr, err err
 	return exprs, nil
 }
 
-// EvalAll appends the value of each expression to values. Errors come from Eval.
+// EvalAll appends the value of each expression to values. Any errors come from Eval.
 func EvalAll(values table.Row, exprs []Expr, row table.Row) (table.Row, error) {
 	for i := range exprs {
 		d, err := exprs[i].Eval(row)
@@ -70,7 +70,7 @@ func EvalAll(values table.Row, exprs []Expr, row table.Row) (table.Row, error) {
 	return values, nil
 }
 
-// typed returns an expression that has only the type of node.
+// typed returns an expression with only its type set, taken from node.
 func (env *Env) typed(node *tipb.Expr) Expr {
 	f := node.GetFieldType()
 	return Expr{env: env, field: f, typ: table.Type{
@@ -78,7 +78,7 @@ func (env *Env) typed(node *tipb.Expr) Expr {
 	}}
 }
 
-// column returns the evaluator that reads one column of a row. encoded is the column's position.
+// column returns an evaluator that reads one column of a row. encoded is the column's position.
 func (env *Env) column(encoded []byte, width int) (evaluator, error) {
 	position, _, err := table.DecodeBody(table.FlagInt, encoded)
 	if err != nil || position.Bits >= uint64(width) {
@@ -91,8 +91,8 @@ func (env *Env) column(encoded []byte, width int) (evaluator, error) {
 	}, nil
 }
 
-// constantFlags says how each kind of constant is encoded. A node has the body of a datum without
-// its flag.
+// constantFlags says how each kind of constant is encoded. A node holds a datum's body without the
+// flag.
 var constantFlags = map[tipb.ExprType]table.Flag{
 	tipb.ExprType_Null:              table.FlagNull,
 	tipb.ExprType_Int64:             table.FlagInt,
@@ -106,7 +106,7 @@ var constantFlags = map[tipb.ExprType]table.Flag{
 	tipb.ExprType_TiDBVectorFloat32: table.FlagVector,
 }
 
-// constant decodes the constant in node, and returns an evaluator for it.
+// constant decodes the constant in node and returns an evaluator for it.
 func constant(node *tipb.Expr) (_ evaluator, err error) {
 	var d datum
 	flag, known := constantFlags[node.GetTp()]
@@ -123,14 +123,14 @@ func constant(node *tipb.Expr) (_ evaluator, err error) {
 	return func(table.Row) (datum, error) { return d, nil }, err
 }
 
-// A call is the call of a function while it is being compiled: its arguments are compiled, but its
-// own Eval is not set. A builder, a func(*call) evaluator, makes the evaluator from it.
+// A call is a function call that is being compiled: its arguments are compiled, but its own Eval is
+// not set yet. A builder, which is a func(*call) evaluator, creates the evaluator from it.
 type call struct {
-	Expr // the type of the result
+	Expr // the result type
 	args []Expr
 }
 
-// function compiles the call in node. e has the type of the result.
+// function compiles the call in node. e carries the result type.
 func (e Expr) function(node *tipb.Expr, width int) (evaluator, error) {
 	s, known := signatureByNumber[node.GetSig()]
 	if !known || s.build == nil {
@@ -151,8 +151,8 @@ func (e Expr) function(node *tipb.Expr, width int) (evaluator, error) {
 		return nil, fmt.Errorf("%w the collation with id %d", ErrUnsupported, -e.typ.Collation)
 	}
 
-	// Convert the arguments. A comparison of strings gets their sort keys. LIKE collates too, but
-	// it needs the characters, so its signature doesn't have the class texts.
+	// Convert the arguments. String comparisons operate on sort keys. LIKE also uses a collation,
+	// but it needs the characters, so its signature doesn't use the texts class.
 	for i := range args {
 		args[i] = args[i].as(s.args)
 		if s.collates && s.args == texts {
@@ -162,8 +162,8 @@ func (e Expr) function(node *tipb.Expr, width int) (evaluator, error) {
 	return s.build(&call{e, args}), nil
 }
 
-// unary returns the builder for a function of one argument. The result is NULL if the argument is
-// NULL. Otherwise f computes it.
+// unary returns the builder for a one-argument function. The result is NULL if the argument is
+// NULL; otherwise f computes it.
 func unary(f func(c *call, a datum) (datum, error)) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {
@@ -176,9 +176,9 @@ func unary(f func(c *call, a datum) (datum, error)) func(*call) evaluator {
 	}
 }
 
-// binary returns the builder for a function of two arguments. The result is NULL if either argument
-// is NULL. Otherwise f computes it. As in TiDB, the second argument is evaluated even after a NULL,
-// because it may give an error or a warning.
+// binary returns the builder for a two-argument function. The result is NULL if either argument is
+// NULL; otherwise f computes it. As in TiDB, the second argument is evaluated even if the first is
+// NULL, because it may produce an error or a warning.
 func binary(f func(c *call, a, b datum) (datum, error)) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {
@@ -191,7 +191,7 @@ func binary(f func(c *call, a, b datum) (datum, error)) func(*call) evaluator {
 	}
 }
 
-// both evaluates the first two arguments of c.
+// both evaluates c's first two arguments.
 func (c *call) both(row table.Row) (a, b datum, err error) {
 	a, err = c.args[0].Eval(row)
 	if err != nil {
@@ -201,7 +201,7 @@ func (c *call) both(row table.Row) (a, b datum, err error) {
 	return a, b, err
 }
 
-// boolean returns a truth value as SQL has it: the integer 1 or 0.
+// boolean returns a truth value as SQL represents it: the integer 1 or 0.
 func boolean(b bool) datum {
 	if b {
 		return table.NewInt(1)

@@ -1,9 +1,9 @@
-// The table of the functions that we evaluate, and the blacklist of all other functions.
+// The table of functions we evaluate, and the blacklist of all the others.
 //
 // TiDB "pushes down" a function by sending it to the store. It assumes that a store evaluates every
-// function that TiKV does, except for the names in its table mysql.expr_pushdown_blacklist. A name
-// there is a whole function ("md5") or one signature ("eq.eqjson"). To let TiDB push down one more
-// signature, set the field build of that signature here.
+// function that TiKV does, except those named in its mysql.expr_pushdown_blacklist table. Each name
+// refers to a whole function ("md5") or a single signature ("eq.eqjson"). To let TiDB push down
+// another signature, set that signature's build field here.
 
 package expr
 
@@ -16,23 +16,23 @@ import (
 	"tinykv/proto/tipb"
 )
 
-// A signature is a function for arguments of certain types. Names and numbers are TiDB's.
+// A signature is a function with specific argument types. The names and numbers come from TiDB.
 type signature struct {
 	function, name string                // such as "plus" and "PlusInt"
 	number         int32                 // identifies the signature in a plan
 	arity          int                   // the number of arguments, or variadic
 	args           class                 // the arguments are converted to this class
-	build          func(*call) evaluator // makes the evaluator; nil if TiDB has to evaluate the signature
+	build          func(*call) evaluator // creates the evaluator; nil if TiDB must evaluate the signature
 	collates       bool                  // the function compares strings, so it needs a known collation
 }
 
 // variadic is the arity of a function that takes one or more arguments.
 const variadic = -1
 
-// signatures has all signatures of the functions that we evaluate at least in part.
+// signatures lists every signature of the functions we support at least partially.
 var signatures = slices.Concat(
-	// The arguments are: function, prefix of the names, first number, number for vectors, arity,
-	// builder. comparison takes the results for less, equal and greater.
+	// The arguments are: function, name prefix, first number, number for vectors, arity, builder.
+	// comparison takes the results for less, equal and greater.
 	comparisons("lt", "LT", 100, 5146, 2, comparison(true, false, false)),
 	comparisons("le", "LE", 110, 5147, 2, comparison(true, true, false)),
 	comparisons("gt", "GT", 120, 5148, 2, comparison(false, false, true)),
@@ -45,8 +45,8 @@ var signatures = slices.Concat(
 		{function: "like", name: "LikeSig", number: 4310, arity: 3, args: anything, build: like, collates: true},
 	},
 
-	// The arguments are: function, name, builder, and the numbers for the types of the argument.
-	// The function "is" takes the truth value to test for, and the result for NULL.
+	// The arguments are: function, name, builder, and one number per argument type. The "is"
+	// function takes the truth value to test for and the result for NULL.
 	ofAnyType("isnull", "IsNull", isNull, 3111, 3112, 3113, 3114, 3115, 3116, 3117, 5155),
 	ofAnyType("not", "UnaryNot", is(false, null), 3104, 3105, 3106, 3107),
 	ofAnyType("istrue", "IsTrue", is(true, boolean(false)), 3122, 3123, 3124, 5156),
@@ -98,10 +98,10 @@ var signatures = slices.Concat(
 	}),
 )
 
-// aggregates has the aggregate functions that TiDB may send to TiKV.
+// aggregates lists the aggregate functions that TiDB may send to TiKV.
 var aggregates = map[tipb.ExprType]struct {
 	name      string
-	evaluated bool // we implement it
+	evaluated bool // whether we implement it
 }{
 	tipb.ExprType_Count: {"count", true},
 	tipb.ExprType_Sum:   {"sum", true},
@@ -120,8 +120,8 @@ var aggregates = map[tipb.ExprType]struct {
 	3019:                {name: "json_objectagg"},
 }
 
-// leftToTiDB has the other functions that TiDB 8.5 may send to TiKV. We implement none of their
-// signatures. Each pair is the first and the last number of a range of the function's signatures.
+// leftToTiDB lists the other functions that TiDB 8.5 may send to TiKV. We don't implement any of
+// their signatures. Each pair is an inclusive range of the function's signature numbers.
 var leftToTiDB = map[string][][2]int32{
 	"abs":                        {{2101, 2104}},
 	"acos":                       {{2142, 2142}},
@@ -243,9 +243,9 @@ var leftToTiDB = map[string][][2]int32{
 	"year":                       {{6029, 6029}},
 }
 
-// comparisons returns the signatures of one comparison for all types. Their numbers count up from
-// first. The signature for vectors has the number vector instead, and doesn't exist if vector is 0.
-// We don't evaluate the signatures for JSON and for vectors.
+// comparisons returns one comparison's signatures for all types. They are numbered consecutively
+// from first, except for the vector signature, which is numbered vector and is omitted if vector
+// is 0. We don't evaluate the JSON and vector signatures.
 func comparisons(function, prefix string, first, vector int32, arity int, build func(*call) evaluator) []signature {
 	// The columns are: function, name, number, arity, args, build, collates.
 	all := []signature{
@@ -263,8 +263,8 @@ func comparisons(function, prefix string, first, vector int32, arity int, build 
 	return all
 }
 
-// ofAnyType returns the signatures of a function of one argument that we evaluate in the same way
-// for all types.
+// ofAnyType returns the signatures of a one-argument function that we evaluate the same way for all
+// types.
 func ofAnyType(function, name string, build func(*call) evaluator, numbers ...int32) (all []signature) {
 	for _, number := range numbers {
 		all = append(all, signature{
@@ -274,8 +274,8 @@ func ofAnyType(function, name string, build func(*call) evaluator, numbers ...in
 	return all
 }
 
-// casts returns a signature for each pair of types. evaluated has the fields args and build of the
-// casts that we implement, by name. The other casts get no builder.
+// casts returns a signature for each pair of types. evaluated holds the args and build fields of
+// the casts we implement, keyed by name. The other casts have no builder.
 func casts(evaluated map[string]signature) (all []signature) {
 	add := func(from, to string, number int) {
 		name := "Cast" + from + "As" + to
@@ -284,11 +284,11 @@ func casts(evaluated map[string]signature) (all []signature) {
 			args: evaluated[name].args, build: evaluated[name].build,
 		})
 	}
-	// TiDB numbers the sources and the targets in different orders: Decimal and String are swapped.
+	// TiDB numbers source and target types in different orders: Decimal and String are swapped.
 	targets := []string{"Int", "Real", "String", "Decimal", "Time", "Duration", "Json"}
 	for i, from := range []string{"Int", "Real", "Decimal", "String", "Time", "Duration", "Json"} {
 		for j, to := range targets {
-			first := max(1, 10*i) // the casts from one type are numbered from 1, 10, 20 and so on
+			first := max(1, 10*i) // the numbers for each source type start at 1, 10, 20 and so on
 			add(from, to, first+j)
 		}
 	}
@@ -307,7 +307,7 @@ var signatureByNumber = func() map[int32]signature {
 	return byNumber
 }()
 
-// nameOf names a signature for the message that refuses it.
+// nameOf returns a signature's name for use in the error that rejects it.
 func nameOf(number int32) string {
 	if s, known := signatureByNumber[number]; known {
 		return fmt.Sprintf("the function %s (%s)", s.function, s.name)
@@ -325,7 +325,7 @@ func nameOf(number int32) string {
 	return "the function " + strings.Join(names, " or ")
 }
 
-// Blacklist returns the names of all functions and signatures that TiDB must not push down, sorted.
+// Blacklist returns the sorted names of all functions and signatures that TiDB must not push down.
 func Blacklist() []string {
 	names := slices.Collect(maps.Keys(leftToTiDB))
 	for _, s := range signatures {

@@ -1,16 +1,16 @@
-// Collations: the order of strings.
+// Collations: how strings are ordered.
 //
-// In each of TiDB's collations a character has a weight of zero or more bytes. The sort key of a
-// string is the weights of its characters, and strings compare as their sort keys do. In a binary
-// collation a character is its own weight. The others have a file in the folder weights. Each line
-// describes a run of consecutive characters with three hexadecimal numbers: the first character,
-// the step from one weight to the next, and the first weight.
+// In each of TiDB's collations, a character has a weight of zero or more bytes. A string's sort key
+// is the concatenation of its characters' weights, and strings are compared by sort key. In a
+// binary collation, a character is its own weight. Every other collation has a file in the weights
+// directory. Each line describes a run of consecutive characters with three hexadecimal numbers:
+// the first character, the step from one weight to the next, and the first weight.
 //
 //	61 1 0041     from U+0061 on, the weights are 0041, 0042, 0043 …
 //	10000 0 fffd  from U+10000 on, all weights are fffd
 //
-// The files have what TiDB's WEIGHT_STRING returns, and "make tidb RUN=Weights" checks them. A
-// library won't do: the weights come from Unicode 4.0 and 9.0, and any other version would put
+// The files contain the output of TiDB's WEIGHT_STRING, and "make tidb RUN=Weights" checks them. We
+// can't use a library: the weights come from Unicode 4.0 and 9.0, and any other version would put
 // some rows on the wrong side of a comparison.
 
 package table
@@ -29,11 +29,11 @@ import (
 	"unicode/utf8"
 )
 
-// Collation is the number of a collation, as TiDB sends it. TiDB normally negates MySQL's number. A
-// number that is not negative means that TiDB is configured to compare all strings by their bytes.
+// Collation is a collation number as sent by TiDB, which normally negates MySQL's number. A
+// non-negative number means that TiDB is configured to compare all strings bytewise.
 type Collation int32
 
-// The collations. Each utf8 collation has the same order as its utf8mb4 counterpart.
+// The collations. Each utf8 collation sorts the same way as its utf8mb4 counterpart.
 const (
 	Bytewise Collation = -63 // "binary", whose characters are bytes
 
@@ -50,7 +50,7 @@ var (
 
 	general, unicode = lazyWeights("utf8mb4_general_ci"), lazyWeights("utf8mb4_unicode_ci")
 
-	// weightsOf has the collations that are not binary.
+	// weightsOf holds the non-binary collations.
 	weightsOf = map[Collation]func() *weights{
 		utf8General: general, utf8mb4General: general,
 		utf8Unicode: unicode, utf8mb4Unicode: unicode,
@@ -69,11 +69,11 @@ func (c Collation) Pads() bool {
 // binary reports whether each character is its own weight in c.
 func (c Collation) binary() bool { return c >= 0 || c == Bytewise || c == utf8mb4Bin0900 || c.Pads() }
 
-// Known reports whether we know the order of c. Call SortKey and SameCharacter only if we do.
+// Known reports whether we know c's sort order. Call SortKey and SameCharacter only if we do.
 func (c Collation) Known() bool { return c.binary() || weightsOf[c] != nil }
 
-// SortKey returns the sort key of s. bytes.Compare orders sort keys as c orders their strings. The
-// result may share memory with s.
+// SortKey returns the sort key for s. bytes.Compare orders sort keys the way c orders the original
+// strings. The result may share memory with s.
 func (c Collation) SortKey(s []byte) []byte {
 	ignoresTrailingSpaces := c != utf8mb4Caseless0900
 	if c.binary() {
@@ -98,7 +98,7 @@ func (c Collation) SortKey(s []byte) []byte {
 	return key
 }
 
-// SameCharacter reports whether a character in a pattern of LIKE matches a character of a string.
+// SameCharacter reports whether a character in a LIKE pattern matches a character in a string.
 func (c Collation) SameCharacter(a, b rune) bool {
 	if a == b {
 		return true
@@ -111,8 +111,8 @@ func (c Collation) SameCharacter(a, b rune) bool {
 	w := weightsOf[c]()
 	weight := w.append(roomA[:0], a)
 
-	// In the two Unicode collations, TiDB lets a character match only itself if it is above U+FFFF
-	// or has a long weight.
+	// In TiDB's two Unicode collations, a character that is above U+FFFF or has a long weight
+	// matches only itself.
 	isUnicode := c == utf8Unicode || c == utf8mb4Unicode
 	matchesOnlyItself := max(a, b) > 0xffff || len(weight) > longWeight
 	if isUnicode && matchesOnlyItself {
@@ -121,17 +121,17 @@ func (c Collation) SameCharacter(a, b rune) bool {
 	return bytes.Equal(weight, w.append(roomB[:0], b))
 }
 
-// weights has the weight of each character.
+// weights holds the weight of each character.
 type weights struct {
 	runs  []run
-	ascii [utf8.RuneSelf][]byte // saves the search among the runs
+	ascii [utf8.RuneSelf][]byte // avoids searching the runs
 }
 
-// A run is the characters from first up to the next run. Their weights differ in the last byte.
+// A run covers the characters from first up to the next run. Their weights differ in the last byte.
 type run struct {
 	first  rune
-	step   byte   // what each further character adds to the last byte of the weight
-	weight []byte // the weight of the character first
+	step   byte   // how much each successive character adds to the weight's last byte
+	weight []byte // the first character's weight
 }
 
 // append appends the weight of r to key.
@@ -148,7 +148,7 @@ func (w *weights) append(key []byte, r rune) []byte {
 	return key
 }
 
-// lazyWeights returns a function that reads the file of a collation at its first call.
+// lazyWeights returns a function that reads a collation's file on the first call.
 func lazyWeights(name string) func() *weights {
 	return sync.OnceValue(func() *weights {
 		w := &weights{}
@@ -168,8 +168,8 @@ func lazyWeights(name string) func() *weights {
 	})
 }
 
-// must returns value, and panics if err is not nil. The files of weights are embedded in the
-// program, so an error in them is a bug.
+// must returns value, or panics if err is not nil. The weight files are embedded in the program, so
+// any error in them is a bug.
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(fmt.Sprint("a weights file is corrupt: ", err))

@@ -1,10 +1,10 @@
-// Columns and their types. The numbers are MySQL's.
+// Columns and their types. The numbers come from MySQL.
 
 package table
 
 import "slices"
 
-// The types of SQL that we have to tell apart.
+// The SQL types we need to distinguish.
 const (
 	TypeTiny      = 1
 	TypeShort     = 2
@@ -27,7 +27,7 @@ const (
 	TypeVarString = 253
 )
 
-// UnsignedFlag is the bit in the flags of a type that marks the type as UNSIGNED.
+// UnsignedFlag is the bit in a type's flags that marks it as UNSIGNED.
 const UnsignedFlag = 32
 
 // The ids of columns that no table declares.
@@ -36,7 +36,7 @@ const (
 	PartitionColumn = -3 // the id of the row's partition
 )
 
-// Type is a type of SQL.
+// Type is a SQL type.
 type Type struct {
 	Code      int32 // such as TypeLong
 	Unsigned  bool
@@ -72,15 +72,15 @@ func (t Type) Kind() Kind {
 	return String
 }
 
-// Column is a column that a scan returns.
+// Column is a column returned by a scan.
 type Column struct {
 	ID int64
 	Type
 	Handle  bool  // the column is the integer primary key, which is stored in the row's key
-	Default Datum // for rows that are older than the column
+	Default Datum // for rows written before the column was added
 }
 
-// fit gives a datum the kind and the precision of its column. A handle is stored signed even if its
+// fit converts a datum to its column's kind and precision. A handle is stored as signed even if its
 // column is unsigned.
 func (c *Column) fit(d Datum) Datum {
 	kind := c.Kind()
@@ -89,7 +89,7 @@ func (c *Column) fit(d Datum) Datum {
 	switch {
 	case datumIsInteger && columnIsInteger:
 		d.Kind = kind
-	case d.Kind == Float && c.Code == TypeFloat: // a FLOAT has 32 bits, but is stored with 64
+	case d.Kind == Float && c.Code == TypeFloat: // a FLOAT has 32 bits but is stored in 64
 		return NewFloat(float64(float32(d.Float())))
 	}
 	return d

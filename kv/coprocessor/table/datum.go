@@ -1,4 +1,4 @@
-// Datum: one value of SQL, and its encoding as a flag and a body.
+// Datum: a single SQL value, and its encoding as a flag and a body.
 //
 //	flag  body
 //	0     none: NULL
@@ -11,9 +11,9 @@
 //	10    JSON (json.go)
 //	20    a vector: its length in 4 bytes little-endian, and 4 bytes for each element
 //
-// A line with two flags describes two forms, one for each flag. Keys use the first form, because
-// its bytes sort like the values. That is also why bits are flipped: negative numbers must sort
-// first. We read both forms and write the second.
+// A line with two flags describes two forms, one per flag. Keys use the first form because its
+// bytes sort in the same order as the values. That is also why bits are flipped: negative numbers
+// must sort first. We read both forms and write the second.
 
 package table
 
@@ -32,8 +32,8 @@ import (
 // Flag is the first byte of an encoded datum.
 type Flag byte
 
-// The flags, in the order of the table at the top of this file. FlagGroups is the memcomparable
-// string, which is encoded in groups of 8 bytes.
+// The flags, in the same order as the table at the top of this file. FlagGroups marks a
+// memcomparable string, which is encoded in groups of 8 bytes.
 const (
 	FlagNull Flag = iota
 	FlagGroups
@@ -51,15 +51,15 @@ const (
 
 const signBit = 1 << 63
 
-// ErrMalformed is the error for bytes that TiDB never writes.
+// ErrMalformed is returned for bytes that TiDB never writes.
 var ErrMalformed = errors.New("malformed data")
 
 func malformed(what string, b []byte) error { return fmt.Errorf("%w: %s %.40x", ErrMalformed, what, b) }
 
-// Kind says which fields of a Datum have its value. Several types of SQL share a kind.
+// Kind says which fields of a Datum hold its value. Several SQL types share a kind.
 type Kind uint8
 
-// The kinds. Each comment names the fields of Datum that hold the value.
+// The kinds. Each comment names the Datum fields that hold the value.
 const (
 	Null    Kind = iota
 	Int          // Bits; also a TIME, in nanoseconds
@@ -79,7 +79,7 @@ type Datum struct {
 	Decimal *apd.Decimal
 }
 
-// Row is a datum for each column.
+// Row holds one datum per column.
 type Row []Datum
 
 // NewInt returns a signed integer.
@@ -91,7 +91,7 @@ func NewUint(u uint64) Datum { return Datum{Kind: Uint, Bits: u} }
 // NewFloat returns a float.
 func NewFloat(f float64) Datum { return Datum{Kind: Float, Bits: math.Float64bits(f)} }
 
-// NewString returns a string that shares b.
+// NewString returns a string that shares memory with b.
 func NewString(b []byte) Datum { return Datum{Kind: String, Bytes: b} }
 
 // Int returns the value of an Int.
@@ -100,10 +100,10 @@ func (d Datum) Int() int64 { return int64(d.Bits) }
 // Float returns the value of a Float.
 func (d Datum) Float() float64 { return math.Float64frombits(d.Bits) }
 
-// Clone returns a copy of r, and about how many bytes the copy takes. The copy has its own Bytes,
-// so it doesn't keep the buffer alive from which r was decoded.
+// Clone returns a copy of r and the copy's approximate size in bytes. The copy has its own Bytes,
+// so it doesn't retain the buffer that r was decoded from.
 func (r Row) Clone() (clone Row, size int) {
-	const datumBytes = 96 // about the size of a Datum and the decimal that it may point to
+	const datumBytes = 96 // roughly the size of a Datum plus the decimal it may point to
 	clone = make(Row, len(r))
 	for i, d := range r {
 		d.Bytes = bytes.Clone(d.Bytes)
@@ -140,7 +140,7 @@ func (d Datum) Append(b []byte) []byte {
 	return append(b, byte(FlagNull))
 }
 
-// Decode returns the datum at the beginning of b, and the bytes after it. Error: ErrMalformed.
+// Decode returns the datum at the start of b and the remaining bytes. Error: ErrMalformed.
 func Decode(b []byte) (d Datum, rest []byte, err error) {
 	if len(b) == 0 {
 		return Datum{}, nil, malformed("no datum", b)
@@ -148,9 +148,9 @@ func Decode(b []byte) (d Datum, rest []byte, err error) {
 	return DecodeBody(Flag(b[0]), b[1:])
 }
 
-// DecodeBody is Decode for a datum whose flag is known and left out.
+// DecodeBody is like Decode, but for a datum whose flag is known and omitted from b.
 func DecodeBody(flag Flag, b []byte) (d Datum, rest []byte, err error) {
-	size := -1 // the size of the body; it stays negative if the body is malformed
+	size := -1 // the size of the body; stays negative if the body is malformed
 	switch flag {
 	case FlagNull:
 		size = 0
@@ -184,7 +184,7 @@ func DecodeBody(flag Flag, b []byte) (d Datum, rest []byte, err error) {
 		if n := jsonSize(b); n > 0 && n <= int64(len(b)) {
 			d, size = Datum{Kind: JSON, Bytes: b[:n]}, int(n)
 		}
-	case FlagVector: // 4 bytes for the number of elements, and 4 bytes for each element
+	case FlagVector: // 4 bytes for the element count, then 4 bytes per element
 		if len(b) >= 4 {
 			if n := 4 + 4*int64(binary.LittleEndian.Uint32(b)); n <= int64(len(b)) {
 				d, size = Datum{Kind: Vector, Bytes: b[:n]}, int(n)
@@ -197,7 +197,7 @@ func DecodeBody(flag Flag, b []byte) (d Datum, rest []byte, err error) {
 	return d, b[size:], nil
 }
 
-// decodeFixed decodes a body of 8 bytes. It flips back the bits that the encoding has flipped.
+// decodeFixed decodes an 8-byte body. It restores the bits that the encoding flipped.
 func decodeFixed(flag Flag, bits uint64) Datum {
 	switch {
 	case flag == FlagUint:
@@ -210,7 +210,7 @@ func decodeFixed(flag Flag, bits uint64) Datum {
 	return Datum{Kind: Float, Bits: bits ^ signBit}
 }
 
-// decodeAll appends all datums of b to row.
+// decodeAll appends all the datums in b to row.
 func decodeAll(row Row, b []byte) (Row, error) {
 	for len(b) > 0 {
 		d, rest, err := Decode(b)

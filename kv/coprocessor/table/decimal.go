@@ -3,11 +3,13 @@
 //	precision │ scale │ leftover digits │ words of nine digits … │ words of nine digits … │ leftover digits
 //	 1 byte    1 byte  └──────── before the point ──────────────┘└──────────── after the point ────────────┘
 //
-// The precision is the number of all digits, and the scale is the number of digits after the point.
+// The precision is the total number of digits, and the scale is the number of digits after the
+// point.
 //
-// Each group of digits, a word or the leftover digits, is a big-endian number. It has just enough
-// bytes for that many digits (groupBytes). A negative decimal has all these bytes inverted. Finally
-// the top bit of the first group is flipped, so that decimals of one type sort like their values.
+// Each group of digits (a word or the leftover digits) is a big-endian number, stored in just
+// enough bytes for that many digits (groupBytes). In a negative decimal, all these bytes are
+// inverted. Finally, the top bit of the first group is flipped, so that decimals of the same type
+// sort by value.
 
 package table
 
@@ -20,20 +22,20 @@ import (
 const (
 	// WordDigits is the number of digits in a word.
 	WordDigits = 9
-	// MaxWords is the size of TiDB's decimals. The digits before and after the point don't share a
-	// word.
+	// MaxWords is the size of a TiDB decimal in words. The digits before and after the point don't
+	// share a word.
 	MaxWords = 9
 )
 
 var (
-	groupBytes = [...]int{0, 1, 1, 2, 2, 3, 3, 4, 4, 4} // by the number of digits
+	groupBytes = [...]int{0, 1, 1, 2, 2, 3, 3, 4, 4, 4} // indexed by the number of digits
 	powersOf10 = [...]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9}
 )
 
-// Words returns how many words some digits take.
+// Words returns how many words are needed for that many digits.
 func Words(digits int) int { return (digits + WordDigits - 1) / WordDigits }
 
-// WholeDigits returns the number of digits before the point, without leading zeros.
+// WholeDigits returns the number of digits before the point, excluding leading zeros.
 func WholeDigits(d *apd.Decimal) int {
 	if d.IsZero() {
 		return 0
@@ -42,14 +44,15 @@ func WholeDigits(d *apd.Decimal) int {
 }
 
 // NewDecimal returns a datum for a computed decimal, whose exponent must not be positive. The
-// datum's Bits is the number of digits before the point, rounded up to full words, as in TiDB.
+// datum's Bits field is the number of digits before the point, rounded up to whole words, as in
+// TiDB.
 func NewDecimal(d *apd.Decimal) Datum {
 	words := max(1, Words(WholeDigits(d)))
 	return Datum{Kind: Decimal, Decimal: d, Bits: uint64(words * WordDigits)}
 }
 
-// groups appends to sizes the number of digits in each group of a decimal. The arguments whole and
-// scale count the digits before and after the point. For example, 10 and 4 give 1, 9 and 4.
+// groups appends the number of digits in each group of a decimal to sizes. whole and scale are the
+// digit counts before and after the point. For example, 10 and 4 yield 1, 9 and 4.
 func groups(sizes []int, whole, scale int) []int {
 	if whole%WordDigits > 0 {
 		sizes = append(sizes, whole%WordDigits)
@@ -63,8 +66,8 @@ func groups(sizes []int, whole, scale int) []int {
 	return sizes
 }
 
-// decodeDecimal returns the decimal at the beginning of b and its size in bytes. The size is
-// negative if b is malformed. The datum keeps its encoding in Bytes.
+// decodeDecimal returns the decimal at the start of b and its size in bytes. The size is negative
+// if b is malformed. The datum keeps its encoding in Bytes.
 func decodeDecimal(b []byte) (d Datum, size int) {
 	if len(b) < 3 { // the precision, the scale, and at least one byte of digits
 		return Datum{}, -1
@@ -77,7 +80,7 @@ func decodeDecimal(b []byte) (d Datum, size int) {
 	negative := b[2] < 0x80 // the flipped top bit is 0 in a negative decimal
 	value := &apd.Decimal{Negative: negative, Exponent: int32(-scale)}
 
-	// Each byte of digits is XORed with invert and flip, to undo the encoding.
+	// Each digit byte is XORed with invert and flip to undo the encoding.
 	var invert byte
 	if value.Negative {
 		invert = 0xFF
@@ -101,7 +104,7 @@ func decodeDecimal(b []byte) (d Datum, size int) {
 		}
 		leadingZeros := group == 0 && value.IsZero()
 		if leadingZeros && reserved > 0 {
-			reserved -= digits // TiDB drops leading groups of zeros
+			reserved -= digits // TiDB drops leading all-zero groups
 		}
 		// Append the group's digits: Coeff = Coeff*10^digits + group.
 		value.Coeff.Mul(&value.Coeff, scratch.SetUint64(powersOf10[digits]))
@@ -112,7 +115,7 @@ func decodeDecimal(b []byte) (d Datum, size int) {
 
 // appendDecimal appends the encoding of the decimal d to b.
 func appendDecimal(b []byte, d Datum) []byte {
-	if d.Bytes != nil { // d was decoded, and still has its encoding
+	if d.Bytes != nil { // d was decoded and still has its encoding
 		return append(b, d.Bytes...)
 	}
 	scale := int(-d.Decimal.Exponent)

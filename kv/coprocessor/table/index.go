@@ -1,17 +1,17 @@
-// Index entries. The key has the indexed columns. It also has the handle, unless the entry is
-// unique without it.
+// Index entries. The key contains the indexed columns. It also contains the handle, unless the
+// entry is unique without it.
 //
-// A value of up to 9 bytes is "0", or an integer handle (8 bytes big-endian). A longer one has
-// these parts:
+// A value of up to 9 bytes is either "0" or an integer handle (8 bytes, big-endian). A longer value
+// has these parts:
 //
 //	size of the tail │ 125, 1 │ 127, size (2 bytes), common handle │ 126, partition │ restored data │ tail
 //	                  └─────────────────────────── each is optional ───────────────────────────────┘
 //
-// A tail of 8 bytes or more begins with the integer handle. 125 marks the indexes of tables with a
-// common handle, and 126 global indexes, which cover all partitions.
+// A tail of 8 bytes or more begins with the integer handle. 125 marks indexes on tables with a
+// common handle, and 126 marks global indexes, which cover all partitions.
 //
-// For a string column, the key holds only the sort key, in which 'a' and 'A ' may be the same. The
-// "restored data" holds the original strings, as a row of format 2 (see row.go). So we can read an
+// For a string column, the key holds only the sort key, which may be the same for 'a' and 'A '. The
+// "restored data" holds the original strings as a row in format 2 (see row.go), so we can read an
 // index in any collation without knowing the collation's weights.
 
 package table
@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// IndexPrefixSize is the size of an entry's key without its datums: "t", the table id, "_i",
-	// and the index id.
+	// IndexPrefixSize is the size of the part of an entry's key before the datums: "t", the table
+	// id, "_i", and the index id.
 	IndexPrefixSize = RowPrefixSize + 8
 
 	maxShortValue    = 9
@@ -33,11 +33,11 @@ const (
 	maxPadding       = 1 << 16 // no VARCHAR is longer
 )
 
-// IndexDecoder decodes the entries of an index.
+// IndexDecoder decodes index entries.
 type IndexDecoder struct {
-	Columns []Column // the indexed columns; then the handle's columns and PartitionColumn, if they are wanted
+	Columns []Column // the indexed columns, then the handle columns and PartitionColumn if requested
 
-	row, datums Row // buffers that each call of Decode reuses
+	row, datums Row // buffers reused across calls to Decode
 }
 
 // Decode returns a datum for each column, valid until the next call. Error: ErrMalformed.
@@ -51,7 +51,7 @@ func (x *IndexDecoder) Decode(key, value []byte) (Row, error) {
 		return nil, err
 	}
 
-	// Collect the indexed columns and then the handle in x.datums. The handle is either in the key
+	// Collect the indexed columns and then the handle in x.datums. The handle is either in the key,
 	// after the columns, or in the value.
 	if x.datums, err = decodeAll(x.datums[:0], key[IndexPrefixSize:]); err != nil {
 		return nil, err
@@ -63,10 +63,10 @@ func (x *IndexDecoder) Decode(key, value []byte) (Row, error) {
 		x.datums = append(x.datums, NewInt(int64(binary.BigEndian.Uint64(v.intHandle))))
 	}
 	if v.partition == nil {
-		v.partition = key[1:] // the index is not global, so the table id in the key is the partition
+		v.partition = key[1:] // the index is not global, so the key's table id identifies the partition
 	}
 
-	// Each column takes the next datum, except for PartitionColumn.
+	// Each column except PartitionColumn consumes the next datum.
 	x.row = x.row[:0]
 	datums := x.datums
 	for i := range x.Columns {
@@ -89,16 +89,17 @@ func (x *IndexDecoder) Decode(key, value []byte) (Row, error) {
 	return x.row, nil
 }
 
-// indexValue is the parts of an entry's value.
+// indexValue holds the parts of an entry's value.
 type indexValue struct {
 	intHandle, commonHandle, partition []byte
 	restored                           storedRow
-	// countsSpaces is set if the value has markVersion. In a collation that Pads, the restored data
-	// then has only the number of trailing spaces. The rest of the string is in the key.
+	// countsSpaces is set if the value contains markVersion. In that case, for a collation that
+	// Pads, the restored data holds only the number of trailing spaces. The rest of the string is
+	// in the key.
 	countsSpaces bool
 }
 
-// parseIndexValue divides a value into the parts that the top of this file shows.
+// parseIndexValue splits a value into the parts shown at the top of this file.
 func parseIndexValue(value []byte) (v indexValue, err error) {
 	if len(value) <= maxShortValue {
 		return indexValue{intHandle: value}, nil
@@ -110,17 +111,17 @@ func parseIndexValue(value []byte) (v indexValue, err error) {
 	b := value[1:tail]
 	v.intHandle = value[tail:]
 
-	// Take the optional parts off the front of b, in their order.
+	// Consume the optional parts from the front of b, in order.
 	if len(b) >= 2 && b[0] == markVersion { // the mark and a version byte
 		v.countsSpaces = true
 		b = b[2:]
 	}
-	if len(b) >= 3 && b[0] == markCommonHandle { // the mark, 2 bytes of size, and the handle
+	if len(b) >= 3 && b[0] == markCommonHandle { // the mark, a 2-byte size, and the handle
 		if end := 3 + int(binary.BigEndian.Uint16(b[1:])); end <= len(b) {
 			v.commonHandle, b = b[3:end], b[end:]
 		}
 	}
-	if len(b) >= 9 && b[0] == markPartition { // the mark and 8 bytes of id
+	if len(b) >= 9 && b[0] == markPartition { // the mark and an 8-byte id
 		v.partition, b = b[1:9], b[9:]
 	}
 	switch {
@@ -133,15 +134,15 @@ func parseIndexValue(value []byte) (v indexValue, err error) {
 	return v, err
 }
 
-// restore returns the original value of the column c. inKey is the column's datum in the key, which
-// is only a sort key if the column is a string.
+// restore returns the original value of column c. inKey is the column's datum from the key, which
+// is just a sort key if the column is a string.
 func (v *indexValue) restore(c *Column, inKey Datum) (Datum, error) {
 	if inKey.Kind != String {
 		return inKey, nil
 	}
 	kind := c.Kind()
 	if v.countsSpaces && c.Collation.Pads() {
-		kind = Uint // the restored data has the number of trailing spaces, not the string
+		kind = Uint // the restored data holds the number of trailing spaces, not the string
 	}
 	d, found, err := v.restored.find(c.ID, kind)
 	switch {

@@ -1,26 +1,26 @@
-// TiDB's binary encoding of JSON: a type byte, followed by a body. We decode only scalars. For
-// other values we need only the size, to find the next datum. Numbers are little-endian.
+// TiDB's binary JSON encoding: a type byte followed by a body. We decode only scalars. For other
+// values, we need only the size in order to find the next datum. Numbers are little-endian.
 
 package table
 
 import "encoding/binary"
 
-// The types, and their bodies.
+// The types and their bodies.
 const (
-	jsonObject   = 0x01 // the count of elements (4 bytes), the size of the body (4), and more
-	jsonArray    = 0x03 // the same
+	jsonObject   = 0x01 // the element count (4 bytes), the body size (4), then the rest
+	jsonArray    = 0x03 // same as above
 	jsonLiteral  = 0x04 // 0 for null, 1 for true, 2 for false
 	jsonInt      = 0x09 // 8 bytes
 	jsonUint     = 0x0a // 8 bytes
 	jsonFloat    = 0x0b // 8 bytes
-	jsonString   = 0x0c // its length as an unsigned varint, and its bytes
-	jsonOpaque   = 0x0d // a type of SQL (1 byte), then like a string
-	jsonDate     = 0x0e // 8 bytes; the same for the next two, DATETIME and TIMESTAMP
+	jsonString   = 0x0c // the length as an unsigned varint, then the bytes
+	jsonOpaque   = 0x0d // a SQL type (1 byte), then the same as a string
+	jsonDate     = 0x0e // 8 bytes, as are the next two types, DATETIME and TIMESTAMP
 	jsonDuration = 0x11 // 12 bytes
 )
 
-// jsonSize returns the size of the value at the beginning of b, including its type byte. It returns
-// 0 if the header is malformed. The size comes from the header, so it may exceed len(b).
+// jsonSize returns the size of the value at the start of b, including its type byte, or 0 if the
+// header is malformed. The size comes from the header, so it may exceed len(b).
 func jsonSize(b []byte) int64 {
 	if len(b) < 2 {
 		return 0
@@ -41,7 +41,7 @@ func jsonSize(b []byte) int64 {
 	case jsonString, jsonOpaque:
 		start := 1
 		if b[0] == jsonOpaque {
-			start++ // the type of SQL
+			start++ // skip the SQL type
 		}
 		if length, n := binary.Uvarint(b[start:]); n > 0 && length <= uint64(len(b)) {
 			return int64(start+n) + int64(length)
@@ -50,8 +50,8 @@ func jsonSize(b []byte) int64 {
 	return 0
 }
 
-// JSONScalar returns the number or the string in a decoded JSON datum, and otherwise NULL. For
-// JSON's true and false, it returns the integers 1 and 0, and sets literal.
+// JSONScalar returns the number or string in a decoded JSON datum, or NULL if it holds neither. For
+// JSON true and false, it returns the integers 1 and 0 and sets literal.
 func (d Datum) JSONScalar() (scalar Datum, literal bool) {
 	body := d.Bytes[1:]
 	switch d.Bytes[0] {

@@ -1,12 +1,12 @@
-// Rows. The value of a row has one of two formats. Format 1 is a list of datums, in which column
-// ids and their values alternate. Format 2 lets a reader find a column without decoding the others:
+// Rows. A row's value is in one of two formats. Format 1 is a list of datums that alternate between
+// column ids and their values. Format 2 lets a reader find a column without decoding the others:
 //
 //	128 │ flags │ n       │ m       │ n ids of values │ m ids of NULLs │ where each value ends │ n values
 //	              2 bytes   2 bytes   1 byte each       1 byte each      2 bytes each
 //
-// n counts the columns that have a value, and m counts the columns that are NULL.
-// With the flag "large", ids and offsets have 4 bytes. Numbers are little-endian. An integer has 1,
-// 2, 4 or 8 bytes. A string is just its bytes. Any other value is the body of its datum.
+// n is the number of columns that have a value, and m is the number that are NULL. If the "large"
+// flag is set, ids and offsets take 4 bytes. Numbers are little-endian. An integer takes 1, 2, 4 or
+// 8 bytes. A string is just its bytes. Any other value is stored as its datum's body.
 
 package table
 
@@ -16,19 +16,20 @@ import (
 )
 
 const (
-	// RowPrefixSize is the size of a row's key without the handle: "t", the table id, and "_r".
+	// RowPrefixSize is the size of the part of a row's key before the handle: "t", the table id,
+	// and "_r".
 	RowPrefixSize = 1 + 8 + 2
 
 	format2   = 128 // the first byte of a value in format 2
 	flagLarge = 1
 )
 
-// RowDecoder decodes the rows of a table.
+// RowDecoder decodes table rows.
 type RowDecoder struct {
 	Columns    []Column
-	PrimaryKey []int64 // the ids of the columns of a common handle, in their order in the key
+	PrimaryKey []int64 // the column ids of a common handle, in key order
 
-	row, handle, datums Row // buffers that each call of Decode reuses
+	row, handle, datums Row // buffers reused across calls to Decode
 }
 
 // Decode returns a datum for each column, valid until the next call. Error: ErrMalformed.
@@ -67,14 +68,14 @@ func (r *RowDecoder) Decode(key, value []byte) (Row, error) {
 	return r.row, nil
 }
 
-// absent returns a column that is not in the value of the row: it is in the key, or it was added
+// absent returns a column that is not in the row's value, because it is in the key or was added
 // after the row was written.
 func (r *RowDecoder) absent(c *Column, key []byte) (d Datum, err error) {
 	position := slices.Index(r.PrimaryKey, c.ID)
 	switch {
 	case c.ID == PartitionColumn: // the table id in the key identifies the partition
 		d, _, err = DecodeBody(FlagInt, key[1:])
-	case position >= 0: // a column of the common handle, which is decoded once for each row
+	case position >= 0: // a column of the common handle, which is decoded once per row
 		if len(r.handle) == 0 {
 			r.handle, err = decodeAll(r.handle, key[RowPrefixSize:])
 		}
@@ -90,16 +91,16 @@ func (r *RowDecoder) absent(c *Column, key []byte) (d Datum, err error) {
 	return d, err
 }
 
-// storedRow is the value of a row. The zero value has no columns.
+// storedRow is a row's value. The zero value has no columns.
 type storedRow struct {
 	datums Row // only in format 1
 
-	values             int // how many columns are not NULL
+	values             int // the number of non-NULL columns
 	idSize, offsetSize int
 	ids, offsets, data []byte
 }
 
-// parseRow finds the parts of a value of format 2.
+// parseRow locates the parts of a value in format 2.
 func parseRow(b []byte) (storedRow, error) {
 	const headerSize = 6
 	if len(b) < headerSize {
@@ -121,8 +122,8 @@ func parseRow(b []byte) (storedRow, error) {
 	return r, nil
 }
 
-// find returns the value of a column, if the row has the column. Format 2 doesn't store types, so
-// the caller says which kind of value to decode.
+// find returns a column's value, if the row has that column. Format 2 doesn't store types, so the
+// caller specifies which kind of value to decode.
 func (r *storedRow) find(id int64, kind Kind) (d Datum, found bool, err error) {
 	// Format 1: ids and values alternate.
 	for i := 0; i+1 < len(r.datums); i += 2 {
@@ -131,7 +132,7 @@ func (r *storedRow) find(id int64, kind Kind) (d Datum, found bool, err error) {
 		}
 	}
 
-	// Format 2: the ids of the values come first, and then the ids of the NULLs.
+	// Format 2: the ids of the values come first, followed by the ids of the NULLs.
 	for i := 0; i*r.idSize < len(r.ids); i++ {
 		if int64(element(r.ids, i, r.idSize)) != id {
 			continue
@@ -139,7 +140,7 @@ func (r *storedRow) find(id int64, kind Kind) (d Datum, found bool, err error) {
 		if i >= r.values { // the column is NULL
 			return Datum{}, true, nil
 		}
-		// Each offset is the end of one value, and so the start of the next value.
+		// Each offset marks the end of one value and the start of the next.
 		start := uint64(0)
 		end := element(r.offsets, i, r.offsetSize)
 		if i > 0 {
@@ -154,7 +155,7 @@ func (r *storedRow) find(id int64, kind Kind) (d Datum, found bool, err error) {
 	return Datum{}, false, nil
 }
 
-// element returns element i of a list of little-endian numbers that have size bytes each.
+// element returns element i of a list of little-endian numbers, each size bytes long.
 func element(list []byte, i, size int) (n uint64) {
 	for j := range size {
 		n |= uint64(list[i*size+j]) << (8 * j)
@@ -178,7 +179,7 @@ func decodeValue(b []byte, kind Kind) (Datum, error) {
 		bits := element(b, 0, len(b))
 		if kind == Int {
 			unused := 64 - 8*len(b)
-			return NewInt(int64(bits<<unused) >> unused), nil // the shifts extend the sign
+			return NewInt(int64(bits<<unused) >> unused), nil // the shifts sign-extend the value
 		}
 		return NewUint(bits), nil
 	}

@@ -1,21 +1,22 @@
-// Dates and times. DATE, DATETIME and TIMESTAMP are one unsigned integer, which sorts like them:
+// Dates and times. A DATE, DATETIME or TIMESTAMP is packed into one unsigned integer that sorts in
+// the same order:
 //
 //	year × 13 + month │ day │ hour │ minute │ second │ microsecond
 //	                    5     5      6        6        24 bits
 //
-// Months and days may be 0, so these are not always valid times. A TIMESTAMP is in UTC in rows,
-// keys, plans and responses.
+// The month and day may be 0, so these are not always valid times. Rows, keys, plans and responses
+// hold a TIMESTAMP in UTC.
 
 package table
 
 import "time"
 
-// Time is the fields of a date and a time of day.
+// Time holds the fields of a date and a time of day.
 type Time struct{ Year, Month, Day, Hour, Minute, Second, Microsecond int }
 
 // Time returns the fields of a DATE, DATETIME or TIMESTAMP.
 func (d Datum) Time() Time {
-	// field returns the given number of bits, after dropping the lowest shift bits.
+	// field returns the given number of bits after dropping the lowest shift bits.
 	field := func(shift, bits int) int { return int(d.Bits >> shift & (1<<bits - 1)) }
 	months := field(46, 18) // a year has 13 months here: 0 to 12
 	return Time{
@@ -29,7 +30,7 @@ func (d Datum) Time() Time {
 	}
 }
 
-// Datum undoes Datum.Time.
+// Datum is the inverse of Datum.Time.
 func (t Time) Datum() Datum {
 	bits := int64(t.Year*13 + t.Month)
 	bits = bits<<5 | int64(t.Day)
@@ -40,8 +41,7 @@ func (t Time) Datum() Datum {
 	return NewUint(uint64(bits))
 }
 
-// In returns what a clock in zone shows at the time t in UTC. The zero time is the same in all
-// zones.
+// In converts t from UTC to the local time in zone. The zero time is the same in all zones.
 func (t Time) In(zone *time.Location) Time {
 	if t == (Time{}) {
 		return t

@@ -27,7 +27,7 @@ func encodeValue(encodedKey, value []byte) []byte {
 	return append(stored, value...)
 }
 
-// decodeValue undoes encodeValue. The result is a subslice of stored. Error: engine.ErrCorrupt.
+// decodeValue reverses encodeValue. The result is a subslice of stored. Error: engine.ErrCorrupt.
 func decodeValue(encodedKey, stored []byte) ([]byte, error) {
 	if len(stored) >= checksumBytes {
 		sum := binary.LittleEndian.Uint32(stored)

@@ -1,6 +1,6 @@
-// The commit. Badger's Commit returns nil even if the write or the sync of its log failed, but then
-// the entries can't be read. So each transaction also writes the next sequence number under an
-// extra key, and commit reads it back before it acknowledges the write.
+// Committing. Badger's Commit returns nil even if writing or syncing its log failed, but in that
+// case the entries can't be read. Each transaction therefore also writes the next sequence number
+// under an extra key, and commit reads it back before acknowledging the write.
 
 package badger
 
@@ -15,15 +15,15 @@ import (
 	"tinykv/kv/engine"
 )
 
-// sequenceKey holds the number of the last transaction. It sorts after all column families, so
-// badger stores it last in a transaction. If it can be read, the rest of the transaction can too.
+// sequenceKey holds the last transaction's number. It sorts after all column families, so badger
+// stores it last in a transaction. If it can be read, so can the rest of the transaction.
 var sequenceKey = []byte{0xff}
 
 var errLostCommit = errors.New("badger could not write or sync its log")
 
-// commit writes batches as one transaction and returns when it is durable. One goroutine at a time
-// may call it. After an error nothing was written. If the disk fails, commit calls e.fatal, which
-// doesn't return.
+// commit writes batches as one transaction and returns once it is durable. Only one goroutine may
+// call it at a time. If it returns an error, nothing was written. If the disk fails, commit calls
+// e.fatal, which doesn't return.
 func (e *Engine) commit(batches []*engine.Batch) error {
 	txn := e.beginWrite()
 	if err := e.stage(txn, batches); err != nil {
@@ -40,7 +40,7 @@ func (e *Engine) commit(batches []*engine.Batch) error {
 	return nil
 }
 
-// stage puts batches and the sequence number into txn.
+// stage adds batches and the sequence number to txn.
 func (e *Engine) stage(txn *transaction, batches []*engine.Batch) error {
 	for _, b := range batches {
 		if err := stageBatch(txn, b); err != nil {
@@ -50,12 +50,12 @@ func (e *Engine) stage(txn *transaction, batches []*engine.Batch) error {
 	return txn.raw.Set(bytes.Clone(sequenceKey), binary.BigEndian.AppendUint64(nil, e.sequence+1))
 }
 
-// readSequence returns the number of the last transaction in the store, 0 in an empty one.
+// readSequence returns the number of the store's last transaction, or 0 if the store is empty.
 func readSequence(db *badger.DB) (uint64, error) {
 	txn := db.NewTransaction(false) // read-only
 	defer txn.Discard()
-	// Badger's Get can miss a key that was written again after the transaction began (see
-	// transaction.get). No write runs at the same time as this function, so Get is safe here.
+	// Badger's Get can miss a key that was overwritten after the transaction began (see
+	// transaction.get). No write runs concurrently with this function, so Get is safe here.
 	item, err := txn.Get(sequenceKey)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return 0, nil

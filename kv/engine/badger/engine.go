@@ -11,21 +11,21 @@ import (
 	"tinykv/kv/engine/internal/gate"
 )
 
-// Engine implements engine.Engine on a badger store.
+// Engine implements engine.Engine on top of a badger store.
 type Engine struct {
 	dir   string
 	db    *badger.DB
 	fatal func(error) // Options.Fatal
-	gate  gate.Gate   // counts running calls and open snapshots, so that Close can wait for them
+	gate  gate.Gate   // counts in-flight calls and open snapshots so that Close can wait for them
 	group group       // combines concurrent writes into one commit
 
-	sequence uint64 // the number of the last transaction; only the goroutine that commits uses it
+	sequence uint64 // the last transaction's number; used only by the committing goroutine
 }
 
 var _ engine.Engine = (*Engine)(nil)
 
 // Write implements engine.Engine. Concurrent writes share a transaction and its sync. Buffered
-// writes are synced too: a crash can tear an unsynced badger transaction.
+// writes are synced too, because a crash can tear an unsynced badger transaction.
 func (e *Engine) Write(b *engine.Batch, _ engine.Durability) error {
 	if err := e.gate.Enter(); err != nil {
 		return err
@@ -35,7 +35,7 @@ func (e *Engine) Write(b *engine.Batch, _ engine.Durability) error {
 		return err
 	}
 	if b.Len() == 0 {
-		return nil // earlier writes are synced already
+		return nil // earlier writes are already synced
 	}
 	if err := e.group.do(b, e.commit); err != nil {
 		return fmt.Errorf("write a batch to %s: %w", e.dir, err)

@@ -1,4 +1,4 @@
-// Group commit: batches that arrive during a commit share the next one, and its sync.
+// Group commit: batches that arrive during a commit share the next commit and its sync.
 //
 //	writer 1   ── commit [1] ──────────┐
 //	writer 2      │ waits              └─ commit [2 3 4] ── answers 2, 3, 4
@@ -17,25 +17,25 @@ import (
 	"tinykv/kv/engine"
 )
 
-// groupBytes bounds the total size of the batches in one commit. It is large enough for one sync to
-// serve hundreds of writers, and small enough that no writer waits long for the others.
+// groupBytes limits the total size of the batches in one commit. It is large enough for one sync to
+// serve hundreds of writers and small enough that no writer waits long for the others.
 const groupBytes = 2 << 20
 
-// group queues batches. The zero value is ready.
+// group queues batches. The zero value is ready to use.
 type group struct {
 	mu      sync.Mutex
 	waiting []*waiter
-	leading bool // a writer commits, or is about to
+	leading bool // a writer is committing or about to
 }
 
-// waiter is one call of do.
+// waiter represents one call to do.
 type waiter struct {
 	batch  *engine.Batch
-	lead   chan struct{} // receives when this writer must commit the next group
-	answer chan error    // receives the result of the commit that has included batch
+	lead   chan struct{} // signalled when this writer must commit the next group
+	answer chan error    // receives the result of the commit that included batch
 }
 
-// do commits b, alone or with others, and returns the error of that commit.
+// do commits b, alone or with other batches, and returns that commit's error.
 func (g *group) do(b *engine.Batch, commit func([]*engine.Batch) error) error {
 	me := &waiter{batch: b, lead: make(chan struct{}, 1), answer: make(chan error, 1)}
 	g.mu.Lock()
@@ -62,8 +62,8 @@ func (g *group) do(b *engine.Batch, commit func([]*engine.Batch) error) error {
 	return err
 }
 
-// take removes the next group from the queue. A batch with a range delete is a group of its own.
-// Its range may turn out to have too many keys, and that error must not fail other writers.
+// take removes the next group from the queue. A batch with a range delete forms its own group,
+// because the range may turn out to have too many keys, and that error must not fail other writers.
 func (g *group) take() (members []*waiter, batches []*engine.Batch) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -85,7 +85,7 @@ func (g *group) take() (members []*waiter, batches []*engine.Batch) {
 	return members, batches
 }
 
-// passOn lets the first waiting writer commit the next group.
+// passOn tells the first waiting writer to commit the next group.
 func (g *group) passOn() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

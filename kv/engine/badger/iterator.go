@@ -1,11 +1,11 @@
-// Iterators. A cursor (see transaction.go) moves in one direction only. So an iterator has a cursor
-// for each direction, and changes its direction by a seek of the other cursor.
+// Iterators. A cursor (see transaction.go) moves in only one direction, so an iterator has one
+// cursor for each direction and changes direction by seeking the other cursor.
 //
 //	        ── Next ──►              ── Next ──►             ── Next ──►
 //	offLow               first pair       …       last pair               offHigh
 //	        ◄── Prev ──              ◄── Prev ──             ◄── Prev ──
 //
-// A new iterator is unpositioned. There, Next is First, and Prev is Last.
+// A new iterator is unpositioned. In that state, Next acts like First and Prev like Last.
 
 package badger
 
@@ -16,7 +16,7 @@ import (
 	"tinykv/kv/engine"
 )
 
-// position is where an iterator is.
+// position describes where an iterator is.
 type position int
 
 const (
@@ -31,7 +31,7 @@ const (
 type iterator struct {
 	s            *snapshot
 	cf           engine.CF
-	lower, upper []byte // encoded; always set, so that the iterator stays in its column family
+	lower, upper []byte // encoded; always set, to keep the iterator within its column family
 
 	forward, reverse *cursor // nil until the first move in that direction
 	backwards        bool    // the last move used reverse; the other cursor may be anywhere
@@ -53,15 +53,15 @@ func (it *iterator) SeekGE(key []byte) bool { return it.seekGE(EncodeKey(it.cf, 
 // SeekLT implements engine.Iterator.
 func (it *iterator) SeekLT(key []byte) bool { return it.seekLT(EncodeKey(it.cf, key)) }
 
-// Next implements [engine.Iterator]. It moves forwards, as the top of this file shows, and reports
-// whether the iterator is on a pair afterwards.
+// Next implements [engine.Iterator]. It moves forwards, as shown at the top of this file, and
+// reports whether the iterator is then on a pair.
 func (it *iterator) Next() bool {
 	switch it.at {
 	case unpositioned, offLow:
 		return it.First()
 	case onPair:
 		if it.backwards {
-			return it.seekGE(append(it.key, 0)) // the least key above this one
+			return it.seekGE(append(it.key, 0)) // the smallest key above this one
 		}
 		it.forward.next()
 		return it.land(it.forward)
@@ -69,8 +69,8 @@ func (it *iterator) Next() bool {
 	return false
 }
 
-// Prev implements [engine.Iterator]. It moves backwards, as the top of this file shows, and reports
-// whether the iterator is on a pair afterwards.
+// Prev implements [engine.Iterator]. It moves backwards, as shown at the top of this file, and
+// reports whether the iterator is then on a pair.
 func (it *iterator) Prev() bool {
 	switch it.at {
 	case unpositioned, offHigh:
@@ -85,8 +85,8 @@ func (it *iterator) Prev() bool {
 	return false
 }
 
-// seekGE moves to the first pair whose encoded key is >= max(key, it.lower), and reports whether
-// the range has such a pair. A stopped iterator doesn't move.
+// seekGE moves to the first pair whose encoded key is >= max(key, it.lower) and reports whether the
+// range has such a pair. A stopped iterator doesn't move.
 func (it *iterator) seekGE(key []byte) bool {
 	if it.at == stopped {
 		return false
@@ -102,8 +102,8 @@ func (it *iterator) seekGE(key []byte) bool {
 	return it.land(it.forward)
 }
 
-// seekLT moves to the last pair of the range that is below key, and reports whether there is one.
-// key is encoded. A stopped iterator doesn't move.
+// seekLT moves to the last pair in the range that is below key and reports whether there is one.
+// key is already encoded. A stopped iterator doesn't move.
 func (it *iterator) seekLT(key []byte) bool {
 	if it.at == stopped {
 		return false
@@ -122,8 +122,8 @@ func (it *iterator) seekLT(key []byte) bool {
 	return it.land(it.reverse)
 }
 
-// land updates the iterator after a move of the cursor c, whose direction is in it.backwards. It
-// reports whether the iterator is on a pair of its range. If the value of that pair can't be read,
+// land updates the iterator after cursor c has moved in the direction given by it.backwards. It
+// reports whether the iterator is on a pair within its range. If that pair's value can't be read,
 // the iterator stops with the error.
 func (it *iterator) land(c *cursor) bool {
 	inside := c.valid()

@@ -1,4 +1,4 @@
-// Column families: badger has one key space, so each key begins with a byte for its column family.
+// Column families: badger has a single key space, so each key begins with a column family byte.
 //
 //	'd' user key    default
 //	'l' user key    lock
@@ -9,7 +9,7 @@
 //	'm' user key    meta
 //	0xff            the sequence key (see commit.go), after all column families
 //
-// No prefix may be '!': badger reserves such keys, and its iterators skip them.
+// The prefix must not be '!', because badger reserves such keys and its iterators skip them.
 
 package badger
 
@@ -34,13 +34,13 @@ func EncodeKey(cf engine.CF, key []byte) []byte {
 	return append(append(encoded, cfPrefix[cf]), key...)
 }
 
-// decodeKey returns the user's key from an encoded one. The result is a part of encoded, not a
+// decodeKey extracts the user key from an encoded key. The result is a subslice of encoded, not a
 // copy.
 func decodeKey(encoded []byte) []byte { return encoded[1:] }
 
-// EncodeRange returns the range [lower, upper) of badger's keys that has exactly the keys of the
-// column family cf in [start, end). A range includes its first bound, and excludes its second. An
-// empty end means "to the end of cf". Both results are new slices.
+// EncodeRange returns the badger key range [lower, upper) that contains exactly the keys of column
+// family cf in [start, end). A range includes its first bound and excludes its second. An empty end
+// means "to the end of cf". Both results are new slices.
 //
 //	EncodeRange(engine.Lock, "a", "c") = "la", "lc"
 func EncodeRange(cf engine.CF, start, end []byte) (lower, upper []byte) {

@@ -20,13 +20,13 @@ import (
 
 const (
 	tableBytes    = 8 << 20  // also the size of a memtable: no entry may be larger
-	cacheBytes    = 16 << 20 // for the blocks of tables
-	valueLogBytes = 16 << 20 // preallocated: most of what a fresh store takes on disk
+	cacheBytes    = 16 << 20 // for table blocks
+	valueLogBytes = 16 << 20 // preallocated: most of a fresh store's disk usage
 
-	// logBufferBytes is the size of the write buffer of badger's value log. When the buffer is
-	// full, badger writes it out and ignores any error. So it must hold a whole transaction.
-	// Each entry has up to 30 bytes of overhead, which MaxBatchSize includes (engine.OpOverhead).
-	// The additional MiB has room for the sequence key.
+	// logBufferBytes is the size of the write buffer for badger's value log. When the buffer is
+	// full, badger writes it out and ignores any error, so it must hold a whole transaction. Each
+	// entry has up to 30 bytes of overhead, which MaxBatchSize includes (engine.OpOverhead). The
+	// extra MiB leaves room for the sequence key.
 	logBufferBytes = engine.MaxBatchSize + 1<<20
 )
 
@@ -37,7 +37,7 @@ func badgerOptions(dir string, opts Options) badger.Options {
 	o.MaxTableSize = tableBytes
 	o.MaxCacheSize = cacheBytes
 	o.ValueLogFileSize = valueLogBytes
-	o.ValueThreshold = 0 // all values in the tables: no blob files, which would need garbage collection
+	o.ValueThreshold = 0 // keep all values in tables; blob files would need garbage collection
 	o.LevelOneSize = 8 * tableBytes
 	o.NumMemtables = 2
 	o.NumCompactors = 1
@@ -49,14 +49,14 @@ func badgerOptions(dir string, opts Options) badger.Options {
 	o.ValueLogWriteOptions.WriteBufferSize = logBufferBytes
 	if opts.NoCompaction {
 		o.DoNotCompact = true
-		o.NumLevelZeroTablesStall = 1 << 20 // else writes would wait for a compaction
+		o.NumLevelZeroTablesStall = 1 << 20 // otherwise writes would wait for a compaction
 	}
 	return o
 }
 
-// Open opens the store in dir. It creates the directory if it is missing; its parent must exist.
-// Errors: engine.ErrInUse, engine.ErrCorrupt, or an error of the file system. The text of each
-// error is one line that names dir.
+// Open opens the store in dir. It creates the directory if necessary, but the parent must exist.
+// Errors: engine.ErrInUse, engine.ErrCorrupt, or a file system error. Each error message is a
+// single line that names dir.
 func Open(dir string, opts Options) (*Engine, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
@@ -78,7 +78,8 @@ func Open(dir string, opts Options) (*Engine, error) {
 	return e, nil
 }
 
-// openBadger calls badger.Open, and turns its panic on some corrupt files into an error.
+// openBadger calls badger.Open, which panics on some corrupt files, and turns the panic into an
+// error.
 func openBadger(dir string, opts Options) (db *badger.DB, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -87,13 +88,13 @@ func openBadger(dir string, opts Options) (db *badger.DB, err error) {
 	}()
 	log.SetOutput(messages{opts.Fatal})
 	db, err = badger.Open(badgerOptions(dir, opts))
-	log.SetLevelByString("error") // badger.Open has set it to warnings
+	log.SetLevelByString("error") // badger.Open set it to the warning level
 	return db, err
 }
 
-// messages is the io.Writer for badger's messages. It calls fatal for each error among them,
-// because the errors of badger's background work appear nowhere else. Badger stops flushing after
-// the first such error, and later writes would wait forever.
+// messages is the io.Writer for badger's log messages. It calls fatal for each error message,
+// because errors from badger's background work aren't reported anywhere else. Badger stops flushing
+// after the first such error, and later writes would wait forever.
 type messages struct{ fatal func(error) }
 
 func (m messages) Write(text []byte) (int, error) {

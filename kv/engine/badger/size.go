@@ -15,8 +15,8 @@ import (
 const sizeWalkBytes = 1 << 30
 
 // ApproximateSize implements engine.Engine. Badger has no estimate that is safe during compactions,
-// so ApproximateSize visits each pair and adds up the sizes. It visits some millions of pairs a
-// second. The result is at most sizeWalkBytes.
+// so ApproximateSize visits each pair and adds up the sizes. It visits a few million pairs per
+// second. The result is capped at sizeWalkBytes.
 func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error) {
 	if err := e.gate.Enter(); err != nil {
 		return 0, err

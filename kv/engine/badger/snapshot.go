@@ -1,4 +1,4 @@
-// Snapshots: read-only transactions of badger.
+// Snapshots: read-only badger transactions.
 
 package badger
 
@@ -12,18 +12,18 @@ import (
 type snapshot struct {
 	e *Engine
 
-	// Get and Iterator hold mu for reading, and Close holds mu for writing. So no goroutine uses
-	// txn after discard. Iterators move without mu: the caller doesn't close a snapshot during a
-	// move.
+	// Get and Iterator hold mu for reading, and Close holds it for writing, so no goroutine uses
+	// txn after discard. Iterators move without holding mu, because the caller must not close a
+	// snapshot during a move.
 	mu  sync.RWMutex
 	txn *transaction // nil once closed
 
-	itersMu sync.Mutex             // guards iters among the goroutines that hold mu for reading
-	iters   map[*iterator]struct{} // the open ones
+	itersMu sync.Mutex             // guards iters among goroutines holding mu for reading
+	iters   map[*iterator]struct{} // the open iterators
 }
 
-// Snapshot implements [engine.Engine]. The snapshot keeps the engine open until it is closed
-// itself. If the engine is already closed, the error is engine.ErrClosed.
+// Snapshot implements [engine.Engine]. The snapshot keeps the engine open until the snapshot itself
+// is closed. If the engine is already closed, Snapshot returns engine.ErrClosed.
 func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	if err := e.gate.Enter(); err != nil {
 		return nil, err
@@ -31,7 +31,7 @@ func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	return &snapshot{e: e, txn: e.beginRead(), iters: map[*iterator]struct{}{}}, nil
 }
 
-// Get implements [engine.Snapshot]. It returns the value of key in the column family cf, which must
+// Get implements [engine.Snapshot]. It returns the value for key in column family cf, which must
 // pass [checkCF].
 func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	if err := checkCF(cf); err != nil {
@@ -46,7 +46,7 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 }
 
 // Iterator implements [engine.Snapshot]. It returns an unpositioned iterator over the range
-// [opts.Lower, opts.Upper) of the column family cf.
+// [opts.Lower, opts.Upper) in column family cf.
 func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
 	if err := checkCF(cf); err != nil {
 		return nil, err
@@ -58,15 +58,15 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 	}
 	it := &iterator{s: s, cf: cf}
 	it.lower, it.upper = EncodeRange(cf, opts.Lower, opts.Upper)
-	// The snapshot remembers its iterators, because it must stop them when it is closed.
+	// The snapshot tracks its iterators because it must stop them when it is closed.
 	s.itersMu.Lock()
 	defer s.itersMu.Unlock()
 	s.iters[it] = struct{}{}
 	return it, nil
 }
 
-// Close implements [engine.Snapshot]. It releases everything that the snapshot holds, and its open
-// iterators fail with engine.ErrClosed. So does a second Close.
+// Close implements [engine.Snapshot]. It releases everything the snapshot holds. The snapshot's
+// open iterators then fail with engine.ErrClosed, as does a second Close.
 func (s *snapshot) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

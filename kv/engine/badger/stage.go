@@ -1,4 +1,4 @@
-// Staging: the operations of a batch become writes of a transaction.
+// Staging: turning a batch's operations into writes in a transaction.
 
 package badger
 
@@ -9,8 +9,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// stageBatch adds the operations of the valid batch b to txn, in the order of b.Ops(). It returns
-// the first error. The caller commits txn, or discards it after an error.
+// stageBatch adds the operations in b, a valid batch, to txn in b.Ops() order. It returns the first
+// error. The caller commits txn, or discards it on error.
 func stageBatch(txn *transaction, b *engine.Batch) error {
 	for op := range b.Ops() {
 		var err error
@@ -29,11 +29,12 @@ func stageBatch(txn *transaction, b *engine.Batch) error {
 	return nil
 }
 
-// stageRangeDelete deletes the keys [start, end) of the column family cf in txn, including keys
-// that txn itself has put. The bounds are as for [EncodeRange]. An inverted range is empty.
+// stageRangeDelete deletes the keys in [start, end) from column family cf in txn, including keys
+// that txn itself has put. The bounds are interpreted as in [EncodeRange]. An inverted range is
+// empty.
 //
-// Each deleted key counts as len(encoded key) + engine.OpOverhead bytes. As soon as the sum for
-// this call exceeds engine.MaxBatchSize, the error is engine.ErrTooLarge. Errors of txn are
+// Each deleted key counts as len(encoded key) + engine.OpOverhead bytes. As soon as the total for
+// this call exceeds engine.MaxBatchSize, it fails with engine.ErrTooLarge. Errors from txn are
 // returned.
 func stageRangeDelete(txn *transaction, cf engine.CF, start, end []byte) error {
 	lower, upper := EncodeRange(cf, start, end)
@@ -45,8 +46,7 @@ func stageRangeDelete(txn *transaction, cf engine.CF, start, end []byte) error {
 		if bytes.Compare(key, upper) >= 0 {
 			break
 		}
-		// Badger deletes a range key by key, and holds all these deletions in memory until the
-		// commit.
+		// Badger deletes a range key by key and holds all the deletions in memory until the commit.
 		size += len(key) + engine.OpOverhead
 		if size > engine.MaxBatchSize {
 			return fmt.Errorf("%w: the range [%q, %q) in %v has too many keys for one batch; delete it in parts",

@@ -1,6 +1,6 @@
-// The types transaction and cursor wrap badger's transaction and iterator, and hide the defects
-// that doc.go lists. Batches, snapshots and iterators use badger only through these two types. All
-// keys in this file are encoded keys (see EncodeKey).
+// The transaction and cursor types wrap badger's transaction and iterator and hide the defects
+// listed in doc.go. Batches, snapshots and iterators use badger only through these two types. All
+// keys in this file are encoded (see EncodeKey).
 
 package badger
 
@@ -12,17 +12,17 @@ import (
 	"tinykv/kv/engine"
 )
 
-// transaction reads the pairs that were committed before it began, and its own writes. Several
-// goroutines may read from a read-only transaction at the same time.
+// transaction sees its own writes and the pairs committed before it began. Multiple goroutines may
+// read from a read-only transaction concurrently.
 type transaction struct{ raw *badger.Txn }
 
 // beginRead begins a read-only transaction.
 func (e *Engine) beginRead() *transaction { return &transaction{e.db.NewTransaction(false)} }
 
-// beginWrite begins a transaction that may write.
+// beginWrite begins a read-write transaction.
 func (e *Engine) beginWrite() *transaction { return &transaction{e.db.NewTransaction(true)} }
 
-// discard ends the transaction. All of its cursors must be closed before, and no method may be
+// discard ends the transaction. All of its cursors must be closed first, and no method may be
 // called afterwards.
 func (t *transaction) discard() { t.raw.Discard() }
 
@@ -31,16 +31,16 @@ func (t *transaction) put(key, value []byte) error {
 	return t.raw.Set(bytes.Clone(key), encodeValue(key, value))
 }
 
-// delete removes key when the transaction commits. It copies key. A cursor may be open meanwhile.
+// delete removes key when the transaction commits. It copies key. It may be called while a cursor
+// is open.
 func (t *transaction) delete(key []byte) error { return t.raw.Delete(bytes.Clone(key)) }
 
-// get returns a copy of the value of key. The copy is never nil.
+// get returns a copy of the value for key. The copy is never nil.
 //
 // Errors: engine.ErrNotFound, engine.ErrCorrupt.
 func (t *transaction) get(key []byte) ([]byte, error) {
-	// Use a cursor, because badger's Txn.Get can miss a key. Txn.Get takes the version in the
-	// newest table that has the key. If that version is too new for the transaction, Txn.Get finds
-	// nothing.
+	// Use a cursor because badger's Txn.Get can miss a key: it takes the version from the newest
+	// table that has the key, and finds nothing if that version is too new for the transaction.
 	c := t.forwardCursor()
 	defer c.close()
 	c.seek(key)
@@ -54,17 +54,17 @@ func (t *transaction) get(key []byte) ([]byte, error) {
 	return append([]byte{}, value...), nil
 }
 
-// cursor moves over all keys of a transaction, in one direction. It knows no column families and
-// no bounds. Call seek first, and close at the end.
+// cursor iterates over all keys in a transaction, in one direction. It is unaware of column
+// families and bounds. Call seek first and close when done.
 type cursor struct{ raw *badger.Iterator }
 
-// forwardCursor returns a cursor that moves to greater keys.
+// forwardCursor returns a cursor that moves in ascending key order.
 func (t *transaction) forwardCursor() *cursor {
-	// With a StartKey or an EndKey, badger panics if the transaction has written something.
+	// Given a StartKey or an EndKey, badger panics if the transaction has written anything.
 	return &cursor{t.raw.NewIterator(badger.IteratorOptions{})}
 }
 
-// reverseCursor returns a cursor that moves to smaller keys.
+// reverseCursor returns a cursor that moves in descending key order.
 func (t *transaction) reverseCursor() *cursor {
 	return &cursor{t.raw.NewIterator(badger.IteratorOptions{Reverse: true})}
 }
@@ -72,16 +72,16 @@ func (t *transaction) reverseCursor() *cursor {
 // seek moves a forward cursor to the first key >= key, and a reverse cursor to the last key <= key.
 func (c *cursor) seek(key []byte) { c.raw.Seek(key) }
 
-// valid reports whether the cursor is on a pair. Only then may next, key and value be called.
+// valid reports whether the cursor is on a pair. next, key and value may be called only if it is.
 func (c *cursor) valid() bool { return c.raw.Valid() }
 
-// next moves one pair in the direction of the cursor.
+// next advances the cursor by one pair in its direction.
 func (c *cursor) next() { c.raw.Next() }
 
-// key returns the current key. The slice is valid until the cursor moves, and must not be modified.
+// key returns the current key. The slice is valid until the cursor moves and must not be modified.
 func (c *cursor) key() []byte { return c.raw.Item().Key() }
 
-// value returns the current value. The slice is valid until the cursor moves, and must not be
+// value returns the current value. The slice is valid until the cursor moves and must not be
 // modified.
 //
 // Error: engine.ErrCorrupt.

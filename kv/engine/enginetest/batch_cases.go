@@ -1,5 +1,5 @@
-// Cases about batches: the order of their operations, their reuse, and range deletes. In WantPairs
-// and DeleteRange, the two strings are the bounds of a range, and "" is no bound.
+// Test cases for batches: operation order, reuse, and range deletes. In WantPairs and DeleteRange,
+// the two strings are range bounds, and "" means no bound.
 
 package enginetest
 
@@ -17,11 +17,11 @@ func (suite Suite) TestBatchAppliesInOrder(t *testing.T) {
 	h.Write(
 		// The later put wins.
 		Put(engine.Default, "a", "1"), Put(engine.Default, "a", "2"),
-		// A key is deleted after it was put.
+		// A key is put and then deleted.
 		Put(engine.Default, "b", "1"), Delete(engine.Default, "b"),
-		// A key is put after it was deleted.
+		// A key is deleted and then put.
 		Delete(engine.Default, "c"), Put(engine.Default, "c", "3"),
-		// Another column family is independent.
+		// Column families are independent.
 		Delete(engine.Default, "old"), Put(engine.Lock, "old", "lock"),
 		// A key is put, deleted and put again.
 		Put(engine.Default, "d", "1"), Delete(engine.Default, "d"), Put(engine.Default, "d", ""),
@@ -38,8 +38,8 @@ func (suite Suite) TestBatchAppliesInOrder(t *testing.T) {
 	s.WantPairs(engine.Write, "", "", Pair{"a", "w"})
 }
 
-// TestBatchCanBeWrittenAgain writes one Batch several times: unchanged, extended, reset and filled
-// again, and empty. The engine must neither change the batch nor keep its memory.
+// TestBatchCanBeWrittenAgain writes one Batch several times: unchanged, extended, reset and
+// refilled, and empty. The engine must not modify the batch or retain its memory.
 func (suite Suite) TestBatchCanBeWrittenAgain(t *testing.T) {
 	h := suite.Begin(t, BytesOwned)
 	b := batchOf(Put(engine.Default, "a", "1"), Put(engine.Default, "b", "2"), Delete(engine.Default, "c"))
@@ -85,7 +85,7 @@ func (suite Suite) TestDeleteRangeIsHalfOpen(t *testing.T) {
 	h := suite.Begin(t, BatchInOrder)
 	five := []Pair{{"a", "1"}, {"b", "2"}, {"c", "3"}, {"d", "4"}, {"e", "5"}}
 	var fill []engine.Op   // puts the five keys into three column families
-	var lock, write []Pair // the pairs of Lock and Write, which no range delete of Default may touch
+	var lock, write []Pair // the pairs in Lock and Write, which a range delete on Default must not touch
 	for _, p := range five {
 		fill = append(fill, Put(engine.Default, p.Key, p.Value))
 		fill = append(fill, Put(engine.Lock, p.Key, "lock"), Put(engine.Write, p.Key, "write"))
@@ -94,7 +94,7 @@ func (suite Suite) TestDeleteRangeIsHalfOpen(t *testing.T) {
 	}
 	for _, c := range []struct {
 		start, end string
-		left       string // the keys that remain, one letter each
+		left       string // the remaining keys, one letter each
 	}{
 		{"b", "d", "ade"}, // the range includes its start and excludes its end
 		{"b", "c\x00", "ade"},
@@ -102,8 +102,8 @@ func (suite Suite) TestDeleteRangeIsHalfOpen(t *testing.T) {
 		{"", "c", "cde"},
 		{"c", "", "ab"},
 		{"", "", ""},
-		{"d", "b", "abcde"}, // inverted: nothing
-		{"c", "c", "abcde"}, // empty: nothing
+		{"d", "b", "abcde"}, // inverted: no effect
+		{"c", "c", "abcde"}, // empty: no effect
 		{"bb", "bc", "abcde"},
 		{"0", "a", "abcde"},
 		{"e", "f", "abcd"},
@@ -139,7 +139,7 @@ func (suite Suite) TestDeleteRangeSeesItsOwnBatch(t *testing.T) {
 	s.WantPairs(engine.Lock, "", "", Pair{"b", "lock"})
 	s.Close()
 
-	// Many keys, several ranges that overlap, in one batch.
+	// Many keys, and several overlapping ranges in one batch.
 	var ops []engine.Op
 	for i := range 200 {
 		ops = append(ops, Put(engine.Write, fmt.Sprintf("%03d", i), "x"))
@@ -175,12 +175,12 @@ func (suite Suite) TestLargeDeleteRange(t *testing.T) {
 	s := h.Snapshot()
 	s.WantPairs(engine.Default, "", "", Pair{"0000", "x"}, Pair{"2999", "x"})
 	s.Close()
-	h.Close() // stage 1a opens another engine in the same test, and only one may be open
+	h.Close() // stage 1a opens another engine in the same test; only one may be open at a time
 }
 
-// TestDeleteRangeInANewStore covers a special case of the badger engine. Each of its writes leaves
-// a key that sorts after all column families, and a range delete normally stops at that key at the
-// latest. Only in a new store does the range delete run past the last key of the store.
+// TestDeleteRangeInANewStore covers a special case in the badger engine. Every write leaves a key
+// that sorts after all column families, and a range delete normally stops at or before that key.
+// Only in a new store does a range delete run past the store's last key.
 func (suite Suite) TestDeleteRangeInANewStore(t *testing.T) {
 	h := suite.Begin(t, BatchInOrder)
 	h.Write(Put(engine.Default, "a", "1"), DeleteRange(engine.Default, "", ""))

@@ -1,4 +1,4 @@
-// Benchmarks of an engine alone.
+// Benchmarks for an engine in isolation.
 
 package enginetest
 
@@ -22,8 +22,8 @@ const (
 )
 
 // Benchmark measures writes, gets and scans. A name such as sync/16x1 means synced writes by 16
-// concurrent writers, with 1 pair in each batch. Benchmark also reports pairs/s and cpu-µs/op, the
-// CPU time of the process for a pair. Keys have 16 bytes, and values have 256.
+// concurrent writers, with 1 pair per batch. Benchmark also reports pairs/s and cpu-µs/op, the
+// process's CPU time per pair. Keys are 16 bytes long and values 256.
 //
 //	go test ./kv/engine/pebble -run '^$' -bench . -benchtime 2s
 func (suite Suite) Benchmark(b *testing.B) {
@@ -45,11 +45,11 @@ func (suite Suite) Benchmark(b *testing.B) {
 	b.Run("scan", func(b *testing.B) { suite.benchScan(b) })
 }
 
-// benchWrite lets several goroutines write b.N pairs in total, in batches of the given size.
+// benchWrite writes a total of b.N pairs from several goroutines, in batches of the given size.
 func (suite Suite) benchWrite(b *testing.B, d engine.Durability, clients, batch int) {
 	e := suite.benchOpen(b, 0)
 	value := make([]byte, benchValueBytes)
-	var next atomic.Int64 // the number of the first pair that no writer has taken yet
+	var next atomic.Int64 // the index of the first pair not yet claimed by a writer
 	meter := startMeter(b)
 	var running sync.WaitGroup
 	for range clients {
@@ -81,7 +81,7 @@ func (suite Suite) benchGet(b *testing.B) {
 	require.NoError(b, err)
 	defer s.Close()
 	meter := startMeter(b)
-	const stride = 7919 // a prime, so the gets visit all keys, in another order than the writes
+	const stride = 7919 // prime, so the gets visit all keys, in a different order from the writes
 	for i := range b.N {
 		key := benchKey(uint64(i*stride) % benchKeys)
 		if _, err := s.Get(engine.Default, key); err != nil {
@@ -91,7 +91,7 @@ func (suite Suite) benchGet(b *testing.B) {
 	meter.stop()
 }
 
-// benchScan counts one operation for each pair.
+// benchScan counts each pair as one operation.
 func (suite Suite) benchScan(b *testing.B) {
 	e := suite.benchOpen(b, benchKeys)
 	s, err := e.Snapshot()
@@ -105,14 +105,15 @@ func (suite Suite) benchScan(b *testing.B) {
 		if it.Next() {
 			continue
 		}
-		if !it.First() { // after the last pair, the scan begins again
+		if !it.First() { // restart the scan after the last pair
 			b.Fatal("no pairs")
 		}
 	}
 	meter.stop()
 }
 
-// benchOpen opens an engine, and fills it with the given number of keys, a multiple of 1000.
+// benchOpen opens an engine and fills it with the given number of keys, which must be a multiple
+// of 1000.
 func (suite Suite) benchOpen(b *testing.B, keys uint64) engine.Engine {
 	e := suite.Begin(b, ReadsNewest).Engine
 	value := make([]byte, benchValueBytes)
@@ -129,11 +130,11 @@ func (suite Suite) benchOpen(b *testing.B, keys uint64) engine.Engine {
 	return e
 }
 
-// benchKey spreads consecutive numbers over the key space. The factor is 2^64 divided by the golden
-// ratio, as in Fibonacci hashing.
+// benchKey spreads consecutive numbers over the key space. The multiplier is 2^64 divided by the
+// golden ratio, as in Fibonacci hashing.
 func benchKey(i uint64) []byte { return fmt.Appendf(nil, "%016x", i*0x9E3779B97F4A7C15) }
 
-// meter measures CPU time while the timer of b runs.
+// meter measures CPU time while b's timer is running.
 type meter struct {
 	b     *testing.B
 	cpu   time.Duration

@@ -1,5 +1,5 @@
-// Cases about closing and reopening. In WantPairs and Iterator, the two strings after the column
-// family are the bounds of a range, and "" is no bound.
+// Test cases for closing and reopening. In WantPairs and Iterator, the two strings after the column
+// family are range bounds, and "" means no bound.
 
 package enginetest
 
@@ -24,7 +24,7 @@ func (suite Suite) TestSnapshotClosesOnce(t *testing.T) {
 }
 
 // TestUseAfterCloseIsErrClosed closes an iterator, a snapshot and the engine, and uses each of them
-// afterwards. The write that the closed engine refuses must not show after a restart.
+// afterwards. The write rejected by the closed engine must not be visible after a restart.
 func (suite Suite) TestUseAfterCloseIsErrClosed(t *testing.T) {
 	h := suite.Begin(t, ErrorsNamed)
 	h.Write(Put(engine.Default, "a", "1"))
@@ -36,7 +36,7 @@ func (suite Suite) TestUseAfterCloseIsErrClosed(t *testing.T) {
 	if err := w.Raw.Close(); err != nil {
 		h.Fail("nil: closing an iterator a second time does nothing", explain.Error(err))
 	}
-	// A closed iterator is on no pair.
+	// A closed iterator is not on a pair.
 	w.WantNoPair(w.First())
 	w.WantNoPair(w.Last())
 	w.WantNoPair(w.Next())
@@ -61,7 +61,7 @@ func (suite Suite) TestUseAfterCloseIsErrClosed(t *testing.T) {
 	h.Snapshot().WantValue(engine.Default, "a", "1")
 }
 
-// wantClosed checks that e, whose Close has begun, refuses snapshots and writes.
+// wantClosed checks that e, which has started closing, rejects snapshots and writes.
 func (h *Harness) wantClosed(e engine.Engine) {
 	h.t.Helper()
 	h.Step("Snapshot()")
@@ -75,8 +75,8 @@ func (h *Harness) wantClosed(e engine.Engine) {
 	h.WantError(e.Write(batchOf(), engine.Synced), engine.ErrClosed)
 }
 
-// TestCloseWaitsForOpenSnapshots closes the engine while two snapshots are open. The engine refuses
-// new calls at once, but Close returns only after both snapshots are closed.
+// TestCloseWaitsForOpenSnapshots closes the engine while two snapshots are open. The engine rejects
+// new calls immediately, but Close returns only after both snapshots are closed.
 func (suite Suite) TestCloseWaitsForOpenSnapshots(t *testing.T) {
 	h := suite.Begin(t, SnapshotHoldsEngine)
 	h.Write(Put(engine.Default, "a", "1"))
@@ -110,7 +110,8 @@ func (suite Suite) TestCloseWaitsForOpenSnapshots(t *testing.T) {
 	h.Snapshot().WantPairs(engine.Default, "", "", Pair{"a", "1"})
 }
 
-// awaitRefusal waits until e refuses a snapshot. Nothing else shows that Close has begun.
+// awaitRefusal waits until e refuses to take a snapshot, which is the only sign that Close has
+// begun.
 func (h *Harness) awaitRefusal(e engine.Engine) {
 	h.t.Helper()
 	deadline := time.Now().Add(h.suite.waitTimeout())
@@ -159,7 +160,7 @@ func (suite Suite) TestReopenKeepsData(t *testing.T) {
 		s.Close()
 	}
 
-	// New writes replace older data, also after the next restart.
+	// New writes replace older data, even after another restart.
 	h.Write(Put(engine.Default, "a", "2"), Delete(engine.Write, "empty"), Put(engine.Lock, "z", "9"))
 	wantNewData := func() {
 		t.Helper()
@@ -181,7 +182,7 @@ func (suite Suite) TestReopenEmptyEngine(t *testing.T) {
 	h.Snapshot().WantPairs(engine.Default, "", "")
 }
 
-// TestReopenKeepsMuchData writes more than the memtables of an engine hold.
+// TestReopenKeepsMuchData writes more data than fits in an engine's memtables.
 func (suite Suite) TestReopenKeepsMuchData(t *testing.T) {
 	h := suite.Begin(t, Durable)
 	const keys, rounds = 300, 5

@@ -1,5 +1,5 @@
-// Cases with several goroutines. Only the test's own goroutine uses the harness. The others call
-// the engine directly, and return an error that describes the first wrong result.
+// Test cases with multiple goroutines. Only the test's own goroutine uses the harness. The others
+// call the engine directly and return an error describing the first wrong result.
 
 package enginetest
 
@@ -18,7 +18,7 @@ import (
 	"tinykv/kv/engine"
 )
 
-// startAll calls f in n new goroutines. Each channel gets the result of one call.
+// startAll calls f in n new goroutines. Each channel receives the result of one call.
 func startAll(n int, f func(i int) error) (results []<-chan error) {
 	for i := range n {
 		results = append(results, inBackground(func() error { return f(i) }))
@@ -26,8 +26,8 @@ func startAll(n int, f func(i int) error) (results []<-chan error) {
 	return results
 }
 
-// awaitAll waits for goroutines, and fails if one of them returns an error. want says what the
-// goroutines should have seen.
+// awaitAll waits for the goroutines and fails if any of them returns an error. want describes what
+// they should have seen.
 func (h *Harness) awaitAll(results []<-chan error, want string) {
 	h.t.Helper()
 	for _, result := range results {
@@ -42,18 +42,18 @@ func (h *Harness) awaitAll(results []<-chan error, want string) {
 	}
 }
 
-// useMoreThreads lets the operating system interrupt goroutines at any instruction, even on one
-// processor, until the test ends.
+// useMoreThreads lets the operating system preempt goroutines at any instruction, even on a single
+// CPU, until the test ends.
 func useMoreThreads(t *testing.T) {
 	before := runtime.GOMAXPROCS(8)
 	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
 }
 
-// twoDigits returns the key with the number i.
+// twoDigits returns the key numbered i.
 func twoDigits(i int) string { return fmt.Sprintf("%02d", i) }
 
-// TestReadersSeeWholeBatches writes batches that each set all keys to one number, while other
-// goroutines read.
+// TestReadersSeeWholeBatches writes batches while other goroutines read. Each batch sets all keys
+// to a single number.
 func (suite Suite) TestReadersSeeWholeBatches(t *testing.T) {
 	h := suite.Begin(t, BatchAtomic)
 	const keys, rounds, readers = 24, 60, 2
@@ -90,7 +90,7 @@ func (suite Suite) TestReadersSeeWholeBatches(t *testing.T) {
 	h.awaitAll(results, "all keys in a snapshot hold the same number")
 }
 
-// readEqualValues reads all keys in one snapshot, and returns an error if two values differ.
+// readEqualValues reads all keys from one snapshot and returns an error if any two values differ.
 func readEqualValues(e engine.Engine, keys int) error {
 	s, err := e.Snapshot()
 	if err != nil {
@@ -137,8 +137,8 @@ func (suite Suite) TestConcurrentWritesAreNotLost(t *testing.T) {
 	}
 }
 
-// writeAndReadBack writes the number of the round to a new key and to the writer's own key, and
-// then reads the writer's own key.
+// writeAndReadBack writes the round number to a new key and to the writer's own key, then reads the
+// latter back.
 func writeAndReadBack(e engine.Engine, writer, round int) error {
 	own, value := twoDigits(writer), strconv.Itoa(round)
 	durability := engine.Buffered
@@ -160,9 +160,9 @@ func writeAndReadBack(e engine.Engine, writer, round int) error {
 	return nil
 }
 
-// TestSnapshotIsSharedByGoroutines lets several goroutines use one snapshot. First they read it
-// while the engine is written. Then they open and close many iterators, which finds a data race on
-// the snapshot's record of its iterators.
+// TestSnapshotIsSharedByGoroutines shares one snapshot among several goroutines. First they read it
+// while the engine is being written to. Then they open and close many iterators, to expose a data
+// race on the snapshot's record of its iterators.
 func (suite Suite) TestSnapshotIsSharedByGoroutines(t *testing.T) {
 	useMoreThreads(t)
 	h := suite.Begin(t, SnapshotConcurrent)
@@ -184,7 +184,7 @@ func (suite Suite) TestSnapshotIsSharedByGoroutines(t *testing.T) {
 	iterators := explain.Cases(200_000)
 	h.Step("four goroutines open and close iterators on %s, %d each", s.name, iterators)
 	results = startAll(readers, func(int) error { return openIterators(s.Raw, iterators) })
-	for _, result := range results { // no time limit fits this much work on every machine
+	for _, result := range results { // no timeout suits this much work on every machine
 		if err := <-result; err != nil {
 			h.Fail(fmt.Sprintf("%d iterators", readers*iterators), err.Error())
 		}
@@ -255,8 +255,8 @@ func (suite Suite) TestCloseSnapshotDuringReads(t *testing.T) {
 	}
 }
 
-// readUntilClosed reads the key "a" until the snapshot is closed. It calls the function started
-// after its first read.
+// readUntilClosed reads the key "a" until the snapshot is closed. It calls started after its first
+// read.
 func readUntilClosed(s engine.Snapshot, started func()) error {
 	read := func() error {
 		value, err := s.Get(engine.Default, []byte("a"))
@@ -277,7 +277,7 @@ func readUntilClosed(s engine.Snapshot, started func()) error {
 	return err
 }
 
-// catchPanic calls f, and turns a panic into an error.
+// catchPanic calls f and turns a panic into an error.
 func catchPanic(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -1,4 +1,4 @@
-// Package enginetest tests an engine against the contract of kv/engine. All engines run the same
+// Package enginetest tests an engine against the kv/engine contract. All engines run the same
 // suite, and stage 1a of the course grades most of its cases.
 //
 //	kv/engine/mem     ─┐                      ┌─ listed cases: methods of Suite
@@ -6,11 +6,11 @@
 //	kv/engine/badger  ─┼─► Suite ─► Harness ◄─┼─ generated calls, compared with a Model
 //	labs/tests/1a     ─┘                      └─ the same generator under go test -fuzz
 //
-// A Suite says how to open an engine. A Harness makes calls to that engine, and records them. A
-// Model is a map that holds the pairs that the engine should have.
+// A Suite specifies how to open an engine. A Harness makes calls to that engine and records them. A
+// Model is a map of the pairs the engine should contain.
 //
-// A failure names the broken rule (rules.go), and shows the last calls, the expected result and the
-// actual result.
+// A failure names the violated rule (rules.go) and shows the most recent calls and the expected and
+// actual results.
 //
 // # Example
 //
@@ -24,11 +24,11 @@
 //
 // # Adding a case
 //
-// Add a method of Suite whose name begins with Test. Each engine then runs it. To grade it, call it
-// from labs/tests/1a, and give it points in labs/course.
+// Add a method to Suite whose name begins with Test. Every engine then runs it. To grade it, call
+// it from labs/tests/1a and assign it points in labs/course.
 //
 // # What it leaves out
 //
 // Crashes and corrupt files depend on how an engine stores its data, so each engine has its own
-// tests for them. Stage 1a writes such tests for badger with the Harness of this package.
+// tests for them. Stage 1a builds such tests for badger on this package's Harness.
 package enginetest

@@ -30,11 +30,12 @@ func (suite Suite) Fuzz(f *testing.F) {
 	explain.Fuzz(f, suite.histories(f))
 }
 
-// historiesPerEngine is how many histories share an engine. Opening an engine takes as long as many
-// histories, so they share one. But the overwritten data of earlier histories slows an engine down.
+// historiesPerEngine is the number of histories that share an engine. They share one because
+// opening an engine takes as long as running many histories. However, overwritten data from earlier
+// histories slows the engine down.
 const historiesPerEngine = 40
 
-// histories returns a test that generates and checks one history in each call.
+// histories returns a test that generates and checks one history per call.
 func (suite Suite) histories(t testing.TB) func(*explain.Case) {
 	t.Helper()
 	shared := suite.Begin(t, SnapshotHoldsEngine)
@@ -50,26 +51,26 @@ func (suite Suite) histories(t testing.TB) func(*explain.Case) {
 	}
 }
 
-// replaceEngine deletes the engine, and opens an empty one in a directory with the given name. It
-// reports failures to the argument running instead of h.t, because h.t may be a testing.F, whose
-// methods a fuzz target must not call.
+// replaceEngine deletes the engine and opens an empty one in a directory with the given name. It
+// reports failures to running rather than h.t, because h.t may be a testing.F, whose methods a fuzz
+// target must not call.
 func (h *Harness) replaceEngine(running testing.TB, name string) {
 	owner := h.t
 	h.t = running
 	defer func() { h.t = owner }()
 	h.Close()
-	_ = os.RemoveAll(h.Dir) // the end of the test tries again
+	_ = os.RemoveAll(h.Dir) // retried at the end of the test
 	h.Dir = filepath.Join(filepath.Dir(h.Dir), name)
 	h.Reopen()
 }
 
-// generatedKeys are the keys that histories use. Some are prefixes of others. Some have the extreme
-// bytes, or bytes that the badger engine uses itself.
+// generatedKeys are the keys used in histories. Some are prefixes of others. Some contain the
+// extreme byte values, or bytes that the badger engine uses internally.
 var generatedKeys = []string{
 	"a", "b", "a\x00", "ab", "\x00", "\xff", "\xff\xff", "a\xff", "!badger!", "l", strings.Repeat("k", 300),
 }
 
-// generatedCFs are the alternatives for the column families of a history.
+// generatedCFs lists the sets of column families a history can use.
 var generatedCFs = [][]engine.CF{
 	{engine.Default, engine.Lock, engine.Write},
 	{engine.Raw, engine.RawLock, engine.RawWrite},
@@ -77,7 +78,7 @@ var generatedCFs = [][]engine.CF{
 }
 
 // mostKeys is the number of additional keys in a large case (see explain.Case.Large). It is just
-// above 1024, to find an engine that stops after that many keys.
+// above 1024, to catch an engine that stops after that many keys.
 const mostKeys = 1100
 
 // moreKeys returns n keys between a and ab.
@@ -88,19 +89,19 @@ func moreKeys(n int) (keys []string) {
 	return keys
 }
 
-// generator makes calls of any kind. A call that needs a snapshot or an iterator takes an open one,
-// or opens one.
+// generator makes all kinds of calls. A call that needs a snapshot or an iterator reuses an open
+// one or opens a new one.
 type generator struct {
 	*Harness
 	c       *explain.Case // the source of random choices
-	cfs     []engine.CF   // the column families of this history
-	model   Model         // the pairs that the engine should have now
+	cfs     []engine.CF   // this history's column families
+	model   Model         // the pairs the engine should contain now
 	writes  int           // counts the batches
-	views   []view        // the open snapshots, the oldest first
-	cursors []*cursor     // the open iterators, the oldest first
+	views   []view        // the open snapshots, oldest first
+	cursors []*cursor     // the open iterators, oldest first
 }
 
-// view is an open snapshot, and its content.
+// view is an open snapshot and its contents.
 type view struct {
 	*Snapshot
 	model Model
@@ -111,7 +112,7 @@ type cursor struct {
 	*Iterator
 	snapshot   *Snapshot
 	pairs      []Pair
-	at         int // an index of pairs; -1 and len(pairs) are the two ends
+	at         int // an index into pairs; -1 and len(pairs) are the two ends
 	positioned bool
 }
 
@@ -133,7 +134,7 @@ func (g *generator) run() {
 	}
 }
 
-// abandonViews closes the open snapshots, also after a failure. Otherwise the engine could not be
+// abandonViews closes the open snapshots, even after a failure. Otherwise the engine could not be
 // closed.
 func (g *generator) abandonViews() {
 	for _, v := range g.views {
@@ -142,7 +143,7 @@ func (g *generator) abandonViews() {
 	}
 }
 
-// deleteAll deletes what earlier histories have written.
+// deleteAll deletes the data written by earlier histories.
 func (g *generator) deleteAll() {
 	additional := explain.Grows(g.c, mostKeys) // 0 in a small case
 	keys := slices.Concat(generatedKeys, moreKeys(additional))
@@ -169,7 +170,8 @@ func (g *generator) value() string {
 	return strings.Repeat(digit, explain.Pick(g.c, 1, 0, 3, 5000))
 }
 
-// One in syncEvery batches is synced. A sync is slow, but it makes some engines flush their memory.
+// One in every syncEvery batches is synced. A sync is slow, but it makes some engines flush their
+// memory.
 const syncEvery = 12
 
 // write writes a batch.
@@ -185,7 +187,7 @@ func (g *generator) write() {
 		if len(ops) > 0 && g.c.OneIn(2) {
 			cf = ops[0].CF // so that the operations of a batch often affect each other
 		}
-		// Out of 12 operations, 9 are puts, 2 are deletes, and 1 is a range delete.
+		// On average, 9 out of 12 operations are puts, 2 are deletes, and 1 is a range delete.
 		switch n := g.c.IntN(12); {
 		case n < 9:
 			ops = append(ops, Put(cf, key, value))
@@ -205,7 +207,7 @@ func (g *generator) write() {
 	g.model.Apply(ops...)
 }
 
-// manyOps returns the puts or the deletes of a large case.
+// manyOps returns the puts or deletes for a large case.
 func (g *generator) manyOps() (ops []engine.Op) {
 	cf := g.cf()
 	deletes := g.c.OneIn(4)
@@ -219,12 +221,12 @@ func (g *generator) manyOps() (ops []engine.Op) {
 	return ops
 }
 
-// maxViews bounds the open snapshots.
+// maxViews limits the number of open snapshots.
 const maxViews = 3
 
 // view returns an open snapshot, which may be a new one.
 func (g *generator) view() view {
-	age := g.c.IntN(len(g.views) + 1) // 0: a new snapshot; 1: the newest open one; and so on
+	age := g.c.IntN(len(g.views) + 1) // 0 means a new snapshot, 1 the newest open one, and so on
 	if age > 0 {
 		return g.views[len(g.views)-age]
 	}
@@ -236,7 +238,7 @@ func (g *generator) view() view {
 	return v
 }
 
-// ruleOf returns the rule to blame for a wrong read of cf in the snapshot v. If cf has changed
+// ruleOf returns the rule to blame for an incorrect read of cf in snapshot v. If cf has changed
 // since v was taken, that rule is SnapshotImmutable. If not, ruleOf returns its last argument.
 func (g *generator) ruleOf(v view, cf engine.CF, otherwise explain.Rule) explain.Rule {
 	if !maps.Equal(v.model[cf], g.model[cf]) {
@@ -263,12 +265,12 @@ func (g *generator) get() {
 		case !exists && !errors.Is(err, engine.ErrNotFound):
 			g.Fail("an error matching engine.ErrNotFound", explain.Value(got, err))
 		}
-		clear(got) // the value belongs to the caller
+		clear(got) // the caller owns the value
 	})
 }
 
-// lend passes the key, in a larger buffer, to the function use. It checks that the buffer is
-// unchanged, and then overwrites the buffer, as a caller may.
+// lend calls use with the key in a larger buffer. It checks that the buffer is unchanged and then
+// overwrites it, as a caller is allowed to.
 func (g *generator) lend(key string, use func([]byte)) {
 	lent := explain.Input(key)
 	buffer := lent[:cap(lent)]
@@ -290,7 +292,7 @@ func (g *generator) scan() {
 	v.WantPairs(cf, lower, upper, v.model.Pairs(cf, lower, upper)...)
 }
 
-// move makes a few moves with one of the two newest iterators.
+// move moves one of the two newest iterators a few times.
 func (g *generator) move() {
 	if len(g.cursors) == 0 || g.c.OneIn(12) {
 		g.openCursor()
@@ -318,7 +320,7 @@ func (g *generator) openCursor() {
 	})
 }
 
-// moveOnce makes the same move with the iterator and with w.at. It returns the iterator's result.
+// moveOnce applies the same move to the iterator and to w.at. It returns the iterator's result.
 func (g *generator) moveOnce(w *cursor) (moved bool) {
 	switch explain.Pick(g.c, "Next", "Prev", "Next", "Prev", "First", "Last", "SeekGE", "SeekLT") {
 	case "Next":
@@ -350,7 +352,7 @@ func (g *generator) moveOnce(w *cursor) (moved bool) {
 	return moved
 }
 
-// seekTarget returns a key for a seek. Sometimes it is the key on which the iterator is already.
+// seekTarget returns a key to seek to. Sometimes it is the key the iterator is already on.
 func (g *generator) seekTarget(w *cursor) string {
 	key := g.bound()
 	onPair := w.at >= 0 && w.at < len(w.pairs)
@@ -372,7 +374,7 @@ func (g *generator) release() {
 	}
 }
 
-// closeView closes a snapshot, and checks that the snapshot and its iterators are closed.
+// closeView closes a snapshot and checks that it and its iterators are closed.
 func (g *generator) closeView(i int) {
 	v := g.views[i]
 	g.views = slices.Delete(g.views, i, i+1)

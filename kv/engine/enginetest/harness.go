@@ -1,5 +1,5 @@
-// The Harness makes calls to an engine and records each call as a line of text, a step. When a
-// check fails, the report shows the last steps.
+// The Harness calls an engine and records each call as a line of text, called a step. When a check
+// fails, the report shows the last few steps.
 
 package enginetest
 
@@ -15,12 +15,12 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Harness is an engine under test, with a record of the calls. It belongs to the goroutine of its
-// test.
+// Harness is an engine under test, with a record of the calls made to it. It belongs to its test's
+// goroutine.
 type Harness struct {
 	Engine engine.Engine // nil while the engine is closed
-	Rule   explain.Rule  // the rule that the report of a failure names
-	Dir    string        // the directory of the engine
+	Rule   explain.Rule  // the rule named in a failure report
+	Dir    string        // the engine's directory
 
 	t         testing.TB
 	suite     Suite
@@ -29,27 +29,28 @@ type Harness struct {
 	iterators int      // counts the iterators, to name them
 }
 
-// start opens the engine, and closes it at the end of the test.
+// start opens the engine and closes it when the test ends.
 func (h *Harness) start() {
 	h.t.Helper()
 	h.Reopen()
 	h.t.Cleanup(func() {
-		// After a failure a snapshot may be open, and Close would wait for it.
+		// After a failure, a snapshot may still be open, and Close would wait for it.
 		if h.Engine != nil && !h.t.Failed() {
 			h.closeAtEnd("Close()", h.Engine.Close)
 		}
 	})
 }
 
-// Copy returns a harness for dir, which has a copy of this engine's files. The record of the new
-// harness has the calls so far, followed by the given steps. Its engine is closed: the caller opens
-// it with Reopen, and closes it.
+// Copy returns a harness for dir, which holds a copy of this engine's files. The new harness's
+// record contains the calls so far, followed by the given steps. Its engine is closed: the caller
+// opens it with Reopen and later closes it.
 func (h *Harness) Copy(dir string, steps ...string) *Harness {
 	return &Harness{Rule: h.Rule, Dir: dir, t: h.t, suite: h.suite, steps: slices.Concat(h.steps, steps)}
 }
 
-// Reopen opens the engine after Close. A test has only one engine open at a time: badger.Open
-// writes a global variable that an open badger reads, and the race detector would report that.
+// Reopen opens the engine after Close. A test has only one engine open at a time, because
+// badger.Open writes a global variable that an open badger reads, which the race detector would
+// report.
 func (h *Harness) Reopen() {
 	h.t.Helper()
 	e, err := h.suite.Open(h.t, h.Dir)
@@ -67,7 +68,7 @@ func (h *Harness) Close() {
 	h.awaitClose(h.startClose())
 }
 
-// Restart closes the engine and opens it again.
+// Restart closes and reopens the engine.
 func (h *Harness) Restart() {
 	h.t.Helper()
 	h.Close()
@@ -75,7 +76,7 @@ func (h *Harness) Restart() {
 	h.Reopen()
 }
 
-// startClose closes the engine in another goroutine. The channel gets the result.
+// startClose closes the engine in another goroutine. The channel receives the result.
 func (h *Harness) startClose() <-chan error {
 	e := h.Engine
 	h.Engine = nil
@@ -95,9 +96,8 @@ func (h *Harness) awaitClose(result <-chan error) {
 	}
 }
 
-// closeAtEnd calls closeIt for an engine or a snapshot that the test has left open. It runs in a
-// cleanup function, perhaps during a panic. So it reports a failure with Error, because Fatal would
-// hide that panic.
+// closeAtEnd calls closeIt for an engine or snapshot that the test left open. It runs in a cleanup
+// function, possibly during a panic, so it reports failures with Error: Fatal would hide the panic.
 func (h *Harness) closeAtEnd(step string, closeIt func() error) {
 	h.t.Helper()
 	h.Step("%s", step)
@@ -112,7 +112,7 @@ func (h *Harness) closeAtEnd(step string, closeIt func() error) {
 	}
 }
 
-// inBackground calls f in a new goroutine. The channel gets the result.
+// inBackground calls f in a new goroutine. The channel receives the result.
 func inBackground(f func() error) <-chan error {
 	result := make(chan error, 1)
 	go func() { result <- f() }()
@@ -128,14 +128,14 @@ func (h *Harness) Step(format string, args ...any) {
 	}
 }
 
-// Fail ends the test, and names h.Rule as the subject of the test. want and got describe the
-// expected and the actual result.
+// Fail ends the test and names h.Rule as the rule under test. want and got describe the expected
+// and actual results.
 func (h *Harness) Fail(want, got string, notes ...string) {
 	h.t.Helper()
 	h.Rule.Failed(h.t, h.lastSteps(), want, got, notes...)
 }
 
-// lastSteps formats the last steps. Earlier steps rarely matter.
+// lastSteps formats the last few steps. Earlier ones rarely matter.
 func (h *Harness) lastSteps() string {
 	const shown = 14
 	hidden := len(h.steps) - shown
@@ -145,7 +145,7 @@ func (h *Harness) lastSteps() string {
 	return fmt.Sprintf("(%d earlier steps)\n%s", hidden, strings.Join(h.steps[hidden:], "\n"))
 }
 
-// errorNames has the names of the errors that a test may demand.
+// errorNames holds the names of the errors that a test may expect.
 var errorNames = map[error]string{
 	engine.ErrClosed:    "engine.ErrClosed",
 	engine.ErrEmptyKey:  "engine.ErrEmptyKey",
@@ -153,7 +153,7 @@ var errorNames = map[error]string{
 	engine.ErrUnknownCF: "engine.ErrUnknownCF",
 }
 
-// WantError checks the error of the last call. The argument want is an error of package engine.
+// WantError checks the error from the last call. want is an error from package engine.
 func (h *Harness) WantError(got, want error) {
 	h.t.Helper()
 	if !errors.Is(got, want) {
@@ -161,7 +161,7 @@ func (h *Harness) WantError(got, want error) {
 	}
 }
 
-// wantNoError checks the error of the last call.
+// wantNoError checks the error from the last call.
 func (h *Harness) wantNoError(err error) {
 	h.t.Helper()
 	if err != nil {
@@ -183,7 +183,7 @@ func (h *Harness) WriteSynced(ops ...engine.Op) {
 	h.wantNoError(h.TryWrite(engine.Synced, ops...))
 }
 
-// TryWrite writes one batch, and returns the error of the engine.
+// TryWrite writes one batch and returns the engine's error.
 func (h *Harness) TryWrite(durability engine.Durability, ops ...engine.Op) error {
 	if durability == engine.Synced {
 		h.Step("Write{%s}, Synced", formatOps(ops))

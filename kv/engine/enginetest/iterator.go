@@ -42,53 +42,53 @@ func formatBound(bound string) string {
 	return quote(bound)
 }
 
-// Step records a call of this iterator, such as "Next()".
+// Step records a call on this iterator, such as "Next()".
 func (w *Iterator) Step(call string) { w.h.Step("%s.%s", w.name, call) }
 
-// First records and makes that move.
+// First records and performs the move.
 func (w *Iterator) First() bool {
 	w.Step("First()")
 	return w.Raw.First()
 }
 
-// Last records and makes that move.
+// Last records and performs the move.
 func (w *Iterator) Last() bool {
 	w.Step("Last()")
 	return w.Raw.Last()
 }
 
-// Next records and makes that move.
+// Next records and performs the move.
 func (w *Iterator) Next() bool {
 	w.Step("Next()")
 	return w.Raw.Next()
 }
 
-// Prev records and makes that move.
+// Prev records and performs the move.
 func (w *Iterator) Prev() bool {
 	w.Step("Prev()")
 	return w.Raw.Prev()
 }
 
-// SeekGE records and makes that move.
+// SeekGE records and performs the move.
 func (w *Iterator) SeekGE(key string) bool {
 	w.Step("SeekGE(" + quote(key) + ")")
 	return w.Raw.SeekGE([]byte(key))
 }
 
-// SeekLT records and makes that move.
+// SeekLT records and performs the move.
 func (w *Iterator) SeekLT(key string) bool {
 	w.Step("SeekLT(" + quote(key) + ")")
 	return w.Raw.SeekLT([]byte(key))
 }
 
-// Close closes the iterator, which must have no error.
+// Close closes the iterator, which must not report an error.
 func (w *Iterator) Close() {
 	w.h.t.Helper()
 	w.Step("Close()")
 	w.h.wantNoError(w.Raw.Close())
 }
 
-// WantPair checks that the last move ended on a pair. The argument moved is that move's result.
+// WantPair checks that the last move landed on a pair. moved is the result of that move.
 func (w *Iterator) WantPair(moved bool, key, value string) {
 	w.h.t.Helper()
 	onPair := moved && w.Raw.Valid()
@@ -97,8 +97,8 @@ func (w *Iterator) WantPair(moved bool, key, value string) {
 	}
 }
 
-// WantNoPair checks that the last move ended on no pair, without an error. The argument moved is
-// that move's result.
+// WantNoPair checks that the last move didn't land on a pair and caused no error. moved is the
+// result of that move.
 func (w *Iterator) WantNoPair(moved bool) {
 	w.h.t.Helper()
 	onPair := moved || w.Raw.Valid()
@@ -108,7 +108,7 @@ func (w *Iterator) WantNoPair(moved bool) {
 	}
 }
 
-// wantAt checks that the last move ended on pairs[at], or on no pair if at is outside the list.
+// wantAt checks that the last move landed on pairs[at], or on no pair if at is out of range.
 func (w *Iterator) wantAt(moved bool, pairs []Pair, at int) {
 	w.h.t.Helper()
 	if at < 0 || at >= len(pairs) {
@@ -121,14 +121,14 @@ func (w *Iterator) wantAt(moved bool, pairs []Pair, at int) {
 // wantSnapshotClosed checks an iterator whose snapshot is closed.
 func (w *Iterator) wantSnapshotClosed() {
 	w.h.t.Helper()
-	// Try each kind of move, until one of them wrongly succeeds.
+	// Try each kind of move until one wrongly succeeds.
 	moved := w.Raw.Valid() || w.Next() || w.Prev() || w.First() || w.Last()
 	if moved || w.Raw.Valid() || !errors.Is(w.Raw.Err(), engine.ErrClosed) {
 		w.h.Fail("false, and Err() is engine.ErrClosed: the snapshot is closed", w.Describe(moved))
 	}
 }
 
-// Describe formats the state of the iterator after a move. The argument is that move's result.
+// Describe formats the iterator's state after a move. moved is the result of that move.
 func (w *Iterator) Describe(moved bool) string {
 	key := explain.Bytes(w.Raw.Key())
 	err := explain.Error(w.Raw.Err())
@@ -139,9 +139,9 @@ func (w *Iterator) Describe(moved bool) string {
 	return fmt.Sprintf("%v, with Valid() %v, on the pair %s = %s, %s", moved, w.Raw.Valid(), key, value, err)
 }
 
-// collect calls the function start, and then the function move until that returns false. It returns
-// copies of the pairs on the way. It stops early if there are far more pairs than expected, because
-// a faulty iterator may never end.
+// collect calls start, then calls move until it returns false. It returns copies of the pairs
+// visited. It stops early if there are far more pairs than expected, because a buggy iterator may
+// never finish.
 func (w *Iterator) collect(start, move func() bool, expected int) []Pair {
 	w.h.t.Helper()
 	const maxSurplus = 20

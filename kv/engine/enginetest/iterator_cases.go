@@ -1,8 +1,8 @@
-// Cases about iterators: ranges, order, seeks, and changes of direction.
+// Test cases for iterators: ranges, ordering, seeks, and changes of direction.
 //
-// s.Iterator(cf, lower, upper) opens an iterator over [lower, upper), where "" is no bound. A line
-// such as w.WantPair(w.Next(), "d", "4") makes a move, and checks that it ends on the key d with
-// the value 4.
+// s.Iterator(cf, lower, upper) opens an iterator over [lower, upper), where "" means no bound. A
+// line such as w.WantPair(w.Next(), "d", "4") moves the iterator and checks that it lands on key d
+// with value 4.
 
 package enginetest
 
@@ -14,11 +14,11 @@ import (
 	"tinykv/kv/engine"
 )
 
-// fourValues has the pairs that fourPairs writes.
+// fourValues holds the pairs that fourPairs writes.
 var fourValues = map[string]string{"b": "2", "d": "4", "f": "6", "h": "8"}
 
-// fourPairs returns a snapshot with the pairs b=2, d=4, f=6 and h=8 in the column family lock. The
-// neighbouring column families have other pairs: default has c and z, and write has a and g.
+// fourPairs returns a snapshot with the pairs b=2, d=4, f=6 and h=8 in the lock column family. The
+// neighbouring column families hold other pairs: default has c and z, and write has a and g.
 func (suite Suite) fourPairs(t *testing.T, rule explain.Rule) *Snapshot {
 	t.Helper()
 	h := suite.Begin(t, rule)
@@ -40,7 +40,7 @@ func (suite Suite) fourPairs(t *testing.T, rule explain.Rule) *Snapshot {
 func (suite Suite) TestNewIteratorIsOnNoPair(t *testing.T) {
 	s := suite.fourPairs(t, IteratorPosition)
 	w := s.Iterator(engine.Lock, "", "")
-	const moved = false // no move was made, so only the state of the iterator is checked
+	const moved = false // no move was made, so only the iterator's state is checked
 	w.WantNoPair(moved)
 	w.Close()
 }
@@ -76,7 +76,7 @@ func (suite Suite) TestIteratorYieldsItsRange(t *testing.T) {
 		want         []Pair
 	}{
 		{"", "", []Pair{two, four, six, eight}},
-		{"b", "h", []Pair{two, four, six}}, // Lower belongs to the range, Upper does not
+		{"b", "h", []Pair{two, four, six}}, // Lower is inclusive, Upper is exclusive
 		{"b", "h\x00", []Pair{two, four, six, eight}},
 		{"b\x00", "h", []Pair{four, six}},
 		{"c", "g", []Pair{four, six}},
@@ -94,7 +94,7 @@ func (suite Suite) TestIteratorYieldsItsRange(t *testing.T) {
 	}
 }
 
-// TestReverseIteration walks backwards over a range in which each key has an older version, and
+// TestReverseIteration iterates backwards over a range in which each key has an older version and
 // every third key is deleted.
 func (suite Suite) TestReverseIteration(t *testing.T) {
 	h := suite.Begin(t, IteratorComplete)
@@ -112,7 +112,8 @@ func (suite Suite) TestReverseIteration(t *testing.T) {
 	s := h.Snapshot()
 	w := s.Iterator(engine.Lock, "010", "140")
 
-	// want[at] is the pair that the iterator must reach next. It begins as the last pair below 140.
+	// want[at] is the pair that the iterator must reach next. Initially it is the last pair
+	// below 140.
 	at := len(want) - 1
 	for want[at].Key >= "140" {
 		at--
@@ -130,7 +131,7 @@ func (suite Suite) TestReverseIteration(t *testing.T) {
 	w.Close()
 }
 
-// TestSeekPosition seeks many keys in many ranges, in both directions, and compares each result
+// TestSeekPosition seeks to many keys in many ranges, in both directions, and compares each result
 // with a model.
 func (suite Suite) TestSeekPosition(t *testing.T) {
 	s := suite.fourPairs(t, IteratorPosition)
@@ -165,7 +166,7 @@ func (suite Suite) TestSeekThenWalk(t *testing.T) {
 	w.WantNoPair(w.Prev())
 	w.WantPair(w.SeekGE("h"), "h", "8")
 	w.WantNoPair(w.Next())
-	w.WantPair(w.SeekGE("b"), "b", "2") // an iterator past its end can be used again
+	w.WantPair(w.SeekGE("b"), "b", "2") // an exhausted iterator can be reused
 	w.WantPair(w.Next(), "d", "4")
 	w.WantNoPair(w.SeekGE("i"))
 	w.WantPair(w.SeekLT("z"), "h", "8")
@@ -193,7 +194,7 @@ func (suite Suite) TestIteratorChangesDirection(t *testing.T) {
 	w.WantPair(w.Next(), "h", "8")
 	w.Close()
 
-	// The same at the bounds, with pairs outside the range.
+	// Do the same at the bounds, with pairs outside the range.
 	w = s.Iterator(engine.Lock, "c", "h")
 	w.WantPair(w.First(), "d", "4")
 	w.WantNoPair(w.Prev())
@@ -204,8 +205,8 @@ func (suite Suite) TestIteratorChangesDirection(t *testing.T) {
 	w.Close()
 }
 
-// TestIteratorAtRangeEnds moves an iterator past each end of its range, and back. first and last
-// are the first and the last key in the range.
+// TestIteratorAtRangeEnds moves an iterator past each end of its range and back. first and last are
+// the first and last keys in the range.
 func (suite Suite) TestIteratorAtRangeEnds(t *testing.T) {
 	s := suite.fourPairs(t, IteratorPosition)
 	for _, r := range []struct{ lower, upper, first, last string }{
@@ -221,12 +222,12 @@ func (suite Suite) TestIteratorAtRangeEnds(t *testing.T) {
 		w.WantPair(w.Prev(), r.last, fourValues[r.last])
 		w.WantPair(w.Last(), r.last, fourValues[r.last])
 		w.WantNoPair(w.Next())
-		w.WantNoPair(w.Next()) // at the high end it stays
+		w.WantNoPair(w.Next()) // it stays at the high end
 		w.WantNoPair(w.Next())
 		w.WantPair(w.Prev(), r.last, fourValues[r.last])
 		w.WantPair(w.First(), r.first, fourValues[r.first])
 		w.WantNoPair(w.Prev())
-		w.WantNoPair(w.Prev()) // at the low end it stays
+		w.WantNoPair(w.Prev()) // it stays at the low end
 		w.WantPair(w.Next(), r.first, fourValues[r.first])
 		w.WantNoPair(w.SeekGE("i")) // a seek past the end
 		w.WantPair(w.Prev(), r.last, fourValues[r.last])
@@ -245,7 +246,7 @@ func (suite Suite) TestIteratorAtRangeEnds(t *testing.T) {
 	w.Close()
 }
 
-// TestIteratorsAreIndependent moves and closes three iterators of one snapshot in turn.
+// TestIteratorsAreIndependent moves and closes three iterators on the same snapshot in turn.
 func (suite Suite) TestIteratorsAreIndependent(t *testing.T) {
 	s := suite.fourPairs(t, IteratorComplete)
 	lock := s.Iterator(engine.Lock, "", "")

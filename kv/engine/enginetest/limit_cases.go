@@ -1,4 +1,4 @@
-// Cases about limits, refused calls, and sizes.
+// Test cases for limits, rejected calls, and sizes.
 
 package enginetest
 
@@ -20,7 +20,7 @@ func (suite Suite) TestInvalidBatchErrors(t *testing.T) {
 	good := Put(engine.Default, "good", "1")
 	longKey := strings.Repeat("k", engine.MaxKeySize+1)
 
-	// One bad operation makes the engine refuse the whole batch.
+	// One bad operation makes the engine reject the whole batch.
 	for _, c := range []struct {
 		bad  engine.Op
 		want error
@@ -39,7 +39,7 @@ func (suite Suite) TestInvalidBatchErrors(t *testing.T) {
 		s.Close()
 	}
 
-	// Each of these values is valid, but five quarters of MaxBatchSize are too much.
+	// Each of these values is valid, but together they are five quarters of MaxBatchSize.
 	var large []engine.Op
 	for _, key := range []string{"a", "b", "c", "d", "e"} {
 		large = append(large, Put(engine.Default, key, strings.Repeat("v", engine.MaxBatchSize/4)))
@@ -48,7 +48,7 @@ func (suite Suite) TestInvalidBatchErrors(t *testing.T) {
 	s := h.Snapshot()
 	s.WantPairs(engine.Default, "", "")
 
-	// Reads refuse an unknown column family too.
+	// Reads also reject an unknown column family.
 	_, err := s.Get(unknownCF, "k")
 	h.WantError(err, engine.ErrUnknownCF)
 	h.Step("%s.Iterator(%v)", s.name, unknownCF)
@@ -96,7 +96,8 @@ func (suite Suite) TestRejectedBatchChangesNothing(t *testing.T) {
 func (suite Suite) TestBatchMayReachTheLimits(t *testing.T) {
 	h := suite.Begin(t, ErrorsNamed)
 
-	// Write a batch of exactly MaxBatchSize: two of the largest values, and a third that fills it.
+	// Write a batch of exactly MaxBatchSize: two maximum-size values, and a third that fills the
+	// rest.
 	largest := strings.Repeat("a", engine.MaxValueSize)
 	full := []engine.Op{Put(engine.Default, "a", largest), Put(engine.Default, "b", largest)}
 	room := engine.MaxBatchSize - batchOf(full...).Size() - engine.OpOverhead - len("c")
@@ -104,7 +105,7 @@ func (suite Suite) TestBatchMayReachTheLimits(t *testing.T) {
 	full = append(full, Put(engine.Default, "c", rest))
 	h.WriteSynced(full...)
 
-	// One more operation is too much, and so is one more byte in a value.
+	// One more operation exceeds the limit, and so does one more byte in a value.
 	overfull := append(full, Delete(engine.Default, "a"))
 	h.WantError(h.TryWrite(engine.Synced, overfull...), engine.ErrTooLarge)
 	h.WantError(h.TryWrite(engine.Synced, Put(engine.Default, "d", largest+"a")), engine.ErrTooLarge)
@@ -133,11 +134,11 @@ func (suite Suite) TestBatchMayHaveManyOperations(t *testing.T) {
 	}
 }
 
-// sizeEstimated is not a rule of stage 1a, in which ApproximateSize is given.
+// sizeEstimated is not a stage 1a rule, because that stage provides ApproximateSize.
 var sizeEstimated = explain.Rule{ID: "Engine.ApproximateSize", Says: "it estimates a range's size in bytes"}
 
 // TestApproximateSize writes 1 MiB under keys that begin with a, and 1 MiB under keys that begin
-// with m. The bounds for the estimates are wide, because engines estimate in different ways.
+// with m. The bounds on the estimates are loose because engines estimate in different ways.
 func (suite Suite) TestApproximateSize(t *testing.T) {
 	h := suite.Begin(t, sizeEstimated)
 	const kib, mib = 1 << 10, 1 << 20

@@ -1,4 +1,4 @@
-// Model: what an engine must contain, in maps.
+// Model: what an engine must contain, stored in maps.
 
 package enginetest
 
@@ -13,10 +13,10 @@ import (
 // Pair is a key and its value.
 type Pair struct{ Key, Value string }
 
-// Model is the expected content of an engine: the values by column family and key.
+// Model holds an engine's expected contents: values indexed by column family and key.
 type Model map[engine.CF]map[string]string
 
-// Apply applies the operations of a batch.
+// Apply applies a batch's operations.
 func (m Model) Apply(ops ...engine.Op) {
 	for _, op := range ops {
 		if m[op.CF] == nil {
@@ -36,8 +36,7 @@ func (m Model) Apply(ops ...engine.Op) {
 	}
 }
 
-// Pairs returns the pairs in [lower, upper), in the order of their keys. An empty upper means no
-// bound.
+// Pairs returns the pairs in [lower, upper), in key order. An empty upper means no bound.
 func (m Model) Pairs(cf engine.CF, lower, upper string) []Pair {
 	var pairs []Pair
 	for key, value := range m[cf] {
@@ -50,7 +49,7 @@ func (m Model) Pairs(cf engine.CF, lower, upper string) []Pair {
 	return pairs
 }
 
-// clone returns a copy that later operations don't change.
+// clone returns a copy that is unaffected by later operations.
 func (m Model) clone() Model {
 	copied := Model{}
 	for cf, values := range m {
@@ -63,8 +62,8 @@ func sortPairs(pairs []Pair) {
 	slices.SortFunc(pairs, func(a, b Pair) int { return strings.Compare(a.Key, b.Key) })
 }
 
-// countBelow returns how many of the sorted pairs have a key below the given key. That is the index
-// at which SeekGE ends.
+// countBelow returns how many of the sorted pairs have a key less than the given one. This is the
+// index where SeekGE lands.
 func countBelow(pairs []Pair, key string) int {
 	n, _ := slices.BinarySearchFunc(pairs, key, func(p Pair, key string) int { return strings.Compare(p.Key, key) })
 	return n

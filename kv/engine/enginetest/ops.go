@@ -1,4 +1,4 @@
-// Helpers that build the operations of a batch from strings, and format them for reports.
+// Helpers that build batch operations from strings and format them for reports.
 
 package enginetest
 
@@ -12,17 +12,17 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Put returns the operation that sets a key.
+// Put returns an operation that sets a key.
 func Put(cf engine.CF, key, value string) engine.Op {
 	return engine.Op{Kind: engine.OpPut, CF: cf, Key: []byte(key), Value: []byte(value)}
 }
 
-// Delete returns the operation that deletes a key.
+// Delete returns an operation that deletes a key.
 func Delete(cf engine.CF, key string) engine.Op {
 	return engine.Op{Kind: engine.OpDelete, CF: cf, Key: []byte(key)}
 }
 
-// DeleteRange returns the operation that deletes the keys in [start, end).
+// DeleteRange returns an operation that deletes the keys in [start, end).
 func DeleteRange(cf engine.CF, start, end string) engine.Op {
 	return engine.Op{Kind: engine.OpDeleteRange, CF: cf, Key: []byte(start), Value: []byte(end)}
 }
@@ -51,10 +51,10 @@ func batchOf(ops ...engine.Op) *engine.Batch {
 	return &b
 }
 
-// formatOps formats the first operations of a batch.
+// formatOps formats the first few operations in a batch.
 func formatOps(ops []engine.Op) string {
 	const shown = 4
-	if len(ops) > shown+1 { // a single further operation is shown instead of "1 more"
+	if len(ops) > shown+1 { // show a single extra operation rather than "1 more"
 		return fmt.Sprintf("%s, … %d more", formatOps(ops[:shown]), len(ops)-shown)
 	}
 	var texts []string
@@ -76,7 +76,7 @@ func formatOps(ops []engine.Op) string {
 // quote formats a key or a value.
 func quote(s string) string { return explain.Bytes([]byte(s)) }
 
-// Noise fills p with bytes that don't compress.
+// Noise fills p with incompressible bytes.
 func Noise(rng *rand.Rand, p []byte) {
 	for ; len(p) >= 8; p = p[8:] {
 		binary.LittleEndian.PutUint64(p, rng.Uint64())
@@ -86,7 +86,7 @@ func Noise(rng *rand.Rand, p []byte) {
 	}
 }
 
-// noise returns a value of n bytes that don't compress.
+// noise returns a value of n incompressible bytes.
 func noise(rng *rand.Rand, n int) string {
 	value := make([]byte, n)
 	Noise(rng, value)

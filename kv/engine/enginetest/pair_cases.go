@@ -1,5 +1,5 @@
-// Cases about pairs and column families. In WantPairs and Iterator, the two strings after the
-// column family are the bounds of a range, and "" is no bound.
+// Test cases for pairs and column families. In WantPairs and Iterator, the two strings after the
+// column family are the range bounds, and "" means no bound.
 
 package enginetest
 
@@ -77,8 +77,8 @@ func (suite Suite) TestColumnFamiliesAreIndependent(t *testing.T) {
 	s.WantValue(engine.Write, "k", "in write")
 	s.Close()
 
-	// An engine may put a prefix for the column family before each key. Keys that look like such a
-	// prefix must not show up in another column family.
+	// An engine may prefix each key to mark its column family. Keys that look like such a prefix
+	// must not show up in another column family.
 	h.Write(Put(engine.Lock, "k", "in lock"))
 	lookalikes := []string{
 		"default_k", "lock_k", "lockk", "write_k", "default:k", "write:k", "write/k", "\x00k", "\x01k", "\x02k",
@@ -106,9 +106,9 @@ func (suite Suite) TestColumnFamiliesAreIndependent(t *testing.T) {
 }
 
 func (suite Suite) TestIteratorStaysInItsColumnFamily(t *testing.T) {
-	// For each column family cf, the test fills all other column families. First cf is empty, and
-	// its iterators must find nothing. Then cf gets keys at both ends of the key space, and its
-	// iterators must stop at these keys.
+	// For each column family cf, the test fills all the others. At first cf is empty, and its
+	// iterators must not find anything. Then the test writes keys to cf at both ends of the key
+	// space, and its iterators must stop at those keys.
 	for _, cf := range engine.CFs {
 		h := suite.Begin(t, FamiliesIndependent)
 		for _, other := range engine.CFs {
@@ -144,7 +144,8 @@ func (suite Suite) TestIteratorStaysInItsColumnFamily(t *testing.T) {
 
 func (suite Suite) TestKeysAreArbitraryBytes(t *testing.T) {
 	h := suite.Begin(t, IteratorComplete)
-	// The keys have extreme bytes, badger's reserved prefix "!badger!", and the greatest length.
+	// The keys cover extreme byte values, badger's reserved prefix "!badger!", and the maximum
+	// length.
 	keys := []string{
 		"\x00", "\x00\x00", "\x00\xff", "!", "!!", "!badger!", "!badger!txn",
 		"a", "a\x00", "a\x00\x00", "a\x01", "a\xff", "aa", "b", "\x7f", "\x80", "\xc3\xa9", "\xfe",
@@ -171,12 +172,12 @@ func (suite Suite) TestKeysAreArbitraryBytes(t *testing.T) {
 	s.WantMissing(engine.Default, "b\xff\xff\xff\xff\xff\xff\xff\xff")
 }
 
-// TestEngineCopiesBytes overwrites each slice that it has passed to the engine or got from it. The
+// TestEngineCopiesBytes overwrites every slice it has passed to or received from the engine. The
 // engine's data must not change.
 func (suite Suite) TestEngineCopiesBytes(t *testing.T) {
 	h := suite.Begin(t, BytesOwned)
 
-	// The caller may change keys, values and the batch as soon as Write returns.
+	// The caller may modify keys, values and the batch as soon as Write returns.
 	key, value := []byte("key"), []byte("value")
 	var b engine.Batch
 	b.Put(engine.Default, key, value)
@@ -191,7 +192,7 @@ func (suite Suite) TestEngineCopiesBytes(t *testing.T) {
 	s := h.Snapshot()
 	s.WantPairs(engine.Default, "", "", Pair{"key", "value"})
 
-	// The caller may change a result of Get, including its spare capacity.
+	// The caller may modify a slice returned by Get, including its spare capacity.
 	got, err := s.Get(engine.Default, "key")
 	if err != nil {
 		h.Fail("the value", err.Error())
@@ -200,7 +201,7 @@ func (suite Suite) TestEngineCopiesBytes(t *testing.T) {
 	clear(got[:cap(got)])
 	s.WantValue(engine.Default, "key", "value")
 
-	// Two results of Get don't share a buffer.
+	// Two slices returned by Get don't share a buffer.
 	one, _ := s.Get(engine.Default, "key")
 	other, _ := s.Get(engine.Write, "key")
 	h.Step("append to what the first Get returned")
@@ -210,7 +211,7 @@ func (suite Suite) TestEngineCopiesBytes(t *testing.T) {
 	}
 	s.WantPairs(engine.Default, "", "", Pair{"key", "value"})
 
-	// The caller may change the bounds as soon as Iterator returns.
+	// The caller may modify the bounds as soon as Iterator returns.
 	h.Write(Put(engine.Default, "a", "1"), Put(engine.Default, "z", "26"))
 	s.Close()
 	s = h.Snapshot()
@@ -228,7 +229,7 @@ func (suite Suite) TestEngineCopiesBytes(t *testing.T) {
 	w.WantNoPair(w.Prev())
 	w.Close()
 
-	// A result of Get stays valid after its snapshot is closed.
+	// A slice returned by Get stays valid after its snapshot is closed.
 	h.Step("close %s and keep what Get returned", s.name)
 	kept, err := s.Get(engine.Default, "key")
 	s.Close()

@@ -1,4 +1,4 @@
-// The rules that an engine must follow. Each failure of a case names one of them. The handout
+// The rules that an engine must follow. Every test failure names one of them. The handout
 // labs/handouts/1a.md explains them under the same IDs.
 
 package enginetest

@@ -48,7 +48,7 @@ func (s *Snapshot) Close() {
 	s.h.wantNoError(s.Raw.Close())
 }
 
-// Get reads a key, and returns the result of the engine.
+// Get reads a key and returns the engine's result.
 func (s *Snapshot) Get(cf engine.CF, key string) ([]byte, error) {
 	s.h.Step("%s.Get(%v, %s)", s.name, cf, quote(key))
 	return s.Raw.Get(cf, []byte(key))
@@ -72,7 +72,7 @@ func (s *Snapshot) WantMissing(cf engine.CF, key string) {
 	}
 }
 
-// wantClosed checks that every call of a closed snapshot returns ErrClosed.
+// wantClosed checks that every call on a closed snapshot returns ErrClosed.
 func (s *Snapshot) wantClosed() {
 	h := s.h
 	h.t.Helper()
@@ -87,8 +87,8 @@ func (s *Snapshot) wantClosed() {
 	h.WantError(s.Raw.Close(), engine.ErrClosed)
 }
 
-// WantPairs checks that cf has exactly the given pairs in [lower, upper). An empty bound is no
-// bound. WantPairs iterates over the range forward and backward.
+// WantPairs checks that cf contains exactly the given pairs in [lower, upper). An empty bound means
+// no bound. WantPairs iterates over the range both forward and backward.
 func (s *Snapshot) WantPairs(cf engine.CF, lower, upper string, want ...Pair) {
 	s.h.t.Helper()
 	w := s.Iterator(cf, lower, upper)
@@ -102,7 +102,7 @@ func (s *Snapshot) WantPairs(cf engine.CF, lower, upper string, want ...Pair) {
 	w.Close()
 }
 
-// wantEqual compares two lists of pairs, and reports the first difference.
+// wantEqual compares two lists of pairs and reports the first difference.
 func (h *Harness) wantEqual(want, got []Pair) {
 	h.t.Helper()
 	if slices.Equal(want, got) {
@@ -116,12 +116,12 @@ func (h *Harness) wantEqual(want, got []Pair) {
 	h.Fail(formatPairs(want, at), formatPairs(got, at), note)
 }
 
-// formatPairs formats the length of a list, and its pairs around the index at.
+// formatPairs formats a list's length and the pairs around index at.
 func formatPairs(pairs []Pair, at int) string {
 	if len(pairs) == 0 {
 		return "0 pairs: none"
 	}
-	const shownBefore, shownFrom = 2, 6 // how many pairs before at, and how many from at on
+	const shownBefore, shownFrom = 2, 6 // pairs to show before index at, and starting from it
 	from := max(0, at-shownBefore)
 	to := min(len(pairs), at+shownFrom)
 	var texts []string

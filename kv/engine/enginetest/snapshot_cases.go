@@ -1,5 +1,5 @@
-// Cases about snapshots, which never change. In WantPairs, Iterator and DeleteRange, the two
-// strings after the column family are the bounds of a range, and "" is no bound.
+// Test cases for snapshots, which never change. In WantPairs, Iterator and DeleteRange, the two
+// strings after the column family are the range bounds, and "" means no bound.
 
 package enginetest
 
@@ -46,7 +46,7 @@ func (suite Suite) TestSnapshotNeverChanges(t *testing.T) {
 		s3.WantValue(engine.Lock, "a", "again")
 	}
 
-	// An iterator doesn't see a write between two of its moves.
+	// An iterator doesn't see a write made between two moves.
 	early.WantPair(early.First(), "a", "1")
 	h.Write(Put(engine.Default, "aa", "3"), Delete(engine.Default, "b"))
 	early.WantPair(early.Next(), "b", "1")
@@ -72,7 +72,7 @@ func (suite Suite) TestSnapshotOfAnEmptyEngineStaysEmpty(t *testing.T) {
 }
 
 // TestOldSnapshotAfterManyWrites writes 18 MiB of random values after taking a snapshot, so that
-// the engine compacts its tables. The snapshot must still show the first values.
+// the engine compacts its tables. The snapshot must still show the original values.
 func (suite Suite) TestOldSnapshotAfterManyWrites(t *testing.T) {
 	h := suite.Begin(t, SnapshotImmutable)
 	const keys, rounds, valueBytes = 200, 60, 800
@@ -108,7 +108,7 @@ func (suite Suite) TestOldSnapshotAfterManyWrites(t *testing.T) {
 	}
 }
 
-// TestReadsDoNotLeakMemory reads one snapshot for a long time, as a large scan does.
+// TestReadsDoNotLeakMemory reads from one snapshot for a long time, as a large scan does.
 func (suite Suite) TestReadsDoNotLeakMemory(t *testing.T) {
 	h := suite.Begin(t, SnapshotConcurrent)
 	const keys, rounds, gets = 500, 300, 20
@@ -119,7 +119,7 @@ func (suite Suite) TestReadsDoNotLeakMemory(t *testing.T) {
 	h.Write(ops...)
 	s := h.Snapshot()
 	w := s.Iterator(engine.Default, "", "")
-	// read uses Raw, because the harness would record each call, and that record would take memory.
+	// read uses Raw because the harness would record each call, which would use memory.
 	read := func() {
 		for ok := w.Raw.First(); ok; {
 			ok = w.Raw.Next()
@@ -133,7 +133,7 @@ func (suite Suite) TestReadsDoNotLeakMemory(t *testing.T) {
 			}
 		}
 	}
-	// The first two rounds make the one-time allocations.
+	// The first two rounds perform the one-time allocations.
 	read()
 	read()
 	before := heapBytes()
@@ -149,10 +149,10 @@ func (suite Suite) TestReadsDoNotLeakMemory(t *testing.T) {
 	s.Close()
 }
 
-// heapBytes returns the bytes in use on the heap.
+// heapBytes returns the number of heap bytes in use.
 func heapBytes() uint64 {
 	runtime.GC()
-	runtime.GC() // a sync.Pool releases its objects only in the second collection
+	runtime.GC() // a sync.Pool doesn't release its objects until the second collection
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
 	return stats.HeapAlloc

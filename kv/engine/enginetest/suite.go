@@ -14,26 +14,26 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Suite tests one kind of engine. Each method whose name begins with Test is a case. The cases must
-// not run in parallel, because some of them measure the memory of the process.
+// Suite tests one kind of engine. Each method whose name begins with Test is a test case. The cases
+// must not run in parallel, because some of them measure the process's memory usage.
 type Suite struct {
-	// Stage is the id of the course's stage that grades the cases, such as "1a", or empty. The
-	// report of a failure uses it to print the command that replays the failure.
+	// Stage is the ID of the course stage that grades the cases, such as "1a", or empty. A failure
+	// report uses it to print the command that replays the failure.
 	Stage string
 
 	// Open opens the engine whose data is in dir. The first call for a directory creates the
 	// engine.
 	Open func(t testing.TB, dir string) (engine.Engine, error)
 
-	// InMemory puts the directories into memory if there is room (MemoryDir).
+	// InMemory places the directories in memory if there is room (see MemoryDir).
 	InMemory bool
 
-	// WaitTimeout bounds the wait for a call of Close. Zero means longWait.
+	// WaitTimeout limits how long to wait for Close. Zero means longWait.
 	WaitTimeout time.Duration
 }
 
-// longWait is enough on a busy machine. It is also longer than the limit of the course's grader,
-// which can name the line at which a goroutine loops.
+// longWait is long enough for a busy machine. It also exceeds the time limit of the course's
+// grader, which can report the line where a goroutine is looping.
 const longWait = 2 * time.Minute
 
 // waitTimeout returns WaitTimeout, or its default.
@@ -48,15 +48,15 @@ func (suite Suite) Run(t *testing.T) {
 	}
 }
 
-// RunHeavy runs only the cases that write most. They are worth a second run on a real disk.
+// RunHeavy runs only the most write-heavy cases. They are worth running again on a real disk.
 func (suite Suite) RunHeavy(t *testing.T) {
 	t.Run("OldSnapshotAfterManyWrites", suite.TestOldSnapshotAfterManyWrites)
 	t.Run("ConcurrentWritesAreNotLost", suite.TestConcurrentWritesAreNotLost)
 	t.Run("ReopenKeepsMuchData", suite.TestReopenKeepsMuchData)
 }
 
-// Begin opens an engine in a new directory, and closes it at the end of the test. The report of a
-// failure names the given rule, until the test changes Harness.Rule.
+// Begin opens an engine in a new directory and closes it when the test ends. Failure reports name
+// the given rule until the test changes Harness.Rule.
 func (suite Suite) Begin(t testing.TB, rule explain.Rule) *Harness {
 	t.Helper()
 	h := &Harness{Rule: rule, Dir: suite.newDir(t), t: t, suite: suite}
@@ -64,7 +64,7 @@ func (suite Suite) Begin(t testing.TB, rule explain.Rule) *Harness {
 	return h
 }
 
-// newDir returns the path of a directory that doesn't exist yet, and is removed after the test.
+// newDir returns the path to a directory that doesn't exist yet and is removed after the test.
 func (suite Suite) newDir(t testing.TB) string {
 	if suite.InMemory {
 		return filepath.Join(MemoryDir(t), "db")

@@ -1,4 +1,4 @@
-// Directories for the stores of tests.
+// Directories for test stores.
 
 package enginetest
 
@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// MemoryDir returns a directory that is removed after the test. The directory is in a file system
-// in memory, if that has 1 GiB free. On a disk, a test spends most of its time on syncs.
+// MemoryDir returns a directory that is removed after the test. It uses an in-memory file system if
+// that has 1 GiB free. On a disk, a test spends most of its time syncing.
 func MemoryDir(t testing.TB) string {
 	t.Helper()
 	const shm, minFreeBytes = "/dev/shm", 1 << 30

@@ -12,41 +12,40 @@ import (
 	"tinykv/kv/engine"
 )
 
-// ErrDiskFull is the error of a write beyond Options.Capacity. Later writes of the engine return
-// engine.ErrFailed.
+// ErrDiskFull is returned by a write that exceeds Options.Capacity. Later writes to the engine
+// return engine.ErrFailed.
 var ErrDiskFull = errors.New("mem: no space left on the simulated disk")
 
-// Options of a disk. The zero value is an infinite disk that takes no time.
+// Options configures a disk. The zero value is an infinitely large disk with no latency.
 type Options struct {
-	Capacity  int64         // in bytes; 0: infinite
-	WriteCost time.Duration // virtual time of a write
-	SyncCost  time.Duration // virtual time of a sync
-	ByteCost  time.Duration // virtual time of each byte written
+	Capacity  int64         // in bytes; 0 means unlimited
+	WriteCost time.Duration // virtual time per write
+	SyncCost  time.Duration // virtual time per sync
+	ByteCost  time.Duration // virtual time per byte written
 }
 
-// Stats counts what the disk did since NewDisk.
+// Stats counts what the disk has done since NewDisk.
 type Stats struct {
 	Writes, Syncs int
 	BytesWritten  int64
 	BytesUsed     int64
-	Busy          time.Duration // the virtual time of all operations; a simulation advances its clock as this grows
+	Busy          time.Duration // total virtual time of all operations; a simulation advances its clock as this grows
 }
 
-// Disk is a disk that survives crashes of the process. At most one engine is open on it. It is safe
-// for concurrent use.
+// Disk is a disk that survives process crashes. At most one engine is open on it at a time. It is
+// safe for concurrent use.
 type Disk struct {
-	// mu guards the disk and the tree of the engine that is open on it, whose values point into the
-	// records.
+	// mu guards the disk and the open engine's tree, whose values point into the records.
 	mu      sync.RWMutex
 	rng     *rand.Rand
 	opts    Options
-	records [][]byte // each is a result of encodeRecord, unless Crash has torn it or FlipBit has changed it
-	durable int      // records[:durable] were synced
+	records [][]byte // each is the output of encodeRecord, unless torn by Crash or changed by FlipBit
+	durable int      // records[:durable] have been synced
 	stats   Stats
-	syncErr error   // the error of the next sync
+	syncErr error   // the error for the next sync
 	owner   *Engine // the open engine, or nil
 
-	checkpoints int // counts the calls of replace
+	checkpoints int // counts calls to replace
 }
 
 // NewDisk returns an empty disk. All randomness comes from rng, which belongs to the disk.
@@ -61,15 +60,15 @@ func (d *Disk) Stats() Stats {
 	return d.stats
 }
 
-// SetOptions changes the disk while an engine is open: for example, it becomes full.
+// SetOptions reconfigures the disk while an engine is open, for example to make it full.
 func (d *Disk) SetOptions(opts Options) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.opts = opts
 }
 
-// append writes a record, which is not durable yet. If the record doesn't fit, append writes only
-// its beginning and returns ErrDiskFull. The caller must hold mu.
+// append writes a record without making it durable. If the record doesn't fit, append writes only a
+// prefix of it and returns ErrDiskFull. The caller must hold mu.
 func (d *Disk) append(rec []byte) error {
 	d.stats.Writes++
 	free := d.opts.Capacity - d.stats.BytesUsed
@@ -81,7 +80,7 @@ func (d *Disk) append(rec []byte) error {
 	return nil
 }
 
-// put stores a record, and counts its bytes and its cost. The caller must hold mu.
+// put stores a record and accounts for its size and cost. The caller must hold mu.
 func (d *Disk) put(rec []byte) {
 	if len(rec) > 0 {
 		d.records = append(d.records, rec)
@@ -107,8 +106,8 @@ func (d *Disk) syncUpTo(n int) error {
 	return nil
 }
 
-// replace atomically replaces all records by rec, which is durable at once. A real engine would
-// write and sync a new file, and rename it. The caller must hold mu.
+// replace atomically replaces all records with rec, which is immediately durable. A real engine
+// would write, sync and rename a new file. The caller must hold mu.
 func (d *Disk) replace(rec []byte) {
 	d.stats.Writes++
 	d.checkpoints++
@@ -120,7 +119,7 @@ func (d *Disk) replace(rec []byte) {
 	d.durable = len(d.records)
 }
 
-// truncate removes the records from i on. The caller must hold mu.
+// truncate removes the records from i onwards. The caller must hold mu.
 func (d *Disk) truncate(i int) {
 	for _, rec := range d.records[i:] {
 		d.stats.BytesUsed -= int64(len(rec))
@@ -129,7 +128,7 @@ func (d *Disk) truncate(i int) {
 	d.durable = min(d.durable, i)
 }
 
-// own makes e the engine of the disk. Error: engine.ErrInUse. The caller must hold mu.
+// own makes e the disk's engine, or returns engine.ErrInUse. The caller must hold mu.
 func (d *Disk) own(e *Engine) error {
 	if d.owner != nil {
 		return fmt.Errorf("open the simulated disk: %w: close its engine or crash the disk", engine.ErrInUse)

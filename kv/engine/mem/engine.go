@@ -14,11 +14,11 @@ import (
 // Engine implements engine.Engine on a Disk.
 type Engine struct {
 	disk *Disk
-	gate gate.Gate // counts running calls and open snapshots, so that Close can wait for them
+	gate gate.Gate // counts in-flight calls and open snapshots so that Close can wait for them
 
-	// What follows is guarded by disk.mu.
+	// The fields below are guarded by disk.mu.
 	dead      bool  // crashed or closed
-	failed    error // the disk error after which the engine accepts no write
+	failed    error // the disk error that made the engine stop accepting writes
 	versions  *versions
 	seq       uint64   // the number of the last batch applied
 	snapshots []uint64 // sequence numbers of the open snapshots, ascending
@@ -26,14 +26,15 @@ type Engine struct {
 
 var _ engine.Engine = (*Engine)(nil)
 
-// Open opens an engine from the records on the disk, and drops a torn record at the end. Errors:
+// Open opens an engine from the records on the disk, dropping any torn record at the end. Errors:
 // engine.ErrInUse if another engine is open on the disk; engine.ErrCorrupt if a durable record is
-// damaged, and then the disk is unchanged.
+// corrupt, in which case the disk is unchanged.
 func Open(disk *Disk) (*Engine, error) {
 	disk.mu.Lock()
 	defer disk.mu.Unlock()
 	e := &Engine{disk: disk, versions: newVersions()}
-	// torn is the first corrupt record, or -1. A crash can only tear a record that is not durable.
+	// torn is the index of the first corrupt record, or -1. A crash can only tear a record that
+	// isn't durable.
 	torn := slices.IndexFunc(disk.records, func(rec []byte) bool { return !intact(rec) })
 	if torn >= 0 && torn < disk.durable {
 		return nil, fmt.Errorf("open the simulated disk: %w: record %d of %d fails its checksum",
@@ -76,9 +77,9 @@ func (e *Engine) Write(b *engine.Batch, d engine.Durability) error {
 	return nil
 }
 
-// StartSync begins a sync of everything written so far. It takes effect when finish is called: a
-// crash before that may lose those writes, and later writes are not covered. finish has the same
-// errors as Write.
+// StartSync starts syncing everything written so far. The sync takes effect when finish is called:
+// a crash before then may lose those writes, and later writes are not covered. finish returns the
+// same errors as Write.
 func (e *Engine) StartSync() (finish func() error) {
 	d := e.disk
 	d.mu.RLock()
@@ -95,7 +96,7 @@ func (e *Engine) StartSync() (finish func() error) {
 			return fmt.Errorf("%w: %w", engine.ErrFailed, e.failed)
 		}
 		if d.checkpoints != checkpointsAtStart {
-			covered = 0 // checkpoint has since replaced the covered records by one durable record
+			covered = 0 // checkpoint has since replaced the covered records with one durable record
 		}
 		e.failed = d.syncUpTo(covered)
 		return e.failed
@@ -123,7 +124,7 @@ func (e *Engine) write(b *engine.Batch, d engine.Durability) error {
 	return nil
 }
 
-// apply makes the operations of a record visible. The caller must hold disk.mu.
+// apply makes a record's operations visible. The caller must hold disk.mu.
 func (e *Engine) apply(rec []byte) {
 	e.seq++
 	for op := range recordOps(rec) {
@@ -140,18 +141,18 @@ func (e *Engine) oldest() uint64 {
 	return e.seq
 }
 
-// checkpointBytes is the size from which the log may be rewritten. Small tests stay below it.
+// checkpointBytes is the minimum size at which the log may be rewritten. Small tests stay below it.
 const checkpointBytes = 1 << 20
 
-// checkpoint rewrites the log as one record of the live pairs, if at least three quarters of it
-// are garbage. That keeps the disk from growing forever in a long run.
+// checkpoint rewrites the log as a single record holding the live pairs, if at least three quarters
+// of the log is garbage. This keeps disk usage from growing forever in a long run.
 func (e *Engine) checkpoint() {
 	if e.disk.stats.BytesUsed < max(checkpointBytes, 4*e.versions.live) {
 		return
 	}
 	for v := range e.pairs() {
 		if !v.intact() {
-			return // a new checksum would hide the damage
+			return // a new checksum would hide the corruption
 		}
 	}
 	puts := func(yield func(engine.Op) bool) {
@@ -163,7 +164,7 @@ func (e *Engine) checkpoint() {
 	}
 	e.disk.replace(encodeRecord(puts))
 
-	// The values must point into the new record, which has them in the same order.
+	// The values must point into the new record, which holds them in the same order.
 	ops, stop := iter.Pull(recordOps(e.disk.records[0]))
 	defer stop()
 	for v := range e.pairs() {
@@ -186,8 +187,8 @@ func (e *Engine) pairs() iter.Seq[*version] {
 	}
 }
 
-// ApproximateSize implements engine.Engine. The result is exact: it is the size that the live pairs
-// would have in a record, with their headers.
+// ApproximateSize implements engine.Engine. The result is exact: it is the space that the live
+// pairs would occupy in a record, including their headers.
 func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error) {
 	if err := e.gate.Enter(); err != nil {
 		return 0, err
@@ -212,7 +213,7 @@ func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error
 	return size, nil
 }
 
-// Close implements engine.Engine. After a crash of the disk it returns engine.ErrClosed at once.
+// Close implements engine.Engine. After a disk crash, it returns engine.ErrClosed immediately.
 func (e *Engine) Close() error {
 	e.disk.mu.RLock()
 	dead := e.dead
@@ -225,12 +226,12 @@ func (e *Engine) Close() error {
 	}
 	e.disk.mu.Lock()
 	defer e.disk.mu.Unlock()
-	if e.dead { // the disk has crashed while Shut waited
+	if e.dead { // the disk crashed while Shut was waiting
 		return engine.ErrClosed
 	}
 	e.disk.disown()
 	if e.failed != nil {
-		return nil // Write has returned the error
+		return nil // Write already returned the error
 	}
 	return e.disk.sync()
 }

@@ -1,17 +1,17 @@
-// Faults that a test causes: a crash, a failed sync, a flipped bit.
+// Faults that a test can inject: a crash, a failed sync, a flipped bit.
 
 package mem
 
-// Crash simulates the end of the process or a power failure. A random prefix of the unsynced
-// records survives. The next record may be torn: cut off at a random byte, or with a hole of zeros.
-// All methods of the open engine, its snapshots and its iterators return engine.ErrClosed from then
-// on.
+// Crash simulates a process exit or a power failure. A random prefix of the unsynced records
+// survives. The next record may be torn: truncated at a random byte, or left with a zero-filled
+// hole. From then on, all methods of the open engine, its snapshots and its iterators return
+// engine.ErrClosed.
 func (d *Disk) Crash() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.disown()
 	unsynced := len(d.records) - d.durable
-	lost := d.durable + d.rng.IntN(unsynced+1) // the first record that is lost; len(d.records) if none is
+	lost := d.durable + d.rng.IntN(unsynced+1) // the first lost record, or len(d.records) if none is lost
 	var torn []byte
 	if lost < len(d.records) && d.rng.IntN(2) == 0 {
 		torn = d.tear(d.records[lost])
@@ -23,8 +23,8 @@ func (d *Disk) Crash() {
 	}
 }
 
-// FailSync makes the next sync fail with err. The records that the sync covers don't become
-// durable. On a real disk, a later sync that succeeds would not make them durable either, so the
+// FailSync makes the next sync fail with err. The records covered by that sync don't become
+// durable. On a real disk, a later successful sync would not make them durable either, so the
 // engine must not sync again.
 func (d *Disk) FailSync(err error) {
 	d.mu.Lock()
@@ -32,8 +32,8 @@ func (d *Disk) FailSync(err error) {
 	d.syncErr = err
 }
 
-// FlipBit flips a random bit on the disk, and reports whether the disk had a bit to flip. Get and
-// iterators detect the damage in a value that they read, and the next Open detects it in any
+// FlipBit flips a random bit on the disk and reports whether there was a bit to flip. Get and
+// iterators detect the corruption in any value they read, and the next Open detects it in any
 // durable record.
 func (d *Disk) FlipBit() bool {
 	d.mu.Lock()
@@ -41,7 +41,7 @@ func (d *Disk) FlipBit() bool {
 	if d.stats.BytesUsed == 0 {
 		return false
 	}
-	at := d.rng.Int64N(d.stats.BytesUsed) // an offset into all records, one after the other
+	at := d.rng.Int64N(d.stats.BytesUsed) // an offset into the concatenated records
 	bit := byte(1) << d.rng.IntN(8)
 	for _, rec := range d.records {
 		if at < int64(len(rec)) {
@@ -53,7 +53,7 @@ func (d *Disk) FlipBit() bool {
 	return false
 }
 
-// tear returns a record as an interrupted write leaves it: cut off, or with a hole of zeros.
+// tear returns rec as an interrupted write would leave it: truncated, or with a zero-filled hole.
 func (d *Disk) tear(rec []byte) []byte {
 	if d.rng.IntN(2) == 0 {
 		return rec[:d.rng.IntN(len(rec))]

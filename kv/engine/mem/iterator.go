@@ -1,5 +1,4 @@
-// Iterators: each move is a search in the tree, because the tree may have changed since the last
-// one.
+// Iterators: each move searches the tree, because it may have changed since the previous move.
 
 package mem
 
@@ -9,7 +8,7 @@ import (
 	"tinykv/kv/engine"
 )
 
-// position is where an iterator is.
+// position describes where an iterator is.
 type position int
 
 const (
@@ -24,7 +23,7 @@ const (
 type iterator struct {
 	s            *snapshot
 	cf           engine.CF
-	lower, upper []byte // nil or empty: no bound
+	lower, upper []byte // nil or empty means no bound
 
 	at         position
 	key, value []byte // the iterator's own copies of the pair, if at is onPair
@@ -83,8 +82,8 @@ func (it *iterator) Prev() bool {
 	return false
 }
 
-// land calls the function search with the disk's mutex held, and moves to the pair that it finds.
-// If there is no such pair within the bounds, it.at becomes the argument off: offLow or offHigh.
+// land calls search with the disk's mutex held and moves to the pair it finds. If there is no such
+// pair within the bounds, it sets it.at to off, which is offLow or offHigh.
 func (it *iterator) land(off position, search func(*versions) *version) bool {
 	if it.at == stopped {
 		return false
@@ -125,8 +124,8 @@ func (it *iterator) stop(err error) {
 	it.err = err
 }
 
-// followSnapshot stops the iterator if its snapshot is closed. The snapshot can't do that itself,
-// because it doesn't know its iterators.
+// followSnapshot stops the iterator if its snapshot is closed. The snapshot can't do this itself
+// because it doesn't track its iterators.
 func (it *iterator) followSnapshot() {
 	if it.at != stopped && it.s.closed.Load() {
 		it.stop(engine.ErrClosed)

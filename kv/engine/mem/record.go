@@ -1,4 +1,4 @@
-// The record: a batch on the disk.
+// The record: a batch as stored on disk.
 //
 //	┌────────────┬────────────┬──────────────────────────────────────────────────────┐
 //	│ length  u32│ crc32c  u32│ payload: operations in order                          │
@@ -25,7 +25,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// encodeRecord returns the record of some operations.
+// encodeRecord encodes ops as a record.
 func encodeRecord(ops iter.Seq[engine.Op]) []byte {
 	rec := make([]byte, recordHeader)
 	for op := range ops {
@@ -40,7 +40,7 @@ func encodeRecord(ops iter.Seq[engine.Op]) []byte {
 	return rec
 }
 
-// intact reports whether rec is a whole record with a correct checksum.
+// intact reports whether rec is a complete record with a valid checksum.
 func intact(rec []byte) bool {
 	if len(rec) < recordHeader {
 		return false
@@ -50,7 +50,7 @@ func intact(rec []byte) bool {
 	return length == len(rec) && sum == recordSum(rec)
 }
 
-// recordOps yields the operations of an intact record. Their slices point into it.
+// recordOps yields the operations in an intact record. Their slices point into it.
 func recordOps(rec []byte) iter.Seq[engine.Op] {
 	return func(yield func(engine.Op) bool) {
 		for p := rec[recordHeader:]; len(p) > 0; { // p begins at the next operation
@@ -67,7 +67,7 @@ func recordOps(rec []byte) iter.Seq[engine.Op] {
 	}
 }
 
-// recordSum returns the checksum of a record. It covers all bytes but the checksum's own four.
+// recordSum returns a record's checksum, which covers everything except the four checksum bytes.
 func recordSum(rec []byte) uint32 {
 	return crc32.Update(crc32.Checksum(rec[:4], castagnoli), castagnoli, rec[recordHeader:])
 }

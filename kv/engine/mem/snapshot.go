@@ -89,7 +89,7 @@ func (s *snapshot) usable() error {
 }
 
 // read returns a copy of the value, or engine.ErrCorrupt. The caller must hold disk.mu, because the
-// value is in a record on the disk.
+// value points into a record on the disk.
 func (v *version) read() ([]byte, error) {
 	if !v.intact() {
 		return nil, fmt.Errorf("read key %q in %v: %w: its value fails the checksum", v.key, v.cf, engine.ErrCorrupt)

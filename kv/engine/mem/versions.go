@@ -1,4 +1,4 @@
-// The tree of versions: the value of each key at each sequence number.
+// The version tree: the value of each key at each sequence number.
 
 package mem
 
@@ -12,8 +12,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// version is the value or the deletion of a key by the batch numbered seq. The tree orders versions
-// by column family, then by key, and then with the newest first.
+// version is a key's value or deletion, written by the batch numbered seq. The tree orders versions
+// by column family, then by key, then from newest to oldest.
 type version struct {
 	cf      engine.CF
 	key     []byte
@@ -42,11 +42,11 @@ func (v *version) size() int64 { return int64(len(v.key) + len(v.value) + opHead
 // versions holds the versions of all keys in a balanced search tree.
 type versions struct {
 	tree    *llrb.LLRB
-	garbage []superseded // versions that collect will remove, sorted by the field since
-	live    int64        // the total size of the newest versions, without deletions
+	garbage []superseded // versions that collect will remove, sorted by their since field
+	live    int64        // the total size of the newest versions, excluding deletions
 }
 
-// superseded is a version that only old snapshots need: their numbers are below the field since.
+// superseded is a version needed only by old snapshots: those numbered below its since field.
 type superseded struct {
 	v     *version
 	since uint64
@@ -54,7 +54,7 @@ type superseded struct {
 
 func newVersions() *versions { return &versions{tree: llrb.New()} }
 
-// apply applies an operation of the batch numbered seq, the highest so far.
+// apply applies an operation from the batch numbered seq, the highest number so far.
 func (t *versions) apply(op engine.Op, seq uint64) {
 	switch op.Kind {
 	case engine.OpPut:
@@ -73,14 +73,14 @@ func (t *versions) apply(op engine.Op, seq uint64) {
 	}
 }
 
-// remove adds a deleted version of key, if it has a value.
+// remove adds a deletion for key if the key has a value.
 func (t *versions) remove(cf engine.CF, key []byte, seq uint64) {
 	if v := t.newest(cf, key, seq); v != nil && !v.deleted {
 		t.put(&version{cf: cf, key: v.key, seq: seq, deleted: true})
 	}
 }
 
-// put inserts v as the newest version of its key, and records which versions become garbage.
+// put inserts v as the newest version of its key and records which versions become garbage.
 func (t *versions) put(v *version) {
 	if old := t.newest(v.cf, v.key, v.seq); old != nil && !old.deleted {
 		t.live -= old.size()
@@ -88,7 +88,7 @@ func (t *versions) put(v *version) {
 			t.garbage = append(t.garbage, superseded{v: old, since: v.seq})
 		}
 	}
-	if v.deleted { // a deletion can be removed together with the version that it hides
+	if v.deleted { // a deletion can be removed along with the version it hides
 		t.garbage = append(t.garbage, superseded{v: v, since: v.seq})
 	} else {
 		t.live += v.size()
@@ -96,21 +96,21 @@ func (t *versions) put(v *version) {
 	t.tree.ReplaceOrInsert(v)
 }
 
-// collect removes the versions that no snapshot numbered >= oldest sees.
+// collect removes the versions that no snapshot numbered >= oldest can see.
 func (t *versions) collect(oldest uint64) {
 	for len(t.garbage) > 0 && t.garbage[0].since <= oldest {
 		v := t.garbage[0].v
-		inTree := t.tree.Get(v) == llrb.Item(v) // a later operation of its batch may have replaced it
+		inTree := t.tree.Get(v) == llrb.Item(v) // a later operation in its batch may have replaced it
 		if inTree {
 			t.tree.Delete(v)
 		}
-		t.garbage[0].v = nil // so that the slice's array doesn't keep v alive
+		t.garbage[0].v = nil // so that the backing array doesn't keep v alive
 		t.garbage = t.garbage[1:]
 	}
 }
 
-// newest returns the version of key that a snapshot numbered seq sees, even if it is a deletion, or
-// nil.
+// newest returns the version of key visible to a snapshot numbered seq, even if it is a deletion,
+// or nil.
 func (t *versions) newest(cf engine.CF, key []byte, seq uint64) (found *version) {
 	t.tree.AscendGreaterOrEqual(&version{cf: cf, key: key, seq: seq}, func(i llrb.Item) bool {
 		if v := i.(*version); v.cf == cf && bytes.Equal(v.key, key) {
@@ -121,10 +121,11 @@ func (t *versions) newest(cf engine.CF, key []byte, seq uint64) (found *version)
 	return found
 }
 
-// atOrAfter returns the first pair at or after key that a snapshot numbered seq sees, or nil.
+// atOrAfter returns the first pair at or after key that is visible to a snapshot numbered seq, or
+// nil.
 func (t *versions) atOrAfter(cf engine.CF, key []byte, seq uint64) (found *version) {
 	var deletion *version // the last visible deletion; older versions of its key don't count
-	// The callback returns true to go on with the next version, and false to stop.
+	// The callback returns true to continue to the next version and false to stop.
 	t.tree.AscendGreaterOrEqual(&version{cf: cf, key: key, seq: math.MaxUint64}, func(i llrb.Item) bool {
 		v := i.(*version)
 		switch {
@@ -144,17 +145,17 @@ func (t *versions) atOrAfter(cf engine.CF, key []byte, seq uint64) (found *versi
 	return found
 }
 
-// before returns the last pair before key that a snapshot numbered seq sees, or nil. If the
-// argument end is true, the method ignores key and returns the last such pair of cf.
+// before returns the last pair before key that is visible to a snapshot numbered seq, or nil. If
+// end is true, it ignores key and returns the last such pair in cf.
 func (t *versions) before(cf engine.CF, key []byte, end bool, seq uint64) *version {
 	pivot := &version{cf: cf, key: key, seq: math.MaxUint64} // sorts before every version of key
 	if end {
-		pivot = &version{cf: cf + 1, seq: math.MaxUint64} // sorts after every version of cf
+		pivot = &version{cf: cf + 1, seq: math.MaxUint64} // sorts after every version in cf
 	}
 
-	// Walk backwards from pivot. In this direction, the oldest version of a key comes first. So
-	// found, the last visible version so far, is only final when the walk reaches another key. If
-	// found is a deletion then, the walk goes on.
+	// Walk backwards from pivot. In this direction, a key's oldest version comes first, so found
+	// (the last visible version so far) isn't final until the walk reaches another key. If found is
+	// a deletion at that point, the walk continues.
 	var found *version
 	t.tree.DescendLessOrEqual(pivot, func(i llrb.Item) bool {
 		v := i.(*version)
@@ -173,5 +174,5 @@ func (t *versions) before(cf engine.CF, key []byte, end bool, seq uint64) *versi
 	return found
 }
 
-// successor is the least key above key.
+// successor returns the smallest key greater than key.
 func successor(key []byte) []byte { return append(bytes.Clone(key), 0) }

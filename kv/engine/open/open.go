@@ -1,4 +1,4 @@
-// Package open opens an engine by its name, for programs that let their user choose.
+// Package open opens an engine by name, for programs that let the user choose one.
 //
 //	e, err := open.Open("pebble", dir, open.Options{Logger: log})
 //
@@ -15,17 +15,17 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// Default is the engine that a server uses unless --engine names another. The stores of a cluster
-// always use it.
+// Default is the engine a server uses unless --engine specifies another. Stores in a cluster always
+// use it.
 const Default = "pebble"
 
-// DefaultCacheBytes is the size of the block cache unless Options give another.
+// DefaultCacheBytes is the block cache size unless Options overrides it.
 const DefaultCacheBytes = pebble.DefaultCacheBytes
 
 // Names lists the engines.
 var Names = []string{"pebble", "badger"}
 
-// Check returns an error if no engine has this name. It does not use the disk.
+// Check returns an error if no engine has this name. It does not access the disk.
 func Check(name string) error {
 	if !slices.Contains(Names, name) {
 		return fmt.Errorf("unknown engine %q: use one of %s", name, strings.Join(Names, ", "))
@@ -33,12 +33,12 @@ func Check(name string) error {
 	return nil
 }
 
-// Options of an engine. Badger uses only Logger, Advice and Fatal.
+// Options configures an engine. Badger uses only Logger, Advice and Fatal.
 type Options = pebble.Options
 
-// Open opens the engine called name in dir. It creates the directory if it is missing; its parent
-// must exist. Errors: errors from Check, engine.ErrInUse, engine.ErrCorrupt, or an error of the
-// file system. The text of each error is one line.
+// Open opens the named engine in dir. It creates the directory if it is missing; the parent must
+// exist. Errors: errors from Check, engine.ErrInUse, engine.ErrCorrupt, or a file system error.
+// Each error message is a single line.
 func Open(name, dir string, opts Options) (engine.Engine, error) {
 	if err := Check(name); err != nil {
 		return nil, err
@@ -49,9 +49,9 @@ func Open(name, dir string, opts Options) (engine.Engine, error) {
 	return asEngine(pebble.Open(dir, opts))
 }
 
-// asEngine converts the results of an engine's Open to the interface. After an error it returns a
-// nil interface. A plain conversion would return an interface that holds a nil pointer, which is
-// not equal to nil.
+// asEngine converts the results of an engine's Open to the interface type. On error, it returns a
+// nil interface. A plain conversion would return an interface holding a nil pointer, which is not
+// equal to nil.
 func asEngine[E engine.Engine](e E, err error) (engine.Engine, error) {
 	if err != nil {
 		return nil, err

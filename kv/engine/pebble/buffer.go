@@ -1,8 +1,8 @@
-// The write buffer: small writes gather in it, and go into the memtable as one sorted batch.
+// The write buffer: small writes accumulate here and enter the memtable as one sorted batch.
 //
-// Each insert into the memtable searches a skip list, and most steps of that search miss the
-// processor's cache. In a sorted batch the search starts at the previous key, so the more keys a
-// batch has, the less each one costs.
+// Each memtable insert searches a skip list, and most steps of that search miss the CPU cache. In a
+// sorted batch, the search starts at the previous key, so the more keys a batch has, the less each
+// one costs.
 
 package pebble
 
@@ -14,18 +14,18 @@ import (
 	"tinykv/kv/engine"
 )
 
-// bufferBytes is the size at which the buffer is drained. A reader may have to wait for that, so it
-// should take only a few milliseconds.
+// bufferBytes is the size at which the buffer is drained. A reader may have to wait for the drain,
+// so it should take only a few milliseconds.
 const bufferBytes = 1 << 20
 
-// writeBuffer has the Buffered writes that pebble has not seen yet. Every read and every sync
-// drains it first, so callers can't tell that it exists.
+// writeBuffer holds the Buffered writes that pebble has not seen yet. Every read and every sync
+// drains it first, so it is invisible to callers.
 type writeBuffer struct {
 	mu    sync.Mutex // guards batch; drainBuffer holds it until pebble has made the batch visible
 	batch engine.Batch
 }
 
-// addToBuffer adds a write to the buffer, and drains the buffer if it is full.
+// addToBuffer adds a write to the buffer and drains the buffer if it is full.
 func (e *Engine) addToBuffer(b *engine.Batch) error {
 	e.buffer.mu.Lock()
 	e.buffer.batch.Append(b)
@@ -37,7 +37,7 @@ func (e *Engine) addToBuffer(b *engine.Batch) error {
 	return nil
 }
 
-// drainBuffer passes all writes in the buffer to pebble, as one atomic batch.
+// drainBuffer passes all writes in the buffer to pebble as one atomic batch.
 func (e *Engine) drainBuffer() error {
 	e.buffer.mu.Lock()
 	defer e.buffer.mu.Unlock()

@@ -1,11 +1,12 @@
-// Flushes for the sake of reads.
+// Flushing to speed up reads.
 //
-// A memtable keeps every put and every delete of a key, and only a flush drops the dead ones. A get
-// of a deleted key steps over all its dead entries, and so does an iterator that passes a key. Each
-// lock of a transaction leaves two, so a hot key would get slower until the memtable is full.
+// A memtable keeps every put and delete of a key, and only a flush drops the dead ones. A get of a
+// deleted key steps over all its dead entries, as does an iterator moving past a key. Each
+// transaction lock leaves two dead entries, so a hot key would keep getting slower until the
+// memtable is full.
 //
-// So the engine counts these wasted steps, and flushes once they have cost more than a flush does.
-// RocksDB has a similar rule, memtable_op_scan_flush_trigger.
+// The engine therefore counts these wasted steps and flushes once they have cost more than a flush
+// would. RocksDB has a similar rule, memtable_op_scan_flush_trigger.
 
 package pebble
 
@@ -16,36 +17,36 @@ import (
 )
 
 const (
-	// An early flush makes a small table, which costs more in compactions. Its price in steps is
-	// flushSteps, and flushStepsPerEntry for each entry of the memtable. The second part keeps a
-	// store with many writes from making many tables. A step takes about 40 ns.
+	// An early flush creates a small table, which adds compaction work. Its cost in steps is
+	// flushSteps plus flushStepsPerEntry per memtable entry. The second term keeps a write-heavy
+	// store from creating many tables. A step takes about 40 ns.
 	flushSteps         = 500_000
 	flushStepsPerEntry = 250
 
-	// harmlessSteps cost less than the rest of a request, so reads with fewer steps don't count.
+	// harmlessSteps steps cost less than the rest of a request, so reads with fewer don't count.
 	harmlessSteps = 200
 
-	// missSampling says that one in so many gets without a value is measured. It is a prime, so
-	// that a workload with a fixed pattern of reads doesn't hide one of them.
+	// missSampling is the sampling interval for gets that find no value. It is prime so that a
+	// workload with a fixed pattern of reads doesn't hide one of them from the sample.
 	missSampling = 61
 )
 
-// deadEntries counts what reads waste on the current memtable. The counts are estimates.
+// deadEntries counts the work that reads waste on the current memtable. The counts are estimates.
 type deadEntries struct {
-	written  atomic.Int64 // the entries since the last flush began, dead or not
-	wasted   atomic.Int64 // the steps over dead entries since then
-	misses   atomic.Int64 // counts the gets without a value
-	flushing atomic.Bool  // a flush for the sake of reads is running
+	written  atomic.Int64 // entries written since the last flush began, dead or not
+	wasted   atomic.Int64 // steps over dead entries since then
+	misses   atomic.Int64 // counts gets that found no value
+	flushing atomic.Bool  // a flush to speed up reads is running
 }
 
-// reset begins the counts of a new memtable.
+// reset restarts the counts for a new memtable.
 func (d *deadEntries) reset() {
 	d.written.Store(0)
 	d.wasted.Store(0)
 }
 
-// countMiss counts the steps of a get that has found no value. Pebble reports steps only for
-// iterators, which cost more than gets. So countMiss repeats a sample of the gets with an iterator.
+// countMiss counts the steps of a get that found no value. Pebble reports steps only for iterators,
+// which cost more than gets, so countMiss repeats a sample of the gets with an iterator.
 func (e *Engine) countMiss(snap *pebble.Snapshot, key []byte) {
 	if e.dead.misses.Add(1)%missSampling != 0 {
 		return
@@ -54,13 +55,13 @@ func (e *Engine) countMiss(snap *pebble.Snapshot, key []byte) {
 	if err != nil {
 		return
 	}
-	defer iter.Close() // the get has its result, so errors don't matter here
+	defer iter.Close() // the get already has its result, so errors don't matter here
 	iter.SeekPrefixGE(key)
 	e.countSteps(iter, missSampling)
 }
 
-// countSteps counts the wasted steps of an iterator that stands for a number of reads, and starts a
-// flush if one is due.
+// countSteps counts the steps wasted by an iterator that represents the given number of reads, and
+// starts a flush if one is due.
 func (e *Engine) countSteps(iter *pebble.Iterator, reads int64) {
 	stats := iter.Stats()
 	taken := stats.ForwardStepCount[pebble.InternalIterCall] + stats.ReverseStepCount[pebble.InternalIterCall]
@@ -77,7 +78,7 @@ func (e *Engine) countSteps(iter *pebble.Iterator, reads int64) {
 	}
 }
 
-// flushInBackground starts a flush, unless it has one running or the engine is closing.
+// flushInBackground starts a flush, unless it is already running one or the engine is closing.
 func (e *Engine) flushInBackground() {
 	if e.dead.flushing.Swap(true) || e.gate.Enter() != nil {
 		return
@@ -85,6 +86,6 @@ func (e *Engine) flushInBackground() {
 	go func() {
 		defer e.gate.Leave()
 		defer e.dead.flushing.Store(false)
-		_ = e.db.Flush() // an error of the disk ends the process (fs.go)
+		_ = e.db.Flush() // the process exits on a disk error (fs.go)
 	}()
 }

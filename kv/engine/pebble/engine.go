@@ -1,4 +1,4 @@
-// The engine: how it opens, writes and closes.
+// The engine: opening, writing and closing.
 
 package pebble
 
@@ -26,7 +26,7 @@ type Engine struct {
 	dir  string
 	lock *pebble.Lock // keeps other processes out of dir
 	db   *pebble.DB
-	gate gate.Gate // counts running calls and open snapshots, so that Close can wait for them
+	gate gate.Gate // counts in-flight calls and open snapshots so that Close can wait for them
 
 	unlogged bool // Options.Unlogged
 	buffers  bool // Options.WriteBuffer
@@ -37,9 +37,9 @@ type Engine struct {
 
 var _ engine.Engine = (*Engine)(nil)
 
-// Open opens the store in dir. It creates the directory if it is missing; its parent must exist.
-// Errors: engine.ErrInUse, engine.ErrCorrupt, or an error of the file system. The text of each
-// error names dir.
+// Open opens the store in dir. It creates the directory if it is missing; the parent must exist.
+// Errors: engine.ErrInUse, engine.ErrCorrupt, or a file system error. Each error message includes
+// dir.
 func Open(dir string, opts Options) (*Engine, error) {
 	opts = opts.withDefaults(dir)
 	if err := opts.FS.MkdirAll(dir, 0o755); err != nil {
@@ -63,7 +63,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 		return e, nil
 	}
 
-	// The store could not be opened. A missing file counts as damage.
+	// The store could not be opened. A missing file counts as corruption.
 	if pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) {
 		err = faults.Damaged(dir, err, opts.Advice)
 	} else {
@@ -72,9 +72,9 @@ func Open(dir string, opts Options) (*Engine, error) {
 	return nil, errors.Join(err, lock.Close())
 }
 
-// isLocked reports whether the error of pebble.LockDirectory says that the directory is locked
-// already. If another process has the lock, the error is EAGAIN. If this process has it, only the
-// text of the error says so.
+// isLocked reports whether an error from pebble.LockDirectory means that the directory is already
+// locked. If another process holds the lock, the error is EAGAIN. If this process holds it, only
+// the error message says so.
 func isLocked(err error) bool {
 	if err == nil {
 		return false
@@ -119,9 +119,9 @@ func (e *Engine) apply(b *engine.Batch, d engine.Durability) error {
 // sync makes all earlier writes durable.
 func (e *Engine) sync() error {
 	if e.unlogged {
-		return e.db.Flush() // without a log, writes are only durable once they are in tables on disk
+		return e.db.Flush() // without a log, writes aren't durable until they are in tables on disk
 	}
-	return e.db.LogData(nil, pebble.Sync) // writes an empty record, only to sync the log
+	return e.db.LogData(nil, pebble.Sync) // writes an empty record just to sync the log
 }
 
 // commit passes b to pebble as one atomic batch. It does nothing if b is empty.
@@ -142,12 +142,12 @@ func (e *Engine) commit(b *engine.Batch, wo *pebble.WriteOptions) error {
 	return pb.Close()
 }
 
-// sortedOps yields the operations of a batch in the order of their keys. Sorted keys are cheaper to
-// insert, because the memtable starts the search for each key at the previous key. If several
-// operations have the same key, sortedOps yields only the last one.
+// sortedOps yields a batch's operations in key order. Sorted keys are cheaper to insert because the
+// memtable starts each search at the previous key. If several operations have the same key,
+// sortedOps yields only the last one.
 //
-// If the batch deletes a range, the order of its operations matters across keys. Then sortedOps
-// yields all operations in their original order.
+// If the batch deletes a range, the order of operations matters across keys, so sortedOps yields
+// all of them in their original order.
 func sortedOps(b *engine.Batch) iter.Seq[engine.Op] {
 	ops := slices.AppendSeq(make([]engine.Op, 0, b.Len()), b.Ops())
 	if slices.ContainsFunc(ops, func(op engine.Op) bool { return op.Kind == engine.OpDeleteRange }) {
@@ -163,7 +163,7 @@ func sortedOps(b *engine.Batch) iter.Seq[engine.Op] {
 	for i := range order {
 		order[i] = i
 	}
-	// Among operations on the same key, j-i sorts the last one first. CompactFunc then keeps it.
+	// Among operations on the same key, j-i sorts the last one first, so CompactFunc keeps it.
 	slices.SortFunc(order, func(i, j int) int { return cmp.Or(compareKeys(i, j), j-i) })
 	order = slices.CompactFunc(order, func(i, j int) bool { return compareKeys(i, j) == 0 })
 	return func(yield func(engine.Op) bool) {
@@ -175,8 +175,8 @@ func sortedOps(b *engine.Batch) iter.Seq[engine.Op] {
 	}
 }
 
-// stage adds op to a pebble batch. SetDeferred and DeleteDeferred reserve room in the batch's
-// buffer, so the prefix of the column family, the key and the value are copied only once.
+// stage adds op to a pebble batch. SetDeferred and DeleteDeferred reserve space in the batch's
+// buffer, so the column family prefix, the key and the value are copied only once.
 func stage(pb *pebble.Batch, op engine.Op) error {
 	switch op.Kind {
 	case engine.OpPut:
@@ -203,7 +203,7 @@ func (e *Engine) Close() error {
 	if err := e.gate.Shut(); err != nil {
 		return err
 	}
-	// Each step runs even if an earlier one has failed.
+	// Each step runs even if an earlier one failed.
 	drainErr := e.drainBuffer()
 	syncErr := e.sync()
 	closeErr := e.db.Close()

@@ -1,10 +1,10 @@
-// A wrapper of the file system that pebble uses. It ends the process as soon as the disk reports an
-// error, because pebble can't report such an error to a writer. Pebble repeats a failed flush
-// without a pause, and panics with a lock held when it can't write its log.
+// A wrapper around the file system that pebble uses. It terminates the process as soon as the disk
+// reports an error, because pebble can't report such an error to a writer. Pebble retries a failed
+// flush without backoff, and panics with a lock held when it can't write its log.
 //
-// One error does not come from the disk. Files and connections share the process's limit of file
-// descriptors. When it is reached, opening a file waits until there is a descriptor again, and the
-// write that needs the file waits too.
+// One error does not come from the disk. Files and connections share the process's file descriptor
+// limit. When the limit is reached, opening a file blocks until a descriptor is free, and so does
+// the write that needs the file.
 
 package pebble
 
@@ -31,21 +31,22 @@ type disk struct {
 	vfs.FS
 	log   *slog.Logger
 	fatal func(error)   // Options.Fatal
-	syncs atomic.Uint64 // counts the syncs of all files
+	syncs atomic.Uint64 // counts syncs across all files
 
-	damage atomic.Pointer[error] // the last damage that a read or a compaction has found, or nil
+	damage atomic.Pointer[error] // the latest corruption found by a read or a compaction, or nil
 }
 
-// FileSystem returns the file system that an engine in dir would use. It serves other files of a
-// store, which need the same handling of errors.
+// FileSystem returns the file system that an engine in dir would use. It is for a store's other
+// files, which need the same error handling.
 func FileSystem(dir string, opts Options) vfs.FS { return opts.withDefaults(dir).FS }
 
 func (d *disk) Unwrap() vfs.FS { return d.FS }
 
 func (d *disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	// Pebble creates a new manifest, then a marker file that makes the manifest current, and only
-	// then syncs the directory. A power failure could keep the marker and lose the manifest, and
-	// the store would never start again. So sync the directory before the marker is created.
+	// then syncs the directory. After a power failure, the marker could survive without the
+	// manifest, and the store would never start again. So sync the directory before creating the
+	// marker.
 	if strings.HasPrefix(d.PathBase(name), "marker.manifest.") {
 		if err := d.syncDir(d.PathDir(name)); err != nil {
 			return nil, err
@@ -76,7 +77,7 @@ func (d *disk) OpenDir(name string) (vfs.File, error) {
 }
 
 // ReuseForWrite renames a file and opens it. It doesn't call d.FS.ReuseForWrite, because the open
-// may have to be repeated until there is a file descriptor, and the rename can't be repeated.
+// may have to be retried until a file descriptor is free, and the rename can't be repeated.
 func (d *disk) ReuseForWrite(oldName, newName string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := d.Rename(oldName, newName); err != nil {
 		return nil, d.check(newName, err)
@@ -85,8 +86,8 @@ func (d *disk) ReuseForWrite(oldName, newName string, c vfs.DiskWriteCategory) (
 	return f, d.check(newName, err)
 }
 
-// open calls the argument open, and repeats it while there is no free file descriptor. It wraps the
-// opened file, so that the file's errors end the process.
+// open calls the given function, retrying as long as no file descriptor is free. It wraps the
+// opened file so that errors on the file terminate the process.
 func (d *disk) open(name string, open func() (vfs.File, error)) (vfs.File, error) {
 	var warned time.Time
 	for {
@@ -106,7 +107,7 @@ func (d *disk) open(name string, open func() (vfs.File, error)) (vfs.File, error
 	}
 }
 
-// check ends the process if err is not nil.
+// check terminates the process if err is not nil.
 func (d *disk) check(name string, err error) error {
 	if err != nil {
 		d.fatal(fmt.Errorf("%s: %w", name, err))
@@ -114,7 +115,7 @@ func (d *disk) check(name string, err error) error {
 	return err
 }
 
-// file implements vfs.File, for directories too.
+// file implements vfs.File for both files and directories.
 type file struct {
 	vfs.File
 	name string
@@ -133,7 +134,7 @@ func (f *file) ReadAt(p []byte, at int64) (int, error) {
 
 func (f *file) checkRead(err error) error {
 	if errors.Is(err, io.EOF) {
-		return err // a file that was cut off: pebble reports that it is damaged
+		return err // a truncated file, which pebble reports as corrupt
 	}
 	return f.disk.check(f.name, err)
 }
@@ -148,8 +149,8 @@ func (f *file) WriteAt(p []byte, at int64) (int, error) {
 	return n, f.disk.check(f.name, err)
 }
 
-// Preallocate is optional: pebble goes on without it on a file system such as ext3, or if a signal
-// interrupts the call.
+// Preallocate is optional: pebble continues without it on a file system such as ext3, or if a
+// signal interrupts the call.
 func (f *file) Preallocate(at, length int64) error {
 	err := f.File.Preallocate(at, length)
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINTR) {

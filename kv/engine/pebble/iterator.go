@@ -1,5 +1,5 @@
-// Iterators. Pebble's iterator does the work. This wrapper adds and removes the prefix of the
-// column family, and defines Next and Prev for an iterator that has not moved yet.
+// Iterators. Pebble's iterator does the work. This wrapper adds and strips the column family
+// prefix, and defines Next and Prev for an iterator that has not moved yet.
 
 package pebble
 
@@ -15,10 +15,10 @@ import (
 type iterator struct {
 	s       *snapshot
 	cf      engine.CF
-	iter    *pebble.Iterator // nil if the range is empty by its bounds, or after Close
-	moved   bool             // false: unpositioned
+	iter    *pebble.Iterator // nil if the bounds define an empty range, or after Close
+	moved   bool             // false means unpositioned
 	onPair  bool
-	scratch []byte // the key of a seek, with its prefix
+	scratch []byte // the seek key, with its prefix
 	err     error
 }
 
@@ -47,8 +47,8 @@ func (it *iterator) Prev() bool {
 	return it.move((*pebble.Iterator).Prev)
 }
 
-// move applies step to pebble's iterator, and records whether it ends on a pair or with an error.
-// After Close or an error, move does nothing.
+// move applies step to pebble's iterator and records whether it lands on a pair or fails. After
+// Close or an error, move does nothing.
 func (it *iterator) move(step func(*pebble.Iterator) bool) bool {
 	if it.iter == nil || it.err != nil {
 		return false
@@ -69,14 +69,14 @@ func (it *iterator) Key() []byte {
 	if !it.onPair {
 		return nil
 	}
-	return it.iter.Key()[1:] // without the prefix of the column family
+	return it.iter.Key()[1:] // strip the column family prefix
 }
 
 func (it *iterator) Value() []byte {
 	if !it.onPair {
 		return nil
 	}
-	value, err := it.iter.ValueAndErr() // may read a blob file, which may be damaged
+	value, err := it.iter.ValueAndErr() // may read a blob file, which may be corrupt
 	if err != nil {
 		it.err = fmt.Errorf("iterate over %v: %w", it.cf, it.s.e.readError(err))
 		it.onPair = false
@@ -95,7 +95,7 @@ func (it *iterator) Close() error {
 	return err
 }
 
-// closeWithSnapshot closes an iterator that is still open when its snapshot closes.
+// closeWithSnapshot closes an iterator that is still open when its snapshot is closed.
 func (it *iterator) closeWithSnapshot() {
 	it.release()
 	it.err = engine.ErrClosed
@@ -112,7 +112,7 @@ func (it *iterator) release() {
 	}
 }
 
-// encode returns key with the prefix of the column family. The result is valid until the next call.
+// encode returns key with the column family prefix. The result is valid until the next call.
 func (it *iterator) encode(key []byte) []byte {
 	it.scratch = append(append(it.scratch[:0], cfPrefix[it.cf]), key...)
 	return it.scratch

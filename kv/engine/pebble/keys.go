@@ -1,4 +1,5 @@
-// Column families: pebble has one key space, so each key begins with a byte for its column family.
+// Column families. Pebble has a single key space, so each key begins with a byte that identifies
+// its column family.
 //
 //	'd' user key    default
 //	'l' user key    lock
@@ -21,17 +22,17 @@ var cfPrefix = [...]byte{
 	engine.Raw: 'r', engine.RawLock: 's', engine.RawWrite: 't', engine.Meta: 'm',
 }
 
-// encodeKey puts the prefix of cf before key.
+// encodeKey prepends cf's prefix to key.
 func encodeKey(cf engine.CF, key []byte) []byte {
 	return append([]byte{cfPrefix[cf]}, key...)
 }
 
-// encodeRange returns the encoded bounds of the range [start, end) of cf. An empty end means that
-// the range includes the last key of cf. ok is false if the range is empty.
+// encodeRange returns the encoded bounds of the range [start, end) in cf. An empty end means that
+// the range includes the last key in cf. ok is false if the range is empty.
 func encodeRange(cf engine.CF, start, end []byte) (lower, upper []byte, ok bool) {
 	lower = encodeKey(cf, start)
 	if len(end) == 0 {
-		afterCF := []byte{cfPrefix[cf] + 1} // the smallest key above all keys of cf
+		afterCF := []byte{cfPrefix[cf] + 1} // the smallest key greater than every key in cf
 		return lower, afterCF, true
 	}
 	return lower, encodeKey(cf, end), string(start) < string(end)

@@ -1,11 +1,12 @@
-// The check of the manifest, pebble's list of live tables.
+// Validation of the manifest, pebble's list of live tables.
 //
-// The manifest is a log of edits. Pebble ends its replay at the first bad record. That is right if
-// the bad record is the last one, because a crash may have torn it. But pebble also stops if a bit
-// has flipped in the middle, and then deletes the tables that the later records added. Each record
-// is synced before the next one is written, so a valid record after a bad one means corruption.
+// The manifest is a log of edits. Pebble stops replaying it at the first bad record. That is
+// correct if the bad record is the last one, because a crash may have torn it. But pebble also
+// stops at a flipped bit in the middle, and then deletes the tables added by later records. Each
+// record is synced before the next one is written, so a valid record after a bad one indicates
+// corruption.
 //
-// A record is stored as one chunk, or as several chunks if it doesn't fit into its block:
+// A record is stored as one chunk, or as several chunks if it doesn't fit in its block:
 //
 //	file    blocks of 32 KiB; no chunk crosses the end of a block
 //	chunk   ┌──────────┬──────────┬─────────┬─────────┐
@@ -32,7 +33,7 @@ const (
 	chunkHeaderBytes = 7
 )
 
-// The kinds of chunks.
+// Chunk kinds.
 const (
 	wholeRecord = iota + 1
 	firstPart
@@ -40,8 +41,8 @@ const (
 	lastPart
 )
 
-// checkManifest returns an error if the manifest in dir is corrupt. A directory without one has no
-// store yet.
+// checkManifest returns an error if the manifest in dir is corrupt. A directory without a manifest
+// doesn't hold a store yet.
 func checkManifest(fs vfs.FS, dir string) error {
 	desc, err := pebble.Peek(dir, fs)
 	if err != nil {
@@ -59,7 +60,7 @@ func checkManifest(fs vfs.FS, dir string) error {
 		return err
 	}
 
-	// Find the offset of the first bad chunk, or the file's end if all chunks are good.
+	// Find the offset of the first bad chunk, or the end of the file if all chunks are valid.
 	bad := 0
 	for {
 		_, end := parseChunk(content, bad)
@@ -69,8 +70,8 @@ func checkManifest(fs vfs.FS, dir string) error {
 		bad = end
 	}
 
-	// Look for the start of a valid record after that. The size in a bad chunk can't be trusted, so
-	// try every offset.
+	// Look for the start of a valid record after that point. A bad chunk's size field can't be
+	// trusted, so try every offset.
 	for at := bad + 1; at < len(content); at++ {
 		kind, end := parseChunk(content, at)
 		startsRecord := kind == wholeRecord || kind == firstPart
@@ -85,7 +86,7 @@ func checkManifest(fs vfs.FS, dir string) error {
 // chunk begins there, the end offset is 0.
 func parseChunk(content []byte, at int) (kind byte, end int) {
 	if left := blockBytes - at%blockBytes; left < chunkHeaderBytes {
-		at += left // the rest of a block that is too short for a header is unused
+		at += left // the rest of a block is unused if it is too short for a header
 	}
 	if at+chunkHeaderBytes > len(content) {
 		return 0, 0
@@ -105,7 +106,7 @@ func parseChunk(content []byte, at int) (kind byte, end int) {
 	return kind, end
 }
 
-// maskedChecksum is the CRC-32C in the form that pebble has inherited from LevelDB: rotated right
+// maskedChecksum returns the CRC-32C in the form that pebble inherited from LevelDB: rotated right
 // by 15 bits, plus a constant.
 func maskedChecksum(p []byte) uint32 {
 	c := crc32.Checksum(p, crc32.MakeTable(crc32.Castagnoli))

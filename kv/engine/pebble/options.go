@@ -1,5 +1,5 @@
-// The options of an engine, and how they translate to pebble's own options. L0 is pebble's top
-// level, which receives the flushed memtables. Only there may tables overlap.
+// Engine options, and how they map to pebble's own options. L0 is pebble's top level, which
+// receives flushed memtables. It is the only level in which tables may overlap.
 
 package pebble
 
@@ -17,24 +17,24 @@ import (
 	"tinykv/kv/engine/internal/faults"
 )
 
-// Options of a store. The zero value is right for a server.
+// Options configures a store. The zero value is suitable for a server.
 type Options struct {
-	Logger *slog.Logger // gets the messages of pebble and of this package; if nil, errors go to standard error
-	FS     vfs.FS       // nil: the real file system. Tests use one that crashes or fails.
+	Logger *slog.Logger // receives messages from pebble and this package; if nil, errors go to standard error
+	FS     vfs.FS       // nil means the real file system. Tests use one that crashes or fails.
 
 	CacheBytes int64 // the size of the block cache; 0 means DefaultCacheBytes
 
-	// Unlogged leaves out the write-ahead log, for data that can be written again from elsewhere,
-	// such as a replica's data from its raft log. Then a Buffered write uses only memory until the
-	// memtable is full, and a Synced write flushes all memtables, which is slow.
+	// Unlogged disables the write-ahead log. It is for data that can be rebuilt from another
+	// source, such as a replica's data from its raft log. A Buffered write then uses only memory
+	// until the memtable is full, and a Synced write flushes all memtables, which is slow.
 	Unlogged bool
 
-	// WriteBuffer gathers Buffered writes until the next read or sync, or until the buffer is
-	// full. Gathered writes cost less CPU time (buffer.go).
+	// WriteBuffer accumulates Buffered writes until the next read or sync, or until the buffer is
+	// full. Combining writes saves CPU time (buffer.go).
 	WriteBuffer bool
 
-	// ShortLived is for data that is soon deleted again, oldest first, such as a raft log. It gets
-	// larger memtables, so that most of it never becomes a table on disk.
+	// ShortLived is for data that is soon deleted, oldest first, such as a raft log. The engine
+	// uses larger memtables so that most of the data never reaches a table on disk.
 	ShortLived bool
 
 	// SeparateValues keeps values of 256 bytes or more in blob files, so that most compactions
@@ -42,16 +42,16 @@ type Options struct {
 	// Open to the next.
 	SeparateValues bool
 
-	// Advice is appended to each error about corrupt files, and tells the operator what to do.
-	// If it is empty, the errors advise the operator to restore a backup.
+	// Advice is appended to every error about corrupt files and tells the operator what to do. If
+	// it is empty, the errors recommend restoring a backup.
 	Advice string
 
-	// Fatal is called when the disk reports an error, or when pebble can't go on. It must not
-	// return. If it is nil, the engine logs the error and ends the process. Tests set their own.
+	// Fatal is called when the disk reports an error or pebble can't continue. It must not return.
+	// If it is nil, the engine logs the error and terminates the process. Tests set their own.
 	Fatal func(error)
 }
 
-// withDefaults fills in the fields that are nil, and wraps FS in a *disk.
+// withDefaults fills in the nil fields and wraps FS in a *disk.
 func (o Options) withDefaults(dir string) Options {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
@@ -66,22 +66,22 @@ func (o Options) withDefaults(dir string) Options {
 	return o
 }
 
-// DefaultCacheBytes is the default size of the block cache. The cache takes its memory only as
+// DefaultCacheBytes is the default size of the block cache. The cache allocates memory only as
 // reads fill it.
 const DefaultCacheBytes = 256 << 20
 
 const (
 	logCacheBytes    = 16 << 20
-	tableBlockBytes  = 16 << 10 // larger blocks make scans and compactions faster, and gets that miss the cache slower
-	minSeparateBytes = 256      // a smaller value is not worth the additional read of a blob file
+	tableBlockBytes  = 16 << 10 // larger blocks speed up scans and compactions but slow down gets that miss the cache
+	minSeparateBytes = 256      // a smaller value is not worth the extra read from a blob file
 	bloomBitsPerKey  = 10       // 1 % false positives
 )
 
-// shape controls when memtables are flushed and when tables are compacted. Larger numbers write
-// fewer bytes in all, and use more memory and more files.
+// shape controls when memtables are flushed and when tables are compacted. Larger values reduce the
+// total bytes written but use more memory and more files.
 type shape struct {
-	memTableBytes uint64 // also the size of a file of pebble's write-ahead log
-	memTables     int    // writers wait while this many are full
+	memTableBytes uint64 // also the size of each of pebble's write-ahead log files
+	memTables     int    // writers block while this many are full
 	overlapping   int    // L0 is compacted when this many of its tables may hold the same key
 	l0Tables      int    // L0 is also compacted when it has this many tables; 0 means pebble's default, 500
 }
@@ -93,9 +93,10 @@ func (o *Options) shape() shape {
 	case o.ShortLived:
 		// The memtable is twice as large as the raft log that a region keeps
 		// (replica.Limits.CompactBytes), so most entries are deleted before they are flushed.
-		// Flushed entries take disk space until a compaction. Tables of a raft log hardly overlap,
-		// so only the limit on their number (l0Tables) starts one. With 33 MiB of live entries, the
-		// directory stays below 500 MiB, of which 320 MiB are reused files of the write-ahead log.
+		// Flushed entries take up disk space until a compaction. A raft log's tables barely
+		// overlap, so only the limit on their number (l0Tables) triggers one. With 33 MiB of live
+		// entries, the directory stays below 500 MiB, of which 320 MiB is recycled write-ahead log
+		// files.
 		return shape{memTableBytes: 64 << 20, memTables: 3, overlapping: 8, l0Tables: 20}
 	case o.Unlogged:
 		// The memtable is flushed whenever the raft log is compacted, so there are many small
@@ -106,8 +107,8 @@ func (o *Options) shape() shape {
 }
 
 // cacheSize returns the size of the block cache in bytes. Pebble subtracts the size of two
-// memtables from the cache: the current one, and one that it keeps for reuse. So the size must
-// include both, or no block stays in the cache.
+// memtables from the cache: the current one and one kept for reuse. The size must therefore include
+// both, or no blocks stay cached.
 func (o *Options) cacheSize() int64 {
 	if o.ShortLived {
 		return logCacheBytes // a raft log has its own cache
@@ -115,8 +116,8 @@ func (o *Options) cacheSize() int64 {
 	return cmp.Or(o.CacheBytes, DefaultCacheBytes) + 2*int64(o.shape().memTableBytes)
 }
 
-// pebbleOptions translates opts, which must come from withDefaults. Pebble reports the beginning
-// and the end of each write stall to stalls, and each flush to dead.
+// pebbleOptions translates opts, which must come from withDefaults. Pebble reports the start and
+// end of each write stall to stalls, and each flush to dead.
 func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls, dead *deadEntries) *pebble.Options {
 	log, shape := opts.Logger, opts.shape()
 	o := &pebble.Options{
@@ -128,7 +129,7 @@ func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls, dead *deadEn
 		MemTableStopWritesThreshold: shape.memTables,
 		L0CompactionThreshold:       shape.overlapping,
 		L0CompactionFileThreshold:   shape.l0Tables,
-		L0StopWritesThreshold:       24, // writers wait while this many L0 tables overlap
+		L0StopWritesThreshold:       24, // writers block while this many L0 tables overlap
 		MaxManifestFileSize:         1 << 20,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 }, // one compaction, or two under load
 		FormatMajorVersion:          pebble.FormatNewest,
@@ -149,11 +150,11 @@ func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls, dead *deadEn
 	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{
 			Enabled: opts.SeparateValues, MinimumSize: minSeparateBytes,
-			// A scan reads at most this many blob files side by side. Above that, a compaction
+			// A scan reads from at most this many blob files at a time. Beyond that, a compaction
 			// merges them.
 			MaxBlobReferenceDepth: 10,
-			// Blob files are rewritten when a fifth of their bytes is garbage. The minimum age is
-			// short, so that the space of deleted values returns soon.
+			// Blob files are rewritten when a fifth of their bytes are garbage. The minimum age is
+			// short so that space from deleted values is reclaimed quickly.
 			TargetGarbageRatio: 0.2, RewriteMinimumAge: 10 * time.Second,
 		}
 	}

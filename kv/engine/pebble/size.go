@@ -1,4 +1,4 @@
-// The size of a range: tables on disk, and a share of the memtables. Deleted pairs count until
+// The size of a range: its tables on disk plus a share of the memtables. Deleted pairs count until
 // they are compacted.
 
 package pebble
@@ -12,10 +12,10 @@ import (
 	"tinykv/kv/engine"
 )
 
-// ApproximateSize implements engine.Engine. It assumes that the pairs in memtables are
-// distributed like the pairs on disk, and that the pairs of a table have about the same size. While
-// there is no table on disk, it reads the pairs of the range. Once an Unlogged engine has a table,
-// the pairs in its memtables don't count at all.
+// ApproximateSize implements engine.Engine. It assumes that the pairs in memtables are distributed
+// like those on disk, and that the pairs in a table are about the same size. As long as there are
+// no tables on disk, it scans the range. Once an Unlogged engine has a table, the pairs in its
+// memtables don't count at all.
 func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error) {
 	if err := e.gate.Enter(); err != nil {
 		return 0, err
@@ -53,7 +53,7 @@ func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 	}
 
 	// onDisk is the compressed size, which is too small if the pairs compress well. The result of
-	// pairBytes is too small while pebble has no statistics of the tables. So use the larger one.
+	// pairBytes is too small until pebble has table statistics. So use the larger of the two.
 	uncompressed, err := e.pairBytes(lower, upper)
 	if err != nil {
 		return 0, err
@@ -63,22 +63,22 @@ func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 	return max(uncompressed, onDisk) + shareOfMemory, nil
 }
 
-// AwaitFlush waits for the running flush, if there is one, so that ApproximateSize counts its
-// pairs. In that case it flushes the other memtables, too. ctx ends the wait for the flushes, but
-// not a write stall. Errors: engine.ErrClosed, ctx.Err().
+// AwaitFlush waits for the flush in progress, if any, so that ApproximateSize counts its pairs. In
+// that case it also flushes the other memtables. ctx interrupts the wait for the flushes, but not a
+// write stall. Errors: engine.ErrClosed, ctx.Err().
 func (e *Engine) AwaitFlush(ctx context.Context) error {
 	if err := e.gate.Enter(); err != nil {
 		return err
 	}
 	defer e.gate.Leave()
-	if err := e.drainBuffer(); err != nil { // this can fill a memtable, and start its flush
+	if err := e.drainBuffer(); err != nil { // this may fill a memtable and trigger a flush
 		return err
 	}
 	if e.db.Metrics().Flush.NumInProgress == 0 {
 		return nil
 	}
 
-	// Pebble lets a caller wait only for a new flush, which ends after the running one.
+	// Pebble only lets a caller wait for a new flush, which completes after the current one.
 	flushed, err := e.db.AsyncFlush()
 	if err != nil {
 		return err
@@ -91,8 +91,8 @@ func (e *Engine) AwaitFlush(ctx context.Context) error {
 	}
 }
 
-// Compact rewrites the tables of a range without their deleted pairs, and returns when that is
-// done. Pairs that a snapshot can read stay.
+// Compact rewrites a range's tables without their deleted pairs and returns when it is done. Pairs
+// visible to a snapshot are kept.
 func (e *Engine) Compact(ctx context.Context, cf engine.CF, start, end []byte) error {
 	if err := e.gate.Enter(); err != nil {
 		return err
@@ -109,8 +109,8 @@ func (e *Engine) Compact(ctx context.Context, cf engine.CF, start, end []byte) e
 	return e.db.Compact(ctx, lower, upper, parallelize)
 }
 
-// pairBytes returns the size of a range's keys and values on disk before compression. Pebble loads
-// table statistics shortly after it opens; until then a table counts as empty.
+// pairBytes returns the uncompressed size of a range's keys and values on disk. Pebble loads table
+// statistics shortly after it opens; until then, a table counts as empty.
 func (e *Engine) pairBytes(lower, upper []byte) (size uint64, err error) {
 	levels, err := e.db.SSTables(pebble.WithKeyRangeFilter(lower, upper), pebble.WithApproximateSpanBytes())
 	if err != nil {
@@ -118,7 +118,7 @@ func (e *Engine) pairBytes(lower, upper []byte) (size uint64, err error) {
 	}
 	for _, tables := range levels {
 		for _, t := range tables {
-			share := float64(t.ApproximateSpanBytes) / float64(t.Size) // the part of the table in the range
+			share := float64(t.ApproximateSpanBytes) / float64(t.Size) // the fraction of the table in the range
 			size += uint64(share * float64(t.TableStats.RawKeySize+t.TableStats.RawValueSize))
 		}
 	}

@@ -1,4 +1,4 @@
-// Snapshots. Each one wraps a snapshot of pebble, and keeps track of its open iterators.
+// Snapshots. Each one wraps a pebble snapshot and keeps track of its open iterators.
 
 package pebble
 
@@ -16,12 +16,12 @@ import (
 type snapshot struct {
 	e *Engine
 
-	// mu is held for reading while snap is used, and for writing by Close: pebble panics if a
-	// closed snapshot is used.
+	// mu is held for reading while snap is in use, and for writing by Close, because pebble panics
+	// if a closed snapshot is used.
 	mu        sync.RWMutex
 	snap      *pebble.Snapshot // nil once closed
 	iterators map[*iterator]struct{}
-	itersMu   sync.Mutex // guards iterators among the goroutines that don't hold mu for writing
+	itersMu   sync.Mutex // guards iterators for goroutines that don't hold mu for writing
 }
 
 // Snapshot implements engine.Engine.
@@ -54,7 +54,7 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	}
 	if err == nil {
 		value = append([]byte{}, value...) // pebble's slice is only valid until closer.Close
-		err = closer.Close()               // only Close reports a damaged blob file
+		err = closer.Close()               // only Close reports a corrupt blob file
 	}
 	if err != nil {
 		return nil, fmt.Errorf("get key %q in %v: %w", key, cf, s.e.readError(err))
@@ -109,8 +109,8 @@ func (s *snapshot) forget(it *iterator) {
 	delete(s.iterators, it)
 }
 
-// readError records err for Damage, and returns the error for a failed read. That is always
-// engine.ErrCorrupt, because a disk error would have ended the process.
+// readError records err for Damage and returns the error for a failed read. That error is always
+// engine.ErrCorrupt, because a disk error would have terminated the process.
 func (e *Engine) readError(err error) error {
 	e.disk.damage.Store(&err)
 	return fmt.Errorf("%w: %v", engine.ErrCorrupt, err)

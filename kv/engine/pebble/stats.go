@@ -1,4 +1,4 @@
-// What the engine does in the background, and how long writes have waited for it.
+// Statistics on the engine's background work and how long writes have waited for it.
 
 package pebble
 
@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// compactedBytes estimates how much the running compactions rewrite below L0, the level of the
-// flushed memtables. That is the next level, which pebble keeps near 64 MiB, and the range of
-// one call of Compact, which is usually a region.
+// compactedBytes estimates how much data running compactions rewrite below L0, the level that holds
+// flushed memtables. It covers the next level, which pebble keeps near 64 MiB, and the range of one
+// Compact call, which is usually a region.
 const compactedBytes = 256 << 20
 
-// Stats describe the files of an engine, and count its work since Open.
+// Stats describes an engine's files and counts the work it has done since Open.
 type Stats struct {
-	DiskBytes uint64  // the size of all files
+	DiskBytes uint64  // the total size of all files
 	Tables    []int64 // the number of tables in each level
-	Syncs     uint64  // the syncs of all files
+	Syncs     uint64  // the number of syncs across all files
 
-	// NeededBytes estimates the free disk space that the next flushes and compactions need.
+	// NeededBytes estimates the free disk space needed by upcoming flushes and compactions.
 	NeededBytes uint64
 
 	Flushes, Compactions                        int64
@@ -44,8 +44,8 @@ func (e *Engine) Stats() (Stats, error) {
 		Stalled:                e.stalls.total(),
 	}
 
-	// The next flushes write the memtables. A compaction writes a new copy of L0 and of some
-	// other tables, before it deletes the old one. It may also copy their values in blob files,
+	// Upcoming flushes write out the memtables. A compaction writes a new copy of L0 and some other
+	// tables before it deletes the old copy. It may also copy their values stored in blob files,
 	// which AggregateSize includes.
 	total := m.Total()
 	l0Bytes := m.Levels[0].AggregateSize()
@@ -59,7 +59,7 @@ func (e *Engine) Stats() (Stats, error) {
 	return s, nil
 }
 
-// Damage returns the last damage that a read or a compaction has found since Open, or nil.
+// Damage returns the latest corruption found by a read or a compaction since Open, or nil.
 func (e *Engine) Damage() error {
 	if err := e.disk.damage.Load(); err != nil {
 		return *err
@@ -67,11 +67,11 @@ func (e *Engine) Damage() error {
 	return nil
 }
 
-// stalls adds up the duration of write stalls, in which pebble makes writes wait for flushes or
-// compactions. Two stalls never overlap.
+// stalls adds up the time spent in write stalls, during which pebble makes writes wait for flushes
+// or compactions. Stalls never overlap.
 type stalls struct {
-	mu    sync.Mutex    // guards all below
-	ended time.Duration // the total duration of the stalls that have ended
+	mu    sync.Mutex    // guards the fields below
+	ended time.Duration // the total duration of past stalls
 	since time.Time     // when the current stall began; zero if there is none
 }
 
@@ -88,8 +88,8 @@ func (s *stalls) end() {
 	s.since = time.Time{}
 }
 
-// total returns the duration of all stalls. It includes the current stall, so that a long one is
-// visible before it ends.
+// total returns the total duration of all stalls. It includes the current stall so that a long one
+// is visible before it ends.
 func (s *stalls) total() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

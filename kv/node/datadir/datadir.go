@@ -1,4 +1,4 @@
-// Opening a data directory, and joining a cluster.
+// Opening a data directory and joining a cluster.
 
 package datadir
 
@@ -25,23 +25,24 @@ const (
 	recoveryName  = "RECOVERY"
 )
 
-// Dir is an opened data directory.
+// Dir is an open data directory.
 type Dir struct {
 	fs       vfs.FS
 	path     string
 	identity Identity
 }
 
-// Wanted is what the caller expects a directory to be. Identity explains the fields.
+// Wanted is what the caller expects a directory to be. See Identity for the fields.
 type Wanted struct {
 	Replicated  bool
 	Engine      string
 	LogInEngine bool
 }
 
-// Open opens the data directory at path. A directory that is missing or empty becomes a new data
-// directory. It is an error if the directory has another format, belongs to another store, or holds
-// other files. Each error is one line that says what to do, and leaves the directory unchanged.
+// Open opens the data directory at path. A missing or empty directory becomes a new data directory.
+// It is an error if the directory has a different format, belongs to another store, or holds
+// unrelated files. Each error is a single line that says what to do. On error, the directory is
+// unchanged.
 func Open(files vfs.FS, path string, want Wanted) (*Dir, error) {
 	d := &Dir{fs: files, path: path}
 	data, err := d.read(identityName)
@@ -60,7 +61,7 @@ func Open(files vfs.FS, path string, want Wanted) (*Dir, error) {
 	return d, nil
 }
 
-// check compares the identity with what the caller wants. Its errors complete the sentence "the
+// check compares the identity with what the caller expects. Its errors complete the sentence "the
 // data directory ...".
 func (id Identity) check(want Wanted) error {
 	switch {
@@ -78,14 +79,14 @@ func (id Identity) check(want Wanted) error {
 	return nil
 }
 
-// create makes a new data directory where there is none.
+// create makes a new data directory where none exists.
 func (d *Dir) create(want Wanted) (*Dir, error) {
 	entries, err := atomicfile.List(d.fs, d.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("cannot read the data directory: %w; choose another one", err)
 	}
 	for _, name := range entries {
-		// A crash during an earlier create may have left the temporary file. Nothing else is
+		// A crash during an earlier create may have left the temporary file behind. Nothing else is
 		// allowed.
 		if name != identityName+atomicfile.TempSuffix {
 			return nil, fmt.Errorf(
@@ -106,33 +107,33 @@ func (d *Dir) create(want Wanted) (*Dir, error) {
 	return d, nil
 }
 
-// Identity returns what IDENTITY says.
+// Identity returns the contents of IDENTITY.
 func (d *Dir) Identity() Identity { return d.identity }
 
-// Engine returns the directory of the data. Open doesn't create this directory, nor any other path
-// that the following methods return.
+// Engine returns the directory that holds the data. Open doesn't create this directory or any of
+// the paths returned by the methods below.
 func (d *Dir) Engine() string { return d.file(engineName) }
 
-// Scheduler returns the directory of the scheduler that runs in the process of a standalone store.
+// Scheduler returns the directory for a standalone store's in-process scheduler.
 func (d *Dir) Scheduler() string { return d.file(schedulerName) }
 
-// Raft returns the directory of a replicated store's raft log.
+// Raft returns the directory for a replicated store's raft log.
 func (d *Dir) Raft() string { return d.file(raftName) }
 
-// Snapshots returns the directory of the snapshots that a replicated store receives.
+// Snapshots returns the directory for snapshots that a replicated store receives.
 func (d *Dir) Snapshots() string { return d.file(snapshotsName) }
 
-// Probe returns the file that the store writes to see whether its disk works.
+// Probe returns the file that the store writes to check that its disk works.
 func (d *Dir) Probe() string { return d.file("PROBE") }
 
-// Ballast returns the file that holds disk space for a start on a full disk.
+// Ballast returns the file that reserves space so the store can start on a full disk.
 func (d *Dir) Ballast() string { return d.file("BALLAST") }
 
 // Recovery returns the file that exists while a replicated store is stopped for the removal of
 // failed stores.
 func (d *Dir) Recovery() string { return d.file(recoveryName) }
 
-// Join saves the ids of the store. Call it before the store uses them: see invariant 3 in doc.go.
+// Join saves the store's ids. Call it before the store uses them: see invariant 3 in doc.go.
 func (d *Dir) Join(ids IDs) error {
 	id := d.identity
 	id.IDs = ids

@@ -1,4 +1,4 @@
-// Package datadir describes the data directory of a store.
+// Package datadir describes a store's data directory.
 //
 //	DIR/
 //	  IDENTITY     format, engine, cluster and store: see identity.go
@@ -10,14 +10,14 @@
 //	  snapshots/   replicated store: snapshots that it receives or installs
 //	  RECOVERY     replicated store: only during the removal of failed stores
 //
-// A store that opens the directory of another store would vote twice, or serve another cluster's
-// data. IDENTITY prevents that: Open compares it with what the caller wants.
+// A store that opened another store's directory would vote twice or serve another cluster's data.
+// IDENTITY prevents this: Open compares it with what the caller expects.
 //
 // Invariants:
 //
-//  1. An Open that returns an error has changed nothing.
-//  2. After a crash, IDENTITY has the old content or the new.
-//  3. A store's ids are durable before the store uses them, so one store never has two sets of ids.
+//  1. If Open returns an error, it has not changed anything.
+//  2. After a crash, IDENTITY has either the old contents or the new.
+//  3. A store's ids are durable before it uses them, so a store never has two sets of ids.
 //
 // Example:
 //

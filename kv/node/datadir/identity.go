@@ -1,4 +1,4 @@
-// The file IDENTITY, in TOML:
+// The IDENTITY file, in TOML:
 //
 //	# TinyKV data directory. Made by the server; do not edit.
 //	format = 7
@@ -10,8 +10,8 @@
 //	lease_promise = "1s"
 //	checksum = "1f0c3a77"
 //
-// The checksum is the CRC-32C of everything above its line. Ids are strings because an integer of
-// TOML has 63 bits.
+// The checksum is the CRC-32C of everything above its line. Ids are strings because TOML integers
+// have only 63 bits.
 
 package datadir
 
@@ -27,31 +27,31 @@ import (
 )
 
 // format is the version of everything in a data directory: this file, the keys and values in the
-// engines, the raft log, and received snapshots. A change of any of them takes the next number.
+// engines, the raft log, and received snapshots. Changing any of them requires incrementing it.
 // There are no migrations before the first release.
 const format = 7
 
-// IDs are the numbers that a store gets when it joins its cluster.
+// IDs are the numbers assigned to a store when it joins its cluster.
 type IDs struct {
 	ClusterID uint64
 	StoreID   uint64
 }
 
-// Identity says to which store a directory belongs.
+// Identity says which store a directory belongs to.
 type Identity struct {
-	Replicated  bool   // one of several stores; false: a standalone store with its own scheduler
+	Replicated  bool   // one of several stores; false means a standalone store with its own scheduler
 	Engine      string // name of the engine that wrote it
-	LogInEngine bool   // the raft log is in a second engine of that kind, and not in segments
+	LogInEngine bool   // the raft log is in a second engine of that kind rather than in segments
 	IDs                // zero until the store joins a cluster
 
-	// LeasePromise is how long the leases of other stores may rely on this store after it stops.
+	// LeasePromise is how long other stores' leases may rely on this store after it stops.
 	LeasePromise time.Duration
 }
 
 // Joined reports whether the store has joined a cluster.
 func (id Identity) Joined() bool { return id.ClusterID != 0 }
 
-// encode returns the content of IDENTITY.
+// encode returns the contents of IDENTITY.
 func (id Identity) encode() []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "# TinyKV data directory. Made by the server; do not edit.\n")
@@ -66,7 +66,7 @@ func (id Identity) encode() []byte {
 var errDamaged = errors.New("is corrupt: choose another directory; a new store gets the data from other replicas, " +
 	"or from tinykv restore")
 
-// decodeIdentity reads the content of IDENTITY. Its errors complete the sentence "the file ...".
+// decodeIdentity parses the contents of IDENTITY. Its errors complete the sentence "the file ...".
 func decodeIdentity(data []byte) (Identity, error) {
 	// Check the format before the checksum: another format may compute its checksum differently.
 	var version struct{ Format int }
@@ -89,7 +89,7 @@ func decodeIdentity(data []byte) (Identity, error) {
 		StoreID      quoted        `toml:"store_id"`
 		LeasePromise time.Duration `toml:"lease_promise"`
 	}
-	covered, _, _ := bytes.Cut(data, []byte("checksum = ")) // the bytes that the checksum covers
+	covered, _, _ := bytes.Cut(data, []byte("checksum = ")) // the bytes covered by the checksum
 	if _, err := toml.Decode(string(data), &file); err != nil || file.Checksum != checksum(covered) {
 		return Identity{}, errDamaged
 	}

@@ -1,4 +1,4 @@
-// Storage: which requests it serves.
+// Storage and the requests it serves.
 
 package standalone
 
@@ -15,23 +15,23 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// Options of a Storage.
+// Options configures a Storage.
 type Options struct {
 	ClusterID uint64
-	Peer      region.Peer // the only peer of the region
+	Peer      region.Peer // the region's only peer
 	Region    region.Region
 
-	Wrote func(bytes int, took time.Duration) // is called after each successful write; may be nil
+	Wrote func(bytes int, took time.Duration) // called after each successful write; may be nil
 }
 
 // Storage serves one region from one engine. It is safe for concurrent use.
 type Storage struct {
 	opts    Options
 	engine  engine.Engine
-	writing atomic.Int64 // writes that wait for their sync
+	writing atomic.Int64 // writes waiting for their sync
 }
 
-// New returns a storage over an engine, which the caller closes.
+// New returns a Storage backed by an engine, which the caller must close.
 func New(e engine.Engine, opts Options) *Storage {
 	if opts.Wrote == nil {
 		opts.Wrote = func(int, time.Duration) {}
@@ -55,16 +55,17 @@ func (s *Storage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Sna
 	if s.writing.Load() == 0 {
 		return snap, nil // all writes in the snapshot are durable
 	}
-	// Pebble shows a write before its sync has ended. An empty synced write waits for that sync.
+	// Pebble makes a write visible before its sync completes. An empty synced write waits for that
+	// sync.
 	if err := s.engine.Write(&engine.Batch{}, engine.Synced); err != nil {
 		return nil, errors.Join(err, snap.Close())
 	}
 	return snap, nil
 }
 
-// Write writes a batch atomically and durably. The caller must not change the batch until Write
-// returns. After ClusterError, an error of package region or ctx.Err(), the batch is never written.
-// Other errors come from engine.Engine.Write.
+// Write writes a batch atomically and durably. The caller must not modify the batch until Write
+// returns. If it returns ClusterError, an error from package region, or ctx.Err(), the batch is
+// never written. Other errors come from engine.Engine.Write.
 func (s *Storage) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
 	if err := s.check(rc); err != nil {
 		return err
@@ -91,7 +92,7 @@ func (s *Storage) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.
 	return nil
 }
 
-// ClusterError is the error of a request for another cluster: the client has a wrong address.
+// ClusterError means that a request is for another cluster: the client has the wrong address.
 type ClusterError struct {
 	Requested, Actual uint64
 }
@@ -100,7 +101,7 @@ func (e *ClusterError) Error() string {
 	return fmt.Sprintf("the request is for cluster %d, but this store belongs to cluster %d", e.Requested, e.Actual)
 }
 
-// check compares the context of a request with the region. A cluster, store or peer id of 0 is not
+// check validates a request's context against the region. A cluster, store or peer id of 0 is not
 // checked.
 func (s *Storage) check(rc *kvrpcpb.Context) error {
 	if err := regionpb.CheckContext(rc); err != nil {
@@ -141,8 +142,8 @@ func (s *Storage) checkKeys(batch *engine.Batch) error {
 	return nil
 }
 
-// Contexts returns the correct request context for the region, for requests that the process itself
-// makes.
+// Contexts returns the correct request context for the region, for requests made by the process
+// itself.
 func (s *Storage) Contexts() []*kvrpcpb.Context {
 	return []*kvrpcpb.Context{{
 		ClusterId:   s.opts.ClusterID,
@@ -152,8 +153,8 @@ func (s *Storage) Contexts() []*kvrpcpb.Context {
 	}}
 }
 
-// Region returns the region that a request is for. It checks the request as Snapshot does, and
-// returns the same errors for a wrong context.
+// Region returns the region that a request is for. It checks the request as Snapshot does and
+// returns the same errors for an invalid context.
 func (s *Storage) Region(_ context.Context, rc *kvrpcpb.Context) (region.Region, error) {
 	return s.opts.Region, s.check(rc)
 }

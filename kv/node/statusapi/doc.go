@@ -1,6 +1,6 @@
-// Package statusapi holds the JSON that a store exchanges on its status address. Package node
-// serves that address, and the command-line tools call it. Both import this package, so a
-// store doesn't depend on a tool.
+// Package statusapi defines the JSON that a store exchanges on its status address. Package node
+// serves that address, and the command-line tools call it. Both import this package, so the store
+// doesn't depend on any tool.
 //
 //	GET /status                          Status
 //	GET /recovery, POST /recovery/...    RecoveryState

@@ -1,4 +1,4 @@
-// The status of a store and of its replicas.
+// The status of a store and its replicas.
 
 package statusapi
 
@@ -14,7 +14,7 @@ import (
 	"tinykv/kv/security"
 )
 
-// Status is the answer of a store to GET /status.
+// Status is a store's response to GET /status.
 type Status struct {
 	Version   string         `json:"version"`
 	Engine    string         `json:"engine"`
@@ -22,17 +22,17 @@ type Status struct {
 	ClusterID uint64         `json:"cluster_id"`
 	StoreID   uint64         `json:"store_id"`
 	Store     string         `json:"store"`     // the address that clients dial
-	Scheduler string         `json:"scheduler"` // an address of the scheduler
+	Scheduler string         `json:"scheduler"` // one of the scheduler's addresses
 	Status    string         `json:"status"`    // the address of the status page
 	Regions   []RegionStatus `json:"regions"`
 }
 
-// RegionStatus is what a store knows of its replica of a region.
+// RegionStatus is what a store knows about its replica of a region.
 type RegionStatus struct {
 	ID          uint64   `json:"id"`
 	Peer        uint64   `json:"peer"`
 	Stores      []uint64 `json:"stores"`             // stores whose replica is a voter
-	Learners    []uint64 `json:"learners,omitempty"` // stores whose replica gets a vote when it has the data
+	Learners    []uint64 `json:"learners,omitempty"` // stores whose replica becomes a voter once it has the data
 	LeaderStore uint64   `json:"leader_store"`       // 0: unknown
 	Term        uint64   `json:"term"`
 	Role        string   `json:"role"` // leader, follower, pre-candidate or candidate
@@ -56,16 +56,16 @@ type Checksum struct {
 	Error string `json:"error,omitempty"` // why the data could not be read
 }
 
-// getTimeout bounds Get, because the store may be paused or busy.
+// getTimeout is the time limit for Get, since the store may be paused or busy.
 const getTimeout = 10 * time.Second
 
-// Get requests the status of a store from its status address, host:port. tls is nil for a plain
-// connection. After any error the caller may try again.
+// Get requests a store's status from its status address, host:port. tls is nil for a plaintext
+// connection. The caller may retry after any error.
 func Get(ctx context.Context, tls *security.TLS, addr string) (Status, error) {
 	return GetVia(ctx, tls.Transport(), tls.Scheme(), addr)
 }
 
-// GetVia is Get with a transport of the caller's choice. scheme is "http" or "https".
+// GetVia is like Get but uses the given transport. scheme is "http" or "https".
 func GetVia(ctx context.Context, transport http.RoundTripper, scheme, addr string) (Status, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+addr+"/status", nil)
 	if err != nil {

@@ -5,6 +5,6 @@
 //	Defaults, Extras ─┤
 //	                  └─► make study: simulated stores, and the flags of real ones
 //
-// A switch that sets a field of raft.Config needs one line here, and no other table.
-// doc/optimizations/your-own.md has an example.
+// A switch that sets a raft.Config field needs one line here and no entry in any other table. See
+// doc/optimizations/your-own.md for an example.
 package tuning

@@ -1,4 +1,4 @@
-// The switches, and the options that they change.
+// The switches and the options they change.
 
 package tuning
 
@@ -11,24 +11,24 @@ import (
 	"tinykv/raft"
 )
 
-// Options are the settings of a store that switches change.
+// Options are the store settings that the switches control.
 type Options struct {
 	Raft             raft.Config
-	HibernateTicks   int  // 0: regions never hibernate
-	FrameBytes       int  // 0: the default; 1: each message gets its own frame
-	FullBatchBytes   int  // 0: the default; 1: each entry gets its own write to the engine
+	HibernateTicks   int  // 0 means regions never hibernate
+	FrameBytes       int  // 0 means the default; 1 gives each message its own frame
+	FullBatchBytes   int  // 0 means the default; 1 gives each entry its own engine write
 	OneEventPerTurn  bool // the loop takes a turn after each request and each message
 	LogInEngine      bool // a second engine holds the raft log
-	ValuesInTables   bool // the engine keeps large values beside their keys
-	NoBriefLockWaits bool // a request that meets a lock returns immediately
+	ValuesInTables   bool // the engine stores large values next to their keys
+	NoBriefLockWaits bool // a request that encounters a lock returns immediately
 	AsyncApply       bool
 	AsyncLogWrites   bool
 }
 
-// Switches has optimizations by their names. Each function turns its optimization on or off.
+// Switches maps names to optimizations. Each function turns its optimization on or off.
 type Switches map[string]func(o *Options, on bool)
 
-// Defaults are on, unless --without names them.
+// Defaults are on unless listed in --without.
 var Defaults = Switches{
 	"batching":             func(o *Options, on bool) { o.OneEventPerTurn = !on },
 	"coalesced-appends":    func(o *Options, on bool) { o.Raft.EagerAppend = !on },
@@ -43,19 +43,19 @@ var Defaults = Switches{
 	"brief-lock-waits":     func(o *Options, on bool) { o.NoBriefLockWaits = !on },
 }
 
-// Extras are off, unless --with names them.
+// Extras are off unless listed in --with.
 var Extras = Switches{
 	"async-apply":      func(o *Options, on bool) { o.AsyncApply = on },
 	"async-log-writes": func(o *Options, on bool) { o.AsyncLogWrites = on },
 }
 
-// HibernateTicks is how many ticks without a request pass before a region hibernates: about three
-// election timeouts. These places assume its value: the sessions of labs/handouts/5e.md, the text
-// of doc/optimizations/hibernation.md, hibernateTime in kv/tests/bench, idleTime in
-// labs/study/real, and inScene in the tests of kv/node.
+// HibernateTicks is the number of ticks without a request before a region hibernates: about three
+// election timeouts. The following depend on its value: the sessions in labs/handouts/5e.md, the
+// text of doc/optimizations/hibernation.md, hibernateTime in kv/tests/bench, idleTime in
+// labs/study/real, and inScene in the kv/node tests.
 const HibernateTicks = 30
 
-// valueIf returns the value if the condition holds, and otherwise 0.
+// valueIf returns value if condition is true, and 0 otherwise.
 func valueIf(condition bool, value int) int {
 	if condition {
 		return value
@@ -63,13 +63,13 @@ func valueIf(condition bool, value int) int {
 	return 0
 }
 
-// Names returns the sorted names.
+// Names returns the names in sorted order.
 func (s Switches) Names() []string { return slices.Sorted(maps.Keys(s)) }
 
-// String returns the names as a list for people.
+// String returns the names as a human-readable list.
 func (s Switches) String() string { return strings.Join(s.Names(), ", ") }
 
-// Default returns the options of a store without --with and --without.
+// Default returns the options for a store started with neither --with nor --without.
 func Default() (o Options) {
 	for _, name := range Extras.Names() {
 		Extras[name](&o, false)
@@ -80,7 +80,7 @@ func Default() (o Options) {
 	return o
 }
 
-// New returns the options for the flags --with and --without, or an error about an unknown name.
+// New returns the options for the --with and --without flags, or an error if a name is unknown.
 func New(with, without []string) (Options, error) {
 	o := Default()
 	for _, name := range with {

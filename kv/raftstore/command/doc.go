@@ -1,17 +1,19 @@
-// Package command defines the commands in a region's log, and their encoding.
+// Package command defines the commands in a region's log and how they are encoded.
 //
 //	proposer:  Command ──► Encode ──► raft entry
 //	replica:   raft entry ──► Decode ──► Command ──► applied in log order, on every replica
 //
-// Applying a command depends only on the command and the state before it. So all replicas reach the
-// same state.
+// The result of applying a command depends only on the command and the prior state, so all replicas
+// reach the same state.
 //
 // Invariants:
 //
-//	C1  Decode(Encode(c)) equals c. Other bytes are an error: never a different command, never a panic
-//	C2  every later version reads what this version writes
-//	C3  a decoded batch shares the entry's memory, which nothing changes (package raft, "Ownership")
+//	C1  Decode(Encode(c)) equals c. Any other bytes yield an error, never a different command or a
+//	    panic
+//	C2  every later version can read what this version writes
+//	C3  a decoded batch shares the entry's memory, which is never modified (package raft,
+//	    "Ownership")
 //
-// Membership changes are not commands. Package raft interprets them, so they have their own type of
-// entry. An entry without data is not a command either: it is the no-op of a new leader.
+// Membership changes are not commands. Package raft interprets them, so they have their own entry
+// type. An entry without data is not a command either: it is a new leader's no-op.
 package command

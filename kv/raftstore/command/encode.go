@@ -1,11 +1,11 @@
-// Encoding of commands.
+// Command encoding.
 //
 //	┌───────────┬────────┬───────────────────────────────┬────────────┐
 //	│ version u8│ kind u8│ body                          │ crc32c  u32│
 //	└───────────┴────────┴───────────────────────────────┴────────────┘
 //
-// The body depends on the kind. Its numbers are uvarints, unless they are marked u8. An epoch is
-// two numbers: ConfVer and Version.
+// The body depends on the kind. Its numbers are uvarints unless marked u8. An epoch is two numbers:
+// ConfVer and Version.
 //
 //	command          kind  body
 //	Write            1     epoch; then operations, up to the checksum. Each operation is:
@@ -18,8 +18,8 @@
 //	RollbackMerge    6     index, term
 //	ComputeChecksum  7     epoch
 //
-// The checksum is little endian and covers everything before it. It stays with the command on its
-// way from the proposer to every replica that applies it.
+// The checksum is little-endian and covers everything before it. It travels with the command from
+// the proposer to every replica that applies it.
 
 package command
 
@@ -33,7 +33,7 @@ import (
 )
 
 const (
-	version           = 1 // of the format
+	version           = 1 // format version
 	kindWrite         = 1
 	kindCompactLog    = 2
 	kindSplit         = 3
@@ -44,13 +44,13 @@ const (
 
 	headBytes   = 2 // version and kind
 	sumBytes    = 4 // the checksum
-	opHeadBytes = 2 // the kind and the column family of an operation
+	opHeadBytes = 2 // an operation's kind and column family
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Encode returns the encoded command in new memory, with one allocation. c is a value such as
-// Write{...}, and no pointer to one. Errors: ErrTooLarge, ErrNotAValue.
+// Encode encodes a command into a new buffer, using one allocation. c must be a value such as
+// Write{...}, not a pointer to one. Errors: ErrTooLarge, ErrNotAValue.
 func Encode(c Command) ([]byte, error) {
 	size := sizeOf(c)
 	if size > MaxSize {
@@ -84,13 +84,14 @@ func Encode(c Command) ([]byte, error) {
 		buf = appendHead(buf, kindChecksum, c.Epoch.ConfVer, c.Epoch.Version)
 	case RollbackMerge:
 		buf = appendHead(buf, kindRollbackMerge, c.Index, c.Term)
-	default: // a pointer has the methods of its value, so the compiler accepts it
+	default: // a pointer has its value type's methods, so the compiler accepts it
 		return nil, ErrNotAValue
 	}
 	return binary.LittleEndian.AppendUint32(buf, crc32.Checksum(buf, castagnoli)), nil
 }
 
-// sizeOf returns the exact length of an encoded write or split, and a bound for the others.
+// sizeOf returns the exact encoded length of a write or split, and an upper bound for other
+// commands.
 func sizeOf(c Command) int {
 	size := headBytes + sumBytes
 	switch c := c.(type) {
@@ -113,7 +114,7 @@ func sizeOf(c Command) int {
 	return size
 }
 
-// appendHead appends the version, the kind, and the two numbers with which every body begins.
+// appendHead appends the version, the kind, and the two numbers that begin every body.
 func appendHead(buf []byte, kind byte, a, b uint64) []byte {
 	return appendNumbers(append(buf, version, kind), a, b)
 }
@@ -132,7 +133,7 @@ func appendNumbers(buf []byte, a, b uint64) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(buf, a), b)
 }
 
-// numberBytes returns the length of n as a uvarint, which has seven bits in each byte.
+// numberBytes returns the length of n as a uvarint, which stores seven bits per byte.
 func numberBytes(n uint64) int {
 	size := 1
 	for ; n >= 0x80; n >>= 7 {
@@ -141,8 +142,8 @@ func numberBytes(n uint64) int {
 	return size
 }
 
-// Decode decodes a command. Its keys and values are slices of the argument, which must not change
-// afterwards. A decoded batch passes engine.Batch.Check. Errors: ErrCorrupt, ErrNewer.
+// Decode decodes a command. Its keys and values are slices of the argument, which must not be
+// modified afterwards. A decoded batch passes engine.Batch.Check. Errors: ErrCorrupt, ErrNewer.
 func Decode(data []byte) (Command, error) {
 	kind, d, err := open(data)
 	if err != nil {
@@ -178,7 +179,7 @@ func Decode(data []byte) (Command, error) {
 	return d.write(epoch) // open has checked the kind, so only kindWrite is left
 }
 
-// write decodes the operations of a Write, and checks them.
+// write decodes and checks the operations of a Write.
 func (d *decoder) write(epoch region.Epoch) (Command, error) {
 	w := Write{Epoch: epoch, Batch: &engine.Batch{}}
 	w.Batch.Grow(d.count())
@@ -194,7 +195,7 @@ func (d *decoder) write(epoch region.Epoch) (Command, error) {
 	return w, nil
 }
 
-// Check verifies checksum, version and kind of a command without decoding it. Errors: ErrCorrupt,
+// Check verifies a command's checksum, version and kind without decoding it. Errors: ErrCorrupt,
 // ErrNewer.
 func Check(data []byte) error {
 	_, _, err := open(data)
@@ -208,7 +209,7 @@ func IsWrite(data []byte) bool { return len(data) > headBytes && data[1] == kind
 func IsCommitMerge(data []byte) bool { return len(data) > headBytes && data[1] == kindCommitMerge }
 
 // EpochOf returns the epoch at which an encoded command was proposed, without decoding the rest.
-// The result is zero if the command has no epoch, or if data is no command.
+// The result is zero if the command has no epoch or data is not a command.
 func EpochOf(data []byte) region.Epoch {
 	if len(data) <= headBytes || data[1] == kindCompactLog || data[1] == kindRollbackMerge {
 		return region.Epoch{}
@@ -217,7 +218,7 @@ func EpochOf(data []byte) region.Epoch {
 	return region.Epoch{ConfVer: d.number(), Version: d.number()}
 }
 
-// open verifies checksum, version and kind, and returns a decoder of the body.
+// open verifies the checksum, version and kind, and returns a decoder for the body.
 func open(data []byte) (kind byte, d decoder, err error) {
 	switch {
 	case len(data) < headBytes+sumBytes || len(data) > MaxSize:
@@ -251,7 +252,7 @@ func (d *decoder) fail(what string) {
 	d.rest = nil
 }
 
-// end returns the first error. It is an error if bytes are left.
+// end returns the first error. Trailing bytes count as an error.
 func (d *decoder) end() error {
 	if len(d.rest) > 0 {
 		d.fail("trailing bytes")
@@ -261,7 +262,7 @@ func (d *decoder) end() error {
 
 func (d *decoder) number() uint64 {
 	n, size := binary.Uvarint(d.rest)
-	if size <= 0 || size != numberBytes(n) { // only the shortest form is valid, so that a command has one encoding
+	if size <= 0 || size != numberBytes(n) { // only the shortest form is valid, so each command has a unique encoding
 		d.fail("bad uvarint")
 		return 0
 	}
@@ -310,7 +311,7 @@ func (d *decoder) region() NewRegion {
 	return r
 }
 
-// count returns the number of operations that are left, so that one allocation is enough for them.
+// count returns the number of remaining operations, so that they need only one allocation.
 func (d *decoder) count() int {
 	probe := *d // a copy, so that d keeps its position
 	n := 0

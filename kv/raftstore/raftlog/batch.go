@@ -1,14 +1,14 @@
-// Batch: the changes of one turn of the store's loop.
+// Batch: the changes from one turn of the store's loop.
 
 package raftlog
 
 import "tinykv/raft"
 
 // Batch collects changes to the logs of many regions. The zero value is an empty batch. It doesn't
-// copy entries: they are immutable (raft, "Ownership").
+// copy entries, since they are immutable (raft, "Ownership").
 type Batch struct{ updates []update }
 
-// update is one change of one region's log. The kind says which of the other fields are set.
+// update is a single change to one region's log. Its kind determines which other fields are set.
 type update struct {
 	region  uint64
 	kind    updateKind
@@ -33,8 +33,8 @@ const (
 )
 
 // Append adds consecutive entries. The first new entry must directly follow State.Truncated or an
-// entry of the log. All old entries from the index of the first new entry on are deleted, even if
-// there are fewer new entries than old entries.
+// entry in the log. All old entries at or after the first new entry's index are deleted, even if
+// there are fewer new entries than old ones.
 func (b *Batch) Append(region uint64, entries []raft.Entry) {
 	if len(entries) > 0 {
 		b.updates = append(b.updates, update{region: region, kind: appendEntries, entries: entries})
@@ -51,31 +51,31 @@ func (b *Batch) SetOwner(region, peer uint64) {
 	b.updates = append(b.updates, update{region: region, kind: setOwner, owner: peer})
 }
 
-// Compact deletes the entries up to and including upTo, which must be an entry of the log. A
-// position that is not after Truncated changes nothing.
+// Compact deletes the entries up to and including upTo, which must be an entry in the log. A
+// position at or before Truncated has no effect.
 func (b *Batch) Compact(region uint64, upTo Position) {
 	b.updates = append(b.updates, update{region: region, kind: compact, at: upTo})
 }
 
-// Install replaces the whole log by a snapshot at the given position. No entry remains, and
-// State.Truncated and State.Last become that position. State.Install holds the last argument until
-// Installed is called.
+// Install replaces the whole log with a snapshot at the given position. No entries remain, and
+// State.Truncated and State.Last are set to that position. State.Install holds the last argument
+// until Installed is called.
 func (b *Batch) Install(region uint64, at Position, in Install) {
 	b.updates = append(b.updates, update{region: region, kind: beginInstall, at: at, install: in})
 }
 
-// Installed records that the data engine has the snapshot durably.
+// Installed records that the snapshot is durable in the data engine.
 func (b *Batch) Installed(region uint64) {
 	b.updates = append(b.updates, update{region: region, kind: endInstall})
 }
 
-// Create starts an empty log that begins after the given position. It replaces an existing log of
-// the region.
+// Create creates an empty log that begins after the given position. It replaces any existing log
+// for the region.
 func (b *Batch) Create(region uint64, at Position, h raft.HardState) {
 	b.updates = append(b.updates, update{region: region, kind: create, at: at, hard: h})
 }
 
-// Remove deletes everything about a region.
+// Remove deletes everything stored for a region.
 func (b *Batch) Remove(region uint64) {
 	b.updates = append(b.updates, update{region: region, kind: remove})
 }
@@ -83,14 +83,14 @@ func (b *Batch) Remove(region uint64) {
 // Len returns the number of changes.
 func (b *Batch) Len() int { return len(b.updates) }
 
-// Reset empties the batch and keeps its memory.
+// Reset empties the batch but keeps its memory.
 func (b *Batch) Reset() {
 	clear(b.updates)
 	b.updates = b.updates[:0]
 }
 
-// Writer receives the changes of a batch. Each method has the same meaning as the Batch method of
-// that name.
+// Writer receives the changes in a batch. Each method has the same meaning as the Batch method of
+// the same name.
 type Writer interface {
 	Append(region uint64, entries []raft.Entry)
 	SetHard(region uint64, h raft.HardState)

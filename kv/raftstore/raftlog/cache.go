@@ -1,5 +1,5 @@
-// The entry cache holds the newest entries of each region. The leader sends these entries and
-// replicas apply them, so a healthy cluster reads no entry from disk.
+// The entry cache holds each region's newest entries. These are the entries that the leader sends
+// and replicas apply, so a healthy cluster doesn't read entries from disk.
 
 package raftlog
 
@@ -20,18 +20,18 @@ type regionLog struct {
 	cache      []raft.Entry
 	cacheBytes uint64
 
-	// These fields serve the batch that is being written: see write.go.
+	// These fields are used for the batch being written; see write.go.
 	staged  State // the state after the batch
-	touched bool  // the batch changes the region
-	stored  bool  // a record of the region's state is on disk, or in the batch
+	touched bool  // whether the batch changes the region
+	stored  bool  // whether the region's state record is on disk or in the batch
 }
 
 // cacheFrom returns the index of the first cached entry, or the index after the last entry if the
 // cache is empty.
 func (r *regionLog) cacheFrom() uint64 { return r.state.Last.Index + 1 - uint64(len(r.cache)) }
 
-// cacheAppend adds written entries to r.cache, and drops the entries that they replace. lastBefore
-// is the log's last index before the write.
+// cacheAppend adds written entries to r.cache and drops the entries they replace. lastBefore is the
+// log's last index before the write.
 func (l *engineLog) cacheAppend(r *regionLog, lastBefore uint64, entries []raft.Entry) {
 	from := lastBefore + 1 - uint64(len(r.cache))
 	first := entries[0].Index
@@ -44,7 +44,7 @@ func (l *engineLog) cacheAppend(r *regionLog, lastBefore uint64, entries []raft.
 		for i := range replaced {
 			l.cacheCount(r, &replaced[i], -1)
 		}
-		// Callers of Entries can still hold the old array (G4 in doc.go).
+		// Callers of Entries may still hold the old array (G4 in doc.go).
 		r.cache = slices.Clip(slices.Clone(kept))
 	}
 	r.cache = append(r.cache, entries...)
@@ -65,14 +65,14 @@ func (l *engineLog) cacheCount(r *regionLog, e *raft.Entry, sign int) {
 	l.cacheBytes += sizeOf(e)
 }
 
-// cacheDrop empties the cache of a region.
+// cacheDrop empties a region's cache.
 func (l *engineLog) cacheDrop(r *regionLog) {
 	l.cacheBytes -= r.cacheBytes
 	r.cache, r.cacheBytes = nil, 0
 }
 
-// cacheTruncate drops the first n entries. It copies the remaining entries to a new array, because
-// the old array would keep the dropped entries in memory.
+// cacheTruncate drops the first n entries. It copies the rest to a new array, because the old one
+// would keep the dropped entries in memory.
 func (l *engineLog) cacheTruncate(r *regionLog, n int) {
 	for i := range r.cache[:n] {
 		l.cacheCount(r, &r.cache[i], -1)
@@ -81,8 +81,8 @@ func (l *engineLog) cacheTruncate(r *regionLog, n int) {
 }
 
 // cacheShrink enforces the limit: while the cache is too large, the region with the largest cache
-// drops the older half of its cached entries. So a busy region can't evict the newest entries of
-// the others.
+// drops the older half of its cached entries. This way, a busy region can't evict other regions'
+// newest entries.
 func (l *engineLog) cacheShrink() {
 	for l.cacheBytes > l.cacheLimit {
 		largest := l.ordered[0]
@@ -91,7 +91,7 @@ func (l *engineLog) cacheShrink() {
 				largest = r
 			}
 		}
-		olderHalf := (len(largest.cache) + 1) / 2 // rounded up, so that a single entry is dropped, too
+		olderHalf := (len(largest.cache) + 1) / 2 // rounded up, so that even a single entry is dropped
 		l.cacheTruncate(largest, olderHalf)
 	}
 }

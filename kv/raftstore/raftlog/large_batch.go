@@ -1,38 +1,38 @@
-// Batches that are larger than engine.MaxBatchSize are written in parts. A crash may keep any
-// prefix of the parts. Here the regions 1, 2 and 3 each get entries and then a hard state:
+// Batches larger than engine.MaxBatchSize are written in parts. Any prefix of the parts may survive
+// a crash. In this example, regions 1, 2 and 3 each get entries and then a hard state:
 //
 //	updates    append 1   hard 1   append 2              hard 2   append 3   hard 3
 //	parts      [..........................] [.....................] [..............]
 //	written    Buffered                     Buffered                as requested
 //
-// Every prefix of the updates is a valid state, because a hard state follows the entries that it
-// commits (package raft, "What must be durable before what is sent", rule 1). If the entries
-// have membership changes, Raft's restart derives which of them the lost hard state had committed.
-// The store acknowledges nothing to other stores before the last part is durable.
+// Every prefix of the updates is a valid state, because a hard state follows the entries it commits
+// (package raft, "What must be durable before what is sent", rule 1). If the entries include
+// membership changes, Raft infers on restart which of them the lost hard state had committed. The
+// store doesn't acknowledge anything to other stores until the last part is durable.
 
 package raftlog
 
 import "tinykv/kv/engine"
 
 const (
-	// maxPartBytes is the limit of a part. It stays 1 KiB below the engine's limit, as a margin for
-	// the records of the regions' states.
+	// maxPartBytes is the maximum size of a part. It is 1 KiB below the engine's limit, to leave
+	// room for the regions' state records.
 	maxPartBytes = engine.MaxBatchSize - 1<<10
 
-	// maxRunBytes is the approximate size of the pieces into which a large append is divided.
+	// maxRunBytes is the approximate size of the pieces that a large append is split into.
 	maxRunBytes = 1 << 20
 
-	// entryDiskBytes bounds the size of an entry without its data. Type, term and checksum take at
-	// most 16 bytes.
+	// entryDiskBytes bounds the size of an entry, excluding its data. The type, term and checksum
+	// take at most 16 bytes.
 	entryDiskBytes = engine.OpOverhead + entryKeySize + 16
 
-	// updateDiskBytes bounds the size of an update without its entries. It allows for four
-	// operations with up to two keys each, and for two values of 64 bytes.
+	// updateDiskBytes bounds the size of an update, excluding its entries. It allows for four
+	// operations with up to two keys each, plus two 64-byte values.
 	updateDiskBytes = 4*(engine.OpOverhead+2*entryKeySize) + 2*64
 )
 
-// splitUpdates divides updates so that each part fits into one engine batch. Usually there is one
-// part. An append may be divided between two entries.
+// splitUpdates splits updates so that each part fits in one engine batch. Usually there is only one
+// part. An append may be split between two entries.
 func splitUpdates(updates []update) [][]update {
 	total := 0
 	for i := range updates {
@@ -60,7 +60,7 @@ func splitUpdates(updates []update) [][]update {
 	return append(all, part)
 }
 
-// diskBytes returns an upper bound of what the update adds to the Size of an engine batch.
+// diskBytes returns an upper bound on how much the update adds to an engine batch's Size.
 func (u *update) diskBytes() int {
 	size := updateDiskBytes + len(u.install.File) + len(u.install.Header)
 	for i := range u.entries {
@@ -69,7 +69,7 @@ func (u *update) diskBytes() int {
 	return size
 }
 
-// pieces divides an append into smaller appends with the same result.
+// pieces splits an append into smaller appends with the same result.
 func (u *update) pieces() []update {
 	if u.kind != appendEntries {
 		return []update{*u}

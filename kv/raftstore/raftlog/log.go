@@ -1,4 +1,4 @@
-// The interface of a Raft log.
+// The Raft log interface.
 
 package raftlog
 
@@ -9,78 +9,77 @@ import (
 	"tinykv/raft"
 )
 
-// Position identifies an entry: two logs that both contain it are equal up to it (Log Matching,
-// Raft §5.3). The zero Position is before the first entry.
+// Position identifies an entry: two logs that both contain it are identical up to that entry (Log
+// Matching, Raft §5.3). The zero Position comes before the first entry.
 type Position struct{ Index, Term uint64 }
 
-// State is the state of one region's log without its entries.
+// State is the state of one region's log, excluding its entries.
 type State struct {
 	Hard      raft.HardState
-	Truncated Position // the entry before the first one that is kept
+	Truncated Position // the entry just before the first retained one
 	Last      Position // the last entry; Truncated if the log is empty
-	Install   *Install // a snapshot that was accepted and is not installed yet, or nil
+	Install   *Install // a snapshot that has been accepted but not yet installed, or nil
 
-	// Owner is set while the store's peer of the region has no data. It is the id of that peer, and
-	// says whose term and vote are in Hard. Create and Install reset it to 0.
+	// Owner is set while the region's peer on this store has no data. It is that peer's id, and
+	// identifies whose term and vote are in Hard. Create and Install reset it to 0.
 	Owner uint64
 }
 
 // Install describes a snapshot that replaced the log. It must be installed before the region
-// applies another entry, also after a restart.
+// applies another entry, even after a restart.
 type Install struct {
 	File   string // its name in snapshot.Storage
 	Header []byte // encoded by package snapshot
 }
 
-// Log stores the Raft logs of all regions of a store. It may be used by one goroutine at a time.
-// Errors that are not listed here come from the engine.
+// Log stores the Raft logs of all regions on a store. It may be used by only one goroutine at a
+// time. Any error not listed here comes from the engine.
 type Log interface {
 	// Regions returns the ids of all regions with a log, in ascending order.
 	Regions() ([]uint64, error)
 
-	// State returns the state of a region's log, and false if it has none.
+	// State returns the state of a region's log, or false if the region has no log.
 	State(region uint64) (State, bool, error)
 
-	// Entries returns the entries of a region in [lo, hi): at least the first one, and as many more
-	// as fit into maxBytes. lo must be less than hi. The slice is immutable. Errors:
-	// raft.ErrCompacted if lo is not after Truncated; raft.ErrUnavailable if hi is after
-	// Last.Index+1; ErrCorrupt.
+	// Entries returns a region's entries in [lo, hi): at least the first one, and as many more as
+	// fit in maxBytes. lo must be less than hi. The slice is immutable. Errors: raft.ErrCompacted
+	// if lo is at or before Truncated; raft.ErrUnavailable if hi is past Last.Index+1; ErrCorrupt.
 	Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error)
 
-	// Term returns the term of the entry at index, which may be Truncated.Index. It has the same
-	// errors as Entries.
+	// Term returns the term of the entry at index, which may be Truncated.Index. It returns the
+	// same errors as Entries.
 	Term(region, index uint64) (uint64, error)
 
 	// Bytes returns the approximate size of a region's entries, or 0 for an unknown region.
 	Bytes(region uint64) uint64
 
-	// Write applies the batch in order and atomically. With engine.Synced, it and all earlier
-	// writes are durable when Write returns nil. The log keeps the entries of the batch, but not
-	// the batch.
+	// Write applies the batch atomically and in order. With engine.Synced, this write and all
+	// earlier ones are durable when Write returns nil. The log retains the batch's entries, but not
+	// the batch itself.
 	//
-	// A batch that is larger than engine.MaxBatchSize is written in several parts, and a crash may
-	// keep only the first parts. So in a batch, a region's entries must precede its hard state.
-	// Otherwise a crash could leave a commit index without its entries.
+	// A batch larger than engine.MaxBatchSize is written in several parts, and only the first parts
+	// may survive a crash. Within a batch, a region's entries must therefore precede its hard
+	// state. Otherwise a crash could leave a commit index without its entries.
 	//
-	// An entry may have up to MaxEntryBytes of data; a larger one may fail with engine.ErrTooLarge.
-	// After any error, a part of the batch may be missing. The caller must then write nothing more,
-	// and close the log.
+	// An entry may hold up to MaxEntryBytes of data; a larger one may fail with engine.ErrTooLarge.
+	// After any error, part of the batch may be missing. The caller must then stop writing and
+	// close the log.
 	Write(b *Batch, d engine.Durability) error
 
 	// Close closes the log and its engine.
 	Close() error
 }
 
-// ErrCorrupt reports that a record on disk is corrupt or missing. The text names the region and the
-// entry. The store must not continue: replace it by a new store with a new id, which gets the data
-// from the other replicas.
+// ErrCorrupt reports that a record on disk is corrupt or missing. The message names the region and
+// the entry. The store must not continue: replace it with a new store that has a new id and gets
+// the data from the other replicas.
 var ErrCorrupt = errors.New("raftlog: corrupt")
 
-// MaxEntryBytes limits the data of an entry: an entry is one value of the engine, with its type,
-// term and checksum.
+// MaxEntryBytes limits the size of an entry's data, because an entry is stored as one engine value
+// along with its type, term and checksum.
 const MaxEntryBytes = engine.MaxValueSize - 16
 
-// entryOverheadBytes is added to the data of an entry when sizes are compared with limits.
+// entryOverheadBytes is added to an entry's data size when checking size limits.
 const entryOverheadBytes = 16
 
 func sizeOf(e *raft.Entry) uint64 { return uint64(len(e.Data)) + entryOverheadBytes }

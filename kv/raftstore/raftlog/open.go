@@ -1,4 +1,4 @@
-// Opening a log: which regions it has, and where their logs begin and end.
+// Opening a log: finding its regions and where their logs begin and end.
 
 package raftlog
 
@@ -12,7 +12,7 @@ import (
 
 // Options configure a log. The zero value is a good default.
 type Options struct {
-	// CacheBytes limits the size of all cached entries. Default: 32 MiB.
+	// CacheBytes limits the total size of the cached entries. Default: 32 MiB.
 	CacheBytes uint64
 }
 
@@ -25,16 +25,16 @@ type engineLog struct {
 
 	regions    map[uint64]*regionLog
 	ordered    []*regionLog // the same logs, sorted by region id
-	cacheBytes uint64       // the cached bytes of all regions
+	cacheBytes uint64       // the bytes cached across all regions
 
-	batch   engine.Batch // the batch of the current Write
-	touched []*regionLog // the regions that it changes
+	batch   engine.Batch // the batch for the current Write
+	touched []*regionLog // the regions it changes
 }
 
 var _ Log = (*engineLog)(nil)
 
 // Open opens the log in e and takes ownership of the engine. It reads every entry once, so a
-// damaged log is found before the store starts. Raft treats everything in the log as durable, so
+// corrupt log is detected before the store starts. Raft treats everything in the log as durable, so
 // Open syncs what it finds. Errors: ErrCorrupt, errors from the engine.
 func Open(e engine.Engine, opts Options) (Log, error) {
 	if opts.CacheBytes == 0 {
@@ -77,7 +77,7 @@ func (l *engineLog) load(snap engine.Snapshot) error {
 	return l.checkOrphans(snap)
 }
 
-// loadRegion reads the state and the entries of one region.
+// loadRegion reads one region's state and entries.
 func (l *engineLog) loadRegion(snap engine.Snapshot, key, value []byte) error {
 	state, err := decodeState(key, value)
 	if err != nil {
@@ -100,7 +100,7 @@ func (l *engineLog) loadRegion(snap engine.Snapshot, key, value []byte) error {
 	return nil
 }
 
-// loadInstall returns the pending snapshot of a region, or nil if there is none.
+// loadInstall returns a region's pending snapshot, or nil if there is none.
 func loadInstall(snap engine.Snapshot, region uint64) (*Install, error) {
 	key := regionKey(installPrefix, region)
 	value, err := snap.Get(engine.Default, key)
@@ -113,7 +113,7 @@ func loadInstall(snap engine.Snapshot, region uint64) (*Install, error) {
 	return decodeInstall(key, value)
 }
 
-// loadEntries finds the ends of the log and checks every entry between them.
+// loadEntries finds both ends of the log and checks every entry in between.
 func (r *regionLog) loadEntries(snap engine.Snapshot) error {
 	s := &r.state
 	s.Last = s.Truncated
@@ -138,7 +138,7 @@ func (r *regionLog) loadEntries(snap engine.Snapshot) error {
 	return it.Err()
 }
 
-// checkOrphans returns ErrCorrupt if the engine has entries of a region that has no state.
+// checkOrphans returns ErrCorrupt if the engine holds entries for a region that has no state.
 func (l *engineLog) checkOrphans(snap engine.Snapshot) error {
 	it, err := snap.Iterator(engine.Default,
 		engine.IterOptions{Lower: []byte{entryPrefix}, Upper: []byte{entryPrefix + 1}})

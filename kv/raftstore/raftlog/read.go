@@ -1,4 +1,4 @@
-// Reading entries: new entries come from the cache (cache.go), and old entries from the engine.
+// Reading entries: recent entries come from the cache (cache.go), and older ones from the engine.
 // doc.go lists the invariants, such as G4.
 
 package raftlog
@@ -28,8 +28,8 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 	return 0
 }
 
-// Entries implements Log. It reads only the entries before the cache from the engine. An entry that
-// can't be read gives an error, and never a shorter result.
+// Entries implements Log. Only entries that precede the cache are read from the engine. An
+// unreadable entry causes an error, never a shorter result.
 func (l *engineLog) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	r, err := l.regionWith(region, lo, hi)
 	if err != nil {
@@ -45,7 +45,7 @@ func (l *engineLog) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, erro
 	}
 	next := lo + uint64(len(entries))
 	if next < cacheFrom {
-		return entries, nil // hi or maxBytes has ended the result before the cache
+		return entries, nil // hi or maxBytes was reached before the start of the cache
 	}
 
 	for i := next; i < hi; i++ {
@@ -59,9 +59,9 @@ func (l *engineLog) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, erro
 	return entries, nil
 }
 
-// regionWith returns the log of a region that has all entries in [lo, hi). Errors:
-// raft.ErrUnavailable if the region is unknown or hi is after Last.Index+1; raft.ErrCompacted if lo
-// is not after Truncated, whatever hi is.
+// regionWith returns a region's log if it contains every entry in [lo, hi). Errors:
+// raft.ErrUnavailable if the region is unknown or hi is past Last.Index+1; raft.ErrCompacted if lo
+// is at or before Truncated, regardless of hi.
 func (l *engineLog) regionWith(region, lo, hi uint64) (*regionLog, error) {
 	r, ok := l.regions[region]
 	switch {
@@ -75,9 +75,9 @@ func (l *engineLog) regionWith(region, lo, hi uint64) (*regionLog, error) {
 	return r, nil
 }
 
-// limitSize returns the first entry, whatever its size, and the entries after it as long as the
-// total is at most maxBytes, as measured by sizeOf. The capacity of the result is its length, so an
-// append to it copies.
+// limitSize returns the first entry, regardless of its size, and the following entries as long as
+// the total is at most maxBytes, as measured by sizeOf. The result's capacity equals its length, so
+// appending to it makes a copy.
 func limitSize(entries []raft.Entry, maxBytes uint64) []raft.Entry {
 	n, size := 0, uint64(0)
 	for n < len(entries) {
@@ -90,9 +90,9 @@ func limitSize(entries []raft.Entry, maxBytes uint64) []raft.Entry {
 	return entries[:n:n]
 }
 
-// readEntries reads consecutive entries from the engine, with lo <= index < hi, and returns them
-// with their total size. It returns entry lo, and further entries as long as the total size is at
-// most maxBytes.
+// readEntries reads consecutive entries with lo <= index < hi from the engine and returns them with
+// their total size. It returns entry lo, plus further entries as long as the total size is at most
+// maxBytes.
 func (l *engineLog) readEntries(region, lo, hi, maxBytes uint64) (entries []raft.Entry, size uint64, err error) {
 	snap, err := l.engine.Snapshot()
 	if err != nil {
@@ -130,9 +130,9 @@ func (l *engineLog) readEntries(region, lo, hi, maxBytes uint64) (entries []raft
 	return entries, size, nil
 }
 
-// Term implements Log. The terms of Truncated (whose entry is deleted) and Last come from the
-// region's state. Only an entry that is not cached is read from the engine (readEntry). Term
-// returns the errors of regionWith and readEntry.
+// Term implements Log. The terms of Truncated (whose entry has been deleted) and Last come from the
+// region's state. An entry is read from the engine (readEntry) only if it isn't cached. Term
+// returns the errors from regionWith and readEntry.
 func (l *engineLog) Term(region, index uint64) (uint64, error) {
 	if r, ok := l.regions[region]; ok {
 		switch index {

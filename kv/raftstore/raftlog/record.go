@@ -1,5 +1,5 @@
-// The format of logs in the engine. All records are in the default column family. Integers in keys
-// are big endian, so keys are sorted by region and index.
+// How logs are stored in the engine. All records are in the default column family. Integers in keys
+// are big-endian, so keys sort by region and index.
 //
 //	record    key                        value
 //	state     's' region u64             version u8, term, vote, commit, truncated index,
@@ -8,10 +8,10 @@
 //	                                     crc32c u32
 //	entry     'e' region u64 index u64   type u8, term, data, crc32c u32
 //
-// Numbers without a size are uvarints.
+// Numbers with no stated size are uvarints.
 //
-// The checksum is little endian and covers the key and the value, so it detects a record under a
-// wrong key.
+// The checksum is little-endian and covers both key and value, so it detects a record stored under
+// the wrong key.
 
 package raftlog
 
@@ -42,20 +42,20 @@ func regionKey(prefix byte, region uint64) []byte {
 	return binary.BigEndian.AppendUint64(key, region)
 }
 
-// entryKey returns the engine's key for an entry of a region, in new memory.
+// entryKey returns a newly allocated engine key for a region's entry.
 func entryKey(region, index uint64) []byte {
 	key := append(make([]byte, 0, entryKeySize), entryPrefix)
 	key = binary.BigEndian.AppendUint64(key, region)
 	return binary.BigEndian.AppendUint64(key, index)
 }
 
-// appendChecksum appends the checksum of a record to its value.
+// appendChecksum appends a record's checksum to its value.
 func appendChecksum(key, value []byte) []byte {
 	sum := crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, value)
 	return binary.LittleEndian.AppendUint32(value, sum)
 }
 
-// verifyChecksum returns a value without its checksum, and false if the checksum is wrong.
+// verifyChecksum returns value without its checksum and reports whether the checksum matches.
 func verifyChecksum(key, value []byte) ([]byte, bool) {
 	if len(value) < sumBytes {
 		return nil, false
@@ -124,15 +124,15 @@ func decodeInstall(key, value []byte) (*Install, error) {
 	return &Install{File: string(rest[:nameBytes]), Header: rest[nameBytes:]}, nil
 }
 
-// encodeEntry returns the engine's value for an entry, in new memory. Its checksum covers the key.
+// encodeEntry returns a newly allocated engine value for an entry. Its checksum covers the key.
 func encodeEntry(key []byte, e *raft.Entry) []byte {
 	value := make([]byte, 0, 1+binary.MaxVarintLen64+len(e.Data)+sumBytes)
 	value = binary.AppendUvarint(append(value, byte(e.Type)), e.Term)
 	return appendChecksum(key, append(value, e.Data...))
 }
 
-// decodeEntry returns the entry under a key. It shares the memory of value. Data is nil if the
-// entry has none.
+// decodeEntry returns the entry stored under key. The entry shares memory with value. Data is nil
+// if the entry has none.
 func decodeEntry(key, value []byte) (raft.Entry, error) {
 	index := binary.BigEndian.Uint64(key[regionKeySize:])
 	body, ok := verifyChecksum(key, value)
@@ -150,7 +150,7 @@ func decodeEntry(key, value []byte) (raft.Entry, error) {
 	return e, nil
 }
 
-// regionOf returns the region id in a key of any kind.
+// regionOf extracts the region id from any kind of key.
 func regionOf(key []byte) uint64 { return binary.BigEndian.Uint64(key[1:]) }
 
 func corruptEntry(region, index uint64, what string) error {

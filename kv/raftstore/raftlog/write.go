@@ -1,9 +1,9 @@
-// Writing: the changes of many regions become one batch of the engine.
+// Writing: changes to many regions are combined into one engine batch.
 //
-// A write has two phases. The stage methods add operations to the engine's batch, and track the
-// future state of each region in regionLog.staged. When the engine has accepted the batch, the
-// apply methods make the same changes in memory, where readers see them. doc.go lists the
-// invariants, such as G2.
+// A write has two phases. The stage methods add operations to the engine batch and track each
+// region's future state in regionLog.staged. Once the engine has accepted the batch, the apply
+// methods make the same changes in memory, where readers can see them. doc.go lists the invariants,
+// such as G2.
 
 package raftlog
 
@@ -27,8 +27,8 @@ func (l *engineLog) Write(b *Batch, d engine.Durability) error {
 	return l.writePart(all[last], d)
 }
 
-// writePart writes updates that fit into one batch of the engine. It changes the state in memory
-// only after the engine has accepted the batch.
+// writePart writes updates that fit in one engine batch. It changes the in-memory state only after
+// the engine has accepted the batch.
 func (l *engineLog) writePart(updates []update, d engine.Durability) error {
 	l.batch.Reset()
 	touched := l.stage(updates)
@@ -46,8 +46,9 @@ func (l *engineLog) writePart(updates []update, d engine.Durability) error {
 	return nil
 }
 
-// stage adds the updates to l.batch and returns the regions that they change. The state of a region
-// is written once, and only if it differs from the one on disk: most turns only append entries.
+// stage adds the updates to l.batch and returns the regions they change. A region's state is
+// written once, and only if it differs from the state on disk, since most turns only append
+// entries.
 func (l *engineLog) stage(updates []update) (touched []*regionLog) {
 	touched = l.touched[:0]
 	for i := range updates {
@@ -69,15 +70,15 @@ func (l *engineLog) stage(updates []update) (touched []*regionLog) {
 	return touched
 }
 
-// isRemoved reports whether the batch that is being staged removes the region.
+// isRemoved reports whether the batch being staged removes the region.
 func (l *engineLog) isRemoved(r *regionLog) bool { return r.staged.Last == removedLast }
 
-// removedLast is an impossible position. While a batch is staged, a region whose staged.Last is
-// removedLast has been removed by that batch.
+// removedLast is an impossible position. While a batch is being staged, a region whose staged.Last
+// is removedLast has been removed by that batch.
 var removedLast = Position{Index: ^uint64(0)}
 
-// stageUpdate stages one change. If the batch has removed the region before, the change starts from
-// an empty log.
+// stageUpdate stages one change. If the region was removed earlier in the batch, the change starts
+// from an empty log.
 func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 	if l.isRemoved(r) {
 		r.staged = State{}
@@ -107,8 +108,8 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 	}
 }
 
-// stageAppend adds an append to l.batch, and updates r.staged. entries is not empty, and has
-// consecutive indexes. Once the batch is written, the region's log ends with these entries, also
+// stageAppend adds an append to l.batch and updates r.staged. entries must be non-empty and have
+// consecutive indexes. Once the batch is written, the region's log ends with these entries, even
 // after a restart (G2 in doc.go).
 //
 // stageAppend panics if the entries would leave a gap or replace a compacted entry. The message
@@ -126,15 +127,14 @@ func (l *engineLog) stageAppend(r *regionLog, entries []raft.Entry) {
 		key := entryKey(r.id, entries[i].Index)
 		l.put(key, encodeEntry(key, &entries[i]))
 	}
-	// A restart takes the last key for the end of the log, so a longer old tail must go.
+	// A restart treats the last key as the end of the log, so a longer old tail must be deleted.
 	if last.Index < r.staged.Last.Index {
 		l.deleteEntries(r.id, last.Index+1, r.staged.Last.Index)
 	}
 	r.staged.Last = Position{Index: last.Index, Term: last.Term}
 }
 
-// stageInstall replaces the log by the snapshot's position and writes the description of the
-// snapshot.
+// stageInstall resets the log to the snapshot's position and writes the snapshot's description.
 func (l *engineLog) stageInstall(r *regionLog, at Position, in *Install) {
 	l.deleteEntries(r.id, r.staged.Truncated.Index+1, r.staged.Last.Index)
 	r.staged.Truncated = at
@@ -145,7 +145,7 @@ func (l *engineLog) stageInstall(r *regionLog, at Position, in *Install) {
 	l.put(key, encodeInstall(key, in))
 }
 
-// stageRemove deletes all records of a region except its state.
+// stageRemove deletes all of a region's records except its state.
 func (l *engineLog) stageRemove(r *regionLog) {
 	l.batch.DeleteRange(engine.Default, entryKey(r.id, 0), regionKey(entryPrefix, r.id+1))
 	l.batch.Delete(engine.Default, regionKey(installPrefix, r.id))
@@ -156,8 +156,8 @@ func (l *engineLog) deleteEntries(region, first, last uint64) {
 	l.batch.DeleteRange(engine.Default, entryKey(region, first), entryKey(region, last+1))
 }
 
-// stageState adds the region's state record to the batch, unless the engine has an equal record.
-// The record doesn't have Last, so an append alone doesn't change it.
+// stageState adds the region's state record to the batch, unless the engine already has an
+// identical one. The record doesn't include Last, so an append alone doesn't change it.
 func (l *engineLog) stageState(r *regionLog) {
 	before, after := &r.state, &r.staged
 	unchanged := after.Hard == before.Hard && after.Truncated == before.Truncated && after.Owner == before.Owner
@@ -169,7 +169,7 @@ func (l *engineLog) stageState(r *regionLog) {
 	l.put(key, encodeState(key, &r.staged))
 }
 
-// put adds a record to l.batch. The batch keeps both slices, so the caller must not change them.
+// put adds a record to l.batch. The batch retains both slices, so the caller must not modify them.
 func (l *engineLog) put(key, value []byte) {
 	l.batch.Take(engine.Op{Kind: engine.OpPut, CF: engine.Default, Key: key, Value: value})
 }
@@ -212,7 +212,7 @@ func (l *engineLog) apply(u *update) {
 	}
 }
 
-// proportion estimates the size of a part of the entries from the size of the whole.
+// proportion estimates the size of a subset of the entries from their total size.
 func proportion(bytes, part, whole uint64) uint64 {
 	if whole == 0 {
 		return 0
@@ -220,7 +220,7 @@ func proportion(bytes, part, whole uint64) uint64 {
 	return uint64(float64(bytes) * float64(part) / float64(whole))
 }
 
-// region returns a region's log. It creates an empty log for an unknown region.
+// region returns a region's log, creating an empty one if the region is unknown.
 func (l *engineLog) region(id uint64) *regionLog {
 	r, ok := l.regions[id]
 	if !ok {

@@ -1,8 +1,8 @@
-// Package recovery rebuilds regions after stores are lost for good, and with them the majority that
-// Raft needs. It may lose acknowledged writes, so only an administrator starts it.
-// doc/operations/recovery.md is the guide.
+// Package recovery rebuilds regions after stores are permanently lost, and with them the majority
+// that Raft needs. Recovery may lose acknowledged writes, so only an administrator starts it. See
+// doc/operations/recovery.md for a guide.
 //
-// All surviving stores stop first. Then nothing changes while the plan is made:
+// All surviving stores are stopped first, so nothing changes while the plan is being made:
 //
 //	each store    raftstore.Inspect   applies what is known to be committed, and lists its replicas
 //	once          NewPlan             a pure function: which regions stay, and which replica has the best copy of each
@@ -10,7 +10,7 @@
 //	each store    raftstore.Rebuild   applies the rest of the logs, creates the new regions, and keeps the other copies
 //	                                  as spares
 //
-// The plan is about keys, not regions, because survivors may disagree about the regions:
+// The plan works with keys, not regions, because the survivors may disagree about the regions:
 //
 //	store 4   [ region 7, version 3                  )                      it has not applied a split
 //	store 5                      [ region 9, version 4 )[ region 8, version 2 )
@@ -18,18 +18,19 @@
 //
 // # Invariants
 //
-//  1. A replica's version comes from committed entries only, and each split or merge gives a key a
-//     region with a greater version. So the replica with the greatest version has the newest copy
-//     of a key. Among replicas of one version, Raft's election rule decides (Raft §5.4.1).
-//  2. A region stays only if it needs nothing from the failed stores: see intact.
-//  3. A new region has a new id, one replica, and a greater version than all earlier regions. So
-//     nothing that is left of an old region, in a message, in the scheduler or in a client, is
-//     mistaken for it. The scheduler adds the other replicas.
-//  4. Inspect and Rebuild can be repeated after a crash. Once Rebuild has begun, the store must not
-//     run, and Inspect must not be called, until Rebuild has succeeded with the same plan.
-//  5. No copy of a rebuilt key is deleted: see Spare. So a plan may be carried out by some stores
-//     only. The next plan starts from what the stores have then.
+//  1. A replica's version comes only from committed entries, and each split or merge puts a key in
+//     a region with a higher version. The replica with the highest version therefore has the newest
+//     copy of a key. Among replicas with the same version, Raft's election rule decides (Raft
+//     §5.4.1).
+//  2. A region is kept only if it needs nothing from the failed stores: see intact.
+//  3. A new region has a new id, one replica, and a higher version than any earlier region. As a
+//     result, no remnant of an old region in a message, the scheduler or a client is mistaken for
+//     it. The scheduler adds the other replicas.
+//  4. Inspect and Rebuild can be rerun after a crash. Once Rebuild has begun, the store must not
+//     run and Inspect must not be called until Rebuild has succeeded with the same plan.
+//  5. No copy of a rebuilt key is deleted (see Spare), so a plan may be carried out by only some of
+//     the stores. The next plan starts from whatever the stores hold at that point.
 //
-// TiKV's online recovery repairs the old Raft groups with a forced leader, and stops no store.
-// CockroachDB's recovery from the loss of a quorum restarts stores, as ours does.
+// TiKV's online recovery repairs the old Raft groups with a forced leader and doesn't stop any
+// stores. CockroachDB's quorum loss recovery restarts stores, as ours does.
 package recovery

@@ -12,60 +12,60 @@ import (
 	"tinykv/raft"
 )
 
-// versionMargin lifts the version of new regions above any version that only the failed stores and
-// their clients have seen.
+// versionMargin raises the version of new regions above any version seen only by the failed stores
+// and their clients.
 const versionMargin = 1 << 16
 
-// Replica is a surviving replica that has data. The replicas of one store don't overlap.
+// Replica is a surviving replica that has data. Replicas on the same store don't overlap.
 type Replica struct {
 	Peer   region.Peer
-	Region region.Region // the region after the last applied entry
+	Region region.Region // the region as of the last applied entry
 	Conf   raft.ConfState
-	Last   raftlog.Position // the last entry of its log
-	// Changing says that the replica is frozen for a merge, or has a split, a merge or a membership
-	// change that is not applied. A replica that has retired (it has stopped working: see package
-	// replica) counts as changing, too: its region can't go on with it.
+	Last   raftlog.Position // the last entry in its log
+	// Changing indicates that the replica is frozen for a merge, or has an unapplied split, merge
+	// or membership change. A retired replica (one that has stopped working: see package replica)
+	// also counts as changing, because its region can't continue with it.
 	Changing bool
 }
 
-// Plan divides all keys among the regions that stay and the new ones.
+// Plan divides all keys among the regions that are kept and the new ones.
 type Plan struct {
-	Keep    []uint64    // ids of the regions that stay as they are, in the order of their keys
-	Rebuild []NewRegion // in the order of their keys
+	Keep    []uint64    // ids of the regions that are kept unchanged, in key order
+	Rebuild []NewRegion // in key order
 	Version uint64      // the version of all new regions
 	Spares  []Spare
 }
 
-// Spare is another copy of the keys of a new region. A new region has one replica, whose store may
-// fail, too. So the other stores keep their copies until the region has its replicas again. A spare
-// serves nothing, and only a later recovery uses it.
+// Spare is an additional copy of a new region's keys. A new region has only one replica, whose
+// store may also fail, so the other stores keep their copies until the region has its replicas
+// again. A spare serves no requests and is used only by a later recovery.
 //
-// A region that stays may come from an earlier plan, so its older copies are spares, too.
+// A region that is kept may come from an earlier plan, so its older copies are also spares.
 type Spare struct {
 	NewRegion
-	// Version and Last are taken from the old replica. So a later recovery can still tell how new
-	// this copy is, compared with other copies.
+	// Version and Last are taken from the old replica, so a later recovery can still tell how
+	// recent this copy is relative to the others.
 	Version uint64
 	Last    raftlog.Position
 	Until   uint64 // the version of the region that serves the keys
 }
 
-// NewRegion is a region that the recovery creates, with one replica.
+// NewRegion is a single-replica region created by the recovery.
 type NewRegion struct {
-	ID      uint64 // identifies both the region and its peer; the caller of NewPlan sets it
+	ID      uint64 // identifies both the region and its peer; set by the caller of NewPlan
 	Range   region.Range
 	StoreID uint64
-	// From is the id of the old region whose replica on StoreID has the data. It is 0 if no replica
-	// has survived, and then the new region is empty.
+	// From is the id of the old region whose replica on StoreID holds the data. It is 0 if no
+	// replica survived, in which case the new region is empty.
 	From   uint64
-	Behind bool // the scheduler knows that the region has changed since that replica last heard of it
+	Behind bool // the scheduler knows of a change to the region that this replica missed
 }
 
-// NewPlan returns the plan for the replicas of all surviving stores, of which there is at least
-// one. The last argument has the regions as the scheduler knows them; they may be outdated or
-// missing. The order of the replicas doesn't matter.
+// NewPlan returns the plan for the replicas on all surviving stores. There must be at least one
+// such store. The last argument lists the regions as the scheduler knows them; they may be outdated
+// or missing. The order of the replicas doesn't matter.
 func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
-	// Group the replicas by region, and find a version above all known versions.
+	// Group the replicas by region and pick a version higher than any known one.
 	var plan Plan
 	byRegion := map[uint64][]*Replica{}
 	for i := range replicas {
@@ -81,7 +81,7 @@ func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 	for i, p := range bestCopies(replicas) {
 		best := p.best
 		if best == nil {
-			// No copy has survived. The stores take turns at getting such empty regions.
+			// No copy survived. These empty regions are assigned to the stores in turn.
 			plan.Rebuild = append(plan.Rebuild, NewRegion{Range: p.keys, StoreID: stores[i%len(stores)]})
 			continue
 		}
@@ -105,8 +105,8 @@ func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 	return plan
 }
 
-// isBehind reports whether the scheduler knows of a change that the best replica of a piece lacks:
-// a split or a merge of its keys, or a change of its members.
+// isBehind reports whether the scheduler knows of a change that a piece's best replica has missed:
+// a split or merge of its keys, or a membership change.
 func isBehind(p piece, known []region.Region) bool {
 	own := &p.best.Region
 	return slices.ContainsFunc(known, func(r region.Region) bool {
@@ -116,17 +116,17 @@ func isBehind(p piece, known []region.Region) bool {
 	})
 }
 
-// superseded reports whether the scheduler knows a newer region for some keys of r. For example, a
-// store may have created that region for an earlier plan, and failed since. The scheduler would
-// never accept r again, so r can't stay.
+// superseded reports whether the scheduler knows of a newer region for any of r's keys. For
+// example, a store may have created that region for an earlier plan and then failed. The scheduler
+// would never accept r again, so r can't be kept.
 func superseded(r *region.Region, known []region.Region) bool {
 	return slices.ContainsFunc(known, func(o region.Region) bool {
 		return o.Epoch.Version > r.Epoch.Version && o.Range.Overlaps(r.Range)
 	})
 }
 
-// spares returns the copies of a piece other than the best one, in the order of their stores. It
-// leaves out the replicas of the region that will serve the piece, which has the version until.
+// spares returns all copies of a piece except the best one, ordered by store. It omits the replicas
+// of the region that will serve the piece, whose version is until.
 func spares(p piece, replicas []Replica, until uint64) (found []Spare) {
 	for i := range replicas {
 		r := &replicas[i]
@@ -142,17 +142,17 @@ func spares(p piece, replicas []Replica, until uint64) (found []Spare) {
 	return found
 }
 
-// LosesMoreThan reports whether there is a key for which p has a worse loss than other has. From
-// best to worst, a key is in a region that stays, in a rebuilt region, in a rebuilt region that is
-// Behind, or in an empty region.
+// LosesMoreThan reports whether any key suffers a worse loss under p than under other. From best to
+// worst, a key can be in a region that is kept, a rebuilt region, a rebuilt region that is Behind,
+// or an empty region.
 func (p Plan) LosesMoreThan(other Plan) bool {
 	return slices.ContainsFunc(p.Rebuild, func(r NewRegion) bool { return !other.losesAsMuchAs(r) })
 }
 
-// losesAsMuchAs reports whether every key of r is in a new region of p whose loss is at least
-// r.loss(). It walks through p.Rebuild, which is in the order of the keys.
+// losesAsMuchAs reports whether every key in r is in one of p's new regions whose loss is at least
+// r.loss(). It scans p.Rebuild, which is in key order.
 func (p Plan) losesAsMuchAs(r NewRegion) bool {
-	next := r.Range.Start // the first key that is not covered yet
+	next := r.Range.Start // the first key not yet covered
 	for _, o := range p.Rebuild {
 		if !o.Range.Contains(next) || o.loss() < r.loss() {
 			continue
@@ -165,7 +165,7 @@ func (p Plan) losesAsMuchAs(r NewRegion) bool {
 	return false
 }
 
-// loss ranks how much a new region loses. A region that stays loses nothing.
+// loss ranks how much a new region loses. A region that is kept loses nothing.
 func (r NewRegion) loss() int {
 	switch {
 	case r.From == 0:
@@ -173,19 +173,20 @@ func (r NewRegion) loss() int {
 	case r.Behind:
 		return 2 // the copy is known to be outdated
 	}
-	return 1 // the last writes may be lost
+	return 1 // the latest writes may be lost
 }
 
-// piece is a range of keys that all have the same most advanced replica. best is nil if no replica
-// has the keys.
+// piece is a range of keys that all share the same most advanced replica. best is nil if no replica
+// holds the keys.
 type piece struct {
 	keys region.Range
 	best *Replica
 }
 
-// bestCopies divides all keys into as few pieces as possible, in the order of the keys.
+// bestCopies divides all keys into as few pieces as possible, in key order.
 func bestCopies(replicas []Replica) (pieces []piece) {
-	// Cut the keys into intervals at every boundary of a replica. starts has their first keys.
+	// Divide the keys into intervals at every replica boundary. starts holds each interval's first
+	// key.
 	starts := [][]byte{nil}
 	for i := range replicas {
 		starts = append(starts, replicas[i].Region.Range.Start, replicas[i].Region.Range.End)
@@ -193,7 +194,7 @@ func bestCopies(replicas []Replica) (pieces []piece) {
 	slices.SortFunc(starts, bytes.Compare)
 	starts = slices.CompactFunc(starts, bytes.Equal)
 
-	// Find the most advanced replica of each interval.
+	// Find the most advanced replica for each interval.
 	best := make([]*Replica, len(starts))
 	for i := range replicas {
 		r := &replicas[i]
@@ -205,7 +206,7 @@ func bestCopies(replicas []Replica) (pieces []piece) {
 		}
 	}
 
-	// Join neighbours with the same replica. Each piece ends where the next piece begins.
+	// Join neighbours with the same replica. Each piece ends where the next one begins.
 	for at, start := range starts {
 		if at > 0 && best[at] == best[at-1] {
 			continue
@@ -224,14 +225,14 @@ func compare(a, b *Replica) int {
 		cmp.Compare(a.Region.Epoch.Version, b.Region.Epoch.Version),
 		cmp.Compare(a.Last.Term, b.Last.Term),
 		cmp.Compare(a.Last.Index, b.Last.Index),
-		cmp.Compare(b.Peer.StoreID, a.Peer.StoreID), // in a tie the lower store id wins
+		cmp.Compare(b.Peer.StoreID, a.Peer.StoreID), // the lower store id wins a tie
 	)
 }
 
-// intact reports whether a region can go on with these surviving replicas. All must have the same
-// version, and none may be changing or in a joint configuration. A majority of the voters must have
-// survived with the newest configuration. Then the failed stores can't have committed a later
-// change, because a survivor would have that change in its log.
+// intact reports whether a region can continue with these surviving replicas. They must all have
+// the same version, and none may be changing or in a joint configuration. A majority of the voters
+// must have survived with the newest configuration. In that case the failed stores can't have
+// committed a later change, because a survivor would have it in its log.
 func intact(replicas []*Replica) bool {
 	newest := slices.MaxFunc(replicas, func(a, b *Replica) int {
 		return cmp.Compare(a.Region.Epoch.ConfVer, b.Region.Epoch.ConfVer)

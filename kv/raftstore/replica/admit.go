@@ -1,5 +1,5 @@
-// Checks of requests: does the client know the right peer and epoch, does this peer lead, does the
-// batch fit?
+// Request checks: does the client have the right peer and epoch, is this peer the leader, and does
+// the batch fit?
 
 package replica
 
@@ -21,24 +21,25 @@ type RequestContext struct {
 	Epoch     region.Epoch
 }
 
-// check returns the first reason for which this peer can't serve a request:
+// check returns the first reason why this peer can't serve a request:
 //
 //   - NotFoundError: the peer has no region yet, or was removed from it;
 //   - BusyError from the leader, otherwise NotLeaderError: a merge has frozen the region;
-//   - PeerNotMatchError: the request names another peer;
-//   - EpochNotMatchError, with the current region: the request names another epoch, older or newer;
+//   - PeerNotMatchError: the request names a different peer;
+//   - EpochNotMatchError, with the current region: the request names a different epoch, older or
+//     newer;
 //   - BusyError: a snapshot is being installed;
-//   - NotLeaderError, which names no leader: the peer has retired (stopped working: retire.go).
+//   - NotLeaderError, naming no leader: the peer has retired (stopped working; see retire.go).
 //
-// A zero PeerID or Epoch matches everything. An Epoch is zero only if both of its numbers are. The
-// caller has checked cluster and store.
+// A zero PeerID or Epoch matches anything. An Epoch is zero only if both of its numbers are. The
+// caller has already checked the cluster and store.
 func (r *Replica) check(rc *RequestContext) error {
 	switch {
 	case !r.Initialized() || r.removed != nil:
 		return &region.NotFoundError{RegionID: r.id}
 	case r.merging != nil && r.retired == nil:
-		// A peer that is cut off stays frozen after the merge has ended on the other stores. TiKV's
-		// clients retry a busy store, so only the leader may say that it is busy.
+		// A partitioned peer stays frozen after the merge has finished on the other stores. TiKV's
+		// clients retry a busy store, so only the leader may report that it is busy.
 		return cmp.Or(r.checkLeader(), r.CheckMerging())
 	case rc.PeerID != 0 && rc.PeerID != r.peer.ID:
 		return &region.PeerNotMatchError{Requested: rc.PeerID, Actual: r.peer.ID}
@@ -52,8 +53,8 @@ func (r *Replica) check(rc *RequestContext) error {
 	return nil
 }
 
-// CheckLeader returns the first reason to refuse a request that only the leader can serve: the
-// errors of check, then the errors of checkLeader.
+// CheckLeader returns the first reason to refuse a request that only the leader can serve: errors
+// from check come first, then those from checkLeader.
 func (r *Replica) CheckLeader(rc *RequestContext) error {
 	if err := r.check(rc); err != nil {
 		return err
@@ -61,7 +62,7 @@ func (r *Replica) CheckLeader(rc *RequestContext) error {
 	return r.checkLeader()
 }
 
-// checkLeader returns a NotLeaderError unless this peer leads.
+// checkLeader returns a NotLeaderError unless this peer is the leader.
 func (r *Replica) checkLeader() error {
 	if r.node.IsLeader() {
 		return nil
@@ -69,24 +70,24 @@ func (r *Replica) checkLeader() error {
 	return r.notLeader()
 }
 
-// notLeader returns a NotLeaderError that names the leader and its store, so that the client can go
-// there. Leader is the zero Peer if this peer does not know the leader.
+// notLeader returns a NotLeaderError that names the leader and its store, so that the client can
+// retry there. Leader is the zero Peer if this peer does not know the leader.
 func (r *Replica) notLeader() error {
 	return &region.NotLeaderError{RegionID: r.id, Leader: r.peers.get(r.node.Lead())}
 }
 
 // checkBatch returns an error unless every replica can apply the batch:
 //
-//   - engine.ErrTooLarge: the batch exceeds engine.MaxBatchSize minus recordReserveBytes, the room
-//     for the store's own records;
-//   - the error of Batch.Check: some engine would refuse a key or value;
+//   - engine.ErrTooLarge: the batch exceeds engine.MaxBatchSize minus recordReserveBytes, the space
+//     reserved for the store's own records;
+//   - the error from Batch.Check: some engine would reject a key or value;
 //   - engine.ErrUnknownCF: the batch touches engine.Meta, which belongs to the store;
 //   - KeyNotInRegionError: an operation touches a key outside the region (see opInRange). The error
-//     has the operation's Key.
+//     carries the operation's Key.
 //
 // The last two errors don't apply to an operation that raises the safe point (Op.RaisesSafePoint).
 //
-// The result depends on the batch and the region only. A write is checked when it is proposed and
+// The result depends only on the batch and the region. A write is checked when it is proposed and
 // again when it is applied.
 func checkBatch(batch *engine.Batch, reg *region.Region) error {
 	if batch.Size() > engine.MaxBatchSize-recordReserveBytes {
@@ -110,9 +111,9 @@ func checkBatch(batch *engine.Batch, reg *region.Region) error {
 	return nil
 }
 
-// opInRange reports whether every key that an operation touches is in a range. An OpDeleteRange
-// touches the keys from Key up to, not including, Value; an empty Value means no upper bound. An
-// empty range touches no key.
+// opInRange reports whether every key an operation touches is in a range. An OpDeleteRange touches
+// the keys from Key up to but not including Value; an empty Value means no upper bound. An empty
+// range touches no keys.
 func opInRange(op *engine.Op, held *region.Range) bool {
 	if op.Kind != engine.OpDeleteRange {
 		return held.Contains(op.Key)

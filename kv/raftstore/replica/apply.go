@@ -1,6 +1,6 @@
-// Applying committed entries. The results are batches for the data engine, and answers for the
-// clients that proposed the entries. Each batch also stores the applied position. doc.go has the
-// rules R1 and R4.
+// Applying committed entries. This produces batches for the data engine and answers for the clients
+// that proposed the entries. Each batch also stores the applied position. See rules R1 and R4 in
+// doc.go.
 
 package replica
 
@@ -14,38 +14,38 @@ import (
 	"tinykv/raft"
 )
 
-// writeApplier applies writes to an applied state, and collects their operations in batches. It
-// needs no Replica, so it also works in another goroutine (ApplyJob).
+// writeApplier applies writes to an applied state and collects their operations in batches. It
+// doesn't need a Replica, so it can also run in another goroutine (ApplyJob).
 type writeApplier struct {
 	*appliedState
 	data  *dataBatches
-	batch *engine.Batch // the current batch, which finishBatch has not ended yet; nil at first
+	batch *engine.Batch // the current batch, not yet ended by finishBatch; initially nil
 }
 
-// applier applies entries of all kinds, for one call of apply. Entries that are not writes also
-// concern the Raft peer, its waiting requests, and the store.
+// applier applies entries of all kinds during one call to apply. Entries other than writes also
+// affect the Raft peer, its pending requests, and the store.
 type applier struct {
 	writeApplier
 	replica *Replica
 	w       *Work
 }
 
-// newApplier returns an applier that changes the applied state of r, and adds its effects to w.
+// newApplier returns an applier that updates r's applied state and adds its effects to w.
 func (r *Replica) newApplier(w *Work) applier {
 	w.Data.fullBytes = r.cfg.Limits.FullBatchBytes
 	writes := writeApplier{appliedState: &r.appliedState, data: &w.Data}
 	return applier{writeApplier: writes, replica: r, w: w}
 }
 
-// apply applies committed entries in order, and adds their data and their proposers' answers to w.
-// Both depend only on the log (R1 in doc.go). A normal entry without data has no effect.
+// apply applies committed entries in order and adds their data and the answers for their proposers
+// to w. Both depend only on the log (R1 in doc.go). A normal entry without data has no effect.
 //
-// A crash between any two batches neither loses nor repeats an entry (R4). Afterwards r.applied is
-// at the last entry. Without entries, nothing is written.
+// A crash between any two batches neither loses nor repeats an entry (R4). On return, r.applied is
+// at the last entry. If there are no entries, nothing is written.
 //
-// An entry that is refused counts as applied, and its proposer gets the reason. apply returns an
-// error only for an entry that can't be applied, and the store then stops. If a command doesn't
-// decode, the error wraps ErrCorrupt and the decoder's error.
+// A refused entry counts as applied, and its proposer is told why. apply returns an error only for
+// an entry that can't be applied, which stops the store. If a command fails to decode, the error
+// wraps ErrCorrupt and the decoder's error.
 //
 // See [Replica.newApplier], [appliedState.checkNext], [applier.applyConfChange],
 // [applier.applyAdmin], [writeApplier.finishBatch] and [proposalQueue.entryApplied].
@@ -60,7 +60,8 @@ func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 		if err != nil {
 			return fmt.Errorf("applying entry %d of term %d: %w", e.Index, e.Term, err)
 		}
-		// The position rises only now: a batch that this entry found full ends at the entry before.
+		// Advance the position only now: a batch with no room for this entry ends at the previous
+		// one.
 		r.applied = raftlog.Position{Index: e.Index, Term: e.Term}
 		r.proposals.entryApplied(e.Index, e.Term, result, w)
 	}
@@ -68,8 +69,8 @@ func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	return nil
 }
 
-// applyEntry adds the effect of the entry e to the data. result is the answer for the proposer, and
-// err stops the store.
+// applyEntry adds the effect of e to the data. result is the answer for the proposer; a non-nil err
+// stops the store.
 func (a *applier) applyEntry(e *raft.Entry) (result, err error) {
 	if err := a.checkNext(e); err != nil {
 		return nil, err
@@ -90,8 +91,8 @@ func (a *applier) applyEntry(e *raft.Entry) (result, err error) {
 	return a.applyAdmin(c, e)
 }
 
-// applyAdmin applies a command that is not a write. result is the answer for the proposer, and err
-// stops the store.
+// applyAdmin applies a command other than a write. result is the answer for the proposer; a non-nil
+// err stops the store.
 func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err error) {
 	switch c := c.(type) {
 	case command.Split:
@@ -110,16 +111,16 @@ func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err erro
 	return nil, nil
 }
 
-// applyWrite adds all operations of the committed write c to one batch, or none of them. It returns
-// the answer for the client.
+// applyWrite adds either all of the committed write c's operations to one batch, or none of them.
+// It returns the answer for the client.
 //
-// The region can have changed since c was proposed. Unless c.Epoch proves that c was proposed for
-// the current range, the answer is an EpochNotMatchError with a.region. That holds for a later
-// epoch as for an earlier one. Otherwise the write succeeds unless [checkBatch] refuses it.
+// The region may have changed since c was proposed. Unless c.Epoch proves that c was proposed for
+// the current range, the answer is an EpochNotMatchError with a.region. This applies to both later
+// and earlier epochs. Otherwise the write succeeds unless [checkBatch] refuses it.
 //
 // See [writeApplier.batchFor].
 func (a *writeApplier) applyWrite(c *command.Write) error {
-	// ConfVer doesn't matter: a membership change leaves the region its keys.
+	// ConfVer doesn't matter: a membership change doesn't affect the region's keys.
 	if c.Epoch.Version != a.region.Epoch.Version {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
 	}
@@ -130,10 +131,10 @@ func (a *writeApplier) applyWrite(c *command.Write) error {
 	return nil
 }
 
-// batchFor returns a batch that has room for operations of this size (dataBatches.batchFor), and
-// stores that batch in a.batch. If a.batch was another batch before, batchFor first ends the old
-// batch with finishBatch. So the old batch gets the position of the last entry that it holds. With
-// a size of 0, batchFor only makes sure that there is a batch.
+// batchFor returns a batch with room for operations of the given size (dataBatches.batchFor) and
+// stores it in a.batch. If a.batch held a different batch, batchFor first ends that one with
+// finishBatch, so that it records the position of its last entry. If size is 0, batchFor only
+// ensures that a batch exists.
 func (a *writeApplier) batchFor(size int) *engine.Batch {
 	b := a.data.batchFor(size)
 	if a.batch != nil && a.batch != b {

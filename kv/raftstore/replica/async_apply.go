@@ -1,18 +1,17 @@
-// Asynchronous apply (Config.AsyncApply): another thread decodes the writes of clients and writes
-// them to the data engine.
+// Asynchronous apply (Config.AsyncApply): another thread decodes client writes and writes them to
+// the data engine.
 //
 //	raft ──► queue ──┬─► writes: StartApply ──► ApplyTask, in the background ──► finishApply ──┐
 //	                 └─► other entries: applyQueued ──► Replica.apply, in the loop ────────────┤
 //	                                                                                           ▼
 //	                                                                               applied position, answers
 //
-// Because of two rules, the rest of the replica works the same with and without this optimization:
+// Two rules ensure that the rest of the replica works the same with or without this optimization:
 //
-//   - The applied position includes the entries of a task only after the data engine has them.
-//     Reads, leases, views and log compaction all depend on that position, so they wait for the
-//     task.
-//   - The loop applies every entry that may change the region, and only while the peer has no task.
-//     So the region doesn't change during a task, and the task needs no more than a copy of the
+//   - The applied position covers a task's entries only once they are in the data engine. Reads,
+//     leases, views and log compaction all depend on that position, so they wait for the task.
+//   - Any entry that may change the region is applied by the loop, and only while the peer has no
+//     task. So the region doesn't change during a task, and the task needs only a copy of the
 //     applied state.
 
 package replica
@@ -27,14 +26,14 @@ import (
 	"tinykv/raft"
 )
 
-// applyQueue has the committed entries that raft has returned and that are not applied yet.
+// applyQueue holds the committed entries that raft has returned but that haven't been applied yet.
 type applyQueue struct {
-	task    *ApplyTask   // the task with the oldest entries; nil if there is no task
-	entries []raft.Entry // these follow the entries of task and of Replica.merge.postponed
-	bytes   uint64       // the size of the Data of entries
+	task    *ApplyTask   // the task with the oldest entries; nil if there is none
+	entries []raft.Entry // these follow the entries in task and Replica.merge.postponed
+	bytes   uint64       // total size of the Data in entries
 }
 
-// push adds entries to the end.
+// push appends entries to the queue.
 func (q *applyQueue) push(entries []raft.Entry) {
 	q.entries = append(q.entries, entries...)
 	for i := range entries {
@@ -42,12 +41,12 @@ func (q *applyQueue) push(entries []raft.Entry) {
 	}
 }
 
-// pop removes the first n entries and returns them.
+// pop removes and returns the first n entries.
 func (q *applyQueue) pop(n int) []raft.Entry {
 	first := q.entries[:n:n]
 	q.entries = q.entries[n:]
 	if len(q.entries) == 0 {
-		q.entries = nil // an idle region keeps no entry in memory
+		q.entries = nil // an idle region keeps no entries in memory
 	}
 	for i := range first {
 		q.bytes -= uint64(len(first[i].Data))
@@ -58,37 +57,37 @@ func (q *applyQueue) pop(n int) []raft.Entry {
 // isWrite reports whether an entry holds a command.Write.
 func isWrite(e *raft.Entry) bool { return e.Type == raft.EntryNormal && command.IsWrite(e.Data) }
 
-// ApplyTask has consecutive writes of one region. Between StartApply and End it belongs to the
+// ApplyTask holds consecutive writes to one region. Between StartApply and End it is owned by the
 // background thread.
 type ApplyTask struct {
-	state   appliedState // a copy, from before the first entry; only the background thread uses it
+	state   appliedState // a copy from before the first entry; used only by the background thread
 	entries []raft.Entry
 
-	results []error // the answer for the proposer of each entry; set by ApplyJob.Batches
-	ended   bool    // the data engine has the writes; only the loop uses this field
+	results []error // the answer for each entry's proposer; set by ApplyJob.Batches
+	ended   bool    // the writes are in the data engine; used only by the loop
 
 	fullBatchBytes int // see Limits
 }
 
-// End reports that the data engine has the writes of the task. The peer's next turn acts on that.
+// End reports that the task's writes are in the data engine. The peer acts on this in its next
+// turn.
 func (t *ApplyTask) End() { t.ended = true }
 
-// Applying reports whether the background thread may still write data of this peer: it has a task
-// that has not ended. The store doesn't destroy such a peer.
+// Applying reports whether the background thread may still write this peer's data, that is, whether
+// the peer has an unfinished task. The store doesn't destroy such a peer.
 func (r *Replica) Applying() bool { return r.queue.task != nil && !r.queue.task.ended }
 
-// HasApplyBacklog reports whether committed entries wait for the background thread, and for nothing
-// else.
+// HasApplyBacklog reports whether committed entries are waiting only for the background thread.
 func (r *Replica) HasApplyBacklog() bool {
 	return r.queue.task != nil || (len(r.queue.entries) > 0 && r.merge.postponed == nil)
 }
 
 // countForTask returns how many entries at the head of r.queue.entries a new task can take now.
 // Entries are applied in log order ([applyQueue]), and a task never changes the region ([isWrite]).
-// A region that is being merged into another one (r.merging) gets no task.
+// A region that is being merged into another (r.merging) isn't given a task.
 func (r *Replica) countForTask() int {
-	// The target of a merge can delete this peer's applied position in any turn, and a running task
-	// would write it again.
+	// The merge target may delete this peer's applied position in any turn, and a running task
+	// would write it back.
 	if r.queue.task != nil || r.merge.postponed != nil || r.merging != nil {
 		return 0
 	}
@@ -99,7 +98,7 @@ func (r *Replica) countForTask() int {
 }
 
 // nextIsForLoop reports whether the loop must apply the entry at the head of the queue now: all
-// earlier entries are applied, and no task may take this entry.
+// earlier entries have been applied, and no task may take this one.
 func (r *Replica) nextIsForLoop() bool {
 	return len(r.queue.entries) > 0 && r.queue.task == nil && r.merge.postponed == nil && r.countForTask() == 0
 }
@@ -120,8 +119,9 @@ func (r *Replica) StartApply() *ApplyTask {
 }
 
 // finishApply runs first in each turn. If the peer's task has ended, the task is removed, and its
-// entries count as applied for the peer, raft and the proposers. finishApply sets
-// r.inProgress.applied, from which raft learns that. The rest is just as after [Replica.apply].
+// entries count as applied for the peer, raft and the proposers. raft learns of this from
+// r.inProgress.applied, which finishApply sets. Everything else is the same as after
+// [Replica.apply].
 func (r *Replica) finishApply(w *Work) {
 	t := r.queue.task
 	if t == nil || !t.ended {
@@ -137,7 +137,7 @@ func (r *Replica) finishApply(w *Work) {
 }
 
 // applyQueued applies queued entries as long as nextIsForLoop is true. It also bounds the queue:
-// while the queue is full, it tells raft to return no more committed entries. These entries wait in
+// while the queue is full, it tells raft to stop returning committed entries. Those entries wait in
 // the log, and a leader soon refuses proposals (raft.Config.MaxUncommittedBytes).
 func (r *Replica) applyQueued(w *Work) error {
 	if !r.cfg.AsyncApply {
@@ -156,15 +156,15 @@ func (r *Replica) applyQueued(w *Work) error {
 	return nil
 }
 
-// ApplyJob has the tasks of several regions. The tasks share their batches for the data engine.
+// ApplyJob holds tasks from several regions. The tasks share data engine batches.
 type ApplyJob struct {
 	Tasks []*ApplyTask
-	data  dataBatches // keeps its memory for the next job
+	data  dataBatches // its memory is reused for the next job
 }
 
-// Batches decodes and checks the entries, and returns the batches for the data engine. They are
-// valid until the next call. It uses nothing of a Replica, so it may run in another goroutine.
-// Error: ErrCorrupt.
+// Batches decodes and checks the entries and returns the batches for the data engine, which are
+// valid until the next call. It doesn't access any Replica, so it may run in another goroutine. It
+// may fail with ErrCorrupt.
 func (j *ApplyJob) Batches() ([]*engine.Batch, error) {
 	j.data.reset()
 	for _, t := range j.Tasks {
@@ -175,7 +175,7 @@ func (j *ApplyJob) Batches() ([]*engine.Batch, error) {
 	return j.data.Batches(), nil
 }
 
-// apply adds the writes of the task and its applied position to data, and sets t.results.
+// apply adds the task's writes and applied position to data and sets t.results.
 func (t *ApplyTask) apply(data *dataBatches) error {
 	data.fullBytes = t.fullBatchBytes
 	a := writeApplier{appliedState: &t.state, data: data}
@@ -193,7 +193,7 @@ func (t *ApplyTask) apply(data *dataBatches) error {
 	return nil
 }
 
-// decodeNext returns the write in e, which must be the next entry. Error: ErrCorrupt.
+// decodeNext returns the write in e, which must be the next entry. It may fail with ErrCorrupt.
 func (t *ApplyTask) decodeNext(e *raft.Entry) (command.Write, error) {
 	if err := t.state.checkNext(e); err != nil {
 		return command.Write{}, err

@@ -1,13 +1,13 @@
 // The consistency check. Replicas that have applied the same entries must have the same data. Raft
-// can't notice if they don't, after a bug or a corrupt disk.
+// can't detect when a bug or a corrupt disk makes them diverge.
 //
 //	leader         proposes command.ComputeChecksum
 //	each replica   applies it: the batch for the data engine ends here
 //	each store     takes an engine snapshot right after that batch, and computes the checksum in the background
 //	package admin  collects the checksums and compares them
 //
-// The region serves requests meanwhile. A replica that gets a snapshot instead of the entry has no
-// checksum.
+// The region keeps serving requests during the check. A replica that receives a snapshot instead of
+// the entry has no checksum.
 
 package replica
 
@@ -22,17 +22,17 @@ import (
 	"tinykv/kv/region"
 )
 
-// Checksum requests the checksum of a region's data at an index of its log.
+// Checksum requests the checksum of a region's data at a given log index.
 type Checksum struct {
 	RegionID uint64
 	Index    uint64
 	Range    region.Range
-	After    *engine.Batch // a batch of Work.Data: the engine snapshot must be taken between this batch and the next
+	After    *engine.Batch // a batch in Work.Data; the engine snapshot must be taken between this batch and the next
 }
 
 // CheckConsistency proposes that all replicas compute a checksum. If it returns nil, the request
-// with this id is answered when the entry is applied here. If CheckLeader or trackProposal fails,
-// CheckConsistency returns that error, and the request gets no later answer.
+// with this id is answered when the entry is applied locally. If CheckLeader or trackProposal
+// fails, CheckConsistency returns that error, and no answer follows.
 func (r *Replica) CheckConsistency(id uint64, rc *RequestContext) error {
 	if err := r.CheckLeader(rc); err != nil {
 		return err
@@ -46,13 +46,13 @@ func (r *Replica) CheckConsistency(id uint64, rc *RequestContext) error {
 
 // applyComputeChecksum adds a request for the checksum at index to Work.Checksums. If the region's
 // epoch has changed since the proposal, it returns an EpochNotMatchError instead. A peer that was
-// removed from the region computes no checksum.
+// removed from the region doesn't compute a checksum.
 func (a *applier) applyComputeChecksum(c *command.ComputeChecksum, index uint64) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
 	}
 	if a.isMember() {
-		// End the current batch here, so that the checksum covers no later entry.
+		// End the current batch here, so that the checksum excludes later entries.
 		current := a.batchFor(0)
 		request := Checksum{RegionID: a.id, Index: index, Range: a.region.Range, After: current}
 		a.w.Checksums = append(a.w.Checksums, request)
@@ -61,8 +61,8 @@ func (a *applier) applyComputeChecksum(c *command.ComputeChecksum, index uint64)
 	return nil
 }
 
-// ChecksumOf returns the CRC-64 of all client key-value pairs in a range, with their column
-// families and lengths. It returns the errors of the engine, and ctx.Err().
+// ChecksumOf returns the CRC-64 of all client key-value pairs in a range, including their column
+// families and lengths. It returns any engine error and ctx.Err().
 func ChecksumOf(ctx context.Context, data engine.Snapshot, keys region.Range) (uint64, error) {
 	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
 	var head []byte

@@ -1,14 +1,14 @@
 // Log compaction. The leader decides how much of the log may be deleted. Each replica truncates its
-// own log when its data is durable.
+// own log once its data is durable.
 //
 //	leader         the log is too long ──► proposes CompactLog{Index, Term}
 //	each replica   1. applies the command: target = Index              (the log stays as it is)
 //	               2. asks for a sync of the data: durable = applied   (NeedsDataSync, DataSynced)
 //	               3. truncates the log as far as both allow
 //
-// The log is the redo log of the data engine, which does not sync its writes. An entry must stay
-// until its effect is durable in the data engine (R6): otherwise a crash could lose the effect and
-// the entry.
+// The log serves as the redo log for the data engine, which does not sync its writes. An entry must
+// be kept until its effect is durable in the data engine (R6); otherwise a crash could lose both
+// the effect and the entry.
 
 package replica
 
@@ -29,29 +29,29 @@ type compaction struct {
 	target    uint64           // the log may be truncated up to here; at least truncated.Index
 	durable   uint64           // entries up to here are applied and durable in the data engine
 	bytes     uint64           // estimated size of the entries after target
-	requested uint64           // the store wants target to reach this index, to limit all its logs together
-	abandoned uint64           // the log waits for no member that lacks this entry: see ForceCompaction
+	requested uint64           // the store wants target to reach this index, to limit its total log size
+	abandoned uint64           // the log doesn't wait for members missing this entry; see ForceCompaction
 
-	term     uint64 // the last term in which this peer led and ticked
+	term     uint64 // the last term in which this peer ticked as leader
 	floor    uint64 // the value of target at the peer's first tick in that term
-	proposed uint64 // index of the entry that holds the peer's last CompactLog of that term; 0 if none
+	proposed uint64 // index of the entry holding the peer's last CompactLog in that term; 0 if none
 }
 
-// entryOverheadBytes is what an entry takes in the log besides its data.
+// entryOverheadBytes is the space an entry takes in the log, excluding its data.
 const entryOverheadBytes = 32
 
 // compactedTo returns the state of a log that starts after p.
 func compactedTo(p raftlog.Position) compaction { return compaction{truncated: p, target: p.Index} }
 
-// appended adds entries to the estimate. Entries that they overwrite are not subtracted.
+// appended adds entries to the estimate. Overwritten entries are not subtracted.
 func (c *compaction) appended(entries []raft.Entry) {
 	for i := range entries {
 		c.bytes += uint64(len(entries[i].Data)) + entryOverheadBytes
 	}
 }
 
-// enterTerm resets floor and proposed when this peer leads in a new term: earlier proposals may be
-// lost.
+// enterTerm resets floor and proposed when this peer is leader in a new term, because earlier
+// proposals may have been lost.
 func (c *compaction) enterTerm(term uint64) {
 	if c.term != term {
 		c.term = term
@@ -60,22 +60,22 @@ func (c *compaction) enterTerm(term uint64) {
 	}
 }
 
-// RequestCompaction makes the leader compact the entries that it has applied, even if its log is
-// within the limits. As in every compaction, the leader keeps entries that a follower still needs:
-// see compactionIndex.
+// RequestCompaction makes the leader compact the entries it has applied, even if its log is within
+// the limits. As in any compaction, the leader keeps entries that a follower still needs; see
+// compactionIndex.
 func (r *Replica) RequestCompaction() { r.compact.requested = r.applied.Index }
 
-// CompactionPending reports whether the log has not been compacted as far as RequestCompaction has
-// asked. If that lasts, a member needs the entries.
+// CompactionPending reports whether the log has yet to be compacted as far as RequestCompaction
+// asked. If this persists, a member needs the entries.
 func (r *Replica) CompactionPending() bool { return r.compact.target < r.compact.requested }
 
-// ForceCompaction is RequestCompaction, but gives up on the members that lack half of the applied
-// entries in the log, or more. They will get a snapshot.
+// ForceCompaction is like RequestCompaction, but gives up on members that are missing at least half
+// of the applied entries in the log. They will receive a snapshot.
 func (r *Replica) ForceCompaction() {
 	r.RequestCompaction()
 	r.compact.abandoned = (r.compact.target + r.applied.Index + 1) / 2
 
-	// A snapshot in flight would be useless on arrival, and under load so would the next one. A
+	// An in-flight snapshot would be useless on arrival, and under load so would the next one. A
 	// store sends only a few at a time, and MaxLagBytes still bounds their logs.
 	for _, p := range r.leaderStatus().Progress {
 		if p.Snapshot > 0 {
@@ -84,8 +84,8 @@ func (r *Replica) ForceCompaction() {
 	}
 }
 
-// CompactableBytes returns the estimated size of the log after target, or 0 if this peer doesn't
-// lead.
+// CompactableBytes returns the estimated size of the log after target, or 0 if this peer isn't the
+// leader.
 func (r *Replica) CompactableBytes() uint64 {
 	if !r.node.IsLeader() {
 		return 0
@@ -93,11 +93,12 @@ func (r *Replica) CompactableBytes() uint64 {
 	return r.compact.bytes
 }
 
-// applyCompactLog applies cmd, which is in the entry at entryIndex. It deletes nothing, and only
-// advances r.compact.target. r.compact.bytes shrinks as if all entries had the same size.
+// applyCompactLog applies cmd, the command in the entry at entryIndex. It only advances
+// r.compact.target and deletes nothing. r.compact.bytes shrinks as if all entries were the same
+// size.
 //
-// A command changes nothing if it is out of date, or if its Index and Term don't name an entry that
-// this log has before entryIndex. Only a failed read of the log (RawNode.TermOf) is an error.
+// A command has no effect if it is stale, or if its Index and Term don't identify an entry before
+// entryIndex in this log. Only a failure to read the log (RawNode.TermOf) is an error.
 func (r *Replica) applyCompactLog(cmd *command.CompactLog, entryIndex uint64) error {
 	c := &r.compact
 	if cmd.Index <= c.target || cmd.Index >= entryIndex {
@@ -118,12 +119,12 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, entryIndex uint64) er
 	return nil
 }
 
-// tickCompaction runs at each tick. A leader whose log is too long proposes a command.CompactLog
-// for the entry that [Replica.compactionIndex] chooses, if there is one.
+// tickCompaction runs on every tick. A leader whose log is too long proposes a command.CompactLog
+// for the entry chosen by [Replica.compactionIndex], if any.
 //
-// A leader has at most one such proposal that is not applied yet. A later tick tries again if the
-// log can't be read, if raft refuses the proposal, or if a change of leader loses it. Each tick of
-// a leader keeps the fields of [compaction] up to date, even while the log is short.
+// A leader has at most one such unapplied proposal. A later tick retries if the log can't be read,
+// if raft refuses the proposal, or if the proposal is lost in a leader change. On a leader, every
+// tick keeps the fields of [compaction] up to date, even while the log is short.
 //
 // See [compaction.enterTerm] and [Replica.logTooLong].
 func (r *Replica) tickCompaction() {
@@ -141,7 +142,7 @@ func (r *Replica) tickCompaction() {
 	}
 	term, err := r.node.TermOf(index)
 	if err != nil {
-		return // raft reads the log, too, and reports the error
+		return // raft also reads the log and reports the error
 	}
 	data, err := command.Encode(command.CompactLog{Index: index, Term: term})
 	if err != nil {
@@ -153,8 +154,8 @@ func (r *Replica) tickCompaction() {
 }
 
 // logTooLong reports whether the log after r.compact.target exceeds a limit: more than
-// CompactEntries applied entries, or more than CompactBytes in all. The log also counts as too long
-// while a requested compaction is outstanding: r.compact.target < r.compact.requested
+// CompactEntries applied entries, or more than CompactBytes in total. The log also counts as too
+// long while a requested compaction is outstanding: r.compact.target < r.compact.requested
 // ([Replica.RequestCompaction]).
 func (r *Replica) logTooLong() bool {
 	if r.compact.target < r.compact.requested {
@@ -165,8 +166,8 @@ func (r *Replica) logTooLong() bool {
 }
 
 // compactionIndex returns the highest applied index up to which this leader can compact without
-// deleting an entry that a member will need. Members that lag too far don't count. If the leader
-// knows nothing about a member's log, it assumes that the member has the entries up to
+// deleting an entry that a member will need. Members that lag too far behind are ignored. If the
+// leader knows nothing about a member's log, it assumes the member has the entries up to
 // r.compact.floor.
 //
 // The result is 0 if the compaction isn't worth an entry: it would free less than one eighth of the
@@ -194,9 +195,10 @@ func (r *Replica) compactionIndex() uint64 {
 	return upTo
 }
 
-// lagsTooFar reports whether a member that lacks this many entries at the end of the log is too far
-// behind to wait for: it lacks more than MaxLagEntries, or more than MaxLagBytes. Each entry counts
-// with the average size of the entries after target. There may be no entries after target.
+// lagsTooFar reports whether a member missing this many entries at the end of the log is too far
+// behind to wait for: it is missing more than MaxLagEntries or more than MaxLagBytes. Each entry is
+// assumed to have the average size of the entries after target. There might not be any entries
+// after target.
 //
 // A member also lags too far if the store needs the space ([Replica.ForceCompaction]).
 func (r *Replica) lagsTooFar(entries uint64) bool {
@@ -208,26 +210,26 @@ func (r *Replica) lagsTooFar(entries uint64) bool {
 	return entries > r.cfg.Limits.MaxLagEntries || lagBytes > float64(r.cfg.Limits.MaxLagBytes)
 }
 
-// NeedsDataSync reports whether a sync of the data engine would let the log be truncated further:
-// the index r.compact.target is above both the durable index and the truncated index. It also
+// NeedsDataSync reports whether syncing the data engine would allow the log to be truncated
+// further: r.compact.target is above both the durable index and the truncated index. It also
 // returns the applied index, which becomes durable if such a sync starts after this turn's writes.
 func (r *Replica) NeedsDataSync() (applied uint64, wants bool) {
 	c := &r.compact
 	return r.applied.Index, c.target > max(c.durable, c.truncated.Index)
 }
 
-// DataSynced reports that everything applied up to an index is durable in the data engine.
+// DataSynced reports that everything applied up to the given index is durable in the data engine.
 // r.compact.durable never decreases.
 func (r *Replica) DataSynced(applied uint64) {
 	r.compact.durable = max(r.compact.durable, applied)
 }
 
-// truncateLog runs in each turn. It adds a compaction to w.Log, and updates r.compact. The
-// compaction deletes every entry that the leader has allowed to go, unless a restart after a crash
-// could need that entry (R6 in doc.go). truncateLog causes no sync, and no write if there is
-// nothing new to delete.
+// truncateLog runs on every turn. It adds a compaction to w.Log and updates r.compact. The
+// compaction deletes every entry that the leader has allowed to be deleted, unless it could be
+// needed to restart after a crash (R6 in doc.go). truncateLog never causes a sync, and writes
+// nothing if there is nothing new to delete.
 //
-// An error of the log (RawNode.TermOf) is returned.
+// It returns any error from the log (RawNode.TermOf).
 func (r *Replica) truncateLog(w *Work) error {
 	c := &r.compact
 	upTo := min(c.target, c.durable)
@@ -239,7 +241,7 @@ func (r *Replica) truncateLog(w *Work) error {
 		return err
 	}
 	c.truncated = raftlog.Position{Index: upTo, Term: term}
-	// This needs no sync: a crash that undoes it only leaves a longer log.
+	// No sync is needed: a crash that undoes this only leaves a longer log.
 	w.Log.Compact(r.id, c.truncated)
 	return nil
 }

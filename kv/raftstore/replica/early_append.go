@@ -1,15 +1,16 @@
-// A follower appends no command of a Version that it has not reached.
+// A follower never appends a command from a Version it has not reached.
 //
-// Raft assumes that a peer which has an entry can apply it. After a merge that can be false: the
-// target's peer needs the source's data, and its store may have destroyed the source meanwhile. If
-// such a peer went on acknowledging, writes and splits would be committed of which only the leader
-// has a usable copy. So a follower first applies the split or merge that has raised the Version:
+// Raft assumes that a peer that has an entry can apply it. After a merge this may not hold: the
+// target's peer needs the source's data, and its store may have destroyed the source in the
+// meantime. If such a peer kept acknowledging entries, writes and splits would be committed with
+// their only usable copy on the leader. So a follower first applies the split or merge that raised
+// the Version:
 //
 //	leader's log   put (Version 1)   CommitMerge (Version 1)   put (Version 3)   Split (Version 3)
 //	follower       appends these two, and applies them       │ appends these two afterwards
 //
-// The follower needs no later entry for that. A leader proposes at a new Version only after it has
-// applied the change, so each append with such a command says that the change is committed.
+// The follower doesn't need any later entry to do so. A leader proposes at a new Version only after
+// applying the change, so any append with such a command shows that the change is committed.
 
 package replica
 
@@ -21,21 +22,21 @@ import (
 	"tinykv/raft"
 )
 
-// earlyAppend is an append that waits until the follower has reached a later Version. For raft, it
-// is a message that the network has delayed.
+// earlyAppend is an append that is held until the follower reaches a later Version. To raft, it
+// looks like a message delayed by the network.
 type earlyAppend struct {
 	message Message
-	version uint64 // the Version of the region when the wait began
-	after   uint64 // the index of the last entry that the follower could append
+	version uint64 // the region's Version when the wait began
+	after   uint64 // the index of the last entry the follower could append
 }
 
 // stepAppendFromAhead processes a MsgApp from a leader whose Version is higher than this peer's.
-// Raft gets only the entries before the first command of a later Version. The other entries wait
-// for stepEarlyAppend.
+// Raft receives only the entries before the first command from a later Version. The rest wait for
+// stepEarlyAppend.
 func (r *Replica) stepAppendFromAhead(m *Message) error {
 	if r.followsEarlyAppend(&m.Raft) {
-		// Raft would reject this append, and the leader would send the same entries again and
-		// again. One rejection after the wait is enough, so only the newest append is kept.
+		// Raft would reject this append, and the leader would keep resending the same entries. One
+		// rejection after the wait is enough, so only the newest append is kept.
 		r.early.message = *m
 		return nil
 	}
@@ -47,7 +48,7 @@ func (r *Replica) stepAppendFromAhead(m *Message) error {
 	if err := r.node.Step(first); err != nil {
 		return err
 	}
-	// The rest is worth keeping only if raft has taken the first part. Otherwise the leader probes.
+	// The rest is worth keeping only if raft accepted the first part. Otherwise the leader probes.
 	term, err := r.node.TermOf(rest.Index)
 	if errors.Is(err, raft.ErrUnavailable) || errors.Is(err, raft.ErrCompacted) {
 		return nil
@@ -59,15 +60,15 @@ func (r *Replica) stepAppendFromAhead(m *Message) error {
 	return err
 }
 
-// followsEarlyAppend reports whether the append m continues the entries that wait, while this peer
-// is still applying the entries before them.
+// followsEarlyAppend reports whether the append m follows the waiting entries while this peer is
+// still applying the entries before them.
 func (r *Replica) followsEarlyAppend(m *raft.Message) bool {
 	e := r.early
 	applying := r.applied.Index < r.node.HardState().Commit
 	return e != nil && applying && m.Term == e.message.Raft.Term && m.Index > e.after
 }
 
-// splitAppend divides a MsgApp into one with its first n entries, and one with the others.
+// splitAppend splits a MsgApp into one with its first n entries and one with the rest.
 func splitAppend(m raft.Message, n int) (first, rest raft.Message) {
 	first, rest = m, m
 	first.Entries = m.Entries[:n]
@@ -90,9 +91,8 @@ func (r *Replica) hasLaterVersion(e raft.Entry) bool {
 	return command.EpochOf(e.Data).Version > r.region.Epoch.Version
 }
 
-// stepEarlyAppend processes the append that has waited, if the Version has changed since. Without
-// it, the leader would send the entries again only after its next heartbeat. The error comes from
-// the log.
+// stepEarlyAppend processes the waiting append if the Version has since changed. Without this, the
+// leader would resend the entries only after its next heartbeat. Any error comes from the log.
 func (r *Replica) stepEarlyAppend() error {
 	e := r.early
 	if e == nil || e.version == r.region.Epoch.Version {
@@ -101,7 +101,7 @@ func (r *Replica) stepEarlyAppend() error {
 	r.early = nil
 	err := r.Step(&e.message)
 	if errors.As(err, new(*RefusedError)) {
-		return nil // its sender was removed meanwhile, for example
+		return nil // for example, its sender has since been removed
 	}
 	return err
 }

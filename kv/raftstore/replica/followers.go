@@ -1,11 +1,11 @@
-// Followers that are down or pending. The scheduler must not count on them when it removes a
-// replica or chooses a leader. A follower is down if it has not responded for a while. A follower
-// is pending while it needs a snapshot, or while it lags, which the leader sees in raft's progress.
+// Down and pending followers. The scheduler must not rely on them when it removes a replica or
+// chooses a leader. A follower is down if it has not responded for a while. It is pending while it
+// needs a snapshot or is lagging, which the leader can tell from raft's progress.
 //
 // Replication is measured in rounds of one election timeout. A learner is pending until it has all
-// entries that were committed at the start of the current round (dissertation §4.2.1). A voter is
-// pending while it lacks an entry that was committed a whole round ago. So the entries that are on
-// their way to a healthy voter don't make it pending.
+// the entries that were committed as of the start of the current round (dissertation §4.2.1). A
+// voter is pending while it is missing an entry that was committed a full round ago, so entries in
+// flight to a healthy voter don't make it pending.
 
 package replica
 
@@ -16,13 +16,12 @@ import (
 	"tinykv/raft"
 )
 
-// DownElections is the number of election timeouts without a message after which a follower is
-// down.
+// DownElections is how many election timeouts a follower can be silent before it counts as down.
 const DownElections = 5
 
-// followers is what a leader knows about the other peers. The slices hold peer ids. Published views
-// share the slices down and pending, so code must replace these slices and never change their
-// elements.
+// followers is what a leader knows about the other peers. The slices hold peer ids. The down and
+// pending slices are shared with published views, so they must be replaced, never modified in
+// place.
 type followers struct {
 	ticks         int      // ticks since this peer became the leader; 0 on other peers
 	responded     []uint64 // the peers that have responded since down was last computed
@@ -32,7 +31,7 @@ type followers struct {
 	caughtUp      []uint64 // the learners that have caught up
 }
 
-// tickFollowers updates r.followers at each tick. On a peer that doesn't lead, it clears them.
+// tickFollowers updates r.followers on every tick. On a non-leader, it clears that state.
 func (r *Replica) tickFollowers() {
 	f := &r.followers
 	if !r.node.IsLeader() {
@@ -41,7 +40,7 @@ func (r *Replica) tickFollowers() {
 	}
 	f.ticks++
 
-	// Every DownElections election timeouts, the peers that have not responded become down.
+	// Every DownElections election timeouts, mark the peers that have not responded as down.
 	due := f.ticks%(DownElections*r.cfg.Raft.ElectionTicks) == 0
 	if due {
 		f.down = nil
@@ -53,8 +52,7 @@ func (r *Replica) tickFollowers() {
 		f.responded = f.responded[:0]
 	}
 
-	// Look at raft's progress at the start of each round, and at every tick while a peer is
-	// pending.
+	// Check raft's progress at the start of each round, and on every tick while a peer is pending.
 	newRound := f.ticks == 1 || f.ticks%r.cfg.Raft.ElectionTicks == 0
 	if newRound || len(r.pendingPeers()) > 0 {
 		status := r.node.Status()
@@ -62,23 +60,24 @@ func (r *Replica) tickFollowers() {
 			f.overdueCommit = f.roundCommit
 			f.roundCommit = status.HardState.Commit
 		}
-		// The followers can commit ahead of the leader's own disk. The leader doesn't lag then.
+		// The followers can commit ahead of the leader's own disk, but that doesn't count as leader
+		// lag.
 		isOwn := func(p raft.ProgressStatus) bool { return p.ID == r.peer.ID }
 		f.update(slices.DeleteFunc(status.Progress, isOwn), r.compact.truncated.Index)
 	}
 }
 
-// AllRespond reports whether this peer leads, and has lately heard from all other peers.
+// AllRespond reports whether this peer is the leader and has recently heard from all other peers.
 func (r *Replica) AllRespond() bool {
 	return r.followers.ticks >= DownElections*r.cfg.Raft.ElectionTicks && len(r.followers.down) == 0
 }
 
-// HasDownPeers reports whether this leader reports a member as down.
+// HasDownPeers reports whether this leader considers any member down.
 func (r *Replica) HasDownPeers() bool { return len(r.followers.down) > 0 }
 
-// canHibernateWithout reports whether this leader may hibernate without the member with this id.
-// That is so if the member's whole store is down, and the voters on the other stores are a
-// majority. This store wakes the leader when the member's store returns.
+// canHibernateWithout reports whether this leader may hibernate without the given member. It may if
+// the member's whole store is down and the voters on the other stores form a majority. This store
+// wakes the leader when the member's store comes back.
 func (r *Replica) canHibernateWithout(id uint64) bool {
 	isDown := func(id uint64) bool {
 		return slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool {
@@ -92,8 +91,8 @@ func (r *Replica) canHibernateWithout(id uint64) bool {
 	return 2*len(up) > len(r.conf.Voters)
 }
 
-// reportDownStores adds the members whose stores are down to r.followers.down. A leader that
-// hibernates gets no tick that could do it.
+// reportDownStores adds the members whose stores are down to r.followers.down. A hibernating leader
+// gets no ticks, which would otherwise do this.
 func (r *Replica) reportDownStores() {
 	f := &r.followers
 	for _, p := range r.region.Peers {
@@ -104,8 +103,7 @@ func (r *Replica) reportDownStores() {
 	}
 }
 
-// update computes f.pending and f.caughtUp. The last argument is the index after which the leader's
-// log begins.
+// update computes f.pending and f.caughtUp. The leader's log begins after the index truncated.
 func (f *followers) update(progress []raft.ProgressStatus, truncated uint64) {
 	var pending, caughtUp []uint64
 	for _, p := range progress {
@@ -127,8 +125,8 @@ func (f *followers) update(progress []raft.ProgressStatus, truncated uint64) {
 	f.pending, f.caughtUp = pending, caughtUp
 }
 
-// pendingPeers returns followers.pending, and also the learners that no tick has examined yet.
-// Otherwise a new learner would look ready, and the scheduler would promote it at once.
+// pendingPeers returns followers.pending plus the learners that no tick has examined yet. Otherwise
+// a new learner would look ready, and the scheduler would promote it immediately.
 func (r *Replica) pendingPeers() []uint64 {
 	pending := r.followers.pending
 	for _, id := range r.conf.Learners {
@@ -140,10 +138,10 @@ func (r *Replica) pendingPeers() []uint64 {
 	return pending
 }
 
-// withholdAcks drops the acknowledgements in messages[from:] if this peer is a learner that
-// installs a snapshot. No quorum needs them, and the leader must not think that the learner is
-// ready: the learner might be promoted and get the leadership next, and could serve nothing. The
-// leader keeps probing, so it gets an acknowledgement soon after the installation.
+// withholdAcks drops the acknowledgements in messages[from:] if this peer is a learner that is
+// installing a snapshot. No quorum needs them, and the leader must not think the learner is ready:
+// it might be promoted and then become leader while unable to serve anything. The leader keeps
+// probing, so it gets an acknowledgement soon after the installation.
 func (r *Replica) withholdAcks(messages []Message, from int) []Message {
 	if !r.installing() || !slices.Contains(r.conf.Learners, r.peer.ID) {
 		return messages
@@ -155,9 +153,9 @@ func (r *Replica) withholdAcks(messages []Message, from int) []Message {
 }
 
 // leaderStatus returns raft's status with one correction: for a learner in ProgressProbe, Snapshot
-// is the index before the probe. Raft forgets a snapshot as soon as it has arrived. But the learner
-// acknowledges nothing while it installs the snapshot (withholdAcks), and will need the entries
-// that follow the snapshot.
+// is the index before the probe. Raft forgets a snapshot as soon as it is delivered, but the
+// learner doesn't acknowledge anything while installing it (withholdAcks) and will need the entries
+// that follow it.
 func (r *Replica) leaderStatus() raft.Status {
 	status := r.node.Status()
 	for i := range status.Progress {
@@ -168,8 +166,8 @@ func (r *Replica) leaderStatus() raft.Status {
 	return status
 }
 
-// heard records a message from a peer, which is then no longer down. It does nothing before a
-// leader's first tick.
+// heard records a message from a peer, so the peer no longer counts as down. It does nothing before
+// a leader's first tick.
 func (f *followers) heard(id uint64) {
 	if f.ticks == 0 || slices.Contains(f.responded, id) {
 		return

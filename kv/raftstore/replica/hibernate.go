@@ -8,14 +8,14 @@
 //	any peer      gets a request, or another message
 //	                ──► it wakes up (Wake)
 //
-// The leader need not wait for a member whose whole store is down (canHibernateWithout).
+// The leader doesn't have to wait for a member whose whole store is down (canHibernateWithout).
 //
 // The incarnation is a random number that a store chooses each time it starts.
 //
-// It is safe to lose the last append. The follower then goes on ticking, misses the leader's
-// heartbeats, and asks for votes. The vote request wakes the other members, and the leader sends
-// heartbeats again. If a majority has lost it, they may elect a new leader first. A learner can't
-// ask for votes, so it sends a wake-up (wakeMembers).
+// Losing the last append is safe. The follower keeps ticking, notices that the leader's heartbeats
+// have stopped, and requests votes. The vote request wakes the other members, and the leader
+// resumes its heartbeats. If a majority missed the append, they may elect a new leader first. A
+// learner can't request votes, so it sends a wake-up (wakeMembers).
 
 package replica
 
@@ -26,15 +26,14 @@ import (
 	"tinykv/raft"
 )
 
-// idleness is how long a leader had nothing to do.
+// idleness tracks how long a leader has been idle.
 type idleness struct {
-	ticks       int    // ticks since the log last grew, or since the region was last used (Touch)
-	last        uint64 // the end of its log at the last tick
-	incarnation uint64 // the incarnation of its store, while it hibernates
+	ticks       int    // ticks since the log last grew or the region was last used (Touch)
+	last        uint64 // its last log index as of the last tick
+	incarnation uint64 // its store's incarnation, while hibernating
 }
 
-// tickIdleness counts one idle tick. The count starts again if the last index of the log has
-// changed.
+// tickIdleness counts one idle tick. It resets the count if the last log index has changed.
 func (r *Replica) tickIdleness() {
 	r.idle.ticks++
 	if last := r.node.LastIndex(); last != r.idle.last {
@@ -43,8 +42,8 @@ func (r *Replica) tickIdleness() {
 	}
 }
 
-// wakeMembers makes a learner that misses its leader's heartbeats wake the region, once per
-// election timeout.
+// wakeMembers makes a learner wake the region, once per election timeout, if it isn't receiving its
+// leader's heartbeats.
 func (r *Replica) wakeMembers(w *Work) {
 	if r.cfg.HibernateTicks == 0 || !r.silence.timeout || !slices.Contains(r.conf.Learners, r.peer.ID) {
 		return
@@ -58,25 +57,25 @@ func (r *Replica) wakeMembers(w *Work) {
 	}
 }
 
-// Touch reports that a client uses the region. The count of idle ticks starts again, which
-// postpones the hibernation of a leader.
+// Touch records that a client is using the region. It resets the idle tick count, which postpones a
+// leader's hibernation.
 func (r *Replica) Touch() { r.idle.ticks = 0 }
 
-// CanHibernate reports whether this peer is a leader that needs no more ticks. It is false if
-// Config.HibernateTicks is 0.
+// CanHibernate reports whether this peer is a leader that no longer needs ticks. It returns false
+// if Config.HibernateTicks is 0.
 //
-// The region must have been idle for that many ticks, and since the last tick too ([idleness]). The
-// peer must have no work left ([Replica.isSettled]). Nothing may be outstanding that only a tick
-// would repeat, end or start: replication to a silent or lagging member, a member that is reported
-// as down or pending, a transfer, or a compaction. All conditions about members may skip a member
-// for which [Replica.canHibernateWithout] is true.
+// The region must have been idle for that many ticks, and also since the last tick ([idleness]).
+// The peer must have no work left ([Replica.isSettled]). There must be nothing outstanding that
+// only a tick would retry, end or start: replication to a silent or lagging member, a member
+// reported as down or pending, a transfer, or a compaction. Every condition on members may skip
+// those for which [Replica.canHibernateWithout] is true.
 func (r *Replica) CanHibernate() bool {
 	idleLongEnough := r.cfg.HibernateTicks != 0 && r.idle.ticks >= r.cfg.HibernateTicks
 	if !idleLongEnough || !r.node.IsLeader() || !r.isSettled() {
 		return false
 	}
 	status := r.node.Status()
-	if status.LastIndex != r.idle.last { // an entry is so new that a follower may not have applied it
+	if status.LastIndex != r.idle.last { // a follower may not have applied such a recent entry yet
 		return false
 	}
 	for i := range status.Progress {
@@ -105,16 +104,16 @@ func (r *Replica) isSettled() bool {
 	return serving && !changing && !waitedFor && !hasNewLearner && r.applied.Index == r.node.LastIndex()
 }
 
-// Hibernate makes the leader send its last append to all members in the next turn. Then it gets no
-// ticks until Wake. incarnation is the incarnation of the leader's store.
+// Hibernate makes the leader send its last append to all members in the next turn. After that, it
+// gets no ticks until Wake. incarnation is the incarnation of the leader's store.
 func (r *Replica) Hibernate(incarnation uint64) {
 	r.idle.incarnation = incarnation
 	r.reportDownStores()
 	r.node.BroadcastCommit()
 }
 
-// addIncarnation sets Message.Incarnation in the appends of a leader that hibernates. That field
-// tells the followers to hibernate, too.
+// addIncarnation sets Message.Incarnation on a hibernating leader's appends. That field tells the
+// followers to hibernate too.
 func (r *Replica) addIncarnation(messages []Message) {
 	if r.idle.incarnation == 0 {
 		return
@@ -126,21 +125,21 @@ func (r *Replica) addIncarnation(messages []Message) {
 	}
 }
 
-// CanFollow reports whether this follower can hibernate, now that raft has stepped m. That requires
-// that m comes from the follower's leader in the current term, and is that leader's last append
-// before hibernation. Message.Incarnation marks such an append. The follower must need nothing more
-// from that leader, and have no work left ([Replica.isSettled]). If the result is false, the store
-// may ask again in a later turn.
+// CanFollow reports whether this follower can hibernate now that raft has stepped m. For that, m
+// must come from the follower's leader in the current term and be that leader's last append before
+// hibernation. Message.Incarnation marks such an append. The follower must not need anything more
+// from that leader and must have no work left ([Replica.isSettled]). If the result is false, the
+// store may ask again in a later turn.
 func (r *Replica) CanFollow(m *Message) bool {
 	isLastAppend := m.Incarnation != 0 && m.Raft.Type == raft.MsgApp
 	fromLeader := m.Raft.Term == r.node.Term() && r.node.Lead() == m.From.ID
 	return isLastAppend && fromLeader && m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 
-// IsWokenBy reports whether the raft message m ends the hibernation of this peer. Every message
-// does, with two exceptions. One is a message that the peer refuses ([Replica.checkMessage]). The
-// other is a response to this leader's last appends and heartbeats that gives the leader nothing to
-// do.
+// IsWokenBy reports whether the raft message m wakes this peer from hibernation. Every message
+// does, with two exceptions. One is a message that the peer rejects ([Replica.checkMessage]). The
+// other is a response to this leader's last appends and heartbeats that requires no action from the
+// leader.
 func (r *Replica) IsWokenBy(m *Message) bool {
 	response := m.Raft.Type == raft.MsgHeartbeatResp || m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject
 	// If these responses woke the leader, no region could hibernate for long.
@@ -148,11 +147,12 @@ func (r *Replica) IsWokenBy(m *Message) bool {
 	return !expected && r.checkMessage(m) == nil
 }
 
-// Wake ends the hibernation of this peer, and moves its clock to latestTickAt, the time of the
-// store's latest tick. silentTicks counts the ticks since the leader's store gave a sign of life.
+// Wake brings this peer out of hibernation and advances its clock to latestTickAt, the time of the
+// store's latest tick. silentTicks is the number of ticks since the leader's store was last known
+// to be alive.
 //
-// A leader's lease ends as if the leader had ticked. For any other peer, a missed tick counts only
-// if the leader's store was silent. The idle time starts again, and appends no longer tell
+// A leader's lease expires as if the leader had ticked. For any other peer, a missed tick counts
+// only if the leader's store was silent. The idle time is reset, and appends no longer tell
 // followers to hibernate.
 //
 // See [raft.RawNode.SkipTicks].

@@ -1,5 +1,5 @@
 // Receiving snapshots: how a snapshot replaces a region's log and data so that a crash never leaves
-// half of it.
+// it half installed.
 //
 //	received    the file is complete and durable; raft is asked whether it wants the snapshot (MsgSnap)
 //	   │          if not, the file is deleted
@@ -24,21 +24,21 @@ import (
 	"tinykv/raft"
 )
 
-// installation is the state of received snapshots.
+// installation tracks received snapshots.
 type installation struct {
-	received     []Install     // the snapshots that arrived since the last turn; raft takes at most one of them
-	current      *Install      // accepted, not installed yet
+	received     []Install     // the snapshots that have arrived since the last turn; raft takes at most one
+	current      *Install      // accepted but not yet installed
 	replaced     region.Region // the region before current was accepted; see clearReplaced
-	startPending bool          // the next Work must start the installation of current
-	installed    string        // the file that was installed; its install record must still be cleared
+	startPending bool          // the next Work must start installing current
+	installed    string        // the installed file, whose install record has yet to be cleared
 	started      uint64        // the counter that readers see as View.Installs
 }
 
 // installing reports whether a snapshot is being installed.
 func (r *Replica) installing() bool { return r.install.current != nil }
 
-// appliedOrInstalling returns the applied index that raft is told. During an installation that is
-// the snapshot's index, and otherwise r.applied.Index.
+// appliedOrInstalling returns the applied index to report to raft: the snapshot's index during an
+// installation, and r.applied.Index otherwise.
 func (r *Replica) appliedOrInstalling() uint64 {
 	if r.installing() {
 		return r.install.current.Header.Position.Index
@@ -46,23 +46,23 @@ func (r *Replica) appliedOrInstalling() uint64 {
 	return r.applied.Index
 }
 
-// ReceiveSnapshot offers a received snapshot, whose file is complete and durable, to raft. If it
-// returns nil, the file belongs to the replica and ends up in Work.Installs or Work.Discards. If it
-// returns a RefusedError, the caller deletes the file. Other errors come from the log.
+// ReceiveSnapshot offers raft a received snapshot whose file is complete and durable. If it returns
+// nil, the replica owns the file, which ends up in Work.Installs or Work.Discards. If it returns a
+// RefusedError, the caller deletes the file. Other errors come from the log.
 //
-// A snapshot is refused, in this order,
+// A snapshot is refused in these cases, checked in order:
 //
-//   - if it is for another peer, or this peer was removed (StalePeer);
-//   - if this peer has retired: it has stopped working, as retire.go describes (Retired);
+//   - if it is for another peer, or this peer has been removed (StalePeer);
+//   - if this peer has retired, that is, stopped working as described in retire.go (Retired);
 //   - while another snapshot is being installed (Installing);
-//   - if its epoch is older than the region's epoch here (Epoch.OlderThan; StaleEpoch);
-//   - if its header contradicts itself (checkHeader; BadSnapshot);
+//   - if its epoch is older than the region's local epoch (Epoch.OlderThan; StaleEpoch);
+//   - if its header is inconsistent (checkHeader; BadSnapshot);
 //   - if it would replace a split that this peer can still apply (mustSplitFirst; SplitPending);
 //   - if raft refuses it (convertStepError).
 //
-// Raft gets a MsgSnap with the header's From, To, Term and metadata, and the file name as Data.
+// Raft receives a MsgSnap with the header's From, To, Term and metadata, and the file name as Data.
 // Before that, the sender is added to the peer cache (peerCache.insert). The snapshot stays in
-// r.install.received until the next Ready says which snapshot raft took, if any.
+// r.install.received until the next Ready shows which snapshot, if any, raft took.
 func (r *Replica) ReceiveSnapshot(header *snapshot.Header, file string) error {
 	switch {
 	case header.To.ID != r.peer.ID || r.removed != nil:
@@ -90,7 +90,7 @@ func (r *Replica) ReceiveSnapshot(header *snapshot.Header, file string) error {
 	if err := r.node.Step(m); err != nil {
 		return r.convertStepError(err)
 	}
-	r.recordMembership(header.Region.Epoch) // the peer gets the snapshot's region only in its turn
+	r.recordMembership(header.Region.Epoch) // the peer doesn't adopt the snapshot's region until its turn
 	r.install.received = append(r.install.received, Install{RegionID: r.id, File: file, Header: *header})
 	return nil
 }
@@ -100,13 +100,13 @@ func metadata(header *snapshot.Header) raft.SnapshotMetadata {
 	return raft.SnapshotMetadata{Index: header.Position.Index, Term: header.Position.Term, ConfState: header.ConfState}
 }
 
-// Overlaps reports whether the peer holds keys of a range, or has received a snapshot with such
+// Overlaps reports whether the peer holds keys in a range or has received a snapshot with such
 // keys.
 func (r *Replica) Overlaps(keys region.Range) bool {
 	if r.Initialized() && r.region.Range.Overlaps(keys) {
 		return true
 	}
-	// After a restart during an installation, the peer has its old keys until its first turn.
+	// After a restart during an installation, the peer keeps its old keys until its first turn.
 	if old := &r.install.replaced; len(old.Peers) > 0 && old.Range.Overlaps(keys) {
 		return true
 	}
@@ -115,7 +115,7 @@ func (r *Replica) Overlaps(keys region.Range) bool {
 	})
 }
 
-// checkHeader returns an error if a snapshot's header contradicts itself: it names two regions, the
+// checkHeader returns an error if a snapshot's header is inconsistent: it names two regions, the
 // receiver is not a peer of the region, the range is empty, or a member of the configuration is not
 // a peer of the region.
 func checkHeader(header *snapshot.Header) error {
@@ -138,24 +138,24 @@ func checkHeader(header *snapshot.Header) error {
 	return nil
 }
 
-// takeReceived returns the snapshots that have arrived since its last call, and forgets them.
+// takeReceived returns and forgets the snapshots that have arrived since the last call.
 func (r *Replica) takeReceived() []Install {
 	received := r.install.received
 	r.install.received = nil
 	return received
 }
 
-// acceptSnapshot deals with all snapshots that [Replica.takeReceived] returns. accepted is the
-// snapshot that raft has taken, or nil if there is none. Its Data is the name of its file. The
-// files of the other snapshots are discarded.
+// acceptSnapshot handles all the snapshots that [Replica.takeReceived] returns. accepted is the
+// snapshot that raft has taken, or nil if there is none. Its Data holds its file name. The other
+// snapshots' files are discarded.
 //
-// The installation of the accepted snapshot starts in this turn. Once w.Log is written, the old log
-// is gone, and a restart can finish the installation. The caller asks for the sync of w.Log. The
-// region may have no log yet. r.region and r.conf change to the snapshot's in this call, but the
-// peer applies nothing until Installed is called. No proposal keeps waiting for an entry that the
-// snapshot has replaced.
+// Installation of the accepted snapshot starts in this turn. Once w.Log is written, the old log is
+// gone, and a restart can finish the installation. The caller requests the sync of w.Log. The
+// region may not have a log yet. This call sets r.region and r.conf from the snapshot, but the peer
+// doesn't apply anything until Installed is called. No proposal is left waiting for an entry that
+// the snapshot has replaced.
 //
-// An error of [snapshot.EncodeHeader] is returned.
+// It returns any error from [snapshot.EncodeHeader].
 //
 // See [raftlog.Batch.Install], [Replica.ensureLogExists], [Replica.adopt], [Replica.startInstall],
 // [proposalQueue.snapshotAccepted] and [raft.RawNode.PauseApply].
@@ -172,7 +172,7 @@ func (r *Replica) acceptSnapshot(accepted *raft.Snapshot, w *Work) error {
 			return err
 		}
 		r.ensureLogExists(w)
-		// This write is the point of no return: from here on, each restart installs the file.
+		// Once this write is done, there is no going back: every restart installs the file.
 		w.Log.Install(r.id, in.Header.Position, raftlog.Install{File: in.File, Header: encoded})
 		r.proposals.snapshotAccepted(in.Header.Position, w)
 		r.adopt(in)
@@ -182,11 +182,12 @@ func (r *Replica) acceptSnapshot(accepted *raft.Snapshot, w *Work) error {
 	return nil
 }
 
-// adopt stores the snapshot in r.install.current, and gives the replica the snapshot's region and
-// configuration. Log compaction starts anew at the snapshot's position. The snapshot may cover a
-// split or a merge, so adopt keeps the old region for clearReplaced, and resets the merge state.
+// adopt stores the snapshot in r.install.current and gives the replica the snapshot's region and
+// configuration. Log compaction restarts from the snapshot's position. The snapshot may cover a
+// split or a merge, so adopt keeps the old region for clearReplaced and resets the merge state.
 //
-// The argument needs only File and Header. The next call of startInstall starts the installation.
+// Only the argument's File and Header need to be set. The next startInstall call starts the
+// installation.
 func (r *Replica) adopt(in *Install) {
 	header := &in.Header
 	in.RegionID = r.id
@@ -201,14 +202,14 @@ func (r *Replica) adopt(in *Install) {
 	r.compact = compactedTo(header.Position)
 }
 
-// startInstall asks the store to install r.install.current, if r.install.startPending is set. It
-// runs in each turn.
+// startInstall asks the store to install r.install.current if r.install.startPending is set. It
+// runs every turn.
 func (r *Replica) startInstall(w *Work) {
 	if !r.install.startPending {
 		return
 	}
 	r.install.startPending = false
-	// Readers notice by this counter that the data can be a mix of two states.
+	// This counter tells readers that the data may be a mix of two states.
 	r.install.started++
 	in := *r.install.current
 	in.Records = new(engine.Batch)
@@ -223,9 +224,9 @@ func (r *Replica) startInstall(w *Work) {
 	w.Installs = append(w.Installs, in)
 }
 
-// Installed tells the peer that the snapshot in file is installed and durable. The peer goes on
-// applying after the snapshot's position, and its next turn clears the install record and deletes
-// the file.
+// Installed tells the peer that the snapshot in file is installed and durable. The peer resumes
+// applying entries after the snapshot's position, and its next turn clears the install record and
+// deletes the file.
 //
 // If the peer is not installing that file, Installed changes nothing and returns false.
 func (r *Replica) Installed(file string) bool {
@@ -240,10 +241,10 @@ func (r *Replica) Installed(file string) bool {
 	return true
 }
 
-// clearInstalled cleans up after a finished installation, once: it clears the install record
-// (Batch.Installed) and deletes the file (Work.Discards). It asks for no sync: if a crash restores
-// the record, resumeInstall finds the snapshot installed. The file may be gone by then. Without an
-// installed snapshot, clearInstalled does nothing.
+// clearInstalled cleans up once after a completed installation: it clears the install record
+// (Batch.Installed) and deletes the file (Work.Discards). It doesn't request a sync: if a crash
+// restores the record, resumeInstall finds the snapshot already installed. The file may be gone by
+// then. If there is no installed snapshot, clearInstalled does nothing.
 func (r *Replica) clearInstalled(w *Work) {
 	if r.install.installed == "" {
 		return
@@ -256,11 +257,11 @@ func (r *Replica) clearInstalled(w *Work) {
 // resumeInstall handles the log's install record after a restart; record is nil if there is none.
 // r.applied comes from the data engine, and the raft node doesn't exist yet.
 //
-// The store can have crashed before, during or after the installation. The next turn starts an
-// unfinished installation again, or cleans up after a finished one. No applied entry is undone.
-// The caller then creates the raft node, and pauses applying if [Replica.installing] is true.
+// The store may have crashed before, during or after the installation. The next turn restarts an
+// unfinished installation or cleans up after a finished one. No applied entry is undone. The caller
+// then creates the raft node and pauses applying if [Replica.installing] is true.
 //
-// An error of [snapshot.DecodeHeader] is returned.
+// It returns any error from [snapshot.DecodeHeader].
 //
 // See [installation] and [Replica.adopt].
 func (r *Replica) resumeInstall(record *raftlog.Install) error {
@@ -271,8 +272,8 @@ func (r *Replica) resumeInstall(record *raftlog.Install) error {
 	if err != nil {
 		return fmt.Errorf("region %d: recorded snapshot: %w", r.id, err)
 	}
-	// The applied position is written last, so it shows a finished installation. A second run would
-	// overwrite the data of later entries.
+	// The applied position is written last, so it shows that the installation finished. Installing
+	// again would overwrite data from later entries.
 	if r.applied.Index >= header.Position.Index {
 		r.install.installed = record.File
 		return nil
@@ -281,13 +282,13 @@ func (r *Replica) resumeInstall(record *raftlog.Install) error {
 	return nil
 }
 
-// clearReplaced deletes the keys that this peer held before it accepted a snapshot, and that the
-// region no longer has. Such keys exist if the region was split, and the snapshot covers the
-// split's log entry.
+// clearReplaced deletes the keys that this peer held before accepting a snapshot and that no longer
+// belong to the region. Such keys exist if the region was split and the snapshot covers the split's
+// log entry.
 //
-// The same batch records the new region. A restart during the installation accepts the snapshot
-// again, but then finds the new range in the record, and deletes nothing. That matters because
-// another region of this store may hold the deleted keys by then.
+// The same batch records the new region. If the peer restarts during the installation, it accepts
+// the snapshot again but finds the new range in the record and deletes nothing. This matters
+// because another region on this store may hold the deleted keys by then.
 func (r *Replica) clearReplaced(w *Work) {
 	old := r.install.replaced
 	r.install.replaced = region.Region{}
@@ -296,8 +297,8 @@ func (r *Replica) clearReplaced(w *Work) {
 	}
 	batch := w.Data.batchFor(0)
 
-	// A region keeps its first key, so it can only have lost keys at its end. An empty End means
-	// that no key lies beyond the new range.
+	// A region keeps its first key, so it can only have lost keys at the end. An empty End means
+	// that there are no keys beyond the new range.
 	after := old.Range.Intersect(region.Range{Start: r.region.Range.End})
 	if len(r.region.Range.End) > 0 && !after.IsEmpty() {
 		r.deleteRange(w, batch, after)
@@ -305,7 +306,7 @@ func (r *Replica) clearReplaced(w *Work) {
 	PutRecord(batch, &Record{Peer: r.peer, Region: r.region, ConfState: r.conf})
 }
 
-// discardSnapshots deletes all received and installed files that are not deleted yet.
+// discardSnapshots deletes all remaining received and installed files.
 func (r *Replica) discardSnapshots(w *Work) {
 	for i := range r.install.received {
 		w.Discards = append(w.Discards, r.install.received[i].File)
@@ -316,11 +317,11 @@ func (r *Replica) discardSnapshots(w *Work) {
 	r.install.received, r.install.installed = nil, ""
 }
 
-// HasSnapshot reports whether the peer has received a snapshot since its last turn, or is
-// installing one.
+// HasSnapshot reports whether the peer has received a snapshot since its last turn or is installing
+// one.
 func (r *Replica) HasSnapshot() bool { return len(r.install.received) > 0 || r.installing() }
 
-// SnapshotFile returns the name of the file that the peer is installing; empty if there is none.
+// SnapshotFile returns the name of the file the peer is installing, or "" if there is none.
 func (r *Replica) SnapshotFile() string {
 	if r.install.current == nil {
 		return ""

@@ -1,4 +1,4 @@
-// Joint membership changes (Raft §6), and the quorum that every change must leave.
+// Joint membership changes (Raft §6), and the quorum that must remain after every change.
 //
 // To move a replica from store 3 to store 4, one entry promotes the learner on store 4 and demotes
 // the voter on store 3:
@@ -9,14 +9,14 @@
 //	raft's own entry     Voter     Voter     Learner          Voter
 //	remove the learner   Voter     Voter                      Voter
 //
-// With two simple changes the region would have four voters in between, and need three for a
-// quorum. If stores 3 and 4 are in one zone, and that zone fails, such a region stops. The joint
-// configuration still has both of its majorities.
+// With two simple changes, the region would temporarily have four voters and need three for a
+// quorum. If stores 3 and 4 are in the same zone and that zone fails, such a region stalls. The
+// joint configuration would still have both of its majorities.
 //
 // As soon as the leader has applied the joint configuration, raft proposes its own entry to leave
-// that configuration. So no region depends on the scheduler to leave it. Raft's entry adds and
-// removes no peer, and ConfVer stays the same. A split copies the roles, and each new region leaves
-// the joint configuration by itself.
+// it, so no region depends on the scheduler for that. Raft's entry doesn't add or remove any peers,
+// and ConfVer stays the same. A split copies the roles, and each new region leaves the joint
+// configuration on its own.
 
 package replica
 
@@ -30,18 +30,18 @@ import (
 	"tinykv/raft"
 )
 
-// ErrNoQuorum means that after the membership change, the voters that respond would not be a
-// majority. Try again when their stores are back. A leader that has hibernated needs a round of
-// heartbeats to find out which voters respond.
+// ErrNoQuorum means that the responsive voters would not form a majority after the membership
+// change. Retry when the other voters' stores are back. A leader that has been hibernating needs a
+// round of heartbeats to find out which voters are responding.
 var ErrNoQuorum = errors.New("the change would not leave a majority of responsive voters")
 
-// Role says in which majorities a peer counts.
+// Role says which majorities a peer counts towards.
 type Role uint8
 
 // The roles. The last two exist only in a joint configuration.
 const (
-	Voter         Role = iota // counts in every majority
-	Learner                   // counts in no majority
+	Voter         Role = iota // counts towards every majority
+	Learner                   // counts towards no majority
 	IncomingVoter             // counts among the new voters; a Voter afterwards
 	DemotingVoter             // counts among the old voters; a Learner afterwards
 )
@@ -62,13 +62,13 @@ func (v *View) Role(peerID uint64) Role {
 }
 
 // ReplaceVoter proposes a joint change that promotes a learner and demotes a voter. If it returns
-// nil, the request with this id is answered when this peer has entered the joint configuration. If
+// nil, the request with this id is answered once this peer has entered the joint configuration. If
 // it returns an error, nothing was proposed and the client gets that error. The errors are: errors
-// from CheckLeader; raft.ErrBadConfChange if the argument voter is not a voter, or the argument
-// learner is not a learner; errors from proposeChange.
+// from CheckLeader; raft.ErrBadConfChange if the voter argument is not a voter or the learner
+// argument is not a learner; errors from proposeChange.
 //
-// The voter may be this leader. It stays a member, and transfers leadership when it has lost its
-// vote.
+// The voter may be this leader, which remains a member and transfers leadership once it has lost
+// its vote.
 func (r *Replica) ReplaceVoter(id uint64, rc *RequestContext, voter, learner region.Peer) error {
 	if err := r.CheckLeader(rc); err != nil {
 		return err
@@ -84,10 +84,10 @@ func (r *Replica) ReplaceVoter(id uint64, rc *RequestContext, voter, learner reg
 	return r.proposeChange(id, learner, promote, demote)
 }
 
-// proposeChange proposes all elements of the argument changes as one configuration change, for the
-// request with this id. The argument peer is the peer that changes[0] is about. Errors:
-// raft.ErrBadConfChange if peer has the id of a removed peer; ErrNoQuorum; BusyError while a split
-// or a merge is pending; NewRegionError; errors from trackProposal.
+// proposeChange proposes all elements of changes as a single configuration change for the request
+// with this id. peer is the peer that changes[0] refers to. Errors: raft.ErrBadConfChange if peer
+// has the id of a removed peer; ErrNoQuorum; BusyError while a split or a merge is pending;
+// NewRegionError; errors from trackProposal.
 func (r *Replica) proposeChange(id uint64, peer region.Peer, changes ...raft.ConfChangeSingle) error {
 	if r.wasRemoved(peer.ID) {
 		return fmt.Errorf("%w: peer %d was removed; ask the scheduler for a new id", raft.ErrBadConfChange, peer.ID)
@@ -95,7 +95,7 @@ func (r *Replica) proposeChange(id uint64, peer region.Peer, changes ...raft.Con
 	if err := r.checkLiveQuorum(changes); err != nil {
 		return err
 	}
-	if r.splitPending() { // the change would take effect after the split, without the next check
+	if r.splitPending() { // the change would take effect after the split, bypassing the next check
 		return &region.BusyError{Reason: "it is being split or merged"}
 	}
 	if err := r.checkLastSplit(); err != nil {
@@ -105,8 +105,8 @@ func (r *Replica) proposeChange(id uint64, peer region.Peer, changes ...raft.Con
 	return r.trackProposal(id, r.node.ProposeConfChange(raft.ConfChange{Changes: changes, Context: change.encode()}))
 }
 
-// recordUsedIDs adds the ids of the current members to r.usedIDs, so that wasRemoved recognizes a
-// member after its removal.
+// recordUsedIDs adds the current members' ids to r.usedIDs so that wasRemoved recognizes a member
+// after it is removed.
 func (r *Replica) recordUsedIDs() {
 	for _, p := range r.region.Peers {
 		if !slices.Contains(r.usedIDs, p.ID) {
@@ -116,15 +116,15 @@ func (r *Replica) recordUsedIDs() {
 }
 
 // wasRemoved reports whether this peer has seen the removal of a member with this id. It misses
-// removals from before this peer started. In that case the tombstone on the removed member's store
-// keeps the member from being created again.
+// removals that happened before this peer started. In that case, the tombstone on the removed
+// member's store keeps the member from being recreated.
 func (r *Replica) wasRemoved(peerID uint64) bool {
 	isMember := slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool { return p.ID == peerID })
 	return !isMember && slices.Contains(r.usedIDs, peerID)
 }
 
-// checkLiveQuorum returns ErrNoQuorum if the changes alter the voters, and no majority of the new
-// voters responds. Such a region could not even commit the change that repairs it.
+// checkLiveQuorum returns ErrNoQuorum if the changes alter the voters and no majority of the new
+// voters is responding. Such a region could not even commit the change that would repair it.
 func (r *Replica) checkLiveQuorum(changes []raft.ConfChangeSingle) error {
 	// Compute the voters after the changes.
 	voters := slices.Clone(r.conf.Voters)
@@ -135,7 +135,8 @@ func (r *Replica) checkLiveQuorum(changes []raft.ConfChangeSingle) error {
 		}
 	}
 
-	// The change is fine if it keeps the voters, or if less than half of the new voters are silent.
+	// The change is fine if the voters stay the same or fewer than half of the new voters are
+	// silent.
 	silent := slices.DeleteFunc(slices.Clone(voters), r.responds)
 	if slices.Equal(voters, r.conf.Voters) || 2*len(silent) < len(voters) {
 		return nil
@@ -149,7 +150,7 @@ type contact struct {
 	at     time.Duration
 }
 
-// recordContact records that a message has come from a peer.
+// recordContact records that a message has arrived from a peer.
 func (r *Replica) recordContact(from region.Peer) {
 	for i := range r.contacts {
 		if r.contacts[i].peerID == from.ID {
@@ -158,14 +159,14 @@ func (r *Replica) recordContact(from region.Peer) {
 		}
 	}
 
-	// The sender has no record yet. Only a member gets one, and old records are dropped then.
+	// The sender has no record yet. Add one only for a member, and drop old records when doing so.
 	if slices.Contains(r.region.Peers, from) {
 		r.contacts = slices.DeleteFunc(r.contacts, r.isOld)
 		r.contacts = append(r.contacts, contact{peerID: from.ID, at: r.tickedAt})
 	}
 }
 
-// responds reports whether a peer is this one, or has sent a message within the last election
+// responds reports whether a peer is this one or has sent a message within the last election
 // timeout.
 func (r *Replica) responds(peerID uint64) bool {
 	isRecent := func(c contact) bool { return c.peerID == peerID && !r.isOld(c) }

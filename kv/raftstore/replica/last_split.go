@@ -1,17 +1,17 @@
-// A split must not be lost with the log that has it.
+// A split must not be lost along with the log that contains it.
 //
-// A split is committed when a majority has its entry. But the peers that lack the entry may never
-// apply it: a later snapshot of the old region takes them past the split, and they delete the keys
-// of the new regions. So until a new region has committed an entry of its own, its keys are on a
+// A split is committed once a majority has its entry. But peers that are missing the entry may
+// never apply it: a later snapshot of the old region takes them past the split, and they delete the
+// new regions' keys. So until a new region has committed an entry of its own, its keys are on a
 // majority only because the peers that have the entry can still apply it. Such a peer must apply
-// the entry even if no leader ever tells it of the commit. Three rules see to that:
+// the entry even if no leader ever tells it about the commit. Three rules ensure this:
 //
-//  1. A peer acknowledges only a split that it will be able to apply (early_append.go).
+//  1. A peer acknowledges a split only if it will be able to apply it (early_append.go).
 //  2. The region records its last split, and each snapshot names that split. A peer that has the
-//     entry applies it before it takes the snapshot (mustSplitFirst).
-//  3. Until each new region has committed an entry, the old region doesn't change its members, is
-//     not merged away, and doesn't split again (checkLastSplit). So none of its peers is destroyed,
-//     and no later split takes the place of the recorded one.
+//     entry applies it before accepting the snapshot (mustSplitFirst).
+//  3. Until every new region has committed an entry, the old region doesn't change its membership,
+//     get merged away or split again (checkLastSplit). So none of its peers is destroyed, and no
+//     later split replaces the recorded one.
 
 package replica
 
@@ -27,8 +27,8 @@ import (
 	"tinykv/raft"
 )
 
-// NewRegionError means that a region can't change yet, because a region that was split from it has
-// committed no entry. That normally takes a few round trips. Clients get the error as a
+// NewRegionError means that a region can't change yet because a region split off from it hasn't
+// committed an entry. That normally takes a few round trips. Clients see the error as a
 // region.BusyError.
 type NewRegionError struct {
 	RegionID uint64
@@ -43,8 +43,8 @@ func (e *NewRegionError) Error() string {
 // Unwrap returns the BusyError.
 func (e *NewRegionError) Unwrap() error { return &region.BusyError{Reason: e.Error()} }
 
-// applyAndRecordSplit calls applySplit for c, the command of the entry e. If the split takes place,
-// the same batch records it as the region's last split.
+// applyAndRecordSplit calls applySplit for c, the command in entry e. If the split succeeds, the
+// same batch records it as the region's last split.
 func (a *applier) applyAndRecordSplit(c *command.Split, e *raft.Entry) error {
 	if err := a.applySplit(c); err != nil {
 		return err
@@ -60,9 +60,9 @@ func (a *applier) applyAndRecordSplit(c *command.Split, e *raft.Entry) error {
 	return nil
 }
 
-// mustSplitFirst reports whether this peer has the entry of a snapshot's last split, and has yet to
-// apply it. The snapshot proves that the entry is committed, so the peer then applies the entry
-// without a leader. The argument may be nil. The error comes from the log.
+// mustSplitFirst reports whether this peer has the entry for a snapshot's last split but has not
+// applied it yet. The snapshot proves that the entry is committed, so the peer then applies it
+// without a leader. The argument may be nil. Any error comes from the log.
 func (r *Replica) mustSplitFirst(split *snapshot.Split) (bool, error) {
 	if split == nil {
 		return false, nil
@@ -70,16 +70,16 @@ func (r *Replica) mustSplitFirst(split *snapshot.Split) (bool, error) {
 	return r.CommitSplit(split.Position)
 }
 
-// CommitSplit tells this peer that its region has committed a split at a position. It reports
-// whether the peer has that entry, and is going to apply it. If index and term match, so do all
-// earlier entries (Raft §5.3). The error comes from the log.
+// CommitSplit tells this peer that its region has committed a split at the given position. It
+// reports whether the peer has that entry and will apply it. If the index and term match, so do all
+// earlier entries (Raft §5.3). Any error comes from the log.
 func (r *Replica) CommitSplit(at raftlog.Position) (bool, error) {
 	if at.Index <= r.applied.Index || at.Index > r.node.LastIndex() || r.Stuck() {
 		return false, nil
 	}
 	term, err := r.node.TermOf(at.Index)
 	if errors.Is(err, raft.ErrCompacted) {
-		return false, nil // raft has taken another snapshot in this turn
+		return false, nil // raft accepted another snapshot in this turn
 	}
 	if err != nil || term != at.Term {
 		return false, err
@@ -90,22 +90,22 @@ func (r *Replica) CommitSplit(at raftlog.Position) (bool, error) {
 
 // splitOff returns the ids of the regions that checkLastSplit must ask about.
 func (s *appliedState) splitOff() []uint64 {
-	// ConfVer has grown only if an earlier request has passed the check. That matters because the
-	// stores that have joined since know nothing of the new regions.
+	// ConfVer can have increased only if an earlier request passed the check. This matters because
+	// stores that have joined since then know nothing about the new regions.
 	if s.lastSplit == nil || s.lastSplit.ConfVer < s.region.Epoch.ConfVer {
 		return nil
 	}
 	return s.lastSplit.Regions
 }
 
-// checkLastSplit returns a NewRegionError unless this store knows that each region from the last
-// split has committed an entry. This peer must lead.
+// checkLastSplit returns a NewRegionError unless this store knows that every region from the last
+// split has committed an entry. This peer must be the leader.
 func (r *Replica) checkLastSplit() error {
 	for _, id := range r.splitOff() {
 		committed, known := r.cfg.HasCommitted(id)
 		if !known {
-			// This store has missed the split, and the new region may have left it for good. Each
-			// majority has a store that has not missed the split.
+			// This store missed the split, and the new region may have left it permanently. Every
+			// majority includes a store that didn't miss the split.
 			r.PassLeadership()
 		}
 		if !committed {
@@ -115,8 +115,8 @@ func (r *Replica) checkLastSplit() error {
 	return nil
 }
 
-// readLastSplit returns the last split of a region; nil if there is none. Errors: ErrCorrupt,
-// errors from the engine.
+// readLastSplit returns a region's last split, or nil if there is none. Errors: ErrCorrupt, errors
+// from the engine.
 func readLastSplit(data engine.Snapshot, id uint64) (split *snapshot.Split, err error) {
 	value, err := data.Get(engine.Meta, recordKey(splitPrefix, id))
 	if errors.Is(err, engine.ErrNotFound) {
@@ -140,7 +140,7 @@ func decodeLastSplit(value []byte) (*snapshot.Split, error) {
 	return split, checkComplete(d)
 }
 
-// putLastSplit adds the last split of a region to a batch.
+// putLastSplit adds a region's last split to a batch.
 func putLastSplit(b *engine.Batch, id uint64, split *snapshot.Split) {
 	value := split.Append([]byte{recordVersion})
 	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Meta, Key: recordKey(splitPrefix, id), Value: seal(value)})

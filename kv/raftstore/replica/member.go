@@ -1,5 +1,5 @@
-// Membership changes. A change is an entry of the log; every replica changes the region's peers and
-// epoch when it applies that entry.
+// Membership changes. A change is a log entry; every replica updates the region's peers and epoch
+// when it applies that entry.
 
 package replica
 
@@ -17,7 +17,7 @@ import (
 // (ConfChange.Context).
 type memberChange struct {
 	epoch region.Epoch // the region's epoch when the change was proposed
-	peer  region.Peer  // the peer that is added, removed, promoted or demoted
+	peer  region.Peer  // the peer being added, removed, promoted or demoted
 }
 
 func (c *memberChange) encode() []byte {
@@ -34,8 +34,8 @@ func decodeMemberChange(b []byte) (memberChange, error) {
 	return c, checkComplete(d)
 }
 
-// decodeConfChange decodes an entry of type EntryConfChange: the raft.ConfChange and the
-// memberChange in its Context. The memberChange is zero if the ConfChange names no member.
+// decodeConfChange decodes an EntryConfChange entry into the raft.ConfChange and the memberChange
+// in its Context. The memberChange is zero if the ConfChange doesn't name a member.
 func decodeConfChange(data []byte) (raft.ConfChange, memberChange, error) {
 	cc, err := raft.DecodeConfChange(data)
 	switch {
@@ -56,8 +56,8 @@ func decodeConfChange(data []byte) (raft.ConfChange, memberChange, error) {
 }
 
 // ChangePeer proposes a membership change. If it returns nil, the request with this id is answered
-// when the change is applied here. If it returns an error, nothing was proposed and the client gets
-// that error. The errors are: errors from check and checkLeader, raft.ErrBadConfChange if the
+// once the change is applied locally. If it returns an error, nothing was proposed and the client
+// gets that error. The errors are: errors from check and checkLeader, raft.ErrBadConfChange if the
 // change is impossible (checkChange), and errors from proposeChange.
 //
 // A leader can't remove or demote itself: it must transfer leadership first. Otherwise the leader
@@ -74,16 +74,15 @@ func (r *Replica) ChangePeer(id uint64, rc *RequestContext, kind raft.ConfChange
 
 // checkChange returns raft.ErrBadConfChange if
 //
-//   - the peer's store is 0 (raft refuses the id 0);
+//   - the peer's store is 0 (raft rejects id 0);
 //   - the peer is this peer, the leader, which must transfer leadership first;
 //   - the peer to remove is not a member;
 //   - a store would get a second peer of the region, or the peer's id belongs to a peer on another
 //     store.
 //
-// Any other change is possible: to add a peer or a learner, to promote or demote one, or to remove
-// it.
+// Any other change is possible: adding a peer or a learner, or promoting, demoting or removing one.
 func (r *Replica) checkChange(kind raft.ConfChangeType, peer region.Peer) error {
-	onStore, storeTaken := r.region.PeerOn(peer.StoreID) // the member that is on peer's store now
+	onStore, storeTaken := r.region.PeerOn(peer.StoreID) // the member currently on peer's store
 	idTaken := slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool { return p.ID == peer.ID })
 	switch {
 	case peer.StoreID == 0:
@@ -100,7 +99,7 @@ func (r *Replica) checkChange(kind raft.ConfChangeType, peer region.Peer) error 
 	return nil
 }
 
-// TransferLeader starts to transfer leadership to another peer. Views show whether the transfer
+// TransferLeader starts transferring leadership to another peer. Views show whether the transfer
 // succeeds.
 func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 	if err := r.CheckLeader(rc); err != nil {
@@ -109,18 +108,18 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 	return r.node.TransferLeader(to)
 }
 
-// applyConfChange applies the membership change e ([decodeConfChange]). Afterwards raft, a.conf and
-// a.region have the same members, and a.peer knows if it was removed ([Replica.detectRemoval]). No
-// crash separates the new [Record] from the applied position. Copies of the old region don't
-// change.
+// applyConfChange applies the membership change e ([decodeConfChange]). Afterwards, raft, a.conf
+// and a.region have the same members, and a.peer knows whether it was removed
+// ([Replica.detectRemoval]). The new [Record] and the applied position are written atomically.
+// Copies of the old region don't change.
 //
-// ConfVer grows by one, unless Changes is empty: such an entry has no epoch, and only ends a joint
-// configuration. Region.Peers lists voters and learners in any order, but in the same order on all
-// replicas. Only Changes[0] affects that list.
+// ConfVer increases by one unless Changes is empty: such an entry has no epoch and only ends a
+// joint configuration. Region.Peers may list voters and learners in any order, but the order is the
+// same on all replicas. Only Changes[0] affects that list.
 //
-// result is the proposer's answer. If the members have changed since the proposal, result is an
-// EpochNotMatchError with a.region. If raft refuses the change, result is raft's error. Neither
-// case changes anything. err stops the store, and is only for an entry that doesn't decode.
+// result is the answer for the proposer. If the membership has changed since the proposal, result
+// is an EpochNotMatchError with a.region. If raft rejects the change, result is raft's error. In
+// both cases, nothing changes. err stops the store and is only for an entry that can't be decoded.
 func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	cc, change, err := decodeConfChange(e.Data)
 	if err != nil {
@@ -144,8 +143,8 @@ func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	return nil, nil
 }
 
-// changedPeers returns the region's peers after a change. The result lacks peer if the change
-// removes it, and otherwise contains peer exactly once. The given slice stays as it is, because
+// changedPeers returns the region's peers after a change. The result omits peer if the change
+// removes it, and otherwise contains peer exactly once. The given slice is not modified, because
 // copies of the region share it.
 func changedPeers(peers []region.Peer, kind raft.ConfChangeType, peer region.Peer) []region.Peer {
 	rest := slices.DeleteFunc(slices.Clone(peers), func(p region.Peer) bool { return p.ID == peer.ID })
@@ -156,11 +155,11 @@ func changedPeers(peers []region.Peer, kind raft.ConfChangeType, peer region.Pee
 }
 
 // syncCommittedChange makes the commit of a membership change durable before anything relies on it.
-// Otherwise a restart could bring back the old members after the removed one has been destroyed,
-// and the other members would wait for its vote for ever.
+// Otherwise a restart could restore the old membership after the removed member has been destroyed,
+// and the others would wait forever for its vote.
 //
-// commit is the commit index in the current Ready, or 0. w.Immediate[immediate:] are the immediate
-// messages of that Ready. If a sync is needed, they move to w.Deferred, and so wait for the sync.
+// commit is the commit index in the current Ready, or 0. w.Immediate[immediate:] are that Ready's
+// immediate messages. If a sync is needed, they are moved to w.Deferred so that they wait for it.
 func (r *Replica) syncCommittedChange(commit uint64, w *Work, immediate int) {
 	if commit <= r.commit {
 		return
@@ -174,14 +173,14 @@ func (r *Replica) syncCommittedChange(commit uint64, w *Work, immediate int) {
 	r.commit = commit
 }
 
-// removal is the state of a peer that was removed from its region. It serves no requests, but stays
-// in the raft group for a while: if it was the leader, the others may need its vote to elect a new
-// one (Raft dissertation §4.2.2).
+// removal is the state of a peer that was removed from its region. The peer doesn't serve requests
+// but stays in the raft group for a while: if it was the leader, the others may need its vote to
+// elect a new one (Raft dissertation §4.2.2).
 type removal struct {
-	ticks int // ticks since the removal, or since the peer last led
+	ticks int // ticks since the removal, or since the peer was last leader
 }
 
-// detectRemoval marks this peer as removed if the region no longer has it.
+// detectRemoval marks this peer as removed if it is no longer in the region.
 func (r *Replica) detectRemoval() {
 	if r.removed == nil && r.Initialized() && !r.isMember() {
 		r.removed = &removal{}
@@ -199,7 +198,7 @@ func (r *Replica) tickRemoval() {
 	}
 }
 
-// removalElections is the number of election timeouts for which a removed peer keeps voting.
+// removalElections is how long a removed peer keeps voting, in election timeouts.
 const removalElections = 4
 
 // ReadyToDestroy reports whether the store may destroy this peer: its [removal] is more than
@@ -208,8 +207,8 @@ func (r *Replica) ReadyToDestroy() bool {
 	return r.removed != nil && r.removed.ticks > removalElections*r.cfg.Raft.ElectionTicks && !r.installing()
 }
 
-// MarkRemoved tells the peer that it was removed, so that it can be destroyed at once. Another
-// store or the scheduler has proved the removal.
+// MarkRemoved tells the peer that it was removed, so that it can be destroyed immediately. Proof of
+// the removal has come from another store or the scheduler.
 func (r *Replica) MarkRemoved() {
 	r.removed = &removal{ticks: removalElections*r.cfg.Raft.ElectionTicks + 1}
 }
@@ -220,13 +219,13 @@ func (r *Replica) Removed() bool { return r.removed != nil }
 // removedReason is the reason given to requests that are pending when the peer is destroyed.
 const removedReason = "the peer was removed from its region"
 
-// Destroy adds to w the work that destroys this peer. The peer may have no data yet. Afterwards no
-// request waits for it ([removedReason]), it has no received snapshots, and its last [View] has
-// only Region, Peer and Removed.
+// Destroy adds to w the work that destroys this peer. The peer may not have any data yet.
+// Afterwards, no request is waiting for it ([removedReason]), it holds no received snapshots, and
+// its last [View] has only Region, Peer and Removed.
 //
 // All that remains of the peer in the data engine is a tombstone: a [Record] with the peer and its
-// whole region, from which the source of a merge can learn what became of its target. A crash
-// leaves either only the tombstone, or the intact peer. Other regions lose nothing. The store
+// whole region, from which the source of a merge can learn what happened to its target. A crash
+// leaves either just the tombstone or the intact peer. Other regions don't lose anything. The store
 // removes the log later.
 //
 // See [Replica.FailPending], [Replica.discardSnapshots] and [Replica.deleteRange].
@@ -242,8 +241,8 @@ func (r *Replica) Destroy(w *Work) {
 	w.Views = append(w.Views, View{Region: r.region, Peer: r.peer, Removed: true})
 }
 
-// deleteRange adds the deletion of keys that this store gives up to b, which must be or become a
-// part of w.Data. The store's own records in engine.Meta stay. The peer's view is withdrawn first
+// deleteRange adds to b the deletion of keys that this store is giving up. b must be or become part
+// of w.Data. The store's own records in engine.Meta are kept. The peer's view is withdrawn first
 // (withdrawView), so readers notice the change before the keys are gone. Work.Released tells the
 // store that the keys are free.
 func (r *Replica) deleteRange(w *Work, b *engine.Batch, keys region.Range) {

@@ -1,5 +1,6 @@
-// Region merges. A region, the source, is merged into its left neighbour, the target. Both have a
-// peer on the same stores. So a region keeps its first key for life, which ReplacedBy relies on.
+// Region merges. A region, the source, is merged into its left neighbour, the target. The two have
+// peers on the same stores. A region therefore keeps its start key for life, which ReplacedBy
+// relies on.
 //
 //	source   ──► PrepareMerge ──► frozen: no reads, writes, splits, changes ──────────┬──► gone
 //	                                 │                                                │
@@ -7,39 +8,40 @@
 //	                                 │
 //	                                 └─► the target has changed ──► RollbackMerge ──► the source serves again
 //
-// The target's log decides whether the merge takes place. CommitMerge names the epoch that the
-// target had when the merge was prepared. The command has an effect only if the target still has
-// that epoch. On each store, the target waits until the source's peer has applied all entries that
-// precede PrepareMerge, and then takes over its data in one batch. No data is copied or sent.
+// The target's log decides whether the merge happens. CommitMerge carries the epoch the target had
+// when the merge was prepared, and takes effect only if the target still has that epoch. On each
+// store, the target waits until the source's peer has applied all entries before PrepareMerge and
+// then takes over its data in one batch. No data is copied or sent.
 //
 // # What can go wrong
 //
-// Each item names a danger first, and then says how the protocol deals with it.
+// Each item describes a hazard and then explains how the protocol handles it.
 //
-//   - The source serves a key that the target has changed. So the source gives up its lease before
-//     it sends PrepareMerge, and fails pending reads when it applies it. The target can't have the
-//     keys before that.
-//   - A store lacks entries of the source when the target needs its data, and the other stores have
-//     deleted the source's log by then. So PrepareMerge is proposed only if all peers have the
-//     leader's whole log. The peers then need no further entry, not even PrepareMerge itself.
-//   - The store of the target's leader never learns of the merge, because the source's leader has
-//     compacted PrepareMerge, and a snapshot can't carry the merge state. So a frozen region
-//     proposes no compaction.
-//   - The source is rolled back although the target has merged it, or will. The source rolls back
-//     when the target has a newer epoch than PrepareMerge names. But this very merge also raises
-//     the epoch, and a store that got a snapshot of the target can't tell from the epoch what has
-//     raised it. So each region names the regions most recently merged into it
-//     (region.Region.Merged). If the source is not among them, and the epoch is newer, then
-//     CommitMerge can never be applied.
-//   - The store has destroyed the source before the target's peer could apply the merge. The
-//     target's peer then asks for a snapshot, and acknowledges no later command meanwhile.
-//   - The target is merged away itself. Its own PrepareMerge changes its epoch, so it can't take
-//     over the source any more, and the source rolls back.
+//   - The source serves a key that the target has changed. To prevent this, the source gives up its
+//     lease before sending PrepareMerge and fails pending reads when applying it. The target can't
+//     own the keys before then.
+//   - A store is missing some of the source's entries when the target needs its data, and the other
+//     stores have already deleted the source's log. To prevent this, PrepareMerge is proposed only
+//     if all peers have the leader's whole log. They then need no more entries, not even
+//     PrepareMerge itself.
+//   - The store hosting the target's leader never learns of the merge, because the source's leader
+//     has compacted PrepareMerge away and a snapshot can't carry the merge state. To prevent this,
+//     a frozen region doesn't propose compactions.
+//   - The source is rolled back even though the target has merged it or will do so. The source
+//     rolls back when the target's epoch is newer than the one in PrepareMerge. But the merge
+//     itself also bumps the epoch, and a store that received a snapshot of the target can't tell
+//     from the epoch what bumped it. So each region lists the regions most recently merged into it
+//     (region.Region.Merged). If the source is not among them and the epoch is newer, CommitMerge
+//     can never be applied.
+//   - The store destroys the source before the target's peer can apply the merge. The target's peer
+//     then requests a snapshot and doesn't acknowledge any later commands in the meantime.
+//   - The target is itself merged away. Its own PrepareMerge changes its epoch, so it can no longer
+//     take over the source, and the source rolls back.
 //   - A snapshot of the target replaces CommitMerge. The snapshot includes the source's data, and
-//     the store destroys its peer of the source.
+//     the store destroys its source peer.
 //
-// TiKV's protocol has the same steps. TiKV also merges while a peer lacks entries, because its
-// CommitMerge carries these entries.
+// TiKV's protocol has the same steps. TiKV can also merge while a peer is missing entries, because
+// its CommitMerge carries them.
 
 package replica
 
@@ -56,11 +58,11 @@ import (
 	"tinykv/raft"
 )
 
-// ErrBadMerge means that the regions can't be merged like this. The text says why.
+// ErrBadMerge means that the regions can't be merged as requested. The message says why.
 var ErrBadMerge = errors.New("bad merge")
 
-// maxMerged bounds Region.Merged, which must fit into a record and into the header of a snapshot. A
-// store may lag behind by more merges: see Merging.MayBeForgottenBy, and ReplacedBy.
+// maxMerged bounds Region.Merged, which must fit in a record and in a snapshot header. A store may
+// fall behind by more merges than this: see Merging.MayBeForgottenBy and ReplacedBy.
 const maxMerged = 1024
 
 // Merging is the state of a source between PrepareMerge and the end of the merge.
@@ -70,36 +72,36 @@ type Merging struct {
 	Prepared    raftlog.Position // the position of PrepareMerge
 }
 
-// MayBeForgottenBy reports whether target may have taken the source over, and dropped its id from
-// Merged since. That takes maxMerged further merges, and each of them raises the Version.
+// MayBeForgottenBy reports whether target may have taken over the source and since dropped its id
+// from Merged. That takes maxMerged more merges, each of which increases the Version.
 func (m *Merging) MayBeForgottenBy(target *region.Region) bool {
 	return len(target.Merged) == maxMerged && target.Epoch.Version > m.TargetEpoch.Version+maxMerged
 }
 
-// mergeProgress is what a peer knows about merges, besides appliedState.merging. A restart loses
-// it.
+// mergeProgress is what a peer knows about merges, apart from appliedState.merging. It is lost on
+// restart.
 type mergeProgress struct {
-	requests      proposalQueue    // the requests for PrepareMerge, which are answered when the merge ends
+	requests      proposalQueue    // PrepareMerge requests, which are answered when the merge ends
 	proposed      raftlog.Position // the last CommitMerge or RollbackMerge that this peer proposed
 	postponed     []raft.Entry     // a CommitMerge whose source is not ready, and the committed entries after it
-	awaited       uint64           // the region id of that CommitMerge's source; 0 if no entry is postponed
+	awaited       uint64           // the region id of that CommitMerge's source; 0 if nothing is postponed
 	needsSnapshot bool             // this store no longer has that source, so this peer needs a snapshot
 	ended         bool             // the target has taken over this region
 }
 
-// Merge proposes to merge this region, the source, into its left neighbour target. This peer must
-// lead. The request id gets its answer when the merge has ended on this store. From the proposal
-// on, readers have no lease ([Replica.splitPending]).
+// Merge proposes merging this region, the source, into target, its left neighbour. This peer must
+// be the leader. Request id is answered once the merge has ended on this store. As soon as the
+// merge is proposed, readers have no lease ([Replica.splitPending]).
 //
-// After an error nothing was proposed. Errors: the error of [Replica.admitMerge]; otherwise a
-// BusyError, unless every peer, voter or learner, has acknowledged this leader's whole log
-// ([raft.Status]); errors from encoding the command and from [Replica.trackProposal].
+// If Merge returns an error, nothing was proposed. Errors: the error from [Replica.admitMerge];
+// otherwise a BusyError, unless every peer, voter or learner, has acknowledged this leader's whole
+// log ([raft.Status]); errors from encoding the command and from [Replica.trackProposal].
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := r.admitMerge(target); err != nil {
 		return err
 	}
-	// After the merge, the source has no leader that could send entries. So each store must already
-	// have all entries before the PrepareMerge.
+	// After the merge, the source has no leader to send entries, so every store must already have
+	// all entries before the PrepareMerge.
 	if !r.allHaveLog() {
 		return &region.BusyError{Reason: "a peer of the region is missing log entries"}
 	}
@@ -120,10 +122,10 @@ func (r *Replica) Merge(id uint64, target *region.Region) error {
 
 // admitMerge returns the first reason not to propose a merge:
 //
-//   - the error of CheckLeader, then that of [checkMerge];
+//   - the error from CheckLeader, then the one from [checkMerge];
 //   - ErrBadMerge: this store has no peer of target;
-//   - BusyError: target is frozen itself, or the roles of the two regions' peers don't fit;
-//   - BusyError: a region from the last split has committed no entry yet (last_split.go).
+//   - BusyError: target is itself frozen, or the two regions' peer roles are incompatible;
+//   - BusyError: a region from the last split hasn't committed an entry yet (last_split.go).
 func (r *Replica) admitMerge(target *region.Region) error {
 	if err := r.CheckLeader(&RequestContext{}); err != nil {
 		return err
@@ -135,7 +137,7 @@ func (r *Replica) admitMerge(target *region.Region) error {
 	if targetPeer == nil {
 		return fmt.Errorf("%w: this store has no peer for region %d", ErrBadMerge, target.ID)
 	}
-	if err := targetPeer.CheckMerging(); err != nil { // if that merge is committed, this one could never end
+	if err := targetPeer.CheckMerging(); err != nil { // if that merge commits, this one could never finish
 		return err
 	}
 	if err := r.checkMergeRoles(targetPeer); err != nil {
@@ -144,8 +146,8 @@ func (r *Replica) admitMerge(target *region.Region) error {
 	return r.checkLastSplit()
 }
 
-// checkMerge returns ErrBadMerge unless target is the left neighbour of source, and has its peers
-// on the same stores, in any order.
+// checkMerge returns ErrBadMerge unless target is the left neighbour of source and has its peers on
+// the same stores, in any order.
 func checkMerge(source, target *region.Region) error {
 	if len(target.Range.End) == 0 || !bytes.Equal(target.Range.End, source.Range.Start) {
 		return fmt.Errorf("%w: the target must be the left neighbour of region %d %v, but region %d covers %v",
@@ -163,10 +165,10 @@ func checkMerge(source, target *region.Region) error {
 	return nil
 }
 
-// checkMergeRoles returns a BusyError unless this region, the source of a merge, has a voter on
-// each store where the target has one. The target can change without its learners or a removed peer
-// hearing how. To roll the merge back, the source needs a leader on a store that has heard it. TiKV
-// demands equal roles (region_on_same_stores).
+// checkMergeRoles returns a BusyError unless this region, the merge source, has a voter on every
+// store where the target has one. The target can change without its learners or a removed peer
+// finding out how. To roll back the merge, the source needs a leader on a store that has found out.
+// TiKV requires identical roles (region_on_same_stores).
 func (r *Replica) checkMergeRoles(target *Replica) error {
 	for _, p := range target.region.Peers {
 		if slices.Contains(target.conf.Learners, p.ID) {
@@ -180,7 +182,7 @@ func (r *Replica) checkMergeRoles(target *Replica) error {
 	return nil
 }
 
-// allHaveLog reports whether every peer has this leader's whole log, durably.
+// allHaveLog reports whether every peer has persisted this leader's whole log.
 func (r *Replica) allHaveLog() bool {
 	status := r.node.Status()
 	return !slices.ContainsFunc(status.Progress, func(p raft.ProgressStatus) bool {
@@ -188,14 +190,14 @@ func (r *Replica) allHaveLog() bool {
 	})
 }
 
-// applyPrepareMerge applies c, the entry at position, in the source, and returns the proposer's
-// error. If c.Epoch is not the region's epoch or the configuration is joint, nothing changes, and
-// that error is an EpochNotMatchError with a.region.
+// applyPrepareMerge applies c, the entry at position, to the source and returns the proposer's
+// error. If c.Epoch is not the region's epoch or the configuration is joint, nothing changes and
+// the error is an EpochNotMatchError with a.region.
 //
-// Otherwise the source is frozen, also after a restart ([Merging], [frozenEpoch]). No read succeeds
-// any more ([appliedState.CheckMerging]). The request for the merge stays unanswered until the
-// merge ends ([mergeProgress]). The source's peers on the other stores freeze without waiting for a
-// tick.
+// Otherwise the source is frozen, and stays frozen across restarts ([Merging], [frozenEpoch]).
+// Reads no longer succeed ([appliedState.CheckMerging]). The merge request remains unanswered until
+// the merge ends ([mergeProgress]). The source's peers on the other stores freeze without waiting
+// for a tick.
 func (a *applier) applyPrepareMerge(c *command.PrepareMerge, position raftlog.Position) error {
 	if c.Epoch != a.region.Epoch || len(a.conf.VotersOutgoing) > 0 {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
@@ -205,12 +207,13 @@ func (a *applier) applyPrepareMerge(c *command.PrepareMerge, position raftlog.Po
 	a.replica.merge.requests.add(a.replica.proposals.take(position))
 	a.replica.reads.failAll(a.CheckMerging(), a.w)
 	PutRecord(a.batchFor(0), &Record{Peer: a.peer, Region: a.region, ConfState: a.conf, Merging: a.merging})
-	// The target's leader may be on a follower's store, and learns of the merge from that follower.
+	// The target's leader may be on a follower's store, where it learns of the merge from that
+	// follower.
 	a.replica.node.BroadcastCommit()
 	return nil
 }
 
-// CheckMerging returns BusyError while the region is being merged into another one: it serves
+// CheckMerging returns a BusyError while the region is being merged into another one and so serves
 // nothing.
 func (s *appliedState) CheckMerging() error {
 	if s.merging == nil {
@@ -219,20 +222,20 @@ func (s *appliedState) CheckMerging() error {
 	return &region.BusyError{Reason: fmt.Sprintf("it is being merged into region %d", s.merging.Target)}
 }
 
-// applyCommitMerge applies c in the target. result is the proposer's answer, and err stops the
-// store. If c.Epoch is not the region's epoch, nothing changes, and result is an EpochNotMatchError
-// with a.region. If [appliedState.isMember] is false, nothing changes either, and both results are
-// nil.
+// applyCommitMerge applies c to the target. result is the answer for the proposer; a non-nil err
+// stops the store. If c.Epoch is not the region's epoch, nothing changes and result is an
+// EpochNotMatchError with a.region. If [appliedState.isMember] is false, nothing changes either,
+// and both results are nil.
 //
-// Otherwise the source's peer exists (Config.Peer) and is [Replica.readyToMerge], but may never get
-// its PrepareMerge ([appliedState.freeze]). All stores get the same result nevertheless. a.region
-// has the keys of both regions, the target's ConfVer, and the lowest Version above both Versions.
-// Its Merged lists the source's Merged, then the target's Merged, then the source's id, and keeps
-// only the last [maxMerged] ids. Copies of the old regions don't change.
+// Otherwise the source's peer exists (Config.Peer) and is [Replica.readyToMerge], but may never
+// receive its PrepareMerge ([appliedState.freeze]). Even so, all stores reach the same result.
+// a.region has the keys of both regions, the target's ConfVer, and the lowest Version above both
+// Versions. Its Merged lists the source's Merged, then the target's Merged, then the source's id,
+// keeping only the last [maxMerged] ids. Copies of the old regions are unchanged.
 //
-// The source's peer ends ([Replica.endMerged]). Its pairs now belong to the target. All else that
-// remains of it in the data engine is a tombstone with its frozen region, and no applied position
-// ([appliedKey]). A restart finds the whole merge or nothing of it.
+// The source's peer ends ([Replica.endMerged]), and its pairs now belong to the target. Apart from
+// them, all it leaves in the data engine is a tombstone with its frozen region, and no applied
+// position ([appliedKey]). After a restart, either all of the merge is visible or none of it.
 //
 // err wraps ErrCorrupt if freeze or [checkMerge] fails.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
@@ -243,8 +246,8 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 		return nil, nil
 	}
 	source := a.replica.cfg.Peer(c.Source)
-	// The source's log reaches this store independently of the target's log. So the target freezes
-	// the source itself, instead of waiting for an entry that may never come.
+	// The source's log reaches this store independently of the target's, so the target freezes the
+	// source itself instead of waiting for an entry that may never arrive.
 	if err := source.freeze(c.Index); err != nil {
 		return nil, err
 	}
@@ -260,26 +263,26 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	return nil, nil
 }
 
-// readyToMerge reports whether this peer, the source of a merge, has its final data. index is the
-// index of the source's PrepareMerge, and comes from a CommitMerge that the target has committed.
-// The target's peer asks again and again, and the result must become true even if the source never
-// has a leader again ([raft.RawNode.CommitTo]).
+// readyToMerge reports whether this peer, the merge source, has its final data. index is the index
+// of the source's PrepareMerge, taken from a CommitMerge that the target has committed. The
+// target's peer calls it repeatedly, and the result must become true even if the source never has a
+// leader again ([raft.RawNode.CommitTo]).
 //
-// A peer that has no data, or is installing a snapshot, is not ready and doesn't change.
+// A peer that has no data or is installing a snapshot is not ready and is left unchanged.
 func (r *Replica) readyToMerge(index uint64) bool {
 	if r.installing() || !r.Initialized() {
 		return false
 	}
 	// All peers had the entries before the PrepareMerge when it was proposed. The entry at index
-	// itself may be missing here, or be the uncommitted entry of a later leader (Raft, figure 8).
+	// itself may be missing here, or may be an uncommitted entry from a later leader (Raft, figure
+	// 8).
 	r.node.CommitTo(index - 1)
 	return r.applied.Index >= index-1
 }
 
-// freeze makes sure that the region, the source of a merge, has the epoch that follows its
-// PrepareMerge. index is the index of that entry. If this peer has not applied the entry yet,
-// freeze raises the epoch. It returns ErrCorrupt if the peer has applied the entry, and the merge
-// was rolled back since.
+// freeze ensures that the region, the merge source, has the epoch that follows its PrepareMerge,
+// the entry at index. If this peer has not applied the entry yet, freeze bumps the epoch. It
+// returns ErrCorrupt if the peer has applied the entry and the merge has since been rolled back.
 func (s *appliedState) freeze(index uint64) error {
 	switch {
 	case s.merging != nil && s.merging.Prepared.Index == index:
@@ -291,8 +294,8 @@ func (s *appliedState) freeze(index uint64) error {
 	return nil
 }
 
-// frozenEpoch returns a region's epoch after PrepareMerge. Both numbers grow, so that no command
-// that was proposed earlier has an effect.
+// frozenEpoch returns a region's epoch after PrepareMerge. Both numbers increase, so that no
+// previously proposed command takes effect.
 func frozenEpoch(e region.Epoch) region.Epoch {
 	return region.Epoch{ConfVer: e.ConfVer + 1, Version: e.Version + 1}
 }
@@ -306,10 +309,10 @@ func mergedRegion(target, source region.Region) region.Region {
 	return target
 }
 
-// endMerged ends this peer, the source of a merge, whose keys now belong to the target. The
-// argument into is the merged target, and the argument prepared is the position of the
-// PrepareMerge. The request for the merge succeeds, and all other pending requests fail. Entries
-// after PrepareMerge never have an effect, so clients can retry pending writes in the target.
+// endMerged ends this peer, the merge source, whose keys now belong to the target. into is the
+// merged target, and prepared is the position of the PrepareMerge. The merge request succeeds, and
+// all other pending requests fail. Entries after PrepareMerge never take effect, so clients can
+// retry pending writes on the target.
 func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *Work) {
 	r.merge.ended = true
 	r.merge.requests.add(r.proposals.take(prepared))
@@ -319,20 +322,20 @@ func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *W
 	r.discardSnapshots(w)
 	r.withdrawView(w) // the target may delete the keys in this turn
 
-	// The peer's last view replaces any other view of the peer from this turn.
+	// The peer's final view replaces any other view it has produced in this turn.
 	w.Views = slices.DeleteFunc(w.Views, func(v View) bool { return v.Region.ID == r.id })
 	w.Views = append(w.Views, View{Region: r.region, Peer: r.peer, Removed: true})
 }
 
-// Ended reports whether the region was merged into its target, which has this peer's data and has
-// written this peer's tombstone.
+// Ended reports whether the region has been merged into its target, which now owns this peer's data
+// and has written this peer's tombstone.
 func (r *Replica) Ended() bool { return r.merge.ended }
 
-// applyRollbackMerge cancels the merge whose PrepareMerge c names, if the source is still frozen
-// for that merge. c can be late or a duplicate.
+// applyRollbackMerge cancels the merge whose PrepareMerge is identified by c, if the source is
+// still frozen for that merge. c may be late or a duplicate.
 //
-// The source then serves again, also after a restart, with a Version that is higher by one. The
-// requests for the merge get an EpochNotMatchError with the new a.region.
+// The source then resumes serving, even after a restart, with its Version incremented by one. The
+// merge requests get an EpochNotMatchError with the new a.region.
 func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {
 	if m := a.merging; m == nil || m.Prepared != (raftlog.Position{Index: c.Index, Term: c.Term}) {
 		return
@@ -343,10 +346,10 @@ func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {
 	PutRecord(a.batchFor(0), &Record{Peer: a.peer, Region: a.region, ConfState: a.conf})
 }
 
-// CommitMerge proposes that this region, the target, takes over source. The source must be frozen
+// CommitMerge proposes that this region, the target, take over source. The source must be frozen
 // for a merge into this region at its current epoch. CommitMerge does nothing if this region is
-// frozen itself or installs a snapshot, or if proposeOnce refuses. If the proposal fails, a later
-// tick tries again.
+// itself frozen or is installing a snapshot, or if proposeOnce refuses. If the proposal fails, a
+// later tick retries it.
 func (r *Replica) CommitMerge(source *Replica) {
 	m := source.merging
 	if r.merging != nil || r.installing() {
@@ -360,31 +363,31 @@ func (r *Replica) CommitMerge(source *Replica) {
 	})
 }
 
-// RollbackMerge proposes to end a merge that can no longer be committed. This peer is the source.
-// RollbackMerge does nothing if this peer doesn't lead, or if its last proposal is pending
+// RollbackMerge proposes aborting a merge that can no longer be committed. This peer is the source.
+// RollbackMerge does nothing if this peer isn't the leader or its last proposal is pending
 // (proposeOnce).
 func (r *Replica) RollbackMerge() {
 	at := r.merging.Prepared
 	r.proposeOnce(command.RollbackMerge{Index: at.Index, Term: at.Term})
 }
 
-// PassLeadership transfers leadership to another voter that responds, if this peer leads. If that
-// fails, a later call chooses again.
+// PassLeadership transfers leadership to another responsive voter, if this peer is the leader. If
+// the transfer fails, a later call chooses again.
 func (r *Replica) PassLeadership() {
 	status := r.node.Status()
 	// A transfer to a silent voter would block the region's writes for an election timeout.
 	cannotLead := func(id uint64) bool { return id == r.peer.ID || !r.responds(id) }
 	others := slices.DeleteFunc(status.ConfState.Voters, cannotLead)
-	// A new leader waits for its first tick. Otherwise, if every peer wants to give up the
-	// leadership, the peers would pass it around without a pause.
+	// A new leader waits for its first tick. Otherwise, if every peer wanted to give up leadership,
+	// they would pass it around continuously.
 	hasTicked := r.followers.ticks > 0
 	if r.node.IsLeader() && hasTicked && status.Transferee == raft.None && len(others) > 0 {
 		_ = r.node.TransferLeader(others[r.cfg.Rand.IntN(len(others))])
 	}
 }
 
-// proposeOnce proposes a CommitMerge or a RollbackMerge, if this peer leads and its last such
-// proposal is not pending.
+// proposeOnce proposes a CommitMerge or a RollbackMerge if this peer is the leader and its last
+// such proposal is not pending.
 func (r *Replica) proposeOnce(c command.Command) {
 	last := r.merge.proposed
 	pending := last.Term == r.node.Term() && last.Index > r.applied.Index
@@ -401,7 +404,7 @@ func (r *Replica) proposeOnce(c command.Command) {
 }
 
 // postponeMerges returns the committed entries before the first CommitMerge. The CommitMerge and
-// all later entries wait for applyPostponed, and raft returns no more entries meanwhile.
+// all later entries wait for applyPostponed, and raft returns no more entries until then.
 func (r *Replica) postponeMerges(entries []raft.Entry) []raft.Entry {
 	n := countBeforeMerge(entries)
 	if n < len(entries) {
@@ -412,7 +415,7 @@ func (r *Replica) postponeMerges(entries []raft.Entry) []raft.Entry {
 }
 
 // countBeforeMerge returns the number of entries before the first CommitMerge, or len(entries) if
-// there is no CommitMerge.
+// there is none.
 func countBeforeMerge(entries []raft.Entry) int {
 	isMerge := func(e raft.Entry) bool { return e.Type == raft.EntryNormal && command.IsCommitMerge(e.Data) }
 	if i := slices.IndexFunc(entries, isMerge); i >= 0 {
@@ -425,7 +428,7 @@ func countBeforeMerge(entries []raft.Entry) int {
 // ready.
 func (r *Replica) applyPostponed(w *Work) error {
 	if r.merge.postponed == nil {
-		if r.merging == nil { // a request still waits here only if a snapshot has ended the merge
+		if r.merging == nil { // a request is still waiting here only if a snapshot ended the merge
 			r.merge.requests.failAll("a snapshot replaced the log", w)
 		}
 		return nil
@@ -436,7 +439,7 @@ func (r *Replica) applyPostponed(w *Work) error {
 		if r.waitsForSource(&entries[0]) {
 			return nil
 		}
-		// entries[0] is a CommitMerge. Apply it, and the entries before the next CommitMerge.
+		// entries[0] is a CommitMerge. Apply it along with the entries before the next CommitMerge.
 		n := 1 + countBeforeMerge(entries[1:])
 		if err := r.apply(entries[:n], w); err != nil {
 			return err
@@ -448,9 +451,9 @@ func (r *Replica) applyPostponed(w *Work) error {
 	return nil
 }
 
-// waitsForSource reports whether a CommitMerge can't be applied yet, because the source's peer here
-// has not applied all entries that precede PrepareMerge. A CommitMerge without an effect doesn't
-// wait. If the result is true, r.merge.awaited names the source.
+// waitsForSource reports whether a CommitMerge can't be applied yet because the source's local peer
+// has not applied all entries before PrepareMerge. A CommitMerge that has no effect doesn't wait.
+// If the result is true, r.merge.awaited identifies the source.
 func (r *Replica) waitsForSource(e *raft.Entry) bool {
 	decoded, err := command.Decode(e.Data)
 	if err != nil {
@@ -470,12 +473,12 @@ func (r *Replica) waitsForSource(e *raft.Entry) bool {
 }
 
 // AwaitedSource returns the region whose peer on this store must apply its log before this peer can
-// take it over; 0 if there is none.
+// take it over, or 0 if there is none.
 func (r *Replica) AwaitedSource() uint64 { return r.merge.awaited }
 
-// RequestSnapshot says whether this peer needs a snapshot, because this store no longer has the
-// source of a merge that the peer must apply. Only a follower can get a snapshot, so a leader
-// passes its leadership on.
+// RequestSnapshot sets whether this peer needs a snapshot because this store no longer has the
+// source of a merge the peer must apply. Only a follower can receive a snapshot, so a leader
+// transfers its leadership.
 func (r *Replica) RequestSnapshot(wanted bool) {
 	r.merge.needsSnapshot = wanted
 	r.node.RequestSnapshot(wanted)

@@ -1,4 +1,4 @@
-// Messages between stores, and the lookup of a peer's store.
+// Messages between stores, and looking up a peer's store.
 
 package replica
 
@@ -10,47 +10,49 @@ import (
 	"tinykv/raft"
 )
 
-// Message goes from one store to another. Normally it is a raft message between two peers of a
-// region, with the fields that a store needs to find the receiver and to detect stale senders.
+// Message is sent from one store to another. It is normally a raft message between two peers of a
+// region, plus the fields a store needs to find the receiver and detect stale senders.
 //
-// A snapshot crosses the network as a Stream. The receiving store then makes a Message of the type
-// MsgSnap for it, only to find or create the peer.
+// A snapshot crosses the network as a Stream. The receiving store then builds a Message of type
+// MsgSnap for it, solely to find or create the peer.
 type Message struct {
 	Kind     Kind // the zero value means a raft message
 	RegionID uint64
 	From, To region.Peer
-	Epoch    region.Epoch // the region's epoch that the sender has applied
-	// Range is the region's range that the sender has applied. It is set only in messages that can
-	// create the receiving peer: vote requests, and heartbeats of a leader that has not heard from
-	// the receiver in its term. Otherwise it is nil.
+	Epoch    region.Epoch // the region epoch the sender has applied
+	// Range is the region's range as applied by the sender. It is set only in messages that can
+	// create the receiving peer: vote requests, and heartbeats from a leader that has not heard
+	// from the receiver in its term. Otherwise it is nil.
 	Range *region.Range
-	// Incarnation is the number that the sender's store has chosen at its start. It is set in a
-	// leader's last append before the region hibernates, and in heartbeats of stores. Otherwise it
-	// is 0.
+	// Incarnation is the number the sender's store chose at startup. It is set in a leader's last
+	// append before the region hibernates, and in store heartbeats. Otherwise it is 0.
 	Incarnation uint64
-	// GrantsNoLease says that the sender may vote before a lease of the receiver would end, because
-	// its store has a shorter tick or uses no leases. The receiver's transport sets this field.
+	// GrantsNoLease means that the sender may vote before the receiver's lease would expire,
+	// because its store has a shorter tick or doesn't use leases. The receiver's transport sets
+	// this field.
 	GrantsNoLease bool
 	Raft          raft.Message     // its From and To are the ids of the peers above
 	Split         raftlog.Position // only in a split notice
 }
 
-// Kind says what a Message is. TiKV calls the kinds that raft never gets extra messages.
+// Kind is the type of a Message. TiKV uses the term "extra messages" for kinds that never reach
+// raft.
 type Kind uint8
 
-// The kinds of messages.
+// The message kinds.
 const (
 	// KindRaft is a raft message between two peers.
 	KindRaft Kind = iota
 	// KindStoreHeartbeat replaces the heartbeats of all hibernating regions that a store leads. It
-	// has only the two store ids and Incarnation.
+	// carries only the two store ids and Incarnation.
 	KindStoreHeartbeat
-	// KindStoreHeartbeatResp is the response to a store's heartbeat, with the same fields.
+	// KindStoreHeartbeatResp is the response to a store heartbeat and has the same fields.
 	KindStoreHeartbeatResp
-	// KindSplitNotice tells a peer that the entry at Split is committed. It comes from a store, and
-	// not from a peer: see origin.go in package store.
+	// KindSplitNotice tells a peer that the entry at Split is committed. It comes from a store
+	// rather than a peer: see origin.go in package store.
 	KindSplitNotice
-	// KindWakeUp ends the hibernation of a peer. It comes from a learner that misses its leader.
+	// KindWakeUp wakes a hibernating peer. It comes from a learner that isn't hearing from its
+	// leader.
 	KindWakeUp
 	// NumKinds is the number of kinds.
 	NumKinds
@@ -64,7 +66,7 @@ func (k Kind) String() string {
 	return [NumKinds]string{"Raft", "StoreHeartbeat", "StoreHeartbeatResp", "SplitNotice", "WakeUp"}[k]
 }
 
-// IsResponse reports whether the message proves that its sender hears the receiver's store.
+// IsResponse reports whether the message proves that its sender can hear the receiver's store.
 func (m *Message) IsResponse() bool {
 	if m.Kind == KindRaft {
 		return m.Raft.Type == raft.MsgAppResp || m.Raft.Type == raft.MsgHeartbeatResp
@@ -72,7 +74,7 @@ func (m *Message) IsResponse() bool {
 	return m.Kind == KindStoreHeartbeatResp || m.Kind == KindSplitNotice
 }
 
-// addRange adds Range to the messages of this peer that can create their receiver.
+// addRange sets Range in those of this peer's messages that can create their receiver.
 func (r *Replica) addRange(messages []Message) {
 	for i := range messages {
 		m := &messages[i]
@@ -86,18 +88,17 @@ func (r *Replica) addRange(messages []Message) {
 	}
 }
 
-// maxCachedPeers bounds the cached peers that are not members of the region as it is applied here.
-// A follower lags behind by a few membership changes at most, because the leader waits for each
-// change.
+// maxCachedPeers bounds the number of cached peers that are not members of the region as applied
+// here. A follower lags by at most a few membership changes, because the leader waits for each one.
 const maxCachedPeers = 8
 
-// peerCache finds the store of a peer by the peer's id, which is all that raft knows.
+// peerCache looks up a peer's store by peer id, which is all that raft knows.
 type peerCache struct {
-	region *region.Region // the replica's region; get looks at its peers first
-	others []region.Peer  // senders that are not members, or not yet; oldest first
+	region *region.Region // the replica's region; get checks its peers first
+	others []region.Peer  // senders that are not (or not yet) members, oldest first
 }
 
-// insert remembers the sender of a message, so that the reply reaches it.
+// insert remembers the sender of a message so that the reply can reach it.
 func (b *peerCache) insert(p region.Peer) {
 	if slices.Contains(b.region.Peers, p) || slices.Contains(b.others, p) {
 		return
@@ -108,7 +109,7 @@ func (b *peerCache) insert(p region.Peer) {
 	b.others = append(b.others, p)
 }
 
-// get returns the peer with this id; the zero Peer if it is unknown.
+// get returns the peer with the given id, or the zero Peer if it is unknown.
 func (b *peerCache) get(id uint64) region.Peer {
 	for _, p := range b.region.Peers {
 		if p.ID == id {

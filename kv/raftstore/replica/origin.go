@@ -1,5 +1,5 @@
-// The origin of a region is the split that has created it. origin.go in package store says why a
-// store must know it.
+// A region's origin is the split that created it. origin.go in package store explains why a store
+// needs to know it.
 
 package replica
 
@@ -12,8 +12,8 @@ import (
 	"tinykv/kv/raftstore/snapshot"
 )
 
-// OriginOf returns the origin of a region that this peer's last split has created, and nil for any
-// other region.
+// OriginOf returns the origin of a region created by this peer's last split, or nil for any other
+// region.
 func (r *Replica) OriginOf(regionID uint64) *snapshot.Origin {
 	if !slices.Contains(r.LastSplitRegions(), regionID) {
 		return nil
@@ -21,7 +21,7 @@ func (r *Replica) OriginOf(regionID uint64) *snapshot.Origin {
 	return r.LastSplitOrigin()
 }
 
-// LastSplitRegions returns the ids of the regions that this peer's last split has created.
+// LastSplitRegions returns the ids of the regions created by this peer's last split.
 func (r *Replica) LastSplitRegions() []uint64 {
 	if r.lastSplit == nil {
 		return nil
@@ -29,8 +29,8 @@ func (r *Replica) LastSplitRegions() []uint64 {
 	return r.lastSplit.Regions
 }
 
-// LastSplitOrigin returns the origin of the regions that this peer's last split has created; nil if
-// its region was never split.
+// LastSplitOrigin returns the origin of the regions created by this peer's last split, or nil if
+// its region has never been split.
 func (r *Replica) LastSplitOrigin() *snapshot.Origin {
 	if r.lastSplit == nil {
 		return nil
@@ -38,7 +38,7 @@ func (r *Replica) LastSplitOrigin() *snapshot.Origin {
 	return &snapshot.Origin{RegionID: r.id, Position: r.lastSplit.Position, Version: r.region.Epoch.Version}
 }
 
-// ReadOrigin returns the origin that has come with a snapshot of a region; nil if there is none.
+// ReadOrigin returns the origin that came with a region's snapshot, or nil if there is none.
 // Errors: ErrCorrupt, errors from the engine.
 func ReadOrigin(s engine.Snapshot, id uint64) (origin *snapshot.Origin, err error) {
 	value, err := s.Get(engine.Meta, recordKey(originPrefix, id))
@@ -63,7 +63,7 @@ func decodeOrigin(value []byte) (*snapshot.Origin, error) {
 	return origin, checkComplete(d)
 }
 
-// putOrigin adds the origin of a region to a batch.
+// putOrigin adds a region's origin to a batch.
 func putOrigin(b *engine.Batch, id uint64, origin *snapshot.Origin) {
 	value := origin.Append([]byte{recordVersion})
 	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Meta, Key: recordKey(originPrefix, id), Value: seal(value)})

@@ -1,4 +1,4 @@
-// How a peer makes room when too many peers of its store need ticks: see pace.go in package store.
+// How a peer makes room when too many peers on its store need ticks: see pace.go in package store.
 
 package replica
 
@@ -7,13 +7,14 @@ import (
 	"time"
 )
 
-// fruitlessElections is the number of election timeouts after which a peer without a leader lets
-// other peers go first. That is time for at least one campaign and its responses.
+// fruitlessElections is the number of election timeouts after which a peer without a leader yields
+// to other peers. That is long enough for at least one campaign and its responses.
 const fruitlessElections = 3
 
-// HastenHibernation is called once in each tick of a store with many awake peers. A leader then
-// counts as idle for Config.HibernateTicks. Raft has had no time to miss a member, so each member
-// must have sent a message since the tick before the region's last use, or be down.
+// HastenHibernation is called once per tick on a store with many awake peers. It makes a leader
+// count as having been idle for Config.HibernateTicks. Raft hasn't had time to notice a missing
+// member, so each member must either be down or have sent a message since the tick before the
+// region was last used.
 func (r *Replica) HastenHibernation() {
 	if !r.node.IsLeader() {
 		return
@@ -29,14 +30,15 @@ func (r *Replica) HastenHibernation() {
 	r.idle.ticks = max(r.idle.ticks, r.cfg.HibernateTicks)
 }
 
-// FindsNoLeader reports whether this peer has neither heard from a leader nor had a request for
-// several election timeouts since it woke up.
+// FindsNoLeader reports whether this peer has neither heard from a leader nor received a request
+// for several election timeouts since waking up.
 func (r *Replica) FindsNoLeader() bool {
 	ticks := min(r.silence.ticks, r.idle.ticks)
 	return !r.node.IsLeader() && ticks >= fruitlessElections*r.cfg.Raft.ElectionTicks
 }
 
-// MissTick replaces a Tick for which the store has no time. The lease runs on, and timeouts wait.
+// MissTick replaces a Tick that the store has no time for. The lease keeps running, but timeouts
+// are paused.
 func (r *Replica) MissTick(at time.Duration) {
 	r.tickedAt = at
 	r.node.MissTick()

@@ -1,4 +1,4 @@
-// Pending proposals: which caller waits for which entry.
+// Pending proposals: which caller is waiting for which entry.
 
 package replica
 
@@ -9,9 +9,9 @@ import (
 	"tinykv/kv/region"
 )
 
-// proposal is a proposed entry whose caller waits for the outcome. This peer proposed it as the
-// leader, and the field term is its term at that time. Index and term identify the entry everywhere
-// (Log Matching, Raft §5.3).
+// proposal is a proposed entry whose caller is waiting for the outcome. This peer proposed it as
+// leader, and term is its term at the time. The index and term identify the entry everywhere (Log
+// Matching, Raft §5.3).
 type proposal struct {
 	id        uint64
 	index     uint64
@@ -19,13 +19,13 @@ type proposal struct {
 	cancelled bool // its caller has given up; see expireCancelled
 }
 
-// proposalQueue holds the pending proposals in the order in which they were made: terms never
-// decrease, and indexes increase within a term. Two proposals of different terms may have the same
-// index. Which of the two is committed becomes known when an entry at that index is applied.
+// proposalQueue holds the pending proposals in the order they were made: terms never decrease, and
+// indexes increase within a term. Two proposals from different terms may have the same index. Which
+// one was committed becomes known when an entry at that index is applied.
 type proposalQueue struct {
 	queue []proposal
-	// cancelled is at least the number of cancelled proposals in the queue. The methods cancel and
-	// add raise it.
+	// cancelled is an upper bound on the number of cancelled proposals in the queue. The cancel and
+	// add methods increase it.
 	cancelled int
 }
 
@@ -35,14 +35,15 @@ func (q *proposalQueue) len() int { return len(q.queue) }
 func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
 
 // entryApplied answers and removes every proposal whose outcome is known now that the entry with
-// this index and term is applied. The entry's proposer gets the result err and the term. A proposal
-// that can no longer be committed gets a region.StaleCommandError.
+// the given index and term has been applied. The entry's proposer gets err as its result, along
+// with the term. A proposal that can no longer be committed gets a region.StaleCommandError.
 //
 // See [Work.answer].
 func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 	// n counts the answered proposals, which are at the front of the queue.
 	n := 0
-	// Terms never fall along the log, so a proposal of an earlier term is lost, whatever its index.
+	// Terms never decrease along the log, so a proposal from an earlier term is lost, whatever its
+	// index.
 	for n < len(q.queue) && q.queue[n].term < term {
 		w.answer(q.queue[n].id, &region.StaleCommandError{}, 0)
 		n++
@@ -54,12 +55,12 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 	q.queue = q.queue[n:]
 }
 
-// snapshotAccepted runs when a snapshot has replaced the log up to upTo, so that this peer will
-// never apply those entries.
+// snapshotAccepted is called when a snapshot has replaced the log up to upTo, which means this peer
+// will never apply those entries.
 //
 // A proposal that the snapshot may include gets a region.UndeterminedError. Any other proposal gets
-// a region.StaleCommandError if its term is too early for an entry after upTo. Only the proposals
-// without an answer stay in the queue.
+// a region.StaleCommandError if its term is too old for an entry after upTo. Only unanswered
+// proposals stay in the queue.
 func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
 	kept := q.queue[:0]
 	for _, p := range q.queue {
@@ -75,7 +76,7 @@ func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
 	q.queue = kept
 }
 
-// take removes and returns the proposal at a position, if there is one. It doesn't answer it.
+// take removes and returns the proposal at the given position, if any, without answering it.
 func (q *proposalQueue) take(at raftlog.Position) (taken []proposal) {
 	q.queue = slices.DeleteFunc(q.queue, func(p proposal) bool {
 		found := p.index == at.Index && p.term == at.Term
@@ -87,8 +88,8 @@ func (q *proposalQueue) take(at raftlog.Position) (taken []proposal) {
 	return taken
 }
 
-// add adds proposals that were taken from another queue. Any of them may be cancelled already, so
-// the upper bound q.cancelled grows by their number.
+// add adds proposals taken from another queue. Any of them may already be cancelled, so they all
+// count towards the upper bound q.cancelled.
 func (q *proposalQueue) add(taken []proposal) {
 	q.queue = append(q.queue, taken...)
 	q.cancelled += len(taken)
@@ -114,13 +115,13 @@ func (q *proposalQueue) cancel(id uint64) bool {
 	return false
 }
 
-// expireCancelled answers cancelled proposals with a region.UndeterminedError, and removes them.
-// leadTerm is the term in which this peer leads, or 0.
+// expireCancelled answers cancelled proposals with a region.UndeterminedError and removes them.
+// leadTerm is the term in which this peer is the leader, or 0.
 //
-// An answer releases the caller's latches. So a cancelled proposal stays for as long as this peer
-// can serve another request in the proposal's term.
+// An answer releases the caller's latches, so a cancelled proposal is kept as long as this peer can
+// serve another request in the proposal's term.
 //
-// Each turn calls expireCancelled, so it must be cheap if no proposal is cancelled.
+// expireCancelled is called on every turn, so it must be cheap when no proposal is cancelled.
 func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 	if q.cancelled == 0 {
 		return
@@ -133,7 +134,7 @@ func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 			kept = append(kept, p)
 		case p.term == leadTerm:
 			// The entry may still be applied. If its latches were released now, the next request
-			// could read the old value, and overwrite this write.
+			// could read the old value and overwrite this write.
 			kept = append(kept, p)
 			q.cancelled++
 		default:
@@ -143,8 +144,8 @@ func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 	q.queue = kept
 }
 
-// failAll answers all proposals with UndeterminedError: this peer will not learn their outcome. It
-// must be cheap for an empty queue, because each turn of each peer calls it.
+// failAll answers all proposals with an UndeterminedError, since this peer will not learn their
+// outcome. It must be cheap for an empty queue, because every peer calls it on every turn.
 func (q *proposalQueue) failAll(reason string, w *Work) {
 	if q.len() > 0 {
 		q.answerAll(&region.UndeterminedError{Reason: reason}, w)

@@ -12,12 +12,11 @@ import (
 	"tinykv/raft"
 )
 
-// Propose asks raft to replicate batch, as a command.Write of the region's current epoch. The
-// caller must not change batch afterwards. A later turn answers the request id, unless Propose
-// returns an error or done is true. done means that the write was valid and empty, and needs no
-// entry.
+// Propose asks raft to replicate batch as a command.Write with the region's current epoch. The
+// caller must not modify batch afterwards. A later turn answers request id, unless Propose returns
+// an error or done is true. done means that the write was valid but empty, so it needs no entry.
 //
-// After an error the write never takes effect. The errors come from [Replica.checkWrite] and
+// If Propose fails, the write never takes effect. Errors come from [Replica.checkWrite] and
 // [Replica.trackProposal], or wrap engine.ErrTooLarge if the command can't be encoded.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil {
@@ -35,11 +34,11 @@ func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *eng
 
 // checkWrite returns the first reason to refuse a write:
 //
-//   - the request names another peer or epoch (check);
+//   - the request specifies a different peer or epoch (check);
 //   - this peer is not the leader (checkLeader);
-//   - the request requires a term (term != 0) and this peer leads in another one:
-//     StaleCommandError. Another leader may have overwritten what the caller has read in the
-//     required term;
+//   - the request requires a term (term != 0) and this peer is the leader in a different one:
+//     StaleCommandError. Another leader may have overwritten what the caller read in the required
+//     term;
 //   - the batch doesn't fit the region (checkBatch);
 //   - Limits.MaxWrites proposals are pending: BusyError.
 func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batch) error {
@@ -61,11 +60,11 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 	return nil
 }
 
-// trackProposal makes the request id wait in r.proposals for the entry that this leader has just
-// proposed. err is the result of RawNode.Propose.
+// trackProposal makes request id wait in r.proposals for the entry this leader has just proposed.
+// err is the result of RawNode.Propose.
 //
-// If raft has refused the entry, the request doesn't wait. trackProposal then returns a
-// region.BusyError for raft.ErrProposalDropped, and any other error as it is.
+// If raft refused the entry, the request doesn't wait. trackProposal then returns a
+// region.BusyError for raft.ErrProposalDropped, and any other error unchanged.
 func (r *Replica) trackProposal(id uint64, err error) error {
 	switch {
 	case errors.Is(err, raft.ErrProposalDropped):
@@ -77,9 +76,9 @@ func (r *Replica) trackProposal(id uint64, err error) error {
 	return nil
 }
 
-// Cancel tells the peer that the caller of a request has given up. A pending read is removed:
-// Cancel returns true, and the answer is ErrCancelled. A pending write is marked; see
-// proposalQueue.expireCancelled. A pending merge is marked too, and the next turn answers it.
+// Cancel tells the peer that a request's caller has given up. A pending read is removed: Cancel
+// returns true, and the answer is ErrCancelled. A pending write is marked; see
+// proposalQueue.expireCancelled. A pending merge is also marked, and the next turn answers it.
 func (r *Replica) Cancel(id uint64) (answered bool) {
 	if r.proposals.cancel(id) || r.merge.requests.cancel(id) {
 		return false
@@ -87,7 +86,7 @@ func (r *Replica) Cancel(id uint64) (answered bool) {
 	return r.reads.cancel(id)
 }
 
-// FailPending answers all pending requests because the peer or its store ends.
+// FailPending answers all pending requests because the peer or its store is stopping.
 func (r *Replica) FailPending(reason string, w *Work) {
 	r.proposals.failAll(reason, w)
 	r.merge.requests.failAll(reason, w)

@@ -7,18 +7,18 @@ import "fmt"
 // HasReady reports whether raft has work for a turn.
 func (r *Replica) HasReady() bool { return r.node.HasReady() }
 
-// Ready adds the work of one turn to w. After an error the store must stop and w is invalid.
-// Otherwise the caller carries out the work and calls Done before it calls Ready again. An error is
-// ErrCorrupt, or comes from the log or the data engine.
+// Ready adds one turn's work to w. If it fails, the store must stop and w is invalid. Otherwise the
+// caller carries out the work and calls Done before calling Ready again. The error is either
+// ErrCorrupt or an error from the log or the data engine.
 //
-// A turn has four phases, and each needs the result of the one before:
+// A turn has four phases, each of which depends on the result of the previous one:
 //
-//  1. beginTurn: what has happened since the last turn becomes input for raft.
+//  1. beginTurn: events since the last turn become input for raft.
 //  2. advance: raft's Ready is persisted, and committed entries are applied.
-//  3. completeMessages: the messages of phase 2 get the region as it is applied now.
+//  3. completeMessages: the messages from phase 2 are updated with the region as now applied.
 //  4. endTurn: clients and readers learn the new state.
 func (r *Replica) Ready(w *Work) error {
-	// w may have messages of other peers already. The messages of this peer begin at these indexes.
+	// w may already hold messages from other peers. This peer's messages start at these indexes.
 	immediate, deferred := len(w.Immediate), len(w.Deferred)
 	r.beginTurn(w)
 	if err := r.advance(w); err != nil {
@@ -29,12 +29,12 @@ func (r *Replica) Ready(w *Work) error {
 	return nil
 }
 
-// beginTurn handles what has ended since the last turn: a task of asynchronous apply, this peer's
+// beginTurn handles whatever has ended since the last turn: an asynchronous apply task, this peer's
 // leadership, or an installation. The order matters in two places:
 //   - finishApply comes before handleRoleChange, so that a cancelled write gets its result if the
-//     task has applied that write.
-//   - requestReadIndex comes last, so that it covers only the reads that are still pending. The
-//     Ready of this turn then has the request.
+//     task has applied it.
+//   - requestReadIndex comes last, so that it covers only the reads that are still pending. This
+//     turn's Ready then includes the request.
 func (r *Replica) beginTurn(w *Work) {
 	r.recordUsedIDs()
 	r.finishApply(w)
@@ -44,10 +44,10 @@ func (r *Replica) beginTurn(w *Work) {
 	r.requestReadIndex()
 }
 
-// advance adds this turn's changes of the log and of the data to w. Entries must be applied in log
-// order, so a postponed CommitMerge (applyPostponed) comes before the entries that were queued
-// after it (applyQueued). The cleanup comes last: clearReplaced depends on the accepted snapshot,
-// and truncateLog depends on the applied CompactLog.
+// advance adds this turn's log and data changes to w. Entries must be applied in log order, so a
+// postponed CommitMerge (applyPostponed) comes before the entries queued after it (applyQueued).
+// Cleanup comes last: clearReplaced depends on the accepted snapshot, and truncateLog depends on
+// the applied CompactLog.
 func (r *Replica) advance(w *Work) error {
 	before := r.applied
 	if err := r.processReady(w); err != nil {
@@ -69,9 +69,9 @@ func (r *Replica) advance(w *Work) error {
 	return r.truncateLog(w)
 }
 
-// completeMessages adjusts the messages of this peer with the state that raft doesn't know. This
-// peer's messages are w.Immediate[immediate:] and w.Deferred[deferred:]. completeMessages first
-// adds and drops messages, and then fills in the fields of each one.
+// completeMessages adjusts this peer's messages, w.Immediate[immediate:] and w.Deferred[deferred:],
+// using state that raft doesn't know about. It first adds and drops messages, then fills in the
+// fields of each one.
 func (r *Replica) completeMessages(w *Work, immediate, deferred int) {
 	r.wakeMembers(w)
 	if len(w.Deferred) > deferred {
@@ -87,7 +87,7 @@ func (r *Replica) completeMessages(w *Work, immediate, deferred int) {
 }
 
 // endTurn makes the new state visible to clients and readers. It first stops the reads that the new
-// state makes unsafe. Then it answers the other reads, and publishes the view.
+// state makes unsafe, then answers the other reads and publishes the view.
 func (r *Replica) endTurn(w *Work) {
 	r.failFollowerReads(w)
 	r.suspendLease(w)
@@ -95,8 +95,8 @@ func (r *Replica) endTurn(w *Work) {
 	r.publish(w)
 }
 
-// processReady processes the raft Ready, if there is one. It also discards the received snapshots
-// that raft has not taken, even if there is no Ready.
+// processReady processes the raft Ready, if there is one. It also discards any received snapshots
+// that raft has not accepted, even if there is no Ready.
 func (r *Replica) processReady(w *Work) error {
 	if !r.node.HasReady() {
 		return r.acceptSnapshot(nil, w)
@@ -121,8 +121,8 @@ func (r *Replica) processReady(w *Work) error {
 	return r.apply(rd.CommittedEntries, w)
 }
 
-// Done reports that the Work of the last Ready was carried out. It tells raft once what is
-// persisted and what is applied ([Replica.inProgress]). Readers now have the view of this turn.
+// Done reports that the Work from the last Ready has been carried out. It tells raft, only once,
+// what has been persisted and applied ([Replica.inProgress]). Readers now have this turn's view.
 func (r *Replica) Done() {
 	if r.inProgress.number > 0 {
 		r.node.Persisted(r.inProgress.number)
@@ -134,10 +134,10 @@ func (r *Replica) Done() {
 	r.published = r.next
 }
 
-// handleRoleChange updates r.leadTerm, the term in which this peer led in the last turn. The new
-// value is the current term, or 0 if the peer does not lead. If the peer doesn't lead, or leads in
-// another term than before, pending reads fail with NotLeaderError. Reads that arrived in the same
-// turn as the election are kept, and so are follower reads of this term.
+// handleRoleChange updates r.leadTerm, the term in which this peer was leader in the last turn. The
+// new value is the current term, or 0 if the peer isn't the leader. If it isn't the leader, or is
+// the leader in a different term than before, pending reads fail with NotLeaderError. Reads that
+// arrived in the same turn as the election are kept, as are follower reads from this term.
 //
 // Proposals keep waiting, because the next leader may commit them (rule R3 in doc.go). Only
 // cancelled proposals expire.
@@ -150,13 +150,14 @@ func (r *Replica) handleRoleChange(w *Work) {
 	cannotServe := r.leadTerm == 0 && !r.servesFollowerReads()
 	deposed := before != 0 && before != r.leadTerm
 	if cannotServe || deposed {
-		// The next leader would take forwarded reads for follower reads, which slow its own reads
-		// for its whole term. Raft can also have reads that a split or a merge has failed already.
+		// The next leader would mistake forwarded reads for follower reads, which slow down its own
+		// reads for its whole term. Raft may also hold reads that have already failed due to a
+		// split or merge.
 		r.node.ForgetReads()
 	}
 	if (cannotServe || deposed) && r.reads.waits() {
 		r.reads.failAll(r.notLeader(), w)
 	}
 	r.proposals.expireCancelled(r.leadTerm, w)
-	r.merge.requests.expireCancelled(0, w) // 0: answer even on a leader, because a merge may take long
+	r.merge.requests.expireCancelled(0, w) // 0: answer even on a leader, because a merge can be slow
 }

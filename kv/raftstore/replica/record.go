@@ -1,15 +1,15 @@
-// What a store records about its peers: up to four keys in engine.Meta for each region.
+// What a store records about its peers: up to four keys per region in engine.Meta.
 //
 //	'a' region id (8 bytes)   the position up to which the data engine has applied the region's log
 //	'o' region id (8 bytes)   the split that has created the region, if a snapshot has named it (origin.go)
 //	'r' region id (8 bytes)   this store's peer, the region, the configuration, and whether the peer was removed
 //	's' region id (8 bytes)   the region's last split, if it was ever split (last_split.go)
 //
-// A value consists of: version (1 byte); numbers as uvarints, keys as length and bytes; CRC-32C (4
-// bytes, little endian). The checksum is there because not every engine has checksums of its own.
-// Region ids in keys are big endian, which keeps them in order.
+// A value consists of: version (1 byte); numbers as uvarints, keys as length-prefixed bytes;
+// CRC-32C (4 bytes, little endian). The checksum is needed because not every engine has its own.
+// Region ids in keys are big endian, so they sort in order.
 //
-// A new record, or a change of one, needs the next format in package datadir.
+// Adding or changing a record requires incrementing format in package datadir.
 
 package replica
 
@@ -26,15 +26,15 @@ import (
 	"tinykv/raft"
 )
 
-// Record describes a store's peer of a region, as of the applied position that is written with it.
+// Record describes a store's peer of a region, as of the applied position written with it.
 type Record struct {
 	Peer      region.Peer
 	Region    region.Region
 	ConfState raft.ConfState
-	Tombstone bool     // the peer was removed and must not be created again
+	Tombstone bool     // the peer was removed and must not be recreated
 	Merging   *Merging // set while the region is being merged into another one
-	// SpareUntil is not 0 if the peer is a spare copy that a recovery has left (retire.go). It is
-	// the Version of the regions that the recovery has created.
+	// SpareUntil is nonzero if the peer is a spare copy left by a recovery (retire.go). It is the
+	// Version of the regions that the recovery created.
 	SpareUntil uint64
 }
 
@@ -49,7 +49,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// appliedKey returns the key of a region's applied position, in the column family Meta.
+// appliedKey returns the key for a region's applied position in the Meta column family.
 func appliedKey(id uint64) []byte { return recordKey(appliedPrefix, id) }
 
 func regionKey(id uint64) []byte { return recordKey(regionPrefix, id) }
@@ -60,7 +60,7 @@ func recordKey(prefix byte, id uint64) []byte {
 	return binary.BigEndian.AppendUint64(key, id)
 }
 
-// PutApplied adds the applied position of a region to a batch.
+// PutApplied adds a region's applied position to a batch.
 func PutApplied(b *engine.Batch, id uint64, p raftlog.Position) {
 	value := binary.AppendUvarint([]byte{recordVersion}, p.Index)
 	value = binary.AppendUvarint(value, p.Term)
@@ -76,7 +76,7 @@ func PutRecord(b *engine.Batch, rec *Record) {
 	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Meta, Key: regionKey(rec.Region.ID), Value: rec.encode()})
 }
 
-// ReadApplied returns the applied position of a region; false if there is none. Errors: ErrCorrupt,
+// ReadApplied returns a region's applied position, or false if there is none. Errors: ErrCorrupt,
 // errors from the engine.
 func ReadApplied(s engine.Snapshot, id uint64) (raftlog.Position, bool, error) {
 	value, err := s.Get(engine.Meta, appliedKey(id))
@@ -102,7 +102,7 @@ func decodeApplied(value []byte) (raftlog.Position, error) {
 	return p, checkComplete(d)
 }
 
-// ReadRecord returns the record of a region's peer; false if there is none. Errors: ErrCorrupt,
+// ReadRecord returns the record of a region's peer, or false if there is none. Errors: ErrCorrupt,
 // errors from the engine.
 func ReadRecord(s engine.Snapshot, id uint64) (Record, bool, error) {
 	value, err := s.Get(engine.Meta, regionKey(id))
@@ -122,8 +122,8 @@ func ReadRecord(s engine.Snapshot, id uint64) (Record, bool, error) {
 	return rec, true, nil
 }
 
-// RecordedRegions returns the ids of all regions that have a record, ascending. Errors: ErrCorrupt,
-// errors from the engine.
+// RecordedRegions returns the ids of all regions that have a record, in ascending order. Errors:
+// ErrCorrupt, errors from the engine.
 func RecordedRegions(s engine.Snapshot) ([]uint64, error) {
 	it, err := s.Iterator(engine.Meta, engine.IterOptions{Lower: []byte{regionPrefix}, Upper: []byte{regionPrefix + 1}})
 	if err != nil {
@@ -140,8 +140,8 @@ func RecordedRegions(s engine.Snapshot) ([]uint64, error) {
 	return ids, it.Err()
 }
 
-// encode returns the value of a record: the state, the peer, the region with its configuration, and
-// the further numbers that the state needs.
+// encode returns a record's value: the state, the peer, the region with its configuration, and any
+// additional numbers the state needs.
 func (rec *Record) encode() []byte {
 	state := stateMember
 	switch {
@@ -165,7 +165,7 @@ func (rec *Record) encode() []byte {
 	return seal(b)
 }
 
-// The states of a peer. The state is the first number of an encoded record.
+// Peer states. The state is the first number in an encoded record.
 const (
 	stateMember uint64 = iota
 	stateTombstone
@@ -200,7 +200,7 @@ func seal(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// unseal checks the checksum and the version of a value, and returns a decoder of the rest.
+// unseal verifies a value's checksum and version and returns a decoder for the rest.
 func unseal(b []byte) (*regionbin.Decoder, error) {
 	if len(b) < 1+crc32.Size { // the version and the checksum
 		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))

@@ -7,50 +7,52 @@ import (
 	"fmt"
 )
 
-// Reason is why a message or a snapshot was refused. Each reason has a counter.
+// Reason says why a message or snapshot was refused. Each reason has a counter.
 type Reason uint8
 
-// The reasons. In their comments, "it" is the refused message or snapshot.
+// The reasons. In the comments below, "it" is the refused message or snapshot.
 const (
 	// OtherCluster means that the snapshot comes from another cluster.
 	OtherCluster Reason = iota
 	// OtherStore means that it is addressed to another store.
 	OtherStore
-	// UnknownRegion means that the store has no peer of the region, and the message can't create
+	// UnknownRegion means that the store has no peer for the region and the message can't create
 	// one.
 	UnknownRegion
 	// StalePeer means that it is addressed to a peer that was removed or replaced.
 	StalePeer
-	// StaleEpoch means that its epoch is older than the region's, and the sender is no longer a
+	// StaleEpoch means that its epoch is older than the region's and the sender is no longer a
 	// member.
 	StaleEpoch
-	// BadMessage means that no correct peer sends this. This includes messages that fail raft's
-	// checks of terms and indexes.
+	// BadMessage means that no correct peer would send it. This includes messages that fail raft's
+	// term and index checks.
 	BadMessage
-	// BadEntry means that an entry has a wrong checksum, or is larger than any command.
+	// BadEntry means that an entry has a bad checksum or is larger than any command.
 	BadEntry
 	// NewerEntry means that a command is from a newer version of this program. Upgrade this store.
 	NewerEntry
 	// UnknownSender means that a response comes from a peer that is not a member.
 	UnknownSender
-	// Uninitialized means that the peer waits for its first snapshot and can't use this message.
+	// Uninitialized means that the peer is waiting for its first snapshot and can't use this
+	// message.
 	Uninitialized
 	// Installing means that the peer is installing another snapshot.
 	Installing
 	// BadSnapshot means that the snapshot's header contradicts itself.
 	BadSnapshot
-	// Overlap means that another region of this store holds keys of the snapshot.
+	// Overlap means that another region on this store holds keys in the snapshot's range.
 	Overlap
-	// SplitPending means that another region of this store holds keys of the message's region. The
-	// message probably comes from a new region whose split is not applied here yet, or not durable.
+	// SplitPending means that another region on this store holds keys of the message's region. The
+	// message probably comes from a new region whose split is not yet applied here, or not yet
+	// durable.
 	SplitPending
 	// TooMany means that the store has Limits.MaxPeers peers, or Limits.MaxUninitialized peers
 	// without data.
 	TooMany
 	// Stopped means that the store has stopped.
 	Stopped
-	// Retired means that the peer has stopped working, and waits to be replaced. retire.go says
-	// why.
+	// Retired means that the peer has stopped working and is waiting to be replaced. retire.go
+	// explains why.
 	Retired
 	// NumReasons is the number of reasons.
 	NumReasons
@@ -64,7 +66,7 @@ var reasonNames = [NumReasons]string{
 	TooMany: "too_many", Stopped: "stopped", Retired: "retired",
 }
 
-// String returns the reason's name in metrics.
+// String returns the reason's name as used in metrics.
 func (r Reason) String() string {
 	if r >= NumReasons {
 		return "unknown"
@@ -72,7 +74,7 @@ func (r Reason) String() string {
 	return reasonNames[r]
 }
 
-// RefusedError is the error of a refused message or snapshot. The message or snapshot had no
+// RefusedError is the error for a refused message or snapshot. The message or snapshot had no
 // effect.
 type RefusedError struct {
 	Reason Reason
@@ -89,7 +91,7 @@ func (e *RefusedError) Error() string {
 // Unwrap returns the details.
 func (e *RefusedError) Unwrap() error { return e.Err }
 
-// IsRefused reports whether err is a RefusedError with this reason.
+// IsRefused reports whether err is a RefusedError with the given reason.
 func IsRefused(err error, reason Reason) bool {
 	var refused *RefusedError
 	return errors.As(err, &refused) && refused.Reason == reason

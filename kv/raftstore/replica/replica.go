@@ -1,4 +1,4 @@
-// The type Replica: how a peer is created and opened, and how it ticks. ready.go has what a peer
+// The Replica type: how a peer is created and opened, and how it ticks. ready.go covers what a peer
 // does in one turn of the store's loop.
 
 package replica
@@ -16,18 +16,18 @@ import (
 	"tinykv/raft"
 )
 
-// Errors of a replica.
+// Replica errors.
 var (
-	// ErrCorrupt means that the state on disk is corrupt or inconsistent. The text says what is
+	// ErrCorrupt means that the on-disk state is corrupt or inconsistent. The message says what is
 	// wrong.
 	ErrCorrupt = errors.New("replica: corrupt")
 	// ErrCancelled means that the request was cancelled and had no effect.
 	ErrCancelled = errors.New("replica: cancelled")
 )
 
-// Replica is one peer of one region: a member of a Raft group, and the state that it has applied.
-// It reads the log and the data engine, and returns its writes and messages in a Work. Its methods
-// must be called from one goroutine.
+// Replica is one peer of one region: a member of a Raft group, together with the state it has
+// applied. It reads the log and the data engine and returns its writes and messages in a Work. Its
+// methods must be called from a single goroutine.
 type Replica struct {
 	appliedState
 
@@ -35,29 +35,29 @@ type Replica struct {
 	node  *raft.RawNode
 	peers peerCache
 
-	logged   bool          // the store's raft log knows this region
-	owner    uint64        // the id of the peer that the log names as its owner; only used while this peer has no data
-	leadTerm uint64        // the term in which this peer led in the last turn; 0 if it did not lead
-	tickedAt time.Duration // the time at which the last tick was due
+	logged   bool          // the store's raft log knows about this region
+	owner    uint64        // the peer id the log records as its owner; used only while this peer has no data
+	leadTerm uint64        // the term in which this peer was leader in the last turn; 0 if it wasn't
+	tickedAt time.Duration // when the last tick was due
 	replayTo uint64        // the commit index when the peer was opened
-	commit   uint64        // the commit index that was last written to the log
+	commit   uint64        // the commit index last written to the log
 
-	proposals  proposalQueue // proposals whose callers wait for the outcome
-	queue      applyQueue    // committed entries that wait to be applied; empty without Config.AsyncApply
+	proposals  proposalQueue // proposals whose callers await the outcome
+	queue      applyQueue    // committed entries waiting to be applied; empty without Config.AsyncApply
 	reads      pendingReads
 	compact    compaction
 	install    installation     // received snapshots
 	removed    *removal         // nil unless the peer knows that it was removed
 	retired    error            // why the peer has retired, or nil: see retire.go
-	spareUntil uint64           // not 0 for a spare copy: see Record.SpareUntil
+	spareUntil uint64           // nonzero for a spare copy: see Record.SpareUntil
 	silence    silence          // how long this peer has been without a leader: see leaderless.go
-	followers  followers        // on a leader, which members are down or lag behind: see followers.go
+	followers  followers        // on a leader, which members are down or lagging: see followers.go
 	idle       idleness         // how long the region has been idle: see hibernate.go
-	split      raftlog.Position // the last split, or PrepareMerge, that this peer proposed
-	early      *earlyAppend     // the append that waits for a later Version, or nil: see early_append.go
+	split      raftlog.Position // the last split or PrepareMerge that this peer proposed
+	early      *earlyAppend     // the append waiting for a later Version, or nil: see early_append.go
 	merge      mergeProgress
 	contacts   []contact // when each member last sent a message: see joint.go
-	usedIDs    []uint64  // the ids of all members, present or former, that this peer has seen since its start
+	usedIDs    []uint64  // the ids of all current and former members this peer has seen since it started
 
 	followerReads followerReads
 
@@ -69,9 +69,9 @@ type Replica struct {
 	next      View // the view after this turn
 }
 
-// New creates a peer without data, which waits for its first snapshot. The log may still have a
-// hard state of the region, from an earlier peer on this store. The new peer takes over that hard
-// state, because keeping an old vote is safe.
+// New creates a peer that has no data and waits for its first snapshot. The log may still hold a
+// hard state for the region from an earlier peer on this store. The new peer inherits it, because
+// keeping an old vote is safe.
 func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
 	r := &Replica{appliedState: emptyState(regionID, peer), cfg: cfg}
 	state, logged, err := cfg.Log.State(regionID)
@@ -83,9 +83,9 @@ func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
 	return r, r.start(state)
 }
 
-// Open opens a peer that exists on disk. rec must come from the engine snapshot data. If the log
-// records a snapshot to install, the installation starts again. Errors: ErrCorrupt, errors from
-// the log and the engine.
+// Open opens a peer that exists on disk. rec must come from data, an engine snapshot. If the log
+// records a snapshot to install, the installation restarts. Errors: ErrCorrupt, errors from the log
+// and the engine.
 func Open(cfg *Config, data engine.Snapshot, rec Record) (*Replica, error) {
 	applied, found, err := ReadApplied(data, rec.Region.ID)
 	if err != nil {
@@ -101,8 +101,8 @@ func Open(cfg *Config, data engine.Snapshot, rec Record) (*Replica, error) {
 	return open(cfg, &rec, applied, lastSplit)
 }
 
-// OpenCreated opens the peer of a region that a split has just created. Its record and its log
-// must be written. Errors: ErrCorrupt, errors from the log.
+// OpenCreated opens the peer of a region just created by a split. Its record and log must already
+// have been written. Errors: ErrCorrupt, errors from the log.
 func OpenCreated(cfg *Config, rec Record) (*Replica, error) {
 	return open(cfg, &rec, InitialPosition, nil)
 }
@@ -132,7 +132,7 @@ func OpenInstalling(cfg *Config, regionID uint64, state raftlog.State) (*Replica
 	return r, r.start(state)
 }
 
-// start creates the raft node from the fields of r and the state of the log.
+// start creates the raft node from r's fields and the log's state.
 func (r *Replica) start(state raftlog.State) error {
 	r.peers.region = &r.region
 	r.compact = compactedTo(state.Truncated)
@@ -161,8 +161,8 @@ func (r *Replica) start(state raftlog.State) error {
 	return nil
 }
 
-// checkOpened returns ErrCorrupt unless log and data fit together: the log has every entry that the
-// data engine must still apply, and every applied entry was in the log.
+// checkOpened returns ErrCorrupt unless the log and the data are consistent: the log has every
+// entry the data engine has yet to apply, and every applied entry was in the log.
 func (r *Replica) checkOpened(state *raftlog.State) error {
 	applied := r.appliedOrInstalling()
 	var older string // the directory that is behind the other one
@@ -185,7 +185,7 @@ func (r *Replica) IsFromLeader(m *Message) bool {
 	return m.From.ID == r.node.Lead() && r.node.Term() == m.Raft.Term
 }
 
-// IsOnlyVoter reports whether this peer is the only voter of its region, and has not retired.
+// IsOnlyVoter reports whether this peer is the only voter in its region and has not retired.
 func (r *Replica) IsOnlyVoter() bool {
 	return r.retired == nil && len(r.conf.VotersOutgoing) == 0 && slices.Equal(r.conf.Voters, []uint64{r.peer.ID})
 }
@@ -196,7 +196,7 @@ func (r *Replica) Tick(at time.Duration) {
 	if r.retired == nil {
 		r.node.Tick()
 	}
-	if r.merging == nil { // a frozen region sends no snapshot, so a peer that lacks PrepareMerge needs the log
+	if r.merging == nil { // a frozen region sends no snapshots, so a peer missing PrepareMerge needs the log
 		r.tickCompaction()
 	}
 	r.tickRemoval()

@@ -1,5 +1,5 @@
 // Sending snapshots. An engine snapshot is kept open from the moment raft asks for it until its
-// stream has ended.
+// stream ends.
 //
 //	raft: a follower needs an entry that the log no longer has
 //	  ──► Storage.Snapshot: opens an engine snapshot; raft gets its position, its configuration and its id
@@ -19,15 +19,15 @@ import (
 	"tinykv/raft"
 )
 
-// OutgoingSnapshots are the engine snapshots that a store keeps open to send them. Their number is
-// bounded, because each keeps old data in the engine.
+// OutgoingSnapshots are the engine snapshots that a store keeps open for sending. Their number is
+// bounded because each one pins old data in the engine.
 type OutgoingSnapshots struct {
 	limit int                // the maximum length of live
-	last  uint64             // the id that add returned last
-	live  []outgoingSnapshot // the snapshots that are open
+	last  uint64             // the id most recently returned by add
+	live  []outgoingSnapshot // the open snapshots
 }
 
-// outgoingSnapshot is an engine snapshot that stays open until its stream has ended.
+// outgoingSnapshot is an engine snapshot that stays open until its stream ends.
 type outgoingSnapshot struct {
 	id       uint64
 	regionID uint64
@@ -36,7 +36,7 @@ type outgoingSnapshot struct {
 	record   Record // the sending peer's record, as read from source
 }
 
-// NewOutgoingSnapshots returns an empty set that allows limit open snapshots at the same time.
+// NewOutgoingSnapshots returns an empty set that allows up to limit open snapshots at a time.
 func NewOutgoingSnapshots(limit int) *OutgoingSnapshots { return &OutgoingSnapshots{limit: limit} }
 
 // add registers an open engine snapshot and returns its id.
@@ -46,7 +46,7 @@ func (t *OutgoingSnapshots) add(regionID uint64, source engine.Snapshot, rec Rec
 	return t.last
 }
 
-// find returns the snapshot with this id; nil if there is none.
+// find returns the snapshot with the given id, or nil if there is none.
 func (t *OutgoingSnapshots) find(number uint64) *outgoingSnapshot {
 	for i := range t.live {
 		if t.live[i].id == number {
@@ -56,9 +56,8 @@ func (t *OutgoingSnapshots) find(number uint64) *outgoingSnapshot {
 	return nil
 }
 
-// End removes a snapshot whose stream has ended. The argument number is the snapshot's id. It
-// returns the ids of the snapshot's region and of the receiving peer. ok is false if no snapshot
-// has that id.
+// End removes a snapshot whose stream has ended; number is the snapshot's id. It returns the ids of
+// the snapshot's region and the receiving peer. ok is false if no snapshot has that id.
 func (t *OutgoingSnapshots) End(number uint64) (regionID, to uint64, ok bool) {
 	for i := range t.live {
 		if held := t.live[i]; held.id == number {
@@ -69,8 +68,7 @@ func (t *OutgoingSnapshots) End(number uint64) (regionID, to uint64, ok bool) {
 	return 0, 0, false
 }
 
-// Release closes the snapshots that no stream has taken over. The store calls Release when it
-// stops.
+// Release closes the snapshots that no stream has taken over. The store calls it on shutdown.
 func (t *OutgoingSnapshots) Release() {
 	for i := range t.live {
 		if t.live[i].to == raft.None {
@@ -82,12 +80,12 @@ func (t *OutgoingSnapshots) Release() {
 
 // makeSnapshot implements raft's Storage.Snapshot. The pairs are streamed later, from an engine
 // snapshot of cfg.Data that stays open in cfg.Outgoing. The result's Data is the engine snapshot's
-// id in cfg.Outgoing, as 8 bytes in big endian. Metadata describes exactly the state that will be
+// id in cfg.Outgoing, as 8 big-endian bytes. Metadata describes exactly the state that will be
 // streamed.
 //
-// The error is raft.ErrSnapshotTemporarilyUnavailable if cfg.Outgoing is full, if this peer was
-// removed, or if it has no complete data. Errors of the data engine and of [readState] are
-// returned. After an error nothing stays open.
+// It returns raft.ErrSnapshotTemporarilyUnavailable if cfg.Outgoing is full, if this peer has been
+// removed, or if it doesn't have complete data. Errors from the data engine and [readState] are
+// also returned. On error, nothing is left open.
 //
 // See [OutgoingSnapshots.add].
 func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
@@ -99,7 +97,7 @@ func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 	if err != nil {
 		return raft.Snapshot{}, err
 	}
-	// The fields of r can be a turn ahead of the data engine.
+	// r's fields may be one turn ahead of the data engine.
 	applied, rec, err := readState(source, r.id)
 	if err != nil {
 		source.Close()
@@ -112,8 +110,8 @@ func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 	}, nil
 }
 
-// readState reads the applied position and the record of a region, both of which must exist. While
-// the region is being merged into another one, it returns raft.ErrSnapshotTemporarilyUnavailable: a
+// readState reads a region's applied position and record, both of which must exist. While the
+// region is being merged into another, it returns raft.ErrSnapshotTemporarilyUnavailable, because a
 // snapshot can't carry the merge state.
 func readState(s engine.Snapshot, id uint64) (raftlog.Position, Record, error) {
 	applied, hasApplied, err := ReadApplied(s, id)
@@ -133,15 +131,15 @@ func readState(s engine.Snapshot, id uint64) (raftlog.Position, Record, error) {
 }
 
 // stream handles m, a MsgSnap from raft. m.Snapshot.Data is the id of an outgoing snapshot (8
-// bytes, big endian). stream adds that snapshot to Work.Streams. The stream's header has everything
-// that a message would have: cluster, sender, receiver, term, position and configuration, and the
+// bytes, big-endian). stream adds that snapshot to Work.Streams. The stream's header carries
+// everything a message would: cluster, sender, receiver, term, position, configuration, and the
 // region as recorded in the engine snapshot.
 //
-// From then on, the driver is responsible for closing the engine snapshot. stream stores the id of
-// the receiving peer in outgoingSnapshot.to. The store passes that id to SnapshotSent later.
+// From then on, the driver is responsible for closing the engine snapshot. stream saves the
+// receiving peer's id in outgoingSnapshot.to. The store later passes that id to SnapshotSent.
 //
-// The argument named "to" is the receiver. It is the zero Peer if the receiver's store is unknown.
-// Then nothing is streamed: stream closes the engine snapshot, removes the outgoing snapshot
+// The "to" argument is the receiver, or the zero Peer if the receiver's store is unknown. In that
+// case nothing is streamed: stream closes the engine snapshot, removes the outgoing snapshot
 // (OutgoingSnapshots.End), and reports the failure to raft (ReportSnapshot). A message with an
 // unknown id is dropped.
 func (r *Replica) stream(m *raft.Message, to region.Peer, w *Work) {
@@ -167,19 +165,19 @@ func (r *Replica) stream(m *raft.Message, to region.Peer, w *Work) {
 		ConfState: meta.ConfState,
 		Term:      m.Term,
 	}
-	// A split of this turn is not in the snapshot. The split before it needs no mention, because
-	// its regions have committed entries (checkLastSplit).
+	// A split applied in this turn is not in the snapshot. The previous split can be omitted,
+	// because its regions have committed entries (checkLastSplit).
 	if r.lastSplit != nil && r.lastSplit.Position.Index <= meta.Index {
 		header.LastSplit = r.lastSplit
 	}
 	w.Streams = append(w.Streams, Stream{ID: held.id, Source: held.source, Header: header})
 }
 
-// SnapshotSent reports the end of a stream. The argument named "to" is the id of the receiving
-// peer. ok is true if the whole snapshot has arrived. Raft sends nothing else to that peer until it
-// learns the result (ReportSnapshot). The result is raft.SnapshotFinish if ok is true, and
-// otherwise raft.SnapshotFailure. After a failure raft sends another snapshot. The receiver itself
-// reports when the snapshot is installed.
+// SnapshotSent reports that a stream has ended. The "to" argument is the receiving peer's id, and
+// ok is true if the whole snapshot arrived. Raft sends nothing else to that peer until it learns
+// the result (ReportSnapshot): raft.SnapshotFinish if ok is true, and raft.SnapshotFailure
+// otherwise. After a failure, raft sends another snapshot. The receiver itself reports when the
+// snapshot has been installed.
 func (r *Replica) SnapshotSent(to uint64, ok bool) {
 	status := raft.SnapshotFinish
 	if !ok {

@@ -5,9 +5,9 @@
 //	after a split at g and p   [ region 1   )[ region 2   )[ region 3  )
 //	                                         g             p
 //
-// No data is copied. Region 1 keeps its Raft group. Each new region gets a group of its own, with a
-// peer on the same stores, and its log starts after InitialPosition. Package store writes these
-// logs and runs the peers.
+// No data is copied. Region 1 keeps its Raft group. Each new region gets its own group, with peers
+// on the same stores, and its log starts after InitialPosition. Package store writes these logs and
+// runs the peers.
 
 package replica
 
@@ -24,34 +24,34 @@ import (
 	"tinykv/raft"
 )
 
-// ErrBadSplit means that the region can't be split like this. The text says why.
+// ErrBadSplit means that the region can't be split as requested. The error text says why.
 var ErrBadSplit = errors.New("bad split")
 
-// Limits of one split, whose changes must fit into one batch. A key can appear there twelve times:
-// it bounds two regions, and a store may have to delete both in each column family.
+// Limits on a single split, whose changes must fit in one batch. A key can appear in the batch
+// twelve times: it bounds two regions, and a store may have to delete both in each column family.
 const (
 	maxNewRegions = 2048    // as many keys as TiKV's client sends in one request
-	maxSplitBytes = 1 << 20 // counts all keys together
+	maxSplitBytes = 1 << 20 // total across all keys
 )
 
 // InitialPosition is where the log of a bootstrapped or split-off region starts. It is not 0, so
-// that a peer without data can't apply the log from its beginning: it needs a snapshot, which tells
-// it the region.
+// that a peer without data can't apply the log from the beginning and instead needs a snapshot,
+// which describes the region.
 var InitialPosition = raftlog.Position{Index: 5, Term: 5}
 
 // NewRegion is a region that a split creates on this store.
 type NewRegion struct {
 	From     uint64 // the region that was split
 	Record   Record // the record of the new region's peer on this store
-	Campaign bool   // this store led the region that was split, so the new peer campaigns at once
+	Campaign bool   // this store led the region that was split, so the new peer campaigns immediately
 }
 
-// Split proposes to split this peer's region. The caller has checked that the peer leads. The
-// request id gets its answer when this peer applies the split. Until then readers have no lease
+// Split proposes splitting this peer's region. The caller has checked that the peer is the leader.
+// Request id is answered when this peer applies the split. Until then, readers have no lease
 // ([Replica.splitPending]).
 //
-// After an error nothing was proposed. Errors: ErrBadSplit for a command that is too large to
-// encode; errors from [Replica.admitSplit] and [Replica.trackProposal].
+// On error, nothing has been proposed. Errors: ErrBadSplit if the command is too large to encode;
+// errors from [Replica.admitSplit] and [Replica.trackProposal].
 func (r *Replica) Split(id uint64, newRegions []command.NewRegion) error {
 	if err := r.admitSplit(newRegions); err != nil {
 		return err
@@ -67,8 +67,8 @@ func (r *Replica) Split(id uint64, newRegions []command.NewRegion) error {
 	return nil
 }
 
-// admitSplit returns the first reason not to propose a split: the error of CheckLeader, the error
-// of [checkSplit], or a BusyError until each region from the last split has committed an entry
+// admitSplit returns the first reason not to propose a split: an error from CheckLeader, an error
+// from [checkSplit], or a BusyError until every region from the last split has committed an entry
 // (last_split.go).
 func (r *Replica) admitSplit(newRegions []command.NewRegion) error {
 	if err := r.CheckLeader(&RequestContext{}); err != nil {
@@ -80,15 +80,15 @@ func (r *Replica) admitSplit(newRegions []command.NewRegion) error {
 	return r.checkLastSplit()
 }
 
-// splitPending reports whether this peer leads and has proposed a split or merge in its term that
-// is not applied yet. r.split is the position of the newest such entry. Readers have no lease
-// meanwhile.
+// splitPending reports whether this peer is the leader and has proposed a split or merge in its
+// term that hasn't been applied yet. r.split is the position of the latest such entry. While it is
+// pending, readers have no lease.
 func (r *Replica) splitPending() bool {
 	return r.node.IsLeader() && r.split.Term == r.node.Term() && r.split.Index > r.applied.Index
 }
 
-// checkSplit returns ErrBadSplit unless the keys are inside the region and ascending, each new
-// region has as many peers as the old one, and all ids are new. The result depends only on the
+// checkSplit returns ErrBadSplit unless the keys are inside the region and in ascending order, each
+// new region has as many peers as the old one, and all ids are new. The result depends only on the
 // arguments, so it is the same on every replica.
 func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	if len(regions) == 0 || len(regions) > maxNewRegions {
@@ -107,7 +107,7 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	// Each split key must be greater than the key before it.
 	previous := reg.Range.Start
 
-	// The ids that are in use. 0 is never a valid id.
+	// The ids already in use. 0 is never a valid id.
 	regionIDs := map[uint64]bool{0: true, reg.ID: true}
 	peerIDs := map[uint64]bool{0: true}
 	for _, p := range reg.Peers {
@@ -140,12 +140,12 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	return nil
 }
 
-// SplitRegion returns the regions that a split leaves, in the order of their keys. The split must
-// pass [checkSplit]. The arguments are not modified.
+// SplitRegion returns the regions that result from a split, in key order. The split must pass
+// [checkSplit]. The arguments are not modified.
 //
-// The first region is oldRegion, of which only the end and the epoch change. All regions have the
-// same epoch, whose Version has grown by len(newRegions). The peers of a new region have the ids in
-// its PeerIDs and the stores of oldRegion.Peers, both in the same order.
+// The first region is oldRegion, with only its end and epoch changed. All regions have the same
+// epoch, with Version increased by len(newRegions). A new region's peers take their ids from its
+// PeerIDs and their stores from oldRegion.Peers, both in the same order.
 func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []region.Region {
 	all := make([]region.Region, 0, 1+len(newRegions))
 	remaining := oldRegion
@@ -163,24 +163,25 @@ func SplitRegion(oldRegion region.Region, newRegions []command.NewRegion) []regi
 	return all
 }
 
-// applySplit applies the split c, and returns the proposer's answer. A split that no longer fits
-// the region changes nothing, and gets an EpochNotMatchError with a.region. An impossible split
-// changes nothing either, and gets the error of [checkSplit].
+// applySplit applies the split c and returns the answer for the proposer. A split that no longer
+// matches the region changes nothing and gets an EpochNotMatchError containing a.region. An
+// impossible split also changes nothing and gets the error from [checkSplit].
 //
-// Afterwards a.region is what remains of the old region, and a.w.Created has this store's peer of
-// each new region. Each new peer has the role of the old peer on its store, in a valid
-// [raft.ConfState], and has applied [InitialPosition]. A joint configuration stays joint, with its
-// AutoLeave.
+// Afterwards, a.region is what remains of the old region, and a.w.Created holds this store's peer
+// for each new region. Each new peer has the same role as the old peer on its store, in a valid
+// [raft.ConfState], and has applied [InitialPosition]. A joint configuration stays joint and keeps
+// its AutoLeave.
 //
-// applySplit writes the record of each region, also of the old one. Only Peer, Region and ConfState
-// are set there. A restart finds the whole split or nothing of it, however large its records are.
+// applySplit writes a record for each region, including the old one, with only Peer, Region and
+// ConfState set. A restart finds either the whole split or none of it, however large its records
+// are.
 //
-// A new region gets no peer here if [appliedState.isMember] is false, or if Config.Superseded says
-// so. Then this store gives up that region's keys ([Replica.deleteRange]), and leaves any record of
-// it alone.
+// A new region gets no peer on this store if [appliedState.isMember] is false or Config.Superseded
+// returns true. In that case the store gives up the region's keys ([Replica.deleteRange]) and
+// leaves any record of it untouched.
 //
-// No pending read is answered from the old range: each gets an EpochNotMatchError with the new
-// a.region, to which the store adds other regions. The other stores apply the split without
+// No pending read is answered from the old range: each gets an EpochNotMatchError containing the
+// new a.region, to which the store adds other regions. The other stores apply the split without
 // waiting for a tick ([raft.RawNode.BroadcastCommit]).
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
@@ -196,7 +197,7 @@ func (a *applier) applySplit(c *command.Split) error {
 	// In each new region, this store's peer is Peers[own], as in the old region. own is -1 if
 	// a.peer was removed.
 	for _, created := range all[1:] {
-		// The deletion harms no other peer: this store accepts no snapshot that overlaps a.region.
+		// The deletion can't harm other peers: this store accepts no snapshot overlapping a.region.
 		if own < 0 || a.replica.cfg.Superseded(created.ID, created.Peers[own].ID) {
 			a.replica.deleteRange(a.w, &records, created.Range)
 			continue
@@ -210,7 +211,7 @@ func (a *applier) applySplit(c *command.Split) error {
 	a.batchFor(records.Size()).Append(&records)
 	a.region = all[0]
 	a.replica.reads.failAll(&region.EpochNotMatchError{Current: []region.Region{a.region}}, a.w)
-	// A new region can elect a leader only when a quorum of its peers exists.
+	// A new region can't elect a leader until a quorum of its peers exists.
 	a.replica.node.BroadcastCommit()
 	return nil
 }
@@ -235,12 +236,12 @@ func renameMembers(conf raft.ConfState, from, to []region.Peer) raft.ConfState {
 	}
 }
 
-// HardState returns the term and vote of this peer, which may not be durable yet.
+// HardState returns this peer's term and vote, which may not be durable yet.
 func (r *Replica) HardState() raft.HardState { return r.node.HardState() }
 
-// Replaying reports whether this peer still has to apply entries that were already committed when
-// the peer was opened. It can apply them without the help of another peer.
+// Replaying reports whether this peer has yet to apply entries that were already committed when it
+// was opened. It can apply them without help from another peer.
 func (r *Replica) Replaying() bool { return r.applied.Index < r.replayTo }
 
-// Campaign starts an election at once, if this peer may vote.
+// Campaign starts an election immediately if this peer is allowed to vote.
 func (r *Replica) Campaign() { _ = r.node.Campaign() }

@@ -12,9 +12,8 @@ import (
 	"tinykv/raft"
 )
 
-// Step processes a message from another peer of the region, addressed to this store. A RefusedError
-// means that the message had no effect. Any other error comes from the log, and the store must
-// stop.
+// Step processes a message sent to this store by another peer in the region. A RefusedError means
+// that the message had no effect. Any other error comes from the log, and the store must stop.
 func (r *Replica) Step(m *Message) error {
 	if err := r.checkMessage(m); err != nil {
 		return err
@@ -33,23 +32,23 @@ func (r *Replica) Step(m *Message) error {
 	return nil
 }
 
-// stepRaft passes a message to raft. A part of an append may have to wait: see early_append.go.
+// stepRaft passes a message to raft. Part of an append may have to wait: see early_append.go.
 func (r *Replica) stepRaft(m *Message) error {
-	// A leader has no command of a Version that it has not reached itself. That holds after a crash
-	// too, because raft lets a restarted peer campaign only when it has replayed its log.
+	// A leader has no commands from a Version it hasn't reached itself. This holds even after a
+	// crash, because raft doesn't let a restarted peer campaign until it has replayed its log.
 	if m.Raft.Type == raft.MsgApp && m.Epoch.Version > r.region.Epoch.Version {
 		return r.stepAppendFromAhead(m)
 	}
 	return r.node.Step(m.Raft)
 }
 
-// CheckPeers returns a RefusedError for, in this order,
+// CheckPeers returns a RefusedError for the following, in this order:
 //
 //   - a message addressed to another peer (StalePeer);
-//   - any message to a peer that has retired (Retired);
+//   - any message to a retired peer (Retired);
 //   - a message from a member that doesn't come from that member's store (BadMessage);
-//   - a sender that was removed, which means that it is not a member and its ConfVer is lower than
-//     ours (StaleEpoch).
+//   - a removed sender, meaning one that is not a member and whose ConfVer is lower than ours
+//     (StaleEpoch).
 func (r *Replica) CheckPeers(m *Message) error {
 	switch {
 	case m.To.ID != r.peer.ID:
@@ -83,9 +82,9 @@ func (r *Replica) checkMessage(m *Message) error {
 	return checkEntries(m.Raft.Entries)
 }
 
-// comesFromItsStore reports whether a message from a member comes from the member's store. A peer
-// never moves to another store, so no other store may vote or acknowledge in the member's name. For
-// a sender that is not a member, the result is true.
+// comesFromItsStore reports whether a message from a member comes from that member's store. A peer
+// never moves between stores, so no other store may vote or acknowledge on the member's behalf. It
+// returns true if the sender is not a member.
 func (r *Replica) comesFromItsStore(from region.Peer) bool {
 	for _, p := range r.region.Peers {
 		if p.ID == from.ID {
@@ -95,8 +94,8 @@ func (r *Replica) comesFromItsStore(from region.Peer) bool {
 	return true
 }
 
-// isPeerMessage reports whether peers send messages of this type to each other. Snapshots are sent
-// as streams, and only reads are forwarded to the leader: for other requests the client gets a
+// isPeerMessage reports whether peers send messages of this type to each other. Snapshots are
+// streamed, and only reads are forwarded to the leader; for other requests, the client gets a
 // NotLeaderError.
 func isPeerMessage(t raft.MessageType) bool {
 	switch t {
@@ -106,7 +105,7 @@ func isPeerMessage(t raft.MessageType) bool {
 	return true
 }
 
-// checkEntries checks the commands of an append, so that this peer acknowledges no entry that it
+// checkEntries checks the commands in an append, so that this peer never acknowledges an entry it
 // can't apply.
 func checkEntries(entries []raft.Entry) error {
 	for i := range entries {
@@ -136,8 +135,8 @@ func entryReason(err error) Reason {
 	return BadEntry
 }
 
-// convertStepError turns the errors by which raft refuses a message into RefusedErrors, and adds
-// the region's id to errors of the log.
+// convertStepError turns the errors raft uses to refuse a message into RefusedErrors and adds the
+// region's id to errors from the log.
 func (r *Replica) convertStepError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, raft.ErrNoLeader), errors.Is(err, raft.ErrBadTransfer):

@@ -7,25 +7,24 @@ import (
 	"tinykv/raft"
 )
 
-// storage implements raft.Storage for one region. It keeps only the configuration with which the
-// peer was opened; the log has the rest, and the replica makes the snapshots.
+// storage implements raft.Storage for one region. It keeps only the configuration the peer was
+// opened with; the log holds the rest, and the replica creates the snapshots.
 //
-// A region that the log does not know has an empty log that starts at index 1.
+// A region unknown to the log has an empty log starting at index 1.
 type storage struct {
-	region  uint64 // the id of the region
+	region  uint64 // the region's id
 	log     raftlog.Log
 	conf    raft.ConfState
-	replica *Replica // makes the snapshots
+	replica *Replica // creates the snapshots
 }
 
-// InitialState returns the region's hard state, and the configuration with which the peer was
-// opened.
+// InitialState returns the region's hard state and the configuration the peer was opened with.
 func (s *storage) InitialState() (raft.HardState, raft.ConfState, error) {
 	state, _, err := s.log.State(s.region)
 	return state.Hard, s.conf, err
 }
 
-// Entries returns the entries in [lo, hi): at least one, and as many as fit into maxBytes.
+// Entries returns the entries in [lo, hi): as many as fit in maxBytes, but at least one.
 func (s *storage) Entries(lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	return s.log.Entries(s.region, lo, hi, maxBytes)
 }
@@ -54,11 +53,11 @@ func (s *storage) FirstIndex() (uint64, error) {
 	return state.Truncated.Index + 1, err
 }
 
-// LastIndex returns the index of the last entry; if there is none, FirstIndex-1.
+// LastIndex returns the index of the last entry, or FirstIndex-1 if there is none.
 func (s *storage) LastIndex() (uint64, error) {
 	state, _, err := s.log.State(s.region)
 	return state.Last.Index, err
 }
 
-// Snapshot returns a snapshot to send, or an error if there is none now.
+// Snapshot returns a snapshot to send, or an error if none is available right now.
 func (s *storage) Snapshot() (raft.Snapshot, error) { return s.replica.makeSnapshot() }

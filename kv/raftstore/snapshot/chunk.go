@@ -1,5 +1,5 @@
-// The stream format: a header, pairs and an end, in numbered chunks. Each row below the box is one
-// kind of chunk, with the values of its fields kind, number and body.
+// The stream format: a header, pairs and an end, in numbered chunks. Each row below the box shows
+// one kind of chunk, with the values of its kind, number and body fields.
 //
 //	chunk  ┌───────────┬────────┬────────────┬────────────┬───────────────┬────────────┐
 //	       │ version u8│ kind u8│ number  u32│ length  u32│ body          │ crc32c  u32│
@@ -10,17 +10,17 @@
 //	                     3 end    the last                  pairs u64, bytes u64, crc64 u64; safe point u64, unless it
 //	                                                        is 0
 //
-// Integers of fixed width are little endian. length is the length of the body; crc32c covers
-// everything before it. The column families come in the order of snapshotCFs; a chunk contains at
-// least one pair, all of the same column family.
+// Fixed-width integers are little-endian. length is the length of the body; crc32c covers
+// everything before it. Column families appear in snapshotCFs order. A chunk contains at least one
+// pair, and all its pairs are from the same column family.
 //
-// The end contains totals of all chunks before it: the number of pairs, the number of bytes, and a
-// CRC-64 (ECMA). It is not a CRC-32C, because the CRC-32C of data that ends with its own CRC-32C
-// depends only on the length. The end also has the sender's GC safe point
-// (engine.SafePoint). The pairs lack the old versions that the sender has collected up to that safe
+// The end chunk contains totals for all preceding chunks: the number of pairs, the number of bytes,
+// and a CRC-64 (ECMA). It is not a CRC-32C, because the CRC-32C of data that ends with its own
+// CRC-32C depends only on the length. The end chunk also carries the sender's GC safe point
+// (engine.SafePoint). The pairs omit the old versions that the sender has collected up to that safe
 // point.
 //
-// Chunks contain their length, so a snapshot file is a concatenation of chunks.
+// Each chunk includes its length, so a snapshot file is a concatenation of chunks.
 
 package snapshot
 
@@ -35,16 +35,16 @@ import (
 	"tinykv/kv/region/regionbin"
 )
 
-// Chunk is a part of a snapshot stream, with its own checksum. It is immutable, and belongs to its
+// Chunk is a piece of a snapshot stream, with its own checksum. It is immutable and belongs to its
 // receiver.
 type Chunk []byte
 
 const (
-	// DefaultChunkBytes is the usual size of chunks: small compared with a store's memory, large
-	// compared with the cost of a message.
+	// DefaultChunkBytes is the usual chunk size: small relative to a store's memory, but large
+	// relative to the cost of a message.
 	DefaultChunkBytes = 256 << 10
-	// MaxChunkBytes limits the size of a chunk. It has room for the largest pair, plus 64 bytes for
-	// the chunk's own fields. A transport must be able to carry a chunk of this size.
+	// MaxChunkBytes is the maximum chunk size. It leaves room for the largest pair, plus 64 bytes
+	// for the chunk's own fields. A transport must be able to carry a chunk of this size.
 	MaxChunkBytes = engine.MaxKeySize + engine.MaxValueSize + 64
 )
 
@@ -56,15 +56,15 @@ const (
 	kindEnd    kind = 3
 
 	prefixBytes = 1 + 1 + 4 + 4 // the fields before the body: version, kind, number, length
-	numberAt    = 2             // the offset of the field number in a chunk
-	lengthAt    = 6             // the offset of the field length in a chunk
+	numberAt    = 2             // the offset of the number field in a chunk
+	lengthAt    = 6             // the offset of the length field in a chunk
 	endBytes    = 8 + 8 + 8     // the body of an end chunk without a safe point: pairs, bytes, crc64
 )
 
 // kind says what the body of a chunk contains.
 type kind uint8
 
-// snapshotCFs are the column families of a region's data, in the order of the stream. engine.Meta,
+// snapshotCFs are the column families that hold a region's data, in stream order. engine.Meta,
 // which belongs to the store, is not part of a snapshot.
 var snapshotCFs = engine.ClientCFs
 
@@ -97,21 +97,21 @@ func (t *totals) appendEnd(b []byte, safePoint uint64) []byte {
 	return binary.LittleEndian.AppendUint64(b, safePoint)
 }
 
-// beginChunk starts a chunk in the memory of b. finishChunk fills in the length.
+// beginChunk starts a chunk, reusing b's memory. finishChunk fills in the length.
 func beginChunk(b []byte, k kind, number uint32) []byte {
 	b = append(b[:0], streamVersion, byte(k))
 	b = binary.LittleEndian.AppendUint32(b, number)
 	return binary.LittleEndian.AppendUint32(b, 0) // room for the length
 }
 
-// finishChunk sets the length of a chunk and appends its checksum.
+// finishChunk sets a chunk's length and appends its checksum.
 func finishChunk(b []byte) []byte {
 	binary.LittleEndian.PutUint32(b[lengthAt:], uint32(len(b)-prefixBytes))
 	return appendChecksum(b)
 }
 
-// open checks the version, length and checksum of a chunk and returns its content. Errors:
-// ErrCorrupt, ErrVersion, ErrTooLarge.
+// open checks a chunk's version, length and checksum and returns its contents. Errors: ErrCorrupt,
+// ErrVersion, ErrTooLarge.
 func (c Chunk) open() (k kind, number uint32, body []byte, err error) {
 	if len(c) > MaxChunkBytes {
 		return 0, 0, nil, fmt.Errorf("%w: chunk is %d bytes, the limit is %d", ErrTooLarge, len(c), MaxChunkBytes)
@@ -133,8 +133,8 @@ func (c Chunk) open() (k kind, number uint32, body []byte, err error) {
 	return kind(c[1]), binary.LittleEndian.Uint32(c[numberAt:]), body, nil
 }
 
-// Header returns the header that the first chunk of a stream contains. It returns false for other
-// chunks, and for a corrupt one.
+// Header returns the header stored in a stream's first chunk. It returns false for any other chunk
+// or a corrupt one.
 func (c Chunk) Header() (Header, bool) {
 	k, _, body, err := c.open()
 	if err != nil || k != kindHeader {
@@ -162,7 +162,7 @@ func readChunk(r io.Reader) (Chunk, error) {
 	copy(c, header[:])
 	_, err := io.ReadFull(r, c[prefixBytes:])
 	if err == io.EOF {
-		err = io.ErrUnexpectedEOF // the chunk has begun
+		err = io.ErrUnexpectedEOF // EOF in the middle of a chunk
 	}
 	if err != nil {
 		return nil, asCorrupt(err)
@@ -170,7 +170,7 @@ func readChunk(r io.Reader) (Chunk, error) {
 	return c, nil
 }
 
-// asCorrupt turns io.ErrUnexpectedEOF into ErrCorrupt, and returns other errors unchanged.
+// asCorrupt turns io.ErrUnexpectedEOF into ErrCorrupt and returns other errors unchanged.
 func asCorrupt(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%w: truncated within a chunk", ErrCorrupt)
@@ -178,14 +178,14 @@ func asCorrupt(err error) error {
 	return err
 }
 
-// pairs are the unread pairs of a chunk.
+// pairs holds a chunk's unread pairs.
 type pairs struct {
 	cf engine.CF
 	d  regionbin.Decoder
 }
 
-// openPairs returns the pairs in the body of a chunk of kindPairs. The first byte of the body is
-// the column family. Error: ErrCorrupt if no byte follows it.
+// openPairs returns the pairs in the body of a kindPairs chunk. The first byte of the body is the
+// column family. Error: ErrCorrupt if nothing follows it.
 func openPairs(body []byte) (pairs, error) {
 	if len(body) < 2 {
 		return pairs{}, fmt.Errorf("%w: chunk has no pairs", ErrCorrupt)
@@ -206,7 +206,7 @@ func (p *pairs) next() (key, value []byte, err error) {
 	return key, value, nil
 }
 
-// numberBytes returns the length of n as a uvarint, which has seven bits in each byte.
+// numberBytes returns the length of n as a uvarint, which stores seven bits per byte.
 func numberBytes(n uint64) int {
 	size := 1
 	for ; n >= 0x80; n >>= 7 {

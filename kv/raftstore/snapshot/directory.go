@@ -1,4 +1,4 @@
-// Directory: the snapshot files of a real store.
+// Directory: snapshot files for a real store.
 //
 //	name.tmp   a file that is being written
 //	name       a committed file
@@ -7,10 +7,10 @@
 //
 //	write name.tmp ─► fsync name.tmp ─► rename to name ─► fsync the directory ─► Commit returns
 //
-// A crash before the rename leaves name.tmp, which the next OpenDirectory removes. After the
-// rename, a crash leaves either name, with its whole content, or name.tmp.
+// A crash before the rename leaves name.tmp, which the next OpenDirectory removes. A crash after
+// the rename leaves either name, with its full contents, or name.tmp.
 
-// Pebble's file systems don't compile for a browser, where the scenes of the course run a store.
+// Pebble's file systems don't compile for the browser, where the course's scenes run a store.
 //go:build !js
 
 package snapshot
@@ -31,25 +31,25 @@ import (
 	"tinykv/internal/sys/atomicfile"
 )
 
-// tempSuffix marks files that are not committed.
+// tempSuffix marks uncommitted files.
 const tempSuffix = ".tmp"
 
-// flushBytes is how much may be written to a file before it is synced. A single sync of a large
-// snapshot at the end would delay the syncs of the raft log.
+// flushBytes is how much may be written to a file before it is synced. Syncing a large snapshot
+// only once, at the end, would delay raft log syncs.
 const flushBytes = 8 << 20
 
-// Directory is a Storage in a directory of its own.
+// Directory is a Storage backed by its own directory.
 type Directory struct {
 	path  string
 	files vfs.FS
 
 	mu      sync.Mutex      // guards writers
-	writers map[string]bool // the names of the files that are being written
+	writers map[string]bool // the names of the files being written
 }
 
 // OpenDirectory opens the storage in a directory that no other process uses. It creates the
-// directory, whose parent must exist, and removes files that were not committed. Errors come from
-// the file system.
+// directory, whose parent must exist, and removes uncommitted files. Errors come from the file
+// system.
 func OpenDirectory(files vfs.FS, path string) (*Directory, error) {
 	d := &Directory{path: path, files: files, writers: map[string]bool{}}
 	if err := d.prepare(); err != nil {
@@ -145,14 +145,14 @@ func (d *Directory) List() ([]string, error) {
 
 func (d *Directory) file(name string) string { return filepath.Join(d.path, name) }
 
-// release records that the file with this name is no longer being written.
+// release records that the named file is no longer being written.
 func (d *Directory) release(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.writers, name)
 }
 
-// fileWriter is the Writer of a Directory.
+// fileWriter is the Writer for a Directory.
 type fileWriter struct {
 	dir      *Directory
 	name     string
@@ -190,7 +190,7 @@ func (f *fileWriter) Commit() error {
 }
 
 // failed removes the file at path, which can't be completed because of err. It returns the error
-// for Commit.
+// that Commit reports.
 func (f *fileWriter) failed(err error, path string) error {
 	return fmt.Errorf("write a snapshot file: %w", errors.Join(err, f.dir.files.Remove(path)))
 }

@@ -1,23 +1,27 @@
-// Package snapshot transfers the whole state of a region to another store, for a new replica or one
-// that is too far behind for the log. It divides a snapshot of the engine into chunks, stores
+// Package snapshot transfers a region's entire state to another store, for a replica that is new or
+// too far behind to catch up from the log. It divides an engine snapshot into chunks, stores
 // received chunks in a file, and installs that file.
 //
 //	engine.Snapshot ─► Source ─► chunks ═══ network ═══► Receiver ─► Storage ─► Installer ─► batches ─► engine
 //	   of the leader     checksums, numbers, totals        verifies      a file    verifies    the last one contains
 //	                                                                                           the applied position
 //
-// The package has no goroutines, clocks or sockets: its caller moves the chunks and writes the
-// batches. Storage has two implementations: Directory on a disk, and Memory for simulations.
+// The package has no goroutines, clocks or sockets: the caller moves the chunks and writes the
+// batches. Storage has two implementations: Directory on disk and Memory for simulations.
 //
 // Invariants:
 //
-//	S1  a snapshot contains all pairs of the region's range in the transactional and raw column families, in one state,
-//	    and nothing else: no key of another region, no record of the store (engine.Meta) except the safe point
-//	S2  corrupt, truncated, repeated, missing and misordered chunks are detected, by the Receiver and by the Installer
-//	S3  a file gets its name when it is complete and durable; the next start removes what a crash leaves before that
-//	S4  the last batch of an installation writes the applied position. After an earlier crash the installation starts
-//	    again and leads to the same state
-//	S5  whatever the size of the region, sending and receiving hold one chunk in memory, and installing one batch
+//	S1  a snapshot contains all pairs in the region's range in the transactional and raw column
+//	    families, from a single state, and nothing else: no keys from other regions, and no store
+//	    records (engine.Meta) except the safe point
+//	S2  both the Receiver and the Installer detect corrupt, truncated, duplicate, missing and
+//	    out-of-order chunks
+//	S3  a file gets its name once it is complete and durable; anything left by a crash before that
+//	    is removed on the next start
+//	S4  the last batch of an installation writes the applied position. After a crash before that,
+//	    the installation restarts and produces the same state
+//	S5  regardless of region size, sending and receiving hold one chunk in memory, and installing
+//	    holds one batch
 //
 // Sending:
 //
@@ -51,6 +55,6 @@
 //	}
 //	e.Write(&engine.Batch{}, engine.Synced)
 //
-// The package has no compression, doesn't ingest files of the engine, and can't resume a broken
+// The package has no compression, doesn't ingest engine files, and can't resume an interrupted
 // stream.
 package snapshot

@@ -1,4 +1,4 @@
-// Header: which state a snapshot contains, and its destination.
+// Header: the state a snapshot contains, and its destination.
 //
 //	version (1 byte)
 //	cluster, region, from (id, store), to (id, store)    uvarints
@@ -8,8 +8,8 @@
 //	0, or 1 and the last split                           uvarints: index, term, ConfVer, count and ids of the regions
 //	CRC-32C (4 bytes)
 //
-// The checksum is little endian and covers everything before it. Each integer has exactly one valid
-// encoding, so equal headers have equal bytes.
+// The checksum is little-endian and covers everything before it. Each integer has exactly one valid
+// encoding, so equal headers encode to the same bytes.
 
 package snapshot
 
@@ -25,33 +25,33 @@ import (
 )
 
 // Header describes a snapshot and its destination. It is the first chunk of a stream, and the only
-// part of a snapshot that is kept by raft and in the raft log. Copies share slices: treat them as
+// part of a snapshot that raft and the raft log keep. Copies share their slices, so treat them as
 // immutable.
 type Header struct {
 	ClusterID uint64
 	RegionID  uint64
 	From, To  region.Peer
-	Region    region.Region    // at Position
-	Position  raftlog.Position // the last entry that the snapshot includes
-	ConfState raft.ConfState   // at Position
+	Region    region.Region    // as of Position
+	Position  raftlog.Position // the last entry included in the snapshot
+	ConfState raft.ConfState   // as of Position
 	Term      uint64           // From's term as leader when it sent the snapshot
 	LastSplit *Split           // the region's last split up to Position; nil if there is none
-	Origin    *Origin          // the split that has created the region; nil if the sender knows none
+	Origin    *Origin          // the split that created the region; nil if the sender knows of none
 }
 
-// Origin names the committed split that has created a region.
+// Origin identifies the committed split that created a region.
 type Origin struct {
 	RegionID uint64           // the region that was split
-	Position raftlog.Position // the entry in the log of that region
+	Position raftlog.Position // the entry in that region's log
 	Version  uint64           // a peer of that region with at least this Version is past the entry
 }
 
-// Append appends the encoding of the origin to b.
+// Append appends the encoded origin to b.
 func (o *Origin) Append(b []byte) []byte {
 	return regionbin.AppendNumbers(b, o.RegionID, o.Position.Index, o.Position.Term, o.Version)
 }
 
-// DecodeOrigin decodes an Origin. The caller checks d for a failure.
+// DecodeOrigin decodes an Origin. The caller must check d for errors.
 func DecodeOrigin(d *regionbin.Decoder) *Origin {
 	return &Origin{
 		RegionID: d.Number(),
@@ -60,21 +60,21 @@ func DecodeOrigin(d *regionbin.Decoder) *Origin {
 	}
 }
 
-// Split describes a split that has taken place. A snapshot says so because its receiver may have
-// the split in its log, and must apply it first.
+// Split describes a split that has taken place. A snapshot includes it because the receiver may
+// have the split in its log and must apply it first.
 type Split struct {
 	Position raftlog.Position // the entry in the log of the region that was split
-	ConfVer  uint64           // the ConfVer of that region at the time
+	ConfVer  uint64           // that region's ConfVer at the time
 	Regions  []uint64         // the ids of the new regions
 }
 
-// Append appends the encoding of the split to b.
+// Append appends the encoded split to b.
 func (s *Split) Append(b []byte) []byte {
 	b = regionbin.AppendNumbers(b, s.Position.Index, s.Position.Term, s.ConfVer)
 	return regionbin.AppendList(b, s.Regions)
 }
 
-// DecodeSplit decodes a Split. The caller checks d for a failure.
+// DecodeSplit decodes a Split. The caller must check d for errors.
 func DecodeSplit(d *regionbin.Decoder) *Split {
 	return &Split{
 		Position: raftlog.Position{Index: d.Number(), Term: d.Number()},
@@ -83,8 +83,8 @@ func DecodeSplit(d *regionbin.Decoder) *Split {
 	}
 }
 
-// maxHeaderBytes has room for two keys of maximum size, the ids of the largest split (20 KiB), and
-// a thousand peers.
+// maxHeaderBytes leaves room for two maximum-size keys, the ids from the largest split (20 KiB),
+// and a thousand peers.
 const maxHeaderBytes = 128 << 10
 
 const (
@@ -94,7 +94,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// EncodeHeader returns the encoding of a Header in new memory. Error: ErrTooLarge.
+// EncodeHeader encodes a Header into a newly allocated slice. Error: ErrTooLarge.
 func EncodeHeader(h Header) ([]byte, error) {
 	b := regionbin.AppendNumbers([]byte{headerVersion}, h.ClusterID, h.RegionID, h.From.ID, h.From.StoreID,
 		h.To.ID, h.To.StoreID)
@@ -159,7 +159,7 @@ func decodeHeader(b []byte) (h Header, err error) {
 	return h, nil
 }
 
-// check returns an error if the fields of the header contradict each other.
+// check returns an error if the header's fields are inconsistent.
 func (h *Header) check() error {
 	switch {
 	case h.Region.ID != h.RegionID:
@@ -174,7 +174,7 @@ func appendChecksum(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// verifyChecksum returns b without the checksum in its last four bytes. Error: ErrCorrupt.
+// verifyChecksum returns b without its trailing four-byte checksum. Error: ErrCorrupt.
 func verifyChecksum(b []byte) ([]byte, error) {
 	if len(b) < sumBytes {
 		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))

@@ -1,10 +1,10 @@
-// Installer: the batches that replace a region's data by a snapshot.
+// Installer: the batches that replace a region's data with a snapshot.
 //
 //	first batch                             further batches     last batch
 //	the deletion of the range, pairs  ──►   pairs          ──►  pairs, records with the applied position
 //
 // After a crash before the last batch, the data engine still has the old applied position, so the
-// installation starts again.
+// installation restarts.
 
 package snapshot
 
@@ -17,28 +17,28 @@ import (
 	"tinykv/kv/engine"
 )
 
-// DefaultBatchBytes is the usual size of an Installer's batches. It limits the memory of an
-// installation, and how long other writes wait.
+// DefaultBatchBytes is the default size of an Installer's batches. It limits how much memory an
+// installation uses and how long other writes wait.
 const DefaultBatchBytes = 1 << 20
 
-// Installer converts a snapshot file into batches for the data engine. It may be used by one
-// goroutine.
+// Installer converts a snapshot file into batches for the data engine. It is not safe for
+// concurrent use.
 type Installer struct {
 	file     *bufio.Reader
-	header   Header        // the header of the snapshot that was accepted
+	header   Header        // the header of the accepted snapshot
 	records  *engine.Batch // the operations that end the last batch
-	limit    int           // the most bytes in a batch
+	limit    int           // the maximum batch size in bytes
 	verifier verifier
 
-	rest  pairs // the pairs of the current chunk that are in no batch yet
+	rest  pairs // the current chunk's pairs that are not yet in a batch
 	done  bool
-	batch engine.Batch // the batch that Next returned most recently
+	batch engine.Batch // the batch most recently returned by Next
 }
 
-// NewInstaller returns an Installer for the snapshot that was accepted with header h, and reads its
-// content from file. The operations in records make the snapshot the applied state. Batches have at
+// NewInstaller returns an Installer for the snapshot that was accepted with header h. The content
+// is read from file. The operations in records make the snapshot the applied state. Batches hold at
 // most batchBytes bytes (engine.Batch.Size), unless a single pair or the records need more; 0 means
-// DefaultBatchBytes. The caller closes the file after the installation.
+// DefaultBatchBytes. The caller must close the file after the installation.
 func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes int) *Installer {
 	if batchBytes <= 0 {
 		batchBytes = DefaultBatchBytes
@@ -47,15 +47,15 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 }
 
 // Next returns the next batch for the data engine, or io.EOF after the last one. A batch is valid
-// until the next call. Together, the batches replace the region's range by the snapshot's pairs.
-// The records come last, after the whole file is verified.
+// until the next call. Together, the batches replace the region's range with the snapshot's pairs.
+// The records come last, once the whole file has been verified.
 //
-// The caller writes the batches in order, and syncs after io.EOF. After a crash it starts again
-// with a new Installer, unless the records were written.
+// The caller must write the batches in order and sync after io.EOF. After a crash it must start
+// again with a new Installer, unless the records were written.
 //
-// The error is ErrMismatch for the file of another snapshot. A corrupt file gives ErrCorrupt,
-// ErrVersion, ErrOutOfOrder, ErrKeyNotInRange or ErrTooLarge. After any error the region's data may
-// be incomplete, and must not be served.
+// Next returns ErrMismatch if the file holds a different snapshot. A corrupt file causes
+// ErrCorrupt, ErrVersion, ErrOutOfOrder, ErrKeyNotInRange or ErrTooLarge. After any error, the
+// region's data may be incomplete and must not be served.
 func (in *Installer) Next() (*engine.Batch, error) {
 	if in.done {
 		return nil, io.EOF
@@ -105,8 +105,8 @@ func (in *Installer) begin() error {
 	return nil
 }
 
-// read returns the next chunk of the file after verifying it. When it reads the end chunk, it
-// adds the sender's safe point to in.records. It must not be called after the end chunk.
+// read verifies and returns the file's next chunk. When it reads the end chunk, it adds the
+// sender's safe point to in.records. It must not be called after the end chunk.
 func (in *Installer) read() (kind, []byte, error) {
 	chunk, err := readChunk(in.file)
 	if err == io.EOF {
@@ -124,7 +124,7 @@ func (in *Installer) read() (kind, []byte, error) {
 	}
 	// The verifier has a safe point only after the end chunk.
 	if safePoint := in.verifier.safePoint; safePoint > 0 {
-		records := &engine.Batch{} // the caller's batch stays as it is
+		records := &engine.Batch{} // leave the caller's batch unchanged
 		records.RaiseSafePoint(safePoint)
 		records.Append(in.records)
 		in.records = records
@@ -132,7 +132,7 @@ func (in *Installer) read() (kind, []byte, error) {
 	return k, body, nil
 }
 
-// expectEOF returns an error if the file continues after the end of the stream.
+// expectEOF returns an error if the file continues past the end of the stream.
 func (in *Installer) expectEOF() error {
 	switch _, err := in.file.ReadByte(); err {
 	case io.EOF:
@@ -144,8 +144,8 @@ func (in *Installer) expectEOF() error {
 	}
 }
 
-// fillBatch moves pairs of the current chunk to the batch. It returns false when the batch is full,
-// and true when the chunk has no more pairs.
+// fillBatch moves pairs from the current chunk to the batch. It returns false when the batch is
+// full, and true when the chunk has no more pairs.
 func (in *Installer) fillBatch() bool {
 	for in.rest.more() {
 		before := in.rest
@@ -155,7 +155,7 @@ func (in *Installer) fillBatch() bool {
 		}
 		size := len(key) + len(value) + engine.OpOverhead
 		if in.batch.Len() > 0 && in.batch.Size()+size > in.limit {
-			in.rest = before // puts the pair back, for the next batch
+			in.rest = before // put the pair back for the next batch
 			return false
 		}
 		in.batch.Take(engine.Op{Kind: engine.OpPut, CF: in.rest.cf, Key: key, Value: value})

@@ -1,5 +1,5 @@
-// Memory: the snapshot files of a simulated store. They survive a crash of the store, and
-// operations can be made to fail.
+// Memory: the snapshot files of a simulated store. They survive a store crash, and operations can
+// be made to fail.
 
 package snapshot
 
@@ -17,18 +17,19 @@ import (
 // ErrCrashed is returned by writers and readers that were opened before a Crash.
 var ErrCrashed = errors.New("snapshot: the simulated storage has crashed")
 
-// Memory is a Storage in memory.
+// Memory is an in-memory Storage.
 type Memory struct {
 	mu          sync.Mutex // guards the fields below and all writers
 	rng         *rand.Rand
-	incarnation int                      // grows with each crash; writers and readers of an earlier incarnation fail
+	incarnation int                      // incremented on each crash; writers and readers from older incarnations fail
 	complete    map[string][]byte        // the committed files, by name
 	removed     map[string][]byte        // the files removed since the last Commit; a crash may restore them
-	writers     map[string]*memoryWriter // the files that are being written
-	failure     error                    // returned once, by the next operation that writes
+	writers     map[string]*memoryWriter // the files being written
+	failure     error                    // returned once, by the next write operation
 }
 
-// NewMemory returns an empty storage. It owns rng, which decides what a crash restores.
+// NewMemory returns an empty Memory. It takes ownership of rng, which decides what a crash
+// restores.
 func NewMemory(rng *rand.Rand) *Memory {
 	return &Memory{
 		rng:      rng,
@@ -38,8 +39,8 @@ func NewMemory(rng *rand.Rand) *Memory {
 	}
 }
 
-// Crash simulates the end of the process. Uncommitted files are lost. Removed files may come back,
-// because Remove isn't durable. Open writers and readers return ErrCrashed.
+// Crash simulates a process crash. Uncommitted files are lost. Removed files may reappear because
+// Remove isn't durable. Open writers and readers return ErrCrashed.
 func (m *Memory) Crash() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -60,7 +61,7 @@ func (m *Memory) Fail(err error) {
 	m.failure = err
 }
 
-// Used returns the size of all files in bytes.
+// Used returns the total size of all files in bytes.
 func (m *Memory) Used() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -120,14 +121,14 @@ func (m *Memory) List() ([]string, error) {
 	return slices.Sorted(maps.Keys(m.complete)), nil
 }
 
-// fail returns the error that Fail has set, and clears it. The caller must hold mu.
+// fail returns and clears the error set by Fail. The caller must hold mu.
 func (m *Memory) fail() error {
 	err := m.failure
 	m.failure = nil
 	return err
 }
 
-// used returns the size of all files. The caller must hold mu.
+// used returns the total size of all files. The caller must hold mu.
 func (m *Memory) used() (n int64) {
 	for _, data := range m.complete {
 		n += int64(len(data))
@@ -138,7 +139,7 @@ func (m *Memory) used() (n int64) {
 	return n
 }
 
-// memoryWriter is the Writer of a Memory.
+// memoryWriter implements Writer for Memory.
 type memoryWriter struct {
 	storage     *Memory
 	incarnation int
@@ -174,7 +175,7 @@ func (w *memoryWriter) Commit() error {
 		return err
 	}
 	m.complete[w.name] = w.data
-	clear(m.removed) // on a real disk, Commit syncs the directory, which makes removals durable, too
+	clear(m.removed) // on a real disk, Commit syncs the directory, which also makes removals durable
 	return nil
 }
 
@@ -190,7 +191,7 @@ func (w *memoryWriter) Discard() error {
 	return nil
 }
 
-// memoryReader reads a file. It continues to work after the file was removed.
+// memoryReader reads a file. It keeps working after the file is removed.
 type memoryReader struct {
 	storage     *Memory
 	incarnation int

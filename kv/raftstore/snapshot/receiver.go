@@ -1,4 +1,4 @@
-// Receiver: verifies the chunks of a snapshot and stores them.
+// Receiver: verifies and stores the chunks of a snapshot.
 
 package snapshot
 
@@ -8,28 +8,28 @@ import (
 	"io/fs"
 )
 
-// DefaultMaxBytes is the default of Expected.MaxBytes: many times the size of a region, but less
-// than a disk.
+// DefaultMaxBytes is the default for Expected.MaxBytes: many times larger than a region, but
+// smaller than a disk.
 const DefaultMaxBytes = 16 << 30
 
-// maxDuplicates limits how many copies of the same snapshot may be stored. A sender repeats a
-// snapshot if it lost the answer.
+// maxDuplicates limits how many copies of the same snapshot may be stored. A sender resends a
+// snapshot if the response is lost.
 const maxDuplicates = 100
 
-// Expected says which snapshots a Receiver accepts.
+// Expected specifies which snapshots a Receiver accepts.
 type Expected struct {
 	ClusterID uint64
 	StoreID   uint64
-	MaxBytes  uint64 // bounds the whole stream; 0: DefaultMaxBytes
+	MaxBytes  uint64 // limit for the whole stream; 0 means DefaultMaxBytes
 }
 
-// Receiver stores a snapshot that arrives chunk by chunk. It may be used by one goroutine.
+// Receiver stores a snapshot that arrives chunk by chunk. It is not safe for concurrent use.
 type Receiver struct {
 	storage  Storage
 	expected Expected
 
 	verifier verifier
-	name     string // the name of the file, known after the header
+	name     string // the file name, known once the header arrives
 	writer   Writer // nil before the header, after the end and after an error
 	err      error  // the first error, which is permanent
 }
@@ -42,22 +42,22 @@ func NewReceiver(s Storage, w Expected) *Receiver {
 	return &Receiver{storage: s, expected: w}
 }
 
-// Header returns the snapshot's header, after the first chunk was accepted.
+// Header returns the snapshot's header once the first chunk has been accepted.
 func (r *Receiver) Header() Header { return r.verifier.header }
 
-// Name returns the name of the file, after the first chunk was accepted. The file exists only after
+// Name returns the file name once the first chunk has been accepted. The file exists only after
 // Accept has returned true.
 func (r *Receiver) Name() string { return r.name }
 
-// Accept verifies and stores the next chunk. The first chunk must be a header that fits Expected.
-// The other chunks must arrive in their order (verifier.verify), and the stream must not exceed
-// Expected.MaxBytes. After the last chunk the file is complete and durable, it belongs to the
-// caller, and Accept returns true.
+// Accept verifies and stores the next chunk. The first chunk must be a header that matches
+// Expected. The remaining chunks must arrive in order (verifier.verify), and the stream must not
+// exceed Expected.MaxBytes. After the last chunk, Accept returns true: the file is complete and
+// durable, and the caller owns it.
 //
-// After an error the Receiver discards the file, and returns the same error for every further
+// After an error, the Receiver discards the file and returns the same error for every subsequent
 // chunk. Errors: ErrCorrupt, ErrVersion, ErrOutOfOrder, ErrMismatch, ErrKeyNotInRange, ErrTooLarge,
-// or the error of the storage. A chunk after the last one is ErrOutOfOrder; it doesn't affect the
-// complete file.
+// or a storage error. A chunk after the last one causes ErrOutOfOrder but doesn't affect the
+// completed file.
 func (r *Receiver) Accept(chunk Chunk) (complete bool, err error) {
 	if r.err == nil {
 		complete, r.err = r.accept(chunk)
@@ -69,12 +69,12 @@ func (r *Receiver) Accept(chunk Chunk) (complete bool, err error) {
 }
 
 // accept verifies one chunk (verifier.verify) and appends it to the file. The file is created when
-// the header arrives (Receiver.begin). If the chunk and the chunks before it (verifier.totals)
-// exceed Expected.MaxBytes, the error is ErrTooLarge, even if the chunk is also invalid.
+// the header arrives (Receiver.begin). If this chunk and the preceding ones (verifier.totals)
+// together exceed Expected.MaxBytes, accept returns ErrTooLarge, even if the chunk is also invalid.
 //
-// The end of the stream commits the file. accept returns true if that succeeds. Even if the commit
-// fails, the Receiver no longer owns the file (r.writer is nil). After any other error, Accept
-// discards the file.
+// At the end of the stream, accept commits the file and returns true if that succeeds. Even if the
+// commit fails, the Receiver no longer owns the file (r.writer is nil). After any other error,
+// Accept discards the file.
 func (r *Receiver) accept(chunk Chunk) (complete bool, err error) {
 	if size := r.verifier.totals.bytes + uint64(len(chunk)); size > r.expected.MaxBytes {
 		return false, fmt.Errorf("receive a snapshot: %w: more than %d bytes", ErrTooLarge, r.expected.MaxBytes)
@@ -97,8 +97,8 @@ func (r *Receiver) accept(chunk Chunk) (complete bool, err error) {
 	return true, writer.Commit()
 }
 
-// begin checks the header and creates the file. A repeated snapshot gets a name of its own, because
-// the first copy may be about to be installed.
+// begin checks the header and creates the file. A duplicate snapshot gets its own name, because the
+// first copy may be about to be installed.
 func (r *Receiver) begin() error {
 	h := &r.verifier.header
 	if err := r.expected.check(h); err != nil {
@@ -118,7 +118,7 @@ func (r *Receiver) begin() error {
 	}
 }
 
-// check returns ErrMismatch for a snapshot with another source or destination.
+// check returns ErrMismatch if the snapshot has the wrong source or destination.
 func (w *Expected) check(h *Header) error {
 	switch {
 	case h.ClusterID != w.ClusterID:
@@ -129,8 +129,8 @@ func (w *Expected) check(h *Header) error {
 	return nil
 }
 
-// Close discards a file that is not complete. Calling Close again has no effect. Errors come from
-// the storage; the next start removes what is left.
+// Close discards the file if it is incomplete. Calling Close again has no effect. Any error comes
+// from the storage; leftovers are removed at the next startup.
 func (r *Receiver) Close() error {
 	if r.err == nil {
 		r.err = errors.New("receive a snapshot: the receiver is closed")
@@ -138,7 +138,7 @@ func (r *Receiver) Close() error {
 	return r.discard()
 }
 
-// discard removes the file that is being written, if there is one.
+// discard removes the file being written, if any.
 func (r *Receiver) discard() error {
 	writer := r.writer
 	r.writer = nil

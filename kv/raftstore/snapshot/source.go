@@ -9,22 +9,22 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Source produces the chunks of a snapshot. It may be used by one goroutine. The caller closes the
-// engine snapshot when the Source is no longer used.
+// Source produces the chunks of a snapshot. It is not safe for concurrent use. The caller must
+// close the engine snapshot when it is done with the Source.
 type Source struct {
 	snap       engine.Snapshot
 	header     Header
 	chunkBytes int
 
-	totals totals // sums up the chunks so far
-	family int    // the index in snapshotCFs of the column family that is being read
-	next   []byte // the key at which reading continues
+	totals totals // totals for the chunks so far
+	family int    // the index in snapshotCFs of the column family being read
+	next   []byte // the key at which reading resumes
 	ended  bool   // Next has reached the end chunk
-	chunk  []byte // the chunk under construction
+	chunk  []byte // the chunk being built
 }
 
-// NewSource returns a Source for the region in h. snap must contain the state that h describes, and
-// must stay open while the Source is used. Chunks have at most chunkBytes bytes, unless a single
+// NewSource returns a Source for the region in h. snap must contain the state that h describes and
+// must stay open while the Source is in use. Chunks hold at most chunkBytes bytes, unless a single
 // pair needs more; 0 means DefaultChunkBytes.
 func NewSource(snap engine.Snapshot, h Header, chunkBytes int) *Source {
 	if chunkBytes <= 0 {
@@ -33,16 +33,16 @@ func NewSource(snap engine.Snapshot, h Header, chunkBytes int) *Source {
 	return &Source{snap: snap, header: h, chunkBytes: min(chunkBytes, MaxChunkBytes), next: h.Region.Range.Start}
 }
 
-// Header returns the header of the snapshot.
+// Header returns the snapshot's header.
 func (s *Source) Header() Header { return s.header }
 
-// Next returns the next chunk, which the caller owns, and io.EOF after the last one. The first
-// chunk is the header. The pairs of the region's range follow, by column family (snapshotCFs) and
-// key; each chunk contains as many pairs as fit, and at least one. The last chunk is the end, with
-// the totals of all chunks before it and the safe point.
+// Next returns the next chunk, which the caller owns, or io.EOF after the last one. The first chunk
+// is the header. The pairs in the region's range follow, ordered by column family (snapshotCFs) and
+// key; each chunk contains as many pairs as fit, and at least one. The end chunk comes last, with
+// the safe point and the totals of all preceding chunks.
 //
-// Other errors: ErrTooLarge for a header beyond its limit, and errors from the engine. After an
-// error the stream can't continue.
+// Other errors: ErrTooLarge if the header exceeds its limit, and engine errors. After an error, the
+// stream can't continue.
 func (s *Source) Next() (Chunk, error) {
 	if s.totals.chunks == 0 {
 		return s.first()
@@ -69,7 +69,7 @@ func (s *Source) Next() (Chunk, error) {
 	return s.finishChunk(0), nil
 }
 
-// first returns the chunk with the header.
+// first returns the header chunk.
 func (s *Source) first() (Chunk, error) {
 	body, err := EncodeHeader(s.header)
 	if err != nil {
@@ -79,8 +79,9 @@ func (s *Source) first() (Chunk, error) {
 	return s.finishChunk(0), nil
 }
 
-// fillChunk appends the next pairs of the current column family to s.chunk: as many as fit, and at
-// least one if any is left. It returns their number, and records where the next chunk begins.
+// fillChunk appends the next pairs from the current column family to s.chunk: as many as fit, and
+// at least one if any remain. It returns the number of pairs and records where the next chunk
+// begins.
 func (s *Source) fillChunk() (count int, err error) {
 	keys := s.header.Region.Range
 	it, err := s.snap.Iterator(snapshotCFs[s.family], engine.IterOptions{Lower: s.next, Upper: keys.End})
@@ -102,8 +103,8 @@ func (s *Source) fillChunk() (count int, err error) {
 	return count, it.Err()
 }
 
-// finishChunk completes the chunk under construction and adds it to the totals. The chunk has count
-// pairs. The result is a copy, because s.chunk is reused.
+// finishChunk completes the current chunk, which holds count pairs, and adds it to the totals. It
+// returns a copy because s.chunk is reused.
 func (s *Source) finishChunk(count int) Chunk {
 	s.chunk = finishChunk(s.chunk)
 	s.totals.add(s.chunk, count)

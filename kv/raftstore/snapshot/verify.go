@@ -1,4 +1,4 @@
-// Verification of a stream, for Receiver and Installer.
+// Stream verification for Receiver and Installer.
 
 package snapshot
 
@@ -20,23 +20,23 @@ type verifier struct {
 	totals    totals
 	header    Header
 	complete  bool   // the end chunk has been verified
-	safePoint uint64 // the safe point in the stream's end
+	safePoint uint64 // the safe point from the end chunk
 
-	family int    // the index in snapshotCFs of the column family of the last chunk of pairs
-	last   []byte // the last key of that column family; empty if there was none
+	family int    // the index in snapshotCFs of the last pairs chunk's column family
+	last   []byte // the last key in that column family; empty if there was none
 }
 
 // verify checks the next chunk and returns its kind and its body, which shares the chunk's memory.
 // A chunk is valid if
 //
-//   - its version, length and checksum are right (Chunk.open);
-//   - it may follow the chunks before it (verifier.inOrder);
+//   - its version, length and checksum are correct (Chunk.open);
+//   - it is allowed to follow the preceding chunks (verifier.inOrder);
 //   - its body is valid: a header (verifier.begin), pairs (verifier.pairs, which returns their
-//     number), or an end whose totals match all chunks before it (verifier.end). Another kind is
-//     ErrCorrupt.
+//     count), or an end whose totals match all preceding chunks (verifier.end). Any other kind
+//     causes ErrCorrupt.
 //
-// A valid chunk, whatever its kind, is added to the totals (totals.add). Errors contain the chunk's
-// position in the stream (totals.chunks); after an error the verifier must not be used. Errors:
+// A valid chunk of any kind is added to the totals (totals.add). Errors include the chunk's
+// position in the stream (totals.chunks); after an error, the verifier must not be used. Errors:
 // ErrCorrupt, ErrVersion, ErrOutOfOrder, ErrKeyNotInRange, ErrTooLarge.
 func (v *verifier) verify(c Chunk) (kind, []byte, error) {
 	k, number, body, err := c.open()
@@ -64,7 +64,7 @@ func (v *verifier) verify(c Chunk) (kind, []byte, error) {
 	return k, body, nil
 }
 
-// inOrder returns ErrOutOfOrder if a chunk can't be the next one.
+// inOrder returns ErrOutOfOrder if a chunk can't come next.
 func (v *verifier) inOrder(k kind, number uint32) error {
 	switch {
 	case v.complete:
@@ -77,7 +77,7 @@ func (v *verifier) inOrder(k kind, number uint32) error {
 	return nil
 }
 
-// begin checks the body of the header chunk, and stores the header in v.header.
+// begin checks the body of the header chunk and stores the header in v.header.
 func (v *verifier) begin(body []byte) (err error) {
 	if v.header, err = DecodeHeader(body); err != nil {
 		return err
@@ -85,7 +85,7 @@ func (v *verifier) begin(body []byte) (err error) {
 	return v.header.check()
 }
 
-// pairs checks the body of a chunk of pairs, and returns their number.
+// pairs checks the body of a pairs chunk and returns the number of pairs.
 func (v *verifier) pairs(body []byte) (count int, err error) {
 	p, err := openPairs(body)
 	if err != nil {
@@ -106,12 +106,11 @@ func (v *verifier) pairs(body []byte) (count int, err error) {
 		last = key
 		count++
 	}
-	v.last = append(v.last[:0], last...) // copies the key, because last shares the chunk's memory
+	v.last = append(v.last[:0], last...) // copy the key because last shares the chunk's memory
 	return count, nil
 }
 
-// nextCF moves on to the column family of a chunk. It is an error to go back to an earlier column
-// family.
+// nextCF advances to a chunk's column family. It is an error to go back to an earlier one.
 func (v *verifier) nextCF(cf engine.CF) error {
 	i := slices.Index(snapshotCFs, cf)
 	switch {
@@ -125,13 +124,13 @@ func (v *verifier) nextCF(cf engine.CF) error {
 	return nil
 }
 
-// pair checks one pair; last is the key before it. An engine accepts every pair that passes this
+// pair checks one pair; last is the previous key. An engine accepts every pair that passes this
 // check.
 func (v *verifier) pair(last, key, value []byte) error {
 	switch {
 	case len(key) > engine.MaxKeySize || len(value) > engine.MaxValueSize:
 		return fmt.Errorf("%w: key is %d bytes, value is %d", ErrTooLarge, len(key), len(value))
-	case bytes.Compare(key, last) <= 0: // also refuses an empty key
+	case bytes.Compare(key, last) <= 0: // also rejects an empty key
 		return fmt.Errorf("%w: it follows %q", ErrOutOfOrder, truncateKey(last))
 	case !v.header.Region.Range.Contains(key):
 		return fmt.Errorf("%w: region %d has %v", ErrKeyNotInRange, v.header.RegionID, v.header.Region.Range)
@@ -139,10 +138,10 @@ func (v *verifier) pair(last, key, value []byte) error {
 	return nil
 }
 
-// end checks the body of the end chunk. The body must equal the body that a sender would have built
-// from the chunks so far.
+// end checks the body of the end chunk, which must match what a sender would have built from the
+// chunks so far.
 func (v *verifier) end(body []byte) error {
-	if len(body) == endBytes+8 { // 8 more bytes are the optional safe point
+	if len(body) == endBytes+8 { // the 8 extra bytes are the optional safe point
 		v.safePoint = binary.LittleEndian.Uint64(body[endBytes:])
 	}
 	if !bytes.Equal(body, v.totals.appendEnd(nil, v.safePoint)) {

@@ -1,4 +1,4 @@
-// Which peers get ticks. A peer has exactly one activity, and only setActivity changes it.
+// Which peers are ticked. A peer has exactly one activity, and only setActivity changes it.
 //
 //	       its region is idle
 //	awake ───────────────────► hibernating ◄──────────────────┐
@@ -9,22 +9,22 @@
 //	  ▼    ▼                        ▼                   ▼     │
 //	waitingWithoutLeader     waitingAsLeader     waitingAfterSilence
 //
-// A request or a message makes any peer awake (wake). The three lower states exist only on an
-// overloaded store. Their peers wait in the backlog, and a few of them become awake at each tick
+// A request or a message wakes any peer (wake). The bottom three states occur only on an overloaded
+// store. Peers in these states wait in the backlog, and a few of them wake up on each tick
 // (pace.go). wakeSoon treats waitingAfterSilence like hibernating.
 
 package store
 
-// activity says whether a peer gets ticks, or else what it waits for.
+// activity says whether a peer is ticked and, if not, what it is waiting for.
 type activity uint8
 
 const (
-	inactive             activity = iota // the peer doesn't run
-	awake                                // it gets ticks
+	inactive             activity = iota // the peer isn't running
+	awake                                // it is ticked
 	hibernating                          // it relies on the heartbeats between stores
-	waitingAfterSilence                  // it still hibernates, and will wake up if a store stays silent
-	waitingAsLeader                      // it still hibernates, and will wake up
-	waitingWithoutLeader                 // it relies on no store, and will wake up
+	waitingAfterSilence                  // it is still hibernating but will wake up if a store stays silent
+	waitingAsLeader                      // it is still hibernating but will wake up
+	waitingWithoutLeader                 // it doesn't rely on any store and will wake up
 )
 
 func (a activity) hibernates() bool {
@@ -35,14 +35,14 @@ func (a activity) isInBacklog() bool {
 	return a == waitingAfterSilence || a == waitingAsLeader || a == waitingWithoutLeader
 }
 
-// setActivity changes a peer's activity, and keeps s.awake, s.backlog and the counts in s.remotes
-// up to date. The caller sets p.leaderStore before a hibernation begins.
+// setActivity changes a peer's activity and keeps s.awake, s.backlog and the counts in s.remotes up
+// to date. The caller must set p.leaderStore before hibernation begins.
 func (s *Store) setActivity(p *peer, to activity) {
 	from := p.activity
 	p.activity = to
 
 	if from == awake {
-		last := s.awake[len(s.awake)-1] // takes the place of p
+		last := s.awake[len(s.awake)-1] // takes p's place
 		s.awake[p.position] = last
 		last.position = p.position
 		s.awake = s.awake[:len(s.awake)-1]
@@ -68,8 +68,8 @@ func (s *Store) setActivity(p *peer, to activity) {
 	}
 }
 
-// countRemotePeers adds n to the count of each store that has the leader, or a follower, of the
-// hibernating peer p. The peers of a region don't change while it hibernates.
+// countRemotePeers adds n to the count for each store that hosts the leader or a follower of the
+// hibernating peer p. A region's peers don't change while it hibernates.
 func (s *Store) countRemotePeers(p *peer, n int) {
 	if p.leaderStore != s.cfg.StoreID {
 		s.remote(p.leaderStore).leaders += n

@@ -1,15 +1,15 @@
-// The store's part of asynchronous apply (Config.AsyncApply). The file of this name in package
-// replica has the rules.
+// The store's side of asynchronous apply (Config.AsyncApply). The rules are in the file of the same
+// name in package replica.
 //
-// A task has committed entries of one peer. A job is a set of tasks that the driver applies in the
-// background. One job runs at a time. Entries that are committed meanwhile share the next job, so
-// batches grow with the load.
+// A task holds committed entries from one peer. A job is a set of tasks that the driver applies in
+// the background. Only one job runs at a time. Entries committed in the meantime share the next
+// job, so batches grow with the load.
 //
 //	peers wait ──► a turn returns the effect Apply: a job with a task of each peer ──► the job runs
 //	           ──► event Applied ──► the next turn of each peer answers its clients
 //
-// Nothing may delete or replace data that the job may still write. So a peer is not destroyed
-// during its task (Replica.Applying), and received snapshots wait for the end of the job
+// Nothing may delete or replace data that the job might still write, so a peer is not destroyed
+// during its task (Replica.Applying), and received snapshots wait for the job to finish
 // (delaySnapshot).
 
 package store
@@ -20,11 +20,11 @@ import (
 	"tinykv/kv/raftstore/replica"
 )
 
-// asyncApply is the state of the jobs.
+// asyncApply tracks the apply jobs.
 type asyncApply struct {
-	job       replica.ApplyJob   // the driver owns the job while the job runs
-	running   []*peer            // running[i] is the peer of job.Tasks[i]; empty if no job runs
-	waiting   []*peer            // the peers that have entries for the next job; their applyWanted is true
+	job       replica.ApplyJob   // owned by the driver while the job runs
+	running   []*peer            // running[i] is the peer for job.Tasks[i]; empty if no job is running
+	waiting   []*peer            // the peers with entries for the next job; they have applyWanted set
 	snapshots []SnapshotReceived // the snapshots that arrived during the running job, oldest first
 }
 
@@ -36,7 +36,7 @@ func (s *Store) requestApply(p *peer) {
 	}
 }
 
-// takeWaiting returns the waiting peers that the store still has. No peer is waiting afterwards.
+// takeWaiting returns the waiting peers that are still on the store and clears the waiting list.
 func (s *Store) takeWaiting() []*peer {
 	waiting := s.applying.waiting
 	s.applying.waiting = nil
@@ -46,11 +46,11 @@ func (s *Store) takeWaiting() []*peer {
 	return slices.DeleteFunc(waiting, func(p *peer) bool { return s.peer(p.RegionID()) != p })
 }
 
-// startApply starts a job with the tasks of the waiting peers, unless a job is running or there is
-// no task. It returns this turn's effects with an Apply for s.applying.job among them.
+// startApply starts a job with the waiting peers' tasks, unless a job is already running or there
+// are no tasks. It returns this turn's effects, including an Apply for s.applying.job.
 //
-// Each region's entries must reach the engine in log order. In a turn that writes no data, the job
-// doesn't wait for the log write, which comes before any data write in effects.
+// Each region's entries must reach the engine in log order. In a turn that doesn't write any data,
+// the job doesn't wait for the log write, which precedes any data write in effects.
 //
 // See [Store.takeWaiting] and [replica.Replica.StartApply].
 func (s *Store) startApply(effects []Effect) []Effect {
@@ -68,14 +68,14 @@ func (s *Store) startApply(effects []Effect) []Effect {
 	case len(q.running) == 0:
 		return effects
 	case slices.ContainsFunc(effects, is[WriteData]):
-		// A WriteData can hold earlier entries of a task's region.
+		// A WriteData may hold earlier entries from a task's region.
 		return append(effects, Apply{Job: &q.job})
 	}
 	return slices.Insert(effects, 0, Effect(Apply{Job: &q.job}))
 }
 
-// applied handles the end of the running job. Everything in [asyncApply] that has waited for the
-// job continues, once and in its order, without waiting for a tick.
+// applied handles the completion of the running job. Everything in [asyncApply] that was waiting
+// for the job resumes, once and in order, without waiting for a tick.
 //
 // See [replica.ApplyTask.End], [Store.enqueue] and [Store.receiveSnapshot].
 func (s *Store) applied() {
@@ -85,16 +85,16 @@ func (s *Store) applied() {
 		s.enqueue(p)
 	}
 	q.running, q.job.Tasks = nil, nil
-	// The snapshots come last, because a running job would delay them again.
+	// Handle the snapshots last, because a running job would delay them again.
 	for i := range q.snapshots {
 		s.receiveSnapshot(&q.snapshots[i])
 	}
 	q.snapshots = nil
 }
 
-// dropDelayedSnapshot deletes a region's snapshot that waits for the running job, because a newer
-// snapshot has come. The leader sends one snapshot after another as long as none is accepted, so a
-// slow job would otherwise fill the disk.
+// dropDelayedSnapshot deletes a region's snapshot that is waiting for the running job, because a
+// newer one has arrived. The leader keeps sending snapshots until one is accepted, so a slow job
+// would otherwise fill the disk.
 func (s *Store) dropDelayedSnapshot(regionID uint64) {
 	q := &s.applying
 	at := slices.IndexFunc(q.snapshots, func(e SnapshotReceived) bool { return e.Header.RegionID == regionID })
@@ -105,8 +105,8 @@ func (s *Store) dropDelayedSnapshot(regionID uint64) {
 }
 
 // delaySnapshot reports whether the received snapshot e must wait for a running job. If so, it
-// keeps e in s.applying. A snapshot can delete the data of any region, because that region may have
-// been merged into the snapshot's region.
+// saves e in s.applying. A snapshot can delete any region's data, because that region may have been
+// merged into the snapshot's region.
 func (s *Store) delaySnapshot(e *SnapshotReceived) bool {
 	q := &s.applying
 	if len(q.running) == 0 {

@@ -1,16 +1,16 @@
-// Asynchronous log writes (Config.AsyncLogWrites): the loop writes the log without a sync, and
+// Asynchronous log writes (Config.AsyncLogWrites): the loop writes to the log without syncing, and
 // another thread syncs it.
 //
-// A promise is a vote or an acknowledgement, which must not be sent before the log is durable. So
-// the promises of a turn wait:
+// A promise is a vote or an acknowledgement. It must not be sent before the log is durable, so a
+// turn's promises have to wait:
 //
 //	1. effect WriteLog, not synced    the promises wait in logSync.next
 //	2. effect SyncLog starts a sync   they wait in logSync.covered
 //	3. event LogSynced                raft learns that the write is durable, and the next turn sends them
 //
-// One sync runs at a time, and covers only what was written before it started. Raft applies no
-// entry before it is durable here, so the data engine is never ahead of the durable log. The log
-// may still sync in the loop for its own reasons, such as a full segment.
+// Only one sync runs at a time, and it covers only what was written before it started. Raft doesn't
+// apply an entry until it is durable locally, so the data engine is never ahead of the durable log.
+// The log may still sync in the loop for its own reasons, such as a full segment.
 
 package store
 
@@ -23,36 +23,36 @@ import (
 	"tinykv/kv/raftstore/replica"
 )
 
-// logSync is the state of the log's syncs in the background.
+// logSync tracks background log syncs.
 type logSync struct {
-	covered  *afterSync        // what waits for the running sync; nil if none runs
-	next     *afterSync        // what waits for the next sync; nil if none is needed
+	covered  *afterSync        // what is waiting for the running sync; nil if none is running
+	next     *afterSync        // what is waiting for the next sync; nil if none is needed
 	started  time.Duration     // the value of Store.nextTick when the running sync started
-	released []replica.Message // promises that are durable, for the next turn
+	released []replica.Message // durable promises to send in the next turn
 }
 
-// afterSync is what waits for one sync.
+// afterSync holds what is waiting for one sync.
 type afterSync struct {
 	promises []replica.Message
 	readies  []peerReady
 }
 
-// peerReady names a Ready of a peer.
+// peerReady identifies a peer's Ready.
 type peerReady struct {
 	peer   *peer
 	number uint64
 }
 
-// delayPromises moves a turn's sync to the background, and holds back everything that depends on
-// it. If a turn needs no sync of its own, its promises wait for the pending sync of earlier turns,
-// because they may acknowledge the entries of those turns again.
+// delayPromises moves a turn's sync to the background and holds back everything that depends on it.
+// If a turn doesn't need its own sync, its promises wait for the pending sync from earlier turns,
+// because they may acknowledge those turns' entries again.
 func (s *Store) delayPromises(w *replica.Work) {
 	if !s.cfg.AsyncLogWrites {
 		return
 	}
 	if s.syncHangs() {
-		// Send no heartbeats or appends, so that the other stores elect new leaders. Without this
-		// step, the store would keep its leaderships until a write makes the loop hang.
+		// Stop sending heartbeats and appends so that the other stores elect new leaders. Otherwise
+		// this store's leaders would stay in place until a write blocks the loop.
 		w.Immediate = nil
 	}
 	q := &s.logSync
@@ -78,24 +78,24 @@ func (s *Store) delayPromises(w *replica.Work) {
 	}
 }
 
-// mustSyncInLoop reports whether a turn must wait for its sync. That is rare, and has one of two
-// reasons:
+// mustSyncInLoop reports whether a turn must wait for its sync. This is rare and happens for one of
+// two reasons:
 //
-//   - Effects other than promises depend on the sync: the records of new regions, the installation
-//     of a snapshot, a view with a new term, or the commit of a membership change.
-//   - The running sync hangs. Then the loop must hang, too, or writes would pile up in memory.
+//   - Effects other than promises depend on the sync: the records of new regions, a snapshot
+//     installation, a view with a new term, or the commit of a membership change.
+//   - The running sync is hung. The loop must then block too, or writes would pile up in memory.
 func (s *Store) mustSyncInLoop(w *replica.Work) bool {
 	return len(w.Created) > 0 || len(w.Installs) > 0 || w.CommitsChange ||
 		slices.ContainsFunc(s.turn.processed, (*peer).TermChanged) || s.syncHangs()
 }
 
-// syncHangs reports whether the running sync has taken an election timeout.
+// syncHangs reports whether the running sync has taken at least an election timeout.
 func (s *Store) syncHangs() bool {
 	return s.logSync.covered != nil &&
 		s.nextTick-s.logSync.started >= time.Duration(s.cfg.Raft.ElectionTicks)*s.cfg.TickInterval
 }
 
-// startLogSync adds a SyncLog to the effects of a turn if one is needed and none is running. It
+// startLogSync adds a SyncLog to a turn's effects if one is needed and none is running. The SyncLog
 // follows the turn's WriteLog, or comes first if there is none.
 func (s *Store) startLogSync(list []Effect) []Effect {
 	q := &s.logSync
@@ -110,7 +110,7 @@ func (s *Store) startLogSync(list []Effect) []Effect {
 	return slices.Insert(list, write+1, Effect(SyncLog{}))
 }
 
-// logSynced handles the end of the running sync.
+// logSynced handles the completion of the running sync.
 func (s *Store) logSynced() {
 	q := &s.logSync
 	for _, rd := range q.covered.readies {
@@ -121,8 +121,8 @@ func (s *Store) logSynced() {
 	q.covered = nil
 }
 
-// releasePromises adds the promises that have become durable to a turn, except the promises of
-// destroyed peers: their logs may be gone.
+// releasePromises adds newly durable promises to a turn, except those from destroyed peers, whose
+// logs may be gone.
 func (s *Store) releasePromises(w *replica.Work) {
 	for _, m := range s.logSync.released {
 		if p := s.peer(m.RegionID); p != nil && p.Peer() == m.From {

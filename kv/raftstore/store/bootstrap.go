@@ -1,4 +1,4 @@
-// Bootstrap: the first state of a region on a store.
+// Bootstrap: the initial state of a region on a store.
 
 package store
 
@@ -12,17 +12,17 @@ import (
 	"tinykv/raft"
 )
 
-// Bootstrap writes the first state of this store's peer of r: an empty log that starts after
-// replica.InitialPosition, and the peers of r as voters. Every store that has a peer in r must be
-// bootstrapped with the same r, before Open.
+// Bootstrap writes the initial state for this store's peer of r: an empty log that starts after
+// replica.InitialPosition, and r's peers as voters. Every store that has a peer in r must be
+// bootstrapped with the same r before Open is called.
 //
-// Existing state is kept, so Bootstrap can be repeated, also after a crash.
+// Existing state is preserved, so Bootstrap can be called again, even after a crash.
 func Bootstrap(log raftlog.Log, data engine.Engine, r region.Region, storeID uint64) error {
 	peer, ok := r.PeerOn(storeID)
 	if !ok {
 		return fmt.Errorf("bootstrap: region %d has no peer on store %d", r.ID, storeID)
 	}
-	// The log comes first: if Open finds a record without a log, it assumes that the log is lost.
+	// Create the log first: if Open finds a record without a log, it assumes the log was lost.
 	if err := bootstrapLog(log, r.ID); err != nil {
 		return fmt.Errorf("bootstrap of region %d: %w", r.ID, err)
 	}
@@ -32,14 +32,14 @@ func Bootstrap(log raftlog.Log, data engine.Engine, r region.Region, storeID uin
 	return nil
 }
 
-// bootstrapLog durably creates the empty log of a region, unless the log exists.
+// bootstrapLog durably creates an empty log for a region, unless one already exists.
 func bootstrapLog(log raftlog.Log, id uint64) error {
 	_, exists, err := log.State(id)
 	if err != nil {
 		return err
 	}
 	if exists {
-		return nil // an earlier Bootstrap has created the log
+		return nil // an earlier Bootstrap created the log
 	}
 	start := replica.InitialPosition
 	var b raftlog.Batch
@@ -47,7 +47,7 @@ func bootstrapLog(log raftlog.Log, id uint64) error {
 	return log.Write(&b, engine.Synced)
 }
 
-// bootstrapData durably writes the record and the applied position of peer, unless the region has a
+// bootstrapData durably writes peer's record and applied position, unless the region already has a
 // record.
 func bootstrapData(data engine.Engine, r region.Region, peer region.Peer) error {
 	s, err := data.Snapshot()
@@ -60,7 +60,7 @@ func bootstrapData(data engine.Engine, r region.Region, peer region.Peer) error 
 		return err
 	}
 	if exists {
-		return nil // an earlier Bootstrap has written the record
+		return nil // an earlier Bootstrap wrote the record
 	}
 	rec := replica.Record{Peer: peer, Region: r}
 	for _, p := range r.Peers {

@@ -1,19 +1,19 @@
-// A limit for all logs together. Each region limits its own log, but a thousand logs within their
-// limits would take 32 GiB, and a restart reads them all. TiKV has such a limit, too
+// A limit on the total size of all logs. Each region limits its own log, but a thousand logs within
+// their limits would take up 32 GiB, and a restart reads them all. TiKV has a similar limit
 // (raft-engine.purge-threshold).
 
 package store
 
-// logChecks says how often limitLogs adds up the sizes of the logs: once for every
-// StoreCompactBytes/logChecks bytes that are written.
+// logChecks sets how often limitLogs adds up the log sizes: once per StoreCompactBytes/logChecks
+// bytes written.
 const logChecks = 8
 
-// lagFactor bounds the logs that wait for lagging members while the disks have room: they may take
-// this many times StoreCompactBytes. That covers a restart of a member. More would make this
-// store's own restart slow.
+// lagFactor bounds the logs waiting for lagging members while the disks have room: they may take up
+// this many times StoreCompactBytes. That is enough to cover a member's restart. More would make
+// this store's own restart slow.
 const lagFactor = 5
 
-// countWritten is called after a client's write was proposed, with the size of that write.
+// countWritten is called with the size of a client write after the write is proposed.
 func (s *Store) countWritten(bytes int) {
 	s.written += uint64(bytes)
 	if s.written >= s.shared.Limits.StoreCompactBytes/logChecks {
@@ -21,8 +21,8 @@ func (s *Store) countWritten(bytes int) {
 	}
 }
 
-// diskSpace handles the event DiskSpace. Logs that have used the room must shrink even if no write
-// follows, because a full disk refuses writes.
+// diskSpace handles the DiskSpace event. Logs that grew while there was room must shrink even if no
+// write follows, because a full disk refuses writes.
 func (s *Store) diskSpace(e DiskSpace) {
 	s.hasRoom = e.HasRoom
 	if !s.hasRoom {
@@ -30,16 +30,16 @@ func (s *Store) diskSpace(e DiskSpace) {
 	}
 }
 
-// limitLogs requests the compaction of the logs of the regions that this store leads, if they
-// exceed Limits.StoreCompactBytes together. It does that for all logs at once, so that they share
-// one sync of the data. Such a sync is expensive, because it flushes a memtable of the engine.
+// limitLogs requests log compaction for the regions this store leads if their logs together exceed
+// Limits.StoreCompactBytes. It does so for all logs at the same time so that they share one data
+// sync. Such a sync is expensive because it flushes an engine memtable.
 //
-// It skips logs of less than half the average size: their compaction frees little, and would wake
-// regions that hibernate.
+// It skips logs smaller than half the average size: compacting them frees little space and would
+// wake hibernating regions.
 //
-// A requested compaction waits for lagging members, which saves them a snapshot. While the disks
-// have room, the logs that wait have a limit of their own: see lagFactor. Otherwise the store's
-// limit must hold while a member is down, so they may take only half of it.
+// A requested compaction waits for lagging members so that they don't need a snapshot. While the
+// disks have room, the waiting logs have their own limit; see lagFactor. Otherwise they may use
+// only half of the store's limit, because that limit must hold while a member is down.
 func (s *Store) limitLogs() {
 	limit := s.shared.Limits.StoreCompactBytes
 	s.written = 0

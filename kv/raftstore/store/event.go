@@ -11,46 +11,46 @@ import (
 	"tinykv/raft"
 )
 
-// Event is the input of Handle. The driver must not change an event after handing it over.
+// Event is the input to Handle. The driver must not modify an event after handing it over.
 //
-// The driver chooses the ID of each request; no two pending requests have the same one. Each
-// request gets exactly one Answer with its ID, in this turn or a later one.
+// The driver chooses each request's ID, which must be unique among pending requests. Each request
+// gets exactly one Answer with its ID, in this turn or a later one.
 type Event interface{ event() }
 
-// RequestContext names the region, peer and epoch that a client wants to reach. A request that
-// doesn't match is answered with ClusterError or an error of package region.
+// RequestContext identifies the region, peer and epoch that a client wants to reach. A request that
+// doesn't match is answered with ClusterError or an error from package region.
 type RequestContext = replica.RequestContext
 
 // Write replicates a batch and applies it atomically. An empty batch is only checked against the
 // region.
 //
-// The answer is nil once the batch is durable on a quorum and applied here. With
-// region.UndeterminedError the write may or may not take effect. With any other error it never
-// does: ClusterError, the other errors of package region, engine.ErrTooLarge, engine.ErrEmptyKey,
+// The answer is nil once the batch is durable on a quorum and applied locally. After
+// region.UndeterminedError, the write may or may not take effect. After any other error it never
+// does: ClusterError, the other errors from package region, engine.ErrTooLarge, engine.ErrEmptyKey,
 // engine.ErrUnknownCF.
 type Write struct {
 	ID uint64
 	RequestContext
-	Term  uint64 // if not 0, the write fails with region.StaleCommandError unless the leader has this term
+	Term  uint64 // if nonzero, the write fails with region.StaleCommandError unless the leader is in this term
 	Batch *engine.Batch
 }
 
-// Read requests to read the newest state of a region.
+// Read asks to read the latest state of a region.
 //
-// When the answer is nil, the engine holds every write that was acknowledged before the Read
-// arrived. The driver takes the engine snapshot while it carries out the Answer. Errors:
-// ClusterError, ErrCancelled, errors from package region.
+// If the answer is nil, the engine holds every write that was acknowledged before the Read arrived.
+// The driver takes the engine snapshot while processing the Answer. Errors: ClusterError,
+// ErrCancelled, errors from package region.
 type Read struct {
 	ID uint64
 	RequestContext
-	AnyReplica bool // a follower or learner may serve it, too; its answer has the term 0
+	AnyReplica bool // a follower or learner may also serve it; its answer has term 0
 }
 
 // Cancel reports that the client has given up on a request. A pending read is answered with
-// ErrCancelled. A pending write is answered with its result as long as this peer leads in the
-// term of the proposal, and with region.UndeterminedError after that. A request for a merge that
-// has begun gets region.UndeterminedError at once. If the request has been answered already, Cancel
-// has no effect.
+// ErrCancelled. A pending write is answered with its result as long as this peer is the leader in
+// the proposal's term, and with region.UndeterminedError after that. A request whose merge has
+// already begun gets region.UndeterminedError immediately. If the request has already been
+// answered, Cancel has no effect.
 type Cancel struct {
 	ID       uint64
 	RegionID uint64
@@ -59,17 +59,17 @@ type Cancel struct {
 // Receive is a message from another store.
 type Receive struct{ *replica.Message }
 
-// SnapshotReceived reports a complete snapshot in a durable file. The file belongs to the store
-// from now on. The store installs it (Install) and deletes it (Discard), possibly after a restart
+// SnapshotReceived reports that a complete snapshot is in a durable file. The store takes ownership
+// of the file. It installs the file (Install) and deletes it (Discard), possibly after a restart
 // (SnapshotFiles).
 type SnapshotReceived struct {
 	Header snapshot.Header
 	File   string
 }
 
-// StreamEnded reports the end of a Stream; OK if the receiver has the whole snapshot. Every Stream
-// must be reported: until then the receiver gets nothing else, and the number of streams is
-// bounded.
+// StreamEnded reports that a Stream has ended. OK is true if the receiver has the whole snapshot.
+// Every Stream must be reported, because the receiver is sent nothing else until then, and the
+// number of streams is limited.
 type StreamEnded struct {
 	ID uint64
 	OK bool
@@ -78,35 +78,35 @@ type StreamEnded struct {
 // Unreachable reports that messages to a store were lost.
 type Unreachable struct{ StoreID uint64 }
 
-// InstallEnded reports the end of an Install. If Err is nil, the data is durable; otherwise the
-// store stops.
+// InstallEnded reports that an Install has finished. If Err is nil, the data is durable; otherwise
+// the store stops.
 type InstallEnded struct {
 	RegionID uint64
 	File     string
 	Err      error
 }
 
-// DataSynced reports the end of a SyncData.
+// DataSynced reports that a SyncData has completed.
 type DataSynced struct{ Token uint64 }
 
-// Applied reports the end of an Apply: the data engine has all its batches.
+// Applied reports that an Apply has completed: all its batches are in the data engine.
 type Applied struct{}
 
-// LogSynced reports the end of a SyncLog.
+// LogSynced reports that a SyncLog has completed.
 type LogSynced struct{}
 
-// TransferLeader asks the leader to transfer leadership to another peer. The answer is nil when the
+// TransferLeader asks the leader to transfer leadership to another peer. The answer is nil once the
 // transfer has started; Views show whether it succeeds. Errors: any error from package region;
-// raft.ErrBadTransfer if To has no vote.
+// raft.ErrBadTransfer if To is not a voter.
 type TransferLeader struct {
 	ID uint64
 	RequestContext
 	To uint64 // a peer id
 }
 
-// ChangePeer asks the leader for a membership change. The answer is nil when the change is applied
-// here. Errors: any error from package region; raft.ErrConfChangePending, ErrNoQuorum: retry later;
-// raft.ErrBadConfChange: the change is impossible.
+// ChangePeer asks the leader for a membership change. The answer is nil once the change is applied
+// locally. Errors: any error from package region; raft.ErrConfChangePending or ErrNoQuorum (retry
+// later); raft.ErrBadConfChange if the change is impossible.
 type ChangePeer struct {
 	ID uint64
 	RequestContext
@@ -115,16 +115,16 @@ type ChangePeer struct {
 }
 
 // ReplaceVoter asks the leader to promote Learner and demote Voter in one joint change. The answer
-// is nil when the joint configuration is applied here; the region leaves it by itself. The errors
-// are the same as for ChangePeer.
+// is nil once the joint configuration is applied locally; the region leaves it automatically. The
+// errors are the same as for ChangePeer.
 type ReplaceVoter struct {
 	ID uint64
 	RequestContext
 	Voter, Learner region.Peer
 }
 
-// CheckConsistency asks the leader to make all replicas compute a checksum at the same index
-// (effect Checksum). The answer is nil when the entry is applied here. Errors come from package
+// CheckConsistency asks the leader to have all replicas compute a checksum at the same index (the
+// Checksum effect). The answer is nil once the entry is applied locally. Errors come from package
 // region.
 type CheckConsistency struct {
 	ID uint64
@@ -132,54 +132,55 @@ type CheckConsistency struct {
 }
 
 // SplitRegion asks the leader to split a region at one or more keys (command.Split). The answer is
-// nil when the split is applied here. Then the new regions exist, but elect their leaders a little
-// later. Errors: any error from package region; ErrBadSplit.
+// nil once the split is applied locally. The new regions exist at that point, but elect their
+// leaders slightly later. Errors: any error from package region; ErrBadSplit.
 type SplitRegion struct {
 	ID uint64
 	RequestContext
 	Regions []command.NewRegion
 }
 
-// MergeRegion asks the leader to merge a region into its left neighbour Target, which needs peers
-// on the same stores. The answer comes when the merge has ended here: nil if Target has taken over;
-// region.EpochNotMatchError if the merge was rolled back, because Target has changed. Until then
-// the region serves nothing. Other errors: any error from package region, with BusyError if a peer
-// lacks entries (retry later), or is a learner where Target has a voter (promote it); ErrBadMerge.
+// MergeRegion asks the leader to merge a region into its left neighbour, Target, which must have
+// peers on the same stores. The answer arrives once the merge has finished locally: nil if Target
+// has taken over, or region.EpochNotMatchError if the merge was rolled back because Target changed.
+// Until then, the region serves no requests. Other errors: any error from package region, including
+// BusyError if a peer is missing entries (retry later) or is a learner where Target has a voter
+// (promote it); ErrBadMerge.
 type MergeRegion struct {
 	ID uint64
 	RequestContext
 	Target uint64 // a region id
 }
 
-// Used reports that clients read a region without the store's loop, relying on its lease. That
-// postpones its hibernation, unless the store's leaders hibernate early (pace.go). It wakes no
-// peer. The driver reports it once in each heartbeat interval.
+// Used reports that clients are reading a region under its lease, bypassing the store's loop. This
+// postpones the region's hibernation, unless the store's leaders hibernate early (pace.go). It
+// doesn't wake any peer. The driver reports it once per heartbeat interval.
 type Used struct{ RegionID uint64 }
 
-// CurrentRegion is the newest state of a region that the scheduler knows. If it proves that this
-// store's peer was removed, the store destroys the peer. The driver reports it for regions whose
-// View is Leaderless, and for each other region now and then: a peer that hibernates doesn't notice
-// that it has no leader.
+// CurrentRegion is a region's latest state known to the scheduler. If it proves that this store's
+// peer was removed, the store destroys the peer. The driver reports it for regions whose View is
+// Leaderless, and occasionally for all the others, because a hibernating peer doesn't notice that
+// it has no leader.
 type CurrentRegion struct{ Region region.Region }
 
-// UnknownRegion reports that the scheduler doesn't know a region (see StaleCheck). Holders are the
-// regions that have its keys now, in key order. If they prove that the region was merged into
+// UnknownRegion reports that a region is unknown to the scheduler (see StaleCheck). Holders are the
+// regions that now hold its keys, in key order. If they prove that the region was merged into
 // another one, the store destroys its peer.
 type UnknownRegion struct {
 	RegionID uint64
 	Holders  []region.Region
 }
 
-// DiskSpace reports whether the disks of the cluster have room for long logs, which save a lagging
-// member its snapshots. The driver reports it about once a second. Until the first report the store
-// assumes that there is no room.
+// DiskSpace reports whether the cluster's disks have room for long logs, which let a lagging member
+// catch up without snapshots. The driver reports it about once per second. Until the first report,
+// the store assumes there is no room.
 type DiskSpace struct{ HasRoom bool }
 
 // Stop stops the store: the next Turn answers all pending requests and ends with Stopped. Later
-// events have no effect, except that requests are answered.
+// events have no effect, but requests are still answered.
 type Stop struct{}
 
-// RequestOf returns the ids of a request and of its region; false if the event is not a request.
+// RequestOf returns the ids of a request and its region, or false if the event is not a request.
 func RequestOf(e Event) (id, regionID uint64, ok bool) {
 	switch e := e.(type) {
 	case Write:

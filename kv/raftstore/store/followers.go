@@ -1,17 +1,18 @@
-// How a store checks the stores of its followers. A leader that hibernates doesn't check its
-// quorum, so its store watches the responses of the other stores, to its own heartbeats and to the
-// messages of all its leaders.
+// How a store monitors its followers' stores. A hibernating leader doesn't check its quorum, so its
+// store watches how the other stores respond, both to its own heartbeats and to messages from any
+// of its leaders.
 //
 //	the other store                         the leaders with a follower there
 //	is silent for an election timeout       wake up, and step down if they have no majority
 //	is down: silent for five timeouts       report the follower as down, and hibernate without it
 //	responds again, or has restarted        wake up, and bring the follower up to date
 //
-// The store keeps sending its heartbeats to a store that is down, so it notices the return.
+// The store keeps sending heartbeats to a store that is down, so it notices when that store is
+// back.
 //
 // CockroachDB also quiesces a range with a replica on a dead node, but its nodes share one view of
-// which nodes are dead. Here each store judges alone, so a broken link between two stores can
-// depose idle leaders: see doc/optimizations/hibernation.md.
+// which nodes are dead. Here each store decides on its own, so a broken link between two stores can
+// depose idle leaders. See doc/optimizations/hibernation.md.
 
 package store
 
@@ -20,15 +21,15 @@ import (
 	"tinykv/kv/region"
 )
 
-// receiveHeartbeat handles the heartbeat of another store.
+// receiveHeartbeat handles a heartbeat from another store.
 func (s *Store) receiveHeartbeat(msg *replica.Message) {
 	s.heardFrom(msg)
 	s.remote(msg.From.StoreID).asks = true
 }
 
 // receiveAnswer handles the answer to a heartbeat. After a restart, followers normally wake their
-// leaders themselves. But a follower that the disk has forgotten can't, and its region would
-// hibernate with one replica less than the health report says.
+// leaders themselves. But a follower that was lost from the disk can't, so its region would
+// hibernate with one replica fewer than the health report shows.
 func (s *Store) receiveAnswer(msg *replica.Message) {
 	remote := s.remote(msg.From.StoreID)
 	restarted := remote.answeredAs != 0 && remote.answeredAs != msg.Incarnation
@@ -38,7 +39,7 @@ func (s *Store) receiveAnswer(msg *replica.Message) {
 	}
 }
 
-// noteResponse records that another store hears this store.
+// noteResponse records that another store can hear this one.
 func (s *Store) noteResponse(from uint64) {
 	if s.isDown(from) && s.remote(from).followers > 0 {
 		s.wakeLeaders(from, func(p *peer) {
@@ -50,8 +51,8 @@ func (s *Store) noteResponse(from uint64) {
 	s.remote(from).respondedAt = s.followerChecks
 }
 
-// unanswered returns the ticks since the last response of a store, or since Open. It is always 0
-// for this store.
+// unanswered returns the number of ticks since a store last responded, or since Open. It is always
+// 0 for this store.
 func (s *Store) unanswered(storeID uint64) int {
 	if storeID == s.cfg.StoreID {
 		return 0
@@ -59,15 +60,15 @@ func (s *Store) unanswered(storeID uint64) int {
 	return s.followerChecks - s.remote(storeID).respondedAt
 }
 
-// downTicks returns the number of ticks without a response after which a store is down.
+// downTicks returns how many ticks without a response it takes for a store to count as down.
 func (s *Store) downTicks() int { return replica.DownElections * s.cfg.Raft.ElectionTicks }
 
 // isDown implements replica.Config.IsDown.
 func (s *Store) isDown(storeID uint64) bool { return s.unanswered(storeID) >= s.downTicks() }
 
-// checkFollowerStores answers heartbeats, and wakes the leaders whose followers are on a store that
-// has just become silent or down. If several ticks have passed since the last call, they count as
-// one tick: this store was slow itself, and the answers may be waiting in its queue.
+// checkFollowerStores answers heartbeats and wakes the leaders whose followers are on a store that
+// has just gone silent or down. If several ticks have passed since the last call, they count as
+// one, because this store was itself slow and the answers may be waiting in its queue.
 func (s *Store) checkFollowerStores(w *replica.Work) {
 	s.answerHeartbeats(w)
 	if s.followersAt == s.nextTick {
@@ -93,14 +94,14 @@ func (s *Store) answerHeartbeats(w *replica.Work) {
 				Kind:        replica.KindStoreHeartbeatResp,
 				From:        region.Peer{StoreID: s.cfg.StoreID},
 				To:          region.Peer{StoreID: remote.storeID},
-				Incarnation: s.incarnation | 1, // it must not be 0, even if this store never hibernates
+				Incarnation: s.incarnation | 1, // must not be 0, even if this store never hibernates
 			})
 		}
 	}
 }
 
-// wakeLeaders calls wakeOne for the leaders with a follower on a store. A leader that is awake
-// postpones its hibernation, and so has the time to miss that follower.
+// wakeLeaders calls wakeOne for each leader with a follower on the given store. A leader that is
+// already awake postpones hibernating, so it has time to notice that the follower is missing.
 func (s *Store) wakeLeaders(storeID uint64, wakeOne func(*peer)) {
 	for _, p := range s.peers {
 		_, hasFollowerThere := p.Region().PeerOn(storeID)

@@ -1,16 +1,16 @@
-// Hibernation of idle regions: only awake peers get ticks. A store sends one heartbeat for all its
-// leaders that hibernate. The heartbeat carries the store's incarnation, a random number that
-// changes with each restart.
+// Hibernation of idle regions: only peers that are awake receive ticks. A store sends a single
+// heartbeat for all its hibernating leaders. The heartbeat carries the store's incarnation, a
+// random number that changes on every restart.
 //
 //	store of the leaders  ── heartbeats ──►  store of followers
 //
-// If the store of the leaders is silent for ElectionTicks, or has restarted, the followers wake up.
-// They elect leaders as if they had ticked all the time.
+// If the leaders' store is silent for ElectionTicks or has restarted, the followers wake up. They
+// elect leaders as if they had never stopped ticking.
 //
-// A follower assumes that its leader still leads while the leader's store sends heartbeats. That
-// assumption is wrong if the leader has changed, and all messages about the change were lost. A
-// member of the region that is awake still ticks. So it notices the change, and wakes the others.
-// No member wakes a peer that was removed meanwhile, so the driver asks the scheduler now and then
+// A follower assumes that its leader is unchanged as long as the leader's store sends heartbeats.
+// That assumption is wrong if the leader has changed and all messages about the change were lost. A
+// region member that is awake still ticks, so it notices the change and wakes the others. No member
+// wakes a peer that has since been removed, so the driver occasionally asks the scheduler
 // (StaleCheck).
 
 package store
@@ -23,21 +23,21 @@ import (
 	"tinykv/kv/region"
 )
 
-// remoteStore is another store that shares regions with this store.
+// remoteStore is another store that shares regions with this one.
 type remoteStore struct {
 	storeID     uint64
-	followers   int    // followers there whose leaders hibernate here; that store gets heartbeats unless this is 0
+	followers   int    // followers there whose leaders hibernate here; if nonzero, that store is sent heartbeats
 	leaders     int    // leaders there whose followers hibernate here
-	incarnation uint64 // the incarnation of that store, from the last append of these leaders
-	silent      int    // ticks since its last heartbeat, or the last append of one of these leaders
+	incarnation uint64 // that store's incarnation, taken from these leaders' last append
+	silent      int    // ticks since its last heartbeat, or since the last append from one of these leaders
 
-	// Only for followers.go.
-	asks        bool   // it has sent a heartbeat, and gets an answer in the next turn
+	// Used only by followers.go.
+	asks        bool   // it has sent a heartbeat, to be answered in the next turn
 	answeredAs  uint64 // the incarnation in its last answer to a heartbeat, or 0
-	respondedAt int    // the value of Store.followerChecks at its last response
+	respondedAt int    // Store.followerChecks as of its last response
 }
 
-// remote returns the remote store with this id, which it adds if necessary.
+// remote returns the remote store with the given id, adding it if necessary.
 func (s *Store) remote(storeID uint64) *remoteStore {
 	i, found := slices.BinarySearchFunc(s.remotes, storeID, func(remote *remoteStore, id uint64) int {
 		return cmp.Compare(remote.storeID, id)
@@ -48,16 +48,16 @@ func (s *Store) remote(storeID uint64) *remoteStore {
 	return s.remotes[i]
 }
 
-// hibernateLeader makes the leader of an idle region hibernate. Its next Ready tells the followers,
-// whose stores get heartbeats from now on.
+// hibernateLeader puts an idle region's leader into hibernation. Its next Ready notifies the
+// followers, whose stores receive heartbeats from then on.
 func (s *Store) hibernateLeader(p *peer) {
 	p.Hibernate(s.incarnation)
 	p.leaderStore = s.cfg.StoreID
 	s.setActivity(p, hibernating)
 }
 
-// recordLastAppend keeps msg, the last append of a leader, until p can hibernate. The message also
-// shows that the sender's store is alive, and whether that store has restarted.
+// recordLastAppend saves msg, a leader's last append, until p can hibernate. The message also shows
+// that the sender's store is alive, and whether it has restarted.
 func (s *Store) recordLastAppend(p *peer, msg *replica.Message) {
 	s.heardFrom(msg)
 	s.remote(msg.From.StoreID).incarnation = msg.Incarnation
@@ -65,8 +65,8 @@ func (s *Store) recordLastAppend(p *peer, msg *replica.Message) {
 	p.lastAppend = &lastAppend
 }
 
-// followLeader makes a follower hibernate after the last append of its leader, if it can. That
-// message may commit entries, so the store tries again when the follower has applied them.
+// followLeader puts a follower into hibernation after its leader's last append, if possible. That
+// message may commit entries, so the store retries once the follower has applied them.
 func (s *Store) followLeader(p *peer) {
 	if p.activity != awake || !s.hasLastAppend(p) || !p.CanFollow(p.lastAppend) {
 		return
@@ -76,16 +76,17 @@ func (s *Store) followLeader(p *peer) {
 	s.setActivity(p, hibernating)
 }
 
-// hasLastAppend reports whether p has got a last append, and the sender's store is not known to
-// have restarted since then.
+// hasLastAppend reports whether p has received a last append and the sender's store is not known to
+// have restarted since.
 func (s *Store) hasLastAppend(p *peer) bool {
 	msg := p.lastAppend
 	return msg != nil && msg.Incarnation == s.remote(msg.From.StoreID).incarnation
 }
 
-// isAboutToHibernate reports whether a follower only waits for the apply, and can meanwhile rely on
-// the heartbeats of its leader's store. This store watches those heartbeats only on behalf of
-// followers that already hibernate. If there are none, the follower needs its own election timeout.
+// isAboutToHibernate reports whether a follower is only waiting for entries to be applied and can
+// meanwhile rely on heartbeats from its leader's store. This store watches those heartbeats only on
+// behalf of followers that are already hibernating. If there are none, the follower needs its own
+// election timeout.
 func (s *Store) isAboutToHibernate(p *peer) bool {
 	if !s.hasLastAppend(p) || !p.IsFromLeader(p.lastAppend) || !p.HasApplyBacklog() {
 		return false
@@ -94,8 +95,8 @@ func (s *Store) isAboutToHibernate(p *peer) bool {
 	return remote.leaders > 0 && remote.silent < s.cfg.Raft.ElectionTicks
 }
 
-// wake marks a peer as in use, before it gets a request or a message. A peer that hibernates gets
-// ticks again, and learns how much time has passed.
+// wake marks a peer as in use before it receives a request or message. A hibernating peer resumes
+// ticking and is told how much time has passed.
 func (s *Store) wake(p *peer) {
 	p.Touch()
 	p.lastAppend = nil
@@ -123,11 +124,11 @@ func (s *Store) wakeFollowers(storeID uint64, wakeOne func(*peer)) {
 }
 
 // heardFrom records that the sender of msg is alive. msg is a store's heartbeat or a leader's last
-// append, and so has an Incarnation.
+// append, so it has an Incarnation.
 //
-// If the sender has restarted, the hibernating peers whose leaders were on that store wake up, and
-// no others. The silence before msg counts towards their election timeouts. heardFrom leaves
-// remoteStore.incarnation as it is.
+// If the sender has restarted, the hibernating peers whose leaders were on that store wake up; no
+// others do. The silence before msg counts towards their election timeouts. heardFrom leaves
+// remoteStore.incarnation unchanged.
 //
 // See [Store.remote] and [Store.wakeSoon].
 func (s *Store) heardFrom(msg *replica.Message) {
@@ -135,24 +136,25 @@ func (s *Store) heardFrom(msg *replica.Message) {
 	if remote.leaders > 0 && remote.incarnation != msg.Incarnation {
 		s.wakeFollowers(remote.storeID, s.wakeSoon)
 	}
-	// This comes last, because waking a peer reads how long its leader has been silent.
+	// This comes last because waking a peer reads how long its leader has been silent.
 	remote.silent = 0
 }
 
-// tickRemotes replaces the heartbeats and election timeouts of hibernating regions. It runs in
-// every turn, and counts one tick if s.nextTick is no longer s.remotesAt, even if several ticks
-// have passed.
+// tickRemotes replaces the heartbeats and election timeouts of hibernating regions. It runs on
+// every turn and counts one tick if s.nextTick differs from s.remotesAt, even if several ticks have
+// passed.
 //
 // Every s.heartbeatTicks ticks (s.heartbeatElapsed), each store that has followers of this store's
-// hibernating leaders gets a [replica.KindStoreHeartbeat] with s.incarnation, in w.Immediate. When
-// a store has been silent for ElectionTicks, the peers whose leaders are on that store wake up.
+// hibernating leaders is sent a [replica.KindStoreHeartbeat] carrying s.incarnation, via
+// w.Immediate. When a store has been silent for ElectionTicks, the peers whose leaders are on that
+// store wake up.
 //
 // See [remoteStore] and [Store.wakeForSilence].
 func (s *Store) tickRemotes(w *replica.Work) {
 	if s.remotesAt == s.nextTick {
 		return
 	}
-	// A pause counts as one tick. Otherwise the other stores would look silent, although their
+	// A pause counts as one tick. Otherwise the other stores would appear silent, even though their
 	// heartbeats may be waiting in this store's queue.
 	s.remotesAt = s.nextTick
 	s.heartbeatElapsed++

@@ -1,4 +1,5 @@
-// The index of peers by their keys. With it, an event in one region costs no pass over all peers.
+// An index of peers by key range, so that an event in one region doesn't require scanning all
+// peers.
 
 package store
 
@@ -12,18 +13,18 @@ import (
 	"tinykv/kv/region"
 )
 
-// peerIndex finds the peers that hold the keys of a range.
+// peerIndex finds the peers that hold keys in a given range.
 //
-// Nearly every peer holds just the range of its region, and shares no key with another peer. These
-// peers are in a search tree. The few others are in a list: a peer with a snapshot holds its old
-// and its new keys, and the target of a merge overlaps the source until the source has ended.
+// Nearly every peer holds only its region's range and overlaps no other peer. These peers are kept
+// in a search tree. The few others are kept in a list: a peer with a snapshot holds both its old
+// and new keys, and a merge target overlaps the source until the source is gone.
 type peerIndex struct {
-	disjoint llrb.LLRB // has an *indexEntry for each peer; no two entries overlap
+	disjoint llrb.LLRB // one *indexEntry per peer; no two entries overlap
 	others   []*peer
-	parents  map[uint64]uint64 // by region id: the region whose split has created it
+	parents  map[uint64]uint64 // maps a region id to the region it was split from
 }
 
-// indexEntry is a peer, and the range that the peer had when it was last indexed.
+// indexEntry holds a peer and the range it had when it was last indexed.
 type indexEntry struct {
 	keys    region.Range
 	version uint64
@@ -35,7 +36,7 @@ func (e *indexEntry) Less(than llrb.Item) bool {
 	return bytes.Compare(e.keys.Start, than.(*indexEntry).keys.Start) < 0
 }
 
-// update must be called whenever the keys of a peer may have changed: when the peer starts, when it
+// update must be called whenever a peer's keys may have changed: when the peer starts, when it
 // receives a snapshot, and after each Ready.
 func (x *peerIndex) update(p *peer) {
 	r := p.Region()
@@ -58,7 +59,7 @@ func (x *peerIndex) update(p *peer) {
 	}
 }
 
-// remove takes a peer out of the index.
+// remove removes a peer from the index.
 func (x *peerIndex) remove(p *peer) {
 	if p.entry != nil {
 		x.disjoint.Delete(p.entry)
@@ -67,7 +68,7 @@ func (x *peerIndex) remove(p *peer) {
 	x.others = slices.DeleteFunc(x.others, func(other *peer) bool { return other == p })
 }
 
-// overlapping returns the peers that hold some of the keys, ascending by region id.
+// overlapping returns the peers that hold any of the keys, in ascending order of region id.
 func (x *peerIndex) overlapping(keys region.Range) []*peer {
 	found := x.searchTree(keys)
 	for _, p := range x.others {
@@ -79,9 +80,9 @@ func (x *peerIndex) overlapping(keys region.Range) []*peer {
 	return found
 }
 
-// searchTree returns the peers in x.disjoint that hold some of the keys.
+// searchTree returns the peers in x.disjoint that hold any of the keys.
 func (x *peerIndex) searchTree(keys region.Range) (found []*peer) {
-	// Of the entries that begin before the keys, only the last one can reach into them.
+	// Of the entries that start before the range, only the last can extend into it.
 	first := &indexEntry{keys: keys}
 	x.disjoint.DescendLessOrEqual(first, func(item llrb.Item) bool {
 		if e := item.(*indexEntry); e.keys.Overlaps(keys) {

@@ -1,9 +1,9 @@
-// The life of a peer on this store: a message from another store creates it, and it is destroyed
-// after its removal from the region. state.go has the states.
+// The lifecycle of a peer on this store: it is created by a message from another store and
+// destroyed after it is removed from the region. See state.go for the states.
 //
-// The store deletes the log of a destroyed peer last. Until the tombstone is durable in the data
-// engine, a crash may restore the peer, and it needs its log then. Splits create peers, too
-// (split.go), and merges end them (merge.go).
+// The store deletes a destroyed peer's log last. Until the tombstone is durable in the data engine,
+// a crash may bring back the peer, which then needs its log. Peers are also created by splits
+// (split.go) and destroyed by merges (merge.go).
 
 package store
 
@@ -17,18 +17,18 @@ import (
 	"tinykv/raft"
 )
 
-// targetPeer returns the peer on this store that handles msg, and creates it if necessary. An
-// existing peer of the region gets the message even if msg.To has a different id, unless the
-// message proves that peer's removal: then the store removes the peer ([Store.removeStale]). A
-// removed peer never returns, and a new peer never finds another peer's log ([slot.occupied]).
+// targetPeer returns the peer on this store that handles msg, creating it if necessary. The
+// region's existing peer receives the message even if msg.To has a different id, unless the message
+// proves that the peer was removed. In that case, the store removes it ([Store.removeStale]). A
+// removed peer never comes back, and a new peer never finds another peer's log ([slot.occupied]).
 //
 // Only an [isInitialMessage] can create or replace a peer. Later peers have higher ids, but a
-// higher id alone doesn't prove that the old peer was removed. The id is enough only if the old
-// peer already knows of its removal.
+// higher id alone doesn't prove that the old peer was removed. The id is sufficient only if the old
+// peer already knows it was removed.
 //
-// The store drops a message that gets a [refusal]. The reason is StalePeer if the receiver was
-// removed or the region's earlier peer on this store is not gone yet, and UnknownRegion if msg
-// can't create a peer. Other errors come from [Store.checkAddress], which every message must pass,
+// The store drops a message that results in a [refusal]. The reason is StalePeer if the receiver
+// was removed or the region's previous peer on this store is not gone yet, and UnknownRegion if msg
+// can't create a peer. Other errors come from [Store.checkAddress] (which every message must pass),
 // [Store.checkRoom] and [replica.New].
 func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 	if err := s.checkAddress(msg); err != nil {
@@ -44,8 +44,8 @@ func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 	return s.createPeer(msg)
 }
 
-// checkAddress refuses a message that is for another store, or whose epoch is impossibly far ahead
-// of ours.
+// checkAddress refuses a message that is addressed to another store or whose epoch is impossibly
+// far ahead of ours.
 func (s *Store) checkAddress(msg *replica.Message) error {
 	if msg.To.StoreID != s.cfg.StoreID {
 		return refusal(replica.OtherStore, fmt.Errorf("it is for store %d", msg.To.StoreID))
@@ -57,22 +57,22 @@ func (s *Store) checkAddress(msg *replica.Message) error {
 	return nil
 }
 
-// maxEpochJump bounds how far a message's epoch may be ahead of ours. Each step of an epoch is a
-// log entry, so a correct peer is never that far ahead. Accepting such an epoch could cost a peer
-// its data, because a higher ConfVer can prove that the peer was replaced.
+// maxEpochJump limits how far a message's epoch may be ahead of ours. Each epoch increment takes a
+// log entry, so a correct peer is never that far ahead. Accepting such an epoch could make a peer
+// lose its data, because a higher ConfVer can prove that the peer was replaced.
 const maxEpochJump = 1 << 32
 
 // epochTooFarAhead reports whether remote.ConfVer exceeds local.ConfVer, or remote.Version exceeds
-// local.Version, by more than maxEpochJump. A peer without data has the zero epoch, and accepts any
+// local.Version, by more than maxEpochJump. A peer without data has the zero epoch and accepts any
 // epoch.
 func epochTooFarAhead(remote, local region.Epoch) bool {
 	return local != (region.Epoch{}) &&
 		(remote.ConfVer > local.ConfVer+maxEpochJump || remote.Version > local.Version+maxEpochJump)
 }
 
-// isStalePeer reports whether a message proves that a peer of this store was replaced. Peer ids are
-// never reused, and a region has at most one peer on a store. So a message for a higher id proves
-// the replacement, unless the message is older than the peer's own state.
+// isStalePeer reports whether a message proves that a peer on this store was replaced. Peer ids are
+// never reused, and a region has at most one peer per store. So a message to a higher id is proof,
+// unless the message is older than the peer's own state.
 func (s *Store) isStalePeer(p *peer, msg *replica.Message) bool {
 	if msg.To.ID <= p.Peer().ID || !isInitialMessage(msg) {
 		return false
@@ -80,7 +80,7 @@ func (s *Store) isStalePeer(p *peer, msg *replica.Message) bool {
 	return p.Removed() || msg.Epoch.ConfVer > p.Region().Epoch.ConfVer
 }
 
-// createPeer creates the peer that a message is for, or refuses the message.
+// createPeer creates the peer a message is addressed to, or refuses the message.
 func (s *Store) createPeer(msg *replica.Message) (*peer, error) {
 	sl := s.slot(msg.RegionID)
 	switch {
@@ -102,9 +102,9 @@ func (s *Store) createPeer(msg *replica.Message) (*peer, error) {
 	return s.add(r), nil
 }
 
-// checkRoom refuses a message whose peer doesn't fit on this store now. The reason is TooMany if a
-// limit is reached. The reason is SplitPending if a split will create the peer, or must first take
-// the peer's keys from another region.
+// checkRoom refuses a message if this store currently has no room for its peer. The reason is
+// TooMany if a limit has been reached, and SplitPending if a split will create the peer or must
+// first take the peer's keys from another region.
 func (s *Store) checkRoom(msg *replica.Message) error {
 	switch {
 	case len(s.peers) >= s.shared.Limits.MaxPeers:
@@ -116,20 +116,20 @@ func (s *Store) checkRoom(msg *replica.Message) error {
 	return s.checkSplitPending(msg)
 }
 
-// endsReplaced reports whether a region with these keys has the first key of a replaced peer. Such
-// a region is exempt from Limits.MaxUninitialized, because the snapshots of all other peers without
-// data may wait for it (removeReplaced).
+// endsReplaced reports whether a region with these keys contains the first key of a replaced peer.
+// Such a region is exempt from Limits.MaxUninitialized, because the snapshots for all other peers
+// without data may be waiting for it (removeReplaced).
 func (s *Store) endsReplaced(keys region.Range) bool {
 	return slices.ContainsFunc(s.index.overlapping(keys), func(p *peer) bool {
 		return p.replaced && keys.Contains(p.Region().Range.Start)
 	})
 }
 
-// occupied reports whether a peer runs, or has been destroyed and still has its log.
+// occupied reports whether a peer is running, or has been destroyed but still has its log.
 func (sl *slot) occupied() bool { return sl.peer != nil || sl.state >= destroyed }
 
 // isInitialMessage reports whether a message can be the first one for a new peer: it comes from a
-// leader or a candidate, and has the range of the region.
+// leader or a candidate and carries the region's range.
 func isInitialMessage(msg *replica.Message) bool {
 	namesRegion := msg.RegionID != 0 && msg.Range != nil
 	namesPeers := msg.To.ID != raft.None && msg.From.ID != raft.None && msg.From.StoreID != 0
@@ -145,13 +145,14 @@ func isInitialMessage(msg *replica.Message) bool {
 
 // endPeer destroys or drops a peer in the two cases below, and reports whether it did.
 //
-// A removed peer is destroyed, unless replay may need its log (rule P2 in state.go), or a task of
-// asynchronous apply writes its data.
+// A removed peer is destroyed, unless replay may need its log (rule P2 in state.go) or an
+// asynchronous apply task is writing its data.
 //
-// A peer without data is dropped if it has long had no leader and the scheduler doesn't know its
-// region: the region may be gone, and then nothing would ever prove a removal. The dropped peer
-// leaves no tombstone, because the region may also be too new for the scheduler. As after a
-// restart, its vote stays in the log, and the next message creates it again.
+// A peer without data is dropped if it has been leaderless for a long time and its region is
+// unknown to the scheduler. The region may be gone, in which case nothing would ever prove that the
+// peer was removed. The dropped peer leaves no tombstone, because the region may instead be too new
+// for the scheduler. As after a restart, its vote stays in the log, and the next message recreates
+// the peer.
 func (s *Store) endPeer(p *peer, w *replica.Work) bool {
 	switch {
 	case p.ReadyToDestroy() && s.count(waiting) == 0 && !p.Applying():
@@ -165,7 +166,7 @@ func (s *Store) endPeer(p *peer, w *replica.Work) bool {
 	return true
 }
 
-// destroyPeer destroys a peer that was removed from its region, and remembers its id.
+// destroyPeer destroys a peer that was removed from its region, and remembers the peer's id.
 func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	p.Destroy(w)
 	sl := s.slot(p.RegionID())
@@ -173,8 +174,8 @@ func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	s.setState(sl, destroyed)
 }
 
-// gcLogs removes the logs of the destroyed peers whose tombstones are durable. No restart can need
-// these logs any more.
+// gcLogs removes the logs of destroyed peers whose tombstones are durable. These logs can no longer
+// be needed after a restart.
 func (s *Store) gcLogs(w *replica.Work) {
 	for _, sl := range s.inState(tombstone) {
 		w.Log.Remove(sl.regionID)
@@ -182,8 +183,8 @@ func (s *Store) gcLogs(w *replica.Work) {
 	}
 }
 
-// forgetDestroyed ends a turn: the regions whose logs it has removed become absent. They may get
-// new peers from now on.
+// forgetDestroyed finishes a turn: regions whose logs were removed in that turn become absent. They
+// may then get new peers.
 func (s *Store) forgetDestroyed() {
 	for _, sl := range s.inState(logRemoved) {
 		s.setState(sl, absent)
@@ -195,7 +196,7 @@ func refusal(reason replica.Reason, err error) error {
 	return &replica.RefusedError{Reason: reason, Err: err}
 }
 
-// currentRegion compares a peer with the newest state of its region, and destroys the peer in the
+// currentRegion compares a peer with the latest state of its region and destroys the peer in the
 // next turn if it is no longer a member.
 func (s *Store) currentRegion(current *region.Region) {
 	p := s.peer(current.ID)
@@ -208,22 +209,22 @@ func (s *Store) currentRegion(current *region.Region) {
 	}
 }
 
-// unknownRegion handles the scheduler's report that it doesn't know a peer's region, and that other
-// regions (the holders) have the region's keys. If the region was merged into another one
-// (ReplacedBy), the peer is destroyed in the next turn. There are four exceptions:
-//   - A holder has a peer on this store. That peer gets the keys by applying the merge, or by a
-//     snapshot (offerSnapshot).
-//   - The holder of the peer's first key has a member on this store that doesn't run yet, for
+// unknownRegion handles the scheduler's report that a peer's region is unknown and that other
+// regions (the holders) now hold its keys. If the region was merged into another one (ReplacedBy),
+// the peer is destroyed in the next turn. There are four exceptions:
+//   - A holder has a peer on this store. That peer takes over the keys by applying the merge or
+//     from a snapshot (offerSnapshot).
+//   - The holder of the peer's first key has a member on this store that isn't running yet, for
 //     example because a split has yet to create it. That member may need the peer for the merge.
-//     Only the first key counts, because the peer may lose the others by a split in its own log.
-//   - The peer is a spare copy, which a recovery has left as a backup of these keys, and is still
+//     Only the first key matters, because the peer may lose the others to a split in its own log.
+//   - The peer is a spare copy that a recovery left as a backup of these keys, and it is still
 //     needed (NeededAsSpare).
-//   - A peer of this store replays its log. It may have applied the merge before a crash, and
+//   - A peer on this store is replaying its log. Before a crash, it may have applied the merge and
 //     acknowledged later entries, so it needs the source again.
 //
-// The target of the merge need not be a holder, because it may have been split since. If this store
-// has a peer of the target that has not applied the merge yet, that peer finds its source gone, and
-// asks for a snapshot (resumeMerge).
+// The merge target need not be a holder, because it may have split since. If the target has a peer
+// on this store that has not applied the merge yet, that peer finds that its source is gone and
+// requests a snapshot (resumeMerge).
 func (s *Store) unknownRegion(e *UnknownRegion) {
 	p := s.peer(e.RegionID)
 	if p == nil {
@@ -242,13 +243,13 @@ func (s *Store) unknownRegion(e *UnknownRegion) {
 	}
 }
 
-// canReplay reports whether the peer is applying entries again after a restart, and can go on.
+// canReplay reports whether the peer is reapplying entries after a restart and can continue.
 func (p *peer) canReplay() bool { return p.Replaying() && !p.Stuck() }
 
-// removeReplaced destroys the peers that are marked as replaced (unknownRegion) and that hold
-// keys of the given region, if that region has a higher Version. The sources of that region's
-// merges, and spare copies of its keys, stay until its snapshot is accepted. If a peer's first key
-// stays on this store, only the region with that key can end the peer.
+// removeReplaced destroys the peers that are marked as replaced (unknownRegion) and overlap the
+// given region, if that region has a higher Version. That region's merge sources and the spare
+// copies of its keys remain until its snapshot is accepted. If a peer's first key stays on this
+// store, only the region containing that key can destroy the peer.
 func (s *Store) removeReplaced(newer *region.Region) {
 	for _, p := range s.index.overlapping(newer.Range) {
 		if !p.replaced || slices.Contains(newer.Merged, p.RegionID()) || p.IsSpareOf(newer) {
@@ -263,8 +264,8 @@ func (s *Store) removeReplaced(newer *region.Region) {
 	}
 }
 
-// removeStale makes the next turn destroy a peer that another store or the scheduler has proved to
-// be removed.
+// removeStale arranges for the next turn to destroy a peer whose removal another store or the
+// scheduler has proved.
 func (s *Store) removeStale(p *peer) {
 	s.wake(p)
 	p.MarkRemoved()

@@ -1,5 +1,5 @@
-// The store's part of a region merge. kv/raftstore/replica/merge.go has the protocol, and what can
-// go wrong.
+// The store's part in a region merge. See kv/raftstore/replica/merge.go for the protocol and what
+// can go wrong.
 //
 //	MergeRegion ──► source: PrepareMerge applied, on every store
 //	                   │
@@ -11,18 +11,19 @@
 //	target: CommitMerge applied ──► removeMerged: the source's peer ends
 //	                                  └─► sync of the data ──► gcLogs: its log is removed
 //
-// The leaders of source and target may be on different stores: the source's peer on the store of
-// the target's leader makes sure that the merge is committed.
+// The source and target leaders may be on different stores. The source's peer on the target
+// leader's store ensures that the merge is committed.
 //
-// Until the merge is durable in the data engine, a crash may bring the source back, with its log.
-// The target then applies CommitMerge again, so its log must still have that entry: the target
+// Until the merge is durable in the data engine, a crash may bring back the source and its log. The
+// target then reapplies CommitMerge, so that entry must still be in its log. The target therefore
 // accepts no snapshot until the merge is durable (checkDurable), and compacts its log only below
 // what is durable.
 //
-// A store that was away during the merge may get a snapshot of the target instead of CommitMerge.
-// In the turn that accepts it, the source's peer is destroyed. A crash may undo the destruction,
-// but not the accepted snapshot, whose region names the source (Region.Merged). So the peer is
-// destroyed again after the restart, before the snapshot is installed.
+// A store that was offline during the merge may receive a snapshot of the target instead of
+// CommitMerge. The source's peer is destroyed in the turn that accepts the snapshot. A crash may
+// undo the destruction, but not the accepted snapshot, whose region lists the source
+// (Region.Merged). So the peer is destroyed again after the restart, before the snapshot is
+// installed.
 
 package store
 
@@ -35,7 +36,7 @@ import (
 	"tinykv/kv/region"
 )
 
-// merge proposes to merge a region into its left neighbour, using the neighbour's state as applied
+// merge proposes merging a region into its left neighbour, using the neighbour's state as applied
 // on this store.
 func (s *Store) merge(p *peer, e *MergeRegion) error {
 	if err := p.CheckLeader(&e.RequestContext); err != nil {
@@ -49,8 +50,8 @@ func (s *Store) merge(p *peer, e *MergeRegion) error {
 	return p.Merge(e.ID, &into)
 }
 
-// advanceMerges takes the next step of all merges whose peers had work in this turn. Ticks give
-// them work.
+// advanceMerges takes the next step in every merge whose peer had work in this turn. Ticks give
+// these peers work.
 func (s *Store) advanceMerges() {
 	for _, p := range s.turn.processed {
 		s.resumeMerge(p)
@@ -63,15 +64,15 @@ func (s *Store) advanceMerges() {
 	}
 }
 
-// advanceMergeIfSafe calls advanceMerge, unless that could roll back a merge that was committed.
+// advanceMergeIfSafe calls advanceMerge, unless doing so could roll back a committed merge.
 //
-// A target lists the sources of its merges in Merged. advanceMerge rolls a merge back if the target
-// has changed and doesn't list the source. But the list keeps only the newest sources, so after
-// many further merges a missing source proves nothing (MayBeForgottenBy).
+// A target lists its merge sources in Merged. advanceMerge rolls back a merge if the target has
+// changed and doesn't list the source. But the list keeps only the most recent sources, so after
+// many more merges a missing source proves nothing (MayBeForgottenBy).
 //
-// Then the peers of the source tell whether the merge was committed. If it was, some store has
-// ended its peer of the source, and that peer no longer responds. So the source goes on only if all
-// its peers respond.
+// In that case, the source's peers reveal whether the merge was committed. If it was, some store
+// has destroyed its source peer, which no longer responds. So the source proceeds only if all its
+// peers respond.
 func (s *Store) advanceMergeIfSafe(p *peer) error {
 	target, err := s.lastRegion(p.Merging().Target)
 	if err != nil {
@@ -83,16 +84,16 @@ func (s *Store) advanceMergeIfSafe(p *peer) error {
 	return s.advanceMerge(p)
 }
 
-// advanceMerge runs after each turn of p, this store's peer of a frozen source. It asks for the
-// commit of the merge if the target's peer here can still commit it. It asks for the rollback if
-// this store can prove that the merge has not happened and never will. p gives up its leadership
-// only if this store doesn't know the outcome of the merge, and has no peer that could learn it.
+// advanceMerge runs after each turn of p, this store's peer of a frozen source. It requests a
+// commit of the merge if the target's local peer can still commit it. It requests a rollback if
+// this store can prove that the merge has not happened and never will. p gives up leadership only
+// if this store doesn't know the outcome of the merge and has no peer that could learn it.
 //
-// The target's peer may lag, hibernate or be gone. A proposal goes ahead without waiting for a tick
-// ([Store.wake], [Store.enqueueReady]). Errors come from [Store.lastRegion].
+// The target's peer may be lagging, hibernating or gone. A proposal proceeds without waiting for a
+// tick ([Store.wake], [Store.enqueueReady]). Errors come from [Store.lastRegion].
 //
 // See [replica.Replica.CommitMerge], [replica.Replica.RollbackMerge] and
-// [replica.Replica.PassLeadership]. They do nothing on a follower, and may be repeated.
+// [replica.Replica.PassLeadership]. They do nothing on a follower and may be called repeatedly.
 func (s *Store) advanceMerge(p *peer) error {
 	m := p.Merging()
 	target := s.peer(m.Target)
@@ -111,21 +112,21 @@ func (s *Store) advanceMerge(p *peer) error {
 	case outdated && !slices.Contains(current.Merged, p.RegionID()):
 		p.RollbackMerge()
 	case target == nil && !outdated:
-		p.PassLeadership() // the target has left this store, and only others know what has become of it
+		p.PassLeadership() // the target has left this store, and only other stores know what happened to it
 	}
 	return nil
 }
 
-// resumeMerge continues a merge in which p, the target's peer, waits for the source's peer to apply
-// its log. It queues the source for a turn, and then p. If the source has nothing to do yet, a
-// later tick tries again.
+// resumeMerge continues a merge in which p, the target's peer, is waiting for the source's peer to
+// apply its log. It queues the source for a turn, followed by p. If the source has nothing to do
+// yet, a later tick retries.
 //
 // If this store no longer has the source's peer, or that peer can't apply its log, p can never
-// apply the merge, and asks for a snapshot.
+// apply the merge, so it requests a snapshot.
 func (s *Store) resumeMerge(p *peer) {
 	id := p.AwaitedSource()
 	if id == 0 {
-		p.RequestSnapshot(false) // p waits for no source, so it needs no snapshot
+		p.RequestSnapshot(false) // p isn't waiting for a source, so it needs no snapshot
 		return
 	}
 	source := s.slot(id)
@@ -139,8 +140,8 @@ func (s *Store) resumeMerge(p *peer) {
 	}
 }
 
-// lastRegion returns a region as this store knew it last: from its running peer, or from the
-// tombstone of its peer. It is the zero Region if the store never had a peer of the region.
+// lastRegion returns a region as this store last knew it, from either its running peer or the
+// peer's tombstone. It returns the zero Region if the region never had a peer on this store.
 func (s *Store) lastRegion(id uint64) (region.Region, error) {
 	if p := s.peer(id); p != nil {
 		return p.Region(), nil
@@ -154,13 +155,13 @@ func (s *Store) lastRegion(id uint64) (region.Region, error) {
 	return rec.Region, err
 }
 
-// removeMerged runs after a Ready of p, and ends the peers that p has replaced. These are the peers
-// of the regions that were merged into the region of p. If p has accepted a snapshot, they also
-// include its spare copies (see replacedBySnapshot).
+// removeMerged runs after a Ready from p and destroys the peers that p has replaced: those whose
+// regions were merged into p's region and, if p has accepted a snapshot, its spare copies (see
+// replacedBySnapshot).
 func (s *Store) removeMerged(p *peer, w *replica.Work) {
 	version := p.Region().Epoch.Version
 	if version == p.mergedSeen {
-		return // a merge raises the Version, so there was no merge since the last check
+		return // a merge increases the Version, so there has been none since the last check
 	}
 	p.mergedSeen = version
 	replaced := p.Region().Merged
@@ -170,23 +171,23 @@ func (s *Store) removeMerged(p *peer, w *replica.Work) {
 	for _, id := range replaced {
 		sl := s.slot(id)
 		switch {
-		case sl.peer == nil: // this store has no peer to end
-		case sl.peer.Ended(): // p has taken over its data, and written its tombstone
+		case sl.peer == nil: // this store has no peer to destroy
+		case sl.peer.Ended(): // p has taken over its data and written its tombstone
 			s.rangeChanged(sl.peer.Region().Range)
 			s.rangeChanged(p.Region().Range)
 			sl.removed = sl.peer.Peer().ID
 			s.setState(sl, destroyed)
-		case sl.peer.Overlaps(p.Region().Range): // p has accepted a snapshot, and its installation needs the keys now
+		case sl.peer.Overlaps(p.Region().Range): // p has accepted a snapshot and needs the keys now to install it
 			s.destroyPeer(sl.peer, w)
-		case !sl.peer.Removed(): // its keys are not needed now, so it ends like any removed peer
+		case !sl.peer.Removed(): // its keys aren't needed now, so it is destroyed like any removed peer
 			s.removeStale(sl.peer)
 		}
 	}
 }
 
-// replacedBySnapshot returns the regions whose peers here end when a snapshot of r is accepted: the
-// sources of its merges, and the spare copies of its keys. They keep their data until then. A spare
-// copy is a peer that a recovery has left in place, until its keys have enough replicas again.
+// replacedBySnapshot returns the regions whose local peers are destroyed when a snapshot of r is
+// accepted: r's merge sources and the spare copies of its keys. They keep their data until then. A
+// spare copy is a peer that a recovery leaves in place until its keys have enough replicas again.
 func (s *Store) replacedBySnapshot(r region.Region) []uint64 {
 	ids := slices.Clip(r.Merged)
 	for _, p := range s.index.overlapping(r.Range) {
@@ -198,8 +199,7 @@ func (s *Store) replacedBySnapshot(r region.Region) []uint64 {
 }
 
 // checkMerged returns a RefusedError if a snapshot can't replace the regions that were merged into
-// its region, because the peer of such a region has received a snapshot itself, or is installing
-// one.
+// its region, because one of their peers has itself received a snapshot or is installing one.
 func (s *Store) checkMerged(header *snapshot.Header) error {
 	for _, id := range header.Region.Merged {
 		if source := s.peer(id); source != nil && source.HasSnapshot() {

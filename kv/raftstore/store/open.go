@@ -1,5 +1,5 @@
-// Opening a store. Open reads what the log and the data engine know about each region, and checks
-// that the two fit together.
+// Opening a store. Open reads what the log and the data engine know about each region and checks
+// that the two are consistent.
 
 package store
 
@@ -14,10 +14,10 @@ import (
 	"tinykv/kv/raftstore/snapshot"
 )
 
-// Open opens a store from its disks, without writing. Everything that was acknowledged is there:
-// entries that the data engine lacks are applied again, and accepted snapshots are installed.
-// Errors: ErrCorrupt, replica.ErrCorrupt, raftlog.ErrCorrupt, errors from the engine. The text
-// names the region.
+// Open opens a store from its disks without writing to them. Everything that was acknowledged is
+// recovered: entries missing from the data engine are reapplied, and accepted snapshots are
+// installed. Errors: ErrCorrupt, replica.ErrCorrupt, raftlog.ErrCorrupt, errors from the engine.
+// The error message names the region.
 func Open(cfg Config) (*Store, error) {
 	if cfg.TickInterval == 0 {
 		cfg.TickInterval = 100 * time.Millisecond
@@ -34,8 +34,8 @@ func Open(cfg Config) (*Store, error) {
 		index:        peerIndex{parents: map[uint64]uint64{}},
 		newestSplits: map[uint64]*snapshot.Origin{},
 
-		// Heartbeats between stores are half as frequent as Raft's. They renew no lease, so they
-		// can be rare, and they are most of the work of an idle store.
+		// Heartbeats between stores are half as frequent as Raft's. They don't renew leases, so
+		// they can be infrequent, and they make up most of an idle store's work.
 		heartbeatTicks: 2 * cfg.Raft.HeartbeatTicks,
 	}
 	if cfg.HibernateTicks > 0 {
@@ -70,7 +70,7 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// openRegions opens all regions that the log or the data engine has.
+// openRegions opens all regions found in the log or the data engine.
 func (s *Store) openRegions() error {
 	data, err := s.cfg.Data.Snapshot()
 	if err != nil {
@@ -95,8 +95,8 @@ func (s *Store) openRegions() error {
 	return s.checkWaiting()
 }
 
-// openRegion opens one region. Its state follows from the record in the data engine and from the
-// log. A "live" record is one that is not a tombstone.
+// openRegion opens one region. Its state is determined by the log and by its record in the data
+// engine. A "live" record is one that is not a tombstone.
 //
 //	record             log                             state
 //	live               some                            normal
@@ -152,8 +152,8 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 }
 
 // installs reports whether the log has a snapshot to install. A snapshot for a peer that has since
-// been removed does not count: a crash may have undone the clearing of the install record and the
-// removal of the log.
+// been removed does not count, because clearing the install record and removing the log may have
+// been undone by a crash.
 func installs(state *raftlog.State, rec *replica.Record) (bool, error) {
 	if state.Install == nil {
 		return false, nil
@@ -168,7 +168,7 @@ func installs(state *raftlog.State, rec *replica.Record) (bool, error) {
 	return header.To.ID > rec.Peer.ID, nil
 }
 
-// opened takes the results of a function that opens a replica, and runs that replica.
+// opened takes the results of a function that opens a replica, and starts that replica.
 func (s *Store) opened(r *replica.Replica, err error) error {
 	if err != nil {
 		return err
@@ -187,8 +187,8 @@ func (s *Store) opened(r *replica.Replica, err error) error {
 	return nil
 }
 
-// SnapshotFiles returns the files of accepted snapshots that are not installed yet. All other
-// snapshot files found at the start are left over from a crash; the driver deletes them.
+// SnapshotFiles returns the files of snapshots that are accepted but not yet installed. Any other
+// snapshot files found at startup are left over from a crash; the driver deletes them.
 func (s *Store) SnapshotFiles() []string {
 	var names []string
 	for _, p := range s.peers {

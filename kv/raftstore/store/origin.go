@@ -1,20 +1,21 @@
-// Split notices. A leader or a candidate may not know that a split in its log is committed.
-// Normally it learns that when it commits an entry of its own, but here it can't:
+// Split notices. A leader or a candidate may not know that a split in its log is committed. It
+// normally finds out when it commits an entry of its own, but in this example it can't:
 //
 //	store 1   [ region 1 )[ region 2 )   has applied the split, and has failed
 //	store 2   [ region 1             )   has the split in its log, and doesn't know of the commit
 //	store 3               [ region 2 )   needs a snapshot of region 1
 //
-// Store 2 can't commit anything until store 3 has that snapshot. And store 3 refuses the snapshot,
-// because it overlaps region 2. So each snapshot of a new region names the entry of the split,
-// which is the region's origin. Store 3 names that entry to store 2, in a split notice. Store 2
-// then applies the split, and its next snapshot fits.
+// Store 2 can't commit anything until store 3 has that snapshot, but store 3 refuses the snapshot
+// because it overlaps region 2. So every snapshot of a new region identifies the split entry, which
+// is the region's origin. Store 3 reports that entry to store 2 in a split notice. Store 2 then
+// applies the split, and its next snapshot fits.
 //
-// Region 2 may split or be merged away, and the regions that get its keys overlap region 1 too.
-// But first region 2 must commit an entry, so a majority of region 1's stores must have it. Such a
-// store has applied the split, or has got the origin, which it keeps like a tombstone. Both kinds
-// of store send notices, so each majority of region 1 has a sender. A store forgets a split that it
-// has applied only after region 1 has changed again. By then a majority has applied the split.
+// Region 2 may split or be merged away, and the regions that inherit its keys also overlap
+// region 1. But region 2 must first commit an entry, so a majority of region 1's stores must have
+// it. Each such store has either applied the split or received the origin, which it keeps like a
+// tombstone. Both kinds of store send notices, so every majority of region 1 includes a sender. A
+// store forgets a split it has applied only after region 1 has changed again. By then, a majority
+// has applied the split.
 
 package store
 
@@ -27,9 +28,9 @@ import (
 	"tinykv/raft"
 )
 
-// originOf returns the origin for a snapshot of a region. It is nil if no split has created the
-// region. It can also be nil if the old region has split again, or has left this store. A majority
-// of the old voters has applied the split by then.
+// originOf returns the origin for a region's snapshot. It is nil if the region was not created by a
+// split. It may also be nil if the old region has split again or has left this store. By then, a
+// majority of the old voters has applied the split.
 func (s *Store) originOf(regionID uint64) *snapshot.Origin {
 	if p := s.peer(s.index.parents[regionID]); p != nil {
 		if origin := p.OriginOf(regionID); origin != nil {
@@ -39,7 +40,7 @@ func (s *Store) originOf(regionID uint64) *snapshot.Origin {
 	return s.slot(regionID).origin
 }
 
-// rememberOrigin notes the origin that has come with a snapshot of the slot's region, if any.
+// rememberOrigin records the origin, if any, that came with a snapshot of the slot's region.
 func (s *Store) rememberOrigin(sl *slot, origin *snapshot.Origin) {
 	if origin == nil {
 		return
@@ -48,7 +49,7 @@ func (s *Store) rememberOrigin(sl *slot, origin *snapshot.Origin) {
 	s.newestSplits[origin.RegionID] = newerSplit(s.newestSplits[origin.RegionID], origin)
 }
 
-// newerSplit returns the later of two splits of one region. Either may be nil.
+// newerSplit returns the later of two splits of the same region. Either may be nil.
 func newerSplit(a, b *snapshot.Origin) *snapshot.Origin {
 	if a == nil || (b != nil && b.Position.Index > a.Position.Index) {
 		return b
@@ -56,8 +57,8 @@ func newerSplit(a, b *snapshot.Origin) *snapshot.Origin {
 	return a
 }
 
-// sendSplitNotice answers a leader or a candidate that may not know of its region's split. Both
-// repeat their messages, so a lost notice is repeated too.
+// sendSplitNotice responds to a leader or a candidate that may not know about its region's split.
+// Both resend their messages, so a lost notice is resent too.
 func (s *Store) sendSplitNotice(msg *replica.Message) {
 	if t := msg.Raft.Type; t != raft.MsgHeartbeat && t != raft.MsgPreVote && t != raft.MsgVote {
 		return
@@ -79,7 +80,8 @@ func (s *Store) sendSplitNotice(msg *replica.Message) {
 	})
 }
 
-// receiveSplitNotice lets a peer apply the split that a notice names, if the peer has that entry.
+// receiveSplitNotice makes a peer apply the split identified by a notice, if the peer has that
+// entry.
 func (s *Store) receiveSplitNotice(msg *replica.Message) {
 	p := s.peer(msg.RegionID)
 	if p == nil || p.Peer() != msg.To {

@@ -59,7 +59,7 @@ func (s *Store) route(e Event) {
 		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return s.split(p, &e) })
 	case Used:
 		if p := s.peer(e.RegionID); p != nil {
-			p.Touch() // a leader that hibernates already uses up the rest of its lease
+			p.Touch() // a leader that is already hibernating just uses up the rest of its lease
 		}
 	case MergeRegion:
 		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return s.merge(p, &e) })
@@ -74,9 +74,10 @@ func (s *Store) route(e Event) {
 	}
 }
 
-// find returns the peer that a request is for. Errors: ClusterError if the request names another
-// cluster, region.StoreNotMatchError if it names another store, region.NotFoundError if this store
-// has no peer of the region, region.NotLeaderError if that peer does not run yet (slot.pending).
+// find returns the peer a request is addressed to. Errors: ClusterError if the request names
+// another cluster, region.StoreNotMatchError if it names another store, region.NotFoundError if the
+// region has no peer on this store, region.NotLeaderError if that peer isn't running yet
+// (slot.pending).
 func (s *Store) find(rc *RequestContext) (*peer, error) {
 	p := s.peer(rc.RegionID)
 	switch {
@@ -93,15 +94,15 @@ func (s *Store) find(rc *RequestContext) (*peer, error) {
 	return p, nil
 }
 
-// answer answers a request other than a read in the next turn.
+// answer answers a non-read request in the next turn.
 func (s *Store) answer(id uint64, err error) {
 	s.answers = append(s.answers, replica.Answer{ID: id, Err: err})
 }
 
-// write proposes a write, or answers it at once if it is refused or empty.
+// write proposes a write, or answers it immediately if it is refused or empty.
 //
-// Here and below, the argument Epoch.Version+1 of nameNeighbours is the first Version that the
-// client doesn't know.
+// Here and below, the Epoch.Version+1 argument to nameNeighbours is the first Version the client
+// doesn't know.
 func (s *Store) write(e *Write) {
 	p, err := s.find(&e.RequestContext)
 	if err != nil {
@@ -148,8 +149,8 @@ func (s *Store) transferLeader(e *TransferLeader) {
 	s.answer(e.ID, s.nameNeighbours(err, e.Epoch.Version+1))
 }
 
-// proposeAdmin lets the peer that a request is for propose an admin command, and answers the
-// request if that fails.
+// proposeAdmin makes the request's peer propose an admin command, and answers the request if that
+// fails.
 func (s *Store) proposeAdmin(id uint64, rc *RequestContext, propose func(p *peer) error) {
 	p, err := s.find(rc)
 	if err == nil {
@@ -172,7 +173,7 @@ func (s *Store) cancel(e *Cancel) {
 	s.enqueue(p)
 }
 
-// receive passes a message to the handler of its kind.
+// receive passes a message to the handler for its kind.
 func (s *Store) receive(msg *replica.Message) {
 	s.stats.MessagesReceived++
 	if msg.IsResponse() {
@@ -197,7 +198,7 @@ func (s *Store) receive(msg *replica.Message) {
 	}
 }
 
-// receiveWakeUp wakes a peer whose learner misses the leader.
+// receiveWakeUp wakes a peer when a learner has stopped hearing from the leader.
 func (s *Store) receiveWakeUp(msg *replica.Message) {
 	p := s.peer(msg.RegionID)
 	if p == nil {
@@ -210,11 +211,11 @@ func (s *Store) receiveWakeUp(msg *replica.Message) {
 	}
 }
 
-// receiveRaft passes a raft message to its peer, which it may create.
+// receiveRaft passes a raft message to its peer, possibly creating the peer.
 func (s *Store) receiveRaft(msg *replica.Message) {
 	s.sendSplitNotice(msg)
 
-	// Either the store or the peer may refuse the message. Both refusals are handled alike.
+	// Either the store or the peer may refuse the message. Both cases are handled the same way.
 	p, err := s.targetPeer(msg)
 	if err == nil {
 		if p.hasGivenUpOn(msg) {
@@ -235,7 +236,7 @@ func (s *Store) receiveRaft(msg *replica.Message) {
 		return
 	}
 	switch {
-	case msg.Incarnation != 0: // the sender hibernates
+	case msg.Incarnation != 0: // the sender is hibernating
 		s.recordLastAppend(p, msg)
 	case msg.Raft.Type != raft.MsgReadIndexResp: // a late response doesn't mean that anyone is awake
 		p.lastAppend = nil
@@ -243,8 +244,8 @@ func (s *Store) receiveRaft(msg *replica.Message) {
 	s.followLeader(p)
 }
 
-// countRefusal counts a RefusedError by its reason. Any other error means that the store can't read
-// its own disk, so countRefusal stops the store. The result is true for every error, and false for
+// countRefusal counts a RefusedError under its reason. Any other error means that the store can't
+// read its own disk, so countRefusal stops the store. It returns true for any error and false for
 // nil.
 func (s *Store) countRefusal(err error) (refused bool) {
 	if err == nil {
@@ -259,8 +260,8 @@ func (s *Store) countRefusal(err error) (refused bool) {
 	return true
 }
 
-// receiveSnapshot passes a snapshot to its peer, which it may create. The file of a refused
-// snapshot is deleted.
+// receiveSnapshot passes a snapshot to its peer, possibly creating the peer. If the snapshot is
+// refused, its file is deleted.
 func (s *Store) receiveSnapshot(e *SnapshotReceived) {
 	err := s.offerSnapshot(&e.Header, e.File)
 	if s.countRefusal(err) {
@@ -268,7 +269,7 @@ func (s *Store) receiveSnapshot(e *SnapshotReceived) {
 	}
 }
 
-// offerSnapshot checks that a snapshot fits on this store, and passes it to its peer. The result is
+// offerSnapshot checks that a snapshot fits on this store and passes it to its peer. It returns
 // nil, a replica.RefusedError, or an error from the log.
 func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	if header.ClusterID != s.cfg.ClusterID {
@@ -277,10 +278,10 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	if err := s.checkMerged(header); err != nil {
 		return err
 	}
-	// No other region may hold the snapshot's keys, except the regions that the snapshot replaces.
+	// No other region may hold the snapshot's keys, except those the snapshot replaces.
 	replaced := s.replacedBySnapshot(header.Region)
 	if other, found := s.overlappingRegion(header.RegionID, header.Region.Range, replaced...); found {
-		s.removeReplaced(&header.Region) // the next snapshot may find the keys free
+		s.removeReplaced(&header.Region) // the keys may be free by the next snapshot
 		s.wakeOverlapping(&header.Region.Range)
 		return refusal(replica.Overlap, fmt.Errorf("region %d has keys in %v", other, header.Region.Range))
 	}
@@ -308,9 +309,9 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	return nil
 }
 
-// checkDurable returns a RefusedError with the reason SplitPending if replay could need the log
-// that a snapshot replaces, or could touch the snapshot's keys (rules P2 and P3 in state.go). A
-// later snapshot will be accepted.
+// checkDurable returns a RefusedError with reason SplitPending if replay could need the log that a
+// snapshot replaces or could touch the snapshot's keys (rules P2 and P3 in state.go). A later
+// snapshot will be accepted.
 func (s *Store) checkDurable(header *snapshot.Header) error {
 	if s.count(waiting) > 0 {
 		return refusal(replica.SplitPending, errors.New("splits must be reapplied first"))
@@ -348,7 +349,7 @@ func (s *Store) installEnded(e *InstallEnded) {
 	}
 }
 
-// rejectEvent answers a request to a store that has stopped.
+// rejectEvent answers a request sent to a stopped store.
 func (s *Store) rejectEvent(e Event) {
 	if id, _, ok := RequestOf(e); ok {
 		_, read := e.(Read)

@@ -1,19 +1,19 @@
-// The store's part of a region split: the peers of the new regions.
+// The store's part in a region split: creating the new regions' peers.
 //
 //	the split is applied ──► WriteLog: the logs of the new regions, synced
 //	                     ──► WriteData: the records of all regions, not synced
 //	                     ──► Done: the new peers run, and campaign on the store that led the old region
 //
-// A store may lag behind, and get messages for a new region before it has applied the split. It
-// refuses them (SplitPending), so the new region's leader sends no snapshot. It keeps the vote
+// A lagging store may receive messages for a new region before it has applied the split. It refuses
+// them (SplitPending), so the new region's leader doesn't send a snapshot. It keeps the vote
 // requests and handles them after the split, so the new region elects its leader without waiting
 // for an election timeout.
 //
-// A crash may lose the record of a new region, but not its log, which may have votes and entries by
-// then. The log of the old region still has the split, because it is compacted only below what is
-// durable. So the new region is in the state waiting until the old one has applied the split again,
-// and then continues with its own log. Meanwhile nothing may replace that part of the old region's
-// log. So this store accepts no snapshot and destroys no peer.
+// A crash may lose a new region's record, but not its log, which may contain votes and entries by
+// then. The old region's log still contains the split, because it is compacted only below what is
+// durable. The new region therefore stays in the waiting state until the old one has reapplied the
+// split, and then continues with its own log. In the meantime, nothing may replace that part of the
+// old region's log, so this store doesn't accept snapshots or destroy peers.
 
 package store
 
@@ -30,8 +30,8 @@ import (
 	"tinykv/raft"
 )
 
-// split proposes to split a region. It returns ErrBadSplit if this store knows a region with the id
-// of a new one.
+// split proposes a region split. It returns ErrBadSplit if this store already knows a region with
+// one of the new ids.
 func (s *Store) split(p *peer, e *SplitRegion) error {
 	if err := p.CheckLeader(&e.RequestContext); err != nil {
 		return err
@@ -63,12 +63,12 @@ func (s *Store) hasCommitted(regionID uint64) (committed, known bool) {
 	return ended, ended
 }
 
-// pending reports whether the region has a peer on this store that does not run yet.
+// pending reports whether the region has a peer on this store that isn't running yet.
 func (sl *slot) pending() bool { return sl.state == creating || sl.state == waiting }
 
-// addCreated adds the logs of the regions that this turn's splits create (Work.Created) to the
-// turn's write (createLog), and publishes the regions (Work.Views). They are in the state creating
-// afterwards. Errors: ErrCorrupt if one of them exists; errors from createLog.
+// addCreated adds the logs of the regions created by this turn's splits (Work.Created) to the
+// turn's write (createLog) and publishes the regions (Work.Views), leaving them in the creating
+// state. It returns ErrCorrupt if one of them already exists, and any error from createLog.
 func (s *Store) addCreated(w *replica.Work) error {
 	s.turn.created = w.Created
 	for i := range w.Created {
@@ -91,7 +91,7 @@ func (s *Store) addCreated(w *replica.Work) error {
 	return nil
 }
 
-// firstView returns the view of a peer that a split has created. term is the peer's term, or 0.
+// firstView returns the view of a peer created by a split. term is the peer's term, or 0.
 func firstView(rec *replica.Record, term uint64) replica.View {
 	start := replica.InitialPosition
 	view := replica.View{
@@ -109,13 +109,13 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 	return view
 }
 
-// createLog makes sure, through w, that the region regionID has a log, and that the log becomes
-// durable before the region's record does. A split has created the region in this turn. A new log
-// starts at [replica.InitialPosition], which is committed.
+// createLog uses w to ensure that region regionID, which a split created in this turn, has a log,
+// and that the log becomes durable before the region's record does. A new log starts at
+// [replica.InitialPosition], which is committed.
 //
-// The store may be applying the split again after a crash. Or messages may have created a peer
-// without data, which may still be running. The region keeps every term, vote and entry that it
-// had here. If it had no term, its term is 0. createLog returns the term, and any error of
+// The store may be reapplying the split after a crash, or messages may have created a peer without
+// data, which may still be running. The region keeps every term, vote and entry it had on this
+// store. If it had no term, its term is 0. createLog returns the term and any error from
 // Config.Log.
 //
 // See [raftlog.State], [raftlog.Batch.Create] and [replica.Replica.HardState].
@@ -125,13 +125,13 @@ func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err er
 		return 0, err
 	}
 	// A peer without data may have voted already. If the new log lost that vote, the peer could
-	// vote twice in one term. A running peer can have a newer vote than the log.
+	// vote twice in one term. A running peer may have a newer vote than the one in the log.
 	hard := state.Hard
 	if p := s.peer(regionID); p != nil {
 		hard = p.HardState()
 	}
-	// The log is synced and the data is not. So after a crash the split is applied again, while the
-	// region's log may already have acknowledged entries.
+	// The log is synced but the data is not, so after a crash the split is reapplied, and by then
+	// the region's log may already contain acknowledged entries.
 	if state.Last == (raftlog.Position{}) {
 		start := replica.InitialPosition
 		w.Log.Create(regionID, start, raft.HardState{Term: hard.Term, Vote: hard.Vote, Commit: start.Index})
@@ -140,7 +140,7 @@ func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err er
 	return hard.Term, nil
 }
 
-// runCreated runs the peers of the regions that the last turn has created (runPeer).
+// runCreated starts the peers of the regions created in the last turn (runPeer).
 func (s *Store) runCreated() {
 	created := s.turn.created
 	s.turn.created = nil
@@ -155,12 +155,12 @@ func (s *Store) runCreated() {
 	}
 }
 
-// runPeer starts this store's peer of the new region c, whose record and log are written. The
-// region's first election waits for no timeout: see c.Campaign and [Store.keepEarlyVote].
-// Afterwards s.earlyVotes has only the messages of other regions.
+// runPeer starts this store's peer for the new region c, whose record and log have been written.
+// The region's first election doesn't wait for a timeout: see c.Campaign and [Store.keepEarlyVote].
+// Afterwards, s.earlyVotes holds only messages for other regions.
 //
-// Errors come from [replica.OpenCreated]. A message that the peer refuses is only counted
-// ([Store.countRefusal]). See also [Store.add].
+// Errors come from [replica.OpenCreated]. If the peer refuses a message, the refusal is only
+// counted ([Store.countRefusal]). See also [Store.add].
 func (s *Store) runPeer(c *replica.NewRegion) error {
 	r, err := replica.OpenCreated(&s.shared, c.Record)
 	if err != nil {
@@ -174,8 +174,8 @@ func (s *Store) runPeer(c *replica.NewRegion) error {
 	return nil
 }
 
-// checkWaiting returns ErrCorrupt if a region waits for its split, but no peer has entries left to
-// apply again. The split can then never come, so the region's data was lost.
+// checkWaiting returns ErrCorrupt if a region is waiting for its split but no peer has entries left
+// to reapply. In that case the split can never happen, so the region's data has been lost.
 func (s *Store) checkWaiting() error {
 	if s.count(waiting) > 0 && len(s.replayingPeers()) == 0 {
 		return fmt.Errorf(
@@ -185,16 +185,16 @@ func (s *Store) checkWaiting() error {
 	return nil
 }
 
-// maxEarlyVotes bounds the vote requests that are kept for regions whose split is pending.
+// maxEarlyVotes limits the number of vote requests kept for regions whose split is pending.
 const maxEarlyVotes = 16
 
-// keepEarlyVote gets each message that the store has refused because a split is pending. It keeps
-// the message in s.earlyVotes only if the sender would otherwise resend it no sooner than after an
-// election timeout. That list has the newest [maxEarlyVotes] messages of all regions.
+// keepEarlyVote is called for each message the store refuses because a split is pending. It keeps
+// the message in s.earlyVotes only if the sender would otherwise wait at least an election timeout
+// to resend it. That list holds the newest [maxEarlyVotes] messages across all regions.
 func (s *Store) keepEarlyVote(msg *replica.Message) {
-	// The store that led the old region usually applies the split first, and campaigns immediately.
-	// So its requests for votes often arrive before the region exists here. A leader repeats its
-	// messages with each heartbeat, but a candidate asks only once for each election.
+	// The store that led the old region usually applies the split first and campaigns immediately,
+	// so its vote requests often arrive before the region exists here. A leader resends its
+	// messages with each heartbeat, but a candidate asks only once per election.
 	if msg.Raft.Type != raft.MsgVote && msg.Raft.Type != raft.MsgPreVote {
 		return
 	}
@@ -204,8 +204,7 @@ func (s *Store) keepEarlyVote(msg *replica.Message) {
 	s.earlyVotes = append(s.earlyVotes, *msg)
 }
 
-// stepEarlyVotes passes the vote requests that were kept for a region to its peer, and forgets
-// them.
+// stepEarlyVotes passes the vote requests kept for a region to its peer and then forgets them.
 func (s *Store) stepEarlyVotes(p *peer) {
 	others := s.earlyVotes[:0]
 	for _, msg := range s.earlyVotes {
@@ -218,18 +217,18 @@ func (s *Store) stepEarlyVotes(p *peer) {
 	s.earlyVotes = others
 }
 
-// checkSplitPending returns a RefusedError with the reason SplitPending if this store can't create
-// the peer that a message is for. There are three cases:
-//   - The peer exists, but does not run yet.
-//   - Another region holds keys of the message's range.
+// checkSplitPending returns a RefusedError with reason SplitPending if this store can't create the
+// peer a message is addressed to. There are three cases:
+//   - The peer exists but isn't running yet.
+//   - Another region holds keys in the message's range.
 //   - Another region would hold such keys again after a crash.
 //
-// Without this check the store would create a peer without data. The leader would send snapshots to
-// that peer, and this store would have to refuse them.
+// Without this check, the store would create a peer without data. The leader would send snapshots
+// to that peer, and this store would have to refuse them.
 //
-// The second case doesn't apply if the peer that holds the keys may be stale (maybeStale). The
-// scheduler can prove that peer stale only after the new region's leader has reported. And the new
-// region may need the vote of this store to elect that leader.
+// The second case doesn't apply if the peer holding the keys may be stale (maybeStale). The
+// scheduler can prove that the peer is stale only after the new region's leader has reported, and
+// the new region may need this store's vote to elect that leader.
 func (s *Store) checkSplitPending(msg *replica.Message) error {
 	if s.slot(msg.RegionID).pending() {
 		return refusal(replica.SplitPending, fmt.Errorf("region %d isn't running yet", msg.RegionID))
@@ -244,11 +243,11 @@ func (s *Store) checkSplitPending(msg *replica.Message) error {
 	return nil
 }
 
-// maybeStale reports whether the region of the peer may be gone.
+// maybeStale reports whether the peer's region may no longer exist.
 func (p *peer) maybeStale() bool { return p.replaced || p.Leaderless() || p.Retired() }
 
 // overlappingRegion returns the id of a region whose running peer holds some of the given keys. It
-// ignores the region regionID, and the regions whose ids are in the argument merged.
+// ignores region regionID and the regions listed in merged.
 func (s *Store) overlappingRegion(regionID uint64, keys region.Range, merged ...uint64) (other uint64, found bool) {
 	for _, p := range s.index.overlapping(keys) {
 		if p.RegionID() != regionID && !slices.Contains(merged, p.RegionID()) {
@@ -258,17 +257,17 @@ func (s *Store) overlappingRegion(regionID uint64, keys region.Range, merged ...
 	return 0, false
 }
 
-// maxCurrent bounds the regions that an EpochNotMatchError names.
+// maxCurrent limits the number of regions listed in an EpochNotMatchError.
 const maxCurrent = 16
 
-// nameNeighbours extends an EpochNotMatchError that names only the remainder of a split region: it
-// adds the regions that were split off. So the client needs no scheduler to route its request
-// again.
+// nameNeighbours extends an EpochNotMatchError that lists only the remainder of a split region by
+// adding the regions that were split off. The client can then reroute its request without asking
+// the scheduler.
 //
-// A split gives all its regions the same Version, and a Version never decreases. So nameNeighbours
-// adds the regions of this store that follow the named region without a gap, as long as their
-// Version is at least the argument version. That argument is the first Version that the client
-// didn't know; 0 means the Version of the named region. Other errors are returned unchanged.
+// A split gives all its regions the same Version, and a Version never decreases. nameNeighbours
+// therefore adds the regions on this store that follow the listed region without a gap, as long as
+// their Version is at least version. That argument is the first Version the client didn't know
+// about; 0 means the listed region's Version. Other errors are returned unchanged.
 func (s *Store) nameNeighbours(err error, version uint64) error {
 	if err == nil {
 		return nil
@@ -295,7 +294,7 @@ func (s *Store) nameNeighbours(err error, version uint64) error {
 	return &region.EpochNotMatchError{Current: current}
 }
 
-// rightNeighbour returns the region of this store that starts where keys end, if its Version is at
+// rightNeighbour returns the region on this store that starts where keys ends, if its Version is at
 // least version.
 func (s *Store) rightNeighbour(keys region.Range, version uint64) (region.Region, bool) {
 	if len(keys.End) == 0 {

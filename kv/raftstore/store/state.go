@@ -1,5 +1,5 @@
-// The state of a region's peer on this store, similar to TiKV's PeerState. Each region has one
-// state, and the variable named transitions lists the allowed changes.
+// The state of a region's peer on this store, similar to TiKV's PeerState. Each region is in one
+// state, and the transitions variable lists the allowed changes.
 //
 //	            ┌── message ──► uninitialized ── snapshot ──┐
 //	            │                     │ split               ▼
@@ -8,20 +8,22 @@
 //	   │        └── Open ──────────► waiting                                                ▼
 //	   └──────────────────────── Done ─────────────────── logRemoved ◄──── gcLogs ───── tombstone
 //
-// A peer's durable state is in two places: the raft log and the data engine. The log is synced
-// before the peer sends a promise (a vote or an acknowledgement). The data engine has the peer's
-// record, and a crash may undo any suffix of the data engine's writes. So after a crash the record
-// may be several states behind the log. The store then applies the lost entries again, which is
-// called replay. If the crash has undone a split, the new region is in the state waiting until
-// replay creates it again. Three rules make replay arrive at the same state as before the crash:
+// A peer's durable state is kept in two places: the raft log and the data engine. The log is synced
+// before the peer sends a promise (a vote or an acknowledgement). The data engine holds the peer's
+// record, and a crash may undo any suffix of that engine's writes, so after a crash the record may
+// be several states behind the log. The store then reapplies the lost entries; this is called
+// replay. If the crash undid a split, the new region stays in the waiting state until replay
+// recreates it. Three rules ensure that replay reaches the same state as before the crash:
 //
-//	P1  A log entry has the same effect whenever it is applied. What the store has learned from outside the log, such as
-//	    a removal, only decides when a peer is destroyed. A split decides once whether it creates a peer (superseded).
-//	P2  The store deletes no log that replay may need. It keeps the log of a destroyed peer until the tombstone is
-//	    durable. While any region is in the state waiting, it destroys no peer and accepts no snapshot.
-//	P3  The owner of a key is the region that holds the key on this store. A snapshot changes owners from outside the
-//	    log, so it is accepted only when every earlier change of its keys' owner is durable (checkDurable). So replay
-//	    never touches the keys of an accepted snapshot.
+//	P1  A log entry has the same effect no matter when it is applied. What the store learns from
+//	    outside the log, such as a removal, only determines when a peer is destroyed. A split
+//	    decides once whether to create a peer (superseded).
+//	P2  The store never deletes a log that replay may need. It keeps a destroyed peer's log until
+//	    the tombstone is durable. While any region is in the waiting state, it doesn't destroy peers
+//	    or accept snapshots.
+//	P3  A key's owner is the region that holds it on this store. A snapshot changes ownership from
+//	    outside the log, so it is accepted only when every earlier ownership change for its keys is
+//	    durable (checkDurable). As a result, replay never touches the keys of an accepted snapshot.
 
 package store
 
@@ -33,12 +35,11 @@ import (
 	"tinykv/kv/region"
 )
 
-// peerState says what this store has of a region.
+// peerState describes what this store holds for a region.
 type peerState uint8
 
-// The states, with what each has on disk. "As before" means that the data engine has no record of
-// the region, or only the tombstone of an earlier peer. A "live" record is one that is not a
-// tombstone.
+// The states, and what is on disk in each. "As before" means that the data engine has no record of
+// the region, or only an earlier peer's tombstone. A "live" record is one that is not a tombstone.
 //
 //	state          runs  record in the data engine            log
 //	absent         no    as before                            none, or only a term and a vote
@@ -62,7 +63,7 @@ const (
 	numStates
 )
 
-// transitions has the states that may follow each state. Open starts from absent.
+// transitions lists the states that may follow each state. Open starts from absent.
 var transitions = [numStates][]peerState{
 	absent:        {uninitialized, creating, waiting, normal, destroyed},
 	uninitialized: {normal, creating, destroyed, absent},
@@ -80,7 +81,7 @@ func (st peerState) String() string {
 	}[st]
 }
 
-// transient reports whether the store moves a region out of this state by itself.
+// transient reports whether the store moves a region out of this state on its own.
 func (st peerState) transient() bool { return st != absent && st != normal }
 
 // slot is what this store remembers about one region. Successive peers of the region use the same
@@ -88,21 +89,21 @@ func (st peerState) transient() bool { return st != absent && st != normal }
 type slot struct {
 	regionID uint64
 	state    peerState
-	peer     *peer  // the running peer; nil if none runs
-	removed  uint64 // peers with ids up to this one were removed from the region, and never run again
+	peer     *peer  // the running peer; nil if there is none
+	removed  uint64 // peers with ids up to this one have been removed from the region and never run again
 	token    uint64 // the token of the last data sync that started before the peer was destroyed
 
-	origin *snapshot.Origin // nil unless a snapshot of the region has named it
+	origin *snapshot.Origin // nil unless a snapshot of the region included it
 }
 
-// slots has the slot of every region that this store has ever known.
+// slots holds a slot for every region this store has ever known.
 type slots struct {
 	byRegion map[uint64]*slot
 	byState  [numStates][]*slot // the slots in each transient state, oldest first
 }
 
-// slot returns the slot of a region. For an unknown region it returns a new slot in the state
-// absent. The store remembers that slot only if the caller passes it to setState.
+// slot returns a region's slot. For an unknown region, it returns a new slot in the absent state,
+// which the store remembers only if the caller passes it to setState.
 func (s *Store) slot(regionID uint64) *slot {
 	if sl := s.slots.byRegion[regionID]; sl != nil {
 		return sl
@@ -110,7 +111,7 @@ func (s *Store) slot(regionID uint64) *slot {
 	return &slot{regionID: regionID}
 }
 
-// peer returns the running peer of a region; nil if there is none.
+// peer returns a region's running peer, or nil if there is none.
 func (s *Store) peer(regionID uint64) *peer {
 	if sl := s.slots.byRegion[regionID]; sl != nil {
 		return sl.peer
@@ -119,15 +120,15 @@ func (s *Store) peer(regionID uint64) *peer {
 }
 
 // inState returns the slots in a transient state, oldest first. The caller may change their states
-// while it iterates.
+// while iterating.
 func (s *Store) inState(st peerState) []*slot { return slices.Clone(s.slots.byState[st]) }
 
 // count returns the number of slots in a transient state.
 func (s *Store) count(st peerState) int { return len(s.slots.byState[st]) }
 
-// setState changes the state of a slot, and panics if transitions forbids that. If peers don't run
-// in the new state, the slot's peer leaves the loop. A change to the state destroyed requests a
-// sync of the data, because that state ends only after such a sync (changesSynced).
+// setState changes a slot's state, and panics if transitions forbids the change. If peers don't run
+// in the new state, the slot's peer leaves the loop. Entering the destroyed state requests a data
+// sync, because a slot leaves that state only after such a sync (changesSynced).
 func (s *Store) setState(sl *slot, to peerState) {
 	if !slices.Contains(transitions[sl.state], to) {
 		panic(fmt.Sprintf("store: region %d can't go from state %v to %v", sl.regionID, sl.state, to))
@@ -149,17 +150,17 @@ func (s *Store) setState(sl *slot, to peerState) {
 	}
 }
 
-// superseded reports whether a split must not create a peer, because this store has already
-// removed that peer, or has given it a snapshot. Otherwise the peer would come back with an empty
-// log and without its votes. The answer for a waiting region is always no: its log shows that the
-// split has created the peer before the crash (P1).
+// superseded reports whether a split must not create a peer because this store has already removed
+// that peer or given it a snapshot. Otherwise the peer would come back with an empty log and
+// without its votes. The result is always false for a waiting region: its log shows that the split
+// created the peer before the crash (P1).
 func (s *Store) superseded(regionID, peerID uint64) bool {
 	sl := s.slot(regionID)
 	switch {
 	case sl.state == waiting:
 		return false
 	case sl.peer != nil && sl.peer.Peer().ID == peerID:
-		// Ask the peer, not the slot: a snapshot of this turn initializes the peer before the
+		// Ask the peer, not the slot: a snapshot in this turn initializes the peer before the
 		// slot's state becomes normal.
 		return sl.peer.Removed() || sl.peer.Initialized()
 	default:
@@ -167,18 +168,18 @@ func (s *Store) superseded(regionID, peerID uint64) bool {
 	}
 }
 
-// rangeChange records that keys have moved to another region on this store, or have been given up.
-// A crash may still undo that change.
+// rangeChange records that keys have moved to another region on this store or have been released. A
+// crash may still undo the change.
 type rangeChange struct {
 	keys  region.Range
 	token uint64 // the token of the last data sync that started before the change; the next sync covers the change
 }
 
-// maxUnsynced is the number of range changes at which the store syncs its data, because isDurable
-// looks at each change.
+// maxUnsynced is the number of range changes that triggers a data sync. The limit exists because
+// isDurable scans every change.
 const maxUnsynced = 1024
 
-// rangeChanged records a change of the current turn.
+// rangeChanged records a change made in the current turn.
 func (s *Store) rangeChanged(keys region.Range) {
 	s.unsynced = append(s.unsynced, rangeChange{keys, s.syncing.token})
 	if len(s.unsynced) >= maxUnsynced {
@@ -186,9 +187,8 @@ func (s *Store) rangeChanged(keys region.Range) {
 	}
 }
 
-// changesSynced handles the end of the sync of the data with this token: all changes from before
-// the start of that sync are durable now. The peers that were destroyed before then get the state
-// tombstone.
+// changesSynced handles completion of the data sync with this token: all changes made before that
+// sync started are now durable. Peers destroyed before then move to the tombstone state.
 func (s *Store) changesSynced(token uint64) {
 	if token != s.syncing.token {
 		return
@@ -201,8 +201,8 @@ func (s *Store) changesSynced(token uint64) {
 	}
 }
 
-// isDurable reports whether all changes of the owners of these keys are durable. If they are not,
-// isDurable also requests a sync of the data.
+// isDurable reports whether all ownership changes for these keys are durable. If not, it also
+// requests a data sync.
 func (s *Store) isDurable(keys region.Range) bool {
 	for _, c := range slices.Backward(s.unsynced) {
 		if c.keys.Overlaps(keys) {

@@ -1,21 +1,21 @@
-// Stats: the counters of a store.
+// Stats: a store's counters.
 
 package store
 
 import "tinykv/kv/raftstore/replica"
 
-// Stats are counters since Open.
+// Stats holds the counts since Open.
 type Stats struct {
 	Events    uint64 // events passed to Handle
 	Turns     uint64 // turns that had effects
-	Proposals uint64 // the clients' proposals that raft has accepted
-	Reads     uint64 // the clients' reads that a peer has accepted
+	Proposals uint64 // client proposals accepted by raft
+	Reads     uint64 // client reads accepted by a peer
 
 	MessagesSent     uint64
-	MessagesReceived uint64 // refused ones included
+	MessagesReceived uint64 // including refused ones
 	LogWrites        uint64
 	LogSyncs         uint64
-	DataWrites       uint64 // batches that the loop has written; background work is not counted
+	DataWrites       uint64 // batches written by the loop, excluding background work
 	DataSyncs        uint64
 	SnapshotsSent    uint64 // streams started
 	SnapshotsTaken   uint64 // received and accepted
@@ -23,9 +23,9 @@ type Stats struct {
 	// Refused counts refused messages and snapshots by reason.
 	Refused [replica.NumReasons]uint64
 
-	PeerTicks uint64 // ticks given to peers; hibernating peers get none
+	PeerTicks uint64 // ticks delivered to peers; hibernating peers get none
 
-	Peers        int // the peers that run on this store at the moment
-	AwakePeers   int // the peers that get ticks
-	BacklogPeers int // the peers that need ticks, and wait until fewer are awake
+	Peers        int // peers currently running on this store
+	AwakePeers   int // peers receiving ticks
+	BacklogPeers int // peers that need ticks but are waiting until fewer are awake
 }

@@ -23,54 +23,54 @@ type Config struct {
 	ClusterID uint64
 	StoreID   uint64
 
-	// Log is the raft log of all regions, Data the engine of their data. The store only reads them,
-	// from the goroutine that calls it. Effects write them.
+	// Log is the raft log for all regions, and Data is the engine that holds their data. The store
+	// only reads them, on the calling goroutine. Effects write to them.
 	Log  raftlog.Log
 	Data engine.Engine
 
-	// Rand is the only source of randomness: equal seeds and equal calls give equal effects. Use
-	// another seed on every store and at every start.
+	// Rand is the only source of randomness: the same seed and the same calls produce the same
+	// effects. Use a different seed for each store and each start.
 	Rand *rand.Rand
 
-	// TickInterval is the time between two ticks of the raft groups. Default: 100 ms.
+	// TickInterval is the time between ticks of the raft groups. Default: 100 ms.
 	TickInterval time.Duration
 
 	// Raft configures all raft groups: timeouts in ticks, how reads are confirmed, limits, options.
 	// The store sets ID, Storage, Rand, Applied and AsyncStorage.
 	Raft raft.Config
 
-	// Limits bound the store's resources. Zero fields mean the defaults.
+	// Limits bounds the store's resource use. Zero fields use the defaults.
 	Limits replica.Limits
 
-	// HibernateTicks is the number of ticks without a request after which a region hibernates; 0:
-	// never. It should be several election timeouts, because the first request afterwards has to
-	// wait for a quorum.
+	// HibernateTicks is the number of ticks without a request after which a region hibernates; 0
+	// means never. It should span several election timeouts, because the first request to a
+	// hibernating region has to wait for a quorum.
 	HibernateTicks int
 
-	// AsyncApply applies the writes of clients in the background (effect Apply), and AsyncLogWrites
-	// syncs the log in the background (effect SyncLog). The loop continues meanwhile.
+	// AsyncApply applies client writes in the background (the Apply effect), and AsyncLogWrites
+	// syncs the log in the background (the SyncLog effect). Meanwhile, the loop keeps running.
 	AsyncApply, AsyncLogWrites bool
 }
 
-// Errors of a store.
+// Store errors.
 var (
-	// ErrCorrupt means that the state on disk is corrupt or inconsistent. The text says what is
-	// wrong, and where.
+	// ErrCorrupt means that the on-disk state is corrupt or inconsistent. The message says what is
+	// wrong and where.
 	ErrCorrupt = errors.New("store: corrupt")
 	// ErrCancelled means that the request was cancelled and had no effect.
 	ErrCancelled = replica.ErrCancelled
-	// ErrNoQuorum means that after the membership change, the voters that respond would be no
-	// majority. Try again later.
+	// ErrNoQuorum means that the responsive voters would not form a majority after the membership
+	// change. Try again later.
 	ErrNoQuorum = replica.ErrNoQuorum
-	// ErrBadMerge means that the regions can't be merged like this. The text says why.
+	// ErrBadMerge means that the regions can't be merged as requested. The message says why.
 	ErrBadMerge = replica.ErrBadMerge
-	// ErrBadSplit means that the region can't be split like this, and never will. The text says
+	// ErrBadSplit means that the region can't be split this way, now or later. The message says
 	// why.
 	ErrBadSplit = replica.ErrBadSplit
 )
 
-// ClusterError is the answer to a request for another cluster. The client has the address of a
-// wrong store.
+// ClusterError is the answer to a request meant for another cluster. The client has the address of
+// the wrong store.
 type ClusterError struct {
 	Requested, Actual uint64
 }
@@ -79,40 +79,40 @@ func (e *ClusterError) Error() string {
 	return fmt.Sprintf("the request is for cluster %d, but this store belongs to cluster %d", e.Requested, e.Actual)
 }
 
-// Store is all peers of one process. Its methods must be called from one goroutine, in the loop
-// that doc.go shows.
+// Store holds all the peers in one process. Its methods must be called from a single goroutine, in
+// the loop shown in doc.go.
 type Store struct {
 	cfg    Config
-	shared replica.Config // the configuration that all replicas of this store use
+	shared replica.Config // the configuration shared by all replicas on this store
 
 	slots      slots             // the state of each region
-	peers      []*peer           // the running peers, ascending by region
-	index      peerIndex         // the running peers, by their keys
-	replaying  []*peer           // the peers that may still apply entries again: see replayingPeers
-	unsynced   []rangeChange     // changes of ranges that a crash may still undo, oldest first
+	peers      []*peer           // the running peers, in ascending region order
+	index      peerIndex         // the running peers, by key range
+	replaying  []*peer           // the peers that may still reapply entries: see replayingPeers
+	unsynced   []rangeChange     // range changes that a crash may still undo, oldest first
 	earlyVotes []replica.Message // vote requests for regions whose split is pending, oldest first
 
-	newestSplits map[uint64]*snapshot.Origin // by the id of the region that was split: see origin.go
-	splitNotices []replica.Message           // the next turn sends them
+	newestSplits map[uint64]*snapshot.Origin // keyed by the id of the region that was split: see origin.go
+	splitNotices []replica.Message           // sent in the next turn
 
 	nextTick time.Duration // when the next tick is due
 	written  uint64        // bytes proposed since limitLogs last added up the logs
 	hasRoom  bool          // from the last DiskSpace
 
-	awake            []*peer        // the peers that get ticks
-	remotes          []*remoteStore // the stores that share regions with this one, ascending by id
+	awake            []*peer        // peers receiving ticks
+	remotes          []*remoteStore // the stores that share regions with this one, in ascending id order
 	remotesAt        time.Duration  // the value of nextTick when tickRemotes last counted a tick
 	followersAt      time.Duration  // the value of nextTick when checkFollowerStores last counted a tick
-	followerChecks   int            // the ticks that checkFollowerStores has counted
-	heartbeatTicks   int            // ticks between two heartbeats to remote stores
+	followerChecks   int            // ticks counted by checkFollowerStores
+	heartbeatTicks   int            // ticks between heartbeats to remote stores
 	heartbeatElapsed int            // ticks since the last heartbeats to remote stores
-	incarnation      uint64         // a random number, not 0, that tells other stores that this one has restarted
+	incarnation      uint64         // a nonzero random number that tells other stores this one has restarted
 
-	backlog list.List     // the region ids of the peers that wait to wake up, oldest first: see pace.go
+	backlog list.List     // the region ids of peers waiting to wake up, oldest first: see pace.go
 	pacedAt time.Duration // the value of nextTick when pace last acted
 
 	queue   []*peer          // peers whose Ready the next turn takes, oldest first
-	answers []replica.Answer // answers that need no Ready, such as refusals; the next turn sends them
+	answers []replica.Answer // answers that don't need a Ready, such as refusals; sent in the next turn
 
 	turn     turn
 	syncing  dataSync
@@ -124,7 +124,7 @@ type Store struct {
 	stats    Stats
 }
 
-// peer is a replica with the loop's own state about it.
+// peer is a replica plus the state the loop keeps for it.
 type peer struct {
 	*replica.Replica
 	regionID    uint64
@@ -132,22 +132,22 @@ type peer struct {
 	syncWanted  bool   // in dataSync.waiting or dataSync.covered
 	applyWanted bool   // in asyncApply.waiting
 	unknown     bool   // the scheduler doesn't know its region
-	replaced    bool   // the scheduler knows newer regions for all of its keys
-	staysHere   bool   // if replaced: the region that has its first key now has a member on this store
-	mergedSeen  uint64 // the Version that its region had at the last check by removeMerged
+	replaced    bool   // the scheduler knows of newer regions covering all its keys
+	staysHere   bool   // if replaced: the region that now holds its first key has a member on this store
+	mergedSeen  uint64 // its region's Version when removeMerged last checked
 
 	activity    activity      // see activity.go
 	position    int           // its index in Store.awake, while it is awake
-	place       *list.Element // its place in Store.backlog, while it waits
-	leaderStore uint64        // the id of its leader's store while it hibernates; otherwise 0
-	ticked      bool          // it has had a tick since its last Ready
+	place       *list.Element // its place in Store.backlog, while it is waiting
+	leaderStore uint64        // the id of its leader's store while it is hibernating; otherwise 0
+	ticked      bool          // it has been ticked since its last Ready
 
 	lastAppend *replica.Message // its leader's last append, until it hibernates or gets other work; or nil
 
 	entry *indexEntry // its entry in peerIndex.disjoint, or nil
 }
 
-// enqueue adds a peer to the queue: the next turn takes its Ready.
+// enqueue adds a peer to the queue so that the next turn takes its Ready.
 func (s *Store) enqueue(p *peer) {
 	if !p.queued {
 		p.queued = true
@@ -162,7 +162,7 @@ func (s *Store) enqueueReady(p *peer) {
 	}
 }
 
-// enqueueAll adds all peers that get ticks.
+// enqueueAll enqueues all peers receiving ticks.
 func (s *Store) enqueueAll() {
 	for _, p := range s.awake {
 		s.enqueue(p)
@@ -173,11 +173,11 @@ func (s *Store) enqueueAll() {
 func (s *Store) tickAwake(at time.Duration) {
 	for _, p := range s.awake {
 		if p.ticked && s.isOverloaded() {
-			p.MissTick(at) // pace.go says why one tick in a turn must do
+			p.MissTick(at) // pace.go explains the limit of one tick per turn
 			continue
 		}
 		if s.isAboutToHibernate(p) {
-			p.MissTick(at) // its leader hibernates, so missing heartbeats are no reason to campaign
+			p.MissTick(at) // its leader is hibernating, so missing heartbeats are no reason to campaign
 			continue
 		}
 		p.ticked = true
@@ -186,9 +186,9 @@ func (s *Store) tickAwake(at time.Duration) {
 	}
 }
 
-// add makes a replica a running peer of this store, and enqueues it. The region's state becomes
-// normal or uninitialized. A store has one peer of a region at a time, so add also records that all
-// peers of the region with lower ids were removed.
+// add makes a replica a running peer on this store and enqueues it. The region's state becomes
+// normal or uninitialized. A store has only one peer per region at a time, so add also records that
+// all of the region's peers with lower ids have been removed.
 func (s *Store) add(r *replica.Replica) *peer {
 	sl := s.slot(r.RegionID())
 	state := uninitialized
@@ -222,7 +222,7 @@ func (s *Store) remove(p *peer) {
 	s.turn.processed = slices.DeleteFunc(s.turn.processed, isRemoved)
 }
 
-// positionOf returns the index in s.peers that a peer has, or will have.
+// positionOf returns a peer's current or future index in s.peers.
 func (s *Store) positionOf(p *peer) int {
 	i, _ := slices.BinarySearchFunc(s.peers, p.regionID, func(other *peer, id uint64) int {
 		return cmp.Compare(other.regionID, id)
@@ -230,13 +230,13 @@ func (s *Store) positionOf(p *peer) int {
 	return i
 }
 
-// replayingPeers returns the peers that are applying entries again after a restart.
+// replayingPeers returns the peers that are reapplying entries after a restart.
 func (s *Store) replayingPeers() []*peer {
 	s.replaying = slices.DeleteFunc(s.replaying, func(p *peer) bool { return !p.Replaying() })
 	return s.replaying
 }
 
-// Handle processes an event. Its consequences are effects of the next Turn. Handle may be called
+// Handle processes an event. Its results appear as effects of the next Turn. Handle may be called
 // between Turn and Done.
 //
 // now is the time since Open on a monotonic clock. Ticks that are due by now are processed before
@@ -251,9 +251,9 @@ func (s *Store) Handle(now time.Duration, e Event) {
 	s.route(e)
 }
 
-// Fail reports that an effect of the current turn failed: a write to the log or the data engine.
-// The driver must not carry out the remaining effects, and calls Fail instead of Done. The next
-// Turn answers all pending requests and ends with Stopped.
+// Fail reports that one of the current turn's effects failed: a write to the log or the data
+// engine. The driver must skip the remaining effects and call Fail instead of Done. The next Turn
+// answers all pending requests and ends with Stopped.
 func (s *Store) Fail(err error) {
 	s.fail(err)
 	if s.turn.running {
@@ -261,15 +261,16 @@ func (s *Store) Fail(err error) {
 	}
 }
 
-// fail records the first error that stops the store. The effects of the current turn are still
-// carried out.
+// fail records the first error that stops the store. The current turn's effects are still carried
+// out.
 func (s *Store) fail(err error) {
 	if s.err == nil {
 		s.err = err
 	}
 }
 
-// ended reports whether the store has failed or was asked to stop. It only answers requests then.
+// ended reports whether the store has failed or been asked to stop. From then on, it only answers
+// requests.
 func (s *Store) ended() bool { return s.err != nil || s.stopping }
 
 // Stats returns the counters since Open.

@@ -1,22 +1,25 @@
-// Peers that may have been merged away while they hibernated. The store gives a peer up only after
-// a long time without a leader (replica.Replica.Leaderless), and only ticks count that time.
+// Peers that may have been merged away while hibernating. The store gives up on a peer only after a
+// long time without a leader (replica.Replica.Leaderless), and that time advances only when the
+// peer is ticked.
 
 package store
 
 import "tinykv/kv/region"
 
-// wakeSuspect lets a peer find out whether it still has a leader. It leaves a peer alone that has
-// found out already, because each round of a StaleCheck reports all such peers.
+// wakeSuspect lets a peer find out whether it still has a leader. It skips a peer that has already
+// found out, because every StaleCheck round reports all such peers.
 func (s *Store) wakeSuspect(p *peer) {
 	if p.activity != awake && !p.Leaderless() {
 		s.wakeSoon(p)
 	}
 }
 
-// wakeOverlapping wakes the peers that have keys of a refused message or snapshot. keys may be nil.
+// wakeOverlapping wakes the peers whose keys overlap a refused message or snapshot. keys may be
+// nil.
 //
-// The sender's region may need this store now. After a missed split, one peer stands in its way, so
-// the first peer skips the backlog. After missed merges there can be thousands, which take turns.
+// The sender's region may need this store now. After a missed split, a single peer is blocking it,
+// so the first peer skips the backlog. After missed merges there may be thousands, which wait in
+// line.
 func (s *Store) wakeOverlapping(keys *region.Range) {
 	if keys == nil {
 		return

@@ -8,16 +8,16 @@ import (
 	"tinykv/raft"
 )
 
-// NextTick returns the time, on the clock of Handle and Turn, by which the driver must call Handle
-// or Turn.
+// NextTick returns the time by which the driver must call Handle or Turn, on the clock those
+// methods use.
 func (s *Store) NextTick() time.Duration { return s.nextTick }
 
-// tick gives the awake peers the ticks that are due at the time now, and queues them for a
-// turn. A tick is due at s.nextTick, and then every TickInterval. Afterwards s.nextTick is later
-// than now. A late call must neither shift that schedule nor lengthen a lease.
+// tick gives the awake peers the ticks that are due at time now and queues them for a turn. A tick
+// is due at s.nextTick and every TickInterval after that. On return, s.nextTick is later than now.
+// A late call must neither shift that schedule nor extend a lease.
 //
-// After a long pause the peers get only the newest [maxTicks] ticks. A store that has ended gives
-// no ticks.
+// After a long pause, the peers receive only the latest [maxTicks] ticks. A store that has ended
+// delivers no ticks.
 //
 // See [Store.tickAwake] and [Store.enqueueAll].
 func (s *Store) tick(now time.Duration) {
@@ -28,7 +28,7 @@ func (s *Store) tick(now time.Duration) {
 	due := int64((now-s.nextTick)/interval) + 1
 	s.nextTick += time.Duration(due) * interval
 	for n := min(due, int64(maxTicks(&s.cfg.Raft))); n > 0; n-- {
-		// Leases count from the time of a tick, so it must be the due time, and not now.
+		// Leases are measured from the tick's time, so use the time it was due rather than now.
 		at := s.nextTick - time.Duration(n)*interval
 		s.tickAwake(at)
 	}

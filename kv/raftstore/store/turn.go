@@ -12,31 +12,31 @@ import (
 	"tinykv/kv/region"
 )
 
-// errTurnTwice is the panic of a driver that calls Turn twice without Done or Fail in between.
+// errTurnTwice is the panic value when a driver calls Turn twice without Done or Fail in between.
 var errTurnTwice = errors.New("store: Turn called again before Done")
 
 // turn is the state of the current turn.
 type turn struct {
 	work      replica.Work
 	processed []*peer             // the peers whose Ready is in work
-	created   []replica.NewRegion // the regions that its splits create; they run after the turn
+	created   []replica.NewRegion // the regions created by its splits; they start after the turn
 	running   bool                // the driver is carrying out the effects
 	refused   []string            // files of snapshots refused since the last turn
 }
 
 func (t *turn) discard(file string) { t.refused = append(t.refused, file) }
 
-// Turn takes the work of all queued peers and returns it as effects, to be carried out in order;
-// nil if there is nothing to do. If there are effects, Done or Fail must be called before the next
-// Turn, which panics otherwise.
+// Turn collects the work of all queued peers and returns it as effects to be carried out in order,
+// or nil if there is nothing to do. If there are effects, Done or Fail must be called before the
+// next Turn, which panics otherwise.
 func (s *Store) Turn(now time.Duration) []Effect {
 	if s.turn.running {
 		panic(errTurnTwice)
 	}
 	s.tick(now)
 
-	// A Ready may have no effects. The driver then has nothing to do, so Turn itself finishes that
-	// round, which may queue peers again. It repeats until there are effects or no peer has work.
+	// A Ready may have no effects. The driver then has nothing to do, so Turn finishes that round
+	// itself, which may requeue peers. It repeats until there are effects or no peer has work.
 	for round := range maxRoundsWithoutEffects {
 		effects := s.gather()
 		if s.ended() {
@@ -51,21 +51,21 @@ func (s *Store) Turn(now time.Duration) []Effect {
 			return nil
 		}
 		if round == 0 {
-			// Usually Done advances the merges. But the ticks of a region with one peer have no
-			// effects, so the driver doesn't call Done for them.
+			// Done usually advances merges, but a single-peer region's ticks have no effects, so
+			// the driver doesn't call Done for them.
 			s.advanceMerges()
 		}
-		s.finishAndResetTurn() // the Ready of the peers had no effects
+		s.finishAndResetTurn() // the peers' Readys had no effects
 	}
 	panic("store: the turn never ends: a peer has no effects but keeps being requeued")
 }
 
-// maxRoundsWithoutEffects bounds the loop in Turn. The bound is far more than a correct store
-// needs, because a Ready without effects leads to only a few further Readys.
+// maxRoundsWithoutEffects bounds the loop in Turn. The bound is far higher than a correct store
+// needs, because a Ready without effects leads to only a few more Readys.
 const maxRoundsWithoutEffects = 10_000
 
-// Done reports that all effects of the last Turn are carried out, and that the effects in the
-// background are started.
+// Done reports that all of the last Turn's effects have been carried out and that the background
+// effects have been started.
 func (s *Store) Done(now time.Duration) {
 	s.turn.running = false
 	s.advanceMerges()
@@ -74,7 +74,7 @@ func (s *Store) Done(now time.Duration) {
 	s.tick(now)
 }
 
-// finishAndResetTurn also forgets the work of the turn, so that no later turn repeats that work.
+// finishAndResetTurn also clears the turn's work so that no later turn repeats it.
 func (s *Store) finishAndResetTurn() {
 	s.finishTurn()
 	s.turn.processed = s.turn.processed[:0]
@@ -82,42 +82,42 @@ func (s *Store) finishAndResetTurn() {
 	s.forgetDestroyed()
 }
 
-// finishTurn runs when all effects of a turn are carried out. Each peer in s.turn.processed learns
-// once that its work is done. If a peer then has new work, the next turn does that work, without a
-// tick. The caller empties s.turn.processed and s.turn.work.
+// finishTurn runs after all of a turn's effects have been carried out. Each peer in
+// s.turn.processed is told once that its work is done. If a peer then has new work, the next turn
+// does it without waiting for a tick. The caller clears s.turn.processed and s.turn.work.
 //
 // See [replica.Replica.Done] and [Store.enqueue].
 func (s *Store) finishTurn() {
 	for _, p := range s.turn.processed {
 		p.Done()
-		// A durable write can commit entries, and no message would queue the peer for them.
+		// A durable write can commit entries, and no message would queue the peer to handle them.
 		if p.HasReady() {
 			s.enqueue(p)
 		}
 	}
 }
 
-// gather collects the work of one turn, and returns its effects. It has five phases:
+// gather collects one turn's work and returns its effects. It has five phases:
 //
-//  1. takePending: the work that has come up since the last turn and needs no Ready.
-//  2. endPeers: removed peers end. This comes before any Ready, because a split must know which
-//     peers are gone, and a peer that ends must promise nothing more.
+//  1. takePending: work that has accumulated since the last turn and doesn't need a Ready.
+//  2. endPeers: removed peers are ended. This comes before any Ready, because a split must know
+//     which peers are gone, and a peer being ended must not make any more promises.
 //  3. takeReadies: each queued peer persists and applies.
 //  4. updateRegions: the store records new and changed regions. This comes after all Readys,
-//     because a region that a split creates may already have a peer without data. The new region
-//     must take over the vote that this peer may have cast in this turn.
+//     because a region created by a split may already have a peer without data. The new region must
+//     inherit any vote that peer cast in this turn.
 //  5. checkAnswers: the answers are corrected. This comes last, because only then does the store
 //     know which regions exist after this turn.
 //
-// Whether promises wait for a sync in the background depends on all of the work, so the effects
-// come last.
+// Whether promises wait for a background sync depends on all of the work, so the effects are built
+// last.
 func (s *Store) gather() []Effect {
 	if s.ended() {
 		return nil
 	}
 	w := &s.turn.work
 	s.takePending(w)
-	refused := len(w.Answers) // the answers before this index don't come from a Ready, and need no check
+	refused := len(w.Answers) // answers before this index don't come from a Ready and don't need checking
 	queue := s.queue
 	s.queue = nil
 	remaining := s.endPeers(queue, w)
@@ -130,7 +130,7 @@ func (s *Store) gather() []Effect {
 		s.abortTurn()
 		return nil
 	}
-	s.queue = append(queue[:0], s.queue...) // reuses the memory of the old queue
+	s.queue = append(queue[:0], s.queue...) // reuses the old queue's memory
 	s.checkAnswers(w.Answers[refused:])
 	s.delayPromises(w)
 	list := s.effects(w)
@@ -146,26 +146,25 @@ func (s *Store) takePending(w *replica.Work) {
 	w.Discards, s.turn.refused = s.turn.refused, nil
 	w.Immediate = append(w.Immediate, s.splitNotices...)
 	s.splitNotices = nil
-	s.pace() // the peers that have waited since earlier turns wake up first
+	s.pace() // peers waiting since earlier turns wake up first
 	s.checkFollowerStores(w)
 	s.tickRemotes(w)
 	s.releasePromises(w)
 }
 
-// endPeers ends the queued peers that must be destroyed or dropped (endPeer), and returns the
-// others.
+// endPeers ends the queued peers that must be destroyed or dropped (endPeer) and returns the rest.
 func (s *Store) endPeers(queue []*peer, w *replica.Work) []*peer {
 	return slices.DeleteFunc(queue, func(p *peer) bool {
 		if s.peer(p.RegionID()) != p {
-			return true // the peer has ended already
+			return true // the peer has already ended
 		}
 		return s.endPeer(p, w)
 	})
 }
 
-// takeReadies takes the Ready of each peer. Peers with a snapshot come first: the snapshot was
-// checked against the ranges before this turn, and the peers that it replaces must not change
-// their ranges any more.
+// takeReadies takes each peer's Ready. Peers with a snapshot go first: the snapshot was checked
+// against the ranges as they were before this turn, and the peers it replaces must no longer change
+// their ranges.
 func (s *Store) takeReadies(queue []*peer, w *replica.Work) error {
 	// Move the peers with a snapshot to the front of the queue.
 	first := 0
@@ -186,11 +185,11 @@ func (s *Store) takeReadies(queue []*peer, w *replica.Work) error {
 	return nil
 }
 
-// takeReady takes the Ready of a peer. The order of the steps matters:
-//   - A leader's decision to hibernate comes before the Ready, because the Ready has its last
+// takeReady takes a peer's Ready. The order of the steps matters:
+//   - A leader decides whether to hibernate before the Ready, because the Ready contains its last
 //     append. A follower decides after the Ready, which may apply its last entries.
-//   - If the peer is the target of a merge, the source ends right after the Ready (removeMerged).
-//     The source must have no further Ready once its data belongs to the target.
+//   - If the peer is a merge target, the source is ended right after the Ready (removeMerged). The
+//     source must not produce another Ready once its data belongs to the target.
 func (s *Store) takeReady(p *peer, w *replica.Work) error {
 	p.queued, p.ticked = false, false
 	if p.activity == awake && p.CanHibernate() {
@@ -212,9 +211,9 @@ func (s *Store) takeReady(p *peer, w *replica.Work) error {
 	return nil
 }
 
-// updateRegions records how the Readys have changed the regions of this store, and creates and
-// removes logs. If the store has given up keys, it requests a sync of the data at once, because
-// another region usually waits for these keys (checkDurable).
+// updateRegions records how the Readys changed the regions on this store, and creates and removes
+// logs. If the store has released keys, it requests a data sync immediately, because another region
+// is usually waiting for them (checkDurable).
 func (s *Store) updateRegions(w *replica.Work) error {
 	for _, in := range w.Installs {
 		sl := s.slot(in.RegionID)
@@ -231,13 +230,13 @@ func (s *Store) updateRegions(w *replica.Work) error {
 	return s.addCreated(w)
 }
 
-// checkAnswers corrects the answers of peers for what other peers have done in the same turn.
+// checkAnswers corrects the peers' answers to reflect what other peers did in the same turn.
 func (s *Store) checkAnswers(answers []replica.Answer) {
 	for i := range answers {
 		a := &answers[i]
-		a.Err = s.nameNeighbours(a.Err, 0) // 0: the client's Version is not known here
+		a.Err = s.nameNeighbours(a.Err, 0) // 0 because the client's Version is unknown here
 		if a.Read && a.Err == nil && s.peer(a.RegionID) == nil {
-			// The region was merged in this turn. The turn's writes come before the answer, and may
+			// The region was merged in this turn. The turn's writes come before the answer and may
 			// change or delete the keys.
 			a.Err = &region.NotFoundError{RegionID: a.RegionID}
 			a.Term = 0
@@ -245,7 +244,7 @@ func (s *Store) checkAnswers(answers []replica.Answer) {
 	}
 }
 
-// insertChecksums inserts each checksum right after the write of its batch.
+// insertChecksums inserts each checksum right after the write for its batch.
 func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 	for _, c := range checksums {
 		write := slices.Index(list, Effect(WriteData{c.After}))
@@ -255,11 +254,10 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 }
 
 // effects returns the effects for w, the work of all regions in this turn. The driver carries them
-// out in order, and can crash between any two; [replica.Work] says what depends on what.
+// out in order and may crash between any two; [replica.Work] describes the dependencies.
 //
-// An empty field of w gets no effect. All regions share one WriteLog. The background effects come
-// last. s.stats counts the log writes and the data writes. The caller inserts the effects for
-// w.Checksums.
+// An empty field in w produces no effect. All regions share one WriteLog. Background effects come
+// last. s.stats counts log writes and data writes. The caller inserts the effects for w.Checksums.
 //
 // See [Store.send], [Store.countLogWrite] and [Store.background].
 func (s *Store) effects(w *replica.Work) []Effect {
@@ -272,8 +270,8 @@ func (s *Store) effects(w *replica.Work) []Effect {
 		list = append(list, WriteLog{&w.Log, w.Durability})
 		s.countLogWrite(w.Durability)
 	}
-	// Votes and acknowledgements promise what the log holds, so they leave after its write. The
-	// data needs no sync: after a crash, the store applies the log again.
+	// Votes and acknowledgements are promises about the log's contents, so they are sent after the
+	// log is written. The data doesn't need a sync: after a crash, the store reapplies the log.
 	list = s.send(list, w.Deferred)
 	for _, b := range w.Data.Batches() {
 		list = append(list, WriteData{b})
@@ -297,7 +295,7 @@ func (s *Store) send(list []Effect, messages []replica.Message) []Effect {
 	return append(list, Send{messages})
 }
 
-// countLogWrite counts one write of the log in s.stats, and its sync if it has one.
+// countLogWrite counts one log write in s.stats, along with its sync, if any.
 func (s *Store) countLogWrite(d engine.Durability) {
 	s.stats.LogWrites++
 	if d == engine.Synced {
@@ -305,8 +303,8 @@ func (s *Store) countLogWrite(d engine.Durability) {
 	}
 }
 
-// background appends the effects that run in the background and end with an event. A store that has
-// ended starts nothing.
+// background appends the effects that run in the background and complete with an event. A store
+// that has ended doesn't start any.
 func (s *Store) background(list []Effect, w *replica.Work) []Effect {
 	if s.ended() {
 		return list
@@ -330,10 +328,10 @@ func (s *Store) background(list []Effect, w *replica.Work) []Effect {
 	return list
 }
 
-// abortTurn drops the effects of a turn that will not be carried out completely, and keeps its
-// answers for the next turn. Answers that report success become unknownOutcome: the driver may not
-// have written the data. The engine snapshots of the turn's streams are closed, because these
-// streams never start.
+// abortTurn drops the effects of a turn that won't be fully carried out, and keeps its answers for
+// the next turn. Successful answers become unknownOutcome, because the driver may not have written
+// the data. The engine snapshots for the turn's streams are closed, since those streams will never
+// start.
 func (s *Store) abortTurn() {
 	for i := range s.turn.work.Streams {
 		_ = s.turn.work.Streams[i].Source.Close()
@@ -350,7 +348,7 @@ func (s *Store) abortTurn() {
 	s.turn.running = false
 }
 
-// unknownOutcome returns the error of a request whose effects may not have been carried out.
+// unknownOutcome returns the error for a request whose effects may not have been carried out.
 func (s *Store) unknownOutcome(read bool) error {
 	if read {
 		return &region.BusyError{Reason: s.reason()}
@@ -358,7 +356,7 @@ func (s *Store) unknownOutcome(read bool) error {
 	return &region.UndeterminedError{Reason: s.reason()}
 }
 
-// reason says why the store has ended, for the errors of requests.
+// reason describes why the store has ended, for use in request errors.
 func (s *Store) reason() string {
 	if s.err != nil {
 		return "the store has failed: " + s.err.Error()
@@ -366,8 +364,8 @@ func (s *Store) reason() string {
 	return "the store is stopping"
 }
 
-// finalEffects returns the effects of a store that has ended: it revokes all leases, answers all
-// pending requests, and returns Stopped, once. After that it only answers requests that arrived too
+// finalEffects returns the effects for a store that has ended: it revokes all leases, answers all
+// pending requests, and returns Stopped once. After that, it only answers requests that arrived too
 // late.
 func (s *Store) finalEffects() []Effect {
 	w := &s.turn.work

@@ -1,8 +1,8 @@
-// Conversion between messages and frames of the wire.
+// Conversion between messages and wire frames.
 //
-// Only structs are copied. The data of raft entries is immutable, and the data of a decoded frame
-// has no other owner. Each entry's data has its own memory, so an entry doesn't keep its whole
-// frame alive.
+// Only structs are copied. Raft entry data is immutable, and the data in a decoded frame has no
+// other owner. Each entry's data is allocated separately, so an entry doesn't keep its whole frame
+// alive.
 
 package transport
 
@@ -19,8 +19,8 @@ import (
 	"tinykv/raft"
 )
 
-// toWireType maps each raft.MessageType to its number on the wire. The value is 0 for a type that
-// is not sent as a message. The numbers on the wire never change.
+// toWireType maps each raft.MessageType to its wire number, or to 0 if that type is not sent as a
+// message. The wire numbers never change.
 var toWireType = [...]storepb.MessageType{
 	raft.MsgProp:           storepb.MessageType_PROPOSE,
 	raft.MsgApp:            storepb.MessageType_APPEND,
@@ -37,7 +37,7 @@ var toWireType = [...]storepb.MessageType{
 	raft.MsgReadIndexResp:  storepb.MessageType_READ_INDEX_RESPONSE,
 }
 
-// fromWireType is the inverse of toWireType; 0: unknown.
+// fromWireType is the inverse of toWireType; 0 means unknown.
 var fromWireType = func() (types [len(toWireType)]raft.MessageType) {
 	for t, wire := range toWireType {
 		if wire != 0 {
@@ -47,14 +47,14 @@ var fromWireType = func() (types [len(toWireType)]raft.MessageType) {
 	return types
 }()
 
-// toFrame makes a frame of valid messages (checkSendable). It shares the data of their entries.
+// toFrame builds a frame from valid messages (see checkSendable). The frame shares their entry
+// data.
 func toFrame(messages []replica.Message) *storepb.Frame { return new(frameArena).build(messages) }
 
-// FrameBytes returns the size of the encoded frame with these messages, without the headers of
-// gRPC.
+// FrameBytes returns the encoded size of a frame holding these messages, excluding gRPC headers.
 func FrameBytes(messages []replica.Message) int { return proto.Size(toFrame(messages)) }
 
-// frameArena is the memory for the messages and entries of a frame. A stream uses one arena for all
+// frameArena holds the memory for a frame's messages and entries. A stream uses one arena for all
 // its frames.
 type frameArena struct {
 	messages []storepb.Message
@@ -62,15 +62,15 @@ type frameArena struct {
 	pointers []*storepb.Entry // pointers[i] points to entries[i]; a protobuf message needs a slice of pointers
 }
 
-// build is like toFrame, but uses the memory of the arena, which must be empty. The frame is valid
-// until reset.
+// build is like toFrame, but allocates from the arena, which must be empty. The frame is valid
+// until reset is called.
 func (w *frameArena) build(messages []replica.Message) *storepb.Frame {
 	entries := 0
 	for i := range messages {
 		entries += len(messages[i].Raft.Entries)
 	}
 
-	// Reserve all memory first, so that no append moves an element that the frame points to.
+	// Reserve all memory up front, so that append never moves an element the frame points to.
 	w.messages = slices.Grow(w.messages, len(messages))[:len(messages)]
 	w.entries = slices.Grow(w.entries, entries)
 	w.pointers = slices.Grow(w.pointers, entries)
@@ -81,7 +81,7 @@ func (w *frameArena) build(messages []replica.Message) *storepb.Frame {
 	return frame
 }
 
-// reset empties the arena, so that the collector can free the data of the entries.
+// reset empties the arena so that the garbage collector can free the entry data.
 func (w *frameArena) reset() {
 	clear(w.messages)
 	clear(w.entries)
@@ -90,7 +90,7 @@ func (w *frameArena) reset() {
 	w.pointers = w.pointers[:0]
 }
 
-// addMessage converts m into the arena's message number i, and returns that message.
+// addMessage converts m into message i of the arena and returns that message.
 func (w *frameArena) addMessage(i int, m *replica.Message) *storepb.Message {
 	to := &w.messages[i]
 	r := &m.Raft
@@ -118,7 +118,7 @@ func (w *frameArena) addMessage(i int, m *replica.Message) *storepb.Message {
 	return to
 }
 
-// addEntries converts entries into the arena, and returns the pointers to the converted entries.
+// addEntries converts entries, stores the results in the arena and returns pointers to them.
 func (w *frameArena) addEntries(entries []raft.Entry) []*storepb.Entry {
 	if len(entries) == 0 {
 		return nil
@@ -135,9 +135,9 @@ func (w *frameArena) addEntries(entries []raft.Entry) []*storepb.Entry {
 	return slices.Clip(w.pointers[len(w.pointers)-len(entries):])
 }
 
-// toMessages returns the messages of a frame from one store to another. It shares the data of the
-// entries. Raft checks the content of its messages later. If a message fails checkMessage, the
-// error names the invalid field, and the frame must not be used.
+// toMessages returns the messages in a frame sent from one store to another. They share the frame's
+// entry data. Raft validates the content of its own messages later. If a message fails
+// checkMessage, the error names the invalid field, and the frame must not be used.
 func toMessages(frame *storepb.Frame, from, to uint64) ([]replica.Message, error) {
 	if n := len(frame.GetMessages()); n > maxFrameMessages {
 		return nil, fmt.Errorf("messages: %d in a frame, the limit is %d", n, maxFrameMessages)
@@ -150,8 +150,8 @@ func toMessages(frame *storepb.Frame, from, to uint64) ([]replica.Message, error
 		entries += len(m.Entries)
 	}
 
-	// All entries share one allocation. Each message gets its part without spare capacity, so that
-	// an append can't overwrite the entries of the next message.
+	// All entries share one allocation. Each message gets a slice with no spare capacity, so that
+	// an append can't overwrite the next message's entries.
 	messages := make([]replica.Message, len(frame.GetMessages()))
 	arena := make([]raft.Entry, entries)
 	for i, m := range frame.GetMessages() {
@@ -162,8 +162,8 @@ func toMessages(frame *storepb.Frame, from, to uint64) ([]replica.Message, error
 	return messages, nil
 }
 
-// toMessage converts a message that has passed checkMessage. The argument entries is the memory for
-// its entries. The arguments "from" and "to" are the ids of the two stores.
+// toMessage converts a message that has passed checkMessage. The entries slice provides the memory
+// for its entries. "from" and "to" are the two store ids.
 func toMessage(m *storepb.Message, entries []raft.Entry, from, to uint64) replica.Message {
 	msg := replica.Message{
 		Kind:        replica.Kind(m.Kind),
@@ -203,7 +203,7 @@ func toMessage(m *storepb.Message, entries []raft.Entry, from, to uint64) replic
 	return msg
 }
 
-// toChunk returns the chunk of a snapshot. It checks only the size, because the content has its own
+// toChunk returns a snapshot chunk. It checks only the size, because the content has its own
 // checksums.
 func toChunk(wire *storepb.SnapshotChunk) (snapshot.Chunk, error) {
 	switch n := len(wire.GetData()); {

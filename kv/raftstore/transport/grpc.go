@@ -1,4 +1,4 @@
-// The gRPC network, from the side of the sender.
+// The sending side of the gRPC network.
 
 package transport
 
@@ -20,25 +20,25 @@ import (
 )
 
 const (
-	// pingInterval is how long a connection may be silent before a ping; gRPC allows no less than
+	// pingInterval is how long a connection may be silent before a ping is sent; gRPC's minimum is
 	// 10 s. pingTimeout is how long the response may take. A stopped process is detected after the
-	// sum of both times.
+	// sum of the two.
 	pingInterval = 10 * time.Second
 	pingTimeout  = 3 * time.Second
 )
 
 type grpcNetwork struct{ options []grpc.DialOption }
 
-// GRPC is the network between processes. Each stream and each snapshot has its own connection. To
-// receive, Register the transport with a grpc.Server that uses kv/server/codec, accepts messages of
-// 33 MiB (a little more than maxMessageBytes), and allows a ping every 10 s.
+// GRPC returns the network used between processes. Each stream and each snapshot has its own
+// connection. To receive, Register the transport with a grpc.Server that uses kv/server/codec,
+// accepts messages of 33 MiB (slightly more than maxMessageBytes), and allows a ping every 10 s.
 func GRPC(options ...grpc.DialOption) Network { return &grpcNetwork{options} }
 
 func (n *grpcNetwork) join(*Transport)  {}
 func (n *grpcNetwork) leave(*Transport) {}
 
-// dial prepares a connection; the first call on it connects. A connection that fails is not used
-// again, because the address of the store may have changed. So gRPC's own backoff never applies.
+// dial prepares a connection, which is established by the first call on it. A failed connection is
+// not reused, because the store's address may have changed, so gRPC's own backoff never applies.
 func (n *grpcNetwork) dial(addr string) (*grpc.ClientConn, error) {
 	options := append([]grpc.DialOption{
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: pingTimeout}),
@@ -71,7 +71,7 @@ func (n *grpcNetwork) open(ctx context.Context, h hello, addr string) (outboundS
 	if err == nil {
 		err = stream.Send(&storepb.Frame{Hello: h.toWire()})
 	}
-	if err == io.EOF { // the receiver has refused already: RecvMsg returns the reason
+	if err == io.EOF { // the receiver has already refused; RecvMsg returns the reason
 		err = refusal(h.to, stream.RecvMsg(new(storepb.RaftDone)))
 	}
 	if err != nil {
@@ -83,8 +83,8 @@ func (n *grpcNetwork) open(ctx context.Context, h hello, addr string) (outboundS
 	return s, nil
 }
 
-// watch waits for the end of the stream, and records the reason. The receiver sends nothing before
-// the end, so RecvMsg blocks until then.
+// watch waits for the stream to end and records the reason. The receiver sends nothing before the
+// end, so RecvMsg blocks until then.
 func (s *grpcStream) watch() {
 	defer close(s.done)
 	err := s.stream.RecvMsg(new(storepb.RaftDone))
@@ -114,8 +114,8 @@ func (s *grpcStream) close() {
 	<-s.done
 }
 
-// refusal returns a RefusedError for the status with which a store refuses a stream, and any other
-// error unchanged.
+// refusal converts the status that a store uses to refuse a stream into a RefusedError. It returns
+// other errors unchanged.
 func refusal(store uint64, err error) error {
 	if s := status.Convert(err); s.Code() == codes.FailedPrecondition {
 		return &RefusedError{Store: store, Reason: s.Message()}
@@ -123,10 +123,10 @@ func refusal(store uint64, err error) error {
 	return err
 }
 
-// grpcSnapshot is a snapshot that is being sent.
+// grpcSnapshot is a snapshot being sent.
 type grpcSnapshot struct {
 	to     uint64
-	hello  *storepb.Hello // goes with the first chunk; nil afterwards
+	hello  *storepb.Hello // sent with the first chunk; nil afterwards
 	conn   *grpc.ClientConn
 	stream grpc.ClientStreamingClient[storepb.SnapshotChunk, storepb.SnapshotDone]
 }

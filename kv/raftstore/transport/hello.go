@@ -14,7 +14,7 @@ import (
 // protocolVersion is the version of storepb that this release uses.
 const protocolVersion = 5
 
-// hello has the fields of storepb.Hello. The fields "from" and "to" are ids of stores.
+// hello mirrors storepb.Hello. The "from" and "to" fields are store ids.
 type hello struct {
 	cluster  uint64
 	from, to uint64
@@ -42,16 +42,16 @@ func toHello(h *storepb.Hello) hello {
 	}
 }
 
-// The reasons to refuse a hello. Each has a counter in Refused.
+// Reasons for refusing a hello. Each has a counter in Refused.
 var (
 	errOtherCluster = errors.New("another cluster")
 	errOtherStore   = errors.New("another store")
 	errOtherVersion = errors.New("another version")
 )
 
-// check returns an error if the receiver, the given store of the given cluster, must refuse the
-// hello. The sender logs the error, so the text addresses the sender as "you", and says how to
-// correct the configuration.
+// check returns an error if the receiver, identified by cluster and store, must refuse the hello.
+// The sender logs the error, so the text addresses the sender as "you" and explains how to fix the
+// configuration.
 func (h hello) check(cluster, store uint64) error {
 	switch {
 	case h.version != protocolVersion:

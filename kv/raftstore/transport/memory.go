@@ -1,4 +1,4 @@
-// A network within one process, for tests.
+// An in-process network for tests.
 
 package transport
 
@@ -13,9 +13,9 @@ import (
 	"tinykv/kv/raftstore/snapshot"
 )
 
-// Memory connects transports of one process without sockets and clocks. The sender's goroutine
-// delivers each frame, so a slow receiver blocks its senders at once. Addresses are ignored. The
-// zero value is ready to use.
+// Memory connects transports within one process, without sockets or clocks. The sender's goroutine
+// delivers each frame, so a slow receiver blocks its senders immediately. Addresses are ignored.
+// The zero value is ready to use.
 type Memory struct {
 	mu     sync.Mutex
 	stores map[uint64]*Transport
@@ -50,7 +50,7 @@ func (m *Memory) find(store uint64) (*Transport, error) {
 	return nil, fmt.Errorf("connect to store %d: it isn't running", store)
 }
 
-// memoryStream is a stream within the process. The sender calls the receiver's session directly.
+// memoryStream is an in-process stream. The sender calls the receiver's session directly.
 type memoryStream struct{ session *session }
 
 func (m *Memory) open(ctx context.Context, h hello, _ string) (outboundStream, error) {
@@ -67,7 +67,7 @@ func (m *Memory) open(ctx context.Context, h hello, _ string) (outboundStream, e
 	return &memoryStream{s}, nil
 }
 
-// memoryRefusal returns the receiver's error in the form that gRPC would give it; see refusal.
+// memoryRefusal returns the receiver's error as gRPC would report it; see refusal.
 func memoryRefusal(store uint64, err error) error {
 	for _, known := range []error{errOtherCluster, errOtherStore, errOtherVersion} {
 		if errors.Is(err, known) {
@@ -94,7 +94,7 @@ func (s *memoryStream) close() {
 	s.session.end()
 }
 
-// memorySnapshot is a snapshot that is being sent. The receiver runs in its own goroutine.
+// memorySnapshot is a snapshot being sent. The receiver runs in its own goroutine.
 type memorySnapshot struct {
 	to     uint64
 	ctx    context.Context // also ends when the receiver cancels
@@ -121,7 +121,7 @@ func (m *Memory) openSnapshot(ctx context.Context, h hello, _ string) (outboundS
 	return s, nil
 }
 
-// next gives the receiver the next chunk, and io.EOF after the sender has called finish.
+// next returns the next chunk to the receiver, or io.EOF once the sender has called finish.
 func (s *memorySnapshot) next() (snapshot.Chunk, error) {
 	select {
 	case chunk, ok := <-s.chunks:
@@ -152,7 +152,7 @@ func (s *memorySnapshot) finish() error {
 		return nil
 	}
 	answer := toAnswer(s.answer)
-	if answer == nil { // the error is no refusal
+	if answer == nil { // the error is not a refusal
 		return s.answer
 	}
 	return toRefusal(s.to, answer)

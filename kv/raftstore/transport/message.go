@@ -1,4 +1,4 @@
-// The size of messages, and which messages are valid.
+// Message sizes and validation.
 
 package transport
 
@@ -10,22 +10,21 @@ import (
 )
 
 const (
-	// The approximate sizes of a message, an entry and a range on the wire, without the data of
-	// entries and without keys.
+	// The approximate wire sizes of a message, an entry and a range, excluding entry data and keys.
 	messageBytes = 64
 	entryBytes   = 24
 	rangeBytes   = 8
 
-	// maxMessageBytes bounds one message. It is far above what raft sends, and below the limit of a
-	// store's gRPC server.
+	// maxMessageBytes limits the size of one message. It is far above what raft sends, and below
+	// the limit on a store's gRPC server.
 	maxMessageBytes = 32 << 20
-	// maxEntries bounds the entries of a message, maxFrameMessages the messages of a frame. Senders
-	// respect both bounds, so a receiver can reject a frame that exceeds one of them.
+	// maxEntries limits the entries per message, and maxFrameMessages limits the messages per
+	// frame. Senders respect both limits, so a receiver can reject a frame that exceeds either.
 	maxEntries       = 1 << 16
 	maxFrameMessages = 1 << 16
 )
 
-// sizeOf returns the size in bytes that a message counts against the limits.
+// sizeOf returns the number of bytes that a message counts against the limits.
 func sizeOf(m *replica.Message) int {
 	size := messageBytes
 	for i := range m.Raft.Entries {
@@ -37,8 +36,8 @@ func sizeOf(m *replica.Message) int {
 	return size
 }
 
-// checkSendable returns an error if m can't be sent. The argument "from" is the id of this store.
-// The error names the invalid field, and means a bug in this process.
+// checkSendable returns an error if m can't be sent. "from" is this store's id. The error names the
+// invalid field and indicates a bug in this process.
 func checkSendable(m *replica.Message, from uint64) error {
 	switch {
 	case m.From.StoreID != from:

@@ -1,5 +1,5 @@
-// peer: the goroutine and the stream that send to one other store. In this package a peer is
-// another store, and not a member of a raft group.
+// peer: the goroutine and stream that send to one other store. In this package, a peer is another
+// store, not a member of a raft group.
 
 package transport
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 )
 
-// peer sends to one store. Each frame has all messages that were queued while the previous one was
+// peer sends to one store. Each frame carries all the messages queued while the previous one was
 // being sent.
 type peer struct {
 	t     *Transport
@@ -22,31 +22,31 @@ type peer struct {
 	wake  chan struct{} // ends the backoff; capacity 1
 
 	// Only the peer's goroutine uses these.
-	stream outboundStream // nil: not connected
+	stream outboundStream // nil if not connected
 	opened time.Time      // when stream was opened
 	warned bool           // fail has logged a warning since the last successful connect
 
 	// Guarded by the transport's lock.
 	queue      queue
 	backoff    backoff
-	nextReport time.Time          // the earliest time of the next call of Unreachable
-	cancel     context.CancelFunc // ends the stream or the attempt to open it; may be nil
+	nextReport time.Time          // the earliest time for the next call to Unreachable
+	cancel     context.CancelFunc // cancels the stream or the attempt to open it; may be nil
 }
 
 // outboundStream is a stream to another store.
 type outboundStream interface {
-	// send sends a frame, and waits while the receiver is slow. It does not keep the slice.
+	// send sends a frame, blocking if the receiver is slow. It does not retain the slice.
 	send(messages []replica.Message) error
-	// ended returns a channel that is closed when the receiver has ended the stream.
+	// ended returns a channel that is closed when the receiver ends the stream.
 	ended() <-chan struct{}
-	// err returns why the stream ended, after ended was closed or send has failed.
+	// err returns the reason the stream ended, once ended is closed or send has failed.
 	err() error
-	// close releases everything.
+	// close releases all resources.
 	close()
 }
 
 // RefusedError means that another store refused a stream or a snapshot. If Busy is set, retry
-// later. Otherwise an operator must correct the configuration first, as Reason describes.
+// later. Otherwise, an operator must first fix the configuration, as described in Reason.
 type RefusedError struct {
 	Store  uint64
 	Busy   bool
@@ -56,7 +56,7 @@ type RefusedError struct {
 // Error implements error.
 func (e *RefusedError) Error() string { return fmt.Sprintf("store %d refused: %s", e.Store, e.Reason) }
 
-// run sends messages until the transport closes or the peer was idle for IdleTimeout.
+// run sends messages until the transport closes or the peer has been idle for IdleTimeout.
 func (p *peer) run() {
 	defer p.closeStream()
 	idle := time.NewTimer(p.t.options.IdleTimeout)
@@ -88,16 +88,16 @@ func (p *peer) streamEnded() <-chan struct{} {
 	return p.stream.ended()
 }
 
-// queueEmpty reports whether no message waits in the queue. That can happen after a signal on
-// p.ready, because the messages may have been dropped or sent since.
+// queueEmpty reports whether the queue has no waiting messages. This can happen even after a signal
+// on p.ready, because the messages may have been dropped or sent since.
 func (p *peer) queueEmpty() bool {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
 	return len(p.queue.waiting) == 0
 }
 
-// removeIdle removes the peer from the transport, unless it has messages. It reports whether it has
-// removed the peer.
+// removeIdle removes the peer from the transport unless it has messages. It reports whether the
+// peer was removed.
 func (p *peer) removeIdle() bool {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
@@ -117,7 +117,7 @@ func (p *peer) deliver() error {
 		return err
 	}
 	p.t.mu.Lock()
-	batch := p.queue.take() // after connect, to include messages that were queued during it
+	batch := p.queue.take() // after connect, to include messages queued while connecting
 	p.t.mu.Unlock()
 	rest := batch
 	for len(rest) > 0 {
@@ -129,11 +129,11 @@ func (p *peer) deliver() error {
 		p.sent(rest[:n])
 		rest = rest[n:]
 	}
-	p.dropRest(batch, nil) // drops nothing, and only recycles the batch
+	p.dropRest(batch, nil) // drops nothing; only recycles the batch
 	return nil
 }
 
-// sent counts the messages of a frame as sent, and frees their room in the queue.
+// sent counts a frame's messages as sent and frees their space in the queue.
 func (p *peer) sent(frame []replica.Message) {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
@@ -144,7 +144,7 @@ func (p *peer) sent(frame []replica.Message) {
 	p.t.stats.Sent.Bytes += uint64(before - p.queue.bytes)
 }
 
-// dropRest drops rest, the messages of batch that were not sent, and recycles the memory of batch.
+// dropRest drops rest, the unsent messages in batch, and recycles the batch's memory.
 func (p *peer) dropRest(batch, rest []replica.Message) {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
@@ -204,7 +204,7 @@ func (p *peer) setCancel(cancel context.CancelFunc) bool {
 	return true
 }
 
-// cancelStream ends the stream; any goroutine may call it. The caller holds the lock.
+// cancelStream cancels the stream. Any goroutine may call it. The caller must hold the lock.
 func (p *peer) cancelStream() {
 	if p.cancel != nil {
 		p.cancel()
@@ -222,9 +222,9 @@ func (p *peer) closeStream() {
 	}
 }
 
-// fail drops the queued messages, notifies the handler, and waits for the backoff. Dropping is
-// right because the messages would be outdated when the store is back, and raft repeats what it
-// still needs.
+// fail drops the queued messages, notifies the handler, and backs off. Dropping them is correct
+// because they would be stale by the time the store is back, and raft resends whatever it still
+// needs.
 func (p *peer) fail(cause error) {
 	wasOpen := p.stream != nil
 	p.closeStream()
@@ -247,9 +247,9 @@ func (p *peer) fail(cause error) {
 	}
 }
 
-// noteFailure counts a failure, drops the queued messages, and schedules the call of Unreachable.
-// wasOpen says that an open stream has failed, and not an attempt to connect. The result is the
-// pause before the next attempt.
+// noteFailure counts a failure, drops the queued messages, and schedules a call to Unreachable.
+// wasOpen means that an open stream failed, rather than a connection attempt. It returns the delay
+// before the next attempt.
 func (p *peer) noteFailure(wasOpen bool, cause error) (pause time.Duration) {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
@@ -282,7 +282,7 @@ func (t *Transport) resolve(ctx context.Context, store uint64) (string, error) {
 	return addr, nil
 }
 
-// hello returns the hello for a store.
+// hello returns the hello to send to a store.
 func (t *Transport) hello(to uint64) hello {
 	return hello{
 		cluster: t.options.ClusterID,

@@ -1,17 +1,17 @@
-// The queue of a peer, bounded in messages and bytes.
+// A peer's queue, bounded by message count and bytes.
 
 package transport
 
 import "tinykv/kv/raftstore/replica"
 
-// queue is filled by Send and emptied by the peer's goroutine. Messages that are being sent count
-// against its limits. The transport's lock guards it.
+// queue is filled by Send and drained by the peer's goroutine. Messages being sent count against
+// its limits. It is guarded by the transport's lock.
 type queue struct {
 	maxMessages, maxBytes int
 
 	waiting         []replica.Message
 	recycled        []replica.Message // spare memory for the waiting slice while a batch is being sent
-	messages, bytes int               // count the messages that wait or are being sent
+	messages, bytes int               // totals for messages waiting or being sent
 }
 
 // add appends a message and returns true, or returns false if the queue is full. An empty queue
@@ -27,14 +27,14 @@ func (q *queue) add(m *replica.Message) bool {
 	return true
 }
 
-// take returns all waiting messages in order. They count against the limits until release.
+// take returns all waiting messages in order. They count against the limits until released.
 func (q *queue) take() []replica.Message {
 	batch := q.waiting
 	q.waiting, q.recycled = q.recycled, nil
 	return batch
 }
 
-// release removes messages from the count, after they were sent or dropped.
+// release removes messages from the counts once they have been sent or dropped.
 func (q *queue) release(messages []replica.Message) {
 	q.messages -= len(messages)
 	for i := range messages {
@@ -42,13 +42,13 @@ func (q *queue) release(messages []replica.Message) {
 	}
 }
 
-// recycle reuses the memory of a batch whose messages were all released.
+// recycle reuses a batch's memory once all its messages have been released.
 func (q *queue) recycle(batch []replica.Message) {
-	clear(batch) // so that the collector frees the data of the entries
+	clear(batch) // so the entry data can be garbage collected
 	q.recycled = batch[:0]
 }
 
-// drop drops all waiting messages and returns their number.
+// drop drops all waiting messages and returns how many there were.
 func (q *queue) drop() int {
 	n := len(q.waiting)
 	q.release(q.waiting)
@@ -57,7 +57,7 @@ func (q *queue) drop() int {
 	return n
 }
 
-// frameLength returns how many messages of a batch fit into a frame of maxBytes: at least one.
+// frameLength returns how many messages from batch fit in a frame of maxBytes, but at least one.
 func frameLength(batch []replica.Message, maxBytes int) int {
 	bytes := 0
 	for i := range batch {

@@ -1,9 +1,9 @@
-// The gRPC network, from the side of the receiver.
+// The receiving side of the gRPC network.
 //
-// A gRPC call can block on the network, on the handler, or on the end of an earlier session. A
-// blocked Recv can be interrupted only by returning from the gRPC method. So serve does the work of
-// a call in a second goroutine. The method returns when that work ends, or when the call's context
-// is cancelled.
+// A gRPC call can block on the network, on the handler, or while waiting for an earlier session to
+// end. The only way to interrupt a blocked Recv is to return from the gRPC method, so serve does
+// the call's work in a second goroutine. The method returns when that work completes or the call's
+// context is cancelled.
 
 package transport
 
@@ -22,7 +22,7 @@ import (
 	"tinykv/proto/storepb"
 )
 
-// service implements the gRPC service storepb.Store for a Transport.
+// service implements the storepb.Store gRPC service for a Transport.
 type service struct {
 	storepb.UnimplementedStoreServer
 	t *Transport
@@ -33,11 +33,11 @@ func registerService(g grpc.ServiceRegistrar, t *Transport) {
 }
 
 var (
-	// errMalformed ends a stream with an invalid frame or chunk.
+	// errMalformed ends a stream that sent an invalid frame or chunk.
 	errMalformed = errors.New("malformed")
-	// errHelloTimeout ends a stream that didn't begin with a hello in time.
+	// errHelloTimeout ends a stream that didn't send its initial hello in time.
 	errHelloTimeout = errors.New("no hello within the timeout")
-	// errTooMany refuses a stream because of maxInbound.
+	// errTooMany refuses a stream that would exceed maxInbound.
 	errTooMany = errors.New("this store has too many streams from other stores: do they belong to its cluster?")
 )
 
@@ -46,7 +46,7 @@ type (
 	snapshotStream = grpc.ClientStreamingServer[storepb.SnapshotChunk, storepb.SnapshotDone]
 )
 
-// Raft receives the raft messages of one store until either side ends the stream.
+// Raft receives raft messages from one store until either side ends the stream.
 func (s *service) Raft(stream raftStream) error {
 	done := new(storepb.RaftDone)
 	err := s.t.serve(stream.Context(), func(ctx context.Context, cancel context.CancelCauseFunc) (err error) {
@@ -70,8 +70,8 @@ func (s *service) Snapshot(stream snapshotStream) error {
 	return toStatus(err)
 }
 
-// serve runs the work of a call in its own goroutine. It returns the error of the work, or
-// context.Cause if the context ends first. Close waits for work that is still running.
+// serve runs a call's work in its own goroutine. It returns the error from work, or context.Cause
+// if the context is done first. Close waits for any work that is still running.
 func (t *Transport) serve(
 	ctx context.Context, work func(ctx context.Context, cancel context.CancelCauseFunc) error,
 ) error {
@@ -94,7 +94,7 @@ func (t *Transport) serve(
 	}
 }
 
-// receiveFrames passes frames to the handler until the stream ends, and returns the number of
+// receiveFrames passes frames to the handler until the stream ends. It returns the number of
 // messages.
 func (t *Transport) receiveFrames(
 	ctx context.Context, cancel context.CancelCauseFunc, stream raftStream,
@@ -114,8 +114,8 @@ func (t *Transport) receiveFrames(
 	}
 	defer s.end()
 
-	// The first frame may have messages, too. Without its hello, it is handled like any other
-	// frame.
+	// The first frame may also carry messages. With its hello removed, it is handled like any
+	// other.
 	frame.Hello = nil
 	for {
 		if err := t.receiveFrame(s, frame); err != nil {
@@ -132,7 +132,7 @@ func (t *Transport) receiveFrames(
 	}
 }
 
-// startHelloTimeout cancels a stream that has not sent its hello in time. stop ends the timeout.
+// startHelloTimeout cancels a stream if it doesn't send its hello in time. stop stops the timer.
 func (t *Transport) startHelloTimeout(cancel context.CancelCauseFunc, timeout time.Duration) (stop func() bool) {
 	timer := time.AfterFunc(timeout, func() {
 		t.count(func(s *Stats) { s.Refused.HelloTimeout++ })
@@ -160,7 +160,7 @@ func (t *Transport) receiveFrame(s *session, frame *storepb.Frame) error {
 func (t *Transport) receiveChunks(
 	ctx context.Context, cancel context.CancelCauseFunc, stream snapshotStream,
 ) error {
-	stop := t.startHelloTimeout(cancel, t.options.SnapshotStallTimeout) // the hello comes with the first chunk
+	stop := t.startHelloTimeout(cancel, t.options.SnapshotStallTimeout) // the hello is in the first chunk
 	first, err := stream.Recv()
 	stop()
 	if err != nil && err != io.EOF {
@@ -174,7 +174,8 @@ func (t *Transport) receiveChunks(
 		return err
 	}
 
-	// The first chunk is read already. The handler gets it at its first call, without the hello.
+	// The first chunk has already been read. The handler gets it on its first call to next, without
+	// the hello.
 	first.Hello = nil
 	return t.receiveSnapshot(ctx, cancel, h.from, func() (snapshot.Chunk, error) {
 		if first != nil {
@@ -208,8 +209,8 @@ func (t *Transport) malformed(what string) error {
 	return fmt.Errorf("%w: %s", errMalformed, what)
 }
 
-// receiveError converts the error of a Recv. gRPC itself rejects bytes that don't decode (Internal)
-// and messages that are too large (ResourceExhausted). Both count as malformed. Other errors are
+// receiveError converts an error from Recv. gRPC itself rejects bytes that fail to decode
+// (Internal) and oversized messages (ResourceExhausted). Both count as malformed. Other errors are
 // returned unchanged.
 func (t *Transport) receiveError(err error) error {
 	if s := status.Convert(err); s.Code() == codes.Internal || s.Code() == codes.ResourceExhausted {
@@ -218,9 +219,9 @@ func (t *Transport) receiveError(err error) error {
 	return err
 }
 
-// toAnswer returns the response to a snapshot that has ended with err. It returns nil if err has a
-// gRPC status code (statusCode). Such an error concerns the call and not the snapshot, and the call
-// ends with that status.
+// toAnswer returns the response to a snapshot that ended with err, or nil if err has a gRPC status
+// code (statusCode). Such an error applies to the call rather than the snapshot, so the call ends
+// with that status.
 func toAnswer(err error) *storepb.SnapshotDone {
 	switch {
 	case err == nil:

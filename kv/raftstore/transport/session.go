@@ -12,26 +12,26 @@ import (
 	"tinykv/kv/raftstore/replica"
 )
 
-// errSuperseded ends a stream whose store has opened a new one, because it has restarted or the old
-// stream is broken.
+// errSuperseded ends a stream when its store opens a new one, either because the store restarted or
+// because the old stream is broken.
 var errSuperseded = errors.New("a newer stream from the same store has replaced this one")
 
-// session passes the messages of one stream to the handler. There is at most one current session
-// for each sending store.
+// session passes messages from one stream to the handler. There is at most one current session per
+// sending store.
 type session struct {
 	t       *Transport
 	from    uint64
 	promise time.Duration // the sender's Options.LeasePromise
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
-	done    chan struct{} // closed when this session and all earlier ones have made their last call of Receive
+	done    chan struct{} // closed once this session and all earlier ones have made their last call to Receive
 
 	responded time.Time // when the last response arrived; guarded by the transport's lock
 }
 
-// acceptSession checks a hello and starts a session; the caller must end it. ctx and cancel belong
-// to the stream. An earlier session of the store is cancelled, and acceptSession waits until its
-// last call of Receive has returned, so that old messages never come after new ones.
+// acceptSession checks a hello and starts a session, which the caller must end. ctx and cancel
+// belong to the stream. acceptSession cancels any earlier session from the same store and waits for
+// that session's last call to Receive to return, so that old messages never arrive after new ones.
 func (t *Transport) acceptSession(ctx context.Context, cancel context.CancelCauseFunc, h hello) (*session, error) {
 	if err := t.checkHello(h); err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func (t *Transport) acceptSession(ctx context.Context, cancel context.CancelCaus
 	return s, nil
 }
 
-// registerSession makes s the session of its store and returns the previous one.
+// registerSession makes s the current session for its store and returns the previous one.
 func (t *Transport) registerSession(s *session) (before *session, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -68,7 +68,7 @@ func (t *Transport) registerSession(s *session) (before *session, err error) {
 	return before, nil
 }
 
-// checkHello returns why a hello is refused, and counts it.
+// checkHello returns the reason for refusing a hello, if any, and counts the refusal.
 func (t *Transport) checkHello(h hello) error {
 	err := h.check(t.options.ClusterID, t.options.StoreID)
 	if err == nil && t.options.Removed != nil && t.options.Removed(h.from) {
@@ -92,7 +92,7 @@ func (t *Transport) checkHello(h hello) error {
 	return err
 }
 
-// receive passes the messages of a frame to the handler. It returns false if the session has ended.
+// receive passes a frame's messages to the handler. It returns false if the session has ended.
 func (s *session) receive(messages []replica.Message) bool {
 	if s.ctx.Err() != nil {
 		return false
@@ -109,7 +109,8 @@ func (s *session) receive(messages []replica.Message) bool {
 	return true
 }
 
-// countFrame counts a frame. It returns false if the store is cut off: the frame must be dropped.
+// countFrame counts a frame. It returns false if the store is cut off, in which case the frame must
+// be dropped.
 func (s *session) countFrame(messages []replica.Message, bytes int) bool {
 	s.t.mu.Lock()
 	defer s.t.mu.Unlock()
@@ -127,7 +128,7 @@ func (s *session) countFrame(messages []replica.Message, bytes int) bool {
 	return true
 }
 
-// end ends the session after its stream has ended.
+// end finishes the session once its stream has ended.
 func (s *session) end() {
 	s.t.mu.Lock()
 	if s.t.sessions[s.from] == s {

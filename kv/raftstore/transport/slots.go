@@ -1,4 +1,4 @@
-// Slots limit the snapshots in progress, in total and for each store.
+// Slots limit the number of snapshots in progress, in total and per store.
 
 package transport
 
@@ -7,15 +7,15 @@ import (
 	"sync"
 )
 
-// slots is a semaphore whose slots are each acquired for one store. No store gets more than half of
-// the slots, rounded up, so that a slow store leaves slots for other stores.
+// slots is a semaphore in which each slot is acquired for a specific store. No store gets more than
+// half the slots, rounded up, so that a slow store leaves some for the others.
 type slots struct {
 	limit, storeLimit int
 
 	mu      sync.Mutex // guards the following
 	taken   int
-	stores  map[uint64]int // slots of each store that has any
-	changed chan struct{}  // release closes this channel and makes a new one
+	stores  map[uint64]int // slots held by each store that has any
+	changed chan struct{}  // closed and replaced by release
 }
 
 func newSlots(limit int) *slots {
@@ -51,14 +51,14 @@ func (s *slots) acquire(ctx context.Context, store uint64) error {
 	}
 }
 
-// released returns a channel that the next release closes.
+// released returns a channel that is closed on the next release.
 func (s *slots) released() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.changed
 }
 
-// release frees a slot of a store.
+// release frees one of a store's slots.
 func (s *slots) release(store uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,4 +1,4 @@
-// Snapshots that are being sent or received.
+// Sending and receiving snapshots.
 //
 //	SendSnapshot ─ Source.Next ─► rate limit ─► chunk ─ flow control ─► next ─ ReceiveSnapshot
 //	             ◄────────────── taken, busy, or refused with a reason ──────────────
@@ -18,16 +18,16 @@ import (
 	"tinykv/kv/raftstore/snapshot"
 )
 
-// snapshotBurstBytes is the burst of the rate limit.
+// snapshotBurstBytes is the rate limiter's burst size.
 const snapshotBurstBytes = 1 << 20
 
-// ErrSnapshotStalled means that no chunk moved for Options.SnapshotStallTimeout.
+// ErrSnapshotStalled means that no chunk was transferred for Options.SnapshotStallTimeout.
 var ErrSnapshotStalled = errors.New("the snapshot stalled")
 
-// errBusy refuses a snapshot because of Options.SnapshotReceives.
+// errBusy refuses a snapshot that would exceed Options.SnapshotReceives.
 var errBusy = errors.New("too many snapshots are being received; send it again later")
 
-// Source returns the chunks of a snapshot, and then io.EOF; see snapshot.Source.
+// Source returns a snapshot's chunks, followed by io.EOF; see snapshot.Source.
 type Source interface {
 	Next() (snapshot.Chunk, error)
 }
@@ -37,14 +37,14 @@ type transfer struct {
 	store  uint64 // the other store
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	stall  *time.Timer // cancels the transfer if no chunk moves for SnapshotStallTimeout
+	stall  *time.Timer // cancels the transfer if it makes no progress for SnapshotStallTimeout
 	chunks uint64
 	bytes  uint64
 }
 
 func (x *transfer) cancelWith(cause error) { x.cancel(cause) }
 
-// beginTransfer registers a transfer, so that Cut and a stall cancel it. cancel must cancel ctx.
+// beginTransfer registers a transfer so that Cut or a stall will cancel it. cancel must cancel ctx.
 // The caller must call endTransfer.
 func (t *Transport) beginTransfer(
 	ctx context.Context, cancel context.CancelCauseFunc, store uint64,
@@ -79,8 +79,8 @@ func (t *Transport) endTransfer(x *transfer) {
 	t.running.Done()
 }
 
-// cause replaces an error by the reason for which the transfer was cancelled. If the transfer was
-// not cancelled, or if err is nil or io.EOF, cause returns err.
+// cause replaces an error with the reason the transfer was cancelled. If the transfer was not
+// cancelled, or if err is nil or io.EOF, it returns err.
 func (x *transfer) cause(err error) error {
 	if err != nil && err != io.EOF && x.ctx.Err() != nil {
 		return context.Cause(x.ctx)
@@ -88,7 +88,7 @@ func (x *transfer) cause(err error) error {
 	return err
 }
 
-// count adds a finished transfer to the counters of its direction.
+// count adds a finished transfer to the counters for its direction.
 func (x *transfer) count(to *Transfers, err error) {
 	to.Ongoing--
 	to.Chunks += x.chunks
@@ -104,13 +104,12 @@ func (x *transfer) count(to *Transfers, err error) {
 	}
 }
 
-// SendSnapshot sends all chunks of source to a store, on its own connection, and returns nil when
-// the snapshot is durable there. It waits for a free slot (Options.SnapshotSends), for a backoff if
-// the store refused the last snapshot, and for the shared rate limit. After an error the store
-// keeps no part of the snapshot, but it may have all of it if only its response was lost. The
-// caller closes source.
-// Errors: ErrCut, ErrClosed, ErrSnapshotStalled, RefusedError, and errors from ctx, from source and
-// from the network.
+// SendSnapshot sends all chunks from source to a store over a dedicated connection, and returns nil
+// once the snapshot is durable there. It waits for a free slot (Options.SnapshotSends), for a
+// backoff if the store refused the last snapshot, and for the shared rate limit. On error, the
+// store keeps no partial snapshot, but it may have the whole snapshot if only its response was
+// lost. The caller closes source. Errors: ErrCut, ErrClosed, ErrSnapshotStalled, RefusedError, and
+// errors from ctx, source and the network.
 func (t *Transport) SendSnapshot(ctx context.Context, to uint64, source Source) error {
 	if err := t.sendSnapshot(ctx, to, source); err != nil {
 		return fmt.Errorf("send a snapshot to store %d: %w", to, err)
@@ -141,14 +140,14 @@ func (t *Transport) sendSnapshot(ctx context.Context, to uint64, source Source) 
 	return err
 }
 
-// snapshotBackoff delays the next snapshot to a store that refused the last one: a snapshot is
-// expensive to read and to send, and the region's leader sends another one at once.
+// snapshotBackoff delays the next snapshot to a store that refused the last one, because a snapshot
+// is expensive to read and send, and the region's leader sends another immediately.
 type snapshotBackoff struct {
 	backoff backoff
 	until   time.Time
 }
 
-// awaitSnapshotBackoff waits until a store may be sent a snapshot again.
+// awaitSnapshotBackoff waits until another snapshot may be sent to a store.
 func (t *Transport) awaitSnapshotBackoff(ctx context.Context, store uint64) error {
 	t.mu.Lock()
 	pause := time.Duration(0)
@@ -166,7 +165,7 @@ func (t *Transport) awaitSnapshotBackoff(ctx context.Context, store uint64) erro
 	}
 }
 
-// updateSnapshotBackoff starts a store's next backoff after an error, and ends it after a success.
+// updateSnapshotBackoff starts a store's next backoff on error and clears it on success.
 func (t *Transport) updateSnapshotBackoff(store uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -175,7 +174,7 @@ func (t *Transport) updateSnapshotBackoff(store uint64, err error) {
 		return
 	}
 	if errors.Is(err, ErrCut) {
-		return // the store has refused nothing
+		return // the store didn't refuse anything
 	}
 
 	delay := t.snapshotBackoffs[store]
@@ -214,7 +213,7 @@ func (t *Transport) stream(x *transfer, source Source) error {
 		}
 		err = t.sendChunk(x, out, chunk)
 		if err == io.EOF {
-			return out.finish() // the receiver has ended the stream, and its answer says why
+			return out.finish() // the receiver ended the stream; its response says why
 		}
 		if err != nil {
 			return err
@@ -238,9 +237,9 @@ func (t *Transport) sendChunk(x *transfer, out outboundSnapshot, chunk snapshot.
 	return nil
 }
 
-// receiveSnapshot passes a snapshot to the handler. next returns the chunks, and fails when ctx
-// ends. cancel must cancel ctx. The error is for the sender: errBusy, or why the snapshot was
-// refused.
+// receiveSnapshot passes a snapshot to the handler. next returns the chunks and fails once ctx is
+// done. cancel must cancel ctx. The error is meant for the sender: either errBusy or the reason the
+// snapshot was refused.
 func (t *Transport) receiveSnapshot(
 	ctx context.Context, cancel context.CancelCauseFunc, from uint64, next func() (snapshot.Chunk, error),
 ) error {

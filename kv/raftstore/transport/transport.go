@@ -1,4 +1,4 @@
-// Transport: its options, its methods, and what all streams share.
+// Transport: its options, its methods, and the state shared by all streams.
 
 package transport
 
@@ -22,78 +22,79 @@ import (
 var (
 	// ErrClosed means that the transport was closed.
 	ErrClosed = errors.New("the transport is closed")
-	// ErrCut means that the other store is cut off by Transport.Cut.
+	// ErrCut means that the other store has been cut off by Transport.Cut.
 	ErrCut = errors.New("the store is cut off")
 )
 
-// Handler receives what other stores send. Its methods are called from many goroutines. The context
-// ends with the stream, and when the transport closes; then the method must return.
+// Handler receives what other stores send. Its methods are called from multiple goroutines. The
+// context is cancelled when the stream ends or the transport closes, and the method must then
+// return.
 type Handler interface {
-	// Receive gets messages of a store in the order in which they were sent. There is one call at a
-	// time for each store. If it blocks, only that store's stream waits. The handler owns the
-	// slice.
+	// Receive receives a store's messages in the order they were sent. There is only one call at a
+	// time per store. If it blocks, only that store's stream waits. The handler owns the slice.
 	Receive(ctx context.Context, from uint64, messages []replica.Message)
 
-	// ReceiveSnapshot reads the chunks of a snapshot and returns nil when all of it is durable.
-	// next returns the next chunk, which the handler owns, and io.EOF after the last one. If next
-	// fails, or the snapshot is not wanted, ReceiveSnapshot must delete the chunks that it has
-	// stored and return an error, whose text goes to the sender.
+	// ReceiveSnapshot reads a snapshot's chunks and returns nil once the whole snapshot is durable.
+	// next returns the next chunk, which the handler owns, or io.EOF after the last one. If next
+	// fails or the snapshot is not wanted, ReceiveSnapshot must delete any chunks it has stored and
+	// return an error, whose text is passed to the sender.
 	ReceiveSnapshot(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error
 
-	// Unreachable reports that messages to a store were lost. For each store, it is called at most
-	// once per backoff interval.
+	// Unreachable reports that messages to a store were lost. It is called at most once per backoff
+	// interval for each store.
 	Unreachable(ctx context.Context, store uint64)
 }
 
-// Resolver returns the addresses of stores. It is called before each attempt to connect, since an
-// address may change.
+// Resolver looks up store addresses. It is called before each connection attempt, since an address
+// may change.
 type Resolver interface {
 	// Address returns host:port.
 	Address(ctx context.Context, store uint64) (string, error)
 }
 
-// Options of a Transport. ClusterID, StoreID and Resolver are required. Zero means the default for
-// the others.
+// Options configures a Transport. ClusterID, StoreID and Resolver are required. For other fields,
+// zero means the default.
 type Options struct {
 	ClusterID, StoreID uint64
 	Resolver           Resolver
-	Removed            func(store uint64) bool // reports whether the streams of a store must be refused; default: never
+	Removed            func(store uint64) bool // reports whether to refuse streams from a store; default: never
 	Network            Network                 // default: gRPC
 	Log                *slog.Logger
-	Seed               uint64 // seeds the jitter of backoffs
+	Seed               uint64 // seeds the backoff jitter
 
-	// LeasePromise is how long this store's peers grant no vote after a message from their leader.
-	// The messages from a store with a shorter promise get replica.Message.GrantsNoLease.
+	// LeasePromise is how long this store's peers refuse to grant votes after a message from their
+	// leader. Messages from a store with a shorter promise are marked
+	// replica.Message.GrantsNoLease.
 	LeasePromise time.Duration
 
-	QueueMessages int // the most messages queued for one store; default 8192
-	QueueBytes    int // the most bytes queued for one store; default 16 MiB
-	FrameBytes    int // largest frame; default 1 MiB
+	QueueMessages int // max messages queued per store; default 8192
+	QueueBytes    int // max bytes queued per store; default 16 MiB
+	FrameBytes    int // max frame size; default 1 MiB
 
-	MinBackoff     time.Duration // the pause after the first failure to reach a store; default 20 ms
-	MaxBackoff     time.Duration // the pause after many failures; default 1 s
-	ConnectTimeout time.Duration // bounds one attempt to connect; default 3 s
-	HelloTimeout   time.Duration // bounds the wait for the first message of a stream from another store; default 10 s
-	IdleTimeout    time.Duration // a stream without messages is closed after this time; default 1 min
+	MinBackoff     time.Duration // the delay after the first failure to reach a store; default 20 ms
+	MaxBackoff     time.Duration // the delay after many failures; default 1 s
+	ConnectTimeout time.Duration // bounds each connection attempt; default 3 s
+	HelloTimeout   time.Duration // bounds the wait for the first message on an inbound stream; default 10 s
+	IdleTimeout    time.Duration // an idle stream is closed after this long; default 1 min
 
-	SnapshotBytesPerSecond int           // the rate of all snapshots together; default 100 MiB
+	SnapshotBytesPerSecond int           // the combined rate of all snapshots; default 100 MiB
 	SnapshotSends          int           // concurrent sends, at most half of them to one store; default 4
 	SnapshotReceives       int           // concurrent receives, at most half of them from one store; default 4
-	SnapshotStallTimeout   time.Duration // the longest time between two chunks; default 30 s
-	SnapshotMinBackoff     time.Duration // the pause after a store has refused a snapshot; default 200 ms
-	SnapshotMaxBackoff     time.Duration // the pause after it has refused many snapshots; default 10 s
+	SnapshotStallTimeout   time.Duration // the maximum time between chunks; default 30 s
+	SnapshotMinBackoff     time.Duration // the delay after a store refuses a snapshot; default 200 ms
+	SnapshotMaxBackoff     time.Duration // the delay after it refuses many snapshots; default 10 s
 }
 
 const (
-	// maxPeers bounds the stores to which the transport sends at once, so that wrong store ids
-	// can't exhaust the memory.
+	// maxPeers limits how many stores the transport sends to concurrently, so that incorrect store
+	// ids can't exhaust memory.
 	maxPeers = 1024
-	// maxInbound bounds the streams from other stores, even before their hello: one for
-	// messages and one for a snapshot for each of maxPeers stores.
+	// maxInbound limits the streams from other stores, including those that haven't sent a hello
+	// yet. It allows one message stream and one snapshot stream for each of maxPeers stores.
 	maxInbound = 2 * maxPeers
 )
 
-// Transport exchanges messages and snapshots with other stores. Make it with New. It is safe for
+// Transport exchanges messages and snapshots with other stores. Create one with New. It is safe for
 // concurrent use.
 type Transport struct {
 	options   Options
@@ -104,21 +105,21 @@ type Transport struct {
 	limiter   *rate.Limiter // limits the bytes per second of all outbound snapshots
 	sending   *slots        // for outbound snapshots
 	receiving *slots        // for inbound snapshots
-	reporter  chan struct{} // wakes reportLoop when the field unreachable has stores; capacity 1
+	reporter  chan struct{} // wakes reportLoop when the unreachable field is non-empty; capacity 1
 
-	ctx     context.Context // ends with Close
+	ctx     context.Context // cancelled by Close
 	stop    context.CancelCauseFunc
-	running sync.WaitGroup // all goroutines, and all calls of the gRPC service
+	running sync.WaitGroup // all goroutines and all calls to the gRPC service
 
-	mu               sync.Mutex // guards all below, and the queues and sessions of all stores
+	mu               sync.Mutex // guards the fields below, and every store's queue and session
 	closed           bool
-	peers            map[uint64]*peer            // the sender to each store; a peer here is a store, not a raft peer
+	peers            map[uint64]*peer            // the sender for each store; a peer here is a store, not a raft peer
 	sessions         map[uint64]*session         // the stream from each store
 	transfers        map[*transfer]bool          // snapshots in either direction
 	snapshotBackoffs map[uint64]*snapshotBackoff // for stores that refused their last snapshot
-	cut              map[uint64]bool             // the stores that Cut has cut off
-	inbound          int                         // streams from other stores, even before their hello
-	unreachable      []uint64                    // stores for the next calls of Unreachable
+	cut              map[uint64]bool             // the stores cut off by Cut
+	inbound          int                         // streams from other stores, including those with no hello yet
+	unreachable      []uint64                    // stores waiting to be reported to Unreachable
 	stats            Stats
 }
 
@@ -174,10 +175,10 @@ func (o *Options) setDefaults() {
 // Register adds the service for other stores to g, which must use kv/server/codec.
 func (t *Transport) Register(g grpc.ServiceRegistrar) { registerService(g, t) }
 
-// Send queues messages, each for the store of its receiver, and returns at once. Messages to one
-// store arrive in order or not at all, and share frames. Lost messages are counted by reason and
-// reported by Handler.Unreachable, except for messages to a store that is cut off. Send copies the
-// messages, but shares what they point to, which must never change.
+// Send queues each message for its recipient's store and returns immediately. Messages to the same
+// store arrive in order or not at all, and share frames. Lost messages are counted by reason.
+// Handler.Unreachable reports losses due to a full queue or a failed connection, unless the store
+// is cut off. Send copies the messages but shares the data they point to, which must never change.
 func (t *Transport) Send(messages []replica.Message) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -190,7 +191,7 @@ func (t *Transport) Send(messages []replica.Message) {
 	}
 }
 
-// enqueue queues one message, or counts why it can't. The caller holds the lock.
+// enqueue queues one message, or counts the reason it can't. The caller must hold the lock.
 func (t *Transport) enqueue(m *replica.Message) {
 	to := m.To.StoreID
 	if t.cut[to] {
@@ -220,8 +221,8 @@ func (t *Transport) enqueue(m *replica.Message) {
 	notify(p.ready)
 }
 
-// peer returns the peer of a store, which it starts if necessary, or nil if there are too many. The
-// caller holds the lock.
+// peer returns the peer for a store, starting it if necessary, or nil if there are too many. The
+// caller must hold the lock.
 func (t *Transport) peer(store uint64) *peer {
 	if p := t.peers[store]; p != nil {
 		return p
@@ -245,8 +246,8 @@ func (t *Transport) peer(store uint64) *peer {
 	return p
 }
 
-// Cut simulates a broken network link to another store: messages in both directions are dropped
-// silently, and snapshots are cancelled. For tests and demonstrations.
+// Cut simulates a broken network link to another store: messages in both directions are silently
+// dropped, and snapshots are cancelled. It is meant for tests and demos.
 func (t *Transport) Cut(store uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -271,7 +272,8 @@ func (t *Transport) Heal(store uint64) {
 	t.wakePeer(store)
 }
 
-// wakePeer ends the backoff of a store that seems to be reachable again. The caller holds the lock.
+// wakePeer ends the backoff for a store that appears to be reachable again. The caller must hold
+// the lock.
 func (t *Transport) wakePeer(store uint64) {
 	if p := t.peers[store]; p != nil {
 		notify(p.wake)
@@ -280,7 +282,7 @@ func (t *Transport) wakePeer(store uint64) {
 
 // Responds reports whether a store has responded to an append or a heartbeat within the given time,
 // on a stream that is still open. Other messages don't count, because a store may be able to send
-// although it receives nothing.
+// even though it receives nothing.
 func (t *Transport) Responds(store uint64, within time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -308,8 +310,8 @@ func (t *Transport) count(change func(*Stats)) {
 	change(&t.stats)
 }
 
-// Close ends all streams and snapshots and drops the queues. When it returns, no goroutine of the
-// transport and no call of the Handler is left. Calling Close again has no effect.
+// Close ends all streams and snapshots and drops the queues. When it returns, none of the
+// transport's goroutines or Handler calls are still running. Calling Close again has no effect.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	t.closed = true
@@ -320,7 +322,7 @@ func (t *Transport) Close() error {
 	return nil
 }
 
-// beginInbound counts a stream of another store until done is called. Errors: ErrClosed,
+// beginInbound counts a stream from another store until done is called. Errors: ErrClosed,
 // errTooMany.
 func (t *Transport) beginInbound() (done func(), err error) {
 	t.mu.Lock()
@@ -344,8 +346,8 @@ func (t *Transport) endInbound() {
 	t.running.Done()
 }
 
-// joinContext returns a context that ends when ctx ends, when the transport closes, or when the
-// returned function is called. The caller must call that function at the end.
+// joinContext returns a context that is cancelled when ctx is done, the transport closes, or the
+// returned function is called. The caller must call that function when finished.
 func (t *Transport) joinContext(ctx context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(t.ctx, func() { cancel(ErrClosed) })
@@ -355,15 +357,15 @@ func (t *Transport) joinContext(ctx context.Context) (context.Context, context.C
 	}
 }
 
-// reportDropped reports a store whose queue is full, at most once per backoff. The caller holds the
-// lock.
+// reportDropped reports a store whose queue is full, at most once per backoff interval. The caller
+// must hold the lock.
 func (t *Transport) reportDropped(p *peer) {
 	if !time.Now().Before(p.nextReport) {
 		t.reportUnreachable(p)
 	}
 }
 
-// reportUnreachable schedules a call of Handler.Unreachable. The caller holds the lock.
+// reportUnreachable schedules a call to Handler.Unreachable. The caller must hold the lock.
 func (t *Transport) reportUnreachable(p *peer) {
 	p.nextReport = time.Now().Add(p.backoff.interval())
 	if !slices.Contains(t.unreachable, p.store) {
@@ -372,8 +374,8 @@ func (t *Transport) reportUnreachable(p *peer) {
 	notify(t.reporter)
 }
 
-// reportLoop calls Handler.Unreachable. It has its own goroutine, so that neither Send nor a peer
-// waits for the handler.
+// reportLoop calls Handler.Unreachable. It runs in its own goroutine so that neither Send nor a
+// peer blocks on the handler.
 func (t *Transport) reportLoop() {
 	for {
 		select {

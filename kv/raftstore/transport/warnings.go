@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// warningInterval is the shortest time between two equal warnings.
+	// warningInterval is the minimum time between identical warnings.
 	warningInterval = time.Minute
-	// maxWarnings bounds the remembered warnings.
+	// maxWarnings limits how many warnings are remembered.
 	maxWarnings = 256
 )
 
-// rateLimitedLog logs a warning at level Warn, and its repetitions within warningInterval at level
-// Debug. Otherwise a refused store, which retries every second, would fill the log.
+// rateLimitedLog logs a warning at Warn level, and any repeats within warningInterval at Debug
+// level. Otherwise a refused store, which retries every second, would flood the log.
 type rateLimitedLog struct {
 	log *slog.Logger
 
@@ -30,7 +30,7 @@ func newRateLimitedLog(log *slog.Logger) *rateLimitedLog {
 	return &rateLimitedLog{log: log, lastWarned: map[string]time.Time{}}
 }
 
-// warn logs a warning about the store with the id from. err may be nil.
+// warn logs a warning about the store identified by from. err may be nil.
 func (w *rateLimitedLog) warn(text string, from uint64, err error) {
 	level := slog.LevelDebug
 	if w.allow(fmt.Sprint(from, text, err)) {
@@ -43,7 +43,7 @@ func (w *rateLimitedLog) warn(text string, from uint64, err error) {
 	w.log.Log(context.Background(), level, text, args...)
 }
 
-// allow reports whether a warning may be logged at level Warn now. If so, allow records the time.
+// allow reports whether a warning may be logged at Warn level now. If so, it records the time.
 func (w *rateLimitedLog) allow(what string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -1,6 +1,6 @@
-// Package regionbin is the binary encoding of a region with its peers and its Raft configuration.
-// The records of a store and the headers of snapshots contain it. The parts come in this order,
-// from top to bottom:
+// Package regionbin implements the binary encoding of a region, its peers and its Raft
+// configuration. The encoding is used in a store's records and in snapshot headers. The fields
+// appear in this order, from top to bottom:
 //
 //	region id, conf version, version
 //	start key, end key             length and bytes
@@ -9,7 +9,7 @@
 //	auto leave                     0 or 1
 //	merged regions                 count and ids
 //
-// Integers are uvarints in their shortest form. So equal regions have equal bytes.
+// Integers are uvarints in their shortest form, so equal regions encode to the same bytes.
 package regionbin
 
 import (
@@ -35,7 +35,7 @@ func Append(b []byte, r region.Region, c raft.ConfState) []byte {
 	return AppendList(b, r.Merged)
 }
 
-// members returns the lists of a configuration in the order of the encoding.
+// members returns a configuration's member lists in encoding order.
 func members(c *raft.ConfState) [4]*[]uint64 {
 	return [4]*[]uint64{&c.Voters, &c.VotersOutgoing, &c.Learners, &c.LearnersNext}
 }
@@ -48,13 +48,13 @@ func AppendNumbers(b []byte, numbers ...uint64) []byte {
 	return b
 }
 
-// AppendList appends the count of the numbers to b, and then the numbers.
+// AppendList appends the length of numbers to b, followed by the numbers.
 func AppendList(b []byte, numbers []uint64) []byte {
 	b = AppendNumbers(b, uint64(len(numbers)))
 	return AppendNumbers(b, numbers...)
 }
 
-// AppendBool appends 1 for true, and 0 for false.
+// AppendBool appends 1 for true and 0 for false.
 func AppendBool(b []byte, value bool) []byte {
 	if value {
 		return append(b, 1)
@@ -62,17 +62,17 @@ func AppendBool(b []byte, value bool) []byte {
 	return append(b, 0)
 }
 
-// appendBytes appends the length of p to b, and then p.
+// appendBytes appends the length of p to b, followed by p.
 func appendBytes(b, p []byte) []byte { return append(AppendNumbers(b, uint64(len(p))), p...) }
 
-// Decoder decodes what the functions of this package append. After its first failure it returns
-// zero values.
+// Decoder decodes the output of this package's append functions. After the first failure, it
+// returns zero values.
 type Decoder struct {
 	rest   []byte
 	failed bool
 }
 
-// NewDecoder returns a decoder of b.
+// NewDecoder returns a decoder that reads from b.
 func NewDecoder(b []byte) *Decoder { return &Decoder{rest: b} }
 
 // Region decodes a region and its configuration. They share no memory with the input; empty keys
@@ -92,13 +92,13 @@ func (d *Decoder) Region() (r region.Region, c raft.ConfState) {
 	return r, c
 }
 
-// Peer decodes the id and the store of a peer.
+// Peer decodes a peer's id and store id.
 func (d *Decoder) Peer() region.Peer { return region.Peer{ID: d.Number(), StoreID: d.Number()} }
 
 // Number decodes a uvarint.
 func (d *Decoder) Number() uint64 {
 	n, size := binary.Uvarint(d.rest)
-	hasShorterForm := size > 1 && d.rest[size-1] == 0 // a last byte of 0 adds nothing to the number
+	hasShorterForm := size > 1 && d.rest[size-1] == 0 // a trailing 0 byte adds nothing to the value
 	if size <= 0 || hasShorterForm {
 		d.fail()
 		return 0
@@ -107,7 +107,7 @@ func (d *Decoder) Number() uint64 {
 	return n
 }
 
-// List decodes what AppendList has appended. An empty list is nil.
+// List decodes the output of AppendList. An empty list is nil.
 func (d *Decoder) List() (numbers []uint64) {
 	for range d.count() {
 		numbers = append(numbers, d.Number())
@@ -115,7 +115,7 @@ func (d *Decoder) List() (numbers []uint64) {
 	return numbers
 }
 
-// Bool decodes what AppendBool has appended.
+// Bool decodes the output of AppendBool.
 func (d *Decoder) Bool() bool {
 	n := d.Number()
 	if n > 1 {
@@ -124,7 +124,8 @@ func (d *Decoder) Bool() bool {
 	return n == 1
 }
 
-// Bytes returns the next n bytes. They share the memory of the input, without its spare capacity.
+// Bytes returns the next n bytes. The result shares memory with the input but has no spare
+// capacity.
 func (d *Decoder) Bytes(n uint64) []byte {
 	if n > uint64(len(d.rest)) {
 		d.fail()
@@ -135,17 +136,18 @@ func (d *Decoder) Bytes(n uint64) []byte {
 	return p
 }
 
-// More reports whether input is left.
+// More reports whether any input remains.
 func (d *Decoder) More() bool { return len(d.rest) > 0 }
 
-// Failed reports whether the input could not be decoded.
+// Failed reports whether decoding has failed.
 func (d *Decoder) Failed() bool { return d.failed }
 
-// Complete reports whether the whole input was decoded without a failure.
+// Complete reports whether the entire input was decoded successfully.
 func (d *Decoder) Complete() bool { return !d.failed && len(d.rest) == 0 }
 
-// count decodes the length of a list. Each element takes at least one byte, so count refuses a
-// length above the remaining input. A damaged length therefore can't cause a huge allocation.
+// count decodes the length of a list. Each element takes at least one byte, so count rejects a
+// length that exceeds the remaining input. This keeps a corrupt length from causing a huge
+// allocation.
 func (d *Decoder) count() int {
 	n := d.Number()
 	if n > uint64(len(d.rest)) {
@@ -155,7 +157,7 @@ func (d *Decoder) count() int {
 	return int(n)
 }
 
-// copyBytes decodes what appendBytes has appended, and returns a copy of the bytes.
+// copyBytes decodes the output of appendBytes and returns a copy of the bytes.
 func (d *Decoder) copyBytes() []byte { return append([]byte(nil), d.Bytes(d.Number())...) }
 
 func (d *Decoder) fail() {

@@ -1,25 +1,25 @@
-// Package codec encodes and decodes the messages of a store's gRPC server. It is gRPC's own codec
-// with two additions, both about memory.
+// Package codec encodes and decodes messages for a store's gRPC server. It is gRPC's own codec with
+// two additions, both related to memory.
 //
 //	received bytes ──► 64 KiB or more? ──► count the parts ──► decode, or reject
 //	Response ──► encode ──► sent to the client, or cancelled ──► Response.Release
 //
-// Decoding: a limit on the size of a message does not bound the memory of the decoded message. Two
-// bytes on the wire are an empty embedded message, which takes a hundred bytes or more in memory:
-// 16 MiB of them take 1.7 GiB. So the codec first counts the parts of a large message: its embedded
+// Decoding: limiting a message's size does not bound the memory it takes once decoded. An empty
+// embedded message takes two bytes on the wire but a hundred or more in memory, so 16 MiB of them
+// decode to 1.7 GiB. The codec therefore first counts the parts of a large message: its embedded
 // messages, strings and byte strings.
 //
-// Encoding: gRPC keeps an encoded response until the client has received it, which can be long
-// after the call has ended. A Response tells the server when gRPC has freed that memory.
+// Encoding: gRPC holds an encoded response until the client has received it, which may be long
+// after the call returns. A Response tells the server when gRPC has freed that memory.
 //
 // # Invariants
 //
-//  1. Counting the parts of a message allocates nothing.
+//  1. Counting the parts of a message doesn't allocate.
 //  2. The limit is above what correct clients and stores send, given the other limits.
-//  3. A rejected message reaches no handler: gRPC answers Internal, with the reason.
-//  4. Response.Release is called once for each encoded Response, unless the connection breaks.
+//  3. A rejected message never reaches a handler: gRPC responds with Internal and the reason.
+//  4. Response.Release is called once per encoded Response, unless the connection breaks.
 //
-// It does not bound the number of messages in memory at once: the server does.
+// The codec does not bound the number of messages in memory at once; the server does.
 package codec
 
 import (
@@ -36,13 +36,13 @@ import (
 )
 
 const (
-	// minCheckedBytes is the size of the smallest message that is checked: a smaller one can't take
+	// minCheckedBytes is the minimum size at which a message is checked. Smaller ones can't take
 	// much memory.
 	minCheckedBytes = 64 << 10
 	// messageParts is how many parts an embedded message counts as. A string or byte string counts
 	// as 1.
 	messageParts = 4
-	// maxParts bounds a message: a million embedded messages, or a write of 700,000 pairs.
+	// maxParts limits a message to a million embedded messages, or a write of 700,000 pairs.
 	maxParts = 4 << 20
 )
 
@@ -51,14 +51,14 @@ func ServerOption() grpc.ServerOption {
 	return grpc.ForceServerCodecV2(codec{encoding.GetCodecV2(protocodec.Name)})
 }
 
-// Response is a message to send, with a function that is called when gRPC has sent its encoding or
-// has given it up. If the connection breaks, the function may never be called.
+// Response is a message to send, plus a function that is called once gRPC has sent or discarded the
+// encoded message. If the connection breaks, the function may never be called.
 type Response struct {
 	Message proto.Message
 	Release func()
 }
 
-// codec wraps gRPC's codec for protobuf.
+// codec wraps gRPC's protobuf codec.
 type codec struct{ encoding.CodecV2 }
 
 // Marshal implements encoding.CodecV2.
@@ -76,8 +76,8 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.NewBuffer(&encoded, releasePool(r.Release))}, nil
 }
 
-// releasePool is a function that acts as a mem.BufferPool. gRPC puts a buffer back into its pool
-// when it needs the buffer no longer. Put then calls the function.
+// releasePool is a function that acts as a mem.BufferPool. When gRPC no longer needs a buffer, it
+// returns the buffer to its pool, and Put calls the function.
 type releasePool func()
 
 // Get implements mem.BufferPool.
@@ -107,8 +107,8 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 // less at a time.
 var ErrTooManyParts = errors.New("too many parts in a message: send less at a time")
 
-// Check counts the parts of an encoded message. Errors: ErrTooManyParts; an error for a truncated
-// message.
+// Check counts the parts of an encoded message. Errors: ErrTooManyParts, or an error for a
+// truncated message.
 func Check(encoded []byte, kind protoreflect.MessageDescriptor) error {
 	c := partCounter{}
 	if err := c.countMessage(encoded, kind); err != nil {
@@ -117,11 +117,11 @@ func Check(encoded []byte, kind protoreflect.MessageDescriptor) error {
 	return nil
 }
 
-// partCounter counts the parts of a message, weighted by the memory that they take.
+// partCounter counts the parts of a message, weighted by the memory they take.
 type partCounter struct{ parts int }
 
-// countMessage counts all parts of a message. The recursion is as deep as the definition of the
-// message: none of ours contains itself.
+// countMessage counts all parts of a message. The recursion is only as deep as the message
+// definition, and none of ours is recursive.
 func (c *partCounter) countMessage(b []byte, kind protoreflect.MessageDescriptor) error {
 	fields := kind.Fields()
 	for len(b) > 0 {
@@ -147,7 +147,8 @@ func (c *partCounter) countMessage(b []byte, kind protoreflect.MessageDescriptor
 	return nil
 }
 
-// countField counts an embedded message of a kind, or a string or byte string if kind is nil.
+// countField counts an embedded message of the given kind, or a string or byte string if kind is
+// nil.
 func (c *partCounter) countField(value []byte, kind protoreflect.MessageDescriptor) error {
 	if kind == nil {
 		c.parts++
@@ -163,7 +164,8 @@ func (c *partCounter) countField(value []byte, kind protoreflect.MessageDescript
 	return c.countMessage(value, kind)
 }
 
-// messageOf returns the kind of message that a field holds, or nil if it holds none or is unknown.
+// messageOf returns the kind of message a field holds, or nil if the field is unknown or isn't a
+// message.
 func messageOf(field protoreflect.FieldDescriptor) protoreflect.MessageDescriptor {
 	if field == nil {
 		return nil

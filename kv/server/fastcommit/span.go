@@ -1,4 +1,4 @@
-// What a read looks at.
+// The keys a read covers.
 
 package fastcommit
 
@@ -10,11 +10,11 @@ import (
 	"tinykv/kv/txn"
 )
 
-// Span is what a read looks at: some keys, or a range if there are no keys. The zero value is the
+// Span is what a read covers: a set of keys, or a range if there are no keys. The zero value is the
 // whole region.
 type Span struct {
 	Keys   [][]byte
-	Bounds region.Range // the keys are as the client sends them, not encoded
+	Bounds region.Range // keys as the client sends them, not encoded
 }
 
 // SpanOfScan returns the range of a scan in either direction.
@@ -36,7 +36,7 @@ func SpanOfRanges(ranges []region.Range) Span {
 			all.Start = r.Start
 		}
 		if len(all.End) == 0 {
-			continue // the span has no upper bound already
+			continue // the span already has no upper bound
 		}
 		if len(r.End) == 0 || bytes.Compare(r.End, all.End) > 0 {
 			all.End = r.End
@@ -45,10 +45,10 @@ func SpanOfRanges(ranges []region.Range) Span {
 	return Span{Bounds: all}
 }
 
-// overlaps reports whether the span contains one of the keys, which must be sorted.
+// overlaps reports whether the span contains any of the keys, which must be sorted.
 func (s Span) overlaps(sorted [][]byte) bool {
 	if len(s.Keys) == 0 {
-		// If any key is in the range, then the first key at or after its start is.
+		// If any key is in the range, so is the first key at or after its start.
 		first, _ := slices.BinarySearchFunc(sorted, s.Bounds.Start, bytes.Compare)
 		return first < len(sorted) && s.Bounds.Contains(sorted[first])
 	}

@@ -9,11 +9,11 @@ import (
 	"sync"
 )
 
-// Table has the fast commits that are in progress in a store. It is safe for concurrent use.
+// Table tracks the fast commits in progress on a store. It is safe for concurrent use.
 //
-// A read waits only for the commits of its own region. That is enough even if a split or merge has
-// just moved the key here from another region. A commit in that other region was either applied
-// before the split or merge, or will be refused because its epoch is out of date.
+// A read waits only for commits in its own region. That is enough even if a split or merge has just
+// moved the key here from another region. A commit in that other region either was applied before
+// the split or merge, or will be rejected because its epoch is stale.
 type Table struct {
 	mu       sync.Mutex
 	byRegion map[uint64][]*commit
@@ -22,10 +22,10 @@ type Table struct {
 // commit is the prewrite of an async or one-phase commit.
 type commit struct {
 	keys  [][]byte      // sorted
-	ended chan struct{} // closed when the prewrite is written or has failed
+	ended chan struct{} // closed once the prewrite is written or fails
 }
 
-// NewTable returns a table without commits.
+// NewTable returns an empty table.
 func NewTable() *Table { return &Table{byRegion: map[uint64][]*commit{}} }
 
 // Announce makes reads of the keys wait until withdraw is called. Call withdraw once.
@@ -50,8 +50,8 @@ func (t *Table) withdraw(regionID uint64, c *commit) {
 	close(c.ended)
 }
 
-// Await waits for the fast commits that are in progress in a span. It doesn't wait for commits that
-// are announced later, because they get timestamps above the read. Await fails only if ctx ends.
+// Await waits for the fast commits in progress in a span. It doesn't wait for commits announced
+// later, because they get higher timestamps than the read. Await fails only if ctx is done.
 func (t *Table) Await(ctx context.Context, regionID uint64, read Span) error {
 	for _, c := range t.blocking(regionID, read) {
 		select {
@@ -63,10 +63,10 @@ func (t *Table) Await(ctx context.Context, regionID uint64, read Span) error {
 	return nil
 }
 
-// MustWait reports whether Await would wait. It is for a caller that can't block.
+// MustWait reports whether Await would wait. It is for callers that can't block.
 func (t *Table) MustWait(regionID uint64, read Span) bool { return len(t.blocking(regionID, read)) > 0 }
 
-// blocking returns the commits for which a read must wait.
+// blocking returns the commits a read must wait for.
 func (t *Table) blocking(regionID uint64, read Span) []*commit {
 	t.mu.Lock()
 	running := slices.Clone(t.byRegion[regionID])

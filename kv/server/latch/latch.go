@@ -1,27 +1,26 @@
-// Package latch lets a request read keys and write values that depend on them, without other writes
+// Package latch lets a request read keys and write values that depend on them, with no other writes
 // in between.
 //
-// A request holds its latches from before it reads until its write is done. Latches live in memory,
-// for milliseconds, and are not the locks of transactions, which are stored with the data.
+// A request holds its latches from before it reads until its write completes. Latches live in
+// memory and last for milliseconds. They are not transaction locks, which are stored with the data.
 //
 //	shared      writes that read nothing: put, delete, delete-range. They don't exclude each other, so one sync of the
 //	            disk can serve several of them.
 //	exclusive   writes that depend on a read: compare-and-swap
 //
-// A request waits for every earlier request whose keys overlap with its own, unless both are
-// shared.
+// A request waits for every earlier request whose keys overlap its own, unless both are shared.
 //
 // # Invariants
 //
 //  1. While a request holds a key exclusively, no other request holds that key or a range that
 //     contains it.
-//  2. There is no deadlock: a request takes all of its latches at once, and waits only for earlier
+//  2. There is no deadlock: a request takes all its latches together and waits only for earlier
 //     requests.
 //  3. There is no starvation: a request never overtakes an earlier one that conflicts with it.
 //
 // # What it leaves out
 //
-// A request that holds latches must not acquire more: two such requests can wait for each other.
+// A request that holds latches must not acquire more, because two such requests could deadlock.
 package latch
 
 import (
@@ -31,12 +30,12 @@ import (
 	"sync"
 )
 
-// Table holds the latches of a store. It is safe for concurrent use.
+// Table holds a store's latches. It is safe for concurrent use.
 type Table struct {
 	mu       sync.Mutex
-	keys     map[string][]*request // requests that hold or want a key, in the order of their arrival
+	keys     map[string][]*request // requests that hold or want a key, in arrival order
 	ranges   []*request            // requests that hold or want a range
-	arrivals uint64                // counts all requests so far
+	arrivals uint64                // number of requests so far
 }
 
 // request is what one caller holds or waits for: keys, or a range.
@@ -46,34 +45,34 @@ type request struct {
 	isRange    bool
 	start, end []byte
 
-	arrival  uint64        // a later request has a greater number
-	blockers int           // its conflicts with earlier requests that are still in the table
-	granted  chan struct{} // closed when blockers falls to 0; nil if the request never had to wait
+	arrival  uint64        // later requests have higher numbers
+	blockers int           // number of conflicts with earlier requests still in the table
+	granted  chan struct{} // closed when blockers drops to 0; nil if the request never had to wait
 }
 
 // New returns an empty table.
 func New() *Table { return &Table{keys: map[string][]*request{}} }
 
 // Shared latches keys against exclusive holders. The caller must call release once, when its write
-// is done or given up, and must not change the keys until then. If ctx ends during the wait, Shared
-// returns the error of ctx, and nothing is latched.
+// completes or is abandoned, and must not modify the keys until then. If ctx is done during the
+// wait, Shared returns ctx's error and latches nothing.
 func (t *Table) Shared(ctx context.Context, keys ...[]byte) (release func(), err error) {
 	return t.acquire(ctx, &request{keys: keys})
 }
 
-// SharedRange latches the keys k with start <= k < end against exclusive holders. An empty
-// end is beyond the last key. The rest is as for Shared.
+// SharedRange latches the keys k with start <= k < end against exclusive holders. An empty end
+// means no upper bound. Otherwise it behaves like Shared.
 func (t *Table) SharedRange(ctx context.Context, start, end []byte) (release func(), err error) {
 	return t.acquire(ctx, &request{isRange: true, start: start, end: end})
 }
 
-// Exclusive latches keys against all other holders. The rest is as for Shared.
+// Exclusive latches keys against all other holders. Otherwise it behaves like Shared.
 func (t *Table) Exclusive(ctx context.Context, keys ...[]byte) (release func(), err error) {
 	return t.acquire(ctx, &request{exclusive: true, keys: keys})
 }
 
-// acquire adds a request to the table, and waits until all earlier requests that conflict with it
-// have released their latches. The request is woken once, however many it waits for.
+// acquire adds a request to the table and waits until all earlier conflicting requests have
+// released their latches. The request is woken once, no matter how many it waits for.
 func (t *Table) acquire(ctx context.Context, r *request) (release func(), err error) {
 	t.insert(r)
 	if r.granted != nil {
@@ -87,7 +86,7 @@ func (t *Table) acquire(ctx context.Context, r *request) (release func(), err er
 	return func() { t.remove(r) }, nil
 }
 
-// insert adds a request to the table, and counts its blockers.
+// insert adds a request to the table and counts its blockers.
 func (t *Table) insert(r *request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -106,7 +105,7 @@ func (t *Table) insert(r *request) {
 	}
 }
 
-// remove takes a request out of the table, and wakes the requests that wait only for it.
+// remove takes a request out of the table and wakes any requests waiting only for it.
 func (t *Table) remove(r *request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -133,8 +132,8 @@ func (t *Table) remove(r *request) {
 }
 
 // forEachConflict calls f for each request that conflicts with r, which must not be in the table.
-// It does so once for each overlap, so two requests count the same number of conflicts with each
-// other. The caller must hold t.mu.
+// It calls f once per overlap, so two requests count the same number of conflicts with each other.
+// The caller must hold t.mu.
 func (t *Table) forEachConflict(r *request, f func(other *request)) {
 	overlap := func(others ...*request) {
 		for _, other := range others {

@@ -1,6 +1,6 @@
-// Anomalies: their names, and how they are explained.
+// Anomalies: their names and explanations.
 //
-// Many anomalies are cycles of dependencies between transactions. Transaction A comes before B if:
+// Many anomalies are dependency cycles between transactions. Transaction A comes before B if:
 //
 //	ww  B has overwritten what A wrote
 //	wr  B has read what A wrote
@@ -15,13 +15,13 @@ import (
 	"strings"
 )
 
-// Anomaly is something that doesn't happen if transactions run one after another.
+// Anomaly is something that doesn't happen when transactions run serially.
 type Anomaly struct {
 	Name         string
 	Allowed      bool // under snapshot isolation
 	Explanation  string
-	Transactions []Transaction // the transactions that are involved
-	Dependencies []string      // the edges of a cycle, one for each transaction: why it comes before the next one
+	Transactions []Transaction // the transactions involved
+	Dependencies []string      // the edges of a cycle, one per transaction: why it comes before the next
 }
 
 // String returns the anomaly as several lines of text.
@@ -37,11 +37,11 @@ func (a Anomaly) String() string {
 	return text.String()
 }
 
-// Check returns the anomalies of a history. It first looks for anomalies that a single key or
-// transaction shows. If there are none, it looks for a cycle of dependencies, and returns the
-// shortest one. It returns an allowed anomaly only if there is no other.
+// Check returns the anomalies in a history. It first looks for anomalies visible in a single key or
+// transaction. If there are none, it looks for dependency cycles and returns the shortest one. It
+// returns an allowed anomaly only if there is no other.
 //
-// It panics if two writes of a key have the same value.
+// It panics if two writes to a key have the same value.
 func Check(history []Transaction) []Anomaly {
 	c := &checker{txns: history, committed: make([]bool, len(history)), keys: map[string]*keyVersions{}}
 	c.graph.links = make([][]link, len(history))
@@ -57,7 +57,7 @@ func Check(history []Transaction) []Anomaly {
 	return c.anomalies
 }
 
-// report adds an anomaly. txns are the indexes of the involved transactions in c.txns.
+// report adds an anomaly. txns are the indexes in c.txns of the transactions involved.
 func (c *checker) report(name, explanation string, txns ...int) {
 	a := Anomaly{Name: name, Explanation: explanation}
 	for _, txn := range txns {
@@ -67,8 +67,8 @@ func (c *checker) report(name, explanation string, txns ...int) {
 }
 
 // findCycle reports the shortest cycle of the worst kind. The filters are ordered from the worst
-// kind to write skew, which snapshot isolation allows. Only the last filter lets two rw links
-// follow each other.
+// kind to write skew, which snapshot isolation allows. Only the last filter allows two consecutive
+// rw links.
 func (c *checker) findCycle() {
 	for _, f := range []filter{
 		{kinds: []kind{ww}},
@@ -98,13 +98,13 @@ func (c *checker) findCycle() {
 	}
 }
 
-// withoutMoments returns the cycle with only transactions as its nodes. The graph also has a node
-// for the moment of each commit, and an rt dependency leads through a chain of such moments (see
-// graph). withoutMoments replaces each chain by one link.
+// withoutMoments returns the cycle with only transactions as nodes. The graph also has a node for
+// the moment of each commit, and an rt dependency passes through a chain of such moments (see
+// graph). withoutMoments replaces each chain with a single link.
 func (c *checker) withoutMoments(cycle []link) []link {
-	isTxn := func(l link) bool { return l.from < len(c.txns) } // higher nodes are moments
+	isTxn := func(l link) bool { return l.from < len(c.txns) } // higher-numbered nodes are moments
 
-	// Go around the cycle, beginning at a transaction.
+	// Go around the cycle, starting at a transaction.
 	first := slices.IndexFunc(cycle, isTxn)
 	var short []link
 	for _, l := range slices.Concat(cycle[first:], cycle[:first]) {
@@ -117,7 +117,7 @@ func (c *checker) withoutMoments(cycle []link) []link {
 	return short
 }
 
-// name returns the usual name of a cycle, and what it means.
+// name returns the usual name for a cycle and what it means.
 func (c *checker) name(cycle []link) (name, explanation string) {
 	count := map[kind]int{}
 	for _, l := range cycle {
@@ -155,7 +155,7 @@ func hasTwoRWInARow(cycle []link) bool {
 	return false
 }
 
-// isLost reports whether a transaction of the cycle misses a write that no transaction has read.
+// isLost reports whether a transaction in the cycle misses a write that no transaction has read.
 func (c *checker) isLost(cycle []link) bool {
 	for _, l := range cycle {
 		hasValue := func(r read) bool { return slices.Contains(r.values, l.value) }

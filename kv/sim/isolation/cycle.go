@@ -1,4 +1,4 @@
-// Cycles: a graph of dependencies, and the search for the shortest cycle.
+// Cycles: the dependency graph and the search for the shortest cycle.
 
 package isolation
 
@@ -8,13 +8,13 @@ import (
 	"slices"
 )
 
-// kind is the reason why a transaction A comes before a transaction B.
+// kind is the reason why transaction A comes before transaction B.
 type kind uint8
 
 const (
-	ww kind = iota // B wrote the version after A's version
+	ww kind = iota // B wrote the version after A's
 	wr             // B read what A wrote
-	rw             // A read the version before B's version
+	rw             // A read the version before B's
 	rt             // A was committed before B began (real time)
 )
 
@@ -28,22 +28,20 @@ type link struct {
 	value    int    // the value written, or for wr the value read
 }
 
-// noWriter stands for the writer of a key's initial state, in which the key has no value.
+// noWriter represents the writer of a key's initial state, in which the key has no value.
 const noWriter = -1
 
 // graph holds the dependencies. links[n] are the links that start at node n.
 //
-// The first nodes are the transactions, in the order of the history. The remaining nodes are
-// moments, one for each commit. They express the real-time order with few links, instead of one
-// link for each pair of transactions. A transaction has a link to the moment of its commit. A
-// moment has links to the next moment, and to the transactions that began between these two
-// moments.
+// The first nodes are the transactions, in history order. The remaining nodes are moments, one per
+// commit. They express the real-time order with few links instead of one per pair of transactions.
+// A transaction links to the moment of its commit. A moment links to the next moment and to the
+// transactions that began between the two.
 type graph struct {
 	links [][]link
 }
 
-// add adds l as a link between two nodes. It ignores a link from noWriter, or from a node to
-// itself.
+// add adds l as a link between two nodes. It ignores links from noWriter or from a node to itself.
 func (g *graph) add(from, to int, l link) {
 	if from != noWriter && from != to {
 		l.from = from
@@ -54,8 +52,8 @@ func (g *graph) add(from, to int, l link) {
 
 // connectTime adds the moments and their rt links to the graph.
 func (c *checker) connectTime() {
-	// begins lists all transactions by the time of their start. commits lists the committed ones by
-	// the time of their end, but omits a transaction if that time is unknown.
+	// begins lists all transactions by start time. commits lists the committed ones by end time,
+	// omitting those whose end time is unknown.
 	var commits, begins []int
 	for i := range c.txns {
 		begins = append(begins, i)
@@ -66,7 +64,7 @@ func (c *checker) connectTime() {
 	slices.SortStableFunc(commits, func(a, b int) int { return cmp.Compare(c.txns[a].End, c.txns[b].End) })
 	slices.SortStableFunc(begins, func(a, b int) int { return cmp.Compare(c.txns[a].Begin, c.txns[b].Begin) })
 
-	// Link each transaction to the moment of its commit, and each moment to the next moment.
+	// Link each transaction to the moment of its commit, and each moment to the next.
 	firstMoment := len(c.txns)
 	c.graph.links = append(c.graph.links, make([][]link, len(commits))...)
 	for i, txn := range commits {
@@ -77,7 +75,7 @@ func (c *checker) connectTime() {
 		}
 	}
 
-	// Link the last moment before the start of each transaction to that transaction.
+	// Link the last moment before each transaction began to that transaction.
 	passed := 0 // the number of commits before the transaction began
 	for _, txn := range begins {
 		for passed < len(commits) && c.txns[commits[passed]].End < c.txns[txn].Begin {
@@ -89,22 +87,22 @@ func (c *checker) connectTime() {
 	}
 }
 
-// filter says which cycles count.
+// filter specifies which cycles count.
 type filter struct {
 	kinds     []kind // a cycle may use only links of these kinds
-	writeSkew bool   // a cycle may have two rw links in a row
+	writeSkew bool   // a cycle may have two consecutive rw links
 }
 
-// place is a position in a walk through the graph. afterRW says that the walk has reached the node
-// by an rw link, and so must not leave it by another rw link. If the filter allows a write skew, a
-// walk never sets afterRW.
+// place is a position in a walk through the graph. afterRW means that the walk reached the node via
+// an rw link and so must not leave it via another. If the filter allows write skew, a walk never
+// sets afterRW.
 type place struct {
 	node    int
 	afterRW bool
 }
 
-// next calls yield for each link that the filter allows after p, with the place that the link leads
-// to.
+// next calls yield for each link that the filter allows after p, along with the place the link
+// leads to.
 func (g *graph) next(p place, f filter, yield func(link, place)) {
 	for _, l := range g.links[p.node] {
 		secondRW := p.afterRW && l.kind == rw
@@ -128,9 +126,8 @@ func (g *graph) shortestCycle(f filter) []link {
 	return shortest
 }
 
-// withPredecessors returns the places that may lie on a cycle. It repeatedly removes the places
-// that have no predecessor (Kahn's algorithm), and returns the rest. Without a cycle, no place
-// remains.
+// withPredecessors returns the places that may lie on a cycle. It repeatedly removes places that
+// have no predecessor (Kahn's algorithm) and returns the rest. If there is no cycle, none remain.
 func (g *graph) withPredecessors(f filter) []place {
 	predecessors := map[place]int{}
 	var all []place
@@ -141,7 +138,7 @@ func (g *graph) withPredecessors(f filter) []place {
 		g.next(p, f, func(_ link, to place) { predecessors[to]++ })
 	}
 
-	var free []place // the places without a predecessor that are still to be removed
+	var free []place // places with no predecessor that have yet to be removed
 	for _, p := range all {
 		if predecessors[p] == 0 {
 			free = append(free, p)
@@ -160,10 +157,10 @@ func (g *graph) withPredecessors(f filter) []place {
 	return slices.DeleteFunc(all, func(p place) bool { return predecessors[p] == 0 })
 }
 
-// cycleThrough returns the shortest cycle through start, which it finds by a breadth-first search.
-// It returns nil if no such cycle has fewer than limit links. A limit of 0 means no limit.
+// cycleThrough returns the shortest cycle through start, using breadth-first search. It returns nil
+// if no such cycle has fewer than limit links. A limit of 0 means no limit.
 func (g *graph) cycleThrough(start place, f filter, limit int) []link {
-	// An arrival records how the search has first reached a place.
+	// An arrival records how the search first reached a place.
 	type arrival struct {
 		by   link
 		from place

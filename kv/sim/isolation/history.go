@@ -9,18 +9,18 @@ import (
 	"strings"
 )
 
-// Transaction is a transaction, as its client saw it.
+// Transaction is a transaction as its client saw it.
 type Transaction struct {
 	Name       string // identifies the transaction in reports
-	Begin, End int64  // when the client began it and when it knew the outcome, on one clock for all clients
+	Begin, End int64  // when the client began it and when it learned the outcome, on a clock shared by all clients
 	Outcome    Outcome
-	Ops        []Op // in the order in which the client issued them
-	// Locking says that the transaction locks each key and reads its newest value, as SELECT FOR
-	// UPDATE does. Locks can expire, so these reads are one snapshot only after a commit.
+	Ops        []Op // in the order the client issued them
+	// Locking means that the transaction locks each key and reads its latest value, as SELECT FOR
+	// UPDATE does. Locks can expire, so these reads form a single snapshot only after a commit.
 	Locking bool
 }
 
-// Outcome is what the client knows about the end of its transaction.
+// Outcome is what the client knows about how its transaction ended.
 type Outcome uint8
 
 // Outcomes.
@@ -32,13 +32,14 @@ const (
 	Aborted
 )
 
-// Op is a read or a write of a key. The key is either a register or a list in all transactions.
+// Op is a read or a write of a key. A key is either a register in all transactions or a list in all
+// of them.
 type Op struct {
 	Kind Kind
 	Key  string
 	// Values holds the result of a Read, which is empty if the key has no value. For a Write or an
-	// Append it holds the one new value. No two writes of a key have the same value, and no value
-	// is 0.
+	// Append, it holds the single new value. No two writes to a key have the same value, and no
+	// value is 0.
 	Values []int
 }
 
@@ -49,10 +50,10 @@ type Kind uint8
 const (
 	Read   Kind = iota
 	Write       // replaces the value of a register
-	Append      // adds a value to the end of a list
+	Append      // appends a value to a list
 )
 
-// String returns the operation as in r(x)=1, w(x)=2 or a(x)=3.
+// String formats the operation as r(x)=1, w(x)=2 or a(x)=3.
 func (o Op) String() string {
 	var values []string
 	for _, value := range o.Values {

@@ -1,5 +1,4 @@
-// Versions: which transaction wrote what another one read, and in which order the versions of a key
-// came.
+// Versions: which transaction wrote what another one read, and how a key's versions are ordered.
 
 package isolation
 
@@ -11,7 +10,8 @@ import (
 	"slices"
 )
 
-// checker has the state of one Check. Transactions are numbered by their position in the history.
+// checker holds the state of one Check call. Transactions are numbered by their position in the
+// history.
 type checker struct {
 	txns      []Transaction
 	committed []bool
@@ -20,28 +20,28 @@ type checker struct {
 	anomalies []Anomaly
 }
 
-// keyVersions is what all transactions say about a key. A version of the key is named by the value
-// that was written or appended last. Version 0 is the initial state, without a value.
+// keyVersions is what all transactions reveal about a key. A version of the key is identified by
+// the last value written or appended. Version 0 is the initial state, with no value.
 type keyVersions struct {
-	list   bool          // the key is a list, and not a register
+	list   bool          // the key is a list, not a register
 	writes map[int]write // by value
-	reads  []read        // the reads of all transactions, without their own writes
+	reads  []read        // all transactions' reads, excluding their own writes
 }
 
-// write says which transaction has written a value.
+// write records which transaction wrote a value.
 type write struct {
 	txn  int
 	last bool // the transaction doesn't write the key again
 }
 
-// read is what a transaction has seen of other transactions' writes to one key.
+// read is what a transaction saw of other transactions' writes to one key.
 type read struct {
 	txn    int
 	values []int
-	writes bool // the transaction writes the key, too, and commits
+	writes bool // the transaction also writes the key and commits
 }
 
-// version returns the version that a read has seen.
+// version returns the version that the read saw.
 func (r *read) version() int {
 	if len(r.values) == 0 {
 		return 0
@@ -51,10 +51,10 @@ func (r *read) version() int {
 
 func (c *checker) sortedKeys() []string { return slices.Sorted(maps.Keys(c.keys)) }
 
-// indexWrites fills c.keys, and records the writer of each value.
+// indexWrites populates c.keys and records the writer of each value.
 func (c *checker) indexWrites() {
 	for i, t := range c.txns {
-		previous := map[string]int{} // by key, the value that this transaction has written last
+		previous := map[string]int{} // the last value this transaction wrote, by key
 		for _, o := range t.Ops {
 			k := c.keys[o.Key]
 			if k == nil {
@@ -79,7 +79,8 @@ func (c *checker) indexWrites() {
 }
 
 // collectReads collects the reads of all transactions. A program acts on what it reads before it
-// commits, so a transaction that never commits needs a snapshot, too. It counts as read-only.
+// commits, so even a transaction that never commits needs a snapshot. Such a transaction counts as
+// read-only.
 func (c *checker) collectReads() {
 	for i, t := range c.txns {
 		c.committed[i] = c.committed[i] || t.Outcome == Committed
@@ -95,8 +96,8 @@ func (c *checker) collectReads() {
 	}
 }
 
-// addRead adds a read, and reports values that the read must not have seen. The read proves that
-// the writers of its values are committed.
+// addRead adds a read and reports any values it should not have seen. The read proves that the
+// writers of its values committed.
 func (c *checker) addRead(key string, r read) {
 	k := c.keys[key]
 	k.reads = append(k.reads, r)
@@ -113,7 +114,8 @@ func (c *checker) addRead(key string, r read) {
 		}
 	}
 
-	// Of another transaction's writes to the key, only the last may be the version that is read.
+	// If a read's version comes from another transaction, it must be that transaction's last write
+	// to the key.
 	w := k.writes[r.version()]
 	writtenByOther := r.version() != 0 && w.txn != r.txn
 	if writtenByOther && !w.last {
@@ -123,7 +125,7 @@ func (c *checker) addRead(key string, r read) {
 }
 
 // readsOf returns a transaction's reads of other transactions' writes, by key. It keeps the first
-// such read of each key. It reports a read that lacks the transaction's own writes, or that differs
+// such read of each key. It reports any read that misses the transaction's own writes or differs
 // from the first read.
 func (c *checker) readsOf(txn int) map[string]read {
 	reads := map[string]read{}
@@ -136,7 +138,8 @@ func (c *checker) readsOf(txn int) map[string]read {
 			own[o.Key] = o.Values
 		case Read:
 			others, seesOwn := cutSuffix(o.Values, own[o.Key])
-			// Once a transaction has written a register, it no longer sees the values of others.
+			// Once a transaction has written a register, it no longer sees other transactions'
+			// values.
 			seesOthers := c.keys[o.Key].list || len(own[o.Key]) == 0
 			before, again := reads[o.Key]
 			differs := again && seesOthers && !slices.Equal(before.values, others)
@@ -156,7 +159,7 @@ func (c *checker) readsOf(txn int) map[string]read {
 	return reads
 }
 
-// cutSuffix is like strings.CutSuffix, for a list of values.
+// cutSuffix is like strings.CutSuffix, but for a list of values.
 func cutSuffix(values, suffix []int) (before []int, found bool) {
 	n := len(values) - len(suffix)
 	if n < 0 || !slices.Equal(values[n:], suffix) {
@@ -165,7 +168,7 @@ func cutSuffix(values, suffix []int) (before []int, found bool) {
 	return values[:n], true
 }
 
-// connect adds the dependencies that a key causes.
+// connect adds the dependencies that arise from a key.
 func (c *checker) connect(key string, k *keyVersions) {
 	readers := map[int][]read{} // by version
 	for _, r := range k.reads {
@@ -173,14 +176,14 @@ func (c *checker) connect(key string, k *keyVersions) {
 	}
 	c.findLostUpdates(key, readers)
 
-	// Other transactions may see version 0, and the last write of each committed transaction.
+	// Other transactions may see version 0 and the last write of each committed transaction.
 	versions := []int{0}
 	for _, value := range slices.Sorted(maps.Keys(k.writes)) {
 		if w := k.writes[value]; w.last && c.committed[w.txn] {
 			versions = append(versions, value)
 		}
 	}
-	writes := versions[1:] // without version 0
+	writes := versions[1:] // excluding version 0
 	var next func(version int) []int
 	if k.list {
 		next = c.nextInList(key, k, writes)
@@ -208,7 +211,7 @@ func (c *checker) connect(key string, k *keyVersions) {
 	}
 }
 
-// findLostUpdates finds transactions that have read the same version and replaced it: the second
+// findLostUpdates finds transactions that read the same version and then replaced it: the second
 // one to commit didn't see the first.
 func (c *checker) findLostUpdates(key string, readers map[int][]read) {
 	for _, version := range slices.Sorted(maps.Keys(readers)) {
@@ -231,8 +234,8 @@ func (c *checker) findLostUpdates(key string, readers map[int][]read) {
 }
 
 // nextInList returns a function that maps a version of a list to its possible successors. The
-// longest read gives the order of the versions. A write that the longest read lacks came later or
-// was lost, so it counts as a successor of the last version in that read.
+// longest read determines the version order. A write missing from that read either came later or
+// was lost, so it counts as a successor of the read's last version.
 func (c *checker) nextInList(key string, k *keyVersions, writes []int) func(version int) []int {
 	var longest read
 	for _, r := range k.reads {
@@ -260,11 +263,11 @@ func (c *checker) nextInList(key string, k *keyVersions, writes []int) func(vers
 }
 
 // nextInRegister returns a function that maps a version of a register to its possible successors.
-// If a transaction has read the version and then written the register, that write is the successor.
-// Otherwise only real time gives an order. Of the writers that began after the version was
-// committed, one is a successor unless another of them had ended before it began.
+// If a transaction read the version and then wrote the register, that write is the successor.
+// Otherwise only real time orders the writes. A writer that began after the version was committed
+// is a successor unless another such writer ended before it began.
 //
-// nextInRegister sorts the argument writes in place, by the start of each value's transaction.
+// nextInRegister sorts writes in place by the start time of each value's transaction.
 func (c *checker) nextInRegister(k *keyVersions, writes []int, readers map[int][]read) func(version int) []int {
 	written := map[int]int{} // values by transaction
 	for _, value := range writes {
@@ -284,10 +287,10 @@ func (c *checker) nextInRegister(k *keyVersions, writes []int, readers map[int][
 			committedAt = c.end(k.writes[version].txn)
 		}
 		var next []int
-		earliestEnd := int64(math.MaxInt64) // when the first of the transactions in next ended
+		earliestEnd := int64(math.MaxInt64) // earliest end time of the transactions in next
 		for _, value := range writes {
 			if begin(value) > earliestEnd {
-				break // this write and all later writes come after a write that is in next
+				break // this write and all later ones come after a write in next
 			}
 			if begin(value) > committedAt {
 				next = append(next, value)

@@ -1,6 +1,7 @@
-// What an entry does to its region. The functions change the new state s, which begins as a shallow
-// copy of the region's last state. The two states share their slices, so a function must replace a
-// slice instead of changing it. An error means that no correct store commits the entry.
+// What an entry does to its region. These functions modify the new state s, which starts as a
+// shallow copy of the region's last state. The two states share their slices, so a function must
+// replace a slice rather than modify it. An error means that no correct store would commit the
+// entry.
 
 package regionmodel
 
@@ -19,8 +20,8 @@ import (
 	"tinykv/raft"
 )
 
-// execute applies s.Entry to s. A split, and the preparation or commit of a merge, have no effect
-// if they were proposed at another epoch. For a write, only the version of the epoch must match.
+// execute applies s.Entry to s. A split, a merge prepare or a merge commit has no effect if it was
+// proposed at a different epoch. For a write, only the epoch's version has to match.
 func (m *Model) execute(h *History, s *State) (err error) {
 	if s.Entry.Type == raft.EntryConfChange {
 		return m.changeMembers(h, s)
@@ -54,7 +55,7 @@ func (m *Model) execute(h *History, s *State) (err error) {
 		}
 	case command.CompactLog:
 		s.Effective = true
-	case command.ComputeChecksum: // it only reads
+	case command.ComputeChecksum: // read-only
 	default:
 		panic(fmt.Sprintf("regionmodel: unknown command %T", c))
 	}
@@ -66,15 +67,15 @@ func KeysOf(op *engine.Op) region.Range {
 	if op.Kind == engine.OpDeleteRange {
 		return region.Range{Start: op.Key, End: op.Value}
 	}
-	// The key followed by a zero byte is the next possible key, so this range has only op.Key.
+	// The key followed by a zero byte is the next possible key, so this range contains only op.Key.
 	return region.Range{Start: op.Key, End: slices.Concat(op.Key, []byte{0})}
 }
 
-// write applies a batch to the pairs of s. All keys of the batch must be in the region.
+// write applies a batch to the pairs in s. All keys in the batch must be in the region.
 func (m *Model) write(s *State, b *engine.Batch) error {
 	s.Pairs = slices.Clone(s.Pairs)
 	for op := range b.Ops() {
-		if op.RaisesSafePoint() { // the safe point belongs to the store, and not to a region
+		if op.RaisesSafePoint() { // the safe point belongs to the store, not to a region
 			continue
 		}
 		if keys := KeysOf(&op); !s.Range.Intersect(keys).Equal(keys) {
@@ -88,8 +89,7 @@ func (m *Model) write(s *State, b *engine.Batch) error {
 	return nil
 }
 
-// changeMembers applies s.Entry, which is a configuration change, to the peers and the
-// configuration of s.
+// changeMembers applies s.Entry, a configuration change, to the peers and configuration of s.
 func (m *Model) changeMembers(h *History, s *State) error {
 	cc, err := raft.DecodeConfChange(s.Entry.Data)
 	if err != nil {
@@ -100,15 +100,15 @@ func (m *Model) changeMembers(h *History, s *State) error {
 		return nil
 	}
 
-	// The context has the epoch at which the change was proposed, and the peer that it concerns.
+	// The context holds the epoch at which the change was proposed and the peer it applies to.
 	if len(cc.Context) == 0 {
 		return errors.New("the change doesn't say which peer it concerns")
 	}
-	context := regionbin.NewDecoder(cc.Context[1:]) // the first byte is the version of the format
+	context := regionbin.NewDecoder(cc.Context[1:]) // the first byte is the format version
 	proposedAt := region.Epoch{ConfVer: context.Number(), Version: context.Number()}
 	peer := context.Peer()
 	if proposedAt.ConfVer != s.Epoch.ConfVer || s.IsJoint() {
-		return nil // the change is stale, or another one is in progress: it has no effect
+		return nil // the change has no effect: it is stale, or another one is in progress
 	}
 	if err := m.checkPeer(s, peer); err != nil {
 		return err
@@ -126,7 +126,7 @@ func (m *Model) changeMembers(h *History, s *State) error {
 	return nil
 }
 
-// checkPeer checks that the peer of a change is a member, or could become one.
+// checkPeer checks that the peer named in a change is a member or could become one.
 func (m *Model) checkPeer(s *State, peer region.Peer) error {
 	existing, storeHasPeer := s.PeerOn(peer.StoreID)
 	switch {
@@ -140,9 +140,9 @@ func (m *Model) checkPeer(s *State, peer region.Peer) error {
 	return nil
 }
 
-// changedConf returns the configuration after a list of one or two changes. A list of two changes
-// replaces a voter through a joint configuration: the first change promotes a learner, and the
-// second change demotes the old voter when the joint configuration ends.
+// changedConf returns the configuration that results from one or two changes. A list of two changes
+// replaces a voter through a joint configuration: the first promotes a learner, and the second
+// demotes the old voter when the joint configuration ends.
 func changedConf(old raft.ConfState, changes []raft.ConfChangeSingle) raft.ConfState {
 	conf := raft.ConfState{
 		Voters:   without(old.Voters, changes[0].NodeID),
@@ -164,7 +164,7 @@ func changedConf(old raft.ConfState, changes []raft.ConfChangeSingle) raft.ConfS
 	return conf
 }
 
-// leaveJoint ends the joint configuration of s, if s has one. The demoted voters become learners.
+// leaveJoint ends the joint configuration of s, if any. The demoted voters become learners.
 func leaveJoint(h *History, s *State) {
 	if s.IsJoint() {
 		s.Conf = raft.ConfState{Voters: s.Conf.Voters, Learners: with(s.Conf.Learners, s.Conf.LearnersNext...)}
@@ -172,7 +172,7 @@ func leaveJoint(h *History, s *State) {
 	}
 }
 
-// with returns a new sorted list of ids and more.
+// with returns a new sorted list that combines ids and more.
 func with(ids []uint64, more ...uint64) []uint64 {
 	return slices.Sorted(slices.Values(slices.Concat(ids, more)))
 }
@@ -222,8 +222,8 @@ func (m *Model) checkNewRegion(parent *State, r *command.NewRegion, keys region.
 	return nil
 }
 
-// firstState returns a region that a split creates. Each peer has the store and the role of the
-// parent's peer at the same place in the list.
+// firstState returns the initial state of a region created by a split. Each peer has the same store
+// and role as the parent's peer at the same position in the list.
 func firstState(parent *State, r *command.NewRegion, keys region.Range, epoch region.Epoch) *State {
 	s := &State{
 		Region:    region.Region{ID: r.ID, Epoch: epoch, Range: keys},
@@ -267,7 +267,7 @@ func prepareMerge(s *State, c *command.PrepareMerge) {
 // exactly this merge.
 //
 // Region.Merged lists the ids of the regions that were merged into a region. A store keeps only the
-// most recent ids. The model keeps all, because no test has enough merges to reach that limit.
+// most recent ids. The model keeps them all, because no test has enough merges to reach the limit.
 func (m *Model) commitMerge(s *State, c *command.CommitMerge) error {
 	source := m.byID[c.Source]
 	if source == nil || source.IsMerged() {
@@ -294,7 +294,7 @@ func (m *Model) commitMerge(s *State, c *command.CommitMerge) error {
 	return nil
 }
 
-// rollbackMerge undoes prepareMerge. That is impossible once the target has committed the merge.
+// rollbackMerge undoes prepareMerge. This is impossible once the target has committed the merge.
 func rollbackMerge(h *History, s *State) error {
 	if h.IsMerged() {
 		return fmt.Errorf("it rolls the merge back, but region %d has committed the merge", h.MergedBy.ID)
@@ -305,7 +305,7 @@ func rollbackMerge(h *History, s *State) error {
 	return nil
 }
 
-// CanMerge reports whether target is the left neighbour of source, with peers on the same stores.
+// CanMerge reports whether target is source's left neighbour and has peers on the same stores.
 func CanMerge(source, target *region.Region) bool {
 	for _, p := range source.Peers {
 		if _, has := target.PeerOn(p.StoreID); !has {
@@ -315,7 +315,7 @@ func CanMerge(source, target *region.Region) bool {
 	return len(source.Peers) == len(target.Peers) && precedes(target, source)
 }
 
-// precedes reports whether a is the left neighbour of b. An empty End is the end of the key space.
+// precedes reports whether a is b's left neighbour. An empty End means the end of the key space.
 func precedes(a, b *region.Region) bool {
 	return len(a.Range.End) > 0 && bytes.Equal(a.Range.End, b.Range.Start)
 }

@@ -1,4 +1,4 @@
-// Model and History: all regions, and the life of each.
+// Model and History: all regions, and each region's history.
 
 package regionmodel
 
@@ -19,7 +19,7 @@ type Violation struct {
 	Want, Got string // what must hold, and what holds instead
 }
 
-// violation returns a Violation whose Got is made from format and args.
+// violation returns a Violation whose Got is built from format and args.
 func violation(invariant, want, format string, args ...any) *Violation {
 	return &Violation{Invariant: invariant, Want: want, Got: fmt.Sprintf(format, args...)}
 }
@@ -27,14 +27,14 @@ func violation(invariant, want, format string, args ...any) *Violation {
 // Model is the expected state of a cluster's regions.
 type Model struct {
 	All  []*History // all regions that have ever existed, oldest first
-	Live []*History // the regions that were not merged into others, in the order of their keys
+	Live []*History // the regions that have not been merged into others, in key order
 
 	byID    map[uint64]*History
-	peerIDs map[uint64]bool // all ids that a peer has ever had
+	peerIDs map[uint64]bool // every peer id ever used
 	writes  int             // counts the writes that have taken effect
 }
 
-// New returns the model of empty regions, given in the order of their keys. All peers are voters.
+// New returns a model of the given regions, which are empty and in key order. All peers are voters.
 func New(regions []region.Region) *Model {
 	m := &Model{byID: map[uint64]*History{}, peerIDs: map[uint64]bool{}}
 	for _, r := range regions {
@@ -68,14 +68,14 @@ func (m *Model) create(first *State) *History {
 // Region returns the history of a region, or nil if the region has never existed.
 func (m *Model) Region(id uint64) *History { return m.byID[id] }
 
-// Owner returns the region that has a key now.
+// Owner returns the region that currently contains key.
 func (m *Model) Owner(key []byte) *History {
 	startsAfter := func(i int) bool { return bytes.Compare(m.Live[i].Last().Range.Start, key) > 0 }
 	return m.Live[sort.Search(len(m.Live), startsAfter)-1]
 }
 
-// Apply records that a store has applied an entry of a region. If no store has done so before, the
-// region gets a new State.
+// Apply records that a store has applied one of a region's entries. If it is the first store to do
+// so, the region gets a new State.
 func (m *Model) Apply(h *History, e *raft.Entry) *Violation {
 	if known := h.At(e.Index); known != nil {
 		return checkSameEntry(&known.Entry, e)
@@ -86,10 +86,10 @@ func (m *Model) Apply(h *History, e *raft.Entry) *Violation {
 			"entry %d", e.Index)
 	}
 
-	// The new state begins as a copy of the last state, without the fields about the last entry.
+	// The new state starts as a copy of the last one, minus the fields describing the last entry.
 	next := *last
 	next.Entry = *e
-	next.Entry.Data = bytes.Clone(e.Data) // a store with a bug may overwrite its own copy
+	next.Entry.Data = bytes.Clone(e.Data) // a buggy store may overwrite its own copy
 	next.Command = nil
 	next.Effective = false
 	next.recordedPeers = nil
@@ -100,7 +100,7 @@ func (m *Model) Apply(h *History, e *raft.Entry) *Violation {
 	return nil
 }
 
-// checkSameEntry checks that e equals the entry that another store has applied at the same index.
+// checkSameEntry checks that e equals the entry another store applied at the same index.
 func checkSameEntry(known, e *raft.Entry) *Violation {
 	if known.Term == e.Term && known.Type == e.Type && bytes.Equal(known.Data, e.Data) {
 		return nil
@@ -110,23 +110,23 @@ func checkSameEntry(known, e *raft.Entry) *Violation {
 		e.Term, known.Term)
 }
 
-// History is the life of a region.
+// History describes a region over its lifetime.
 type History struct {
 	ID       uint64
-	States   []*State      // one for each index from replica.InitialPosition on
-	Parent   region.Region // the region that was split to create this region, before the split; or zero
-	SplitBy  *State        // the state of that region after the split; or nil
-	MergedBy *State        // the state of the region that this region was merged into, after the merge; or nil
+	States   []*State      // one per index, starting at replica.InitialPosition
+	Parent   region.Region // the region this one was split from, as it was before the split, or zero
+	SplitBy  *State        // that region's state after the split, or nil
+	MergedBy *State        // the post-merge state of the region this one was merged into, or nil
 
 	leaders map[uint64]region.Peer // by term
-	votes   map[ballot]uint64      // the candidate of each vote
+	votes   map[ballot]uint64      // the candidate each vote went to
 }
 
 // Last returns the state after the last entry that any store has applied.
 func (h *History) Last() *State { return h.States[len(h.States)-1] }
 
-// At returns the state after the entry at an index, or nil if no store has applied that entry. A
-// nil History has no states.
+// At returns the state after the entry at index, or nil if no store has applied that entry. A nil
+// History has no states.
 func (h *History) At(index uint64) *State {
 	first := replica.InitialPosition.Index
 	if h == nil || index < first || index-first >= uint64(len(h.States)) {
@@ -138,7 +138,7 @@ func (h *History) At(index uint64) *State {
 // IsMerged reports whether the region has become part of another one.
 func (h *History) IsMerged() bool { return h.MergedBy != nil }
 
-// HasMember reports whether the region still exists and has this peer.
+// HasMember reports whether the region still exists and includes peer p.
 func (h *History) HasMember(p region.Peer) bool {
 	return !h.IsMerged() && slices.Contains(h.Last().Peers, p)
 }

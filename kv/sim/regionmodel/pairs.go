@@ -1,4 +1,4 @@
-// Pairs: the data of a region or of a store.
+// Pairs: the data in a region or a store.
 
 package regionmodel
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/kv/region"
 )
 
-// Pair is a key and its value. It never changes, so that many states can share it.
+// Pair is a key and its value. It is immutable, so many states can share it.
 type Pair struct {
 	CF         engine.CF
 	Key, Value []byte
@@ -22,7 +22,7 @@ type Pair struct {
 }
 
 func newPair(cf engine.CF, key, value []byte) *Pair {
-	both := slices.Concat(key, value) // copies the key and the value with one allocation
+	both := slices.Concat(key, value) // copies the key and value in a single allocation
 	return &Pair{
 		CF:    cf,
 		Key:   both[:len(key):len(key)],
@@ -37,10 +37,11 @@ func (p *Pair) compare(cf engine.CF, key []byte) int {
 	return cmp.Or(bytes.Compare(p.Key, key), cmp.Compare(p.CF, cf))
 }
 
-// Pairs are in the order of their keys, and for equal keys in the order of their column families.
+// Pairs are sorted by key, then by column family.
 type Pairs []*Pair
 
-// ReadPairs reads all pairs of some column families. After an error it returns the pairs so far.
+// ReadPairs reads all pairs in the given column families. On error, it returns the pairs read so
+// far.
 func ReadPairs(data engine.Snapshot, cfs ...engine.CF) (pairs Pairs, err error) {
 	for _, cf := range cfs {
 		if pairs, err = appendPairs(pairs, data, cf); err != nil {
@@ -62,12 +63,12 @@ func appendPairs(pairs Pairs, data engine.Snapshot, cf engine.CF) (Pairs, error)
 	return pairs, it.Close()
 }
 
-// find returns the index that a key of a column family has or would have, and whether it is there.
+// find returns the index where key in column family cf is or would be, and whether it is present.
 func (d Pairs) find(cf engine.CF, key []byte) (int, bool) {
 	return slices.BinarySearchFunc(d, key, func(p *Pair, key []byte) int { return p.compare(cf, key) })
 }
 
-// Get returns the value of a key, and whether it has one.
+// Get returns the value for key and whether there is one.
 func (d Pairs) Get(cf engine.CF, key []byte) ([]byte, bool) {
 	if i, found := d.find(cf, key); found {
 		return d[i].Value, true
@@ -82,9 +83,9 @@ func (d Pairs) describeValue(cf engine.CF, key []byte) string {
 	return "no value"
 }
 
-// In returns the pairs in a range. The result shares the memory of d.
+// In returns the pairs in a range. The result shares memory with d.
 func (d Pairs) In(keys region.Range) Pairs {
-	const firstCF = 0 // among the pairs of one key, no column family sorts before this one
+	const firstCF = 0 // for a given key, no column family sorts before this one
 	from, _ := d.find(firstCF, keys.Start)
 	to := len(d)
 	if len(keys.End) > 0 {
@@ -93,7 +94,7 @@ func (d Pairs) In(keys region.Range) Pairs {
 	return d[from:max(from, to)]
 }
 
-// Without returns the pairs that are in none of the ranges.
+// Without returns the pairs that are not in any of the ranges.
 func (d Pairs) Without(ranges ...region.Range) Pairs {
 	for _, keys := range ranges {
 		if len(d.In(keys)) > 0 {
@@ -103,8 +104,8 @@ func (d Pairs) Without(ranges ...region.Range) Pairs {
 	return d
 }
 
-// Checksum returns the sum of the pairs' hashes. So the checksum of a range is the sum of the
-// checksums of its parts.
+// Checksum returns the sum of the pairs' hashes, so a range's checksum is the sum of its parts'
+// checksums.
 func (d Pairs) Checksum() (sum uint64) {
 	for _, p := range d {
 		sum += uint64(p.hash)
@@ -112,7 +113,7 @@ func (d Pairs) Checksum() (sum uint64) {
 	return sum
 }
 
-// Batch returns a batch that puts all pairs.
+// Batch returns a batch that puts all the pairs.
 func (d Pairs) Batch() *engine.Batch {
 	b := new(engine.Batch)
 	for _, p := range d {
@@ -121,7 +122,7 @@ func (d Pairs) Batch() *engine.Batch {
 	return b
 }
 
-// Apply changes the pairs in place, as an engine would.
+// Apply modifies the pairs in place, as an engine would.
 func (d *Pairs) Apply(op *engine.Op) {
 	i, found := d.find(op.CF, op.Key)
 	switch {
@@ -137,7 +138,7 @@ func (d *Pairs) Apply(op *engine.Op) {
 	}
 }
 
-// firstDifference returns the first pair that only one of a and b has, or nil if they are equal.
+// firstDifference returns the first pair found in only one of a and b, or nil if they are equal.
 func firstDifference(a, b Pairs) *Pair {
 	for i := range min(len(a), len(b)) {
 		order := a[i].compare(b[i].CF, b[i].Key)

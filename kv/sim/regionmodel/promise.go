@@ -1,4 +1,4 @@
-// What stores have told each other and their clients, and may not take back.
+// What stores have told each other and their clients, and must not take back.
 
 package regionmodel
 
@@ -9,7 +9,8 @@ import (
 	"tinykv/raft"
 )
 
-// RecordLeader records that a peer leads a term. A term has at most one leader (Raft §5.2).
+// RecordLeader records that a peer is the leader for a term. A term has at most one leader (Raft
+// §5.2).
 func (h *History) RecordLeader(term uint64, leader region.Peer) *Violation {
 	if other, known := h.leaders[term]; known && other != leader {
 		return violation("election-safety", fmt.Sprintf("term %d of region %d has one leader", term, h.ID),
@@ -25,18 +26,18 @@ func (h *History) Leader(term uint64) (region.Peer, bool) {
 	return leader, known
 }
 
-// ballot is the vote of a peer in a term.
+// ballot identifies a peer's vote in a term.
 type ballot struct{ voter, term uint64 }
 
-// Promise is what a peer has told other peers in a term. They rely on the promise, so the peer's
-// log must record it durably.
+// Promise is what a peer has told other peers in a term. They rely on it, so the peer's log must
+// record it durably.
 type Promise struct {
 	Term  uint64
-	Vote  uint64 // the candidate that the peer has voted for, or raft.None
+	Vote  uint64 // the candidate the peer voted for, or raft.None
 	Acked uint64 // the last index that the peer has acknowledged, or 0
 }
 
-// PromiseOf returns what a message promises. The messages of a pre-vote promise nothing.
+// PromiseOf returns what a message promises. Pre-vote messages promise nothing.
 func PromiseOf(m *raft.Message) Promise {
 	switch {
 	case m.Type == raft.MsgPreVote || m.Type == raft.MsgPreVoteResp:
@@ -51,8 +52,8 @@ func PromiseOf(m *raft.Message) Promise {
 	return Promise{Term: m.Term}
 }
 
-// KeptBy reports whether a log with this hard state and last index keeps the promise. A later term
-// ends all promises of earlier terms.
+// KeptBy reports whether a log with the given hard state and last index keeps the promise. A later
+// term cancels all promises from earlier terms.
 func (p Promise) KeptBy(hard raft.HardState, last uint64) bool {
 	if hard.Term != p.Term {
 		return hard.Term > p.Term
@@ -60,9 +61,9 @@ func (p Promise) KeptBy(hard raft.HardState, last uint64) bool {
 	return (p.Vote == raft.None || hard.Vote == p.Vote) && last >= p.Acked
 }
 
-// RecordMessage records that a peer sends a message. hard and last are the hard state and the last
+// RecordMessage records that a peer is sending a message. hard and last are the hard state and last
 // index that are durable in the sender's log at that time. RecordMessage checks that this log keeps
-// the message's promise, and that the peer votes for only one candidate in each term.
+// the message's promise and that the peer votes for only one candidate per term.
 func (h *History) RecordMessage(m *raft.Message, hard raft.HardState, last uint64) *Violation {
 	promise := PromiseOf(m)
 	if promise.Vote != raft.None {
@@ -80,13 +81,13 @@ func (h *History) RecordMessage(m *raft.Message, hard raft.HardState, last uint6
 	return nil
 }
 
-// Outcome is what has become of a client's write. It takes effect once, or it is refused.
+// Outcome is what happened to a client's write. It either takes effect once or is refused.
 type Outcome struct {
 	Applied *State // the state after the write's entry; nil if it has not taken effect
-	Refused error  // the answer which says that the write will never take effect; or nil
+	Refused error  // the answer saying that the write will never take effect, or nil
 }
 
-// RecordEffect records that the write with this name takes effect in a state.
+// RecordEffect records that the named write takes effect in state s.
 func (o *Outcome) RecordEffect(name string, s *State) *Violation {
 	if o.Applied != nil && o.Applied != s {
 		return violation("applied-once", name+" takes effect once",
@@ -97,7 +98,7 @@ func (o *Outcome) RecordEffect(name string, s *State) *Violation {
 	return o.checkNotBoth(name)
 }
 
-// RecordRefusal records an answer which says that the write with this name will never take effect.
+// RecordRefusal records an answer saying that the named write will never take effect.
 func (o *Outcome) RecordRefusal(name string, err error) *Violation {
 	o.Refused = err
 	return o.checkNotBoth(name)

@@ -1,4 +1,4 @@
-// State: a region after an entry, and how a replica is compared with it.
+// State: a region after an entry, and how a replica is compared against it.
 
 package regionmodel
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/raft"
 )
 
-// State is a region after an entry.
+// State is the state of a region after an entry.
 type State struct {
 	region.Region
 	Conf    raft.ConfState
@@ -21,16 +21,16 @@ type State struct {
 	Pairs   Pairs
 
 	Entry     raft.Entry
-	Command   command.Command // the content of Entry; nil for a no-op and for a membership change
-	Effective bool            // Entry is a request that has taken effect; a stale one has not
+	Command   command.Command // the contents of Entry; nil for a no-op or a membership change
+	Effective bool            // Entry is a request that took effect; false for a stale one
 
-	// The model numbers the writes of all regions from 1. The state includes a write to one of its
-	// keys if and only if the write's number is at most LastWrite.
+	// The model numbers writes across all regions, starting at 1. The state includes a write to one
+	// of its keys if and only if the write's number is at most LastWrite.
 	LastWrite int
-	// BeforeChange is the state before the last membership change; nil if there was none.
+	// BeforeChange is the state before the last membership change, or nil if there was none.
 	BeforeChange *State
 
-	// recordedPeers is Peers in the order of the first replica that was compared with this state.
+	// recordedPeers is Peers in the order used by the first replica compared against this state.
 	recordedPeers []region.Peer
 }
 
@@ -64,7 +64,7 @@ func (s *State) IsRegion(r *region.Region) bool {
 		slices.Equal(s.Merged, r.Merged)
 }
 
-// HasConf reports whether conf is the configuration of the state.
+// HasConf reports whether conf is the state's configuration.
 func (s *State) HasConf(conf *raft.ConfState) bool {
 	return slices.Equal(s.Conf.Voters, conf.Voters) &&
 		slices.Equal(s.Conf.VotersOutgoing, conf.VotersOutgoing) &&
@@ -80,7 +80,7 @@ func (s *State) hasMerging(m *replica.Merging) bool {
 	return *s.Merging == *m
 }
 
-// CheckRecord compares the record of a replica with the state at its applied index.
+// CheckRecord compares a replica's record with the state at its applied index.
 //
 // A store may list a region's peers in any order, but all replicas must use the same order.
 func (h *History) CheckRecord(applied uint64, record *replica.Record) *Violation {
@@ -89,7 +89,7 @@ func (h *History) CheckRecord(applied uint64, record *replica.Record) *Violation
 		return h.checkPeerOrder(s, record.Region.Peers)
 	}
 
-	// The record differs from the state. The kind of the difference selects the invariant.
+	// The record differs from the state. The kind of difference determines the invariant.
 	want := fmt.Sprintf("after entry %d/%d: %v", s.Entry.Index, s.Entry.Term, s)
 	got := &State{Region: record.Region, Conf: record.ConfState, Merging: record.Merging}
 	switch {
@@ -101,9 +101,9 @@ func (h *History) CheckRecord(applied uint64, record *replica.Record) *Violation
 	return violation("replicas-equal", want, "%v", got)
 }
 
-// checkPeerOrder compares the order of a replica's peers with the order that other replicas had in
-// the same state. A split assigns the new peer ids in this order, so replicas that disagree would
-// create different regions. The model must assign the ids as the replicas do, so if s is the
+// checkPeerOrder compares a replica's peer order with the order other replicas had in the same
+// state. A split assigns the new peer ids in this order, so replicas that disagree would create
+// different regions. The model must assign ids the same way the replicas do, so if s is the
 // region's last state, s adopts the replica's order.
 func (h *History) checkPeerOrder(s *State, peers []region.Peer) *Violation {
 	if s.recordedPeers == nil {
@@ -120,8 +120,8 @@ func (h *History) checkPeerOrder(s *State, peers []region.Peer) *Violation {
 	return nil
 }
 
-// CheckPairs compares the pairs of a store with the state. It ignores keys outside the region, and
-// keys in the excepted ranges.
+// CheckPairs compares a store's pairs with the state. It ignores keys outside the region and keys
+// in the excluded ranges.
 func (s *State) CheckPairs(store Pairs, except ...region.Range) *Violation {
 	want := s.Pairs.Without(except...)
 	got := store.In(s.Range).Without(except...)

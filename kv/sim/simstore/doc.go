@@ -1,12 +1,12 @@
-// Package simstore is the simulated store: a store.Store with disks in memory, and the code that
-// carries out its effects. It is the counterpart of the real loop in kv/raftstore.
+// Package simstore implements the simulated store: a store.Store with in-memory disks, and the code
+// that carries out its effects. It is the counterpart of the real loop in kv/raftstore.
 //
 // The store.Store is called the core. In each turn, the core handles events and returns effects,
-// such as a write to a disk or a message to send.
+// such as a disk write or a message to send.
 //
-// The simulated store knows what each effect does, but takes no step by itself. Its driver decides
-// when each step happens, and which faults come between two steps. Package storetest is the driver
-// for written cases, and kv/sim is the driver for random runs.
+// The simulated store knows what each effect does, but never takes a step on its own. Its driver
+// decides when each step happens and which faults occur between steps. Package storetest is the
+// driver for handwritten test cases, and kv/sim is the driver for random runs.
 //
 //	the driver calls             the store does                  the Environment gets
 //
@@ -26,9 +26,9 @@
 //
 // # Invariants
 //
-//  1. Every effect is carried out. An unknown effect panics.
-//  2. A crash leaves what the disks hold, and nothing else.
-//  3. A sync of the data covers only the writes before its start, and takes effect at its end.
-//  4. The core learns of a failed job between two turns.
+//  1. Every effect is carried out. An unknown effect causes a panic.
+//  2. Only what is on the disks survives a crash.
+//  3. A data sync covers only the writes made before it starts, and takes effect when it completes.
+//  4. The core learns of a failed job between turns.
 //  5. The package has no clock and no randomness of its own.
 package simstore

@@ -7,18 +7,18 @@ import (
 	"tinykv/kv/engine/mem"
 )
 
-// Engine wraps an engine to find mistakes of its users. It counts open snapshots and iterators, and
-// fails when a test asks it to. When an iterator moves, it overwrites the key and the value that it
-// returned before, as engines on disk may.
+// Engine wraps an engine to detect misuse. It counts open snapshots and iterators, and fails when a
+// test asks it to. When an iterator moves, it overwrites the key and value it previously returned,
+// as on-disk engines may do.
 type Engine struct {
 	engine.Engine
-	Snapshots     int // taken so far
+	Snapshots     int // number taken so far
 	OpenSnapshots int
 	OpenIterators int
 
-	FailSnapshot error // Snapshot returns it, unless nil
-	FailIterator error // Iterator returns it, unless nil
-	FailRead     error // Get returns it, and iterators stop with it, unless nil
+	FailSnapshot error // if non-nil, Snapshot returns it
+	FailIterator error // if non-nil, Iterator returns it
+	FailRead     error // if non-nil, Get returns it and iterators stop with it
 
 	startSync func() (finish func() error) // see mem.Engine.StartSync
 }
@@ -32,8 +32,8 @@ func OpenEngine(disk *mem.Disk) (*Engine, error) {
 	return &Engine{Engine: e, startSync: e.StartSync}, nil
 }
 
-// Uncounted returns a snapshot for the driver or a test. It is not counted, and no failure that a
-// test has requested affects it.
+// Uncounted returns a snapshot for the driver or a test. The snapshot is not counted and is
+// unaffected by failures that a test has requested.
 func (e *Engine) Uncounted() (engine.Snapshot, error) { return e.Engine.Snapshot() }
 
 // Snapshot implements engine.Engine.
@@ -50,8 +50,7 @@ func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	return &engineSnapshot{Snapshot: s, e: e}, nil
 }
 
-// engineSnapshot is a snapshot that updates the counters of e, and returns the errors that e asks
-// for.
+// engineSnapshot is a snapshot that updates e's counters and returns the errors set in e.
 type engineSnapshot struct {
 	engine.Snapshot
 	e *Engine
@@ -84,7 +83,7 @@ func (s *engineSnapshot) Close() error {
 	return err
 }
 
-// iterator returns its own copies of the key and the value, so that it can overwrite them.
+// iterator returns its own copies of the key and value so that it can overwrite them.
 type iterator struct {
 	engine.Iterator
 	e          *Engine
@@ -93,9 +92,9 @@ type iterator struct {
 	closed     bool
 }
 
-// moved is called after each move of the wrapped iterator, with ok as the result of the move. It
-// overwrites the previous key and value, copies the new key and value, and returns the result for
-// the caller.
+// moved is called after each move of the wrapped iterator; ok is the result of the move. It
+// overwrites the previous key and value, copies the new ones, and returns the result to pass to the
+// caller.
 func (it *iterator) moved(ok bool) bool {
 	for _, p := range [][]byte{it.key, it.value} {
 		for i := range p {

@@ -13,33 +13,33 @@ import (
 	"tinykv/kv/raftstore/store"
 )
 
-// Job is work that an effect has started in the background. It advances in steps, and a store may
-// crash between any two:
+// Job is background work started by an effect. It advances in steps, and a store may crash between
+// any two of them:
 //
 //	SyncData, SyncLog, Discard   one step
 //	Apply                        one step for each batch
 //	Install                      one step for each batch, and one for the final sync
 type Job struct {
-	Effect store.Effect // the effect that has started the job
-	Err    error        // the error of the last step
+	Effect store.Effect // the effect that started the job
+	Err    error        // the error from the last step
 
 	step   func() (done bool, err error)
 	report func()
 }
 
-// Step takes the next step, and reports whether the work is done or has failed. After that the
+// Step takes the next step and reports whether the work has finished or failed. Once it has, the
 // driver must call Report.
 func (j *Job) Step() (done bool) {
 	done, j.Err = j.step()
 	return done || j.Err != nil
 }
 
-// Report tells the store the result. Between the last Step and Report, the job's writes are on the
+// Report tells the store the result. Between the last Step and Report, the job's writes are on
 // disk, but the core doesn't know that yet.
 func (j *Job) Report() { j.report() }
 
-// newJob returns a job whose Report delivers the event in the argument success. If the job has
-// failed, Report reports a disk failure instead. The caller sets the job's step function.
+// newJob returns a job whose Report delivers the success event. If the job failed, Report reports a
+// disk failure instead. The caller sets the job's step function.
 func (s *Store) newJob(e store.Effect, success store.Event) *Job {
 	j := &Job{Effect: e}
 	j.report = func() {
@@ -52,7 +52,7 @@ func (s *Store) newJob(e store.Effect, success store.Event) *Job {
 	return j
 }
 
-// syncDataJob starts the sync at once, so the sync covers only the writes so far. The job's single
+// syncDataJob starts the sync immediately, so it covers only the writes made so far. The job's only
 // step finishes the sync.
 func (s *Store) syncDataJob(e store.SyncData) *Job {
 	j := s.newJob(e, store.DataSynced(e))
@@ -69,9 +69,9 @@ func (s *Store) syncLogJob(e store.SyncLog) *Job {
 	return j
 }
 
-// applyJob returns a job that writes one batch in each step. The job computes its batches only in
-// its first step, as late as the thread of a real store may. So if a bug changes the entries in a
-// later turn, the job writes the changed entries, and a test can notice that.
+// applyJob returns a job that writes one batch per step. The job doesn't compute its batches until
+// its first step, as late as a real store's thread might. So if a bug modifies the entries in a
+// later turn, the job writes the modified entries, which a test can detect.
 func (s *Store) applyJob(e store.Apply) *Job {
 	j := s.newJob(e, store.Applied{})
 	var batches []*engine.Batch
@@ -92,13 +92,13 @@ func (s *Store) applyJob(e store.Apply) *Job {
 	return j
 }
 
-// installBytes is the size of an installation's batches. It is so small that the few pairs of a
-// test need several batches.
+// installBytes is the batch size for installing a snapshot. It is small enough that a test's few
+// pairs need several batches.
 const installBytes = 200
 
 // installJob returns a job that installs a received snapshot. Its first step opens the file. Each
 // step writes one batch, and the last step syncs the data. An error reaches the core in
-// InstallEnded, and not as a disk failure.
+// InstallEnded, not as a disk failure.
 func (s *Store) installJob(e store.Install) *Job {
 	j := &Job{Effect: e}
 	var file io.ReadCloser
@@ -132,6 +132,6 @@ func (s *Store) discardJob(e store.Discard) *Job {
 	return &Job{
 		Effect: e,
 		step:   func() (bool, error) { return true, s.Snapshots.Remove(e.File) },
-		report: func() {}, // no event reports the end of a Discard
+		report: func() {}, // no event reports that a Discard finished
 	}
 }

@@ -1,5 +1,5 @@
-// The loop that runs a store.Store (the core), cut into steps that the driver calls one by one. A
-// turn consists of Turn, one Step for each effect, and EndTurn.
+// The loop that runs a store.Store (the core), split into steps that the driver calls one at a
+// time. A turn consists of Turn, one Step per effect, and EndTurn.
 
 package simstore
 
@@ -31,7 +31,7 @@ func (s *Store) handle(n int) {
 	s.Inbox = slices.Delete(s.Inbox, 0, n)
 }
 
-// call runs f, through s.Call if a test has set that field.
+// call runs f, using s.Call if a test has set it.
 func (s *Store) call(f func()) {
 	if s.Call == nil {
 		f()
@@ -40,8 +40,9 @@ func (s *Store) call(f func()) {
 	s.Call(f)
 }
 
-// Turn handles at most maxEvents events and starts a turn, but carries out no effect. It reports
-// whether the turn has Effects. If so, the driver must call Step for each, and then EndTurn.
+// Turn handles at most maxEvents events and starts a turn, but doesn't carry out any effects. It
+// reports whether the turn has Effects. If so, the driver must call Step for each one and then call
+// EndTurn.
 func (s *Store) Turn(maxEvents int) bool {
 	if s.pendingErr != nil && s.diskErr == nil {
 		s.fail(s.pendingErr)
@@ -52,10 +53,10 @@ func (s *Store) Turn(maxEvents int) bool {
 	return s.inTurn
 }
 
-// InTurn reports whether a turn has begun and not ended. EndTurn, a failed disk and a crash end it.
+// InTurn reports whether a turn is in progress. EndTurn, a disk failure or a crash ends the turn.
 func (s *Store) InTurn() bool { return s.inTurn }
 
-// Step carries out the first of Effects. If a disk fails, the turn ends there.
+// Step carries out the first effect in Effects. If a disk fails, the turn ends there.
 func (s *Store) Step() {
 	e := s.Effects[0]
 	s.Effects = s.Effects[1:]
@@ -64,15 +65,15 @@ func (s *Store) Step() {
 	}
 }
 
-// EndTurn tells the core that all effects are carried out.
+// EndTurn tells the core that all effects have been carried out.
 func (s *Store) EndTurn() {
 	s.call(func() { s.wrapped.Done(s.env.Now()) })
 	s.inTurn = false
 }
 
-// TearWrite carries out the next effect without a sync, if that effect is a write. A driver calls
-// it right before Crash, to crash in the middle of the write: the disk may then keep or lose the
-// write.
+// TearWrite carries out the next effect without syncing, if it is a write. A driver calls TearWrite
+// right before Crash to simulate a crash in the middle of the write: the disk may then keep or lose
+// the write.
 func (s *Store) TearWrite() {
 	if len(s.Effects) == 0 {
 		return
@@ -85,7 +86,7 @@ func (s *Store) TearWrite() {
 	}
 }
 
-// carryOut carries out one effect. It returns the error of a disk.
+// carryOut carries out one effect and returns any disk error.
 func (s *Store) carryOut(e store.Effect) error {
 	switch e := e.(type) {
 	case store.Publish:
@@ -150,7 +151,7 @@ func (s *Store) checksum(e store.Checksum) error {
 	return nil
 }
 
-// answer passes the answers on. All successful reads share one engine snapshot.
+// answer forwards the answers. All successful reads share one engine snapshot.
 func (s *Store) answer(answers []replica.Answer) (err error) {
 	var data engine.Snapshot
 	if slices.ContainsFunc(answers, isSuccessfulRead) {
@@ -167,7 +168,7 @@ func (s *Store) answer(answers []replica.Answer) (err error) {
 
 func isSuccessfulRead(a replica.Answer) bool { return a.Read && a.Err == nil }
 
-// fail tells the core that a disk has failed, and skips the rest of the turn.
+// fail tells the core that a disk has failed and skips the rest of the turn.
 func (s *Store) fail(err error) {
 	s.env.DiskFailed(err)
 	s.diskErr = err
@@ -176,8 +177,8 @@ func (s *Store) fail(err error) {
 	s.wrapped.Fail(err)
 }
 
-// FailLater reports a failure of a disk that was noticed outside the loop. The core learns of it
-// before its next turn.
+// FailLater reports a disk failure detected outside the loop. The core learns of it before its next
+// turn.
 func (s *Store) FailLater(err error) { s.pendingErr = err }
 
 // Failed reports whether the core has learned that a disk has failed.

@@ -1,4 +1,4 @@
-// Store: a process with its disks. How it starts and crashes.
+// Store: a process and its disks, and how it starts and crashes.
 
 package simstore
 
@@ -14,7 +14,7 @@ import (
 	"tinykv/kv/region"
 )
 
-// Core is the part of *store.Store that the loop calls.
+// Core is the subset of *store.Store that the loop calls.
 type Core interface {
 	Handle(now time.Duration, e store.Event)
 	Turn(now time.Duration) []store.Effect
@@ -22,24 +22,24 @@ type Core interface {
 	Fail(err error)
 }
 
-// LogDisk lets a test run the store with another implementation of the raft log (see
+// LogDisk lets a test run the store with a different raft log implementation (see
 // Machine.OtherLog). Such a disk never fails.
 type LogDisk interface {
 	Open() (raftlog.Log, error)
-	Crash() // ends the open log, and loses what was not synced
+	Crash() // ends the open log and loses unsynced writes
 }
 
-// Machine is everything that survives a crash of the store.
+// Machine is everything that survives a store crash.
 type Machine struct {
 	ClusterID, ID uint64
 	Regions       []region.Region // the first start bootstraps each region that has a peer on this store
 
 	LogDisk, DataDisk *mem.Disk
-	OtherLog          LogDisk          // holds the raft log instead of LogDisk; may be nil
-	Snapshots         *snapshot.Memory // holds the files of received snapshots
+	OtherLog          LogDisk          // holds the raft log in place of LogDisk; may be nil
+	Snapshots         *snapshot.Memory // holds received snapshot files
 	CacheBytes        uint64           // see raftlog.Options
 
-	// Configure completes the configuration at each start. The ids, Log and Data are set already.
+	// Configure completes the configuration on each start. The ids, Log and Data are already set.
 	Configure func(cfg *store.Config)
 }
 
@@ -47,28 +47,28 @@ type Machine struct {
 type Store struct {
 	Machine
 
-	// WrapCore lets a test put a bug between the loop and the core, at each start; may be nil.
+	// WrapCore lets a test inject a bug between the loop and the core on each start. It may be nil.
 	WrapCore func(core Core) Core
-	// Call runs the loop's calls of Handle, Turn and Done, so that a test can measure them; may
+	// Call runs the loop's calls to Handle, Turn and Done so that a test can measure them. It may
 	// be nil.
 	Call func(f func())
 
-	// The exported fields below are reset at each start of the process.
+	// The exported fields below are reset each time the process starts.
 
 	Core      *store.Store // nil while the store is down
 	Log       raftlog.Log
-	LogEngine *Engine // holds Log; nil with OtherLog
+	LogEngine *Engine // holds Log; nil if OtherLog is set
 	Data      *Engine
 	Inbox     []store.Event  // the events that the core has not handled yet
-	Effects   []store.Effect // the effects of the current turn that are not carried out yet
+	Effects   []store.Effect // the current turn's effects that have not been carried out yet
 
 	env          Environment
 	wrapped      Core // Core, as the loop calls it
 	bootstrapped bool
 	crashes      uint64
 	inTurn       bool
-	diskErr      error // the failure that the core has learned of
-	pendingErr   error // the failure that the core learns of before its next turn
+	diskErr      error // the failure the core already knows about
+	pendingErr   error // the failure the core will learn of before its next turn
 }
 
 // New returns a store that is down.
@@ -80,7 +80,7 @@ func New(machine Machine, env Environment) *Store {
 func (s *Store) Running() bool { return s.Core != nil }
 
 // Start starts the store from its disks. If it returns an error, the store is down, and the caller
-// must call Crash before it tries again.
+// must call Crash before retrying.
 func (s *Store) Start() error {
 	s.forgetMemory()
 	if err := s.openDisks(); err != nil {
@@ -113,8 +113,8 @@ func (s *Store) openDisks() (err error) {
 	if s.Data, err = OpenEngine(s.DataDisk); err != nil {
 		return err
 	}
-	// Unsynced writes may have survived the last crash, and the next crash could still lose them.
-	// The core relies on all data that it finds at its start, so make the data durable.
+	// Unsynced writes may have survived the last crash but could still be lost in the next one. The
+	// core relies on all the data it finds at startup, so make that data durable.
 	return s.syncData()
 }
 
@@ -128,10 +128,10 @@ func (s *Store) openLog() (log raftlog.Log, err error) {
 	return raftlog.Open(s.LogEngine, raftlog.Options{CacheBytes: s.CacheBytes})
 }
 
-// syncData makes all writes to the data durable, by writing an empty batch with engine.Synced.
+// syncData makes all data writes durable by writing an empty batch with engine.Synced.
 func (s *Store) syncData() error { return s.Data.Write(new(engine.Batch), engine.Synced) }
 
-// bootstrap writes the first state of the store's regions, unless an earlier start has done so.
+// bootstrap writes the initial state of the store's regions, unless an earlier start already did.
 func (s *Store) bootstrap() error {
 	if s.bootstrapped {
 		return nil
@@ -148,7 +148,7 @@ func (s *Store) bootstrap() error {
 	return nil
 }
 
-// removeSnapshotsExcept removes the snapshot files that a crash has left behind and that the core
+// removeSnapshotsExcept removes the snapshot files that a crash left behind and that the core
 // doesn't need.
 func (s *Store) removeSnapshotsExcept(needed []string) error {
 	names, err := s.Snapshots.List()
@@ -166,8 +166,8 @@ func (s *Store) removeSnapshotsExcept(needed []string) error {
 	return nil
 }
 
-// Crash ends the process, at any point of a turn. Each disk decides which of its unsynced writes
-// it loses. The driver must take no further step of the store's jobs.
+// Crash kills the process at any point in a turn. Each disk decides which of its unsynced writes to
+// lose. The driver must not step any of the store's jobs afterwards.
 func (s *Store) Crash() {
 	s.crashes++
 	s.forgetMemory()
@@ -179,8 +179,8 @@ func (s *Store) Crash() {
 	s.Snapshots.Crash()
 }
 
-// Crashes returns how often the process has ended. A driver can note this count when some work
-// begins. If the count has changed later, a crash has ended that work.
+// Crashes returns the number of times the process has crashed. A driver can record this count when
+// some work begins. If the count later differs, a crash has aborted that work.
 func (s *Store) Crashes() uint64 { return s.crashes }
 
 func (s *Store) forgetMemory() {

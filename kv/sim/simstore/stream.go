@@ -1,4 +1,4 @@
-// Streams: a snapshot on its way from one store to another.
+// Streams: a snapshot in flight from one store to another.
 
 package simstore
 
@@ -7,29 +7,29 @@ import (
 	"tinykv/kv/raftstore/store"
 )
 
-// Stream is both ends of the transfer of a snapshot. The driver is the network between them, and
-// may delay, damage or lose each chunk:
+// Stream represents both ends of a snapshot transfer. The driver acts as the network between them
+// and may delay, corrupt or drop any chunk:
 //
 //	Open ──► NextChunk ──► the network ──► Accept ──► again, until Accept returns the event ──► End
 type Stream struct {
 	Effect store.Stream
 
 	from     *Store
-	crashes  uint64 // the sender's Crashes at the start
+	crashes  uint64 // the sender's Crashes when the stream started
 	to       *Store
 	source   *snapshot.Source
 	receiver *snapshot.Receiver // nil unless a file is being received
 	ended    bool
 }
 
-// Open prepares to send the snapshot from its beginning. Calling it again sends the snapshot twice.
-// If chunkBytes is 0, chunks have the default size.
+// Open prepares to send the snapshot from the beginning. Calling it again sends the snapshot a
+// second time. If chunkBytes is 0, the default chunk size is used.
 func (s *Stream) Open(to *Store, chunkBytes int) {
 	s.to = to
 	s.source = snapshot.NewSource(s.Effect.Source, s.Effect.Header, chunkBytes)
 }
 
-// NextChunk reads the next chunk on the sending store. After the last one the error is io.EOF.
+// NextChunk reads the next chunk on the sending store. After the last one, it returns io.EOF.
 func (s *Stream) NextChunk() (snapshot.Chunk, error) { return s.source.Next() }
 
 // Accept stores a chunk on the receiving store. If that completes the file, Accept returns the
@@ -58,8 +58,8 @@ func (s *Stream) closeReceiver() {
 	}
 }
 
-// End closes both ends, and tells the sender whether the transfer has succeeded. A sender that has
-// crashed learns nothing. A second call does nothing.
+// End closes both ends and tells the sender whether the transfer succeeded. A sender that has
+// crashed is not notified. A second call does nothing.
 func (s *Stream) End(ok bool) {
 	if s.ended {
 		return
@@ -72,5 +72,5 @@ func (s *Stream) End(ok bool) {
 	}
 }
 
-// Ended reports whether End was called.
+// Ended reports whether End has been called.
 func (s *Stream) Ended() bool { return s.ended }

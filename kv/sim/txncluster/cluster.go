@@ -1,5 +1,5 @@
-// Sending commands in rounds. A round divides the keys of a call into parts, one for each region,
-// and sends a command for each part. Keys that get no result are sent again in the next round.
+// Sending commands in rounds. A round divides a call's keys into parts, one per region, and sends a
+// command for each part. Keys that get no result are resent in the next round.
 
 package txncluster
 
@@ -18,12 +18,12 @@ type Cluster struct {
 	Network
 	Functions Functions
 
-	// FormatTS returns a timestamp for Command.Text.
+	// FormatTS formats a timestamp for Command.Text.
 	FormatTS func(ts uint64) string
-	// Cover counts that a run has reached a coverage point.
+	// Cover records that a run has reached a coverage point.
 	Cover func(point string)
-	// AdjustPrewrite may change a part of a prewrite before it is sent. The argument repeated is
-	// true if the keys were in an earlier round.
+	// AdjustPrewrite may modify a part of a prewrite before it is sent. repeated is true if the
+	// keys were part of an earlier round.
 	AdjustPrewrite func(part *txn.PrewriteRequest, repeated bool)
 
 	allKeys [][]byte
@@ -31,8 +31,8 @@ type Cluster struct {
 
 var _ percolator.Cluster = (*Cluster)(nil)
 
-// New returns the cluster behind a network. allKeys are the keys that transactions use, in order.
-// A call about a range goes to the regions of these keys.
+// New returns the cluster behind a network. allKeys lists the keys that transactions use, in order.
+// A call on a range goes to the regions that hold these keys.
 func New(network Network, allKeys [][]byte) *Cluster {
 	return &Cluster{
 		Network:        network,
@@ -46,16 +46,16 @@ func New(network Network, allKeys [][]byte) *Cluster {
 
 // outcome is the result of all rounds of a call.
 type outcome struct {
-	done       []Reply  // the parts that have succeeded
-	unanswered [][]byte // the keys of the replies with Unanswered
+	done       []Reply  // the parts that succeeded
+	unanswered [][]byte // the keys from replies with Unanswered set
 	err        error    // the first error
 }
 
-// send sends a command to each region of the keys, until each part has succeeded or one has failed.
-// build returns the command for one part. Its argument repeated is true in every round but the
-// first.
+// send sends a command to each region that holds any of the keys, until every part succeeds or one
+// fails. build returns the command for one part. Its repeated argument is true in every round but
+// the first.
 func (c *Cluster) send(keys [][]byte, build func(part [][]byte, repeated bool) *Command) (out outcome) {
-	// The caller may have taken its keys from a map, whose order must not change the run.
+	// The caller may have taken its keys from a map, whose order must not affect the run.
 	keys = slices.SortedFunc(slices.Values(keys), bytes.Compare)
 	keys = slices.CompactFunc(keys, bytes.Equal)
 	for attempt := 0; len(keys) > 0 && out.err == nil; attempt++ {
@@ -78,19 +78,19 @@ func (c *Cluster) send(keys [][]byte, build func(part [][]byte, repeated bool) *
 	return out
 }
 
-// sendToAll is send for a command that is the same in each round. It returns the results of the
-// parts that have succeeded, and the first error.
+// sendToAll is like send, for a command that is the same in every round. It returns the results of
+// the successful parts and the first error.
 func sendToAll[T any](c *Cluster, keys [][]byte, build func(part [][]byte) *Command) (results []T, err error) {
 	out := c.send(keys, func(part [][]byte, _ bool) *Command { return build(part) })
 	for _, reply := range out.done {
-		result, _ := reply.Result.(T) // a command without a result has nil
+		result, _ := reply.Result.(T) // nil for a command with no result
 		results = append(results, result)
 	}
 	return results, out.err
 }
 
-// sendToFirst sends a command only to the region of keys[0], until the command has succeeded or
-// failed. The command is for all of the keys that are in this region. Reply.Keys lists them.
+// sendToFirst sends a command only to the region that holds keys[0], retrying until it succeeds or
+// fails. The command covers all the given keys in that region; Reply.Keys lists them.
 func (c *Cluster) sendToFirst(keys [][]byte, build func(part [][]byte) *Command) Reply {
 	isFirst := func(part [][]byte) bool { return bytes.Equal(part[0], keys[0]) }
 	buildFirst := func(part [][]byte) *Command {
@@ -112,7 +112,7 @@ func contains(keys [][]byte, key []byte) bool {
 	return slices.ContainsFunc(keys, func(other []byte) bool { return bytes.Equal(other, key) })
 }
 
-// filter returns the items that match, in a new slice.
+// filter returns a new slice of the matching items.
 func filter[T any](items []T, matches func(T) bool) (kept []T) {
 	for _, item := range items {
 		if matches(item) {
@@ -127,5 +127,5 @@ func without(keys, part [][]byte) [][]byte {
 	return filter(keys, func(key []byte) bool { return !contains(part, key) })
 }
 
-// successor returns the smallest key above a key.
+// successor returns the smallest key greater than key.
 func successor(key []byte) []byte { return append(bytes.Clone(key), 0) }

@@ -7,7 +7,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// Functions are the functions of package txn that a simulation may watch, or replace by wrong ones.
+// Functions holds the functions from package txn that a simulation may observe or replace with
+// buggy ones.
 type Functions struct {
 	BatchGet            func(engine.Snapshot, [][]byte, txn.Read) ([]txn.Pair, error)
 	Scan                func(engine.Snapshot, txn.ScanOptions, txn.Read) ([]txn.Pair, error)
@@ -22,7 +23,7 @@ type Functions struct {
 	CollectGarbage      func(_ engine.Snapshot, keys [][]byte, safePoint uint64) (*engine.Batch, bool, error)
 }
 
-// Reference returns the functions of package txn.
+// Reference returns the functions from package txn.
 func Reference() Functions {
 	return Functions{
 		BatchGet:            txn.BatchGet,

@@ -1,4 +1,4 @@
-// The calls that only read.
+// The read-only calls.
 
 package txncluster
 
@@ -14,11 +14,11 @@ import (
 	"tinykv/kv/txn"
 )
 
-// readCommand returns the command for a read of a transaction.
+// readCommand returns the command for a transactional read.
 func (c *Cluster) readCommand(
 	text string, read txn.Read, span fastcommit.Span, run func(engine.Snapshot, txn.Read) ([]txn.Pair, error),
 ) *Command {
-	// The command may be executed late, when the client has changed these lists.
+	// The command may be executed late, after the client has modified these lists.
 	read.Resolved = slices.Clone(read.Resolved)
 	read.Committed = slices.Clone(read.Committed)
 	for _, startTS := range read.Resolved {
@@ -47,7 +47,7 @@ func (c *Cluster) BatchGet(_ context.Context, keys [][]byte, read txn.Read) ([]t
 	return slices.Concat(parts...), err
 }
 
-// Scan implements percolator.Cluster. A page has pairs of one region.
+// Scan implements percolator.Cluster. A page holds pairs from a single region.
 func (c *Cluster) Scan(_ context.Context, options txn.ScanOptions, read txn.Read) (percolator.Page, error) {
 	keys := filter(c.allKeys, fastcommit.SpanOfScan(options).Bounds.Contains)
 	if len(keys) == 0 || options.Limit == 0 {
@@ -79,7 +79,7 @@ func (c *Cluster) Scan(_ context.Context, options txn.ScanOptions, read txn.Read
 		return percolator.Page{}, reply.Err
 	}
 
-	// The scan continues after the last pair if the page is full, and otherwise in the next region.
+	// The scan resumes after the last pair if the page is full, or in the next region otherwise.
 	page := percolator.Page{Pairs: reply.Result.([]txn.Pair)}
 	if len(page.Pairs) >= int(options.Limit) {
 		page.Next = after(page.Pairs[len(page.Pairs)-1].Key)
@@ -91,7 +91,7 @@ func (c *Cluster) Scan(_ context.Context, options txn.ScanOptions, read txn.Read
 	return page, nil
 }
 
-// ScanLocks is a percolator.LockScanner that returns all locks at once.
+// ScanLocks is a percolator.LockScanner that returns all locks in one call.
 func (c *Cluster) ScanLocks(
 	_ context.Context, _ []byte, maxTS uint64,
 ) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error) {

@@ -10,7 +10,7 @@ import (
 	"tinykv/kv/txn"
 )
 
-// text returns the name of a command, its timestamps and its keys.
+// text returns a command's name, timestamps and keys as text.
 func (c *Cluster) text(name string, keys [][]byte, timestamps ...uint64) string {
 	for _, ts := range timestamps {
 		name += " " + c.FormatTS(ts)
@@ -18,10 +18,10 @@ func (c *Cluster) text(name string, keys [][]byte, timestamps ...uint64) string 
 	return name + keysText(keys)
 }
 
-// maxListed is the number of keys up to which a text shows them all.
+// maxListed is the maximum number of keys that a text lists in full.
 const maxListed = 26
 
-// listText returns the texts of the items, each after a space. Of a long list it shows the ends.
+// listText returns each item's text, preceded by a space. For a long list, it shows only the ends.
 func listText[T any](items []T, textOf func(T) string) (text string) {
 	if n := len(items); n > maxListed {
 		return fmt.Sprintf("%s …%s (%d keys)", listText(items[:2], textOf), listText(items[n-2:], textOf), n)
@@ -34,7 +34,7 @@ func listText[T any](items []T, textOf func(T) string) (text string) {
 
 func keysText(keys [][]byte) string { return listText(keys, word) }
 
-// word returns a key or a value, in quotes if it has a space. Of a long one it shows the start.
+// word formats a key or value, quoting it if it contains a space. A long one is truncated.
 func word(data []byte) string {
 	if len(data) > maxValueText {
 		return fmt.Sprintf("%.3s…(%d bytes)", data, len(data))
@@ -45,7 +45,7 @@ func word(data []byte) string {
 	return string(data)
 }
 
-// option returns an option after a space, or "" if it is not set.
+// option returns an option preceded by a space, or "" if it is not set.
 func option(name string, set bool) string {
 	if !set {
 		return ""
@@ -74,12 +74,12 @@ func (c *Cluster) prewriteText(req *txn.PrewriteRequest) string {
 	return text + " --primary=" + word(req.Primary) + option("async", req.AsyncCommit) + option("one-pc", req.OnePC)
 }
 
-// maxValueText is the length of the longest key or value that a text shows.
+// maxValueText is the length of the longest key or value that a text shows in full.
 const maxValueText = 32
 
 // mutationText returns a mutation as text, such as "a=v" for a put or "-a" for a delete. In a
 // pessimistic transaction, "?" follows a key that the transaction has locked, and "(unchecked)"
-// follows a key for which it wants no check.
+// follows a key that it doesn't want checked.
 func mutationText(m txn.Mutation, pessimistic bool) string {
 	key := word(m.Key)
 	if pessimistic && m.Check == txn.CheckLock {

@@ -1,6 +1,6 @@
-// The calls of percolator.Cluster that may write. Each call passes its keys to one of the send
-// functions in cluster.go, with a function that builds the Command for the keys of one region (a
-// part). The Command runs later, at the store.
+// The percolator.Cluster calls that may write. Each call passes its keys to one of the send
+// functions in cluster.go, along with a function that builds the Command for the keys in one region
+// (a part). The Command runs later, on the store.
 
 package txncluster
 
@@ -57,7 +57,7 @@ func (c *Cluster) prewriteCommand(req txn.PrewriteRequest) *Command {
 	}
 }
 
-// writeCommand returns a command without a result.
+// writeCommand returns a command that has no result.
 func writeCommand(text string, access txn.Access, run func(engine.Snapshot) (*engine.Batch, error)) *Command {
 	return &Command{
 		Text:   text,
@@ -69,7 +69,7 @@ func writeCommand(text string, access txn.Access, run func(engine.Snapshot) (*en
 	}
 }
 
-// write sends a command without a result to each region of the keys.
+// write sends a command that has no result to each region that holds any of the keys.
 func (c *Cluster) write(keys [][]byte, build func(part [][]byte) *Command) error {
 	_, err := sendToAll[any](c, keys, build)
 	return err
@@ -167,8 +167,8 @@ func (c *Cluster) Resolve(_ context.Context, keys [][]byte, startTS, commitTS ui
 	})
 }
 
-// ResolveEverywhere ends a transaction in all regions without naming its keys, as TiKV's client
-// does for a large one.
+// ResolveEverywhere ends a transaction in all regions without listing its keys, as TiKV's client
+// does for large transactions.
 func (c *Cluster) ResolveEverywhere(startTS, commitTS uint64) error {
 	return c.write(c.allKeys, func(part [][]byte) *Command {
 		text := c.text("resolve", nil, startTS, commitTS) + " in the region of" + keysText(part)
@@ -178,8 +178,8 @@ func (c *Cluster) ResolveEverywhere(startTS, commitTS uint64) error {
 	})
 }
 
-// LockKeys implements percolator.Cluster. The keys of the request must be sorted. LockKeys locks
-// them one region after another, and stops at the first error.
+// LockKeys implements percolator.Cluster. The keys in the request must be sorted. LockKeys locks
+// them one region at a time and stops at the first error.
 func (c *Cluster) LockKeys(_ context.Context, req txn.LockRequest) (locked []txn.LockedKey, err error) {
 	var keys [][]byte
 	for _, k := range req.Keys {

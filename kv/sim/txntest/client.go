@@ -1,5 +1,5 @@
-// The clients. Each client is a coroutine that runs transactions of package percolator. A client
-// that waits is suspended, and an event of the simulation resumes it.
+// The clients. Each client is a coroutine that runs transactions using package percolator. A
+// waiting client is suspended until a simulation event resumes it.
 
 package txntest
 
@@ -12,24 +12,24 @@ import (
 	"tinykv/kv/txn"
 )
 
-// client does its work again and again, until it crashes.
+// client does its work in a loop until it crashes.
 type client struct {
 	*simulation
 	id   int
 	work func(*client)
 
 	cluster     *tikvCluster
-	transaction *transaction            // what the history knows of the client's last transaction
-	core        *percolator.Transaction // that transaction itself; nil if it has no timestamp
+	transaction *transaction            // the history's record of the client's last transaction
+	core        *percolator.Transaction // the transaction itself; nil if it has no timestamp
 
 	// The coroutine, from iter.Pull.
-	yield   func(struct{}) bool     // suspends the coroutine; returns false after a call of stop
+	yield   func(struct{}) bool     // suspends the coroutine; returns false once stop has been called
 	next    func() (struct{}, bool) // resumes the coroutine
-	stop    func()                  // makes the coroutine run to its end
-	stopped bool                    // the client is ending: it no longer waits, and its requests fail
+	stop    func()                  // runs the coroutine to completion
+	stopped bool                    // the client is exiting: it no longer waits, and its requests fail
 }
 
-// startClient adds a client that calls work again and again, with a pause after each call.
+// startClient adds a client that calls work repeatedly, pausing after each call.
 func (s *simulation) startClient(work func(*client)) *client {
 	c := &client{simulation: s, id: s.startedClients, work: work}
 	c.cluster = newCluster(c)
@@ -49,7 +49,7 @@ func (s *simulation) startClient(work func(*client)) *client {
 // resume runs the coroutine until it waits.
 func (c *client) resume() { c.next() }
 
-// wait suspends the coroutine until an event calls resume, or until the client is stopped.
+// wait suspends the coroutine until an event calls resume or the client is stopped.
 func (c *client) wait() {
 	if c.stopped {
 		return
@@ -67,14 +67,14 @@ func (c *client) pause(millis int64) {
 	}
 }
 
-// heartbeat prolongs the locks of a random client.
+// heartbeat extends the TTL of a random client's locks.
 func (s *simulation) heartbeat() {
 	if c := s.clients[s.random.IntN(len(s.clients))]; c.core != nil {
 		_ = c.core.Heartbeat(context.Background())
 	}
 }
 
-// runTransaction reads, locks and writes some keys, and commits.
+// runTransaction reads, locks and writes some keys, then commits.
 func (c *client) runTransaction() {
 	ctx := context.Background()
 	t := c.begin()
@@ -111,7 +111,7 @@ func (c *client) runTransaction() {
 	}
 }
 
-// checkVisible checks that the next transaction sees a commit that has just been acknowledged.
+// checkVisible checks that a newly acknowledged commit is visible to the next transaction.
 func (c *client) checkVisible(t *transaction) {
 	nextTS := c.lastTS + 1
 	if t.commitTS > nextTS {
@@ -134,18 +134,18 @@ func (c *client) begin() *transaction {
 	return c.transaction
 }
 
-// features says what kind of transaction a client runs: see swarm.
+// features describes the kind of transaction a client runs; see swarm.
 type features struct{ pessimistic, insert, unchecked bool }
 
-// operate does everything before the commit, and reports whether it has succeeded.
+// operate does everything that precedes the commit and reports whether it succeeded.
 func (c *client) operate(t *transaction) bool {
 	var kind features
 	kind.pessimistic = c.chance(c.pessimistic)
 	kind.insert = c.chance(c.insert)
 	kind.unchecked = kind.pessimistic && c.chance(c.unchecked)
 
-	// The transaction works on the first n of the shuffled keys. An optimistic transaction may also
-	// check that the next key has no value.
+	// The transaction uses the first n shuffled keys. An optimistic transaction may also check that
+	// the next key has no value.
 	const maxKeys = 4
 	keys := c.random.Perm(c.Keys)
 	n := 1 + c.random.IntN(min(c.Keys, maxKeys))
@@ -154,7 +154,7 @@ func (c *client) operate(t *transaction) bool {
 		t.checks = key(keys[n])
 	}
 
-	// A pessimistic transaction locks its first key, and about half of the other keys.
+	// A pessimistic transaction locks its first key and about half of the others.
 	for i, k := range keys[:n] {
 		ops := []txn.Op{txn.OpPut, txn.OpDelete, txn.OpLock}
 		w := write{key: key(k), op: ops[c.random.IntN(len(ops))], readTS: t.startTS}
@@ -178,7 +178,7 @@ func (c *client) operate(t *transaction) bool {
 	return true
 }
 
-// writeLocked locks a key, reads it and writes it. It reports whether that has succeeded.
+// writeLocked locks, reads and writes a key. It reports whether it succeeded.
 func (c *client) writeLocked(w write) bool {
 	if err := c.core.LockKeys(context.Background(), w.key); err != nil {
 		return false
@@ -192,7 +192,7 @@ func (c *client) writeLocked(w write) bool {
 	return true
 }
 
-// writeUnlocked may read a key, and usually writes it. It reports whether that has succeeded.
+// writeUnlocked sometimes reads a key and usually writes it. It reports whether it succeeded.
 func (c *client) writeUnlocked(w write, kind features) bool {
 	if c.chance(40) {
 		if ok := c.read(w.key, w.readTS); !ok {
@@ -219,9 +219,9 @@ func (c *client) addWrite(w write) {
 	}
 }
 
-// change passes a write to the percolator transaction. An insert is passed as a put, and
-// adjustPrewrite turns it back into an insert. An OpLock needs no call if the key is locked
-// already.
+// change passes a write to the percolator transaction. An insert is passed as a put, which
+// adjustPrewrite turns back into an insert. An OpLock doesn't need a call if the key is already
+// locked.
 func (c *client) change(w write) error {
 	switch {
 	case w.op == txn.OpDelete:
@@ -234,7 +234,7 @@ func (c *client) change(w write) error {
 	return nil
 }
 
-// read reads a key and records what the transaction sees. It reports whether that has succeeded.
+// read reads a key and records what the transaction sees. It reports whether it succeeded.
 func (c *client) read(key []byte, ts uint64) bool {
 	values, err := c.core.BatchGet(context.Background(), [][]byte{key})
 	if err != nil {
@@ -244,8 +244,8 @@ func (c *client) read(key []byte, ts uint64) bool {
 	return true
 }
 
-// scan reads all keys of the transaction's snapshot, and records what it sees. It reports whether
-// that has succeeded.
+// scan reads all keys in the transaction's snapshot and records what it sees. It reports whether it
+// succeeded.
 func (c *client) scan() bool {
 	values := map[string][]byte{}
 	options := txn.ScanOptions{Limit: 100, Reverse: c.chance(50)}
@@ -266,7 +266,7 @@ func (c *client) scan() bool {
 	return true
 }
 
-// collectGarbage advances the safe point, tells some stores, and collects in all regions.
+// collectGarbage advances the safe point, notifies some stores, and runs GC in all regions.
 func (c *client) collectGarbage() {
 	ctx := context.Background()
 	now, err := c.Timestamp(ctx)
@@ -291,9 +291,9 @@ func (c *client) collectGarbage() {
 	_ = c.cluster.CollectGarbage(safePoint) // the next collection does the rest
 }
 
-// chooseSafePoint returns the timestamp up to which the collector tries to advance the safe point.
-// With waitsForOldest, that is the oldest start timestamp of the clients' transactions. Otherwise
-// it is mostly at or next to the start or the commit of a recent transaction.
+// chooseSafePoint returns the timestamp to which the collector tries to advance the safe point. If
+// waitsForOldest is set, this is the oldest start timestamp among the clients' transactions.
+// Otherwise it is usually at or next to a recent transaction's start or commit.
 func (c *client) chooseSafePoint(now uint64) uint64 {
 	if c.waitsForOldest {
 		oldest := now
@@ -309,7 +309,7 @@ func (c *client) chooseSafePoint(now uint64) uint64 {
 	if len(all) == 0 || !c.chance(80) {
 		return now
 	}
-	recent := min(len(all), 3*c.Clients) // about three transactions of each client
+	recent := min(len(all), 3*c.Clients) // about three transactions per client
 	age := c.random.IntN(recent)
 	t := all[len(all)-1-age]
 	// startTS is listed twice, so it is chosen twice as often.
@@ -317,7 +317,7 @@ func (c *client) chooseSafePoint(now uint64) uint64 {
 	return min(now, candidates[c.random.IntN(len(candidates))])
 }
 
-// endLocks ends the locks of other clients. When there are none, it reads all keys, and stops.
+// endLocks resolves other clients' locks. Once none are left, it reads all keys and stops.
 func (c *client) endLocks() {
 	ctx := context.Background()
 	locks, _, _, err := c.cluster.ScanLocks(ctx, nil, txn.Latest)
@@ -327,6 +327,6 @@ func (c *client) endLocks() {
 		c.stopped = hasReadAll // otherwise the client calls endLocks again
 		return
 	}
-	_, _ = percolator.EndDead(ctx, c.cluster, locks) // the next scan shows whether it has succeeded
+	_, _ = percolator.EndDead(ctx, c.cluster, locks) // the next scan shows whether it succeeded
 	c.pause(slowMillis)
 }

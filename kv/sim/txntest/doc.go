@@ -1,5 +1,6 @@
-// Package txntest runs the real transaction client against the real commands, in one thread and
-// from one seed, and checks snapshot isolation. It has no Raft, so a seed takes milliseconds.
+// Package txntest runs the real transaction client against the real commands, in a single thread
+// and from a single seed, and checks snapshot isolation. It doesn't use Raft, so a seed runs in
+// milliseconds.
 //
 //	clients            run transactions with package percolator; they may crash or pause
 //	   ▼
@@ -11,21 +12,21 @@
 //	   ▼
 //	history            records each commit in the batch
 //
-// Package txncluster turns the calls of a client into requests, and network.go carries them.
+// Package txncluster turns a client's calls into requests, and network.go delivers them.
 //
 // Each client is a coroutine. Regions split and merge, leaders change, and stores restart and
-// forget their timestamps. One more client, the collector, ends old locks and collects garbage. It
-// mostly chooses a safe point next to the start or the commit of some transaction, and it tells
-// only some of the stores about the safe point.
+// forget their timestamps. An additional client, the collector, resolves old locks and collects
+// garbage. It usually picks a safe point close to some transaction's start or commit, and announces
+// it to only some of the stores.
 //
-// Clients also send what only TiKV's client sends: inserts, keys that are not written but only
-// checked for having no value, unlocked keys in pessimistic transactions, lock requests without
-// Force, and fast commits (async or in one phase) without a new timestamp
-// ([Options.CausalCommits]). Requests that meet locks wait in the stores (package lockwait).
+// Clients also send what only TiKV's client sends: inserts, keys that are checked for absence but
+// not written, unlocked keys in pessimistic transactions, lock requests without Force, and fast
+// commits (async or one-phase) without a new timestamp ([Options.CausalCommits]). Requests that
+// encounter locks wait in the stores (package lockwait).
 //
-// Each seed turns on only some of these faults and features, at rates of its own (swarm.go). A bug
-// may need a certain combination of them, and another fault or feature often prevents the bug from
-// showing (Groce et al., "Swarm Testing", 2012).
+// Each seed enables only some of these faults and features, and picks its own rates (swarm.go). A
+// bug may need a particular combination of them, and another fault or feature often masks it (Groce
+// et al., "Swarm Testing", 2012).
 //
 // # Invariants that are checked
 //
@@ -46,10 +47,10 @@
 //
 // # What it leaves out
 //
-// Commands run one at a time, so there are no latches. Only deadlocks within a store are found. All
-// stores share their data: package sim has the replicas.
+// Commands run one at a time, so there are no latches. Only deadlocks within a store are detected.
+// All stores share their data; package sim covers replication.
 //
-// The first open risk of doc/architecture/fault-model.md doesn't occur here, because a key that is
-// only checked is always in the same request as the primary. In a request of its own the check
-// would be unsafe with async commit, whatever the store does.
+// The first open risk in doc/architecture/fault-model.md doesn't arise here, because a check-only
+// key is always in the same request as the primary. In a separate request, the check would be
+// unsafe with async commit, no matter what the store does.
 package txntest

@@ -1,4 +1,4 @@
-// The history of a run, and what must be true of it.
+// The history of a run and the invariants it must satisfy.
 
 package txntest
 
@@ -17,27 +17,27 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// history is what the clients have seen, and what the store has committed.
+// history records what the clients have seen and what the store has committed.
 type history struct {
 	transactions []*transaction
 	reads        []observation
-	committed    map[uint64]map[string]uint64 // commit timestamps by start timestamp and key
-	records      map[string]uint64            // start timestamps by the stored key of a commit record
-	err          error                        // the first broken invariant
-	named        []string                     // the timestamps that err names
+	committed    map[uint64]map[string]uint64 // commit timestamps, indexed by start timestamp and key
+	records      map[string]uint64            // start timestamps, indexed by the commit record's stored key
+	err          error                        // the first invariant violation
+	named        []string                     // the timestamps mentioned in err
 }
 
-// transaction is what a client wants to do, and what it knows about the outcome.
+// transaction records what a client intends to do and what it knows about the outcome.
 type transaction struct {
 	startTS      uint64
 	writes       []write
 	acknowledged outcome // what the client was told
-	commitTS     uint64  // the timestamp that Commit has returned to the client
-	checks       []byte  // a key that must have no value, or nil
+	commitTS     uint64  // the timestamp that Commit returned to the client
+	checks       []byte  // a key that must not have a value, or nil
 
 	lockedAt       uint64 // the timestamp of its last pessimistic lock
-	lockRequests   int    // counts its requests for pessimistic locks
-	skipsTimestamp bool   // the next timestamp is not from the scheduler: see swarm.causal
+	lockRequests   int    // number of pessimistic lock requests
+	skipsTimestamp bool   // the next timestamp doesn't come from the scheduler; see swarm.causal
 }
 
 // write is a key that a transaction writes. readTS is the timestamp at which the transaction last
@@ -46,7 +46,7 @@ type transaction struct {
 type write struct {
 	key    []byte
 	op     txn.Op
-	readTS uint64 // txn.MaxTimestamp: the transaction wants no check
+	readTS uint64 // txn.MaxTimestamp means no conflict check
 	locked bool   // the transaction has taken a pessimistic lock on the key
 }
 
@@ -66,8 +66,8 @@ type observation struct {
 	found bool
 }
 
-// value returns what the transaction writes: its start timestamp as text. About half of the
-// transactions repeat the text, which makes the value too long to be stored inside the lock.
+// value returns the value the transaction writes: its start timestamp as text. About half of the
+// transactions repeat the text, which makes the value too long to store in the lock.
 func (t *transaction) value() []byte {
 	value := fmt.Append(nil, t.startTS)
 	millis, counter := t.startTS/millisecond, t.startTS%millisecond
@@ -81,13 +81,13 @@ func (t *transaction) writeOf(key []byte) write {
 	return t.writes[slices.IndexFunc(t.writes, func(w write) bool { return bytes.Equal(w.key, key) })]
 }
 
-// recordRead records that a read of a key at ts has returned values.
+// recordRead records that reading key at ts returned values.
 func (h *history) recordRead(key []byte, ts uint64, values map[string][]byte) {
 	value, found := values[string(key)]
 	h.reads = append(h.reads, observation{key: string(key), ts: ts, value: string(value), found: found})
 }
 
-// fail records the first broken invariant.
+// fail records the first invariant violation.
 func (h *history) fail(invariant, format string, values ...any) {
 	if h.err == nil {
 		text := fmt.Sprintf(format, values...)
@@ -96,9 +96,9 @@ func (h *history) fail(invariant, format string, values ...any) {
 	}
 }
 
-// checkError fails the run if the error of a command isn't a documented one.
+// checkError fails the run if a command returned an undocumented error.
 func (h *history) checkError(command string, err error) {
-	lateLock := errors.Is(err, txn.ErrBadMutation) // a pessimistic lock arrives after the prewrite
+	lateLock := errors.Is(err, txn.ErrBadMutation) // a pessimistic lock arrived after the prewrite
 	injected := errors.Is(err, errFailed)
 	if err == nil || injected || lateLock {
 		return
@@ -123,8 +123,8 @@ func (h *history) checkError(command string, err error) {
 	h.fail("errors", "%s: %v", command, err)
 }
 
-// recordCommits adds the write records of a batch to the history, after the batch was written.
-// Errors come from the engine.
+// recordCommits adds a batch's write records to the history once the batch has been written. Any
+// error comes from the engine.
 func (s *simulation) recordCommits(batch *engine.Batch) error {
 	snap, err := s.engine.Snapshot()
 	if err != nil {
@@ -142,7 +142,8 @@ func (s *simulation) recordCommits(batch *engine.Batch) error {
 		if err != nil {
 			return err
 		}
-		// The stored key is the encoded key, followed by the commit timestamp with inverted bits.
+		// The stored key is the encoded key followed by the bitwise complement of the commit
+		// timestamp.
 		commitTS := ^binary.BigEndian.Uint64(op.Key[len(key):])
 		v, _, err := reader.At(key, commitTS)
 		if err != nil {
@@ -158,7 +159,7 @@ func (s *simulation) recordCommit(key, stored string, v mvcc.Version) {
 	h := &s.history
 
 	// A record must not replace another transaction's commit record. The exception is a rollback at
-	// or below the safe point of a collection, which may have removed the commit record.
+	// or below the safe point of a GC run, which may have removed the commit record.
 	before, known := h.records[stored]
 	replacesOther := known && before != v.StartTS
 	replacesGarbage := v.Kind == mvcc.KindRollback && v.CommitTS <= s.collected
@@ -185,7 +186,7 @@ func (s *simulation) recordCommit(key, stored string, v mvcc.Version) {
 	h.committed[v.StartTS][key] = v.CommitTS
 }
 
-// version is a committed change of a key.
+// version is a committed change to a key.
 type version struct {
 	commitTS uint64
 	write
@@ -197,8 +198,8 @@ func (h *history) check() {
 	versions := map[string][]version{} // by key
 	for _, t := range h.transactions {
 		h.checkOutcome(t)
-		// If the transaction has committed, a store has found that the key t.checks has no value.
-		// That counts as a read.
+		// If the transaction committed, a store found that the key t.checks had no value, which
+		// counts as a read.
 		if t.checks != nil && len(h.committed[t.startTS]) > 0 {
 			h.reads = append(h.reads, observation{key: string(t.checks), ts: t.startTS})
 		}
@@ -216,14 +217,14 @@ func (h *history) check() {
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(versions)) {
-		h.checkLostUpdates(versions[key]) // also sorts the versions, as checkRead needs them
+		h.checkLostUpdates(versions[key]) // also sorts the versions, as checkRead requires
 	}
 	for _, o := range h.reads {
 		h.checkRead(o, versions[o.key])
 	}
 }
 
-// checkOutcome checks that a transaction is committed on all keys or none, and that its client was
+// checkOutcome checks that a transaction committed on all keys or none, and that its client was
 // told the truth.
 func (h *history) checkOutcome(t *transaction) {
 	committedAt := h.committed[t.startTS] // by key
@@ -248,8 +249,8 @@ func (h *history) checkOutcome(t *transaction) {
 	}
 }
 
-// checkLostUpdates sorts the versions of one key by their commit timestamps, and checks that the
-// writer of each version has seen the previous version.
+// checkLostUpdates sorts a key's versions by commit timestamp and checks that the writer of each
+// version saw the previous one.
 func (h *history) checkLostUpdates(versions []version) {
 	slices.SortFunc(versions, func(a, b version) int { return cmp.Compare(a.commitTS, b.commitTS) })
 	for i := 1; i < len(versions); i++ {
@@ -262,11 +263,11 @@ func (h *history) checkLostUpdates(versions []version) {
 	}
 }
 
-// checkRead checks that a read returned the newest version at its timestamp. The versions are
-// sorted.
+// checkRead checks that a read returned the newest version as of its timestamp. The versions must
+// be sorted.
 func (h *history) checkRead(o observation, versions []version) {
 	want := observation{key: o.key, ts: o.ts}
-	wanted := "no value" // describes want in the message of a failure
+	wanted := "no value" // describes want in the failure message
 	for _, v := range versions {
 		if v.commitTS > o.ts || v.op == txn.OpLock {
 			continue
@@ -284,7 +285,7 @@ func (h *history) checkRead(o observation, versions []version) {
 	}
 }
 
-// describeValue names the transaction whose value a read has returned.
+// describeValue names the transaction whose value a read returned.
 func (h *history) describeValue(o observation) string {
 	if !o.found {
 		return "no value"

@@ -1,6 +1,6 @@
-// Transactions on both sides of the client's size limits. A fast commit has at most 256 keys, and
-// at most 4,096 bytes of keys. A request has a limit too, beyond which the keys of one region
-// travel in several requests.
+// Transactions on either side of the client's size limits. A fast commit is limited to 256 keys and
+// 4,096 bytes of keys. Requests also have a limit, above which a region's keys are split across
+// several requests.
 
 package txntest
 
@@ -13,8 +13,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// A transaction has up to four keys of one letter. The fillers bring it close to a limit. They lie
-// between the keys "a" and "b", and are in order.
+// A transaction has up to four single-letter keys, and the fillers bring it close to a limit. The
+// fillers are sorted and lie between the keys "a" and "b".
 var shortFillers, longFillers = newFillers()
 
 func newFillers() (short, long [][]byte) {
@@ -36,8 +36,9 @@ func (s *simulation) allKeys() [][]byte {
 	return slices.Concat(letters[:1], shortFillers, longFillers, letters[1:])
 }
 
-// drawRequestKeys returns the most keys in one request. The real client's limits are 512 keys and
-// 1 MiB. Smaller ones have the same effect: they divide a transaction of many keys, or they don't.
+// drawRequestKeys returns the maximum number of keys per request. The real client's limits are 512
+// keys and 1 MiB. Smaller limits have the same effect: a transaction with many keys is either split
+// or not.
 func (s *simulation) drawRequestKeys() int {
 	if s.Large && s.chance(30) {
 		return 200
@@ -45,7 +46,7 @@ func (s *simulation) drawRequestKeys() int {
 	return math.MaxInt
 }
 
-// writeFillers adds one long key to the client's transaction, or more rarely many short keys, which
+// writeFillers adds one long key to the client's transaction or, less often, many short keys, which
 // take longer to simulate.
 func (c *client) writeFillers() {
 	fillers := [][]byte{longFillers[c.random.IntN(len(longFillers))]}

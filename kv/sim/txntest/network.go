@@ -1,4 +1,4 @@
-// The network of package txncluster, as one client sees it.
+// The network for package txncluster, as seen by one client.
 
 package txntest
 
@@ -12,10 +12,10 @@ import (
 	"tinykv/kv/sim/txncluster"
 )
 
-// maxAttempts is how often a client sends a request, or looks at a lock, before it gives up.
+// maxAttempts is how many times a client sends a request or checks a lock before giving up.
 const maxAttempts = 5
 
-// Errors beyond the errors of package txn.
+// Errors in addition to those in package txn.
 var (
 	errLost   = fmt.Errorf("no response: %w", context.DeadlineExceeded)
 	errStale  = errors.New("the region has changed")
@@ -24,8 +24,8 @@ var (
 
 // Timestamp implements txncluster.Network.
 func (c *client) Timestamp(context.Context) (uint64, error) {
-	// Like TiKV's client, a fast commit may do without a new timestamp from the scheduler (see
-	// swarm.causal). It gets a timestamp that was allocated, because a client may add 1 to it.
+	// As in TiKV's client, a fast commit may skip fetching a new timestamp from the scheduler (see
+	// swarm.causal). It gets an already allocated timestamp, because a client may add 1 to it.
 	if t := c.transaction; t != nil && t.skipsTimestamp {
 		t.skipsTimestamp = false
 		return t.startTS, nil
@@ -55,7 +55,7 @@ func (c *client) Wait(_ context.Context, attempt int) error {
 	return nil
 }
 
-// Round implements txncluster.Network. It waits for all responses, or for a timeout.
+// Round implements txncluster.Network. It waits for all responses or a timeout.
 func (c *client) Round(attempt int, keys [][]byte, build func([][]byte) *txncluster.Command) []txncluster.Reply {
 	if c.stopped || attempt == maxAttempts {
 		return []txncluster.Reply{{Keys: keys, Err: errLost}}
@@ -72,21 +72,21 @@ func (c *client) Round(attempt int, keys [][]byte, build func([][]byte) *txnclus
 		}
 	}
 
-	// The client sleeps until r.end is called, by the last response or by the timeout.
+	// The client sleeps until the last response or the timeout calls r.end.
 	timeouts := []int64{3 * fastMillis, slowMillis}
 	c.after(timeouts[c.random.IntN(len(timeouts))], r.end)
 	c.wait()
 	return r.replies
 }
 
-// round collects the responses to the requests that a client has sent at the same time.
+// round collects the responses to requests that a client sent concurrently.
 type round struct {
 	client  *client
 	replies []txncluster.Reply
 	ended   bool
 }
 
-// expect adds a request to the round, and returns the function that takes its responses. The
+// expect adds a request to the round and returns the function that handles its responses. The
 // request counts as unanswered until its first response arrives. Later responses are ignored.
 func (r *round) expect(keys [][]byte) (respond func(result any, err error)) {
 	i := len(r.replies)
@@ -104,7 +104,7 @@ func (r *round) expect(keys [][]byte) (respond func(result any, err error)) {
 	}
 }
 
-// end lets the client continue, unless the round has ended before.
+// end resumes the client, unless the round has already ended.
 func (r *round) end() {
 	if !r.ended {
 		r.ended = true
@@ -112,7 +112,7 @@ func (r *round) end() {
 	}
 }
 
-// oneWay is a client's network for calls from outside its coroutine, which can't wait.
+// oneWay is a client's network for calls made outside its coroutine. Such calls can't wait.
 type oneWay struct{ *client }
 
 // Round implements txncluster.Network for a single key. It ignores the response.
@@ -124,13 +124,13 @@ func (n oneWay) Round(_ int, keys [][]byte, build func([][]byte) *txncluster.Com
 	return []txncluster.Reply{{Keys: keys}}
 }
 
-// request is a command on its way to a region.
+// request is a command in flight to a region.
 type request struct {
 	*txncluster.Command
 	text    string // for the event log
 	to      *region
-	version uint64                      // the version of the region, as the client knew it
-	respond func(result any, err error) // is called for each response that reaches the client
+	version uint64                      // the region's version, as known to the client
+	respond func(result any, err error) // called for each response that reaches the client
 }
 
 func (c *client) request(to *region, cmd *txncluster.Command, respond func(any, error)) *request {
@@ -138,9 +138,9 @@ func (c *client) request(to *region, cmd *txncluster.Command, respond func(any, 
 	return &request{Command: cmd, text: text, to: to, version: to.Version, respond: respond}
 }
 
-// post puts a request into the network, which may lose it or repeat it. The network never repeats a
-// prewrite: the client must know whether a copy of its prewrite may still take effect, and it can't
-// know of a copy that the network makes.
+// post hands a request to the network, which may drop or duplicate it. The network never duplicates
+// a prewrite: the client must know whether a copy of its prewrite may still take effect, and it
+// can't know about copies made by the network.
 func (s *simulation) post(m *request) {
 	s.after(s.delay(), func() {
 		if s.chance(s.lostRequest) {

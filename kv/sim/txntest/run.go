@@ -1,4 +1,4 @@
-// The run: virtual time, the scheduler's timestamps, and the faults of clients.
+// The run: virtual time, the scheduler's timestamps, and client faults.
 
 package txntest
 
@@ -13,34 +13,34 @@ import (
 	"tinykv/kv/sim/txncluster"
 )
 
-// Options of a run. Zero fields have defaults.
+// Options configures a run. Zero fields use defaults.
 type Options struct {
 	Clients   int  // default 4
-	Keys      int  // default 4; fewer keys have more conflicts
+	Keys      int  // default 4; fewer keys cause more conflicts
 	Steps     int  // the number of events to run: deliveries, timeouts, pauses and faults; default 1000
-	LogEvents bool // fill Outcome.EventLog
+	LogEvents bool // populate Outcome.EventLog
 
-	// CausalCommits lets some fast commits do without a new timestamp, as in TiKV's client. Package
-	// percolator then gets its start timestamp a second time, which no scheduler would allocate. So
-	// a test that runs a student's client must not set it.
+	// CausalCommits lets some fast commits skip fetching a new timestamp, as in TiKV's client.
+	// Package percolator then receives its start timestamp again, although no scheduler would
+	// allocate it twice. A test that runs a student's client must therefore not set this option.
 	CausalCommits bool
 
-	// Large lets half of the transactions write so many keys, or such a long key, that they are
-	// just below or just above a size limit: see large.go.
+	// Large makes half of the transactions write so many keys, or such a long key, that they fall
+	// just below or just above a size limit; see large.go.
 	Large bool
 
-	injectBug func(*txncluster.Functions) // lets a test replace functions by wrong ones; may be nil
+	injectBug func(*txncluster.Functions) // lets a test substitute buggy functions; may be nil
 }
 
 const (
-	millisecond = 1 << 18 // the difference of two timestamps that are a millisecond apart
+	millisecond = 1 << 18 // the difference between timestamps one millisecond apart
 
 	// Times in milliseconds. For comparison, a lock lives for 3,000 ms.
-	fastMillis  = 300  // the longest usual delay
-	slowMillis  = 8000 // the longest delay of a slow request or client
-	faultMillis = 3000 // the longest time between two faults
+	fastMillis  = 300  // the longest normal delay
+	slowMillis  = 8000 // the longest delay for a slow request or client
+	faultMillis = 3000 // the maximum time between faults
 
-	// finishSteps is how many events the last client may take to end all locks.
+	// finishSteps is how many events the last client is allowed for resolving all locks.
 	finishSteps = 5000
 )
 
@@ -53,15 +53,15 @@ type simulation struct {
 	millis int64 // the virtual time
 	events simkit.Queue[func()]
 
-	lastTS    uint64 // the last timestamp that the scheduler has allocated
-	safePoint uint64 // the safe point of the scheduler
-	collected uint64 // the highest safe point to which a store has collected
+	lastTS    uint64 // the last timestamp allocated by the scheduler
+	safePoint uint64 // the scheduler's safe point
+	collected uint64 // the highest safe point up to which any store has collected garbage
 
 	functions    txncluster.Functions
 	engine       engine.Engine
 	stores       [3]*store
-	requestKeys  int       // the most keys in one request
-	regions      []*region // in the order of their keys
+	requestKeys  int       // maximum number of keys per request
+	regions      []*region // in key order
 	lastRegionID uint64
 
 	clients        []*client
@@ -72,7 +72,7 @@ type simulation struct {
 	coverage map[string]int
 }
 
-// Run runs one seed and checks all invariants. The same seed and options give the same run.
+// Run runs one seed and checks all invariants. The same seed and options produce the same run.
 func Run(seed uint64, options Options) simkit.Outcome {
 	options.Clients = cmp.Or(options.Clients, 4)
 	options.Keys = cmp.Or(options.Keys, 4)
@@ -118,11 +118,11 @@ func Run(seed uint64, options Options) simkit.Outcome {
 	return s.outcome(seed)
 }
 
-// after schedules f. Events of the same time run in the order in which they were scheduled.
+// after schedules f. Events due at the same time run in the order they were scheduled.
 func (s *simulation) after(millis int64, f func()) { s.events.Push(s.millis+millis, f) }
 
-// step runs the next event, and reports whether there was one. Nothing runs after an invariant is
-// broken.
+// step runs the next event and reports whether there was one. Nothing runs once an invariant has
+// been violated.
 func (s *simulation) step() bool {
 	if s.events.Len() == 0 || s.history.err != nil {
 		return false
@@ -133,10 +133,10 @@ func (s *simulation) step() bool {
 	return true
 }
 
-// chance returns true in a percentage of the calls.
+// chance returns true for the given percentage of calls.
 func (s *simulation) chance(percent int) bool { return s.random.IntN(100) < percent }
 
-// delay returns how long a request travels, or a client pauses.
+// delay returns how long a request is in flight or a client pauses.
 func (s *simulation) delay() int64 {
 	if s.chance(s.slow) {
 		return s.random.Int64N(slowMillis)
@@ -149,13 +149,13 @@ func (s *simulation) timestamp() (uint64, error) {
 	if s.chance(s.failed / 3) {
 		return 0, errFailed
 	}
-	clock := s.millis - s.millis%s.clockStepMillis // the time, rounded down to a step of the clock
+	clock := s.millis - s.millis%s.clockStepMillis // the time, rounded down to a clock step
 	s.lastTS = max(s.lastTS+1, uint64(clock)*millisecond)
 	return s.lastTS, nil
 }
 
-// injectFaults injects a random fault of the swarm after a random time, and then schedules itself
-// again. It ends when the swarm has no faults.
+// injectFaults injects one of the swarm's faults at random after a random delay, then reschedules
+// itself. It stops when the swarm has no faults.
 func (s *simulation) injectFaults() {
 	s.after(s.random.Int64N(faultMillis), func() {
 		if len(s.faults) > 0 {
@@ -166,7 +166,7 @@ func (s *simulation) injectFaults() {
 	})
 }
 
-// crashClient replaces a client by a new one. Its requests stay in the network.
+// crashClient replaces a client with a new one. The old client's requests stay in flight.
 func (s *simulation) crashClient() {
 	at := s.random.IntN(len(s.clients))
 	c := s.clients[at]
@@ -177,8 +177,8 @@ func (s *simulation) crashClient() {
 	s.startClient(c.work)
 }
 
-// finish ends the faults and the clients, lets the last requests arrive, ends all locks, and checks
-// the history.
+// finish stops the faults and the clients, lets the remaining requests arrive, resolves all locks,
+// and checks the history.
 func (s *simulation) finish() {
 	s.swarm = swarm{clockStepMillis: 1} // a swarm without faults
 	for _, c := range s.clients {
@@ -188,7 +188,7 @@ func (s *simulation) finish() {
 		// Run the remaining events.
 	}
 
-	// The last client stops by itself when no lock is left and it has read all keys.
+	// The last client stops on its own once no locks remain and it has read all keys.
 	last := s.startClient((*client).endLocks)
 	for range finishSteps {
 		s.step()
@@ -221,5 +221,5 @@ func (s *simulation) outcome(seed uint64) simkit.Outcome {
 	return outcome
 }
 
-// cover counts that the run has reached a coverage point.
+// cover counts a hit on a coverage point.
 func (s *simulation) cover(point string) { s.coverage[point]++ }

@@ -1,4 +1,4 @@
-// Simulations in tests.
+// Running simulations in tests.
 
 package txntest
 
@@ -9,11 +9,11 @@ import (
 	"tinykv/internal/simkit"
 )
 
-// Scenario is a kind of run for which a test tries seeds.
+// Scenario is a kind of run that a test tries with different seeds.
 type Scenario = simkit.Scenario[Options]
 
-// RunSeeds runs the seeds of a scenario, and fails the test at the first one that breaks an
-// invariant. The flags of package simkit apply.
+// RunSeeds runs a scenario's seeds and fails the test at the first one that violates an invariant.
+// The flags defined by package simkit apply.
 func RunSeeds(t testing.TB, scenario Scenario) {
 	t.Helper()
 	simulator := simkit.Simulator[Options]{Unit: "milliseconds", Run: runSeed, Replay: replayTrace}
@@ -25,7 +25,7 @@ func runSeed(seed uint64, options Options, withLog bool) simkit.Outcome {
 	return Run(seed, options)
 }
 
-// replayTrace runs the seed of a trace again. The seed decides everything in this simulator.
+// replayTrace reruns a trace's seed. In this simulator, the seed determines everything.
 func replayTrace(trace simkit.Trace, options Options) (simkit.Outcome, error) {
 	if len(trace.Steps) > 0 {
 		return simkit.Outcome{}, errors.New("a transaction trace has only a seed: remove the lines without a #")

@@ -1,4 +1,4 @@
-// How a store executes a request, and how the request waits for locks there.
+// How a store executes a request, and how requests wait for locks in the store.
 
 package txntest
 
@@ -15,17 +15,17 @@ import (
 type arrival struct {
 	*request
 	store   *store           // the store that led the region when the request arrived
-	waiter  lockwait.Request // its entry in the store's table of waits
+	waiter  lockwait.Request // its entry in the store's wait table
 	patient bool             // it may wait for a lock
-	waiting bool             // it waits for a lock now, and has no response yet
+	waiting bool             // it is waiting for a lock and has no response yet
 }
 
-// errWaits means that a request has no response yet, because it waits for a lock.
+// errWaits means that a request has no response yet because it is waiting for a lock.
 var errWaits = errors.New("the request is waiting for a lock")
 
-// serve executes a copy of a request, and responds. If the request meets a lock, it may wait, and
-// is executed again whenever the store wakes it. A request waits for a random time, and sometimes
-// not at all, because safety must not depend on how long real stores let a request wait.
+// serve executes a copy of a request and responds. If the request encounters a lock, it may wait,
+// and it is re-executed whenever the store wakes it. A request waits for a random time, and
+// sometimes not at all, because safety must not depend on how long real stores let it wait.
 func (s *simulation) serve(m *request) {
 	a := &arrival{request: m, store: s.stores[m.to.store], patient: !s.chance(s.impatient)}
 	a.waiter.StartTS = m.Access.StartTS
@@ -35,7 +35,7 @@ func (s *simulation) serve(m *request) {
 		return
 	}
 
-	// After a timeout, the request is executed a last time, without waiting.
+	// After a timeout, the request is executed one last time, without waiting.
 	s.after(2*s.delay(), func() {
 		a.patient = false
 		if a.waiting {
@@ -44,7 +44,7 @@ func (s *simulation) serve(m *request) {
 	})
 }
 
-// wake lets a request try again soon.
+// wake schedules a request to be retried soon.
 func (s *simulation) wake(a *arrival) {
 	s.after(s.delay()/10, func() {
 		if a.waiting {
@@ -54,7 +54,7 @@ func (s *simulation) wake(a *arrival) {
 	})
 }
 
-// try executes a request once, and responds unless the request has to wait.
+// try executes a request once and responds unless the request has to wait.
 func (s *simulation) try(a *arrival) {
 	result, err := s.execute(a)
 	a.waiting = err == errWaits
@@ -71,11 +71,11 @@ func (s *simulation) try(a *arrival) {
 	a.respond(result, err)
 }
 
-// execute runs a command on the leader of its region and writes its batch, as one step. A patient
-// request may join the store's table of waits instead: the error is then errWaits.
+// execute runs a command on its region's leader and writes its batch, all in a single step. A
+// patient request may join the store's wait table instead, in which case the error is errWaits.
 func (s *simulation) execute(a *arrival) (result any, err error) {
 	switch {
-	case a.store != s.stores[a.to.store]: // the store has restarted, or no longer leads
+	case a.store != s.stores[a.to.store]: // the store has restarted or is no longer the leader
 		return nil, errStale
 	case a.version != a.to.Version: // the region has split or merged
 		return nil, errStale
@@ -111,12 +111,13 @@ func (s *simulation) execute(a *arrival) (result any, err error) {
 	return result, err
 }
 
-// awaitScheduler lets the store wait for as long as txn.Timestamps.CommitWait demands, unless the
-// scheduler has reached the commit timestamp. A real store holds its latches meanwhile. Here no
-// other command runs, so only the scheduler's clock moves. It loses a millisecond, as it may.
+// awaitScheduler makes the store wait as long as txn.Timestamps.CommitWait requires, unless the
+// scheduler has reached the commit timestamp. A real store holds its latches while it waits. Here
+// no other command runs, so only the scheduler's clock advances. The clock loses a millisecond,
+// which is allowed.
 func (s *simulation) awaitScheduler(a *arrival, result txn.Prewritten) {
 	req := a.Request.(txn.PrewriteRequest)
-	const age = 0 // the scheduler's clock may have stood still since the arrival: see clockStepMillis
+	const age = 0 // the scheduler's clock may not have advanced since the request arrived; see clockStepMillis
 	wait := a.store.CommitWait(&req, result, age)
 	if wait == 0 || result.FastCommitTS() <= s.lastTS+1 {
 		return
@@ -126,7 +127,7 @@ func (s *simulation) awaitScheduler(a *arrival, result txn.Prewritten) {
 	s.lastTS = max(s.lastTS, clock*millisecond)
 }
 
-// write writes the batch of a request, and wakes the requests that wait for its keys.
+// write writes a request's batch and wakes the requests waiting for its keys.
 func (s *simulation) write(a *arrival, batch *engine.Batch) error {
 	if err := s.engine.Write(batch, engine.Buffered); err != nil {
 		return err
@@ -135,8 +136,8 @@ func (s *simulation) write(a *arrival, batch *engine.Batch) error {
 	return s.recordCommits(batch)
 }
 
-// waitForLock puts a request into the store's table of waits, if its command has met a lock. It
-// returns errWaits, a lockwait.DeadlockError, or nil if the request needn't wait.
+// waitForLock adds a request to the store's wait table if its command encountered a lock. It
+// returns errWaits, a lockwait.DeadlockError, or nil if the request doesn't need to wait.
 func (s *simulation) waitForLock(a *arrival, result any, commandErr error) error {
 	if _, locksKeys := result.([]txn.LockedKey); locksKeys {
 		req := a.Request.(txn.LockRequest)
@@ -158,9 +159,9 @@ func (s *simulation) waitForLock(a *arrival, result any, commandErr error) error
 	return errWaits
 }
 
-// watched wraps the functions with checks. The wrapped reads check their timestamp and their
-// errors. The wrapped garbage collection records its safe point in s.collected, which the check of
-// the timestamp needs.
+// watched wraps the functions with checks. The wrapped reads check their timestamp and errors. The
+// wrapped garbage collection records its safe point in s.collected, which the timestamp check
+// relies on.
 func (s *simulation) watched(inner txncluster.Functions) txncluster.Functions {
 	f := inner
 	f.BatchGet = func(snap engine.Snapshot, keys [][]byte, read txn.Read) ([]txn.Pair, error) {
@@ -184,7 +185,7 @@ func (s *simulation) watched(inner txncluster.Functions) txncluster.Functions {
 	return f
 }
 
-// checkServedRead checks a read that a store has not refused.
+// checkServedRead checks a read that a store didn't reject.
 func (s *simulation) checkServedRead(ts uint64, pairs []txn.Pair) {
 	if ts < s.collected {
 		s.history.fail("too old", "a store reads at %d, but garbage was collected up to %d", ts, s.collected)

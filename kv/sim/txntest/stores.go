@@ -9,14 +9,14 @@ import (
 	"tinykv/kv/txn/lockwait"
 )
 
-// region is a range of the keys, with its leader.
+// region is a key range and its leader.
 type region struct {
-	txn.Leadership          // Term rises with each new leader, and Version with each split or merge
-	keys           [][]byte // the region's keys of one letter, in order
+	txn.Leadership          // Term increases with each new leader, Version with each split or merge
+	keys           [][]byte // the region's single-letter keys, in order
 	store          int      // the index of the leader's store in simulation.stores
 }
 
-// store is what a store has in its memory.
+// store is a store's in-memory state.
 type store struct {
 	txn.Timestamps
 	waits *lockwait.Table
@@ -24,10 +24,10 @@ type store struct {
 
 func newStore() *store { return &store{waits: lockwait.NewTable()} }
 
-// key returns the i-th key, which is one letter: a, b, c and so on.
+// key returns the i-th key, which is a single letter: a, b, c and so on.
 func key(i int) []byte { return []byte{'a' + byte(i)} }
 
-// letters returns the keys of one letter, in order.
+// letters returns the single-letter keys, in order.
 func (s *simulation) letters() (keys [][]byte) {
 	for i := range s.Keys {
 		keys = append(keys, key(i))
@@ -35,8 +35,8 @@ func (s *simulation) letters() (keys [][]byte) {
 	return keys
 }
 
-// createRegions creates the stores and one region. Up to three random splits or merges follow, each
-// with a change of a leader.
+// createRegions creates the stores and one region, then performs up to three random splits or
+// merges, each with a leader change.
 func (s *simulation) createRegions() {
 	for i := range s.stores {
 		s.stores[i] = newStore()
@@ -48,15 +48,15 @@ func (s *simulation) createRegions() {
 	}
 }
 
-// regionOf returns the region of a key, which depends only on its first letter.
+// regionOf returns a key's region, which depends only on the key's first letter.
 func (s *simulation) regionOf(key []byte) *region {
 	// The regions are sorted, so the key is in the first region whose last key is not below it.
 	endsAtOrAfterKey := func(r *region) bool { return key[0] <= r.keys[len(r.keys)-1][0] }
 	return s.regions[slices.IndexFunc(s.regions, endsAtOrAfterKey)]
 }
 
-// splitOrMerge chooses a random key other than the first. If a region begins at that key, the
-// region is merged into its left neighbour. Otherwise the key's region is split at the key.
+// splitOrMerge picks a random key other than the first. If a region starts at that key, it is
+// merged into its left neighbour. Otherwise the region containing the key is split there.
 func (s *simulation) splitOrMerge() {
 	if s.Keys == 1 {
 		return
@@ -72,7 +72,7 @@ func (s *simulation) splitOrMerge() {
 	}
 }
 
-// split leaves a region its first n keys, and gives the others to a new region.
+// split keeps a region's first n keys and moves the rest to a new region.
 func (s *simulation) split(r *region, n int) {
 	s.event("a region begins at %s", r.keys[n])
 	s.cover("split")
@@ -99,7 +99,7 @@ func (s *simulation) changeLeader() {
 	s.event("store %d leads %s", r.store, r.keys)
 }
 
-// restartStore lets a store forget everything but its data.
+// restartStore makes a store forget everything except its data.
 func (s *simulation) restartStore() {
 	store := s.random.IntN(len(s.stores))
 	s.event("store %d restarts", store)
@@ -113,8 +113,8 @@ func (s *simulation) restartStore() {
 
 // readAhead reads a key at a timestamp that the scheduler has not allocated yet.
 func (s *simulation) readAhead() {
-	// After a read that is at most 10 ms ahead, a fast commit waits. After a read that is further
-	// ahead, it falls back to two phases. The two limits cover both cases.
+	// After a read at most 10 ms ahead, a fast commit waits. After a read further ahead, it falls
+	// back to two-phase commit. The two limits cover both cases.
 	limitsMillis := []uint64{10, slowMillis}
 	maxAheadMillis := limitsMillis[s.random.IntN(len(limitsMillis))]
 	r := s.regions[s.random.IntN(len(s.regions))]

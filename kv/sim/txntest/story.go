@@ -1,4 +1,4 @@
-// The event log, and the story of a failure.
+// The event log and the story of a failure.
 
 package txntest
 
@@ -13,9 +13,9 @@ import (
 )
 
 var (
-	// timestamps matches a timestamp in a text. No other number in the log has nine digits.
+	// timestamps matches a timestamp in text. No other number in the log has nine digits.
 	timestamps = regexp.MustCompile(`\b\d{9,}\b`)
-	// currentTS matches the only part in which the repetitions of a status check differ.
+	// currentTS matches the only part that differs between repeated status checks.
 	currentTS = regexp.MustCompile(` --now=\d+`)
 )
 
@@ -24,7 +24,7 @@ func (s *simulation) event(format string, values ...any) {
 	s.log = append(s.log, strconv.FormatInt(s.millis, 10)+"  "+fmt.Sprintf(format, values...))
 }
 
-// responseText returns a response for the event log.
+// responseText formats a response for the event log.
 func responseText(result any, err error) string {
 	if err != nil {
 		return err.Error()
@@ -43,9 +43,9 @@ func responseText(result any, err error) string {
 	return "ok"
 }
 
-// story returns the events whose request has a timestamp that the failure names. They show what the
-// failure's transactions have done, and what other clients have done to these transactions. The
-// story omits lost requests and repetitions.
+// story returns the events whose request contains a timestamp mentioned in the failure. They show
+// what the transactions involved did, and what other clients did to them. The story omits lost
+// requests and duplicates.
 func (s *simulation) story() (lines []string) {
 	isNamed := func(ts string) bool { return slices.Contains(s.history.named, ts) }
 	told := map[string]bool{}
@@ -64,8 +64,8 @@ func (s *simulation) story() (lines []string) {
 	return lines
 }
 
-// readable shortens the timestamps in a text. A timestamp consists of milliseconds and a counter.
-// It becomes "12000+3", or "12000" if the counter is 0.
+// readable shortens the timestamps in text. A timestamp consists of milliseconds and a counter, and
+// is shown as "12000+3", or "12000" if the counter is 0.
 func readable(text string) string {
 	return timestamps.ReplaceAllStringFunc(text, func(number string) string {
 		ts, _ := strconv.ParseUint(number, 10, 64)
@@ -76,8 +76,8 @@ func readable(text string) string {
 	})
 }
 
-// legend returns a line that explains readable with the first timestamp of a text, if there is one.
-// A debug print shows the whole number, which the reader must be able to match with the report.
+// legend returns a line that explains readable's format using the first timestamp in text, if any.
+// Debug output shows the full number, and the reader must be able to match it to the report.
 func legend(text string) string {
 	ts := timestamps.FindString(text)
 	if ts == "" {

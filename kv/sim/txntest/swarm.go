@@ -1,43 +1,43 @@
-// Swarm testing: each seed draws its own set of faults and features, and its own rates for them.
+// Swarm testing: each seed draws its own set of faults and features, and their rates.
 
 package txntest
 
 import "math/rand/v2"
 
-// swarm says what happens in a run. The zero value has no faults.
+// swarm describes what happens in a run. The zero value has no faults.
 type swarm struct {
 	// Percentages of requests.
-	slow         int // the request, or its client, is delayed by seconds
+	slow         int // the request or its client is delayed by seconds
 	lostRequest  int
 	lostResponse int
 	repeated     int // the network delivers it again
-	failed       int // a store or the scheduler returns an unrelated error, without an effect
+	failed       int // a store or the scheduler returns an unrelated error; the request has no effect
 	impatient    int // it doesn't wait for a lock in the store
-	fallback     int // it is a prewrite whose MaxCommitTS is too low, so a fast commit falls back to two phases
+	fallback     int // it is a prewrite whose MaxCommitTS is too low, so a fast commit falls back to 2PC
 
 	// Percentages of transactions.
-	abandoned   int // its client leaves the locks to others after its commit or rollback
+	abandoned   int // its client leaves the locks for others to resolve after commit or rollback
 	pessimistic int
-	insert      int // its puts demand that there is no value
+	insert      int // its puts require the key to be absent
 	checkOnly   int // it checks a key that it doesn't write
-	unchecked   int // it is pessimistic, and wants no check of the keys that it has not locked
-	unforced    int // its lock requests lack Force, so they conflict with newer versions
-	causal      int // its fast commit takes no new timestamp: see Options.CausalCommits
+	unchecked   int // it is pessimistic and skips the check on keys it hasn't locked
+	unforced    int // its lock requests omit Force, so they conflict with newer versions
+	causal      int // its fast commit doesn't fetch a new timestamp; see Options.CausalCommits
 
-	faults         []func(*simulation) // one of them happens now and then
+	faults         []func(*simulation) // one of these is injected from time to time
 	collects       bool                // there is a collector
 	waitsForOldest bool                // the safe point never passes a running transaction, as in TiDB
-	readsAhead     bool                // some reads are at timestamps of the future
+	readsAhead     bool                // some reads use future timestamps
 
 	// The physical part of the scheduler's timestamps advances in steps of this size. Within a
-	// step, the scheduler counts up by 1. So with a long step, a commit timestamp that a store
-	// chooses often equals a timestamp that the scheduler allocates.
+	// step, the scheduler counts up by 1, so with a long step, a commit timestamp chosen by a store
+	// often equals one allocated by the scheduler.
 	clockStepMillis int64
 }
 
-// newSwarm draws the faults and features of a run.
+// newSwarm draws the faults and features for a run.
 func newSwarm(random *rand.Rand) swarm {
-	// pick returns one of the rates. A rate that is listed twice is twice as likely.
+	// pick returns one of the rates. A rate listed twice is twice as likely.
 	pick := func(rates ...int) int { return rates[random.IntN(len(rates))] }
 	fault := func() int { return pick(0, 0, 3, 15) }
 	feature := func() int { return pick(0, 0, 30, 80) }
@@ -65,7 +65,7 @@ func newSwarm(random *rand.Rand) swarm {
 		w.faults = append(w.faults, (*simulation).readAhead)
 	}
 
-	// The run has each of these faults with a chance of one half.
+	// Each of these faults is enabled with probability one half.
 	faults := []func(*simulation){
 		(*simulation).crashClient, (*simulation).heartbeat, (*simulation).changeLeader, (*simulation).restartStore,
 		(*simulation).splitOrMerge,

@@ -1,4 +1,4 @@
-// Requests that only TiKV's client sends. The stores must be right for them, too.
+// Requests that only TiKV's client sends. The stores must handle these correctly too.
 
 package txntest
 
@@ -12,8 +12,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// tikvCluster is the percolator.Cluster of a client. It turns some of the client's calls into the
-// calls of TiKV's client.
+// tikvCluster is a client's percolator.Cluster. It turns some of the client's calls into the ones
+// TiKV's client would make.
 type tikvCluster struct {
 	*txncluster.Cluster
 	client *client
@@ -33,7 +33,7 @@ func (t *tikvCluster) Heartbeat(ctx context.Context, primary []byte, startTS, tt
 	return txncluster.New(oneWay{t.client}, nil).Heartbeat(ctx, primary, startTS, ttl)
 }
 
-// Resolve implements percolator.Cluster. Half of the calls end the transaction on all keys.
+// Resolve implements percolator.Cluster. Half of the calls resolve the transaction on all keys.
 func (t *tikvCluster) Resolve(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error {
 	if t.client.chance(50) {
 		return t.ResolveEverywhere(startTS, commitTS)
@@ -41,12 +41,12 @@ func (t *tikvCluster) Resolve(ctx context.Context, keys [][]byte, startTS, commi
 	return t.Cluster.Resolve(ctx, keys, startTS, commitTS)
 }
 
-// LockKeys implements percolator.Cluster for one key. It sends some requests without Force. If such
-// a request conflicts with a newer version, LockKeys repeats it.
+// LockKeys implements percolator.Cluster for a single key. It sends some requests without Force. If
+// such a request conflicts with a newer version, LockKeys retries it.
 func (t *tikvCluster) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
 	c := t.client
 	c.transaction.lockRequests++
-	// The simulation doesn't detect a deadlock over several stores, so the client must give up.
+	// The simulation doesn't detect deadlocks that span stores, so the client must give up.
 	if c.transaction.lockRequests > 2*maxAttempts {
 		return nil, context.DeadlineExceeded
 	}
@@ -63,13 +63,13 @@ func (t *tikvCluster) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.
 	return locked, nil
 }
 
-// adjustPrewrite adds the features of the client's transaction to a part of its prewrite.
+// adjustPrewrite applies the features of the client's transaction to one part of its prewrite.
 func (c *client) adjustPrewrite(part *txn.PrewriteRequest, repeated bool) {
 	part.Retry = repeated
 	for i := range part.Mutations {
 		m := &part.Mutations[i]
 		switch w := c.transaction.writeOf(m.Key); {
-		case w.locked: // the mutation stays as it is
+		case w.locked: // leave the mutation unchanged
 		case w.readTS == txn.MaxTimestamp:
 			c.cover("unchecked key")
 			m.Check = txn.CheckNothing
@@ -83,12 +83,12 @@ func (c *client) adjustPrewrite(part *txn.PrewriteRequest, repeated bool) {
 	}
 	twoPhases := !part.AsyncCommit && !part.OnePC
 	if twoPhases && c.chance(20) {
-		part.MinCommitTS = 0 // readers can't raise the commit timestamp above their own, and have to wait
+		part.MinCommitTS = 0 // readers can't push the commit timestamp above their own, so they have to wait
 	}
 }
 
-// addCheckedKey adds the key that the transaction only checks to the part with the primary. If that
-// key is in another region, the transaction does without the check: see doc.go.
+// addCheckedKey adds the transaction's check-only key to the part that contains the primary. If
+// that key is in another region, the transaction skips the check; see doc.go.
 func (c *client) addCheckedKey(part *txn.PrewriteRequest) {
 	t := c.transaction
 	if t.checks == nil {

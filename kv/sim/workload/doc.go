@@ -1,14 +1,14 @@
-// Package workload makes random calls with the real client, records what they return, and checks
-// that against the promises of the cluster. The integration tests and the chaos test of
-// real processes share it.
+// Package workload makes random calls through the real client, records the results, and checks them
+// against the cluster's guarantees. It is shared by the integration tests and the chaos test, which
+// runs real processes.
 //
 //	Client.Call      raw gets, scans, puts, deletes, swaps ──┐               ┌─► linearizable? (porcupine)
 //	Client.Transact  all commit modes, with locks or without ├─► History ─► Check
 //	Client.Die       a commit that stops between its phases  │               │
 //	Client.ReadOld   one snapshot, read again and again    ──┘               └─► snapshot isolation? (sim/isolation)
 //
-// All clients share a few keys, and every written value is unique, so a read identifies its write.
-// The check trusts the errors of a client: a write that fails with an error other than
+// All clients share a few keys, and every value written is unique, so a read identifies the write
+// it saw. The check trusts a client's errors: a write that fails with an error other than
 // client.ErrUndetermined must never be read.
 //
 // # Example

@@ -19,8 +19,8 @@ import (
 	"tinykv/kv/txn/mvcc/memcomparable"
 )
 
-// Keys is the number of keys that raw calls share. Transactions share the same number of keys at
-// any time (see txnKeys).
+// Keys is the number of keys shared by raw calls. Transactions share the same number of keys at any
+// given time (see txnKeys).
 const Keys = 8
 
 func rawKey(i int) []byte { return fmt.Appendf(nil, "key%d", i) }
@@ -28,27 +28,28 @@ func rawKey(i int) []byte { return fmt.Appendf(nil, "key%d", i) }
 // SplitKey returns a region boundary between the keys that the clients use.
 func SplitKey(random *rand.Rand) []byte { return memcomparable.Encode(rawKey(random.IntN(Keys))) }
 
-// History is the calls and transactions of all clients. The zero value is empty. It is safe for
-// concurrent use.
+// History records the calls and transactions of all clients. The zero value is an empty history. It
+// is safe for concurrent use.
 type History struct {
-	// Strict says that no lock expires, because nothing fails. Then Check demands a snapshot even
-	// of locking reads whose transaction doesn't commit: see isolation.Transaction.Locking.
+	// Strict means that locks never expire, because nothing fails. Check then requires locking
+	// reads to form a snapshot even if their transaction doesn't commit; see
+	// isolation.Transaction.Locking.
 	Strict bool
 
-	// counter is the clock of the history, and the source of unique values. The time package would
-	// not do as the clock, because in virtual time it shows the same time for many events.
+	// counter is the history's clock and the source of unique values. The time package wouldn't
+	// work as the clock, because in virtual time it reports the same time for many events.
 	counter atomic.Int64
 
-	mu           sync.Mutex            // guards all below
+	mu           sync.Mutex            // guards the fields below
 	operations   []porcupine.Operation // the raw calls
 	transactions []isolation.Transaction
 	counts       map[string]int // see Counts
 }
 
-// next advances the counter, and returns its new value.
+// next increments the counter and returns its new value.
 func (h *History) next() int64 { return h.counter.Add(1) }
 
-// Counts returns how many calls and transactions had which outcome, such as "raw calls done" or
+// Counts returns the number of calls and transactions by outcome, such as "raw calls done" or
 // "transactions unknown".
 func (h *History) Counts() map[string]int {
 	h.mu.Lock()
@@ -56,7 +57,7 @@ func (h *History) Counts() map[string]int {
 	return maps.Clone(h.counts)
 }
 
-// count counts the outcome of a call, and returns its error.
+// count tallies a call's outcome and returns its error.
 func (h *History) count(what string, err error) error {
 	outcome := " failed"
 	switch {
@@ -75,8 +76,8 @@ func (h *History) count(what string, err error) error {
 }
 
 // Check returns an error unless the raw calls are linearizable and the transactions are possible
-// under snapshot isolation. If the raw calls are not linearizable, Check draws them as an HTML page
-// in dir. Call it after all clients have ended.
+// under snapshot isolation. If the raw calls are not linearizable, Check renders them as an HTML
+// page in dir. Call it after all clients have finished.
 func (h *History) Check(dir string) error {
 	errs := []error{h.checkCalls(dir)}
 	transactions := slices.Clone(h.transactions)
@@ -94,11 +95,11 @@ func (h *History) Check(dir string) error {
 	return errors.Join(errs...)
 }
 
-// Client adds to a History. One goroutine may use it at a time. Its methods return the errors of
-// KV.
+// Client adds to a History. Only one goroutine may use it at a time. Its methods return the errors
+// from KV.
 type Client struct {
 	*History
-	ID     int // a small number: its row in the picture of a history
+	ID     int // a small number: its row in the history visualization
 	KV     *client.Client
 	Random *rand.Rand
 }

@@ -1,5 +1,5 @@
-// Raw calls, and the check that they are linearizable. Each key is checked by itself, so a call on
-// several keys is recorded as one operation for each key.
+// Raw calls and their linearizability check. Each key is checked separately, so a call on several
+// keys is recorded as one operation per key.
 
 package workload
 
@@ -17,10 +17,10 @@ import (
 	"tinykv/kv/client"
 )
 
-// operation is a call on one key. The value "" means that the key has none.
+// operation is a call on a single key. The value "" means that the key is absent.
 type operation struct {
 	key           int
-	reads, writes bool // a swap does both, unless it has failed
+	reads, writes bool // a swap does both, unless it failed
 	read, written string
 	unknown       bool // the client doesn't know the outcome
 }
@@ -32,7 +32,7 @@ func (c *Client) Call(ctx context.Context) error {
 	put := operation{key: key, writes: true, written: fmt.Sprint(c.next())}
 	var err error
 	called := c.next()
-	// Of 20 calls, on average 7 are puts, 1 is a delete, 3 are swaps, 2 are scans and 7 are gets.
+	// On average, 20 calls consist of 7 puts, 1 delete, 3 swaps, 2 scans and 7 gets.
 	n := c.Random.IntN(20)
 	switch {
 	case n < 7:
@@ -52,11 +52,11 @@ func (c *Client) Call(ctx context.Context) error {
 	return c.count("raw calls", err)
 }
 
-// record adds the operations of a call that has just returned err, and returns err. The argument
-// called is the time at which the call began.
+// record adds the operations of a call that has just returned err, and returns err. called is the
+// time at which the call began.
 //
 // A write with an unknown outcome may take effect at any later time, so it is recorded as never
-// returning. Other failed operations have no effect, and are not recorded.
+// returning. Other failed operations have no effect and are not recorded.
 func (c *Client) record(called int64, err error, ops ...operation) error {
 	returned := c.next()
 	c.mu.Lock()
@@ -80,7 +80,7 @@ func (c *Client) get(ctx context.Context, key int) (string, error) {
 	return string(value), c.record(called, err, operation{key: key, reads: true, read: string(value)})
 }
 
-// swap reads a key, and carries out a put if the key still has that value.
+// swap reads a key and then performs a put if the key still has the same value.
 func (c *Client) swap(ctx context.Context, put operation) error {
 	expected, err := c.get(ctx, put.key)
 	if err != nil {
@@ -92,13 +92,13 @@ func (c *Client) swap(ctx context.Context, put operation) error {
 	})
 	put.reads = true
 	put.read = expected
-	if err == nil && !got.Succeeded { // the swap has only read the key
+	if err == nil && !got.Succeeded { // the swap only read the key
 		put = operation{key: put.key, reads: true, read: string(got.Previous)}
 	}
 	return c.record(called, err, put)
 }
 
-// scan reads the keys from first, inclusive, to end, exclusive.
+// scan reads the keys from first (inclusive) to end (exclusive).
 func (c *Client) scan(ctx context.Context, first, end int) error {
 	opts := client.ScanOptions{Start: rawKey(first), End: rawKey(end)}
 	if c.Random.IntN(2) == 0 {
@@ -108,7 +108,7 @@ func (c *Client) scan(ctx context.Context, first, end int) error {
 	pairs, err := c.KV.Raw().Scan(ctx, opts, Keys)
 	values := map[string]string{}
 	for _, p := range pairs {
-		values[string(p.Key)] += string(p.Value) // a key that comes twice gets a value that was never written
+		values[string(p.Key)] += string(p.Value) // a key returned twice yields a value that was never written
 	}
 	var ops []operation
 	for key := first; key < end; key++ {
@@ -117,15 +117,15 @@ func (c *Client) scan(ctx context.Context, first, end int) error {
 	return c.record(called, err, ops...)
 }
 
-// register is the specification of a key. The state is its value.
+// register is the specification for a key. The state is the key's value.
 var register = porcupine.Model{
 	Init: func() any { return "" },
-	// Step reports whether the operation is legal in the state, and returns the next state.
+	// Step reports whether the operation is legal in this state and returns the next state.
 	Step: func(state, input, _ any) (bool, any) {
 		switch op := input.(operation); {
 		case op.reads && op.read != state:
-			// The key has another value than op expects. That is legal only for a swap with an
-			// unknown outcome, which has then failed.
+			// The key's value differs from what op expects. This is legal only for a swap with an
+			// unknown outcome, which must then have failed.
 			return op.unknown, state
 		case op.writes:
 			return true, op.written
@@ -145,11 +145,11 @@ var register = porcupine.Model{
 	DescribeState: func(state any) string { return fmt.Sprintf("%q", state) },
 }
 
-// checkTimeout bounds the check of a key, which usually takes milliseconds.
+// checkTimeout limits the time to check one key, which is usually milliseconds.
 const checkTimeout = 5 * time.Minute
 
 // checkCalls checks that the raw calls on each key are linearizable. For the first key that fails,
-// it draws the calls in dir/history.html.
+// it renders the calls to dir/history.html.
 func (h *History) checkCalls(dir string) error {
 	for key := range Keys {
 		ops := h.relevant(key)
@@ -169,8 +169,8 @@ func (h *History) checkCalls(dir string) error {
 	return nil
 }
 
-// relevant returns the operations on a key. It leaves out writes with an unknown outcome whose
-// value was never read: they can't matter, and each doubles the work of porcupine.
+// relevant returns the operations on a key. It omits writes with an unknown outcome whose value was
+// never read: they can't affect the result, and each one doubles porcupine's work.
 func (h *History) relevant(key int) (ops []porcupine.Operation) {
 	read := map[string]bool{}
 	for _, o := range h.operations {

@@ -18,16 +18,16 @@ import (
 // so that lists stay short.
 const generationTransactions = 1000
 
-// generation returns the number of the set of keys that transactions use now. It starts at 0.
+// generation returns the number of the key set that transactions currently use, starting at 0.
 func (h *History) generation() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.transactions) / generationTransactions
 }
 
-// txnKeys returns the keys of a generation in order, such as "key0/2/list". Every fourth key is a
-// register, and the other keys are lists. Each key begins with a raw key, so a SplitKey separates
-// the keys of transactions, too.
+// txnKeys returns a generation's keys, such as "key0/2/list", in order. Every fourth key is a
+// register, and the rest are lists. Each key is prefixed with a raw key, so a SplitKey also
+// separates the transaction keys.
 func txnKeys(generation int) (keys []string) {
 	for i := range Keys {
 		kind := "list"
@@ -39,7 +39,7 @@ func txnKeys(generation int) (keys []string) {
 	return keys
 }
 
-// transaction is a transaction of a client that records its operations.
+// transaction is a client transaction that records its operations.
 type transaction struct {
 	*client.Txn
 	history *History
@@ -62,7 +62,7 @@ func (c *Client) begin(ctx context.Context) (*transaction, error) {
 	return c.newTransaction(txn, begin), nil
 }
 
-// outcomeOf returns what the error of a commit claims.
+// outcomeOf returns the outcome that a commit's error reports.
 func outcomeOf(err error) isolation.Outcome {
 	switch {
 	case err == nil:
@@ -82,12 +82,13 @@ func (t *transaction) end(outcome isolation.Outcome) {
 	t.history.transactions = append(t.history.transactions, t.record)
 }
 
-// run runs a transaction until it has no conflict. Each attempt is a transaction of the history.
+// run retries a transaction until it has no conflict. Each attempt is a separate transaction in the
+// history.
 func (c *Client) run(ctx context.Context, ops func(*transaction) error) error {
 	begin := c.next()
 	var attempt *transaction
 	err := c.KV.Run(ctx, func(txn *client.Txn) error {
-		if attempt != nil { // Run repeats the function, so the previous attempt had a conflict
+		if attempt != nil { // Run is retrying the function, so the previous attempt had a conflict
 			attempt.end(isolation.Aborted)
 		}
 		attempt = c.newTransaction(txn, begin)
@@ -99,8 +100,8 @@ func (c *Client) run(ctx context.Context, ops func(*transaction) error) error {
 	return err
 }
 
-// Transact reads and writes up to four keys in a transaction with a random commit mode. The
-// argument delay is how long the first attempt waits before it commits.
+// Transact reads and writes up to four keys in a transaction with a random commit mode. delay is
+// how long the first attempt waits before committing.
 func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 	err := c.run(ctx, func(t *transaction) error {
 		t.Mode = client.CommitMode(c.Random.IntN(3)) // OnePhase, AsyncCommit or TwoPhase
@@ -117,18 +118,19 @@ func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 				return err
 			}
 		}
-		if t.record.Locking { // hold the locks longer, so that other clients' prewrites meet them and wait
+		if t.record.Locking { // hold the locks longer so that other clients' prewrites encounter them and wait
 			delay += time.Duration(c.Random.IntN(50)) * time.Millisecond
 		}
 		time.Sleep(delay)
-		delay = 0 // the delay applies only to this attempt, and not to a retry
+		delay = 0 // the delay applies only to this attempt, not to retries
 		return nil
 	})
 	return c.count("transactions", err)
 }
 
-// LockInOrder locks some keys in one call, and rolls back. One call locks its keys in sorted order,
-// and such a transaction is never the victim of a deadlock. So LockInOrder makes only one attempt.
+// LockInOrder locks some keys in a single call and then rolls back. A single call locks its keys in
+// sorted order, and such a transaction is never a deadlock victim, so LockInOrder makes only one
+// attempt.
 func (c *Client) LockInOrder(ctx context.Context) error {
 	t, err := c.KV.Begin(ctx)
 	if err != nil {
@@ -143,8 +145,8 @@ func (c *Client) LockInOrder(ctx context.Context) error {
 	return t.LockKeys(ctx, keys...)
 }
 
-// Die writes some keys in a transaction whose client dies after a phase of the commit. It repeats
-// that after a conflict.
+// Die writes some keys in a transaction whose client dies after a given commit phase. It retries on
+// conflict.
 func (c *Client) Die(ctx context.Context, after client.CrashPoint) error {
 	for {
 		if err := c.dieOnce(ctx, after); !client.IsConflict(err) {
@@ -168,16 +170,16 @@ func (c *Client) dieOnce(ctx context.Context, after client.CrashPoint) error {
 		err = t.CommitAndDie(ctx, after)
 	}
 	if err == nil && after == client.AfterPrewrite {
-		t.end(isolation.Aborted) // the client has died before it committed the primary
+		t.end(isolation.Aborted) // the client died before committing the primary
 	} else {
 		t.end(outcomeOf(err))
 	}
 	return err
 }
 
-// ReadOld begins a transaction, and reads from its snapshot once per interval until ctx ends. It
-// continues after errors: one store may refuse the snapshot because of garbage collection, while
-// another store doesn't know of the collection yet and still serves the snapshot.
+// ReadOld begins a transaction and reads from its snapshot once per interval until ctx is done. It
+// continues after errors: one store may reject the snapshot because of garbage collection, while
+// another doesn't know about the collection yet and still serves the snapshot.
 func (c *Client) ReadOld(ctx context.Context, interval time.Duration) error {
 	t, err := c.begin(ctx)
 	if err != nil {
@@ -206,10 +208,9 @@ func (c *Client) readSome(ctx context.Context, t *transaction, keys []string) er
 	return t.batchGet(ctx, keys)
 }
 
-// batchGet reads keys, and records the reads. A Locking transaction locks the keys first, and then
-// sees their newest values instead of its snapshot. That still counts as snapshot isolation: the
-// transaction locks every key that it reads, so the values are a snapshot at the time of its
-// commit.
+// batchGet reads keys and records the reads. A Locking transaction locks the keys first and then
+// sees their newest values instead of its snapshot. This still counts as snapshot isolation: the
+// transaction locks every key it reads, so the values form a snapshot as of its commit.
 func (t *transaction) batchGet(ctx context.Context, keys []string) error {
 	var asBytes [][]byte
 	for _, key := range keys {
@@ -227,7 +228,7 @@ func (t *transaction) batchGet(ctx context.Context, keys []string) error {
 	return err
 }
 
-// scan reads consecutive keys with one scan, and records a read of each key.
+// scan reads consecutive keys in a single scan and records a read of each.
 func (t *transaction) scan(ctx context.Context, keys []string, reverse bool) error {
 	opts := client.ScanOptions{Start: []byte(keys[0]), End: []byte(keys[len(keys)-1] + "\x00")}
 	if reverse {
@@ -246,17 +247,17 @@ func (t *transaction) scan(ctx context.Context, keys []string, reverse bool) err
 	return nil
 }
 
-// recordRead records a read. A stored value is a list of numbers, separated by spaces.
+// recordRead records a read. A stored value is a space-separated list of numbers.
 func (t *transaction) recordRead(key string, value []byte) {
 	op := isolation.Op{Key: key}
 	for word := range strings.FieldsSeq(string(value)) {
-		n, _ := strconv.Atoi(word) // if it isn't a number: 0, which is never written
+		n, _ := strconv.Atoi(word) // a non-number yields 0, which is never written
 		op.Values = append(op.Values, n)
 	}
 	t.record.Ops = append(t.record.Ops, op)
 }
 
-// write replaces a register, or appends to a list.
+// write overwrites a register or appends to a list.
 func (t *transaction) write(ctx context.Context, key string) error {
 	op := isolation.Op{Kind: isolation.Write, Key: key, Values: []int{int(t.history.next())}}
 	var value []byte
@@ -266,8 +267,8 @@ func (t *transaction) write(ctx context.Context, key string) error {
 		}
 		read := t.record.Ops[len(t.record.Ops)-1] // batchGet has just recorded it
 		for _, n := range read.Values {
-			// The padding separates the numbers. It also makes a list outgrow mvcc.MaxShortValue
-			// soon.
+			// The padding separates the numbers. It also makes a list quickly outgrow
+			// mvcc.MaxShortValue.
 			value = fmt.Appendf(value, "%9d", n)
 		}
 		op.Kind = isolation.Append
@@ -276,8 +277,8 @@ func (t *transaction) write(ctx context.Context, key string) error {
 	return t.Set([]byte(key), fmt.Appendf(value, "%9d", op.Values[0]))
 }
 
-// WokenRequests returns the kinds of requests that have waited for a lock until it was released,
-// according to the text of a store's metrics: read, prewrite, lock.
+// WokenRequests returns the kinds of requests (read, prewrite, lock) that waited for a lock until
+// it was released, according to a store's metrics text.
 func WokenRequests(metrics string) []string {
 	woken := []string{}
 	for _, kind := range []string{"read", "prewrite", "lock"} {

@@ -12,20 +12,20 @@ import (
 	"time"
 )
 
-// operation performs one request for client c; n counts the operations of all clients from 0.
+// operation performs one request for client c; n numbers the operations across all clients, from 0.
 type operation func(c, n int) error
 
 // pace is the result of a run: throughput, latency and CPU time.
 type pace struct {
-	rate            float64 // operations per second, of all clients together
+	rate            float64 // operations per second, across all clients
 	p50, p99        time.Duration
-	servers, client time.Duration // CPU time per operation, where it was measured
-	busiest         time.Duration // CPU time per operation of the busiest server alone
-	aborted         float64       // the share of transactions that a write conflict aborted
+	servers, client time.Duration // CPU time per operation, if measured
+	busiest         time.Duration // CPU time per operation on the busiest server alone
+	aborted         float64       // the fraction of transactions aborted by a write conflict
 }
 
-// run spreads b.N operations over clients that each have one operation outstanding. It reports and
-// returns the throughput and the latency percentiles. The first error ends the benchmark.
+// run spreads b.N operations across clients, each with one operation outstanding. It reports and
+// returns the throughput and latency percentiles. The first error stops the benchmark.
 func run(b *testing.B, clients int, do operation) pace {
 	b.Helper()
 	var next atomic.Int64
@@ -79,7 +79,7 @@ func percentile(sorted []time.Duration, p int) time.Duration {
 
 func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }
 
-// ownCPU is the CPU time that this process has used.
+// ownCPU returns the CPU time used by this process.
 func ownCPU() time.Duration {
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {

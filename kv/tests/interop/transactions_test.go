@@ -240,7 +240,7 @@ func testDeadlockOverTwoStores(t *testing.T, cluster *launcher.Cluster) {
 	right, err := store.GetPDClient().GetRegion(t.Context(), []byte("deadlock/b"))
 	check(t, err)
 	require.NotEqual(t, created[0], right.Meta.GetId())
-	const leftLeader, rightLeader = 1, 2 // ids of stores
+	const leftLeader, rightLeader = 1, 2 // store ids
 	lead(t, cluster, store, created[0], leftLeader)
 	lead(t, cluster, store, right.Meta.GetId(), rightLeader)
 	testDeadlock(t, store)

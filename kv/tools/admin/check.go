@@ -1,4 +1,4 @@
-// The consistency check: it compares the checksums of a region's replicas at one index of its log.
+// The consistency check, which compares the checksums of a region's replicas at the same log index.
 
 package admin
 
@@ -16,9 +16,9 @@ import (
 // ErrInconsistent means that the replicas of a region have different data.
 var ErrInconsistent = errors.New("the replicas differ")
 
-// Check makes all replicas of a region compute a checksum, and returns the checksum if they agree.
-// If they differ, the error is ErrInconsistent, with the checksum of each store. It is also an
-// error if a replica has no result before ctx ends.
+// Check makes all replicas of a region compute a checksum and returns it if they agree. If they
+// differ, the error is ErrInconsistent and lists each store's checksum. Check also fails if a
+// replica still has no result when ctx is done.
 func (r Regions) Check(ctx context.Context, regionID uint64) (agreed statusapi.Checksum, err error) {
 	_, before, err := r.replicas(ctx, regionID)
 	if err != nil {
@@ -33,7 +33,7 @@ func (r Regions) Check(ctx context.Context, regionID uint64) (agreed statusapi.C
 		return agreed, err
 	}
 
-	// Poll the replicas until all have the new checksum.
+	// Poll the replicas until they all have the new checksum.
 	err = retry(ctx, func() error {
 		stores, replicas, err := r.replicas(ctx, regionID)
 		if err != nil {
@@ -66,9 +66,9 @@ func (r Regions) startCheck(ctx context.Context, regionID uint64) error {
 	return err
 }
 
-// compare returns the checksum if all replicas have the same checksum at the same index, and that
-// index is greater than the argument "after". replicas[i] is the replica on stores[i]. The error is
-// ErrRetry if a replica has no checksum at such an index yet.
+// compare returns the checksum if all replicas have the same one at the same index, and that index
+// is greater than "after". replicas[i] is the replica on stores[i]. The error is ErrRetry if a
+// replica doesn't have a checksum at such an index yet.
 func compare(stores []uint64, replicas []statusapi.RegionStatus, after uint64) (statusapi.Checksum, error) {
 	first := replicas[0].Checksum
 	equal := true
@@ -94,7 +94,7 @@ func compare(stores []uint64, replicas []statusapi.RegionStatus, after uint64) (
 	return first, nil
 }
 
-// replicas returns the stores of a region, ascending, and the status of the replica on each. The
+// replicas returns a region's stores in ascending order, and the status of the replica on each. The
 // status is zero if the store has no replica yet.
 func (r Regions) replicas(
 	ctx context.Context, regionID uint64,

@@ -1,4 +1,4 @@
-// The fail points of stores that run with --faults.
+// Fail points on stores running with --faults.
 
 package admin
 
@@ -16,18 +16,18 @@ import (
 	"tinykv/kv/security"
 )
 
-// FailPoints sets and lists the fail points of stores. Errors are one line.
+// FailPoints sets and lists fail points on stores. Its errors are one line long.
 type FailPoints struct {
 	Scheduler Scheduler
-	TLS       *security.TLS // nil: plain connections
+	TLS       *security.TLS // nil means plain connections
 }
 
-// Set gives a fail point of a store an action: see package failpoint.
+// Set sets the action for a fail point on a store; see package failpoint.
 func (f FailPoints) Set(ctx context.Context, storeID uint64, name, action string) error {
 	return f.call(ctx, storeID, http.MethodPut, "/fail/"+url.PathEscape(name), strings.NewReader(action), ignoreBody)
 }
 
-// List returns all fail points of a store.
+// List returns all fail points on a store.
 func (f FailPoints) List(ctx context.Context, storeID uint64) (states []failpoint.State, err error) {
 	err = f.call(ctx, storeID, http.MethodGet, "/fail", nil, func(body io.Reader) error {
 		return json.NewDecoder(body).Decode(&states)
@@ -35,8 +35,7 @@ func (f FailPoints) List(ctx context.Context, storeID uint64) (states []failpoin
 	return states, err
 }
 
-// call sends a request to the status address of a store, and passes the body of the response to the
-// function read.
+// call sends a request to a store's status address and passes the response body to read.
 func (f FailPoints) call(
 	ctx context.Context, storeID uint64, method, path string, body io.Reader, read func(io.Reader) error,
 ) error {

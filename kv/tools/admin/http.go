@@ -1,4 +1,4 @@
-// Requests over HTTP, to stores and schedulers.
+// HTTP requests to stores and schedulers.
 
 package admin
 
@@ -16,33 +16,32 @@ import (
 	"tinykv/kv/security"
 )
 
-// callTimeout bounds a request to a store or a scheduler, which may be paused or busy.
+// callTimeout is the timeout for a request to a store or scheduler, which may be paused or busy.
 const callTimeout = 10 * time.Second
 
-// ErrRetry means that the store or the scheduler does not respond, or can't serve the request at
-// present.
+// ErrRetry means that the store or scheduler isn't responding or can't serve the request right now.
 var ErrRetry = errors.New("try again")
 
-// errNotFound means that the response has the status 404.
+// errNotFound means that the response status was 404.
 var errNotFound = errors.New("not found")
 
 // Command posts a request such as "/check" to an address. The error wraps ErrRetry if the request
-// may succeed later. Any other error has the server's explanation.
+// may succeed later. Any other error includes the server's explanation.
 func Command(ctx context.Context, tls *security.TLS, addr, path string, args url.Values) error {
 	return call(ctx, tls, http.MethodPost, addr+path+"?"+args.Encode(), nil, ignoreBody)
 }
 
 func ignoreBody(io.Reader) error { return nil }
 
-// call sends a request to target, which is HOST:PORT and a path. It passes the body of a successful
-// response to the function read.
+// call sends a request to target, which is HOST:PORT followed by a path. It passes the body of a
+// successful response to read.
 func call(
 	ctx context.Context, tls *security.TLS, method, target string, body io.Reader, read func(io.Reader) error,
 ) error {
 	return callVia(ctx, tls.Transport(), method, tls.Scheme()+"://"+target, body, read)
 }
 
-// callVia is call with a given transport and a whole URL.
+// callVia is like call but takes a transport and a full URL.
 func callVia(
 	ctx context.Context, transport http.RoundTripper, method, url string, body io.Reader, read func(io.Reader) error,
 ) error {
@@ -61,8 +60,8 @@ func callVia(
 		return read(resp.Body)
 	}
 
-	// The body explains the error. A store sends plain text. A scheduler sends a JSON string: then
-	// Unmarshal succeeds, and overwrites the variable text.
+	// The body explains the error. A store sends plain text. A scheduler sends a JSON string, in
+	// which case Unmarshal succeeds and overwrites text.
 	line, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
 	text := strings.TrimSpace(string(line))
 	_ = json.Unmarshal(line, &text)

@@ -1,15 +1,15 @@
-// The removal of failed stores that had the majority of some regions' replicas. This file leads all
-// surviving stores through the steps of package recovery:
+// Removing failed stores that held a majority of some regions' replicas. This file takes all
+// surviving stores through the steps in package recovery:
 //
-//  1. Show a preview of the plan, and ask the user to confirm it.
-//  2. Make the failed stores tombstones in the scheduler.
-//  3. Stop all other stores, and make the final plan from their replicas.
+//  1. Show a preview of the plan and ask the user to confirm it.
+//  2. Mark the failed stores as tombstones in the scheduler.
+//  3. Stop all other stores and compute the final plan from their replicas.
 //  4. Ask the user again if the final plan loses more data than the preview.
 //  5. Send the plan to each store, which rebuilds its regions and resumes.
 //  6. Wait until all regions have leaders.
 //
-// A run is one call of RemoveFailedStores. Each run makes a new plan from what the stores have now,
-// because some stores may have carried out the plan of an earlier, interrupted run.
+// A run is one call to RemoveFailedStores. Each run computes a new plan from the stores' current
+// state, because some stores may have carried out the plan from an earlier, interrupted run.
 
 package admin
 
@@ -32,12 +32,12 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// recoveryStepTimeout bounds one step of one store. In the longest steps, the store applies the
-// remaining entries of all its raft logs.
+// recoveryStepTimeout is the timeout for one step on one store. In the longest steps, the store
+// applies the remaining entries in all of its raft logs.
 const recoveryStepTimeout = 10 * time.Minute
 
-// silentAfter is how long a store must send no heartbeat to count as silent. It is two intervals
-// between heartbeats.
+// silentAfter is how long a store must go without sending a heartbeat to count as silent: two
+// heartbeat intervals.
 const silentAfter = 20 * time.Second
 
 var errNoStore = errors.New("no stores are left: start a new cluster and use tinykv restore")
@@ -45,17 +45,17 @@ var errNoStore = errors.New("no stores are left: start a new cluster and use tin
 // Recovery removes failed stores from a cluster.
 type Recovery struct {
 	Scheduler *scheduler.Client
-	TLS       *security.TLS     // nil: plain connections
+	TLS       *security.TLS     // nil means plain connections
 	Transport http.RoundTripper // nil: TLS.Transport()
-	Out       io.Writer         // for the plan and the progress
-	// Confirm is called after the plan is shown, and before anything changes. It is called again if
-	// the final plan loses more. Its error ends the recovery.
+	Out       io.Writer         // for the plan and progress messages
+	// Confirm is called after the plan is shown and before anything changes. It is called again if
+	// the final plan loses more data. An error from it aborts the recovery.
 	Confirm func() error
 }
 
-// RemoveFailedStores removes stores for good, and rebuilds the regions that can't go on without
-// them. All other stores must run. It returns when regions with a leader cover all keys. After an
-// error or an interruption, call it again.
+// RemoveFailedStores permanently removes stores and rebuilds the regions that can't continue
+// without them. All other stores must be running. It returns once every key is in a region with a
+// leader. If it fails or is interrupted, call it again.
 func (r Recovery) RemoveFailedStores(ctx context.Context, failed []uint64) error {
 	states, err := r.survey(ctx, failed)
 	if err != nil {
@@ -76,7 +76,7 @@ func (r Recovery) RemoveFailedStores(ctx context.Context, failed []uint64) error
 	return nil
 }
 
-// run carries out the steps 2 to 6. The argument confirmed is the preview that the user has seen.
+// run carries out steps 2 to 6. confirmed is the preview the user has seen.
 func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.Plan) error {
 	for _, id := range failed {
 		fmt.Fprintf(r.Out, "removing store %d once it has been silent for 20 s\n", id)
@@ -115,7 +115,7 @@ func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.P
 	}
 	for _, id := range slices.Sorted(maps.Keys(states)) {
 		fmt.Fprintf(r.Out, "rebuilding the regions on store %d\n", id)
-		const running = 0 // the Stop of a store that has resumed
+		const running = 0 // the value of Stop once a store has resumed
 		request := statusapi.RecoveryState{Stop: runID, Plan: &plan}
 		if _, err := r.drive(ctx, id, "resume", request, running); err != nil {
 			return err
@@ -124,8 +124,8 @@ func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.P
 	return r.awaitLeaders(ctx, failed)
 }
 
-// allocateIDs gets a new id from the scheduler for each rebuilt region and each spare of the plan.
-// A spare is a further copy of a rebuilt region's keys, which another store keeps.
+// allocateIDs allocates a new id from the scheduler for each rebuilt region and each spare in the
+// plan. A spare is an extra copy of a rebuilt region's keys, kept by another store.
 func (r Recovery) allocateIDs(ctx context.Context, plan *recovery.Plan) (err error) {
 	for i := range plan.Rebuild {
 		if plan.Rebuild[i].ID, err = r.Scheduler.AllocID(ctx); err != nil {
@@ -140,11 +140,11 @@ func (r Recovery) allocateIDs(ctx context.Context, plan *recovery.Plan) (err err
 	return nil
 }
 
-// stopAll stops all stores that are not tombstones, and returns their states. The argument stop is
-// the id of this run.
+// stopAll stops all stores that are not tombstones and returns their states. stop is the id of this
+// run.
 //
-// stopAll lists the stores again after it has stopped each store. A new store may have joined since
-// the preview, and until all stores have stopped, replicas may move to the new store.
+// stopAll lists the stores again after stopping each one. A new store may have joined since the
+// preview, and replicas may move to it until all stores have stopped.
 func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusapi.RecoveryState, error) {
 	states := map[uint64]statusapi.RecoveryState{}
 	for {
@@ -168,16 +168,15 @@ func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusap
 	}
 }
 
-// survey returns the states of the surviving stores: all stores except tombstones and the stores
-// in the argument failed. It is an error if a surviving store doesn't answer, or if a failed store
-// answers.
+// survey returns the states of the surviving stores: all stores except tombstones and those listed
+// in failed. It returns an error if a surviving store doesn't respond or a failed store does.
 func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statusapi.RecoveryState, error) {
 	stores, err := r.Scheduler.AllStores(ctx)
 	if err != nil {
 		return nil, err
 	}
 	states := map[uint64]statusapi.RecoveryState{}
-	listed := map[uint64]bool{} // the stores that the scheduler knows
+	listed := map[uint64]bool{} // the stores known to the scheduler
 	for _, s := range stores {
 		id := s.Store.ID
 		listed[id] = true
@@ -206,7 +205,7 @@ func standaloneError(id uint64) error {
 	return fmt.Errorf("store %d is a standalone store, which has no replicas: use tinykv restore", id)
 }
 
-// checkFailed returns an error if a store answers, although the user has named it as failed.
+// checkFailed returns an error if a store responds even though the user listed it as failed.
 func (r Recovery) checkFailed(ctx context.Context, id uint64) error {
 	_, err := r.state(ctx, id)
 	if errors.Is(err, errNotFound) {
@@ -219,13 +218,13 @@ func (r Recovery) checkFailed(ctx context.Context, id uint64) error {
 	return nil
 }
 
-// survivorState returns the state of a store that should run.
+// survivorState returns the state of a store that should be running.
 func (r Recovery) survivorState(ctx context.Context, store scheduler.Store) (statusapi.RecoveryState, error) {
 	id := store.ID
 	state, err := r.state(ctx, id)
 	if err != nil {
-		// The store may be restarting after an interrupted run, so keep asking for a while. If it
-		// has just failed instead, its last heartbeat is older than silentAfter by then.
+		// The store may be restarting after an interrupted run, so keep trying for a while. If
+		// instead it has just failed, its last heartbeat will be older than silentAfter by then.
 		limit, cancel := context.WithTimeout(ctx, silentAfter)
 		defer cancel()
 		err = retry(limit, func() (err error) {
@@ -253,8 +252,8 @@ func (r Recovery) survivorState(ctx context.Context, store scheduler.Store) (sta
 }
 
 // checkStoresKnown returns an error if a store has replicas but is neither listed by the scheduler
-// nor failed, or if a failed store has never existed. A scheduler that has lost its data doesn't
-// list the failed stores, so only the replicas name them.
+// nor failed, or if a failed store never existed. A scheduler that has lost its data doesn't list
+// the failed stores, so only the replicas refer to them.
 func checkStoresKnown(states map[uint64]statusapi.RecoveryState, listed map[uint64]bool, failed []uint64) error {
 	hasReplicas := map[uint64]bool{}
 	for _, state := range states {
@@ -287,7 +286,7 @@ func (r Recovery) heartbeatAge(ctx context.Context, id uint64) (age time.Duratio
 	return time.Since(time.UnixMilli(info.LastMillis)).Round(time.Second), true
 }
 
-// plan makes a plan and shows it.
+// plan computes a plan and prints it.
 func (r Recovery) plan(ctx context.Context, states map[uint64]statusapi.RecoveryState) (recovery.Plan, error) {
 	infos, err := r.Scheduler.AllRegions(ctx)
 	if err != nil {
@@ -328,9 +327,9 @@ func (r Recovery) show(plan recovery.Plan) {
 	}
 }
 
-// drive posts req to /recovery/stop or /recovery/resume of a store, as path says. It repeats that
+// drive posts req to a store's /recovery/stop or /recovery/resume, depending on path. It retries
 // until the store reports a state with state.Stop == want, and returns that state. The caller sets
-// want to the id of the run for "stop", and to 0 for "resume". The store may restart meanwhile.
+// want to the run's id for "stop" and to 0 for "resume". The store may restart in the meantime.
 func (r Recovery) drive(
 	ctx context.Context, id uint64, path string, req statusapi.RecoveryState, want uint64,
 ) (state statusapi.RecoveryState, err error) {
@@ -362,14 +361,14 @@ func (r Recovery) drive(
 	return state, nil
 }
 
-// awaitLeaders waits until the scheduler knows a surviving leader for every key.
+// awaitLeaders waits until the scheduler knows of a surviving leader for every key.
 func (r Recovery) awaitLeaders(ctx context.Context, failed []uint64) error {
 	return retryStep(ctx, func(ctx context.Context) error {
 		regions, err := r.Scheduler.AllRegions(ctx)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrRetry, err)
 		}
-		// Walk through the regions in the order of their keys. All keys < next have a leader.
+		// Walk through the regions in key order. All keys < next have a leader.
 		var next []byte
 		for _, info := range regions {
 			leader := info.Leader.StoreID
@@ -389,14 +388,14 @@ func (r Recovery) awaitLeaders(ctx context.Context, failed []uint64) error {
 	})
 }
 
-// retryStep is the function retry with the time limit recoveryStepTimeout.
+// retryStep is like retry but times out after recoveryStepTimeout.
 func retryStep(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryStepTimeout)
 	defer cancel()
 	return retry(ctx, func() error { return try(ctx) })
 }
 
-// state asks a store for its state. If another store answers at that address, the error is
+// state asks a store for its state. If a different store responds at its address, the error is
 // ErrRetry.
 func (r Recovery) state(ctx context.Context, id uint64) (state statusapi.RecoveryState, err error) {
 	err = r.callStore(ctx, id, http.MethodGet, "/recovery", nil, func(body io.Reader) error {
@@ -412,8 +411,8 @@ func (r Recovery) state(ctx context.Context, id uint64) (state statusapi.Recover
 	return state, err
 }
 
-// callStore sends a request to the status address of a store. It looks the address up each time,
-// because a store may have another port after a restart.
+// callStore sends a request to a store's status address. It looks up the address each time, because
+// a store may use a different port after a restart.
 func (r Recovery) callStore(
 	ctx context.Context, id uint64, method, path string, body []byte, read func(io.Reader) error,
 ) error {

@@ -1,6 +1,6 @@
-// Changes of regions, and questions about the state of the cluster. For a change, Regions asks the
-// scheduler to start an operator, which is the scheduler's plan for changing one region. Then it
-// polls the scheduler until the region has changed.
+// Changing regions and querying the cluster's state. To make a change, Regions asks the scheduler
+// to start an operator, which is the scheduler's plan for changing one region. It then polls the
+// scheduler until the region has changed.
 
 package admin
 
@@ -22,7 +22,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Scheduler is the part of the scheduler's client that Regions needs.
+// Scheduler is the subset of the scheduler client that Regions needs.
 type Scheduler interface {
 	Members(ctx context.Context) (scheduler.Members, error)
 	RegionByID(ctx context.Context, id uint64) (scheduler.RegionInfo, bool, error)
@@ -30,20 +30,20 @@ type Scheduler interface {
 	Stores(ctx context.Context) ([]scheduler.StoreInfo, error)
 }
 
-// Regions changes the leaders and peers of regions. Its methods return when the scheduler sees the
-// change. If their context ends first, the operator continues. Errors are one line.
+// Regions changes the leaders and peers of regions. Its methods return once the scheduler sees the
+// change. If their context is done first, the operator keeps running. Errors are one line long.
 type Regions struct {
 	Scheduler Scheduler
-	TLS       *security.TLS // nil: plain connections
+	TLS       *security.TLS // nil means plain connections
 }
 
-// retryInterval is the time between two attempts. Most operators take a few milliseconds.
+// retryInterval is the time between attempts. Most operators take a few milliseconds.
 const retryInterval = 25 * time.Millisecond
 
-// operator is the body of a request for an operator: see doc/operations/pd-api.md.
+// operator is the body of an operator request; see doc/operations/pd-api.md.
 type operator map[string]any
 
-// Undrain ends the drain of a store, so that regions move to it again.
+// Undrain stops draining a store, so that regions can move to it again.
 func (r Regions) Undrain(ctx context.Context, storeID uint64) error {
 	if _, err := r.Scheduler.Store(ctx, storeID); err != nil {
 		return err
@@ -64,8 +64,8 @@ func (r Regions) TransferLeader(ctx context.Context, regionID, storeID uint64) e
 	return r.run(ctx, regionID, request, leads)
 }
 
-// AddPeer adds a replica of a region on a store, and returns when the replica has the data and a
-// vote.
+// AddPeer adds a replica of a region to a store and returns once the replica has the data and is a
+// voter.
 func (r Regions) AddPeer(ctx context.Context, regionID, storeID uint64) error {
 	request := operator{"name": "add-peer", "region_id": regionID, "store_id": storeID}
 	votes := func(_, now *scheduler.RegionInfo) bool {
@@ -75,8 +75,8 @@ func (r Regions) AddPeer(ctx context.Context, regionID, storeID uint64) error {
 	return r.run(ctx, regionID, request, votes)
 }
 
-// RemovePeer removes the replica of a region from a store. A region that lacks replicas then gets
-// another one, perhaps on the same store.
+// RemovePeer removes a region's replica from a store. If that leaves too few replicas, the region
+// gets a new one, possibly on the same store.
 func (r Regions) RemovePeer(ctx context.Context, regionID, storeID uint64) error {
 	request := operator{"name": "remove-peer", "region_id": regionID, "store_id": storeID}
 	return r.run(ctx, regionID, request, removedFrom(storeID))
@@ -93,8 +93,8 @@ func (r Regions) Move(ctx context.Context, regionID, from, to uint64) error {
 	return r.run(ctx, regionID, request, moved)
 }
 
-// Merge merges a region into its left neighbour, the target. First the region's replicas move to
-// the stores of the target.
+// Merge merges a region into its left neighbour, the target. The region's replicas first move to
+// the target's stores.
 func (r Regions) Merge(ctx context.Context, regionID, targetID uint64) error {
 	request := operator{"name": "merge-region", "source_region_id": regionID, "target_region_id": targetID}
 	gone := func(_, now *scheduler.RegionInfo) bool { return now.Region.ID == 0 }
@@ -105,8 +105,9 @@ func (r Regions) Merge(ctx context.Context, regionID, targetID uint64) error {
 // is zero if the region no longer exists.
 type goal func(before, now *scheduler.RegionInfo) bool
 
-// removedFrom returns the goal that the region has lost the peer that it had on a store. The goal
-// looks for that very peer and not for its store, because the store may have a new replica already.
+// removedFrom returns a goal that is reached once the region has lost the peer it had on a store.
+// The goal looks for that specific peer rather than its store, which may already have a new
+// replica.
 func removedFrom(storeID uint64) goal {
 	return func(before, now *scheduler.RegionInfo) bool {
 		peer, had := before.Region.PeerOn(storeID)
@@ -114,15 +115,15 @@ func removedFrom(storeID uint64) goal {
 	}
 }
 
-// run requests an operator, and waits until its goal is reached. Operators are not durable, and end
-// early if their region splits. So run repeats the request when the region has no operator.
+// run requests an operator and waits until its goal is reached. Operators are not durable and end
+// early if their region splits, so run resends the request whenever the region has no operator.
 func (r Regions) run(ctx context.Context, regionID uint64, request operator, reached goal) error {
 	before, err := r.find(ctx, regionID)
 	if err != nil {
 		return err
 	}
 	if reached(&before, &before) {
-		return nil // the region is as the caller wants it already
+		return nil // the region is already in the desired state
 	}
 	body, err := json.Marshal(request)
 	if err != nil {
@@ -166,7 +167,7 @@ func (r Regions) run(ctx context.Context, regionID uint64, request operator, rea
 	})
 }
 
-// hasOperator asks the scheduler whether an operator runs for a region.
+// hasOperator asks the scheduler whether an operator is running for a region.
 func (r Regions) hasOperator(ctx context.Context, regionID uint64) (bool, error) {
 	err := r.callScheduler(ctx, http.MethodGet, fmt.Sprint("/operators/", regionID), nil)
 	if errors.Is(err, errNotFound) {
@@ -175,8 +176,8 @@ func (r Regions) hasOperator(ctx context.Context, regionID uint64) (bool, error)
 	return err == nil, err
 }
 
-// callScheduler sends a request to the HTTP API of the scheduler that leads. PD has no gRPC calls
-// for these requests.
+// callScheduler sends a request to the scheduler leader's HTTP API. PD has no gRPC methods for
+// these requests.
 func (r Regions) callScheduler(ctx context.Context, method, path string, body []byte) error {
 	return r.askScheduler(ctx, method, path, body, ignoreBody)
 }
@@ -189,7 +190,7 @@ func (r Regions) Health(ctx context.Context) (health scheduler.Health, err error
 	return health, err
 }
 
-// SafePoints returns the GC safe point, and the services that hold it back.
+// SafePoints returns the GC safe point and the services holding it back.
 func (r Regions) SafePoints(ctx context.Context) (cluster.SafePoints, error) {
 	var res struct {
 		Bound    uint64 `json:"gc_safe_point"`
@@ -212,8 +213,8 @@ func (r Regions) SafePoints(ctx context.Context) (cluster.SafePoints, error) {
 	return points, nil
 }
 
-// askScheduler is callScheduler for a request whose response matters. It passes the body of a
-// successful response to read.
+// askScheduler is like callScheduler, but for requests whose response matters. It passes the body
+// of a successful response to read.
 func (r Regions) askScheduler(ctx context.Context, method, path string, body []byte, read func(io.Reader) error) error {
 	api, err := schedulerAPI(ctx, r.Scheduler)
 	if err != nil {
@@ -222,7 +223,7 @@ func (r Regions) askScheduler(ctx context.Context, method, path string, body []b
 	return call(ctx, r.TLS, method, api+path, bytes.NewReader(body), read)
 }
 
-// schedulerAPI returns the URL of the leading scheduler's HTTP API, without its scheme.
+// schedulerAPI returns the URL of the scheduler leader's HTTP API, without the scheme.
 func schedulerAPI(ctx context.Context, c Scheduler) (string, error) {
 	members, err := c.Members(ctx)
 	if err != nil {
@@ -232,7 +233,7 @@ func schedulerAPI(ctx context.Context, c Scheduler) (string, error) {
 	return leader + "/pd/api/v1", nil
 }
 
-// find returns what the scheduler knows about a region. It is an error if the region is unknown.
+// find returns what the scheduler knows about a region, or an error if the region is unknown.
 func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInfo, error) {
 	info, known, err := r.Scheduler.RegionByID(ctx, regionID)
 	if err == nil && !known {
@@ -241,10 +242,10 @@ func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInf
 	return info, err
 }
 
-// retry repeats try while try returns ErrRetry. When ctx ends, retry reports the last error that
-// try returned while ctx was still active. A later error would only say that ctx has ended.
+// retry calls try for as long as it returns ErrRetry. When ctx is done, retry reports the last
+// error try returned while ctx was still active. A later error would only say that ctx is done.
 func retry(ctx context.Context, try func() error) error {
-	var last error // the error to report when ctx ends
+	var last error // the error to report when ctx is done
 	for {
 		err := try()
 		if err == nil {
@@ -266,12 +267,12 @@ func retry(ctx context.Context, try func() error) error {
 	}
 }
 
-// statusTimeout is how long Status waits for the stores. A store that hangs must not use up the
-// caller's time.
+// statusTimeout is how long Status waits for the stores. A hung store must not use up the caller's
+// time.
 const statusTimeout = time.Second
 
-// Status returns the status that each region's leader reports, by region id. Stores that don't
-// answer soon are left out.
+// Status returns the status reported by each region's leader, keyed by region id. Stores that don't
+// respond promptly are omitted.
 func (r Regions) Status(ctx context.Context) (map[uint64]statusapi.RegionStatus, error) {
 	stores, err := r.Scheduler.Stores(ctx)
 	if err != nil {
@@ -282,7 +283,7 @@ func (r Regions) Status(ctx context.Context) (map[uint64]statusapi.RegionStatus,
 	answers := make(chan statusapi.Status)
 	for _, info := range stores {
 		go func() {
-			status, _ := statusapi.Get(ctx, r.TLS, info.Store.StatusAddress) // after an error, status has no regions
+			status, _ := statusapi.Get(ctx, r.TLS, info.Store.StatusAddress) // on error, status has no regions
 			answers <- status
 		}()
 	}
@@ -290,7 +291,7 @@ func (r Regions) Status(ctx context.Context) (map[uint64]statusapi.RegionStatus,
 	for range stores {
 		status := <-answers
 		for _, replica := range status.Regions {
-			// If several stores claim to lead a region, the claim in the highest term counts.
+			// If several stores claim to lead a region, the one with the highest term wins.
 			claimsToLead := replica.LeaderStore == status.StoreID
 			if claimsToLead && replica.Term >= regions[replica.ID].Term {
 				regions[replica.ID] = replica

@@ -1,11 +1,11 @@
-// Backup. It divides the keys into ranges: one for each region that exists when the backup begins.
-// Pairs are of several kinds: transactional, or raw in one of the column families. Backup saves the
-// pairs of each range and kind as a sequence of files. The name of a file has the kind, the
-// range's number, and the position in the sequence:
+// Backup divides the keys into ranges, one for each region that exists when the backup starts.
+// There are several kinds of pairs: transactional, or raw in one of the column families. Backup
+// saves the pairs for each range and kind as a sequence of files. A file's name consists of the
+// kind, the range number and the position in the sequence:
 //
 //	txn-000007-000.pairs  txn-000007-001.pairs  raw-default-000007-000.pairs ...
 //
-// After an interruption it reads the files that exist, and continues each range after their last
+// After an interruption, it reads the existing files and resumes each range after the last saved
 // key.
 
 package backup
@@ -35,19 +35,19 @@ import (
 const (
 	defaultFileBytes = 32 << 20
 	lockName         = "LOCK"
-	// A backup asks the scheduler to keep garbage collection from deleting the versions that the
-	// backup reads. This request is the hold, and it expires after holdTime. A running backup
-	// renews its hold once in each renewInterval. An interrupted backup can therefore be continued
-	// for about holdTime.
+	// A backup asks the scheduler to keep garbage collection from deleting the versions the backup
+	// reads. This request is called the hold, and it expires after holdTime. A running backup
+	// renews its hold every renewInterval, so an interrupted backup can be resumed for about
+	// holdTime.
 	holdTime      = time.Hour
 	renewInterval = time.Minute
 )
 
-// errCollected means that garbage collection has passed the timestamp of a backup.
+// errCollected means that garbage collection has advanced past a backup's timestamp.
 var errCollected = errors.New("may already have been deleted")
 
-// Backup saves the cluster to the directory, which must be missing, empty, or hold an interrupted
-// backup of this cluster.
+// Backup saves the cluster to the directory, which must be missing, be empty, or hold an
+// interrupted backup of this cluster.
 func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 	kinds, err := j.kinds(ctx)
 	if err != nil {
@@ -82,17 +82,17 @@ func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 	if err := errors.Join(atomicfile.SyncDir(vfs.Default, j.Dir), m.save(j.Dir)); err != nil {
 		return nil, err
 	}
-	_ = j.hold(ctx, m, 0) // after an error, the hold expires by itself
+	_ = j.hold(ctx, m, 0) // if this fails, the hold expires on its own
 	_ = os.Remove(filepath.Join(j.Dir, lockName))
 	return m, nil
 }
 
-// lockDirectory creates the directory if it is missing, and keeps other backups out of it.
+// lockDirectory creates the directory if needed and locks other backups out of it.
 func (j Job) lockDirectory() (io.Closer, error) {
 	if err := atomicfile.MakeDir(vfs.Default, j.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	// Check first, because the lock would leave a file in a directory that isn't ours.
+	// Check first, because locking would leave a file in a directory that isn't ours.
 	if _, err := j.interrupted(); err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (j Job) lockDirectory() (io.Closer, error) {
 	return lock, nil
 }
 
-// saveRanges saves all ranges, and returns their files, ordered by kind and then by key.
+// saveRanges saves all ranges and returns their files, ordered by kind and then by key.
 func (j Job) saveRanges(ctx context.Context, m *Manifest, kinds []Kind) ([]File, error) {
 	// Keep renewing the hold. Without it, the safe point could pass m.TS, and the stores would
 	// refuse the scans.
@@ -115,7 +115,7 @@ func (j Job) saveRanges(ctx context.Context, m *Manifest, kinds []Kind) ([]File,
 	defer stop()
 
 	ranges := len(m.Starts)
-	// files[k*ranges+i] has the files of kinds[k] in range i.
+	// files[k*ranges+i] holds the files for kinds[k] in range i.
 	files := make([][]File, len(kinds)*ranges)
 	save := func(ctx context.Context, i int, saved *atomic.Uint64) error {
 		for k, kind := range kinds {
@@ -131,9 +131,9 @@ func (j Job) saveRanges(ctx context.Context, m *Manifest, kinds []Kind) ([]File,
 	return slices.Concat(files...), err
 }
 
-// adviseBackup adds advice for the user to an error that has interrupted a backup. It also renews
-// the hold, so that the user has holdTime to continue. If garbage collection has passed the backup
-// already, it returns that error instead.
+// adviseBackup adds advice for the user to an error that interrupted a backup. It also renews the
+// hold, giving the user holdTime to resume. If garbage collection has already advanced past the
+// backup, it returns that error instead.
 func (j Job) adviseBackup(ctx context.Context, m *Manifest, err error) error {
 	if holdErr := j.hold(ctx, m, holdTime); errors.Is(holdErr, errCollected) {
 		return holdErr
@@ -145,7 +145,7 @@ func (j Job) adviseBackup(ctx context.Context, m *Manifest, err error) error {
 	return fmt.Errorf("%w; %s (within an hour)", err, advice)
 }
 
-// interrupted returns the manifest of the backup to continue, or nil if the directory is empty.
+// interrupted returns the manifest of the backup to resume, or nil if the directory is empty.
 func (j Job) interrupted() (*Manifest, error) {
 	m, err := loadManifest(j.Dir)
 	switch {
@@ -166,7 +166,7 @@ func (j Job) interrupted() (*Manifest, error) {
 	return m, nil
 }
 
-// begin returns the manifest of a new or interrupted backup, and holds the safe point back for it.
+// begin returns the manifest of a new or interrupted backup and holds back the safe point for it.
 func (j Job) begin(ctx context.Context) (*Manifest, error) {
 	m, err := j.interrupted()
 	if err != nil {
@@ -182,7 +182,7 @@ func (j Job) begin(ctx context.Context) (*Manifest, error) {
 		return nil, err
 	}
 	m = &Manifest{Format: manifestFormat, ClusterID: j.Client.Scheduler().ClusterID(), Starts: [][]byte{nil}}
-	// The first range begins at the empty key, and each further one at a greater key.
+	// The first range starts at the empty key, and each subsequent one at a greater key.
 	for _, r := range regions {
 		previous := m.Starts[len(m.Starts)-1]
 		if start := r.Region.Range.Start; bytes.Compare(start, previous) > 0 {
@@ -198,8 +198,8 @@ func (j Job) begin(ctx context.Context) (*Manifest, error) {
 	return m, m.save(j.Dir)
 }
 
-// hold asks the scheduler to keep the GC safe point below m.TS for the duration
-// d. A duration of 0 ends the hold. hold returns errCollected if it comes too late.
+// hold asks the scheduler to keep the GC safe point below m.TS for duration d. A duration of 0
+// releases the hold. hold returns errCollected if it is already too late.
 func (j Job) hold(ctx context.Context, m *Manifest, d time.Duration) error {
 	service := fmt.Sprint("backup-", m.TS)
 	earliestHold, err := j.Client.Scheduler().HoldSafePoint(ctx, service, m.TS-1, int64(d.Seconds()))
@@ -216,26 +216,26 @@ func (j Job) hold(ctx context.Context, m *Manifest, d time.Duration) error {
 	return nil
 }
 
-// saveRange saves the pairs of one kind in the range that begins at m.Starts[i], and returns their
-// files. It adds the bytes of each file to saved.
+// saveRange saves the pairs of one kind in the range starting at m.Starts[i] and returns their
+// files. It adds each file's byte count to saved.
 func (j Job) saveRange(
 	ctx context.Context, m *Manifest, kind Kind, i int, saved *atomic.Uint64,
 ) (files []File, err error) {
-	rest, err := scanOfRange(m, kind, i) // the part of the range that is not saved yet
+	rest, err := scanOfRange(m, kind, i) // the part of the range not yet saved
 	if err != nil {
 		return nil, err
 	}
 	name := func(n int) string { return fmt.Sprintf("%s-%06d-%03d.pairs", kind, i, n) }
-	more := true // rest may have pairs
+	more := true // rest may contain pairs
 	for more {
 		if len(rest.End) > 0 && bytes.Compare(rest.Start, rest.End) >= 0 {
 			break // rest is empty
 		}
-		// Keep the file of an interrupted backup if it is intact. Otherwise write the file.
+		// Keep the file from an interrupted backup if it is intact. Otherwise, write it.
 		next := File{Name: name(len(files)), Kind: kind}
 		f, err := next.read(j.Dir, func(backupfile.Pair) error { return ctx.Err() })
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, backupfile.ErrDamaged) {
-			// Remove the following file too: it might not begin where the new file will end.
+			// Remove the next file too: it might not start where the new file will end.
 			_ = os.Remove(filepath.Join(j.Dir, name(len(files)+1)))
 			err = j.retry(ctx, func() (err error) {
 				f, more, err = j.saveFile(ctx, next, m.TS, rest)
@@ -255,7 +255,7 @@ func (j Job) saveRange(
 	return files, nil
 }
 
-// scanOfRange returns the scan of the range that begins at m.Starts[i].
+// scanOfRange returns the scan for the range starting at m.Starts[i].
 func scanOfRange(m *Manifest, kind Kind, i int) (scan client.ScanOptions, err error) {
 	scan = client.ScanOptions{Start: m.Starts[i], TTLs: true}
 	if i+1 < len(m.Starts) {
@@ -264,7 +264,7 @@ func scanOfRange(m *Manifest, kind Kind, i int) (scan client.ScanOptions, err er
 	if kind != Txn {
 		return scan, nil
 	}
-	// Regions begin at encoded keys, but a transaction scans the user's keys.
+	// Regions start at encoded keys, but a transaction scans user keys.
 	if len(scan.Start) > 0 {
 		if scan.Start, err = mvcc.Key(scan.Start).User(); err != nil {
 			return scan, err
@@ -276,9 +276,9 @@ func scanOfRange(m *Manifest, kind Kind, i int) (scan client.ScanOptions, err er
 	return scan, err
 }
 
-// saveFile writes the first pairs of a scan to a file, and reports whether the scan may have more.
-// If the scan has no pairs, saveFile leaves no file. The argument f has only a name and a kind.
-// saveFile returns f with all fields filled in.
+// saveFile writes the first pairs from a scan to a file and reports whether the scan may have more.
+// If the scan is empty, it leaves no file behind. Only the name and kind are set in f; saveFile
+// returns it with all fields filled in.
 func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOptions) (_ File, more bool, err error) {
 	path := filepath.Join(j.Dir, f.Name)
 	out, err := os.Create(path + atomicfile.TempSuffix)

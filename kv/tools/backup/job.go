@@ -1,4 +1,4 @@
-// What backup and restore share: the kinds of pairs, parallel work, retries and progress.
+// Code shared by backup and restore: kinds of pairs, parallel work, retries and progress.
 
 package backup
 
@@ -24,23 +24,23 @@ import (
 )
 
 const (
-	// DefaultConcurrency is the number of ranges or files that are in progress at once.
+	// DefaultConcurrency is the number of ranges or files processed concurrently.
 	DefaultConcurrency = 4
-	// attempts is how often a step is tried. Within each attempt, the client retries for
+	// attempts is how many times a step is tried. Within each attempt, the client retries for
 	// client.DefaultTimeout.
 	attempts = 5
-	// progressInterval is the time between two lines of progress.
+	// progressInterval is the time between progress lines.
 	progressInterval = 2 * time.Second
 )
 
 // Job is a backup or a restore.
 type Job struct {
 	Client      *client.Client
-	TLS         *security.TLS // the client's TLS; nil: plain connections
+	TLS         *security.TLS // the client's TLS; nil means plain connections
 	Dir         string
 	Concurrency int       // 0: DefaultConcurrency
-	FileBytes   uint64    // a backup begins another file after this many bytes of keys and values; 0: 32 MiB
-	Out         io.Writer // for the progress
+	FileBytes   uint64    // a backup starts a new file after this many bytes of keys and values; 0 means 32 MiB
+	Out         io.Writer // for progress messages
 }
 
 // Kind is a key space: the transactional keys, or a column family of raw pairs.
@@ -54,7 +54,7 @@ const (
 	RawWrite   Kind = "raw-write"
 )
 
-// kinds returns the kinds that the cluster has.
+// kinds returns the kinds the cluster supports.
 func (j Job) kinds(ctx context.Context) ([]Kind, error) {
 	api, err := j.Client.Scheduler().API(ctx)
 	if err != nil {
@@ -66,12 +66,12 @@ func (j Job) kinds(ctx context.Context) ([]Kind, error) {
 	return []Kind{Txn, RawDefault, RawLock, RawWrite}, nil
 }
 
-// raw returns the raw API on the column family of a kind other than Txn.
+// raw returns the raw API for kind's column family. kind must not be Txn.
 func (j Job) raw(kind Kind) client.Raw {
 	return j.Client.Raw().CF(strings.TrimPrefix(string(kind), "raw-"))
 }
 
-// scan yields pairs of a kind. It reads transactional pairs at ts.
+// scan yields pairs of the given kind. It reads transactional pairs at ts.
 func (j Job) scan(ctx context.Context, kind Kind, ts uint64, opts client.ScanOptions) iter.Seq2[client.Pair, error] {
 	if kind == Txn {
 		return j.Client.AllAt(ctx, ts, opts)
@@ -85,10 +85,10 @@ func (j Job) timestamp(ctx context.Context) (uint64, error) {
 }
 
 // markKey is the key of the mark: a pair in the raw column family "lock" that exists while a
-// restore is unfinished. Its value names the backup that is being restored.
+// restore is unfinished. Its value identifies the backup being restored.
 var markKey = []byte("\xff\xffunfinished restore")
 
-// retry repeats a step while the cluster is unavailable.
+// retry retries a step while the cluster is unavailable.
 func (j Job) retry(ctx context.Context, try func() error) (err error) {
 	for range attempts {
 		err = try()
@@ -107,7 +107,7 @@ func isPermanent(err error) bool {
 		errors.As(err, new(*fs.PathError))
 }
 
-// adviseRetry returns what to do after an error that doesn't concern the backup's own files.
+// adviseRetry returns advice for an error unrelated to the backup's own files.
 func adviseRetry(err error) string {
 	if errors.Is(err, context.Canceled) {
 		return "run the command again to continue"
@@ -115,9 +115,9 @@ func adviseRetry(err error) string {
 	return "fix what tinykv shell status reports, then run the command again to continue"
 }
 
-// parallel calls do for each i from 0 to n-1, several calls at once, and stops at the first error.
-// It prints lines of progress, labelled with the argument what. The lines show the counter bytes,
-// to which the function do must add the amount of data that it has handled.
+// parallel calls do for each i from 0 to n-1, running several calls concurrently, and stops at the
+// first error. It prints progress lines labelled with the what argument. These show the bytes
+// counter, to which the do function must add the amount of data it has processed.
 func (j Job) parallel(
 	ctx context.Context, what string, n int, do func(ctx context.Context, i int, bytes *atomic.Uint64) error,
 ) error {
@@ -143,14 +143,14 @@ func (j Job) parallel(
 	}
 	err := g.Wait()
 	if err == nil {
-		err = ctx.Err() // the loop may have ended early
+		err = ctx.Err() // the loop may have exited early
 	}
 	stop()
 	show()
 	return err
 }
 
-// every calls f in the background, once in each interval, until stop has returned.
+// every calls f in the background, once per interval, until stop returns.
 func every(ctx context.Context, interval time.Duration, f func()) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup

@@ -1,5 +1,5 @@
-// The manifest describes a backup and its data files. The file backup.json holds the manifest
-// together with the SHA-256 of the manifest's text: {"sha256": "...", "backup": {...}}.
+// The manifest describes a backup and its data files. It is stored in backup.json, together with
+// the SHA-256 of its text: {"sha256": "...", "backup": {...}}.
 
 package backup
 
@@ -32,12 +32,13 @@ type Manifest struct {
 	TS        uint64 `json:"timestamp,string"` // the transactional pairs are read at this timestamp
 	Complete  bool   `json:"complete"`
 
-	// Starts has the first keys of the regions when the backup began. A complete backup has none.
+	// Starts holds the regions' start keys as of when the backup began. It is empty in a complete
+	// backup.
 	Starts [][]byte `json:"starts,omitempty"`
 	Files  []File   `json:"files,omitempty"` // empty until the backup is complete
 }
 
-// File describes a data file, which has at least one pair.
+// File describes a data file, which contains at least one pair.
 type File struct {
 	Name  string `json:"name"`
 	Kind  Kind   `json:"kind"`
@@ -46,7 +47,7 @@ type File struct {
 	backupfile.Summary
 }
 
-// Checksum returns the checksum of all pairs of a kind.
+// Checksum returns the checksum of all pairs of the given kind.
 func (m *Manifest) Checksum(kind Kind) (sum backupfile.Checksum) {
 	for _, f := range m.Files {
 		if f.Kind == kind {
@@ -94,8 +95,8 @@ func loadManifest(dir string) (*Manifest, error) {
 	return m, nil
 }
 
-// read calls visit for each pair of a data file, and returns a description of what it has read.
-// Errors: fs.ErrNotExist, backupfile.ErrDamaged, an I/O error, or the error from visit.
+// read calls visit for each pair in a data file and returns a description of what it read. Errors:
+// fs.ErrNotExist, backupfile.ErrDamaged, an I/O error, or the error from visit.
 func (f File) read(dir string, visit func(backupfile.Pair) error) (File, error) {
 	found := File{Name: f.Name, Kind: f.Kind}
 	if !filepath.IsLocal(f.Name) {
@@ -123,7 +124,7 @@ func (f File) read(dir string, visit func(backupfile.Pair) error) (File, error) 
 	}
 }
 
-// note updates First and Last for the next key of the file.
+// note updates First and Last with the next key in the file.
 func (f *File) note(key []byte) {
 	if f.First == nil {
 		f.First = append([]byte{}, key...)
@@ -131,5 +132,5 @@ func (f *File) note(key []byte) {
 	f.Last = append(f.Last[:0], key...)
 }
 
-// after returns the least key above the file's last key.
+// after returns the smallest key greater than the file's last key.
 func (f File) after() []byte { return append(slices.Clip(f.Last), 0) }

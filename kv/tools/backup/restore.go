@@ -1,13 +1,13 @@
-// Restore loads a backup into a cluster, in these steps:
+// Restore loads a backup into a cluster as follows:
 //
-//  1. Check the cluster, all files, and the free space of the stores.
-//  2. Advance the cluster's timestamps beyond the backup's.
-//  3. Write the mark: a pair at markKey, which says that the restore is unfinished.
+//  1. Check the cluster, all files, and the stores' free space.
+//  2. Advance the cluster's timestamps past the backup's.
+//  3. Write the mark: a pair at markKey indicating that the restore is unfinished.
 //  4. Split and scatter the regions.
-//  5. Write each file to the cluster, and read it back.
+//  5. Write each file to the cluster and read it back.
 //  6. Remove the mark.
 //
-// After an interruption, Restore first compares each file with the cluster, and writes only the
+// After an interruption, Restore first compares each file with the cluster and writes only the
 // files that differ.
 
 package backup
@@ -32,21 +32,20 @@ import (
 )
 
 const (
-	// A batch fits into one request of the client, so that its transaction commits in one phase.
+	// A batch fits in a single client request, so that its transaction commits in one phase.
 	batchPairs = 512
 	batchBytes = 1 << 20
-	// splitsAtOnce bounds the keys of one request to the scheduler.
+	// splitsAtOnce limits the number of keys per scheduler request.
 	splitsAtOnce = 64
-	// expirySlack covers the rounding of times to live: a pair may be gone this long before its
-	// time.
+	// expirySlack allows for TTL rounding: a pair may expire this much earlier than expected.
 	expirySlack = 2 * time.Second
 )
 
-// errDiffers means that the cluster doesn't have exactly the pairs of a file.
+// errDiffers means that the pairs in the cluster don't exactly match those in a file.
 var errDiffers = errors.New("the cluster differs from the backup")
 
-// Restore loads the directory into the cluster, which must be empty, or hold an interrupted restore
-// of this backup. Raw pairs expire when they would have in the old cluster.
+// Restore loads the directory into the cluster, which must be empty or hold an interrupted restore
+// of this backup. Raw pairs expire at the same time as they would have in the old cluster.
 func (j Job) Restore(ctx context.Context) (*Manifest, error) {
 	m, err := j.loadComplete()
 	if err != nil {
@@ -66,19 +65,19 @@ func (j Job) Restore(ctx context.Context) (*Manifest, error) {
 	return m, nil
 }
 
-// prepare makes all checks that can refuse a backup, and advances the cluster's timestamps beyond
-// the backup's. resumed says that the cluster has the mark.
+// prepare runs all checks that can reject a backup and advances the cluster's timestamps past the
+// backup's. resumed reports whether the cluster has the mark.
 func (j Job) prepare(ctx context.Context, m *Manifest, mark []byte) (resumed bool, err error) {
 	stored, err := j.checkFiles(ctx, m)
 	if err != nil {
 		return false, err
 	}
-	// Check the cluster again, because it may have changed while the files were read.
+	// Check the cluster again, because it may have changed while the files were being read.
 	resumed, err = j.checkCluster(ctx, m, mark)
 	if err != nil {
 		return false, err
 	}
-	if !resumed { // after an interruption, it is unknown how much is left to write
+	if !resumed { // after an interruption, the amount left to write is unknown
 		if err := j.checkRoom(ctx, m, stored); err != nil {
 			return false, err
 		}
@@ -90,7 +89,7 @@ func (j Job) prepare(ctx context.Context, m *Manifest, mark []byte) (resumed boo
 	return resumed, err
 }
 
-// adviseRestore returns what to do after an error in the middle of a restore.
+// adviseRestore returns advice for an error in the middle of a restore.
 func adviseRestore(err error) string {
 	switch {
 	case errors.Is(err, errDiffers):
@@ -103,8 +102,8 @@ func adviseRestore(err error) string {
 	return adviseRetry(err)
 }
 
-// checkCluster returns an error unless the cluster can take the backup. resumed says that it has
-// the mark.
+// checkCluster returns an error unless the cluster can accept the backup. resumed reports whether
+// it has the mark.
 func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resumed bool, err error) {
 	kinds, err := j.kinds(ctx)
 	if err != nil {
@@ -134,7 +133,7 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 		return false, err
 	}
 	for _, kind := range kinds {
-		// One key is enough to refuse the cluster, so this loop ends at its first pair.
+		// One key is enough to reject the cluster, so this loop exits at the first pair.
 		for p, err := range j.scan(ctx, kind, now, client.ScanOptions{KeyOnly: true}) {
 			if err != nil {
 				return false, err
@@ -161,8 +160,7 @@ func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) e
 		return err
 	}
 	if err := j.split(ctx, m); err != nil {
-		// Go on: a standalone store can't split, and other stores split their regions when they
-		// grow.
+		// Continue: a standalone store can't split, and other stores split regions as they grow.
 		fmt.Fprintln(j.Out, "not all regions were split and scattered in advance:", err)
 	}
 
@@ -172,22 +170,22 @@ func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) e
 	if err := j.parallel(ctx, "restored files", len(m.Files), restore); err != nil {
 		return err
 	}
-	// End the announcement before removing the mark. Without the mark, a later run would refuse the
-	// cluster as not empty, and so could not end the announcement.
+	// End the announcement before removing the mark. Without the mark, a later run would reject the
+	// cluster as non-empty and so could not end the announcement.
 	if err := j.announce(ctx, 0); err != nil {
 		return err
 	}
 	return j.retry(ctx, func() error { return j.raw(RawLock).Delete(ctx, markKey) })
 }
 
-// restoreFile writes a file to the cluster, and reads it back. A resumed restore skips the file if
-// the cluster has it already.
+// restoreFile writes a file to the cluster and reads it back. A resumed restore skips the file if
+// the cluster already has it.
 func (j Job) restoreFile(ctx context.Context, f File, resumed bool, written *atomic.Uint64) error {
 	compare := func() error { return j.compare(ctx, f) }
 	if resumed {
 		err := j.retry(ctx, compare)
 		if err == nil {
-			return nil // the interrupted restore has written this file
+			return nil // the interrupted restore already wrote this file
 		}
 		if !errors.Is(err, errDiffers) {
 			return err
@@ -199,9 +197,9 @@ func (j Job) restoreFile(ctx context.Context, f File, resumed bool, written *ato
 	return j.retry(ctx, compare)
 }
 
-// announce makes the scheduler list an unfinished restore among the cluster's problems, for the
-// given number of seconds. 0 ends the announcement. The scheduler lists that problem for as long as
-// cluster.RestoreService holds the safe point.
+// announce makes the scheduler list an unfinished restore among the cluster's problems for the
+// given number of seconds. Passing 0 ends the announcement. The scheduler lists the problem for as
+// long as cluster.RestoreService holds the safe point.
 func (j Job) announce(ctx context.Context, seconds int64) error {
 	now, err := j.timestamp(ctx)
 	if err == nil {
@@ -210,21 +208,22 @@ func (j Job) announce(ctx context.Context, seconds int64) error {
 	return err
 }
 
-// split begins a region at the first key of each file, and spreads the new regions over the stores.
+// split starts a region at the first key of each file and spreads the new regions across the
+// stores.
 func (j Job) split(ctx context.Context, m *Manifest) error {
 	var keys [][]byte
 	for _, f := range m.Files {
 		key := f.First
 		if f.Kind == Txn {
-			key = mvcc.NewKey(key) // regions begin at encoded keys
+			key = mvcc.NewKey(key) // regions start at encoded keys
 		}
 		keys = append(keys, key)
 	}
 	slices.SortFunc(keys, bytes.Compare)
 	if len(keys) > 0 {
-		keys = keys[1:] // the first file uses the region that exists
+		keys = keys[1:] // the first file uses the existing region
 	}
-	var scatterErr error // the first failure ends the scattering, but the splits go on
+	var scatterErr error // scattering stops at the first failure, but splitting continues
 	for part := range slices.Chunk(keys, splitsAtOnce) {
 		created, _, err := j.Client.Scheduler().SplitRegions(ctx, part)
 		if err != nil {
@@ -237,7 +236,7 @@ func (j Job) split(ctx context.Context, m *Manifest) error {
 	return scatterErr
 }
 
-// writeFile writes the pairs of a file in batches. A batch may be written twice.
+// writeFile writes a file's pairs in batches. A batch may be written twice.
 func (j Job) writeFile(ctx context.Context, f File, written *atomic.Uint64) error {
 	var batch []backupfile.Pair
 	size := 0
@@ -264,7 +263,7 @@ func (j Job) writeFile(ctx context.Context, f File, written *atomic.Uint64) erro
 }
 
 // write writes one batch to the cluster: transactional pairs in one transaction, and raw pairs with
-// the time to live that they have left. It skips raw pairs that have expired.
+// their remaining time to live. It skips expired raw pairs.
 func (j Job) write(ctx context.Context, kind Kind, batch []backupfile.Pair) error {
 	if kind == Txn {
 		return j.Client.Run(ctx, func(t *client.Txn) error {
@@ -294,8 +293,8 @@ func (j Job) write(ctx context.Context, kind Kind, batch []backupfile.Pair) erro
 	return j.raw(kind).BatchPut(ctx, pairs)
 }
 
-// compare reads the range of a file from the cluster, and returns errDiffers unless both have the
-// same pairs. The cluster may lack pairs that have expired.
+// compare reads a file's key range from the cluster and returns errDiffers unless both contain the
+// same pairs. Expired pairs may be missing from the cluster.
 func (j Job) compare(ctx context.Context, f File) error {
 	now, err := j.timestamp(ctx)
 	if err != nil {
@@ -304,7 +303,7 @@ func (j Job) compare(ctx context.Context, f File) error {
 	inCluster := j.scan(ctx, f.Kind, now, client.ScanOptions{Start: f.First, End: f.after()})
 	pull, stop := iter.Pull2(inCluster)
 	defer stop()
-	var got client.Pair // the next pair of the cluster
+	var got client.Pair // the next pair from the cluster
 	more := false       // got is valid
 	advance := func() (err error) {
 		got, err, more = pull()
@@ -326,9 +325,9 @@ func (j Job) compare(ctx context.Context, f File) error {
 		case more && bytes.Equal(got.Key, want.Key) && bytes.Equal(got.Value, want.Value):
 			return advance()
 		case more && bytes.Compare(got.Key, want.Key) <= 0:
-			return differs(got.Key) // the cluster has an extra key, or another value
+			return differs(got.Key) // the cluster has an extra key or a different value
 		case want.ExpiresAt == 0 || want.ExpiresAt > uint64(time.Now().Add(expirySlack).Unix()):
-			return differs(want.Key) // the cluster lacks a pair that has not expired
+			return differs(want.Key) // the cluster is missing an unexpired pair
 		}
 		return nil // the pair is missing because it has expired
 	})

@@ -1,4 +1,5 @@
-// Checks before a restore writes: the files of the backup, and the room in the cluster.
+// Checks that run before a restore writes anything: the backup's files and the cluster's free
+// space.
 
 package backup
 
@@ -17,8 +18,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Verify reads all files of the backup, and returns an error unless it is complete and intact. It
-// needs no Client.
+// Verify reads all files in the backup and returns an error unless it is complete and intact. It
+// doesn't need a Client.
 func (j Job) Verify(ctx context.Context) (*Manifest, error) {
 	m, err := j.loadComplete()
 	if err != nil {
@@ -28,7 +29,7 @@ func (j Job) Verify(ctx context.Context) (*Manifest, error) {
 	return m, err
 }
 
-// loadComplete returns the manifest. It is an error if the directory has no complete backup.
+// loadComplete returns the manifest, or an error if the directory doesn't hold a complete backup.
 func (j Job) loadComplete() (*Manifest, error) {
 	if err := atomicfile.CheckLocal(j.Dir); err != nil {
 		return nil, err
@@ -46,7 +47,7 @@ func (j Job) loadComplete() (*Manifest, error) {
 	return m, nil
 }
 
-// byteCounter is a writer that only counts.
+// byteCounter is a writer that only counts bytes.
 type byteCounter struct{ atomic.Uint64 }
 
 func (c *byteCounter) Write(p []byte) (int, error) {
@@ -54,9 +55,9 @@ func (c *byteCounter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// checkFiles reads all files, and compares them with the manifest. It returns how many bytes the
-// pairs take in a store, whose engine compresses them with snappy. That number is an estimate:
-// checkFiles compresses the pairs itself, and counts the output.
+// checkFiles reads all files and compares them with the manifest. It returns how many bytes the
+// pairs take up in a store, whose engine compresses them with snappy. This is an estimate:
+// checkFiles compresses the pairs itself and measures the output.
 func (j Job) checkFiles(ctx context.Context, m *Manifest) (stored uint64, err error) {
 	var compressed byteCounter
 	err = j.parallel(ctx, "checked files", len(m.Files), func(ctx context.Context, i int, bytes *atomic.Uint64) error {
@@ -72,33 +73,33 @@ func (j Job) checkFiles(ctx context.Context, m *Manifest) (stored uint64, err er
 	return compressed.Load(), err
 }
 
-// More than its tables fills the disk of a store: see kv/node/disk_space.go.
+// Tables aren't all that fills a store's disk; see kv/node/disk_space.go.
 const (
-	// logBytes bounds the files of the raft log: the entries of three leaders, and garbage.
+	// logBytes bounds the size of the raft log files: entries from three leaders, plus garbage.
 	logBytes = 256 << 20
-	// memtableBytes is the size of the memtables while one of them is flushed.
+	// memtableBytes is the size of the memtables while one of them is being flushed.
 	memtableBytes = 64 << 20
-	// compactedBytes bounds the tables of which a compaction makes a copy.
+	// compactedBytes bounds the size of the tables a compaction copies.
 	compactedBytes = 256 << 20
 )
 
-// roomForTables returns how many bytes of tables a store can take before it refuses puts. written
-// is the size of the writes without compression.
+// roomForTables returns how many more bytes of tables a store can accept before it refuses puts.
+// written is the uncompressed size of the writes.
 func roomForTables(disk *cluster.StoreStats, written uint64) uint64 {
 	recent := min(written, logBytes) + min(written, memtableBytes) // the latest writes are in both
 	free := disk.Available - min(disk.Available, disk.Reserve()+recent)
 	return free - min(free/2, compactedBytes)
 }
 
-// checkRoom returns an error unless the stores have room for all replicas of a backup, whose pairs
-// take this many bytes in a store.
+// checkRoom returns an error unless the stores have room for all replicas of a backup whose pairs
+// take up the given number of bytes in a store.
 func (j Job) checkRoom(ctx context.Context, m *Manifest, bytes uint64) error {
 	var written uint64
 	for _, f := range m.Files {
 		written += f.Bytes
 	}
 	pd := j.Client.Scheduler()
-	// The voters of the first region show how many replicas the cluster keeps.
+	// The first region's voters show how many replicas the cluster keeps.
 	first, _, err := pd.Region(ctx, nil)
 	if err != nil {
 		return err
@@ -110,15 +111,15 @@ func (j Job) checkRoom(ctx context.Context, m *Manifest, bytes uint64) error {
 	replicas := uint64(len(first.Region.Peers) - len(first.Learners))
 	room := uint64(0)
 	for _, listed := range stores {
-		info, err := pd.Store(ctx, listed.Store.ID) // Stores returns no statistics
+		info, err := pd.Store(ctx, listed.Store.ID) // Stores doesn't return statistics
 		if err != nil {
 			return err
 		}
-		free := bytes // assume enough room if the store reports no capacity
+		free := bytes // assume enough room if the store doesn't report its capacity
 		if disk := &info.Stats; disk.Capacity > 0 {
 			free = roomForTables(disk, written)
 		}
-		room += min(free, bytes) // a store takes at most one replica of each pair
+		room += min(free, bytes) // a store holds at most one replica of each pair
 	}
 	if room < bytes*replicas {
 		return fmt.Errorf(
@@ -129,8 +130,8 @@ func (j Job) checkRoom(ctx context.Context, m *Manifest, bytes uint64) error {
 	return nil
 }
 
-// readExactly calls visit for each pair of a file. It is an error if the file is not the one that
-// the manifest describes.
+// readExactly calls visit for each pair in a file. It returns an error if the file doesn't match
+// its description in the manifest.
 func (j Job) readExactly(f File, visit func(backupfile.Pair) error) error {
 	found, err := f.read(j.Dir, visit)
 	switch {

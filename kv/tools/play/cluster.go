@@ -1,4 +1,4 @@
-// Cluster: its start and its end.
+// Starting and stopping a Cluster.
 
 package play
 
@@ -13,37 +13,38 @@ import (
 	"tinykv/scheduler/balance"
 )
 
-// defaultTick makes elections short: 0.5 to 1 s, half as long as with a server's default.
+// defaultTick keeps elections short: 0.5 to 1 s, half as long as with a server's default.
 const defaultTick = 50 * time.Millisecond
 
-// Config says what Start starts.
+// Config describes the cluster that Start starts.
 type Config struct {
 	Dir          string           // an empty directory for data and logs; required
-	LogDir       string           // an existing directory for the logs; "": Dir
+	LogDir       string           // an existing directory for logs; "" means Dir
 	Stores       int              // how many stores to start; more can be added later
-	Standalone   bool             // one store without replicas, whose process has the scheduler; Stores is 1
-	Program      launcher.Program // the program tinykv, which each store runs
-	TickInterval time.Duration    // the stores' Raft tick; 0: defaultTick
-	Balance      balance.Options  // the options of the scheduler
-	Flags        []string         // the flags of "tinykv serve", for all stores
+	Standalone   bool             // one store without replicas, whose process hosts the scheduler; Stores is 1
+	Program      launcher.Program // the tinykv program, which each store runs
+	TickInterval time.Duration    // the stores' Raft tick; 0 means defaultTick
+	Balance      balance.Options  // the scheduler's options
+	Flags        []string         // flags for "tinykv serve", passed to all stores
 
 	// NetworkDelay is added to each round trip to the scheduler or to a store with replicas.
 	NetworkDelay time.Duration
 
-	PreferredAddr string // the address of the scheduler; if it is empty or in use, any free one
+	PreferredAddr string // the scheduler's address; if empty or in use, any free address is used
 }
 
-// Cluster is a scheduler and stores. It is safe for concurrent use. Each error has one line.
+// Cluster consists of a scheduler and stores. It is safe for concurrent use. Its errors are one
+// line long.
 type Cluster struct {
 	*launcher.Cluster
 	cfg    Config
 	failed chan error // see Err
 
 	mu     sync.Mutex        // guards server
-	server *runningScheduler // nil: the scheduler does not run
+	server *runningScheduler // nil if the scheduler isn't running
 }
 
-// Start calls Launch, and returns when the first region has all its replicas.
+// Start calls Launch and returns once the first region has all its replicas.
 func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	c, err := Launch(ctx, cfg)
 	if err != nil {
@@ -56,7 +57,8 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-// Launch starts a scheduler and stores, and returns when they serve. After an error nothing runs.
+// Launch starts a scheduler and stores and returns once they are serving. If it fails, nothing is
+// left running.
 func Launch(ctx context.Context, cfg Config) (*Cluster, error) {
 	c, err := New(cfg)
 	if err != nil {
@@ -75,8 +77,8 @@ func Launch(ctx context.Context, cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-// New returns a cluster in which nothing runs yet. Its caller starts the scheduler first, and then
-// adds stores.
+// New returns a cluster in which nothing is running yet. The caller starts the scheduler first and
+// then adds stores.
 func New(cfg Config) (*Cluster, error) {
 	var flags []string
 	if !cfg.Standalone {
@@ -99,10 +101,10 @@ func New(cfg Config) (*Cluster, error) {
 	return &Cluster{Cluster: processes, cfg: cfg, failed: make(chan error, 1)}, nil
 }
 
-// Err returns a channel with the error of a scheduler that has ended by itself.
+// Err returns a channel that receives the error if a scheduler exits on its own.
 func (c *Cluster) Err() <-chan error { return c.failed }
 
-// Close kills all stores and stops the scheduler. Data and logs stay.
+// Close kills all stores and stops the scheduler. Data and logs are kept.
 func (c *Cluster) Close() {
 	c.Cluster.Close()
 	_ = c.StopScheduler() // the caller is done with the cluster

@@ -1,13 +1,13 @@
-// Package play runs the cluster of "tinykv play", which many tests use too. It is a
-// launcher.Cluster whose scheduler runs in this process, so that the web page of package page can
-// show what the scheduler decides. Its stores have short Raft ticks, and accept requests to inject
-// faults.
+// Package play runs the cluster behind "tinykv play", which many tests also use. It is a
+// launcher.Cluster whose scheduler runs in this process, so that the web page in package page can
+// show the scheduler's decisions. Its stores use short Raft ticks and accept fault injection
+// requests.
 //
 //	"tinykv play", tests ──► Cluster ──┬── scheduler, in this process
 //	                                   └── launcher.Cluster ──► tinykv serve --faults, for each store
 //
-// Package launcher has all that concerns processes: it kills, pauses, isolates and restarts stores.
-// This package adds what needs the database's own packages.
+// Package launcher handles all process management: it kills, pauses, isolates and restarts stores.
+// This package adds the parts that depend on the database's own packages.
 //
 // # Example
 //

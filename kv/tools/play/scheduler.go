@@ -1,4 +1,4 @@
-// The scheduler of a cluster, in this process.
+// The cluster's scheduler, which runs in this process.
 
 package play
 
@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	schedulerStartTimeout = 30 * time.Second // it takes less than a second on an idle machine
+	schedulerStartTimeout = 30 * time.Second // startup takes less than a second on an idle machine
 	schedulerStopTimeout  = 5 * time.Second
 )
 
-// runningScheduler is one run of the scheduler, from its start to its stop.
+// runningScheduler is one run of the scheduler, from start to stop.
 type runningScheduler struct {
 	*node.Node
 	log     *os.File
@@ -38,7 +38,7 @@ func (c *Cluster) StartScheduler() error { return c.startScheduler(nil) }
 // RecoverScheduler starts a new scheduler for a cluster whose old scheduler has lost its data.
 func (c *Cluster) RecoverScheduler(lost server.Recovery) error { return c.startScheduler(&lost) }
 
-// startScheduler starts the scheduler. lost is nil, except in a recovery.
+// startScheduler starts the scheduler. lost is nil except during recovery.
 func (c *Cluster) startScheduler(lost *server.Recovery) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,21 +72,21 @@ func (c *Cluster) startScheduler(lost *server.Recovery) error {
 	return nil
 }
 
-// reportFailure passes the error of a scheduler that ends by itself to Err.
+// reportFailure passes the scheduler's error to Err if the scheduler exits on its own.
 func (c *Cluster) reportFailure(s *runningScheduler) {
 	select {
 	case err := <-s.Err():
 		select {
 		case c.failed <- fmt.Errorf("the scheduler has exited: %w", err):
-		default: // an earlier failure has not been read
+		default: // an earlier failure is still unread
 		}
 	case <-s.stopped:
 	}
 }
 
-// listen listens on addr. If the port is in use, it tries again until ctx ends. A listener that was
+// listen listens on addr. If the port is in use, it retries until ctx is done. A listener that was
 // just closed may still hold the port, because a child process has copies of all sockets between
-// its fork and its exec.
+// fork and exec.
 func listen(ctx context.Context, addr string) (net.Listener, error) {
 	for {
 		lis, err := net.Listen("tcp", addr)
@@ -97,7 +97,7 @@ func listen(ctx context.Context, addr string) (net.Listener, error) {
 	}
 }
 
-// Operators returns the last operators that the scheduler has started, the oldest first.
+// Operators returns the operators the scheduler started most recently, oldest first.
 func (c *Cluster) Operators() []server.StartedOperator {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,7 +107,7 @@ func (c *Cluster) Operators() []server.StartedOperator {
 	return c.server.Operators()
 }
 
-// StopScheduler stops the scheduler. The stores go on.
+// StopScheduler stops the scheduler. The stores keep running.
 func (c *Cluster) StopScheduler() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,4 +1,4 @@
-// The status of the stores, and the transfer of leadership.
+// Store status and leadership transfer.
 
 package play
 
@@ -18,15 +18,15 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// maxTransfers is how many regions change their leader at a time.
+// maxTransfers limits the number of concurrent leader transfers.
 const maxTransfers = 32
 
-// Store is a launcher.StoreState whose status is decoded.
+// Store is a launcher.StoreState with its status decoded.
 type Store struct {
 	ID      uint64
 	Address string
-	PID     int    // 0: it does not run
-	State   string // alive, paused, killed, or what else happened to it
+	PID     int    // 0 if it isn't running
+	State   string // alive, paused, killed, or whatever else happened to it
 	Cut     bool   // it is cut off from all other stores
 	Status  statusapi.Status
 }
@@ -46,7 +46,7 @@ func (c *Cluster) Status(ctx context.Context, id uint64) (statusapi.Status, erro
 	return statusapi.Get(ctx, nil, c.StatusAddr(id))
 }
 
-// TransferLeader asks the scheduler to make a store the leader of all regions, and waits until the
+// TransferLeader asks the scheduler to make a store the leader of all regions and waits until the
 // store leads them.
 func (c *Cluster) TransferLeader(ctx context.Context, to uint64) error {
 	pd, err := scheduler.New(scheduler.Options{Addrs: []string{c.SchedulerAddr()}})
@@ -63,8 +63,8 @@ func (c *Cluster) TransferLeader(ctx context.Context, to uint64) error {
 		if err := transfers.Wait(); err != nil {
 			return err
 		}
-		// The transfers trust the scheduler, whose view is out of date if the store has just
-		// restarted or resumed. So ask the stores themselves which of them leads.
+		// The transfers rely on the scheduler, whose view is stale if the store has just restarted
+		// or resumed, so ask the stores themselves which one is the leader.
 		leaderByRegion := c.Leaders(ctx)
 		leaders := slices.Collect(maps.Values(leaderByRegion))
 		leadsAll := slices.Equal(slices.Compact(leaders), []uint64{to})

@@ -1,4 +1,4 @@
-// Commands on the cluster: its members, its stores, its time.
+// Commands for the cluster's members, stores and time.
 
 package shell
 
@@ -76,7 +76,8 @@ func clusterCommands() []command {
 	}
 }
 
-// tableResult is a table, followed by the cluster's problems and a footer. Both may be empty.
+// tableResult is a table followed by the cluster's problems and a footer, both of which may be
+// empty.
 type tableResult struct {
 	Columns  []string
 	Rows     [][]string
@@ -90,7 +91,7 @@ func (t tableResult) MarshalJSON() ([]byte, error) { return json.Marshal(t.value
 
 func (t tableResult) text() string { return t.textWithin(math.MaxInt) }
 
-// textWithin is like text, for a terminal of the given width.
+// textWithin is like text, but for a terminal of the given width.
 func (t tableResult) textWithin(columns int) string {
 	text := splitColumns(append([][]string{t.Columns}, t.Rows...), columns)
 	if len(t.Problems) > 0 {
@@ -99,12 +100,12 @@ func (t tableResult) textWithin(columns int) string {
 	return joinLines(text, t.footer)
 }
 
-// errCritical is the error of the command status if the cluster has a critical problem. Unlike
-// other errors it comes with a result, which Shell.Run prints.
+// errCritical is returned by the status command if the cluster has a critical problem. Unlike other
+// errors, it comes with a result, which Shell.Run prints.
 var errCritical = errors.New("the cluster has a critical problem")
 
-// timestampTimeout is how long the command status waits for a timestamp. A scheduler grants no
-// timestamps during its recovery.
+// timestampTimeout is how long the status command waits for a timestamp. A scheduler doesn't issue
+// timestamps during recovery.
 const timestampTimeout = time.Second
 
 func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
@@ -160,12 +161,12 @@ func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
 		"problems":            list(health),
 	}
 	if health.Critical() {
-		return t, errCritical // the shell prints the table nevertheless
+		return t, errCritical // the shell still prints the table
 	}
 	return t, nil
 }
 
-// tryTimestamp returns a new timestamp, or "?" if the scheduler grants none in time.
+// tryTimestamp returns a new timestamp, or "?" if the scheduler doesn't issue one in time.
 func (s *Shell) tryTimestamp(ctx context.Context) report {
 	ctx, cancel := context.WithTimeout(ctx, timestampTimeout)
 	defer cancel()
@@ -185,7 +186,7 @@ func serviceSafePoints(points cluster.SafePoints) object {
 	return services
 }
 
-// safePointText returns the safe point, and the services that hold it back.
+// safePointText returns the safe point and the services holding it back.
 func safePointText(points cluster.SafePoints) string {
 	text := "none yet"
 	if points.Bound != 0 {
@@ -197,14 +198,14 @@ func safePointText(points cluster.SafePoints) string {
 		}
 		hold := points.Services[name]
 		text += fmt.Sprintf("; %s holds it at %d", name, hold.At)
-		if hold.Expires != math.MaxInt64 { // MaxInt64: the hold never expires
+		if hold.Expires != math.MaxInt64 { // MaxInt64 means the hold never expires
 			text += " until " + time.Unix(hold.Expires, 0).Format(time.DateTime)
 		}
 	}
 	return text
 }
 
-// countText formats the length n of a list that was cut off at limit elements.
+// countText formats the length n of a list that is capped at limit elements.
 func countText(n, limit int) string {
 	if n == limit {
 		return fmt.Sprintf("at least %d", n)
@@ -247,7 +248,7 @@ func runStores(ctx context.Context, s *Shell, _ input) (result, error) {
 	t.Problems = slices.DeleteFunc(health, func(p scheduler.Problem) bool { return p.Store == 0 })
 	objects := []object{}
 	for _, listed := range stores {
-		info, err := s.opts.Cluster.Store(ctx, listed.Store.ID) // Stores returns no statistics
+		info, err := s.opts.Cluster.Store(ctx, listed.Store.ID) // Stores doesn't return statistics
 		if err != nil {
 			return nil, err
 		}
@@ -272,7 +273,7 @@ func runStores(ctx context.Context, s *Shell, _ input) (result, error) {
 	return t, nil
 }
 
-// storeObject returns the JSON of a row of the command stores.
+// storeObject returns the JSON for one row of the stores command.
 func storeObject(info scheduler.StoreInfo, health scheduler.Health) object {
 	labels := object{}
 	for _, l := range info.Store.Labels {
@@ -322,16 +323,16 @@ func parseStoreID(arg []byte) (id uint64, err error) {
 	return id, err
 }
 
-// stateName returns the column STATE for a store: "offline" if the store is being drained, followed
-// by the kinds of its problems. If there is nothing to list, it returns "up".
+// stateName returns a store's STATE column: "offline" if the store is being drained, followed by
+// the kinds of problems it has. If there is nothing to list, it returns "up".
 func stateName(s scheduler.Store, health scheduler.Health) string {
 	var kinds []string
 	if s.State == scheduler.Offline {
 		kinds = []string{"offline"}
 	}
 	for _, p := range health {
-		// A problem with regions concerns the store's replicas. Leave it out if kinds has an entry
-		// already, because the store's own problem explains the problems of its replicas.
+		// A problem that lists regions concerns the store's replicas. Omit it if kinds already has
+		// an entry, because the store's own problem explains those of its replicas.
 		explained := len(p.Regions) > 0 && len(kinds) > 0
 		if p.Store == s.ID && !explained {
 			kinds = append(kinds, p.Kind.String())

@@ -1,4 +1,4 @@
-// The table of commands. Help, completion and suggestions are made from it.
+// The command table. Help, completion and suggestions are derived from it.
 
 package shell
 
@@ -10,39 +10,39 @@ import (
 	"strings"
 )
 
-// command is an entry of the table.
+// command is an entry in the table.
 type command struct {
 	name      string
-	heading   string // of its group in help
+	heading   string // its group's heading in help
 	aliases   []string
 	args      string   // for help: KEY VALUE
-	choices   []string // possible values of the argument, if they are known
-	min       int      // fewest arguments
-	max       int      // most arguments; -1: any number
+	choices   []string // possible argument values, if known
+	min       int      // minimum argument count
+	max       int      // maximum argument count; -1 means no limit
 	flags     []flag
-	raw       bool   // it works on raw pairs only, and not in a transaction
-	unlimited bool   // its arguments say how long it takes, so Options.Timeout doesn't bound it
+	raw       bool   // works only on raw pairs, not in a transaction
+	unlimited bool   // its arguments determine its duration, so Options.Timeout doesn't apply
 	short     string // one line
 	long      string // more lines; may be empty
 	example   []string
 	run       func(ctx context.Context, s *Shell, in input) (result, error)
 }
 
-// flag is --name, or --name VALUE, anywhere after the name of a command.
+// flag is --name or --name VALUE, anywhere after the command name.
 type flag struct {
 	name  string
-	value string // name of its value; "": it has none
+	value string // name of its value; "" if it takes none
 	short string // one line of help
 	shown bool   // command.args already shows the flag
 }
 
-// input is the parsed words after the name of a command.
+// input holds the parsed words after the command name.
 type input struct {
 	args  [][]byte
-	flags map[string]string // the value of each flag that was given, by name; "" if it takes none
+	flags map[string]string // the value of each flag given, by name; "" if it takes none
 }
 
-// arg returns an argument, or nil if there are fewer.
+// arg returns argument i, or nil if there is none.
 func (in input) arg(i int) []byte {
 	if i < len(in.args) {
 		return in.args[i]
@@ -55,24 +55,24 @@ func (in input) has(flag string) bool {
 	return ok
 }
 
-// table is the list of commands, in the order of help.
+// table lists the commands in the order help shows them.
 type table []command
 
-// newTable returns the commands of a shell. If processes is nil, the table lacks the commands that
-// control the stores' processes, such as kill.
+// newTable returns a shell's commands. If processes is nil, the table omits the commands that
+// control store processes, such as kill.
 func newTable(processes Processes) table {
 	cluster := under("The cluster", append(clusterCommands(), failPointCommand()))
 	var faults table
 	if processes != nil {
 		faults = under("Store processes", processCommands(processes))
-		// processCommands has a status command that shows more.
+		// processCommands has a more detailed status command.
 		cluster = slices.DeleteFunc(cluster, func(c command) bool { return c.name == "status" })
 	}
 	return slices.Concat(under("Keys and values", dataCommands()), under("Transactions", transactionCommands()),
 		faults, cluster, under("Regions", regionCommands()), under("The shell", shellCommands()))
 }
 
-// under puts commands under a heading of help.
+// under puts commands under a help heading.
 func under(heading string, commands []command) table {
 	for i := range commands {
 		commands[i].heading = heading
@@ -80,7 +80,7 @@ func under(heading string, commands []command) table {
 	return commands
 }
 
-// usage returns the syntax of the command.
+// usage returns the command's syntax.
 func (c command) usage() string {
 	words := []string{c.name}
 	if c.args != "" {
@@ -94,8 +94,8 @@ func (c command) usage() string {
 	return strings.Join(words, " ")
 }
 
-// shortUsage returns the syntax for the list of all commands. A single flag appears without its
-// value, and several flags appear as "[--...]".
+// shortUsage returns the syntax shown in the list of all commands. A single flag appears without
+// its value, and multiple flags appear as "[--...]".
 func (c command) shortUsage() string {
 	words := []string{c.name}
 	if c.args != "" {
@@ -103,7 +103,7 @@ func (c command) shortUsage() string {
 	}
 	for i, f := range c.flags {
 		switch {
-		case f.shown: // c.args has the flag already
+		case f.shown: // c.args already includes the flag
 		case i+1 < len(c.flags): // more flags follow
 			return strings.Join(append(words, "[--...]"), " ")
 		default:
@@ -120,7 +120,7 @@ func (f flag) usage() string {
 	return "--" + f.name + " " + f.value
 }
 
-// find returns a command by name or alias. The error suggests the most similar name.
+// find looks up a command by name or alias. The error suggests the closest name.
 func (all table) find(name string) (command, error) {
 	for _, c := range all {
 		if c.name == name || slices.Contains(c.aliases, name) {
@@ -145,7 +145,7 @@ func (c command) parse(words []Word) (input, error) {
 			continue
 		}
 
-		// A flag's value follows "=", or is the next word.
+		// A flag's value either follows "=" or is the next word.
 		name, value, hasValue := strings.Cut(name, "=")
 		at := slices.IndexFunc(c.flags, func(f flag) bool { return f.name == name })
 		if at < 0 {
@@ -202,8 +202,8 @@ func (all table) nearest(name string) (string, bool) {
 	return best, edits <= maxEdits && edits < len(best)
 }
 
-// distance returns how many letters to insert, delete, replace or swap with their neighbour to turn
-// a into b.
+// distance returns the number of single-letter insertions, deletions, replacements or adjacent
+// swaps needed to turn a into b.
 func distance(a, b string) int {
 	// row[j] is the distance between a[:i] and b[:j]. above and twoAbove are the rows for i-1 and
 	// i-2.

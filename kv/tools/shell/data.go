@@ -1,5 +1,5 @@
-// Commands on keys and values. They work on Shell.kv, which is the open transaction if there is
-// one, and otherwise the raw API.
+// Commands for keys and values. They operate on Shell.kv, which is the open transaction if there is
+// one and the raw API otherwise.
 
 package shell
 
@@ -18,7 +18,7 @@ import (
 	"tinykv/kv/region"
 )
 
-// maxTTL is the longest time to live that a store accepts, in seconds.
+// maxTTL is the longest time to live a store accepts, in seconds.
 const maxTTL = math.MaxUint32
 
 // defaultLimit is how many pairs a scan shows: one or two screens.
@@ -34,7 +34,7 @@ var (
 )
 
 func dataCommands() []command {
-	const ascending, descending = false, true // the argument reverse of runScan
+	const ascending, descending = false, true // the reverse argument to runScan
 	return []command{
 		{
 			name:    "put",
@@ -228,7 +228,7 @@ func runBatchDelete(ctx context.Context, s *Shell, in input) (result, error) {
 	return okResult{true}, s.kv().BatchDelete(ctx, in.args)
 }
 
-// runScan returns the run function of the command scan, or of rscan if reverse is true.
+// runScan returns the run function for the scan command, or for rscan if reverse is true.
 func runScan(reverse bool) func(context.Context, *Shell, input) (result, error) {
 	return func(ctx context.Context, s *Shell, in input) (result, error) {
 		opts := client.ScanOptions{Start: in.arg(0), End: in.arg(1), KeyOnly: in.has("keys"), Reverse: reverse}
@@ -257,14 +257,14 @@ func runScan(reverse bool) func(context.Context, *Shell, input) (result, error) 
 	}
 }
 
-// nextPage returns the command that continues a scan. The argument last is the last key shown.
+// nextPage returns the command that continues a scan. last is the last key shown.
 func nextPage(opts client.ScanOptions, last []byte) string {
 	name := "scan"
 	start := last
 	if opts.Reverse {
-		name = "rscan" // its START is exclusive, so it doesn't show that key again
+		name = "rscan" // its START is exclusive, so that key isn't shown again
 	} else {
-		start = append(bytes.Clone(last), 0) // the least key above that key
+		start = append(bytes.Clone(last), 0) // the smallest key after that one
 	}
 	line := name + " " + Quote(start)
 	if len(opts.End) > 0 {
@@ -273,10 +273,10 @@ func nextPage(opts client.ScanOptions, last []byte) string {
 	return line
 }
 
-// prefixRange returns the bounds of a scan of all keys with a prefix.
+// prefixRange returns the bounds for scanning all keys with a prefix.
 func prefixRange(prefix []byte, reverse bool) (start, end []byte) {
-	// upper is the first key after all keys that have the prefix. To get it, drop the trailing 0xff
-	// bytes and increment the last byte. If no byte is left, there is no upper bound.
+	// upper is the first key after all keys with the prefix. To compute it, drop the trailing 0xff
+	// bytes and increment the last byte. If no bytes remain, there is no upper bound.
 	upper := bytes.Clone(prefix)
 	for len(upper) > 0 && upper[len(upper)-1] == 0xff {
 		upper = upper[:len(upper)-1]
@@ -332,7 +332,7 @@ func runTTL(ctx context.Context, s *Shell, in input) (result, error) {
 
 type ttlResult struct {
 	Found   bool  `json:"found"`
-	Seconds int64 `json:"seconds"` // 0: it never expires
+	Seconds int64 `json:"seconds"` // 0 means it never expires
 }
 
 func (r ttlResult) text() string {
@@ -395,7 +395,7 @@ func (in input) ttl() (time.Duration, error) {
 	return ttl, nil
 }
 
-// parseTTL parses a number of seconds, or a duration with a unit.
+// parseTTL parses a number of seconds or a duration with a unit.
 func parseTTL(text string) (time.Duration, error) {
 	seconds, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {

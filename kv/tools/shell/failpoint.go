@@ -1,4 +1,4 @@
-// The command failpoint: a store crashes, pauses or fails at a named point.
+// The failpoint command, which makes a store crash, pause or fail at a named point.
 
 package shell
 
@@ -10,7 +10,7 @@ import (
 	"tinykv/internal/sys/failpoint"
 )
 
-// FailPoints sets and lists the fail points of stores. It is an admin.FailPoints.
+// FailPoints sets and lists the stores' fail points. admin.FailPoints implements it.
 type FailPoints interface {
 	Set(ctx context.Context, store uint64, name, action string) error
 	List(ctx context.Context, store uint64) ([]failpoint.State, error)
@@ -44,7 +44,7 @@ func runFailPoint(ctx context.Context, s *Shell, in input) (result, error) {
 		return okResult{true}, s.opts.FailPoints.Set(ctx, store, name, action)
 	}
 
-	// With only a store, list its fail points.
+	// Given only a store, list its fail points.
 	states, err := s.opts.FailPoints.List(ctx, store)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-// The faults that a user makes with kill, pause and partition, as a part of the health report.
+// Faults that a user injects with kill, pause and partition, as part of the health report.
 
 package shell
 
@@ -11,12 +11,12 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// ExplainFaults returns the health report of a cluster whose processes the shell controls. Each
-// fault of a store comes first, with the command that undoes it.
+// ExplainFaults returns the health report for a cluster whose processes the shell controls. Store
+// faults come first, each with the command that undoes it.
 //
-// The scheduler notices a fault only after seconds, and can only guess its cause. So the fault
-// replaces the scheduler's problems that merely repeat it, and the ones that rest on the last
-// report of a leader that is gone.
+// The scheduler takes seconds to notice a fault and can only guess its cause. The fault therefore
+// replaces any of the scheduler's problems that merely repeat it or are based on the last report
+// from a leader that is gone.
 func ExplainFaults(health scheduler.Health, stores []Process) scheduler.Health {
 	var explained scheduler.Health
 	var commands []string
@@ -34,7 +34,7 @@ func ExplainFaults(health scheduler.Health, stores []Process) scheduler.Health {
 
 	led := ledRegions(stores)
 	for _, p := range health {
-		p.Remedy = strings.ReplaceAll(p.Remedy, "tinykv shell ", "") // the reader is in the shell
+		p.Remedy = strings.ReplaceAll(p.Remedy, "tinykv shell ", "") // the user is already in the shell
 		switch {
 		case len(commands) == 0:
 		case slices.Contains(symptomsOfAStore, p.Kind) && faulty[p.Store]:
@@ -53,21 +53,21 @@ func ExplainFaults(health scheduler.Health, stores []Process) scheduler.Health {
 }
 
 var (
-	// symptomsOfAStore are the problems that the scheduler sees in a store with a fault.
+	// symptomsOfAStore are the problems the scheduler sees in a faulty store.
 	symptomsOfAStore = []cluster.Kind{cluster.Disconnected, cluster.Down, cluster.DownPeer, cluster.PendingPeer}
-	// outages are the problems that several faults can cause together. The scheduler of a
-	// standalone store shares the faults of that store.
+	// outages are the problems that a combination of faults can cause. A standalone store's
+	// scheduler shares that store's faults.
 	outages = []cluster.Kind{cluster.NoMajority, cluster.NoLeader, cluster.NoScheduler}
 )
 
-// fault is something that has happened to a store, and that a command undoes.
+// fault is something that has happened to a store and that a command can undo.
 type fault struct {
-	kind cluster.Kind // the problem as which the scheduler will see it
+	kind cluster.Kind // how the scheduler will classify it
 	what string
-	undo string // the name of the command
+	undo string // the command name
 }
 
-// faultsOf returns the faults of a store, in the order in which to undo them.
+// faultsOf returns a store's faults in the order they should be undone.
 func faultsOf(s Process) (faults []fault) {
 	switch {
 	case s.PID == 0:

@@ -1,4 +1,4 @@
-// Commands on the shell itself.
+// Commands for the shell itself.
 
 package shell
 
@@ -43,8 +43,8 @@ func runHelp(_ context.Context, s *Shell, in input) (result, error) {
 	return textResult{helpOne(c)}, nil
 }
 
-// overview returns the names of all commands under their headings. Unlike the full list, it fits a
-// terminal of 24 rows.
+// overview returns all command names under their headings. Unlike the full list, it fits in a
+// 24-row terminal.
 func (all table) overview() string {
 	var b strings.Builder
 	for _, group := range all.groups() {
@@ -59,7 +59,7 @@ func (all table) overview() string {
 		"Keys and values may be \"quoted\"; \\xNN is the byte NN."
 }
 
-// groups splits the table by its headings.
+// groups splits the table by heading.
 func (all table) groups() (groups []table) {
 	for i, c := range all {
 		if i == 0 || c.heading != all[i-1].heading {
@@ -70,11 +70,11 @@ func (all table) groups() (groups []table) {
 	return groups
 }
 
-// helpColumn is the width of the first column of help, so that help fits a terminal of 80 columns.
+// helpColumn is the width of the first help column, chosen so that help fits in an 80-column
+// terminal.
 const helpColumn = 26
 
-// help returns the list of all commands. A usage that is wider than helpColumn gets a line of its
-// own.
+// help returns the list of all commands. A usage wider than helpColumn goes on its own line.
 func (all table) help() string {
 	var rows [][]string
 	for _, group := range all.groups() {
@@ -91,7 +91,7 @@ func (all table) help() string {
 			}
 		}
 	}
-	return alignColumns(rows[1:]) // without the first empty line
+	return alignColumns(rows[1:]) // drop the leading empty line
 }
 
 // helpOne returns the full description of one command.

@@ -1,4 +1,4 @@
-// Commands that a person types at a prompt, with history and completion.
+// Commands typed at a prompt, with history and completion.
 
 package shell
 
@@ -21,17 +21,18 @@ import (
 	"tinykv/kv/client"
 )
 
-// Terminal is how the prompt looks and where the history is.
+// Terminal specifies the prompt and where history is stored.
 type Terminal struct {
 	Prompt      string
-	HistoryFile string // if it is "" or not writable, the history ends with the session
+	HistoryFile string // if "" or not writable, history lasts only for the session
 }
 
-// RunInteractive runs commands from the terminal until quit, ctrl-D, ctrl-C at an empty prompt, or
-// the end of ctx. What a person types while a command runs is kept for the next prompt.
+// RunInteractive runs commands from the terminal until the user enters quit, ctrl-D, or ctrl-C at
+// an empty prompt, or until ctx is done. Anything typed while a command is running is kept for the
+// next prompt.
 func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
-	// Catch the signal of ctrl-C for the whole session, so that it can't kill the process between
-	// two commands. Nothing reads this channel.
+	// Catch the ctrl-C signal for the whole session so that it can't kill the process between
+	// commands. Nothing reads from this channel.
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)
 	defer signal.Stop(interrupts)
@@ -46,11 +47,11 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 	return s.runWithEditor(ctx, terminal)
 }
 
-// runWithoutEditor is for output that goes to a pipe, such as that of tee. Readline can't
-// draw there, so the terminal stays in line mode, and echoes by itself.
+// runWithoutEditor is used when output goes to a pipe, for example to tee. Readline can't draw
+// there, so the terminal stays in line mode and echoes input itself.
 func (s *Shell) runWithoutEditor(ctx context.Context, prompt string) error {
-	// Ctrl-C ends the session, because it also ends the program that reads the pipe. SIGPIPE
-	// must not prevent the caller's cleanup then, so it stays caught until the process ends.
+	// Ctrl-C ends the session because it also terminates the program reading the pipe. SIGPIPE must
+	// not then prevent the caller's cleanup, so keep catching it until the process exits.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	reading, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
@@ -76,9 +77,9 @@ func (s *Shell) runWithoutEditor(ctx context.Context, prompt string) error {
 	return nil
 }
 
-// runWithEditor reads the commands with readline.
+// runWithEditor reads commands with readline.
 func (s *Shell) runWithEditor(ctx context.Context, terminal Terminal) error {
-	typed := 0 // characters on the line; readline doesn't return them with an interrupt
+	typed := 0 // characters on the line; readline doesn't return them on an interrupt
 	config := &readline.Config{
 		Prompt:            terminal.Prompt,
 		HistoryFile:       writable(terminal.HistoryFile),
@@ -86,10 +87,10 @@ func (s *Shell) runWithEditor(ctx context.Context, terminal Terminal) error {
 		HistorySearchFold: true,
 		Listener: func(line []rune, _ int, _ rune) ([]rune, int, bool) {
 			typed = len(line)
-			return nil, 0, false // leave the line as it is
+			return nil, 0, false // leave the line unchanged
 		},
 	}
-	// Switch the terminal's mode here instead of in readline: terminal_unix.go says why.
+	// Switch the terminal mode here instead of in readline; terminal_unix.go explains why.
 	if mode, err := newTerminalMode(); err == nil {
 		config.FuncMakeRaw = func() error { return mode.edit(ctx) }
 		config.FuncExitRaw = mode.execute
@@ -100,7 +101,7 @@ func (s *Shell) runWithEditor(ctx context.Context, terminal Terminal) error {
 			if err := mode.suspend(ctx); err != nil {
 				fmt.Fprintln(s.opts.Err, "error: suspend:", err)
 			}
-			// After "kill %1", readline must return without another read from the terminal.
+			// After "kill %1", readline must return without reading from the terminal again.
 			return readline.CharInterrupt, ctx.Err() != nil
 		}
 		defer mode.restore()
@@ -141,7 +142,7 @@ func (s *Shell) runWithEditor(ctx context.Context, terminal Terminal) error {
 	return nil
 }
 
-// prompt returns the prompt: as in psql, a star says that a transaction has begun.
+// prompt returns the prompt. As in psql, an asterisk indicates an open transaction.
 func (s *Shell) prompt(text string) string {
 	if s.opts.Language != nil {
 		return s.opts.Language.Prompt()
@@ -164,7 +165,7 @@ func (s *Shell) runTyped(session context.Context, line string) (quit bool) {
 	case errors.Is(err, client.ErrUndetermined) && ctx.Err() != nil:
 		fmt.Fprintln(s.opts.Err, "stopped, but the outcome is undetermined: the write may still take effect")
 	case err != nil && errors.Is(ctx.Err(), context.Canceled):
-		// An order to the scheduler, or an SQL statement, can outlive the command too.
+		// An order to the scheduler or an SQL statement can also outlive the command.
 		fmt.Fprintln(s.opts.Err, "stopped waiting; the cluster may still finish what it started")
 	case err != nil:
 		fmt.Fprintln(s.opts.Err, "error:", err)
@@ -174,7 +175,7 @@ func (s *Shell) runTyped(session context.Context, line string) (quit bool) {
 	return false
 }
 
-// writable returns path if a history can be written there, and "" otherwise.
+// writable returns path if history can be written there, and "" otherwise.
 func writable(path string) string {
 	if path == "" {
 		return ""
@@ -187,11 +188,11 @@ func writable(path string) string {
 	return path
 }
 
-// completer completes the names of commands, their flags and their choices.
+// completer completes command names, flags and argument choices.
 type completer struct{ shell *Shell }
 
-// Do implements readline.AutoCompleter. It returns the missing rest of each completion, and the
-// length of the part that is typed already.
+// Do implements readline.AutoCompleter. It returns the remaining suffix of each completion and the
+// length of the part already typed.
 func (c completer) Do(line []rune, pos int) (suffixes [][]rune, shared int) {
 	candidates, typed := c.shell.table.complete(string(line[:pos]))
 	for _, word := range candidates {
@@ -200,7 +201,7 @@ func (c completer) Do(line []rune, pos int) (suffixes [][]rune, shared int) {
 	return suffixes, len([]rune(typed))
 }
 
-// complete returns the completions of the last word of line, and that word.
+// complete returns the completions for the last word of line, and the word itself.
 func (all table) complete(line string) (candidates []string, typed string) {
 	fields := strings.Fields(line)
 	if len(fields) > 0 && !strings.HasSuffix(line, " ") {
@@ -215,7 +216,7 @@ func (all table) complete(line string) (candidates []string, typed string) {
 	return candidates, typed
 }
 
-// wordsAfter returns the words that can follow fields: commands, flags, or choices of an argument.
+// wordsAfter returns the words that can follow fields: commands, flags, or argument choices.
 func (all table) wordsAfter(fields []string, wantFlag bool) (words []string) {
 	if len(fields) == 0 || slices.Equal(fields, []string{"help"}) {
 		for _, c := range all {

@@ -15,24 +15,25 @@ import (
 	"tinykv/kv/client"
 )
 
-// maxLineBytes bounds a line: the largest value with each byte escaped, and a key.
+// maxLineBytes limits the length of a line. It leaves room for the largest value with every byte
+// escaped, plus a key.
 const maxLineBytes = 64 << 20
 
-// ErrFailed means that a command of a pipe failed. The failure was reported when it happened.
+// ErrFailed means that a piped command failed. The failure was reported when it happened.
 var ErrFailed = errors.New("a command failed")
 
-// RunPipe runs each line of r until its end or quit. It reports failed commands with their line
-// numbers, continues, and then returns ErrFailed, unless Options.StopAtError is set. Empty lines
-// and lines that begin with # are ignored.
+// RunPipe runs each line of r until EOF or quit. Unless Options.StopAtError is set, it reports
+// failed commands with their line numbers, continues, and returns ErrFailed at the end. Empty lines
+// and lines beginning with # are ignored.
 //
-// A failure in a transaction rolls it back, and RunPipe skips the lines up to its commit or
-// rollback. Otherwise a typo would commit half a transaction, or its puts would write raw pairs.
-// It is also an error if the input ends inside a transaction, which is then rolled back.
+// A failure inside a transaction rolls it back, and RunPipe skips ahead to its commit or rollback.
+// Otherwise a typo would commit half a transaction, or its puts would write raw pairs. It is also
+// an error if the input ends inside a transaction, which is then rolled back.
 func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 	defer s.rollback()
 	lines := readLines(ctx, r)
 	failed, lineNumber := 0, 0
-	skipping := false // the lines belong to a transaction that has failed
+	skipping := false // the lines belong to a failed transaction
 	for {
 		var l line
 		select {
@@ -62,7 +63,7 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 			if errors.Is(err, client.ErrUndetermined) {
 				fmt.Fprintf(s.opts.Err, "line %d: %v\n", lineNumber, err)
 			}
-			return ctx.Err() // the command failed because ctx ended
+			return ctx.Err() // the command failed because ctx is done
 		}
 		if err == nil {
 			continue
@@ -77,26 +78,26 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 		case skipping:
 			fmt.Fprintf(s.opts.Err, "line %d: the transaction was rolled back; skipping to its commit or rollback\n",
 				lineNumber)
-		case s.txn != nil: // the line was a commit or a rollback with wrong arguments
+		case s.txn != nil: // the line was a commit or rollback with invalid arguments
 			fmt.Fprintf(s.opts.Err, "line %d: the transaction was rolled back\n", lineNumber)
 		}
 		s.rollback()
 	}
 }
 
-// isClosedOutput reports whether an error says that the reader of the output has ended, as head
-// does. A broken network connection has the same errno, but is no fs.PathError.
+// isClosedOutput reports whether err means that the program reading the output has exited, as head
+// does. A broken network connection has the same errno but is not an fs.PathError.
 func isClosedOutput(err error) bool {
 	failed, isFile := errors.AsType[*fs.PathError](err)
 	return isFile && errors.Is(failed, syscall.EPIPE)
 }
 
-// commandName returns the name of the shell's command that a line means, or "". It guesses only at
-// a begin: the puts after "begn" were not meant to write raw pairs either. A wrong guess at a
+// commandName returns the name of the shell command that a line refers to, or "". It guesses only
+// for begin, since the puts after "begn" weren't meant to write raw pairs either. Wrongly guessing
 // commit would end the skipping too early.
 func (s *Shell) commandName(line string) string {
 	if s.opts.Language != nil {
-		// The language has its own begin and commit. The shell's commands follow a backslash.
+		// The language has its own begin and commit. Shell commands start with a backslash.
 		var isCommand bool
 		if line, isCommand = strings.CutPrefix(strings.TrimSpace(line), `\`); !isCommand {
 			return ""
@@ -120,8 +121,8 @@ func (s *Shell) commandName(line string) string {
 	return ""
 }
 
-// summary returns the result of a pipe of n lines: ErrFailed with the number of failed lines, or
-// nil if no line has failed.
+// summary returns the result for n piped lines: ErrFailed with the number of failed lines, or nil
+// if none failed.
 func summary(failed, n int) error {
 	if failed > 0 {
 		return fmt.Errorf("%w: %d of %s", ErrFailed, failed, plural(n, "line"))
@@ -129,15 +130,15 @@ func summary(failed, n int) error {
 	return nil
 }
 
-// line is one line of a pipe. err is io.EOF after the last one.
+// line is one line from a pipe. err is io.EOF after the last one.
 type line struct {
 	text string
 	err  error
 }
 
-// readLines sends the lines of r to the channel that it returns. It reads in a goroutine, because a
-// read from a pipe can't be interrupted. The goroutine ends at the end of r, or when a read returns
-// after ctx has ended.
+// readLines sends the lines of r on the returned channel. It reads in a goroutine because a read
+// from a pipe can't be interrupted. The goroutine exits at the end of r, or when a read returns
+// after ctx is done.
 func readLines(ctx context.Context, r io.Reader) <-chan line {
 	lines := make(chan line)
 	send := func(l line) bool {

@@ -1,4 +1,4 @@
-// Commands on the stores as processes: they show them and inject faults.
+// Commands that show the store processes and inject faults into them.
 
 package shell
 
@@ -14,24 +14,24 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Processes are the stores of a cluster that the shell can kill, pause and cut off. Their errors
-// have one line.
+// Processes are a cluster's stores, which the shell can kill, pause and cut off. Each error is a
+// single line.
 type Processes interface {
 	// AddStore starts a new store and returns its id.
 	AddStore(ctx context.Context) (id uint64, err error)
-	// Stores returns the ids of the stores in ascending order.
+	// Stores returns the store ids in ascending order.
 	Stores() []uint64
 	// List returns the state of each store.
 	List(ctx context.Context) []Process
 	// Kill kills a store's process as kill -9 does.
 	Kill(store uint64) error
-	// Restart starts a store. It stops the process first if it runs.
+	// Restart starts a store, first stopping its process if it is running.
 	Restart(ctx context.Context, store uint64) error
 	// Pause stops a store's process as SIGSTOP does, until Resume.
 	Pause(store uint64) error
 	Resume(store uint64) error
-	// Cut drops all messages between a store and the other stores, until Heal. Clients still reach
-	// the store.
+	// Cut drops all messages between a store and the other stores until Heal. Clients can still
+	// reach the store.
 	Cut(ctx context.Context, store uint64) error
 	Heal(ctx context.Context, store uint64) error
 	// TransferLeader makes a store the leader of every region.
@@ -42,35 +42,35 @@ type Processes interface {
 type Process struct {
 	Store   uint64          `json:"id"`
 	Address string          `json:"address"`
-	PID     int             `json:"pid"`         // 0: the process doesn't run
+	PID     int             `json:"pid"`         // 0 if the process isn't running
 	State   string          `json:"state"`       // alive, paused, killed, or an error
 	Cut     bool            `json:"partitioned"` // the store is cut off from the other stores
 	Regions []ProcessRegion `json:"regions,omitempty"`
 }
 
-// ProcessRegion is what a store reports about its peer of a region.
+// ProcessRegion is what a store reports about its peer in a region.
 type ProcessRegion struct {
 	ID         uint64 `json:"id"`
-	Leader     uint64 `json:"leader"` // the leader's store, as the reporting store sees it; 0: unknown
+	Leader     uint64 `json:"leader"` // the leader's store, as the reporting store sees it; 0 if unknown
 	Term       uint64 `json:"term"`
 	Applied    uint64 `json:"applied"`
 	LogEntries uint64 `json:"log_entries"`
 }
 
-// afterKill is how long the command kill waits, so that the client notices that its connection to
-// the killed store has ended. Otherwise the client might send the next write of a script into that
-// connection, and could not tell whether the write has happened.
+// afterKill is how long the kill command waits for the client to notice that its connection to the
+// killed store has closed. Otherwise the client might send a script's next write on that connection
+// and be unable to tell whether it took effect.
 const afterKill = 200 * time.Millisecond
 
-// processCommands returns the commands that show and control the processes p.
+// processCommands returns the commands that show and control the processes in p.
 func processCommands(p Processes) []command {
 	var ids []string
 	for _, id := range p.Stores() {
 		ids = append(ids, strconv.FormatUint(id, 10))
 	}
 	type runFunc = func(context.Context, *Shell, input) (result, error)
-	// onStore turns an action on a store into the run function of a command. withoutContext does
-	// the same for an action that takes no context.
+	// onStore turns an action on a store into a command's run function. withoutContext does the
+	// same for an action that takes no context.
 	onStore := func(act func(ctx context.Context, store uint64) error) runFunc {
 		return func(ctx context.Context, _ *Shell, in input) (result, error) {
 			store, err := parseStore(in.args[0], p)
@@ -87,7 +87,7 @@ func processCommands(p Processes) []command {
 		defer time.Sleep(afterKill)
 		return p.Kill(store)
 	}
-	// withStoreArg gives a command a store as its only argument.
+	// withStoreArg makes a command take a store as its only argument.
 	withStoreArg := func(c command) command {
 		c.args = "STORE"
 		c.min = 1
@@ -174,12 +174,12 @@ func processCommands(p Processes) []command {
 	)
 }
 
-// healthTimeout bounds a request for the cluster's problems. The scheduler may be down: it runs in
-// the process of a standalone store, so it dies when that store is killed.
+// healthTimeout bounds a request for the cluster's problems. The scheduler may be down: it shares a
+// process with a standalone store, so it dies when that store is killed.
 const healthTimeout = time.Second
 
-// HealthOf calls ask for the problems that the scheduler sees. If ask fails or takes too long,
-// HealthOf returns a single problem, which says that the scheduler doesn't respond.
+// HealthOf calls ask to get the problems the scheduler sees. If ask fails or takes too long,
+// HealthOf returns a single problem saying that the scheduler isn't responding.
 func HealthOf(ctx context.Context, ask func(context.Context) (scheduler.Health, error)) scheduler.Health {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
@@ -253,8 +253,8 @@ func runHeal(p Processes) func(context.Context, *Shell, input) (result, error) {
 	}
 }
 
-// processTable returns the table of the command status, with one row for each store. The columns
-// TERM, APPLIED and LOG list a number for each region of the store.
+// processTable returns the table for the status command, with one row per store. The TERM, APPLIED
+// and LOG columns list a number for each region on the store.
 func processTable(all []Process) tableResult {
 	t := tableResult{Columns: []string{"STORE", "STATE", "LEADER OF", "TERM", "APPLIED", "LOG", "PID", "ADDRESS"}}
 	for _, p := range all {
@@ -301,10 +301,10 @@ func newestReports(all []Process) map[uint64]ProcessRegion {
 	return newest
 }
 
-// few is how many regions the table shows one by one.
+// few is how many regions the table lists individually.
 const few = 3
 
-// firstFew joins words, and replaces all but the first few with "and N more".
+// firstFew joins words, replacing all but the first few with "and N more".
 func firstFew(words []string) string {
 	if len(words) > few {
 		words = append(words[:few:few], fmt.Sprintf("and %d more", len(words)-few))
@@ -312,8 +312,8 @@ func firstFew(words []string) string {
 	return strings.Join(words, ", ")
 }
 
-// leaderNote returns the footer that names the leader of each region. leaders has the report with
-// the highest term for each region. The footer is needed because a leader that was cut off still
+// leaderNote returns the footer that names each region's leader. leaders holds the report with the
+// highest term for each region. The footer is needed because a leader that has been cut off still
 // reports itself as the leader in its own row.
 func leaderNote(leaders map[uint64]ProcessRegion) string {
 	var ids []uint64

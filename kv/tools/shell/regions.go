@@ -1,7 +1,6 @@
 // Commands that list, split, merge, move and check regions.
 //
-// In a cluster for transactions the regions begin at encoded keys. People type and see them
-// decoded.
+// In a transactional cluster, regions begin at encoded keys. Users type and see the decoded keys.
 
 package shell
 
@@ -20,7 +19,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// maxRegionsShown bounds the list of regions.
+// maxRegionsShown limits the number of regions listed.
 const maxRegionsShown = 1000
 
 func regionCommands() []command {
@@ -78,7 +77,7 @@ func regionCommands() []command {
 	}
 }
 
-// onRegion returns a command with the arguments REGION and STORE.
+// onRegion returns a command that takes REGION and STORE arguments.
 func onRegion(name, short string, act func(r Regions, ctx context.Context, region, store uint64) error) command {
 	return command{
 		name:  name,
@@ -101,7 +100,7 @@ func runMerge(ctx context.Context, s *Shell, in input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(ids) == 1 { // without REGION, the target takes over the next region in key order
+	if len(ids) == 1 { // without REGION, the target absorbs the next region in key order
 		all, err := s.opts.Cluster.ScanRegions(ctx, region.Range{}, maxRegionsShown)
 		if err != nil {
 			return nil, err
@@ -144,7 +143,7 @@ func parseIDs(words [][]byte) (ids []uint64, err error) {
 	return ids, nil
 }
 
-// boundary converts a key that a user typed to a region boundary. The empty key means "no bound"
+// boundary converts a key typed by the user to a region boundary. The empty key means "no bound"
 // and stays empty.
 func boundary(api scheduler.API, key []byte) []byte {
 	if api == scheduler.RawAPI || len(key) == 0 {
@@ -153,8 +152,8 @@ func boundary(api scheduler.API, key []byte) []byte {
 	return memcomparable.Encode(key)
 }
 
-// DecodeBoundary converts a region boundary to the key that a user types. It is the inverse of the
-// function boundary.
+// DecodeBoundary converts a region boundary to the key a user would type. It is the inverse of the
+// boundary function.
 func DecodeBoundary(api scheduler.API, boundary []byte) []byte {
 	if api == scheduler.TxnAPI {
 		if key, _, err := memcomparable.Decode(boundary); err == nil {
@@ -226,9 +225,9 @@ func runRegion(ctx context.Context, s *Shell, in input) (result, error) {
 	return s.regionTable(ctx, api, []scheduler.RegionInfo{info})
 }
 
-// regionTable returns a table with one row for each region of infos. The column LEADER says "none"
-// if the scheduler reports that the region has no leader or no majority, and "?" if it reports no
-// such problem but doesn't know the leader.
+// regionTable returns a table with one row per region in infos. The LEADER column shows "none" if
+// the scheduler reports that the region has no leader or no majority, and "?" if it reports no such
+// problem but doesn't know the leader.
 func (s *Shell) regionTable(
 	ctx context.Context, api scheduler.API, infos []scheduler.RegionInfo,
 ) (t tableResult, err error) {
@@ -260,7 +259,7 @@ func (s *Shell) regionTable(
 	return t, nil
 }
 
-// regionRow returns a region's row of the table, and its JSON.
+// regionRow returns a region's table row and its JSON.
 func regionRow(
 	api scheduler.API, info scheduler.RegionInfo, status map[uint64]statusapi.RegionStatus, leaderless map[uint64]bool,
 ) ([]string, object) {

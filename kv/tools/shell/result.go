@@ -1,4 +1,4 @@
-// Results of commands: text for people, JSON for programs. Keys and values are escaped in both.
+// Command results: text for people, JSON for programs. Keys and values are escaped in both.
 
 package shell
 
@@ -13,12 +13,12 @@ import (
 )
 
 // result is what a command returns. The shell prints its text, or its JSON encoding with --json.
-// The text has no line break at the end.
+// The text has no trailing newline.
 type result interface {
 	text() string
 }
 
-// isData reports whether a result has the user's values. A line break would falsify them.
+// isData reports whether a result contains the user's values. Line wrapping would alter them.
 func isData(res result) bool {
 	switch res.(type) {
 	case value, values, pairs, swapResult, mvccResult:
@@ -27,14 +27,14 @@ func isData(res result) bool {
 	return false
 }
 
-// okResult is the result of a command that only succeeds.
+// okResult is the result of a command that only reports success.
 type okResult struct {
 	OK bool `json:"ok"`
 }
 
 func (okResult) text() string { return "OK" }
 
-// textResult is free text.
+// textResult is free-form text.
 type textResult struct {
 	Text string `json:"text"`
 }
@@ -44,7 +44,7 @@ func (m textResult) text() string { return m.Text }
 // object is a JSON object. Its values are not formatted: sizes are in bytes, and nil means unknown.
 type object map[string]any
 
-// report is a result whose text is formatted for people, and whose JSON has the plain values.
+// report is a result whose text is formatted for people and whose JSON holds the plain values.
 type report struct {
 	shown  string
 	values object
@@ -134,8 +134,8 @@ func (v values) text() string {
 	return alignColumns(rows)
 }
 
-// wideCell is the width above which a cell doesn't widen its column: one long key would pad all
-// rows.
+// wideCell is the width above which a cell doesn't widen its column. Otherwise one long key would
+// pad every row.
 const wideCell = 64
 
 // alignColumns returns the rows as lines with aligned columns.
@@ -146,7 +146,7 @@ func alignColumns(rows [][]string) string {
 			if i == len(widths) {
 				widths = append(widths, 0)
 			}
-			// the last cell of a row needs no padding
+			// the last cell in a row needs no padding
 			if i+1 < len(cells) && screen.Width(cell) <= wideCell {
 				widths[i] = max(widths[i], screen.Width(cell))
 			}
@@ -167,10 +167,10 @@ func alignColumns(rows [][]string) string {
 	return strings.Join(lines, "\n")
 }
 
-// splitColumns is like alignColumns. Columns that don't fit into the width continue in a table
-// below, which repeats the first column.
+// splitColumns is like alignColumns, but columns that don't fit in width continue in a table below,
+// which repeats the first column.
 func splitColumns(rows [][]string, width int) string {
-	const least = 2 // the first column, and one more
+	const least = 2 // the first column plus one more
 	for n := len(rows[0]); ; n-- {
 		var left, right [][]string
 		for _, cells := range rows {
@@ -190,7 +190,7 @@ func splitColumns(rows [][]string, width int) string {
 	}
 }
 
-// joinLines joins the parts that are not empty.
+// joinLines joins the non-empty parts.
 func joinLines(parts ...string) string {
 	var kept []string
 	for _, p := range parts {

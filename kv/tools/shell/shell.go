@@ -1,4 +1,4 @@
-// Shell: its options, and how it runs one command.
+// The Shell type, its options, and how it runs a command.
 
 package shell
 
@@ -34,7 +34,7 @@ type KV interface {
 	Checksum(ctx context.Context, keys region.Range) (client.Checksum, error)
 }
 
-// Cluster is the part of the scheduler's client that the shell uses.
+// Cluster is the part of the scheduler client that the shell uses.
 type Cluster interface {
 	API(ctx context.Context) (scheduler.API, error)
 	Members(ctx context.Context) (scheduler.Members, error)
@@ -48,8 +48,8 @@ type Cluster interface {
 	Timestamp(ctx context.Context) (scheduler.Timestamp, error)
 }
 
-// Regions changes the leaders and replicas of regions, and asks for their status and health. It is
-// an admin.Regions.
+// Regions changes region leaders and replicas and queries region status and health. admin.Regions
+// implements it.
 type Regions interface {
 	Health(ctx context.Context) (scheduler.Health, error)
 	SafePoints(ctx context.Context) (cluster.SafePoints, error)
@@ -63,19 +63,19 @@ type Regions interface {
 	Check(ctx context.Context, region uint64) (statusapi.Checksum, error)
 }
 
-// Language is another language, such as SQL, that gets each line before the shell does.
+// Language is another language, such as SQL, that sees each line before the shell does.
 type Language interface {
 	// RunLine either runs the line itself and returns "", or returns a command for the shell to
 	// run.
 	RunLine(ctx context.Context, line string) (command string, err error)
 	// Prompt returns the text before the cursor.
 	Prompt() string
-	// Discard forgets the earlier lines of an unfinished statement, and reports whether there were
+	// Discard drops the earlier lines of an unfinished statement and reports whether there were
 	// any.
 	Discard() bool
 }
 
-// Options of a Shell.
+// Options configures a Shell.
 type Options struct {
 	KV           func(cf string) KV // the raw API on a column family
 	Transactions Transactions
@@ -85,21 +85,21 @@ type Options struct {
 	// Processes adds commands that inject faults; may be nil.
 	Processes Processes
 	Language  Language // may be nil
-	// StopAtError makes RunPipe end at the first line that fails, and return that line's error.
+	// StopAtError makes RunPipe stop at the first line that fails and return its error.
 	StopAtError bool
 
 	Out     io.Writer     // results
 	Err     io.Writer     // errors
-	JSON    bool          // results as one line of JSON each
-	Timeout time.Duration // bounds one command; 0: the client's timeout
+	JSON    bool          // print each result as one line of JSON
+	Timeout time.Duration // per command; 0 means the client's timeout
 }
 
 // Shell runs commands. Only one goroutine may use it.
 type Shell struct {
 	opts  Options
 	table table
-	cf    string      // column family of the commands; "" is default
-	txn   *client.Txn // the transaction that has begun, or nil
+	cf    string      // column family for commands; "" means default
+	txn   *client.Txn // the open transaction, or nil
 }
 
 // New returns a Shell.
@@ -108,11 +108,11 @@ func New(opts Options) *Shell {
 	return &Shell{opts: opts, table: newTable(opts.Processes)}
 }
 
-// errQuit is the error of the command that ends the shell.
+// errQuit is returned by the command that exits the shell.
 var errQuit = errors.New("quit")
 
-// Run runs a command and prints its result. If words is empty, Run does nothing. Errors have one
-// line: the command is unknown, has wrong arguments, or failed.
+// Run runs a command and prints its result. If words is empty, Run does nothing. An error is a
+// single line saying that the command is unknown, has invalid arguments, or failed.
 func (s *Shell) Run(ctx context.Context, words []Word) error {
 	if len(words) == 0 {
 		return nil
@@ -134,14 +134,14 @@ func (s *Shell) Run(ctx context.Context, words []Word) error {
 		defer cancel()
 	}
 	res, err := c.run(ctx, s, in)
-	// With errCritical, a command has a result that must be printed.
+	// A command that returns errCritical also has a result that must be printed.
 	if err != nil && !errors.Is(err, errCritical) {
 		return err
 	}
 	return errors.Join(s.write(res), err)
 }
 
-// withTimeout bounds ctx by the time of one command.
+// withTimeout applies the per-command timeout to ctx.
 func (s *Shell) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if s.opts.Timeout <= 0 {
 		return ctx, func() {}
@@ -163,8 +163,8 @@ func (s *Shell) RunLine(ctx context.Context, line string) (err error) {
 	return s.Run(ctx, words)
 }
 
-// RunArgs runs a command whose words come from the command line of the program. It interprets
-// escapes, and takes quotes literally.
+// RunArgs runs a command whose words come from the program's command line. It interprets escapes
+// but treats quotes literally.
 func (s *Shell) RunArgs(ctx context.Context, args []string) error {
 	var words []Word
 	for _, arg := range args {
@@ -178,8 +178,8 @@ func (s *Shell) RunArgs(ctx context.Context, args []string) error {
 	return s.RunOnce(ctx, words)
 }
 
-// RunOnce runs a command as a session of its own. It is an error to leave a transaction open, which
-// is then rolled back.
+// RunOnce runs a command in its own session. Leaving a transaction open is an error, and the
+// transaction is rolled back.
 func (s *Shell) RunOnce(ctx context.Context, words []Word) error {
 	defer s.rollback()
 	err := s.Run(ctx, words)
@@ -189,7 +189,7 @@ func (s *Shell) RunOnce(ctx context.Context, words []Word) error {
 	return s.endSession()
 }
 
-// RunSession is RunOnce for several lines. It stops at the first error.
+// RunSession is like RunOnce, but for multiple lines. It stops at the first error.
 func (s *Shell) RunSession(ctx context.Context, lines string) error {
 	defer s.rollback()
 	for _, line := range strings.Split(lines, "\n") {
@@ -228,7 +228,7 @@ func (s *Shell) write(res result) error {
 	return err
 }
 
-// kv returns the transaction, or else the raw API on the current column family.
+// kv returns the open transaction, or else the raw API on the current column family.
 func (s *Shell) kv() KV {
 	if s.txn != nil {
 		return transactional{txn: s.txn}

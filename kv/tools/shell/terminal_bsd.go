@@ -4,5 +4,5 @@ package shell
 
 import "golang.org/x/sys/unix"
 
-// The ioctl requests that read and set the mode of a terminal on macOS and the BSDs.
+// The ioctl requests that get and set the terminal mode on macOS and the BSDs.
 const getTermios, setTermios = unix.TIOCGETA, unix.TIOCSETA

@@ -7,7 +7,7 @@ import (
 	"errors"
 )
 
-// terminalMode is not available on this system: readline sets the mode of the terminal.
+// terminalMode is not available on this system, so readline sets the terminal mode.
 type terminalMode struct{}
 
 func newTerminalMode() (*terminalMode, error)       { return nil, errors.ErrUnsupported }

@@ -1,9 +1,9 @@
 //go:build linux || darwin || dragonfly || freebsd || netbsd || openbsd
 
-// The mode of the terminal. By default, readline switches the terminal back to line mode while a
-// command runs. In line mode the kernel interprets what a person types ahead: it consumes ctrl-D,
-// for instance. So this file keeps the terminal in character mode for the whole session. Bytes that
-// are typed ahead then wait unchanged until readline reads them.
+// Terminal modes. By default, readline switches the terminal back to line mode while a command
+// runs. In line mode the kernel interprets whatever the user types ahead: it consumes ctrl-D, for
+// instance. This file therefore keeps the terminal in character mode for the whole session, so
+// bytes typed ahead stay unchanged until readline reads them.
 
 package shell
 
@@ -16,11 +16,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// foregroundPoll is how often a process in the background checks whether it has the terminal. No
-// signal says so if the process is running.
+// foregroundPoll is how often a background process checks whether it has the terminal. A running
+// process receives no signal when it gets the terminal.
 const foregroundPoll = 100 * time.Millisecond
 
-// terminalMode switches the terminal on standard input.
+// terminalMode switches the mode of the terminal on standard input.
 type terminalMode struct {
 	fd       int
 	original *unix.Termios
@@ -35,8 +35,8 @@ func newTerminalMode() (*terminalMode, error) {
 	return &terminalMode{fd: fd, original: original}, nil
 }
 
-// edit sets the mode in which readline reads a line: ctrl-C is a character. In the background,
-// it first waits for "fg", or for the end of ctx.
+// edit sets the mode in which readline reads a line: ctrl-C is a character. In the background, it
+// first waits for "fg" or until ctx is done.
 func (m *terminalMode) edit(ctx context.Context) error {
 	for m.inBackground() && ctx.Err() == nil {
 		time.Sleep(foregroundPoll)
@@ -47,10 +47,11 @@ func (m *terminalMode) edit(ctx context.Context) error {
 // execute sets the mode in which a command runs: ctrl-C is a signal.
 func (m *terminalMode) execute() error { return m.set(true) }
 
-// set puts the terminal in character mode. signals says whether keys such as ctrl-C send signals.
+// set puts the terminal in character mode. signals controls whether keys such as ctrl-C send
+// signals.
 func (m *terminalMode) set(signals bool) error {
 	mode := *m.original
-	// Pass input on unchanged: no translation of line ends, and no flow control.
+	// Pass input through unchanged: no line-ending translation and no flow control.
 	mode.Iflag &^= unix.IGNBRK | unix.BRKINT | unix.PARMRK | unix.ISTRIP | unix.INLCR | unix.IGNCR |
 		unix.ICRNL | unix.IXON
 	// The kernel neither echoes input nor edits lines.
@@ -58,12 +59,12 @@ func (m *terminalMode) set(signals bool) error {
 	if !signals {
 		mode.Lflag &^= unix.ISIG
 	}
-	// A read returns as soon as there is one byte, and has no timeout.
+	// A read returns as soon as one byte is available, with no timeout.
 	mode.Cc[unix.VMIN], mode.Cc[unix.VTIME] = 1, 0
 	return m.apply(&mode)
 }
 
-// restore returns to the mode from before the session.
+// restore returns the terminal to its mode before the session.
 func (m *terminalMode) restore() error { return m.apply(m.original) }
 
 // apply sets a mode, unless the process is in the background, where the kernel would stop it.
@@ -80,10 +81,10 @@ func (m *terminalMode) inBackground() bool {
 }
 
 // suspend does what ctrl-Z does in line mode: it stops the whole process group. Readline would stop
-// only this process, so that make would keep the terminal and wait.
+// only this process, so make would keep the terminal and wait.
 //
-// suspend returns after "fg", or when ctx ends. Without a shell that controls jobs, the kernel
-// drops the signal, and suspend returns after a moment.
+// suspend returns after "fg" or when ctx is done. Without a job-control shell, the kernel drops the
+// signal and suspend returns after a moment.
 func (m *terminalMode) suspend(ctx context.Context) error {
 	const ownGroup = 0
 	err := errors.Join(m.restore(), unix.Kill(ownGroup, unix.SIGTSTP))

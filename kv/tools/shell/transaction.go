@@ -1,4 +1,4 @@
-// Transactions: between begin and commit, the commands on keys belong to one transaction.
+// Transactions: between begin and commit, all commands on keys belong to one transaction.
 
 package shell
 
@@ -22,10 +22,10 @@ type Transactions interface {
 	Records(ctx context.Context, key []byte) (client.KeyRecords, error)
 }
 
-// errNoTransaction is the error of commands that need a transaction.
+// errNoTransaction is returned by commands that need a transaction.
 var errNoTransaction = errors.New("there is no transaction: type begin first")
 
-// errUnfinished is the error of a script that ends before its transaction does.
+// errUnfinished is returned when a script ends before its transaction does.
 var errUnfinished = errors.New("the input ended inside a transaction, so none of it was written: put begin and " +
 	"commit in the same script, or type them at the prompt")
 
@@ -96,7 +96,7 @@ func runCommit(ctx context.Context, s *Shell, in input) (result, error) {
 }
 
 // commitAndDie runs "commit --die-after PHASE". It abandons the commit after that phase, as a
-// killed client would. The shell itself goes on.
+// killed client would. The shell itself keeps running.
 func (s *Shell) commitAndDie(ctx context.Context, phase string) (result, error) {
 	after := client.AfterPrewrite
 	text := "died after the prewrite: the keys stay locked until another client rolls them back"
@@ -129,8 +129,8 @@ func (s *Shell) rollback() {
 	}
 }
 
-// endSession rolls back the transaction that a session has left open. It returns errUnfinished if
-// there was one.
+// endSession rolls back any transaction the session left open. It returns errUnfinished if there
+// was one.
 func (s *Shell) endSession() error {
 	if s.txn == nil {
 		return nil
@@ -150,7 +150,7 @@ func runLock(ctx context.Context, s *Shell, in input) (result, error) {
 	return okResult{true}, nil
 }
 
-// explain returns the error of a transaction in the shell's words.
+// explain rewords a transaction error for the shell.
 func explain(err error) error {
 	var conflict *txn.WriteConflictError
 	var locked *txn.KeyIsLockedError
@@ -177,7 +177,7 @@ func explain(err error) error {
 	return err
 }
 
-// transactional is the part of KV that works inside of a transaction. Its other methods must not be
+// transactional is the part of KV that works inside a transaction. Its other methods must not be
 // called.
 type transactional struct {
 	KV
@@ -255,8 +255,7 @@ type shownVersion struct {
 	Started   uint64 `json:"start_ts"`
 }
 
-// text draws the records as a timeline: the lock, and then the versions from the newest to the
-// oldest.
+// text draws the records as a timeline: first the lock, then the versions from newest to oldest.
 func (r mvccResult) text() string {
 	var rows [][]string
 	if l := r.Lock; l != nil {
@@ -283,7 +282,7 @@ func (r mvccResult) text() string {
 	return alignColumns(rows)
 }
 
-// formatTS returns a timestamp as a time of day, followed by its logical counter unless that is 0:
+// formatTS formats a timestamp as a time of day, followed by its logical counter if nonzero:
 // "15:04:05.123+2".
 func formatTS(ts uint64) string {
 	parts := scheduler.TimestampFromUint64(ts)

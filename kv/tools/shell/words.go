@@ -1,4 +1,4 @@
-// Words of a line, and the printed form of bytes.
+// Splitting a line into words, and printing bytes.
 //
 //	word     = { plain | escape | quoted }      separated by blanks
 //	plain    = any byte except blanks, quotes and backslash
@@ -16,14 +16,14 @@ import (
 	"unicode/utf8"
 )
 
-// Word is a word of a line. A quoted word is never a flag.
+// Word is one word in a line. A quoted word is never a flag.
 type Word struct {
-	Text   string // any bytes
+	Text   string // arbitrary bytes
 	Quoted bool   // the word had quotes or an escape
 }
 
-// ParseWords splits a line into words. Errors name the column of a quote that isn't closed or of an
-// invalid escape.
+// ParseWords splits a line into words. Errors give the column of the unclosed quote or invalid
+// escape.
 func ParseWords(line string) ([]Word, error) {
 	var words []Word
 	for i := 0; i < len(line); {
@@ -44,10 +44,10 @@ func ParseWords(line string) ([]Word, error) {
 	return words, nil
 }
 
-// parseWord parses the word that begins at start, and returns where it ends.
+// parseWord parses the word that begins at start and returns where it ends.
 func parseWord(line string, start int) (word Word, next int, err error) {
 	var text strings.Builder
-	quote, opened := byte(0), 0 // the open quote (0: none), and its position
+	quote, opened := byte(0), 0 // the open quote (0 if none) and its position
 	i := start
 	for i < len(line) {
 		b := line[i]
@@ -84,7 +84,7 @@ func parseWord(line string, start int) (word Word, next int, err error) {
 	return word, i, nil
 }
 
-// simpleEscapes are the escapes of one character.
+// simpleEscapes are the single-character escapes.
 var simpleEscapes = map[byte]byte{
 	'n':  '\n',
 	'r':  '\r',
@@ -98,7 +98,7 @@ var simpleEscapes = map[byte]byte{
 	'-':  '-',
 }
 
-// parseEscape parses the escape at the beginning of text, and returns its length.
+// parseEscape parses the escape at the start of text and returns its length.
 func parseEscape(text string) (value byte, size int, err error) {
 	if len(text) >= 4 && text[1] == 'x' { // \xNN
 		if b, err := hex.DecodeString(text[2:4]); err == nil {
@@ -137,7 +137,8 @@ func isBlank(b byte) bool { return b == ' ' || b == '\t' || b == '\r' || b == '\
 // maxQuotedBytes is how much of a key an error message shows.
 const maxQuotedBytes = 60
 
-// truncate is Quote for error messages: if b is long, it shows only the beginning and the length.
+// truncate is like Quote, but for error messages: if b is long, it shows only a prefix and the
+// length.
 func truncate(b []byte) string {
 	if len(b) <= maxQuotedBytes {
 		return Quote(b)
@@ -145,8 +146,8 @@ func truncate(b []byte) string {
 	return fmt.Sprintf("%s... (%d bytes)", Quote(b[:maxQuotedBytes]), len(b))
 }
 
-// Quote returns bytes in a form that can be typed: with escapes for the bytes that are no printable
-// UTF-8, and in quotes if there are blanks.
+// Quote returns b in a form that can be typed. It escapes bytes that aren't printable UTF-8 and
+// adds quotes if there are blanks.
 func Quote(b []byte) string {
 	if len(b) == 0 {
 		return `""`

@@ -1,10 +1,10 @@
-// Package tidb puts SQL on top of a cluster, for "tinykv sql": it starts TiDB's server, and has a
-// prompt that needs no installed client.
+// Package tidb provides SQL on top of a cluster for "tinykv sql". It starts a TiDB server and
+// offers a prompt, so no client needs to be installed.
 //
 //	Prompt ── MySQL's protocol ──► tidb-server ── TiKV's and PD's protocol ──► stores and scheduler
 //
-// The package has none of TiDB's code. The module in kv/tests/tidb builds the server, and tests it
-// on a cluster.
+// The package contains no TiDB code. The module in kv/tests/tidb builds the server and tests it on
+// a cluster.
 //
 // # Example
 //

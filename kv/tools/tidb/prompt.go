@@ -1,4 +1,4 @@
-// Prompt: lines become statements, and each runs in one of several sessions.
+// Prompt: turns lines into statements and runs each in one of several sessions.
 
 package tidb
 
@@ -24,20 +24,20 @@ Other commands begin with a backslash:
 quit or ctrl-D exits.
 `
 
-// Prompt runs what a person types. It implements shell.Language. Only one goroutine may use it.
+// Prompt runs what the user types. It implements shell.Language. Only one goroutine may use it.
 type Prompt struct {
-	// StopAtError keeps a call from starting further statements after it has seen one fail.
+	// StopAtError prevents a call from starting more statements once it has seen one fail.
 	StopAtError bool
 
 	out      io.Writer
 	servers  []*sql.DB
-	sessions map[int]*session // by number, from 1
-	current  int              // the number of the session that gets the next statement
-	typed    string           // the lines of a statement that has not ended yet
+	sessions map[int]*session // by number, starting at 1
+	current  int              // the number of the session that will run the next statement
+	typed    string           // the lines of an unfinished statement
 }
 
 // NewPrompt returns a prompt that writes results to out. Session 1 connects to the first server,
-// session 2 to the second, and so on in a circle.
+// session 2 to the second, and so on, round-robin.
 func NewPrompt(out io.Writer, servers ...*sql.DB) *Prompt {
 	return &Prompt{out: out, servers: servers, sessions: map[int]*session{}, current: 1}
 }
@@ -53,15 +53,15 @@ func (p *Prompt) Prompt() string {
 	return "mysql> "
 }
 
-// Discard forgets an unfinished statement, and reports whether there was one.
+// Discard drops any unfinished statement and reports whether there was one.
 func (p *Prompt) Discard() (found bool) {
 	found = p.typed != ""
 	p.typed = ""
 	return found
 }
 
-// RunLine runs the SQL statements that end on a line, or the line's backslash command. If the
-// prompt doesn't handle that command itself, RunLine returns it, and the cluster's shell runs it.
+// RunLine runs the SQL statements that end on this line, or the line's backslash command. If the
+// prompt doesn't handle that command itself, RunLine returns it for the cluster's shell to run.
 func (p *Prompt) RunLine(ctx context.Context, line string) (command string, err error) {
 	if p.typed == "" {
 		word := strings.TrimSpace(line)
@@ -89,7 +89,7 @@ func (p *Prompt) RunLine(ctx context.Context, line string) (command string, err 
 	return "", err
 }
 
-// runCommand runs a command, which is given without its backslash. If the prompt doesn't know the
+// runCommand runs a command, given without its backslash. If the prompt doesn't recognize the
 // command, runCommand returns it for the shell to run.
 func (p *Prompt) runCommand(ctx context.Context, command string) (string, error) {
 	name, rest, _ := strings.Cut(command, " ")
@@ -118,8 +118,8 @@ func (p *Prompt) runCommand(ctx context.Context, command string) (string, error)
 	return strings.TrimSuffix(command, ";"), nil
 }
 
-// Finish runs a last statement that lacks its semicolon, and waits for all statements in the
-// background.
+// Finish runs the last statement if it is missing its semicolon, then waits for all background
+// statements.
 func (p *Prompt) Finish(ctx context.Context) (err error) {
 	if last := p.typed; last != "" {
 		p.typed = ""
@@ -131,7 +131,7 @@ func (p *Prompt) Finish(ctx context.Context) (err error) {
 	return err
 }
 
-// session returns the current session, which it creates on first use.
+// session returns the current session, creating it on first use.
 func (p *Prompt) session() *session {
 	if p.sessions[p.current] == nil {
 		server := p.servers[(p.current-1)%len(p.servers)]
@@ -140,8 +140,8 @@ func (p *Prompt) session() *session {
 	return p.sessions[p.current]
 }
 
-// start starts a statement in the current session. If an earlier statement still runs there, start
-// first waits for it. The error belongs to that earlier statement.
+// start starts a statement in the current session. If an earlier statement is still running there,
+// start waits for it first. Any error comes from that earlier statement.
 func (p *Prompt) start(ctx context.Context, s statement) error {
 	err := p.session().wait(ctx, p.out)
 	if p.continues(ctx, err) {
@@ -150,7 +150,7 @@ func (p *Prompt) start(ctx context.Context, s statement) error {
 	return err
 }
 
-// continues reports whether the next statement may start. err is the error of the earlier ones.
+// continues reports whether the next statement may start. err is the error from the earlier ones.
 func (p *Prompt) continues(ctx context.Context, err error) bool {
 	return ctx.Err() == nil && (err == nil || !p.StopAtError)
 }

@@ -1,4 +1,4 @@
-// Server: TiDB in a process of its own.
+// Server: TiDB in its own process.
 
 package tidb
 
@@ -16,32 +16,32 @@ import (
 	"tinykv/internal/sys/launcher"
 )
 
-// startTimeout bounds the start of a server. A bootstrap takes some seconds on an idle machine.
+// startTimeout bounds server startup. Bootstrapping takes a few seconds on an idle machine.
 const startTimeout = 10 * time.Minute
 
-// Config says what Start starts.
+// Config describes the cluster that Start starts.
 type Config struct {
-	Program   string // the path of tidb-server
-	Dir       string // for its log and temporary files; created if it is missing
+	Program   string // the path to tidb-server
+	Dir       string // for its log and temporary files; created if missing
 	Scheduler string // HOST:PORT
 }
 
-// Server is a TiDB server that answers. Its user is root, without a password, and it listens on the
-// loopback interface only.
+// Server is a TiDB server that is accepting requests. Its user is root, with no password, and it
+// listens only on the loopback interface.
 type Server struct {
 	*launcher.Process
-	DB *sql.DB // connects to the database "test"
+	DB *sql.DB // connects to the "test" database
 
-	addr, status *launcher.Address // for clients of MySQL, and for TiDB's status server
+	addr, status *launcher.Address // for MySQL clients and for TiDB's status server
 }
 
-// Bootstrap lets TiDB create its own tables on a new cluster. TiDB also runs the SQL statements in
-// the argument setup.
+// Bootstrap makes TiDB create its own tables on a new cluster. TiDB also runs the SQL statements in
+// setup.
 //
-// By default each of TiDB's sixty tables would get a region. That takes longer, and hides the
-// regions of the user's tables among them. So Bootstrap starts a server with the setting
-// split-table turned off. TiDB reads that setting only at its start, so Bootstrap stops this server
-// again, and the caller starts another one.
+// By default, each of TiDB's sixty tables would get its own region. That takes longer and makes the
+// regions of the user's tables hard to find, so Bootstrap starts a server with the split-table
+// setting turned off. Because TiDB reads that setting only at startup, Bootstrap then stops this
+// server, and the caller starts another one.
 func Bootstrap(ctx context.Context, cfg Config, setup string) error {
 	statements := filepath.Join(cfg.Dir, "setup.sql")
 	settings := filepath.Join(cfg.Dir, "bootstrap.toml")
@@ -63,8 +63,8 @@ func Bootstrap(ctx context.Context, cfg Config, setup string) error {
 	return s.Stop(ctx)
 }
 
-// Start starts a server, and returns when it answers. flags are added to its command line. The
-// server has TiDB's usual ports if they are free. After an error nothing runs.
+// Start starts a server and returns once it responds. flags are added to its command line. The
+// server uses TiDB's usual ports if they are free. On error, nothing is left running.
 func Start(ctx context.Context, cfg Config, flags ...string) (_ *Server, err error) {
 	s := &Server{}
 	defer func() {
@@ -90,7 +90,7 @@ func Start(ctx context.Context, cfg Config, flags ...string) (_ *Server, err err
 	return s, s.await(ctx)
 }
 
-// launch starts the process on the addresses of s.
+// launch starts the process on s's addresses.
 func (s *Server) launch(cfg Config, flags []string) (*launcher.Process, error) {
 	log := filepath.Join(cfg.Dir, "tidb.log")
 	host, port := s.Addr()
@@ -132,7 +132,7 @@ func prefer(addr string) (*launcher.Address, error) {
 	return launcher.Reserve()
 }
 
-// await waits until the server answers a ping.
+// await waits until the server responds to a ping.
 func (s *Server) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -148,20 +148,20 @@ func (s *Server) await(ctx context.Context) error {
 	return nil
 }
 
-// Addr returns where clients of MySQL connect.
+// Addr returns the address MySQL clients connect to.
 func (s *Server) Addr() (host, port string) {
 	host, port, _ = net.SplitHostPort(s.addr.String())
 	return host, port
 }
 
-// Close kills the server. Other servers can't change the schema until the killed server's lease in
-// etcd has expired, after 90 seconds.
+// Close kills the server. Other servers can't change the schema until the killed server's etcd
+// lease expires, which takes 90 seconds.
 func (s *Server) Close() {
 	if s.Process != nil {
 		s.Kill()
 	}
 	if s.DB != nil {
-		_ = s.DB.Close() // its connections are broken now
+		_ = s.DB.Close() // its connections are already broken
 	}
 	s.addr.Release()
 	s.status.Release()

@@ -18,27 +18,27 @@ import (
 // stopTimeout is how long a statement may take to stop before its connection is closed.
 const stopTimeout = 5 * time.Second
 
-// changesRows matches the statements whose result is a count of changed rows. Package sql has one
-// call that returns rows and another that returns the count, so execute must choose in advance.
+// changesRows matches statements whose result is a count of changed rows. Package sql has one call
+// that returns rows and another that returns the count, so execute must choose in advance.
 var changesRows = regexp.MustCompile(`(?i)^(insert|replace|update|delete)\b`)
 
 type session struct {
 	db   *sql.DB
-	conn *sql.Conn     // nil before the first statement, and after the connection has broken
+	conn *sql.Conn     // nil before the first statement and after the connection breaks
 	id   atomic.Uint64 // the connection's id in TiDB, for KILL QUERY
-	last lastPacket    // the last packet that conn has received: see warnings.go
+	last lastPacket    // the last packet received on conn: see warnings.go
 
-	running chan outcome       // gets the outcome of the started statement; nil if there is none
+	running chan outcome       // receives the started statement's outcome; nil if there is none
 	abandon context.CancelFunc // cancels that statement's context, which closes the connection
 }
 
-// outcome is how a statement has ended: with a result as text, or with an error.
+// outcome is how a statement ended: with a text result or with an error.
 type outcome struct {
 	text string
 	err  error
 }
 
-// start starts a statement. The caller must call wait before the next one.
+// start starts a statement. The caller must call wait before starting another.
 func (s *session) start(st statement) {
 	ctx, cancel := context.WithCancel(context.Background())
 	running := make(chan outcome, 1)
@@ -46,7 +46,7 @@ func (s *session) start(st statement) {
 	s.abandon = cancel
 	go func() {
 		text, err := s.run(ctx, st)
-		// A MySQLError is an answer from the server, so the connection still works.
+		// A MySQLError is a response from the server, so the connection still works.
 		connectionBroke := err != nil && !errors.As(err, new(*mysql.MySQLError))
 		if connectionBroke && s.conn != nil {
 			_ = s.conn.Close()
@@ -58,8 +58,8 @@ func (s *session) start(st statement) {
 	}()
 }
 
-// wait prints the result of the started statement, if there is one. If ctx ends first, it asks TiDB
-// to stop the statement.
+// wait prints the result of the started statement, if any. If ctx is done first, it asks TiDB to
+// stop the statement.
 func (s *session) wait(ctx context.Context, out io.Writer) error {
 	if s.running == nil {
 		return nil
@@ -78,8 +78,7 @@ func (s *session) wait(ctx context.Context, out io.Writer) error {
 	return err
 }
 
-// kill asks TiDB to stop the running statement. In case that fails, it calls abandon after
-// stopTimeout.
+// kill asks TiDB to stop the running statement. As a fallback, it calls abandon after stopTimeout.
 func (s *session) kill(abandon context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
@@ -87,7 +86,7 @@ func (s *session) kill(abandon context.CancelFunc) {
 	_, _ = s.db.ExecContext(ctx, fmt.Sprint("KILL QUERY ", s.id.Load()))
 }
 
-// run runs a statement, and returns its result and its warnings as text. It connects first if the
+// run runs a statement and returns its result and warnings as text. It connects first if the
 // session has no connection.
 func (s *session) run(ctx context.Context, st statement) (_ string, err error) {
 	if s.conn == nil {

@@ -1,4 +1,4 @@
-// Statements from text, and results as text.
+// Splitting text into statements, and formatting results.
 
 package tidb
 
@@ -18,25 +18,25 @@ type statement struct {
 	vertical bool // it ends with \G
 }
 
-// token matches the piece of SQL at the beginning of a text. A string, a quoted name or a comment
-// is one piece, so a semicolon inside it can't end a statement. A string or comment that isn't
-// closed reaches to the end of the text.
+// token matches the first SQL token in its input. A string, quoted name or comment is a single
+// token, so a semicolon inside it can't end a statement. An unterminated string or comment extends
+// to the end of the input.
 var token = regexp.MustCompile(`(?s)^(?:` +
-	`'(?:[^'\\]|\\.)*'?` + // a string in single quotes
-	`|"(?:[^"\\]|\\.)*"?` + // a string in double quotes
+	`'(?:[^'\\]|\\.)*'?` + // a single-quoted string
+	`|"(?:[^"\\]|\\.)*"?` + // a double-quoted string
 	"|`[^`]*`?" + // a quoted name
 	`|/\*.*?(?:\*/|$)` + // a block comment
 	`|(?:#|--[ \t\r]|--\n)[^\n]*` + // a line comment
 	`|\\G|\w+|.)`) // \G, a word, or any other character
 
-// split returns the complete statements of a text, and the beginning of the next one. Neither
-// begins with a space or a line comment.
+// split returns the complete statements in text and the beginning of the next one. None of these
+// starts with a space or a line comment.
 func split(text string) (statements []statement, rest string) {
 	start := 0 // where the current statement begins
 	for at := 0; at < len(text); {
 		t := token.FindString(text[at:])
 		if strings.HasPrefix(t, "--\n") {
-			t = "--" // an empty comment: token has matched the next line too
+			t = "--" // an empty comment: token matched the next line too
 		}
 		end := at + len(t)
 		isBlankOrComment := strings.TrimSpace(t) == "" || t[0] == '#' || strings.HasPrefix(t, "--")
@@ -54,10 +54,10 @@ func split(text string) (statements []statement, rest string) {
 	return statements, text[start:]
 }
 
-// table is the result of a query. Its first row has the names of the columns.
+// table is the result of a query. Its first row holds the column names.
 type table [][]string
 
-// readTable reads all rows. The table has its row of names even after an error.
+// readTable reads all rows. The table has its header row even on error.
 func readTable(rows *sql.Rows) (table, error) {
 	names, err := rows.Columns()
 	t := table{names}
@@ -97,7 +97,7 @@ func (c *cell) Scan(value any) error {
 	return nil
 }
 
-// String draws the table as the client of MySQL does.
+// String draws the table as the MySQL client does.
 func (t table) String() string {
 	if len(t[0]) == 0 {
 		return "OK\n"
@@ -114,7 +114,7 @@ func (t table) String() string {
 	}
 	var b strings.Builder
 	for n, row := range t {
-		if n <= 1 { // above and below the names of the columns
+		if n <= 1 { // above and below the column names
 			b.WriteString(rule + "\n")
 		}
 		for i, text := range row {
@@ -126,7 +126,7 @@ func (t table) String() string {
 	return fmt.Sprintf("%s%s\n%s\n", &b, rule, countRows(len(t)-1))
 }
 
-// vertical returns a line for each column of each row.
+// vertical returns one line per column for each row.
 func (t table) vertical() string {
 	width := 0
 	for _, name := range t[0] {

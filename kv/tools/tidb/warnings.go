@@ -1,7 +1,7 @@
-// The warnings of a statement. The last packet of a reply says how many there are, but the MySQL
-// driver drops that number. A session can't simply send SHOW WARNINGS after every statement,
-// because that changes what ROW_COUNT() and other functions return. So a session watches the bytes
-// on its connection, and sends SHOW WARNINGS only if the last packet counts warnings.
+// Statement warnings. The last packet of a reply says how many there are, but the MySQL driver
+// discards that count. A session can't simply send SHOW WARNINGS after every statement, because
+// that changes what ROW_COUNT() and other functions return. Instead, it watches the bytes on its
+// connection and sends SHOW WARNINGS only if the last packet reports warnings.
 
 package tidb
 
@@ -13,17 +13,17 @@ import (
 	"regexp"
 )
 
-// lastPacket has the beginning of the last packet that a connection has received.
+// lastPacket holds the beginning of the last packet received on a connection.
 type lastPacket struct {
-	start []byte // its header, which has the length, and the first bytes of its payload
-	left  int    // the bytes of its payload that are still to come
+	start []byte // its header, which holds the length, and the first bytes of its payload
+	left  int    // the number of payload bytes still to come
 }
 
-// A packet begins with a header of headerBytes: three bytes for the length of the payload, and a
-// sequence number. lastPacket keeps the first keptBytes of a packet.
+// A packet begins with a header of size headerBytes: a three-byte payload length and a sequence
+// number. lastPacket keeps the first keptBytes of a packet.
 const headerBytes, keptBytes = 4, 32
 
-// receive takes the next bytes of the connection. data may begin and end anywhere in a packet.
+// receive consumes the next bytes from the connection. data may begin and end anywhere in a packet.
 func (p *lastPacket) receive(data []byte) {
 	for _, b := range data {
 		inHeader := p.left == 0
@@ -41,17 +41,17 @@ func (p *lastPacket) receive(data []byte) {
 	}
 }
 
-// hasWarnings reports whether the packet's count of warnings is above 0. The packet must be the
-// last one of a successful reply.
+// hasWarnings reports whether the packet's warning count is above 0. The packet must be the last
+// one in a successful reply.
 func (p *lastPacket) hasWarnings() bool {
 	var payload [keptBytes]byte
 	payloadStart := min(headerBytes, len(p.start))
 	n := copy(payload[:], p.start[payloadStart:])
 	const (
-		eofBytes    = 5 // the length of an EOF packet, the old form of the end of rows
+		eofBytes    = 5 // the length of an EOF packet, the old end-of-rows marker
 		statusBytes = 2
 	)
-	at := 1 // after the kind of packet
+	at := 1 // skip the packet type
 	// An EOF packet has the count here. An OK packet has three other fields first.
 	if n != eofBytes {
 		at += integerBytes(payload[at]) // the affected rows
@@ -61,7 +61,7 @@ func (p *lastPacket) hasWarnings() bool {
 	return binary.LittleEndian.Uint16(payload[at:]) > 0
 }
 
-// integerBytes returns the size of a length-encoded integer of MySQL, given its first byte.
+// integerBytes returns the size of a MySQL length-encoded integer, given its first byte.
 func integerBytes(first byte) int {
 	switch first {
 	case 0xfc:
@@ -74,10 +74,11 @@ func integerBytes(first byte) int {
 	return 1
 }
 
-// lastPacketKey is the key of a context value: the *lastPacket that a new connection must fill.
+// lastPacketKey is the context key for the *lastPacket that a new connection must fill.
 type lastPacketKey struct{}
 
-// dial connects for the MySQL driver. It returns a watchedConn if ctx has a lastPacketKey.
+// dial opens a connection for the MySQL driver. It returns a watchedConn if ctx has a
+// lastPacketKey.
 func dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err != nil {
@@ -90,7 +91,7 @@ func dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return conn, nil
 }
 
-// watchedConn is a connection that passes all bytes that it reads to a lastPacket.
+// watchedConn is a connection that passes every byte it reads to a lastPacket.
 type watchedConn struct {
 	net.Conn
 	last *lastPacket
@@ -102,11 +103,11 @@ func (c watchedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// showsWarnings matches SHOW WARNINGS, SHOW ERRORS, and their forms with COUNT(*). These statements
-// have no warnings of their own: they keep the previous statement's warnings.
+// showsWarnings matches SHOW WARNINGS, SHOW ERRORS and their COUNT(*) forms. These statements have
+// no warnings of their own: they keep those of the previous statement.
 var showsWarnings = regexp.MustCompile(`(?i)^show\s+(count\s*\(\s*\*\s*\)\s*)?(warnings|errors)\b`)
 
-// warnings returns the first warnings of a statement that has just succeeded, a line for each.
+// warnings returns the first few warnings from a statement that has just succeeded, one per line.
 func (s *session) warnings(ctx context.Context, st statement) (text string, _ error) {
 	if !s.last.hasWarnings() || showsWarnings.MatchString(st.text) {
 		return "", nil

@@ -15,15 +15,15 @@ import (
 	"tinykv/proto/storepb"
 )
 
-// The pause between two attempts to find the detector doubles from minBackoff to maxBackoff. It can
-// begin so short because the scheduler learns of a new leader within a few milliseconds.
+// The backoff between attempts to find the detector doubles from minBackoff to maxBackoff. It can
+// start this low because the scheduler learns of a new leader within a few milliseconds.
 const (
 	minBackoff = 4 * time.Millisecond
 	maxBackoff = 256 * time.Millisecond
 )
 
-// addressTTL is how long the client uses the detector's address before it looks it up again. An
-// error triggers a lookup too, but that alone would not do: a store that hangs sends no error.
+// addressTTL is how long the client uses the detector's address before looking it up again. An
+// error also triggers a lookup, but that alone isn't enough, because a hung store returns no error.
 const addressTTL = time.Second
 
 // Client reports waits to the detector. It is safe for concurrent use.
@@ -31,10 +31,10 @@ type Client struct {
 	find func(context.Context) (addr string, err error)
 	dial []grpc.DialOption
 
-	mu    sync.Mutex // guards all below
+	mu    sync.Mutex // guards the fields below
 	addr  string
 	conn  *grpc.ClientConn // to addr
-	found time.Time        // when find has last returned addr; zero after an error
+	found time.Time        // when find last returned addr; zero after an error
 }
 
 // NewClient returns a client. find returns the address of the store that leads the first region.
@@ -42,10 +42,10 @@ func NewClient(find func(context.Context) (addr string, err error), options ...g
 	return &Client{find: find, dial: options}
 }
 
-// Detect reports that a request waits for a lock, until ctx ends. If the detector moves to another
-// store, Detect reports the wait there. Errors: lockwait.DeadlockError, if the transaction waits
-// for itself. Any other error means that ctx has ended, or that no detector is reachable at
-// present.
+// Detect reports a request as waiting for a lock until ctx is done. If the detector moves to
+// another store, Detect reports the wait there. Errors: lockwait.DeadlockError if the transaction
+// is waiting for itself. Any other error means that ctx is done or that no detector is currently
+// reachable.
 func (c *Client) Detect(ctx context.Context, w lockwait.Wait) error {
 	for backoff := minBackoff; ; backoff *= 2 {
 		begun := time.Now()
@@ -54,12 +54,12 @@ func (c *Client) Detect(ctx context.Context, w lockwait.Wait) error {
 			return err
 		}
 		c.mu.Lock()
-		c.found = time.Time{} // the next attempt asks for the address again
+		c.found = time.Time{} // the next attempt looks up the address again
 		c.mu.Unlock()
 		if time.Since(begun) > maxBackoff { // the detector worked for a while, so this is a new failure
 			backoff = minBackoff
 		}
-		if backoff > maxBackoff { // all pauses are used up
+		if backoff > maxBackoff { // retries are exhausted
 			return err
 		}
 		select {
@@ -70,8 +70,8 @@ func (c *Client) Detect(ctx context.Context, w lockwait.Wait) error {
 	}
 }
 
-// report sends the wait to the current detector, and blocks. The detector answers only if it
-// refuses the wait, and the answer has the cycle. So report never returns nil.
+// report sends the wait to the current detector and blocks. The detector responds only if it
+// refuses the wait, and the response contains the cycle, so report never returns nil.
 func (c *Client) report(ctx context.Context, w lockwait.Wait) error {
 	conn, err := c.connect(ctx)
 	if err != nil {
@@ -100,8 +100,8 @@ func toWait(w *storepb.LockWait) lockwait.Wait {
 	return lockwait.Wait{StartTS: w.GetStartTs(), Key: w.GetKey(), LockedBy: w.GetLockedBy(), Tag: w.GetTag()}
 }
 
-// connect returns a connection to the detector. It looks the address up again after addressTTL,
-// and replaces the connection if the address has changed.
+// connect returns a connection to the detector. It looks up the address again after addressTTL and
+// replaces the connection if the address has changed.
 func (c *Client) connect(ctx context.Context) (*grpc.ClientConn, error) {
 	c.mu.Lock()
 	conn, foundAt := c.conn, c.found
@@ -124,14 +124,14 @@ func (c *Client) connect(ctx context.Context) (*grpc.ClientConn, error) {
 		return nil, err
 	}
 	if c.conn != nil {
-		c.conn.Close() // the old detector no longer needs the waits that this store has reported
+		c.conn.Close() // the old detector no longer needs the waits this store reported
 	}
 	c.addr, c.conn = addr, conn
 	c.found = time.Now()
 	return conn, nil
 }
 
-// Close closes the connection. Calls in progress end.
+// Close closes the connection, ending any calls in progress.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

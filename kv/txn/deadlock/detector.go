@@ -1,4 +1,4 @@
-// Detector: the server that collects the waits of all stores.
+// Detector: the server that collects waits from all stores.
 
 package deadlock
 
@@ -19,34 +19,34 @@ import (
 // errInactive makes a store look for the detector again.
 var errInactive = status.Error(codes.FailedPrecondition, "this store doesn't lead the first region")
 
-// Detector knows the waits that stores report, and finds cycles among them. Every store has a
-// detector, but only the detector of the store that leads the first region is active.
+// Detector tracks the waits that stores report and finds cycles among them. Every store has a
+// detector, but only the one on the store that leads the first region is active.
 type Detector struct {
 	storepb.UnimplementedDeadlockServer
 
-	mu      sync.Mutex        // guards all below
+	mu      sync.Mutex        // guards the fields below
 	retired chan struct{}     // closed when the detector stops being active; nil while it is inactive
 	waits   *lockwait.Queue   // used only to find cycles
-	reports map[uint64]report // by the ID of the wait
+	reports map[uint64]report // keyed by wait ID
 	lastID  uint64
 }
 
-// report is an open call of Detect.
+// report is an open call to Detect.
 type report struct {
 	wait    lockwait.Wait
-	refused chan []lockwait.Wait // gets the cycle, which ends with this wait
+	refused chan []lockwait.Wait // receives the cycle, which ends with this wait
 }
 
-// NewDetector returns an inactive detector that knows no waits.
+// NewDetector returns an inactive detector with no waits.
 func NewDetector() *Detector {
 	return &Detector{waits: lockwait.New(), reports: map[uint64]report{}}
 }
 
-// Register adds the detector to the server of its store.
+// Register adds the detector to its store's server.
 func (d *Detector) Register(g grpc.ServiceRegistrar) { storepb.RegisterDeadlockServer(g, d) }
 
 // SetActive tells the detector whether its store leads the first region. An inactive detector ends
-// all reports, so that the stores repeat them at its successor.
+// all reports so that the stores resend them to its successor.
 func (d *Detector) SetActive(active bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -59,7 +59,7 @@ func (d *Detector) SetActive(active bool) {
 	}
 }
 
-// Detect implements storepb.DeadlockServer. The call stays open for as long as the request waits.
+// Detect implements storepb.DeadlockServer. The call stays open as long as the request is waiting.
 // Detect sends a response only if it refuses the wait.
 func (d *Detector) Detect(req *storepb.LockWait, stream grpc.ServerStreamingServer[storepb.DetectResponse]) error {
 	d.mu.Lock()
@@ -84,7 +84,7 @@ func (d *Detector) Detect(req *storepb.LockWait, stream grpc.ServerStreamingServ
 	}
 }
 
-// add adds a wait, and refuses the victim of each cycle that the wait closes.
+// add adds a wait and refuses the victim of each cycle that the wait closes.
 func (d *Detector) add(wait lockwait.Wait) report {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -93,9 +93,9 @@ func (d *Detector) add(wait lockwait.Wait) report {
 	added := report{wait: wait, refused: make(chan []lockwait.Wait, 1)}
 	d.reports[wait.ID] = added
 
-	// In a Queue, all requests for a key wait for the holder that the last Add has named. But
-	// reports can overtake each other, so a late report could replace the current holder by an
-	// earlier one. To prevent that, each wait gets a key of its own: its ID.
+	// In a Queue, all requests for a key wait for the holder named in the most recent Add. But
+	// reports can arrive out of order, so a late report could replace the current holder with an
+	// earlier one. To prevent that, each wait gets its own key: its ID.
 	wait.Key = strconv.AppendUint(nil, wait.ID, 10)
 	for {
 		err := d.waits.Add(wait)
@@ -103,7 +103,7 @@ func (d *Detector) add(wait lockwait.Wait) report {
 		if !found {
 			return added
 		}
-		// The queue has not accepted the new wait. If the victim is another wait, try again.
+		// The queue didn't accept the new wait. If the victim is a different wait, try again.
 		victim := d.breakCycle(deadlock.Cycle)
 		if victim == wait.ID {
 			return added
@@ -111,7 +111,7 @@ func (d *Detector) add(wait lockwait.Wait) report {
 	}
 }
 
-// breakCycle refuses the victim of a cycle, and returns the ID of its wait.
+// breakCycle refuses the victim of a cycle and returns its wait ID.
 func (d *Detector) breakCycle(cycle []lockwait.Wait) uint64 {
 	for i, w := range cycle {
 		cycle[i] = d.reports[w.ID].wait // with its real key

@@ -1,4 +1,4 @@
-// Queue: the requests that wait for pessimistic locks, by key and rank.
+// Queue: the requests waiting for pessimistic locks, by key and rank.
 
 package lockwait
 
@@ -9,26 +9,26 @@ import (
 	"strings"
 )
 
-// Wait is a request that waits for a lock.
+// Wait is a request waiting for a lock.
 type Wait struct {
 	ID       uint64 // identifies the request
 	StartTS  uint64 // identifies its transaction
 	Key      []byte
-	LockedBy uint64 // the transaction that has the lock, or that is about to take it
+	LockedBy uint64 // the transaction that holds the lock or is about to take it
 	Tag      []byte // from the client, for reports
-	First    bool   // the transaction holds no lock yet
+	First    bool   // the transaction doesn't hold any locks yet
 }
 
-// firstLockHandicap is half a second as a difference of timestamps, which have their milliseconds
-// above 18 logical bits.
+// firstLockHandicap is half a second, expressed as a timestamp difference. Timestamps store
+// milliseconds above 18 logical bits.
 const firstLockHandicap = 500 << 18
 
-// Rank is the request's place in the queue of its key: the lowest rank goes first. An older
+// Rank is the request's position in its key's queue: the lowest rank goes first. An older
 // transaction has a lower rank.
 //
-// A transaction that waits while it holds locks keeps their queues waiting, too. So a request for a
-// first lock lets it go ahead, unless it began more than half a second later. That bound prevents
-// starvation.
+// A transaction that waits while holding locks also blocks the queues for those locks. A request
+// for a first lock therefore yields to such a transaction, unless that transaction started more
+// than half a second later. This bound prevents starvation.
 func (w Wait) Rank() uint64 {
 	if w.First {
 		return w.StartTS + firstLockHandicap
@@ -36,11 +36,11 @@ func (w Wait) Rank() uint64 {
 	return w.StartTS
 }
 
-// DeadlockError means that the transaction waits for a transaction that waits for it. Roll it back
-// and start it again.
+// DeadlockError means that the transaction is waiting for another that is in turn waiting for it.
+// Roll it back and restart it.
 type DeadlockError struct {
-	// Cycle lists the waits in order: the LockedBy of each wait is the StartTS of the next one. The
-	// last wait is the one that was refused, and it waits for the transaction of the first.
+	// Cycle lists the waits in order: each wait's LockedBy is the next one's StartTS. The last wait
+	// is the one that was rejected, and it waits for the first one's transaction.
 	Cycle []Wait
 }
 
@@ -52,36 +52,35 @@ func (e *DeadlockError) Error() string {
 	return "deadlock: " + strings.Join(waits, ", ")
 }
 
-// Queue holds the waiting requests of a store. Make it with New. It must not be used by several
-// goroutines at once.
+// Queue holds a store's waiting requests. Create one with New. It is not safe for concurrent use.
 //
-// All requests for a key wait for one transaction, the key's holder. That is the transaction that
-// has the key's lock, or for which the key is reserved (see Released). A transaction may have
-// several requests. The queue knows a key only while it has a request for that key.
+// All requests for a key wait for the same transaction, the key's holder. This is the transaction
+// that holds the key's lock, or for which the key is reserved (see Released). A transaction may
+// have several requests. The queue tracks a key only while it has a request for that key.
 type Queue struct {
 	requests     map[uint64]Wait
 	keys         map[string]*line
-	transactions map[uint64][]Wait // the requests of each transaction; usually one
+	transactions map[uint64][]Wait // each transaction's requests; usually just one
 }
 
-// line is the requests that wait for one key.
+// line holds the requests waiting for one key.
 type line struct {
-	waiting []Wait // the lowest rank first
-	holder  uint64 // the transaction that has the lock; if the key is free, the first request's transaction
-	free    bool   // the lock is released, and the first request was woken
+	waiting []Wait // lowest rank first
+	holder  uint64 // the transaction holding the lock or, if the key is free, the first request's transaction
+	free    bool   // the lock was released and the first request was woken
 }
 
-// New returns an empty Queue, in which no request waits and no key is reserved.
+// New returns an empty Queue, with no waiting requests and no reserved keys.
 func New() *Queue {
 	return &Queue{requests: map[uint64]Wait{}, keys: map[string]*line{}, transactions: map[uint64][]Wait{}}
 }
 
-// Add queues w until [Queue.Remove]. If the wait would close a cycle, Add returns a [DeadlockError]
-// with one such cycle instead, whose waits name the current holders. Either way w.LockedBy is the
-// holder of w.Key from now on, which ends a reservation for any other transaction.
+// Add queues w until [Queue.Remove] removes it. If the wait would close a cycle, Add instead
+// returns a [DeadlockError] with one such cycle, whose waits name the current holders. Either way,
+// w.LockedBy becomes the holder of w.Key, which ends any reservation for another transaction.
 //
-// w.ID must be new, and w.LockedBy must not be w.StartTS. If the key is reserved for w.LockedBy,
-// the woken request must come before w in the order of [Queue.Released].
+// w.ID must be new, and w.LockedBy must differ from w.StartTS. If the key is reserved for
+// w.LockedBy, the woken request must come before w in the order used by [Queue.Released].
 //
 // The queue may already contain a cycle, because holders change. Add examines each transaction at
 // most once.
@@ -90,8 +89,8 @@ func (q *Queue) Add(w Wait) error {
 	if l != nil && l.holder != w.LockedBy {
 		q.Locked(w.Key, w.LockedBy)
 	}
-	// The new wait closes a cycle if the holder already waits for this transaction, directly or
-	// through others.
+	// The new wait closes a cycle if the holder is already waiting for this transaction, directly
+	// or indirectly.
 	if path := q.path(w.LockedBy, w.StartTS, map[uint64]bool{}); path != nil {
 		return &DeadlockError{Cycle: append(path, w)}
 	}
@@ -108,8 +107,8 @@ func (q *Queue) Add(w Wait) error {
 	return nil
 }
 
-// path returns the waits by which transaction "from" waits for transaction "to", or nil if it
-// doesn't.
+// path returns the chain of waits from transaction "from" to transaction "to", or nil if there is
+// none.
 func (q *Queue) path(from, to uint64, visited map[uint64]bool) []Wait {
 	visited[from] = true
 	for _, w := range q.transactions[from] {
@@ -127,18 +126,18 @@ func (q *Queue) path(from, to uint64, visited map[uint64]bool) []Wait {
 	return nil
 }
 
-// Locked tells the queue that the transaction startTS has locked key. That ends any reservation of
-// the key.
+// Locked tells the queue that transaction startTS has locked key. This ends any reservation on the
+// key.
 func (q *Queue) Locked(key []byte, startTS uint64) {
 	if l := q.keys[string(key)]; l != nil {
 		l.holder, l.free = startTS, false
 	}
 }
 
-// Released tells the queue that key is no longer locked, and returns the ID of the request to wake,
-// if the key has any requests. It chooses the lowest [Wait.Rank], and among equals the lowest ID,
-// even if that request was woken before. The request stays in the queue, and the key is reserved
-// for its transaction.
+// Released tells the queue that key is no longer locked and, if the key has any requests, returns
+// the ID of the one to wake. It chooses the lowest [Wait.Rank], breaking ties by lowest ID, even if
+// that request has been woken before. The request stays in the queue, and the key is reserved for
+// its transaction.
 func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	l := q.keys[string(key)]
 	if l == nil {
@@ -148,8 +147,9 @@ func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	return l.waiting[0].ID, true
 }
 
-// Reserved returns the start timestamp of the transaction for which key is reserved, or 0 if key is
-// not reserved. The caller uses the result to keep requests of a higher rank from locking the key.
+// Reserved returns the start timestamp of the transaction for which key is reserved, or 0 if it is
+// not reserved. The caller uses the result to keep requests with a higher rank from locking the
+// key.
 func (q *Queue) Reserved(key []byte) (startTS uint64) {
 	if l := q.keys[string(key)]; l != nil && l.free {
 		return l.holder
@@ -157,9 +157,9 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 	return 0
 }
 
-// Remove removes the request with this id, if there is one. A reservation lasts no longer than the
-// request that was woken for it. If the removal would leave requests waiting for a key without a
-// holder, Remove returns one to wake, as [Queue.Released] does.
+// Remove removes the request with the given id, if any. A reservation never outlives the request
+// that was woken for it. If the removal would leave requests waiting for a key that has no holder,
+// Remove returns one to wake, as [Queue.Released] does.
 func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	w, ok := q.requests[id]
 	if !ok {
@@ -179,14 +179,15 @@ func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 		delete(q.keys, string(w.Key))
 	}
 	if woken {
-		// The woken request has left without taking the key, so no release will wake the next one.
+		// The woken request left without taking the key, so there will be no release to wake the
+		// next one.
 		return q.Released(w.Key)
 	}
 	return 0, false
 }
 
-// Waits returns the requests that wait for another transaction now, in ascending order of ID.
-// LockedBy names that transaction.
+// Waits returns the requests currently waiting for another transaction, in ascending ID order.
+// LockedBy identifies that transaction.
 func (q *Queue) Waits() (waits []Wait) {
 	for _, w := range q.requests {
 		w.LockedBy = q.keys[string(w.Key)].holder

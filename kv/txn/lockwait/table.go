@@ -1,6 +1,6 @@
-// Table: all requests that wait for locks in a store. It connects Queue with the commands of
-// package txn. Requests for pessimistic locks wait in the queue (Enqueue). Reads and prewrites only
-// watch a key until its lock is released (Watch).
+// Table: all requests waiting for locks on a store. It connects Queue to the commands in package
+// txn. Requests for pessimistic locks wait in the queue (Enqueue). Reads and prewrites only watch a
+// key until its lock is released (Watch).
 
 package lockwait
 
@@ -14,40 +14,40 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Request is a request that may wait several times. Whenever it is woken, the table's caller runs
-// the request's command again.
+// Request is a request that may wait several times. Each time it is woken, the table's caller
+// reruns the request's command.
 type Request struct {
 	StartTS uint64
 	Tag     []byte // see Wait
 	First   bool   // see txn.LockRequest
 	Wake    func() // must not call the table; may be called again before the request has run
 
-	// HandedOver may be nil. It is called when the request still waits in a queue, but for another
-	// transaction than before. It must not call the table.
+	// HandedOver may be nil. It is called when the request is still queued but is now waiting for a
+	// different transaction. It must not call the table.
 	HandedOver func()
 
 	wait    Wait   // see Request.Wait
-	queued  bool   // it is in a queue
-	watches string // the key of Watch, or ""
+	queued  bool   // whether it is in a queue
+	watches string // the key passed to Watch, or ""
 }
 
-// Wait returns the request's last wait in a queue. LockedBy is the current holder of the key.
+// Wait returns the request's most recent wait in a queue. LockedBy is the key's current holder.
 func (r *Request) Wait() Wait { return r.wait }
 
 // waitFor returns the request's wait for keys[at], without an ID.
 func (r *Request) waitFor(keys []txn.LockKey, at int, holder uint64) Wait {
-	// An earlier attempt of the request may have locked the keys before this one.
+	// An earlier attempt at this request may have locked the preceding keys.
 	first := r.First && at == 0
 	return Wait{StartTS: r.StartTS, Key: keys[at].Key, LockedBy: holder, Tag: r.Tag, First: first}
 }
 
-// Table holds the waiting requests of a store. Make it with NewTable. It must not be used by
-// several goroutines at once.
+// Table holds a store's waiting requests. Create one with NewTable. It is not safe for concurrent
+// use.
 type Table struct {
 	queue    *Queue
 	lastID   uint64                // the ID of the newest Wait
-	queued   map[string][]*Request // the requests of Enqueue, by key
-	watchers map[string][]*Request // the requests of Watch, by key
+	queued   map[string][]*Request // requests added by Enqueue, by key
+	watchers map[string][]*Request // requests added by Watch, by key
 }
 
 // NewTable returns an empty table.
@@ -55,12 +55,12 @@ func NewTable() *Table {
 	return &Table{queue: New(), queued: map[string][]*Request{}, watchers: map[string][]*Request{}}
 }
 
-// Enqueue decides whether a request for pessimistic locks waits. The argument result is the error
-// that txn.LockKeys has returned. The keys must still be latched.
+// Enqueue decides whether a request for pessimistic locks must wait. result is the error returned
+// by txn.LockKeys. The keys must still be latched.
 //
-// The request waits for its first key that is locked, or that is reserved for a request before it.
-// Enqueue returns that wait, and the caller must not write the batch of txn.LockKeys. If there is
-// no such key, Enqueue returns nil. Error: DeadlockError.
+// The request waits for the first of its keys that is locked or is reserved for a request ahead of
+// it. Enqueue returns that wait, and the caller must not write the batch from txn.LockKeys. If
+// there is no such key, Enqueue returns nil. Error: DeadlockError.
 func (t *Table) Enqueue(r *Request, keys []txn.LockKey, result error) (*Wait, error) {
 	at, holder := t.firstBlocked(r, keys, result)
 	if at == len(keys) {
@@ -80,13 +80,13 @@ func (t *Table) Enqueue(r *Request, keys []txn.LockKey, result error) (*Wait, er
 	return &w, nil
 }
 
-// add adds a wait to the queue. The wait may close a cycle whose victim is another request. Then
-// add takes the victim out of the queue and wakes it. When the victim tries again, it closes the
-// cycle itself, and gets the DeadlockError.
+// add adds a wait to the queue. If the wait closes a cycle whose victim is another request, add
+// removes the victim from the queue and wakes it. When the victim retries, it closes the cycle
+// itself and gets the DeadlockError.
 func (t *Table) add(w Wait) error {
 	for {
 		err := t.queue.Add(w)
-		// Add has made w.LockedBy the holder of the key, even if it has failed.
+		// Add made w.LockedBy the key's holder, even if it failed.
 		t.handOver(w.Key, w.LockedBy)
 		deadlock, found := errors.AsType[*DeadlockError](err)
 		if !found {
@@ -104,10 +104,10 @@ func (t *Table) add(w Wait) error {
 	}
 }
 
-// Victim returns the index of the wait that is refused in order to break a cycle. That is the wait
-// for the lowest key, or the last such wait if there are several. Another transaction of the cycle
-// waits for a key that the victim holds, and that key is higher. So a transaction that locks its
-// keys in ascending order is never the victim.
+// Victim returns the index of the wait to reject in order to break a cycle. This is the wait for
+// the lowest key, or the last such wait if there are several. Another transaction in the cycle is
+// waiting for a higher key that the victim holds, so a transaction that locks its keys in ascending
+// order is never the victim.
 func Victim(cycle []Wait) (at int) {
 	for i, w := range cycle {
 		if bytes.Compare(w.Key, cycle[at].Key) <= 0 {
@@ -117,19 +117,19 @@ func Victim(cycle []Wait) (at int) {
 	return at
 }
 
-// Free returns the index of the first key that the request must wait for, or len(keys) if there is
-// none. It takes the arguments of Enqueue, but changes nothing.
+// Free returns the index of the first key the request must wait for, or len(keys) if there is none.
+// It takes the same arguments as Enqueue but has no side effects.
 func (t *Table) Free(r *Request, keys []txn.LockKey, result error) int {
 	at, _ := t.firstBlocked(r, keys, result)
 	return at
 }
 
-// firstBlocked returns the index of the first key that the request must wait for, and the holder of
-// that key. The index is len(keys) if there is no such key.
+// firstBlocked returns the index of the first key the request must wait for, and that key's holder.
+// The index is len(keys) if there is no such key.
 func (t *Table) firstBlocked(r *Request, keys []txn.LockKey, result error) (at int, holder uint64) {
 	locked, isLocked := errors.AsType[*txn.KeyIsLockedError](result)
 	if result != nil && !isLocked {
-		return len(keys), 0 // the request has failed for another reason, and doesn't wait
+		return len(keys), 0 // the request failed for another reason, so it doesn't wait
 	}
 	for i, k := range keys {
 		if isLocked && bytes.Equal(k.Key, locked.Key) {
@@ -142,7 +142,7 @@ func (t *Table) firstBlocked(r *Request, keys []txn.LockKey, result error) (at i
 	return len(keys), 0
 }
 
-// yields reports whether w must leave its key to w.LockedBy, for which the key is reserved.
+// yields reports whether w must yield its key to w.LockedBy, for which the key is reserved.
 func (t *Table) yields(w Wait) bool {
 	comesBefore := func(r *Request) bool { return r.StartTS == w.LockedBy && r.wait.Rank() <= w.Rank() }
 	return w.LockedBy != w.StartTS && slices.ContainsFunc(t.queued[string(w.Key)], comesBefore)
@@ -158,8 +158,8 @@ func ReadAwaits(pairs []txn.Pair) *txn.KeyIsLockedError {
 	return nil
 }
 
-// PrewriteAwaits returns the lock that a prewrite with this result waits for, or nil. It waits only
-// if txn.PrewriteMayWait allows that for all its locks.
+// PrewriteAwaits returns the lock that a prewrite with this result waits for, or nil. The prewrite
+// waits only if txn.PrewriteMayWait allows it for every lock it encountered.
 func PrewriteAwaits(startTS uint64, result txn.Prewritten) *txn.KeyIsLockedError {
 	forbidden := func(l *txn.KeyIsLockedError) bool { return !txn.PrewriteMayWait(startTS, l.Lock) }
 	if len(result.Locked) == 0 || slices.ContainsFunc(result.Locked, forbidden) {
@@ -168,16 +168,15 @@ func PrewriteAwaits(startTS uint64, result txn.Prewritten) *txn.KeyIsLockedError
 	return result.Locked[0]
 }
 
-// Watch lets a read or a prewrite wait until the lock of a key is released. A caller that has not
-// latched the key must look at the lock again afterwards: it may be gone already.
+// Watch makes a read or prewrite wait until a key's lock is released. A caller that hasn't latched
+// the key must recheck the lock afterwards, because it may already be gone.
 func (t *Table) Watch(r *Request, key []byte) {
 	t.Leave(r)
 	r.watches = string(key)
 	t.watchers[r.watches] = append(t.watchers[r.watches], r)
 }
 
-// Leave ends the wait of a request, if there is one. Call it when the request has ended, however it
-// has ended.
+// Leave ends a request's wait, if any. Call it when the request finishes, whatever the outcome.
 func (t *Table) Leave(r *Request) {
 	remove(t.watchers, r.watches, r)
 	r.watches = ""
@@ -191,7 +190,7 @@ func (t *Table) Leave(r *Request) {
 	}
 }
 
-// remove takes a request out of the list of a key.
+// remove removes a request from a key's list.
 func remove(lists map[string][]*Request, key string, r *Request) {
 	rest := slices.DeleteFunc(lists[key], func(other *Request) bool { return other == r })
 	if len(rest) > 0 {
@@ -201,10 +200,10 @@ func remove(lists map[string][]*Request, key string, r *Request) {
 	}
 }
 
-// Written tells the table about a batch that the transaction startTS has written. For each lock
-// that the batch puts, the transaction becomes the holder of the key. For each lock that the batch
-// removes, Written wakes the next queued request and all watchers. Call it after the write, while
-// the keys are latched.
+// Written tells the table about a batch that transaction startTS has written. For each lock the
+// batch puts, the transaction becomes the key's holder. For each lock the batch removes, Written
+// wakes the next queued request and all watchers. Call it after the write, while the keys are still
+// latched.
 func (t *Table) Written(batch *engine.Batch, startTS uint64) {
 	if len(t.queued)+len(t.watchers) == 0 {
 		return
@@ -229,7 +228,7 @@ func (t *Table) Written(batch *engine.Batch, startTS uint64) {
 	}
 }
 
-// Waits returns the waits for pessimistic locks: see Queue.Waits.
+// Waits returns the waits for pessimistic locks (see Queue.Waits).
 func (t *Table) Waits() []Wait { return t.queue.Waits() }
 
 // wake wakes the request for which the queue has reserved a key.
@@ -242,7 +241,7 @@ func (t *Table) wake(key []byte, id uint64) {
 	}
 }
 
-// handOver tells the requests for a key which transaction they wait for.
+// handOver tells the requests queued on a key which transaction they are waiting for.
 func (t *Table) handOver(key []byte, holder uint64) {
 	for _, r := range t.queued[string(key)] {
 		if r.wait.LockedBy == holder {

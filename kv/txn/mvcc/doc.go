@@ -1,7 +1,7 @@
-// Package mvcc stores many versions of each key in an engine, and the locks of transactions that
-// are about to write new ones. Package txn decides when to write what.
+// Package mvcc stores multiple versions of each key in an engine, along with the locks of
+// transactions that are about to write new ones. Package txn decides what to write and when.
 //
-// Each of three column families answers one question. This is key x after a put at 12, a failed
+// Each of the three column families answers one question. Here is key x after a put at 12, a failed
 // transaction, and a delete at 25, while a fourth transaction is committing:
 //
 //	lock      x      put, started at 30, primary x, value "new"    Who is about to write x?
@@ -11,25 +11,27 @@
 //	default   x@10   a long value                                  What is the value? Short ones are in the lock and
 //	                                                               write records.
 //
-// A reader at 24 seeks x@24, finds the rollback, follows it to x@12, and reads the value x@10.
+// A reader at 24 seeks to x@24, finds the rollback, follows it to x@12, and reads the value at
+// x@10.
 //
 // # Invariants
 //
-//  1. Keys are stored in memcomparable form. So all versions of a key are next to each other, and
-//     the stored keys sort as the users' keys do.
-//  2. A key has at most one lock. A transaction has at most one write record for a key.
+//  1. Keys are stored in memcomparable form, so all versions of a key are adjacent and stored keys
+//     sort in the same order as user keys.
+//  2. A key has at most one lock. A transaction has at most one write record per key.
 //  3. A long value exists as long as a lock or a put refers to it.
-//  4. A write record that changes no value (KindLock, KindRollback) may point to the last put or
-//     delete below it (LastChange). That pointer stays correct: no transaction later writes a put
-//     or delete between the two records, if all start timestamps come from the scheduler.
-//  5. The number of steps of a read doesn't depend on how many newer versions, or records of failed
-//     transactions, the key has.
-//  6. Results belong to the caller. A corrupt record is engine.ErrCorrupt.
+//  4. A write record that doesn't change the value (KindLock, KindRollback) may point to the last
+//     put or delete below it (LastChange). That pointer stays correct: provided that all start
+//     timestamps come from the scheduler, no transaction later writes a put or delete between the
+//     two records.
+//  5. The number of steps in a read doesn't depend on how many newer versions the key has, or how
+//     many records from failed transactions.
+//  6. Results belong to the caller. A corrupt record is reported as engine.ErrCorrupt.
 //
-// The layout and the records are TiKV's. So TiKV's documentation of them applies here too.
+// The layout and the records match TiKV's, so its documentation for them applies here too.
 //
 // # What it leaves out
 //
-// The package makes no decisions. Its functions write what the caller tells them to write, and
-// reads of versions ignore locks.
+// The package makes no decisions. Its functions write what the caller tells them to, and version
+// reads ignore locks.
 package mvcc

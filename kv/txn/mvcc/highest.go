@@ -1,4 +1,4 @@
-// The highest timestamp in the data. A scheduler that has lost its own data must continue with
+// The highest timestamp in the data. A scheduler that has lost its own data must resume with
 // timestamps above it.
 
 package mvcc
@@ -10,10 +10,9 @@ import (
 	"tinykv/kv/engine"
 )
 
-// HighestTimestamp returns the highest timestamp of all locks, all write records and the safe
-// point, or 0. In the records, it ignores timestamps above limit. It reads every record, so it may
-// take minutes.
-// Errors: the error of ctx; engine.ErrCorrupt; any error of the snapshot.
+// HighestTimestamp returns the highest timestamp across all locks, all write records and the safe
+// point, or 0. It ignores timestamps above limit in the records. It reads every record, so it may
+// take minutes. Errors: ctx's error; engine.ErrCorrupt; any error from the snapshot.
 func HighestTimestamp(ctx context.Context, snap engine.Snapshot, limit uint64) (uint64, error) {
 	highest, err := engine.SafePoint(snap)
 	if err != nil {
@@ -45,7 +44,7 @@ func HighestTimestamp(ctx context.Context, snap engine.Snapshot, limit uint64) (
 	return highest, errors.Join(lockErr, writeErr)
 }
 
-// visitAll calls visit at each pair of a column family, until it fails or ctx ends.
+// visitAll calls visit for each pair in a column family, until it fails or ctx is done.
 func visitAll(ctx context.Context, snap engine.Snapshot, cf engine.CF, visit func(engine.Iterator) error) error {
 	it, err := snap.Iterator(cf, engine.IterOptions{})
 	if err != nil {

@@ -1,15 +1,15 @@
-// Lock: the record of a transaction in flight.
+// Lock: the record of an in-flight transaction.
 //
 //	kind │ primary │ start timestamp │ TTL │ fields
 //
-// The first four parts are always there. Each field is optional, and begins with its letter:
+// The first four parts are always present. Each field is optional and starts with its letter:
 //
 //	'v' short value             'c' minimal commit timestamp
 //	'f' for-update timestamp    'a' secondaries of an async commit
 //	't' size                    'l' last change
 //
-// The format is TiKV's (components/txn_types/src/lock.rs), without the fields of features that we
-// don't have.
+// The format is TiKV's (components/txn_types/src/lock.rs), minus the fields for features we don't
+// have.
 
 package mvcc
 
@@ -20,46 +20,46 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Lock says that a transaction is about to commit a key. Other transactions can't write the key
-// meanwhile, and readers whose timestamp is above StartTS can't know yet what to read. The lock of
-// its primary decides the transaction's outcome (Percolator §2.2).
+// Lock indicates that a transaction is about to commit a key. In the meantime, other transactions
+// can't write the key, and readers with a timestamp above StartTS can't yet tell what to read. The
+// lock on the primary determines the transaction's outcome (Percolator §2.2).
 type Lock struct {
 	Kind    Kind
-	Primary []byte // the user's key
+	Primary []byte // a user key
 	StartTS uint64 // identifies the transaction
 
-	// TTL is in milliseconds, counted from the physical part of StartTS. When it has passed, others
+	// TTL is in milliseconds, measured from the physical part of StartTS. Once it expires, others
 	// may roll the transaction back.
 	TTL uint64
 
-	// ShortValue is the value to put, or nil if that is in the default column family. An empty
+	// ShortValue is the value to put, or nil if the value is in the default column family. An empty
 	// value is not nil.
 	ShortValue []byte
 
 	ForUpdateTS uint64 // the key had no newer version at this timestamp; 0 in an optimistic transaction
-	// TxnSize is the number of keys that the transaction locks in this region. It is a hint for
-	// clients that resolve its locks.
+	// TxnSize is the number of keys the transaction locks in this region. It is a hint for clients
+	// that resolve its locks.
 	TxnSize     uint64
-	MinCommitTS uint64     // the transaction must not commit below it; 0 is no limit
-	LastChange  LastChange // for the write record that replaces a lock of KindLock
+	MinCommitTS uint64     // the transaction must not commit below this; 0 means no limit
+	LastChange  LastChange // for the write record that replaces a KindLock lock
 
-	// With AsyncCommit the transaction is committed as soon as all of its keys are locked. The lock
-	// of the primary then lists the other keys.
+	// With AsyncCommit, the transaction is committed as soon as all of its keys are locked. In that
+	// case, the primary's lock lists the other keys.
 	AsyncCommit bool
-	Secondaries [][]byte // users' keys
+	Secondaries [][]byte // user keys
 }
 
-// PutLock adds the lock of a key to a batch.
+// PutLock adds a key's lock to a batch.
 func PutLock(b *engine.Batch, key Key, lock Lock) {
 	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Lock, Key: key, Value: encodeLock(lock)})
 }
 
-// DeleteLock adds the removal of a key's lock to a batch.
+// DeleteLock adds the deletion of a key's lock to a batch.
 func DeleteLock(b *engine.Batch, key Key) {
 	b.Take(engine.Op{Kind: engine.OpDelete, CF: engine.Lock, Key: key})
 }
 
-// Lock returns the lock of a key, or nil if it has none. Errors: any error from the snapshot,
+// Lock returns the lock on a key, or nil if there is none. Errors: any error from the snapshot,
 // engine.ErrCorrupt.
 func (r *Reader) Lock(key Key) (*Lock, error) {
 	stored, err := r.snapshot.Get(engine.Lock, key)
@@ -93,7 +93,7 @@ func encodeLock(l Lock) []byte {
 	return appendLastChange(b, l.LastChange)
 }
 
-// decodeLock returns the lock of a record, in new memory. Error: engine.ErrCorrupt.
+// decodeLock decodes a lock record into newly allocated memory. Error: engine.ErrCorrupt.
 func decodeLock(stored []byte) (*Lock, error) {
 	d := &decoder{rest: stored}
 	l := &Lock{Kind: Kind(d.byte()), Primary: d.bytes(), StartTS: d.uvarint(), TTL: d.uvarint()}

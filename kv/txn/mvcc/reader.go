@@ -9,26 +9,26 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Reader reads locks, versions and values from one snapshot. Close it before the snapshot. It must
-// not be used by several goroutines at once.
+// Reader reads locks, versions and values from one snapshot. Close it before closing the snapshot.
+// It is not safe for concurrent use.
 type Reader struct {
 	snapshot engine.Snapshot
-	writes   engine.Iterator // over the write column family, shared by all reads; nil until the first one
+	writes   engine.Iterator // over the write column family, shared by all reads; nil until the first read
 }
 
-// NewReader returns a reader of a snapshot. It costs nothing until it is used.
+// NewReader returns a reader for a snapshot. It costs nothing until it is used.
 func NewReader(snapshot engine.Snapshot) *Reader { return &Reader{snapshot: snapshot} }
 
 // Close releases the reader. It doesn't close the snapshot.
 func (r *Reader) Close() {
 	if r.writes != nil {
-		_ = r.writes.Close() // each read has returned its own error
+		_ = r.writes.Close() // each read already returned its own error
 		r.writes = nil
 	}
 }
 
-// Get returns the value that key has at ts, and whether it has one. It ignores locks. The value
-// belongs to the caller, and an empty value is not nil.
+// Get returns the value of key at ts, and whether there is one. It ignores locks. The value belongs
+// to the caller, and an empty value is not nil.
 //
 // Errors: engine.ErrCorrupt for a corrupt record or a missing value; errors from the snapshot.
 func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
@@ -40,8 +40,8 @@ func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
 	return value, err == nil, err
 }
 
-// Newest returns the newest write record of key at or below ts, of any kind. Its cost does not
-// depend on the number of versions. It moves the reader's shared iterator ([Reader.iterator],
+// Newest returns key's newest write record of any kind at or below ts. Its cost does not depend on
+// the number of versions. It moves the reader's shared iterator ([Reader.iterator],
 // [decodeVersion]).
 //
 // Errors: engine.ErrCorrupt; errors from the snapshot and its iterator.
@@ -57,9 +57,9 @@ func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err er
 	return version, err == nil, err
 }
 
-// Change returns the newest put or delete of key at or below ts, and never a record of another
-// kind. It does not visit the records that a [LastChange] lets it skip. A LastChange at or above
-// its own record counts as unknown ([Version.before]). Change has the errors of [Reader.Newest].
+// Change returns key's newest put or delete at or below ts, never a record of another kind. It does
+// not visit records that a [LastChange] lets it skip. A LastChange at or above its own record is
+// treated as unknown ([Version.before]). Change returns the same errors as [Reader.Newest].
 func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err error) {
 	for {
 		version, found, err = r.Newest(key, ts)
@@ -74,12 +74,12 @@ func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err er
 	}
 }
 
-// before returns the timestamp at which a read continues after v, a write record of KindLock or
-// KindRollback. That is the highest timestamp that an older put or delete can have. The result more
-// is false if there can be none.
+// before returns the timestamp at which a read continues after v, a KindLock or KindRollback write
+// record. This is the highest timestamp an older put or delete can have. more is false if there
+// can't be one.
 //
-// The result is always below v.CommitTS, so that every read ends. A LastChange at or above
-// v.CommitTS counts as unknown.
+// The result is always below v.CommitTS, so that every read terminates. A LastChange at or above
+// v.CommitTS is treated as unknown.
 func (v Version) before() (ts uint64, more bool) {
 	if v.LastChange.known() && v.LastChange.CommitTS < v.CommitTS {
 		return v.LastChange.CommitTS, v.LastChange.CommitTS > 0
@@ -87,8 +87,8 @@ func (v Version) before() (ts uint64, more bool) {
 	return v.CommitTS - 1, v.CommitTS > 0
 }
 
-// Value returns the value of a put, which belongs to the caller. Errors: any error from the
-// snapshot; engine.ErrCorrupt, even if the value is missing.
+// Value returns the value of a put. The result belongs to the caller. Errors: any error from the
+// snapshot; engine.ErrCorrupt, including when the value is missing.
 func (r *Reader) Value(key Key, v Version) ([]byte, error) {
 	if v.ShortValue != nil {
 		return v.ShortValue, nil
@@ -96,8 +96,8 @@ func (r *Reader) Value(key Key, v Version) ([]byte, error) {
 	return r.LongValue(key, v.StartTS)
 }
 
-// LongValue returns the value that the transaction with this start timestamp has put into the
-// default column family. Errors: errors from Value.
+// LongValue returns the value that the transaction with this start timestamp wrote to the default
+// column family. Errors: the same as for Value.
 func (r *Reader) LongValue(key Key, startTS uint64) ([]byte, error) {
 	value, err := r.snapshot.Get(engine.Default, key.At(startTS))
 	if errors.Is(err, engine.ErrNotFound) {
@@ -106,11 +106,10 @@ func (r *Reader) LongValue(key Key, startTS uint64) ([]byte, error) {
 	return value, err
 }
 
-// LastChange returns the LastChange for a new record of KindLock or KindRollback at ts. Its
-// CommitTS is the commit timestamp of the newest put or delete at or below ts, or 0 if there is
-// none. Its field Records is an estimate, and at least 1. The result holds only if the key gets no
-// version below ts afterwards.
-// Errors: any error from the snapshot, engine.ErrCorrupt.
+// LastChange returns the LastChange for a new KindLock or KindRollback record at ts. Its CommitTS
+// is the commit timestamp of the newest put or delete at or below ts, or 0 if there is none. Its
+// Records field is an estimate and is at least 1. The result is valid only if no version of the key
+// is later written below ts. Errors: any error from the snapshot, engine.ErrCorrupt.
 func (r *Reader) LastChange(key Key, ts uint64) (LastChange, error) {
 	newest, found, err := r.Newest(key, ts)
 	switch {
@@ -124,7 +123,7 @@ func (r *Reader) LastChange(key Key, ts uint64) (LastChange, error) {
 		return LastChange{CommitTS: newest.LastChange.CommitTS, Records: newest.LastChange.Records + 1}, nil
 	}
 
-	// The newest record doesn't know the last change, so search for it.
+	// The newest record doesn't point to the last change, so search for it.
 	change, found, err := r.Change(key, newest.CommitTS)
 	if err != nil || !found {
 		return LastChange{Records: 1}, err
@@ -132,27 +131,27 @@ func (r *Reader) LastChange(key Key, ts uint64) (LastChange, error) {
 	return LastChange{CommitTS: change.CommitTS, Records: 2}, nil
 }
 
-// Outcome is how a transaction ended on a key.
+// Outcome describes how a transaction ended on a key.
 type Outcome uint8
 
-// The outcomes.
+// The possible outcomes.
 const (
 	Unknown    Outcome = iota // the key has no record of the transaction
-	Committed                 // the key has a version that the transaction wrote
+	Committed                 // the key has a version written by the transaction
 	RolledBack                // the transaction can't write the key
 )
 
-// Outcome returns how the transaction that began at startTS has ended on key, according to the
-// key's [Write] records. commitTS is 0 unless the outcome is Committed. startTS must not be 0.
+// Outcome returns how the transaction that started at startTS ended on key, according to the key's
+// [Write] records. commitTS is 0 unless the outcome is Committed. startTS must not be 0.
 //
 // The cost depends only on the number of records between the transaction's start and its end, if it
-// has one. Outcome has the errors of [Reader.Newest].
+// has ended. Outcome returns the same errors as [Reader.Newest].
 func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uint64, err error) {
 	it, err := r.iterator()
 	if err != nil {
 		return Unknown, 0, err
 	}
-	// From the start timestamp upwards: most transactions commit soon, and then there are few
+	// Search upwards from the start timestamp: most transactions commit quickly, leaving few
 	// records in between. Newer records have smaller stored keys, so the iterator moves backwards.
 	for ok := it.SeekLT(key.At(startTS - 1)); ok && key.hasVersion(it.Key()); ok = it.Prev() {
 		version, err := decodeVersion(it)
@@ -168,7 +167,7 @@ func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uin
 	return Unknown, 0, it.Err()
 }
 
-// At returns the write record that is stored at exactly this timestamp. Errors: any error from the
+// At returns the write record stored at exactly this timestamp. Errors: any error from the
 // snapshot, engine.ErrCorrupt.
 func (r *Reader) At(key Key, ts uint64) (version Version, found bool, err error) {
 	stored, err := r.snapshot.Get(engine.Write, key.At(ts))
@@ -194,14 +193,14 @@ func (r *Reader) iterator() (engine.Iterator, error) {
 	return r.writes, nil
 }
 
-// decodeVersion returns the write record on which the iterator is.
+// decodeVersion returns the write record at the iterator's position.
 func decodeVersion(it engine.Iterator) (Version, error) {
 	_, ts, err := splitVersion(it.Key())
 	if err != nil {
 		return Version{}, err
 	}
 	w, err := decodeWrite(it.Value())
-	if it.Err() != nil { // the read of the value has failed
+	if it.Err() != nil { // reading the value failed
 		return Version{}, it.Err()
 	}
 	return Version{CommitTS: ts, Write: w}, err

@@ -10,10 +10,10 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Kind is what a transaction does, or did, to a key. TiKV's records use the same numbers.
+// Kind is what a transaction does, or did, to a key. TiKV's records use the same values.
 type Kind byte
 
-// The kinds of records.
+// Record kinds.
 const (
 	KindPut         Kind = 'P' // sets the key to a value
 	KindDelete      Kind = 'D' // removes the key
@@ -42,17 +42,17 @@ func (k Kind) String() string {
 // changes reports whether a committed record of this kind changes what readers see.
 func (k Kind) changes() bool { return k == KindPut || k == KindDelete }
 
-// MaxShortValue is the length of the longest value, in bytes, that is stored in lock and write
-// records. Longer values are in the default column family, and cost readers an extra read.
+// MaxShortValue is the maximum length, in bytes, of a value stored in lock and write records.
+// Longer values go in the default column family and cost readers an extra read.
 const MaxShortValue = 255
 
-// LastChange says where the newest put or delete below a record is. Readers use it to skip records
-// that change nothing: a key that many transactions lock or fail to write gets thousands of them.
-// The zero value means "unknown", and then readers step through the records. Garbage collection may
-// have removed the version that a LastChange names.
+// LastChange points to the newest put or delete below a record. Readers use it to skip records that
+// change nothing: a key that many transactions lock or fail to write accumulates thousands of them.
+// The zero value means "unknown", in which case readers step through the records. Garbage
+// collection may have removed the version that a LastChange points to.
 type LastChange struct {
-	CommitTS uint64 // 0, with Records > 0: there is no put or delete below the record
-	Records  uint64 // about how many records away the change is; 0: the LastChange is unknown
+	CommitTS uint64 // 0 with Records > 0 means there is no put or delete below the record
+	Records  uint64 // roughly how many records away the change is; 0 means the LastChange is unknown
 }
 
 // known reports whether the last change is known.
@@ -77,8 +77,8 @@ func appendShortValue(b, value []byte) []byte {
 	return append(append(b, fieldShortValue, byte(len(value))), value...)
 }
 
-// appendTimestamp appends a field whose value is a number of eight bytes, usually a timestamp. If
-// the number is 0, it appends nothing.
+// appendTimestamp appends a field whose value is an eight-byte number, usually a timestamp. If the
+// number is 0, it appends nothing.
 func appendTimestamp(b []byte, field byte, ts uint64) []byte {
 	if ts == 0 {
 		return b
@@ -95,13 +95,13 @@ func appendLastChange(b []byte, c LastChange) []byte {
 	return binary.AppendUvarint(b, c.Records)
 }
 
-// appendBytes appends a length and the bytes. The length is a signed varint, as in TiKV.
+// appendBytes appends a length followed by the bytes. The length is a signed varint, as in TiKV.
 func appendBytes(b, bytes []byte) []byte {
 	return append(binary.AppendVarint(b, int64(len(bytes))), bytes...)
 }
 
-// decoder reads a record from its beginning. After the first error it returns zeros, and corrupt is
-// true.
+// decoder reads a record from the start. After the first error, it returns zero values and corrupt
+// is true.
 type decoder struct {
 	rest    []byte
 	corrupt bool
@@ -109,7 +109,7 @@ type decoder struct {
 
 func (d *decoder) more() bool { return !d.corrupt && len(d.rest) > 0 }
 
-// take returns the next n bytes, in new memory.
+// take returns a copy of the next n bytes.
 func (d *decoder) take(n int64) []byte {
 	if d.corrupt || n < 0 || n > int64(len(d.rest)) {
 		d.corrupt = true
@@ -150,7 +150,7 @@ func (d *decoder) uvarint() uint64 {
 	return n
 }
 
-// bytes reads what appendBytes has written.
+// bytes reads what appendBytes wrote.
 func (d *decoder) bytes() []byte {
 	n, size := binary.Varint(d.rest)
 	if d.corrupt || size <= 0 {
@@ -165,8 +165,8 @@ func (d *decoder) lastChange() LastChange {
 	return LastChange{CommitTS: d.uint64(), Records: d.uvarint()}
 }
 
-// err returns nil, or ErrCorrupt if decoding has failed. record is "lock" or "write". The message
-// shows the first bytes of stored.
+// err returns ErrCorrupt if decoding failed, and nil otherwise. record is "lock" or "write". The
+// message shows the first bytes of stored.
 func (d *decoder) err(record string, stored []byte) error {
 	if !d.corrupt {
 		return nil

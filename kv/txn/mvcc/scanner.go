@@ -1,8 +1,8 @@
-// Scanner: the keys of a range in order, each with its lock and its visible value.
+// Scanner: the keys in a range, in order, each with its lock and visible value.
 //
 // The scanner has one iterator over locks and one over write records. Its next key is whichever key
 // the two iterators reach first. To find a version of that key, it first steps from record to
-// record, and seeks only if the version is not near.
+// record and seeks only if the version isn't nearby.
 
 package mvcc
 
@@ -13,37 +13,37 @@ import (
 	"tinykv/kv/engine"
 )
 
-// nearRecords is how many records the scanner steps over before it seeks. In pebble a seek costs as
-// much as about 40 steps.
+// nearRecords is how many records the scanner steps over before it seeks. In pebble, a seek costs
+// about as much as 40 steps.
 const nearRecords = 24
 
-// ScanOptions say what a Scanner returns.
+// ScanOptions control what a Scanner returns.
 type ScanOptions struct {
-	Lower, Upper Key // Lower <= key < Upper; an empty bound is no bound
+	Lower, Upper Key // Lower <= key < Upper; empty means no bound
 	TS           uint64
 	Reverse      bool // from Upper downwards
-	KeyOnly      bool // without values
+	KeyOnly      bool // omit values
 }
 
 // Entry is a key that has a lock, a visible value, or both.
 type Entry struct {
 	Key   Key
-	Lock  *Lock // nil if the key is not locked; whether the lock concerns the reader is the caller's decision
-	Found bool  // the key has a value at the scanner's timestamp, as for Reader.Get
+	Lock  *Lock // nil if the key is not locked; the caller decides whether the lock affects the reader
+	Found bool  // the key has a value at the scanner's timestamp, as in Reader.Get
 	Value []byte
 }
 
-// Scanner returns the entries of a range, one after the other. Close it before the snapshot.
+// Scanner returns the entries in a range, one at a time. Close it before closing the snapshot.
 type Scanner struct {
 	options ScanOptions
 	reader  *Reader // for long values, and for keys with many versions
 	writes  engine.Iterator
 	locks   engine.Iterator
-	target  []byte // the buffer of forwardTo, reused
+	target  []byte // reusable buffer for forwardTo
 	err     error
 }
 
-// NewScanner returns a scanner before its first entry. Errors come from the snapshot.
+// NewScanner returns a scanner positioned before its first entry. Errors come from the snapshot.
 func NewScanner(snapshot engine.Snapshot, options ScanOptions) (*Scanner, error) {
 	bounds := engine.IterOptions{Lower: options.Lower, Upper: options.Upper}
 	locks, err := snapshot.Iterator(engine.Lock, bounds)
@@ -65,16 +65,16 @@ func NewScanner(snapshot engine.Snapshot, options ScanOptions) (*Scanner, error)
 	return &Scanner{options: options, reader: NewReader(snapshot), writes: writes, locks: locks}, nil
 }
 
-// Close releases the scanner. It returns the error that ended the scan early, if there was one: an
-// error from the snapshot, or engine.ErrCorrupt.
+// Close releases the scanner. It returns the error that ended the scan early, if any: an error from
+// the snapshot, or engine.ErrCorrupt.
 func (s *Scanner) Close() error {
 	s.reader.Close()
-	// A value whose read has failed looks corrupt, so the iterator's error comes first.
+	// A value that couldn't be read looks corrupt, so the iterator's error takes precedence.
 	s.err = cmp.Or(s.locks.Close(), s.writes.Close(), s.err)
 	return s.err
 }
 
-// Next returns the next entry, or false at the end of the range and after an error, which Close
+// Next returns the next entry, or false at the end of the range or after an error, which Close
 // returns. The entry belongs to the caller.
 func (s *Scanner) Next() (entry Entry, ok bool) {
 	for s.err == nil {
@@ -97,16 +97,16 @@ func (s *Scanner) Next() (entry Entry, ok bool) {
 	return Entry{}, false
 }
 
-// nearest returns a copy of the next key that has a lock or a write record, or nil at the end and
+// nearest returns a copy of the next key that has a lock or a write record, or nil at the end or
 // after an error.
 func (s *Scanner) nearest() Key {
-	// A failed iterator looks like one at the end of its range, but it may hide the next key.
+	// A failed iterator looks like an exhausted one, but it may be hiding the next key.
 	s.err = cmp.Or(s.locks.Err(), s.writes.Err())
 	if s.err != nil {
 		return nil
 	}
 	lockKey := s.locks.Key() // nil after the last lock
-	if !s.writes.Valid() {   // only locks can be left
+	if !s.writes.Valid() {   // only locks can remain
 		return bytes.Clone(lockKey)
 	}
 	writeKey, _, err := splitVersion(s.writes.Key())
@@ -132,7 +132,7 @@ func (s *Scanner) moveLocks() {
 	}
 }
 
-// readVersion sets the entry's Found and Value, and moves s.writes to the next key.
+// readVersion sets the entry's Found and Value fields and moves s.writes to the next key.
 func (s *Scanner) readVersion(entry *Entry) {
 	find, leave := s.findForward, s.leaveForward
 	if s.options.Reverse {
@@ -152,8 +152,8 @@ func (s *Scanner) readVersion(entry *Entry) {
 	leave(entry.Key)
 }
 
-// findForward returns the newest put or delete of a key at the scanner's timestamp. The iterator is
-// on the newest record of the key.
+// findForward returns a key's newest put or delete as of the scanner's timestamp. The iterator
+// starts at the key's newest record.
 func (s *Scanner) findForward(key Key) (Version, bool, error) {
 	ts := s.options.TS
 	for {
@@ -169,7 +169,7 @@ func (s *Scanner) findForward(key Key) (Version, bool, error) {
 		if version.Kind.changes() {
 			return version, true, nil
 		}
-		// This lock or rollback record changes no value, so continue below it.
+		// This lock or rollback record doesn't change the value, so continue below it.
 		before, more := version.before()
 		if !more {
 			return Version{}, false, nil
@@ -178,9 +178,9 @@ func (s *Scanner) findForward(key Key) (Version, bool, error) {
 	}
 }
 
-// leaveForward moves past the oldest record of a key.
+// leaveForward moves past a key's oldest record.
 func (s *Scanner) leaveForward(key Key) {
-	// Timestamp 0 gives the greatest stored key that a version of key can have. One more byte
+	// Timestamp 0 gives the largest stored key that a version of key can have. Appending a byte
 	// gives a target just after it.
 	oldest := key.appendAt(s.target[:0], 0)
 	s.target = append(oldest, 0)
@@ -200,9 +200,9 @@ func (s *Scanner) forwardTo(target []byte) {
 	}
 }
 
-// findReverse returns the same version as findForward, but starts on the oldest record of the key.
-// It steps towards newer records, and remembers the last put or delete that is not above the
-// scanner's timestamp.
+// findReverse returns the same version as findForward, but starts at the key's oldest record. It
+// steps towards newer records and remembers the last put or delete at or below the scanner's
+// timestamp.
 func (s *Scanner) findReverse(key Key) (visible Version, found bool, err error) {
 	for range nearRecords {
 		if !key.hasVersion(s.writes.Key()) {
@@ -220,7 +220,7 @@ func (s *Scanner) findReverse(key Key) (visible Version, found bool, err error) 
 	return s.reader.Change(key, s.options.TS) // the key has many records, so a seek is faster
 }
 
-// leaveReverse moves before the newest record of a key.
+// leaveReverse moves to just before a key's newest record.
 func (s *Scanner) leaveReverse(key Key) {
 	for range nearRecords {
 		if !key.hasVersion(s.writes.Key()) {

@@ -1,4 +1,4 @@
-// Walks over all locks, or over all versions, of a range.
+// Walks over all locks or all versions in a range.
 
 package mvcc
 
@@ -9,9 +9,9 @@ import (
 )
 
 // WalkLocks calls visit for each locked key with lower <= key < upper, in order, until visit
-// returns false or an error. An empty bound is no bound. visit may keep the key and the lock.
+// returns false or an error. An empty bound means no bound. visit may retain the key and the lock.
 //
-// Errors: the error of visit, errors from the snapshot, engine.ErrCorrupt.
+// Errors: the error from visit, errors from the snapshot, engine.ErrCorrupt.
 func WalkLocks(snapshot engine.Snapshot, lower, upper Key, visit func(Key, *Lock) (more bool, err error)) error {
 	return walk(snapshot, engine.Lock, lower, upper, func(it engine.Iterator) (bool, error) {
 		lock, err := decodeLock(it.Value())
@@ -22,11 +22,11 @@ func WalkLocks(snapshot engine.Snapshot, lower, upper Key, visit func(Key, *Lock
 	})
 }
 
-// WalkVersions calls visit for each write record of the keys with lower <= key < upper, until visit
-// returns false or an error. The keys ascend, and the records of each key go from the newest to the
-// oldest. An empty bound is no bound. The key that visit gets is valid only during that call.
+// WalkVersions calls visit for each write record with lower <= key < upper, until visit returns
+// false or an error. Keys are visited in ascending order, and each key's records from newest to
+// oldest. An empty bound means no bound. The key passed to visit is valid only during that call.
 //
-// Errors: the error of visit, errors from the snapshot, engine.ErrCorrupt.
+// Errors: the error from visit, errors from the snapshot, engine.ErrCorrupt.
 func WalkVersions(snapshot engine.Snapshot, lower, upper Key, visit func(Key, Version) (more bool, err error)) error {
 	return walk(snapshot, engine.Write, lower, upper, func(it engine.Iterator) (bool, error) {
 		key, _, err := splitVersion(it.Key())
@@ -41,7 +41,7 @@ func WalkVersions(snapshot engine.Snapshot, lower, upper Key, visit func(Key, Ve
 	})
 }
 
-// walk calls visit at each pair of cf within the bounds, until visit returns false or an error.
+// walk calls visit for each pair in cf within the bounds, until visit returns false or an error.
 func walk(
 	snapshot engine.Snapshot, cf engine.CF, lower, upper Key, visit func(engine.Iterator) (bool, error),
 ) (err error) {
@@ -50,7 +50,8 @@ func walk(
 		return err
 	}
 	defer func() {
-		// A failed iterator ends the loop as the end of the range does. Close returns its error.
+		// An iterator failure ends the loop just as the end of the range does. Close returns the
+		// error.
 		if closeErr := it.Close(); err == nil {
 			err = closeErr
 		}

@@ -2,10 +2,10 @@
 //
 //	kind │ start timestamp │ fields: v short value, R overlapped rollback, l last change
 //
-// The first two parts are always there. Each field is optional, and begins with its letter.
+// The first two parts are always present. Each field is optional and starts with its letter.
 //
-// The format is TiKV's (components/txn_types/src/write.rs), without the fields of features that we
-// don't have.
+// The format is TiKV's (components/txn_types/src/write.rs), minus the fields for features we don't
+// have.
 
 package mvcc
 
@@ -15,25 +15,25 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Write says how a transaction ended on a key. It is stored at the commit timestamp. A rollback is
-// stored at the start timestamp of its transaction, where it makes a late prewrite fail.
+// Write records how a transaction ended on a key. It is stored at the commit timestamp. A rollback
+// is stored at the transaction's start timestamp, where it makes a late prewrite fail.
 type Write struct {
 	Kind    Kind
 	StartTS uint64
 
-	// ShortValue is the value of a put, or nil if that is in the default column family. An empty
-	// value is not nil.
+	// ShortValue is the value of a put, or nil if the value is in the default column family. An
+	// empty value is not nil.
 	ShortValue []byte
 
-	// OverlappedRollback says that another transaction, whose start timestamp is the commit
-	// timestamp of this record, was rolled back. Both records would have the same key, so this one
-	// stands for both.
+	// OverlappedRollback indicates that another transaction, whose start timestamp equals this
+	// record's commit timestamp, was rolled back. The two records would have the same key, so this
+	// one represents both.
 	OverlappedRollback bool
 
 	LastChange LastChange // only if Kind is KindLock or KindRollback
 }
 
-// Version is a write record with the timestamp at which it is stored.
+// Version is a write record together with the timestamp it is stored at.
 type Version struct {
 	CommitTS uint64
 	Write
@@ -44,18 +44,18 @@ func PutWrite(b *engine.Batch, key Key, commitTS uint64, w Write) {
 	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Write, Key: key.At(commitTS), Value: encodeWrite(w)})
 }
 
-// DeleteWrite adds the removal of a write record to a batch.
+// DeleteWrite adds the deletion of a write record to a batch.
 func DeleteWrite(b *engine.Batch, key Key, commitTS uint64) {
 	b.Take(engine.Op{Kind: engine.OpDelete, CF: engine.Write, Key: key.At(commitTS)})
 }
 
-// PutValue adds a value that is longer than MaxShortValue to a batch. startTS is the transaction's
-// start timestamp. The caller must not change the value afterwards.
+// PutValue adds a value longer than MaxShortValue to a batch. startTS is the transaction's start
+// timestamp. The caller must not modify the value afterwards.
 func PutValue(b *engine.Batch, key Key, startTS uint64, value []byte) {
 	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Default, Key: key.At(startTS), Value: value})
 }
 
-// DeleteValue adds the removal of a long value to a batch.
+// DeleteValue adds the deletion of a long value to a batch.
 func DeleteValue(b *engine.Batch, key Key, startTS uint64) {
 	b.Take(engine.Op{Kind: engine.OpDelete, CF: engine.Default, Key: key.At(startTS)})
 }
@@ -72,7 +72,7 @@ func encodeWrite(w Write) []byte {
 	return appendLastChange(b, w.LastChange)
 }
 
-// decodeWrite returns the write of a record, in new memory. Error: engine.ErrCorrupt.
+// decodeWrite decodes a write record into newly allocated memory. Error: engine.ErrCorrupt.
 func decodeWrite(stored []byte) (Write, error) {
 	d := &decoder{rest: stored}
 	w := Write{Kind: Kind(d.byte()), StartTS: d.uvarint()}

@@ -1,13 +1,14 @@
-// Package scripttest runs commands of transactions that are written in the protocol's own words.
-// Package txn and the graded tests use it.
+// Package scripttest runs transaction commands written in the protocol's own terms. It is used by
+// package txn and the graded tests.
 //
 //	prewrite 10 a=1 b=2   ──► txn.Prewrite on a snapshot ──► batch ──► engine in memory ──► "ok"
 //	commit 10 15 a                                                                          "ok"
 //	get 20 b                                                                                "KeyIsLocked(10)"
 //
-// A command is a name, timestamps, keys or mutations, and options that begin with --. Timestamps
-// are numbers, or seconds as in 5s. A mutation a=1 puts, -a deletes, =a locks, +a=1 inserts, and !a
-// checks that a doesn't exist. In a?=1, the transaction has a pessimistic lock on a.
+// A command consists of a name, timestamps, keys or mutations, and options that start with --.
+// Timestamps are numbers, or seconds as in 5s. The mutation a=1 puts, -a deletes, =a locks, +a=1
+// inserts, and !a checks that a doesn't exist. In a?=1, the transaction holds a pessimistic lock on
+// a.
 //
 // # Commands
 //
@@ -30,13 +31,11 @@
 //	records KEY                        the lock and the write records; 15:put@10 began at 10 and committed at 15
 //	long-values                        the number of values in the default column family
 //
-// An option sets a field of the request: see the functions evaluate, prewriteRequest and
-// lockRequest.
+// An option sets a request field: see the evaluate, prewriteRequest and lockRequest functions.
 //
 // # Invariants
 //
-//  1. Each command that writes is sent twice. If the repetition changes anything, the result says
-//     so.
+//  1. Each write command is sent twice. If the second run changes anything, the result says so.
 //  2. An error is printed as its name, with its main fields: KeyIsLocked(the lock's StartTS),
 //     WriteConflict(Reason, ConflictCommitTS), Committed(CommitTS), CommitTSExpired(MinCommitTS).
 package scripttest
@@ -59,10 +58,10 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Store is an engine with the commands on it.
+// Store is an engine that commands can be run against.
 type Store struct {
 	Engine engine.Engine
-	Quick  bool // don't repeat commands that write
+	Quick  bool // don't repeat write commands
 
 	t testing.TB
 }
@@ -73,7 +72,7 @@ func New(t testing.TB) *Store {
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		require.NoError(t, e.Close()) // a snapshot that a command left open would hang here
+		require.NoError(t, e.Close()) // this would hang if a command left a snapshot open
 	})
 	return &Store{t: t, Engine: e}
 }
@@ -99,7 +98,7 @@ func parse(t testing.TB, fields []string) command {
 		}
 	}
 	if c.name == "records" || c.name == "long-values" {
-		c.numbers = []uint64{0} // these commands need no timestamp
+		c.numbers = []uint64{0} // these commands don't need a timestamp
 	}
 	require.NotEmpty(t, c.numbers, "no timestamp in %q", fields)
 	return c
@@ -126,13 +125,13 @@ func ParseTS(s string) (uint64, error) {
 	seconds, isTime := strings.CutSuffix(s, "s")
 	n, err := strconv.ParseUint(seconds, 10, 64)
 	if isTime {
-		n = (n * 1000) << 18 // a timestamp has its milliseconds above the lowest 18 bits
+		n = (n * 1000) << 18 // a timestamp stores its milliseconds above the low 18 bits
 	}
 	return n, err
 }
 
-// FormatTS returns a timestamp as a result has it: a small number such as "15", or a time and a
-// logical counter such as "10s+1" or "2h+0".
+// FormatTS formats a timestamp as it appears in results: a small number such as "15", or a time and
+// a logical counter such as "10s+1" or "2h+0".
 func FormatTS(ts uint64) string {
 	const logicalBits, millisPerHour = 18, 3_600_000
 	millis, logical := ts>>logicalBits, ts&(1<<logicalBits-1)
@@ -146,7 +145,7 @@ func FormatTS(ts uint64) string {
 	}
 }
 
-// ts returns the value of an option as a timestamp or another number, or 0 if it is missing.
+// ts returns an option's value as a timestamp or other number, or 0 if it is missing.
 func (c command) ts(option string) uint64 {
 	ts, _ := ParseTS(c.options[option])
 	return ts
@@ -165,7 +164,7 @@ func (c command) keys() [][]byte {
 	return keys
 }
 
-// read returns the txn.Read of a command that reads.
+// read returns the txn.Read for a read command.
 func (c command) read() txn.Read {
 	read := txn.Read{TS: c.numbers[0], IgnoreLocks: c.has("ignore-locks"), CheckTS: c.has("check-ts")}
 	if c.has("resolved") {
@@ -196,7 +195,7 @@ func (s *Store) Do(line string) string {
 	}
 
 	before := s.Dump()
-	_, again, err := s.evaluate(c) // the repetition may fail, but it must change nothing
+	_, again, err := s.evaluate(c) // the second run may fail, but it must not change anything
 	if err == nil && again != nil {
 		require.NoError(s.t, s.Engine.Write(again, engine.Buffered))
 	}
@@ -206,7 +205,7 @@ func (s *Store) Do(line string) string {
 	return result
 }
 
-// NotIdempotent ends the result of a command that changes the store when it is repeated.
+// NotIdempotent is appended to the result of a command that changes the store when repeated.
 const NotIdempotent = ", but repeating it changes the store"
 
 // evaluate runs a command on a snapshot. It returns the batch without writing it.
@@ -295,16 +294,16 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 	return result, batch, err
 }
 
-// opOfPrefix has the prefixes of mutations that are not puts.
+// opOfPrefix holds the prefixes for mutations other than puts.
 var opOfPrefix = map[string]txn.Op{"-": txn.OpDelete, "=": txn.OpLock, "+": txn.OpInsert, "!": txn.OpCheckNotExists}
 
-// assertions has the values of the option --assert.
+// assertions holds the values of the --assert option.
 var assertions = map[string]txn.Assertion{"exists": txn.AssertExists, "none": txn.AssertNotExists}
 
-// prewriteRequest returns the request of the command prewrite. Its words are mutations: a=1 puts,
-// -a deletes, =a locks, +a=1 inserts, !a checks that a doesn't exist. A question mark after the key
-// says that the transaction has a pessimistic lock on it. The option --expect gives the ForUpdateTS
-// that this lock must have.
+// prewriteRequest returns the request for a prewrite command. The command's words are mutations:
+// a=1 puts, -a deletes, =a locks, +a=1 inserts, !a checks that a doesn't exist. A question mark
+// after the key means that the transaction holds a pessimistic lock on it. The --expect option
+// specifies the ForUpdateTS that this lock must have.
 func prewriteRequest(c command) txn.PrewriteRequest {
 	req := txn.PrewriteRequest{
 		StartTS:        c.numbers[0],
@@ -353,7 +352,7 @@ func prewriteRequest(c command) txn.PrewriteRequest {
 	return req
 }
 
-// Value returns the value that a word of a script stands for. The word "long" stands for 400 bytes,
+// Value returns the value that a word in a script stands for. The word "long" stands for 400 bytes,
 // and a word such as "255-bytes" for that many bytes. Any other word stands for itself.
 func Value(word string) string {
 	digits, isSize := strings.CutSuffix(word, "-bytes")
@@ -366,7 +365,7 @@ func Value(word string) string {
 	return word
 }
 
-// lockRequest returns the request of the command lock.
+// lockRequest returns the request for a lock command.
 func lockRequest(c command) txn.LockRequest {
 	req := txn.LockRequest{
 		StartTS:      c.numbers[0],
@@ -385,8 +384,8 @@ func lockRequest(c command) txn.LockRequest {
 	return req
 }
 
-// records returns the lock of a key as "locked:KIND@START", and then its write records as
-// "COMMIT:KIND@START", the newest first.
+// records returns a key's lock as "locked:KIND@START", followed by its write records as
+// "COMMIT:KIND@START", newest first.
 func (s *Store) records(snap engine.Snapshot, userKey string) string {
 	var records []string
 	key := mvcc.NewKey([]byte(userKey))
@@ -406,7 +405,7 @@ func (s *Store) records(snap engine.Snapshot, userKey string) string {
 	return strings.Join(records, " ")
 }
 
-// Dump returns everything that is stored, with a line for each pair: column family, key and value.
+// Dump returns everything in the store, one line per pair: column family, key and value.
 func (s *Store) Dump() string {
 	var all strings.Builder
 	snap, err := s.Engine.Snapshot()
@@ -423,7 +422,7 @@ func (s *Store) Dump() string {
 	return all.String()
 }
 
-// PairsText returns the result of a scan as a script has it.
+// PairsText formats a scan result as it appears in scripts.
 func PairsText(pairs []txn.Pair) string {
 	texts := []string{}
 	for _, p := range pairs {
@@ -439,7 +438,7 @@ func PairsText(pairs []txn.Pair) string {
 	return strings.Join(texts, " ")
 }
 
-// PrewrittenText returns the result of a prewrite as a script has it.
+// PrewrittenText formats a prewrite result as it appears in scripts.
 func PrewrittenText(p txn.Prewritten) string {
 	switch {
 	case len(p.Locked) > 0:
@@ -460,7 +459,7 @@ func locksText(locks []*txn.KeyIsLockedError) string {
 	return strings.Join(texts, " ")
 }
 
-// StatusText returns the status of a transaction as a script has it.
+// StatusText formats a transaction's status as it appears in scripts.
 func StatusText(status txn.Status) string {
 	text := "rolled back"
 	switch {
@@ -475,7 +474,7 @@ func StatusText(status txn.Status) string {
 	return strings.TrimSpace(text)
 }
 
-// SecondariesText returns the status of an async commit as a script has it.
+// SecondariesText formats the status of an async commit as it appears in scripts.
 func SecondariesText(status txn.SecondaryStatus) string {
 	switch {
 	case len(status.Locks) > 0:
@@ -486,9 +485,9 @@ func SecondariesText(status txn.SecondaryStatus) string {
 	return "rolled back"
 }
 
-// lockedText returns the result of the command lock. For each key it has the value, "exists" if the
-// value was not requested, or "none". "conflict TS" comes first if --force has locked the key in
-// spite of a newer version, at TS.
+// lockedText formats the result of a lock command. For each key, it shows the value, "exists" if
+// the value was not requested, or "none". This is preceded by "conflict TS" if --force locked the
+// key despite a newer version at TS.
 func lockedText(locked []txn.LockedKey) string {
 	texts := []string{}
 	for _, l := range locked {
@@ -532,7 +531,7 @@ func ErrorText(err error) string {
 		typeName := reflect.TypeOf(Typed(err)).Elem().Name() // such as AlreadyExistError
 		return strings.TrimSuffix(typeName, "Error")
 	}
-	// A student's code may wrap these errors in any text, so return only their names.
+	// A student's code may wrap these errors with arbitrary text, so return only their names.
 	switch {
 	case errors.Is(err, txn.ErrBadTimestamp):
 		return "ErrBadTimestamp"
@@ -546,8 +545,8 @@ func ErrorText(err error) string {
 	return err.Error()
 }
 
-// Typed searches err, and the errors that it wraps, for one of the error types of package txn. It
-// returns the error that it finds, or nil.
+// Typed searches err and the errors it wraps for one of the error types in package txn. It returns
+// the error it finds, or nil.
 func Typed(err error) error {
 	for _, target := range []any{
 		new(*txn.KeyIsLockedError),

@@ -13,7 +13,7 @@ import (
 // Outcome is how a test ended. Only Passed earns points, unless an earlier stage is at fault.
 type Outcome string
 
-// The outcomes.
+// The possible outcomes.
 const (
 	Passed         Outcome = "passed"          // see invariant 1 of the package
 	Failed         Outcome = "failed"          // it reported a failure, or ended without the guard's proof

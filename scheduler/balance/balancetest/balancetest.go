@@ -1,5 +1,5 @@
-// Package balancetest simulates clusters for a balancer, in virtual time: stores execute its
-// orders, and each order is checked.
+// Package balancetest simulates clusters for a balancer in virtual time: stores execute the
+// balancer's orders, and each order is checked.
 //
 //	Balancer ◄── view of the cluster ◄── heartbeats ◄── stores
 //	   └───────────── orders ─────────────────────────────►┘
@@ -10,7 +10,7 @@
 //	         No patrol removes or moves a voter that is alive, and keeps one that is known to be dead
 //	rest     a cluster that doesn't change comes to rest
 //
-// The same seed gives the same run.
+// The same seed produces the same run.
 package balancetest
 
 import (
@@ -26,16 +26,16 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Tick is the time between two patrols, in milliseconds.
+// Tick is the time between patrols, in milliseconds.
 const Tick = int64(1000)
 
-// twoHeartbeats is the silence after which the scheduler can know that a store is dead.
+// twoHeartbeats is how long a store must be silent before the scheduler can know it is dead.
 const twoHeartbeats = 20 * Tick
 
-// Test is how a simulation reports to the test or the program that runs it.
+// Test is how a simulation reports to the test or program that runs it.
 type Test interface {
 	Logf(format string, args ...any)    // records what happens
-	Broken(invariant, want, got string) // ends the test. The invariant is "orders" or "rest"
+	Broken(invariant, want, got string) // ends the test; invariant is "orders" or "rest"
 	Must(operation string, err error)   // ends the test if there is an error
 }
 
@@ -43,28 +43,28 @@ type Test interface {
 type Simulation struct {
 	Test
 	Random   *rand.Rand
-	View     *cluster.Cluster // the scheduler's view; the simulation keeps its regions there, too
+	View     *cluster.Cluster // the scheduler's view; the simulation also keeps its regions there
 	Balancer *balance.Balancer
 	Now      int64 // the virtual time, in milliseconds
 	reported int64 // when the stores sent their last heartbeat
-	restart  int64 // when RestartScheduler was last called; 0: never
+	restart  int64 // when RestartScheduler was last called; 0 means never
 	lastID   uint64
 	capacity map[uint64]uint64 // by store
-	Dead     map[uint64]bool   // the ids of the stores that are dead
-	CutOff   map[uint64]bool   // the ids of the stores that reach all others, but not the scheduler
+	Dead     map[uint64]bool   // the ids of dead stores
+	CutOff   map[uint64]bool   // the ids of stores that can reach all others but not the scheduler
 	caughtUp map[uint64]int64  // when each learner will have the data, by peer id
 
-	Moves     int                // counts the replicas that were added
-	Transfers int                // counts transfers of leadership
-	Returns   int                // counts the replicas that were added on a store that the region had left
-	left      map[placement]bool // the places from which a replica was removed
+	Moves     int                // counts replicas added
+	Transfers int                // counts leadership transfers
+	Returns   int                // counts replicas added on a store that the region had left
+	left      map[placement]bool // the placements from which a replica was removed
 }
 
 // placement is a region and a store.
 type placement struct{ region, store uint64 }
 
-// New returns a cluster without regions. It has one store of 1 TiB for each element of locations,
-// which is that store's zone. The stores get the ids 1, 2, and so on.
+// New returns a cluster with no regions. It has one 1 TiB store per element of locations, which
+// gives that store's zone. The stores are assigned ids 1, 2, and so on.
 func New(t Test, seed uint64, opts balance.Options, locations ...string) *Simulation {
 	s := &Simulation{
 		Test:     t,
@@ -85,14 +85,14 @@ func New(t Test, seed uint64, opts balance.Options, locations ...string) *Simula
 	return s
 }
 
-// NewID returns an id that no region, peer or store has.
+// NewID returns an id not used by any region, peer or store.
 func (s *Simulation) NewID() uint64 {
 	s.lastID++
 	return s.lastID
 }
 
-// Join adds a store with a capacity in bytes, and returns its id. The store has the label "zone"
-// with the given value, and any further labels that the caller passes.
+// Join adds a store with the given capacity in bytes and returns its id. The store has a "zone"
+// label with the given value, plus any other labels the caller passes.
 func (s *Simulation) Join(zone string, capacity uint64, more ...cluster.Label) (id uint64) {
 	id = s.NewID()
 	s.Logf("store %d joins in zone %q", id, zone)
@@ -112,7 +112,7 @@ func (s *Simulation) put(store cluster.Store) {
 	s.View.Commit(change)
 }
 
-// ReportStores delivers a heartbeat of each store that is neither dead nor cut off.
+// ReportStores delivers a heartbeat from each store that is neither dead nor cut off.
 func (s *Simulation) ReportStores() {
 	s.reported = s.Now
 	for id, capacity := range s.capacity {
@@ -124,7 +124,7 @@ func (s *Simulation) ReportStores() {
 }
 
 // AddRegions divides the whole key space into count regions of 64 to 128 MiB. Each region has the
-// given number of replicas, and the replicas are spread evenly over the stores.
+// given number of replicas, which are spread evenly across the stores.
 func (s *Simulation) AddRegions(count, replicas int) {
 	all := s.View.Stores()
 	for i := range count {
@@ -140,7 +140,7 @@ func (s *Simulation) AddRegions(count, replicas int) {
 		if i == count-1 {
 			r.Range.End = nil
 		}
-		// The region goes to the stores with the fewest replicas. Chance breaks ties.
+		// The region goes to the stores with the fewest replicas. Ties are broken randomly.
 		s.Random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		slices.SortStableFunc(all, func(a, b cluster.StoreInfo) int { return a.Load.Replicas - b.Load.Replicas })
 		for j := range replicas {
@@ -158,7 +158,7 @@ func (s *Simulation) AddRegions(count, replicas int) {
 
 func key(i int) []byte { return fmt.Appendf(nil, "%08d", i) }
 
-// Report delivers the heartbeat of a region.
+// Report delivers a region heartbeat.
 func (s *Simulation) Report(info cluster.RegionInfo) {
 	_, err := s.View.RegionHeartbeat(info)
 	s.Must("RegionHeartbeat", err)
@@ -167,7 +167,7 @@ func (s *Simulation) Report(info cluster.RegionInfo) {
 // Regions returns all regions in key order.
 func (s *Simulation) Regions() []cluster.RegionInfo { return s.View.ScanRegions(region.Range{}, 1<<30) }
 
-// Kill stops a store for good. The other voters elect new leaders.
+// Kill stops a store permanently. The other voters elect new leaders.
 func (s *Simulation) Kill(id uint64) {
 	s.Logf("store %d dies", id)
 	s.Dead[id] = true
@@ -183,8 +183,8 @@ func (s *Simulation) Kill(id uint64) {
 	}
 }
 
-// ReportDown lets the leaders report their peers on dead stores as down. Until then, a leader has
-// not noticed a death.
+// ReportDown makes the leaders report their peers on dead stores as down. Until it is called,
+// leaders don't notice that a store has died.
 func (s *Simulation) ReportDown() {
 	for _, r := range s.Regions() {
 		r.Down = nil
@@ -199,23 +199,24 @@ func (s *Simulation) ReportDown() {
 	}
 }
 
-// RestartScheduler replaces the balancer by one that has no operators, and has heard no store yet.
+// RestartScheduler replaces the balancer with one that has no operators and hasn't heard from any
+// store yet.
 func (s *Simulation) RestartScheduler() {
 	s.Logf("the scheduler restarts")
 	s.Balancer = balance.New(s.Balancer.Options(), s.Now)
 	s.restart = s.Now
 }
 
-// check reports a broken invariant unless ok is true. want states the rule. got is a format for
-// args, and says what has happened instead.
+// check reports a broken invariant unless ok is true. want states the rule. got is a format string
+// for args that describes what happened instead.
 func (s *Simulation) check(invariant string, ok bool, want, got string, args ...any) {
 	if !ok {
 		s.Broken(invariant, want, fmt.Sprintf(got, args...))
 	}
 }
 
-// Step lets a second pass. The stores send heartbeats if ten seconds have passed since their last
-// ones. Then the balancer patrols, and the leaders execute its orders.
+// Step advances time by one second. The stores send heartbeats if ten seconds have passed since
+// their last ones. Then the balancer patrols, and the leaders execute its orders.
 func (s *Simulation) Step() {
 	s.Now += Tick
 	if s.Now >= s.reported+10*Tick {
@@ -227,8 +228,8 @@ func (s *Simulation) Step() {
 	s.CarryOut()
 }
 
-// checkRemoval checks that a new operator doesn't take a live voter from a region and leave it one
-// that the scheduler should know to be dead.
+// checkRemoval checks that a new operator doesn't remove a live voter from a region while keeping
+// one that the scheduler should know is dead.
 func (s *Simulation) checkRemoval(o balance.Operator) {
 	r, _ := s.View.RegionByID(o.RegionID)
 	last := o.Steps[len(o.Steps)-1]
@@ -240,8 +241,9 @@ func (s *Simulation) checkRemoval(o balance.Operator) {
 		if !s.isSilent(p.StoreID) {
 			continue
 		}
-		// Without the leader's report, silence only decides among replicas that may leave anyway,
-		// and only against a store that is heard. A new scheduler must observe the silence itself.
+		// Without the leader's report, silence only decides between replicas that may leave anyway,
+		// and only if the other store is not silent. A new scheduler must observe the silence
+		// itself.
 		mayLeave := !moves || s.isDrained(p.StoreID)
 		silenceDecides := mayLeave && !s.isSilent(last.Store) && s.Now-s.restart >= twoHeartbeats
 		isKnown := slices.Contains(r.Down, p.ID) || silenceDecides
@@ -263,14 +265,14 @@ func (s *Simulation) isDrained(id uint64) bool {
 	return info.Store.State != cluster.Up
 }
 
-// CarryOut lets the regions with operators send a heartbeat, and execute the orders.
+// CarryOut makes each region with an operator send a heartbeat and execute its order.
 func (s *Simulation) CarryOut() {
 	for _, o := range s.Balancer.Operators() {
 		r, known := s.View.RegionByID(o.RegionID)
 		if !known || s.CutOff[r.Leader.StoreID] {
 			continue // it has merged, or its leader can't report
 		}
-		// The learners that have caught up by now are no longer pending.
+		// Learners that have caught up by now are no longer pending.
 		r.Pending = slices.DeleteFunc(slices.Clone(r.Pending), func(id uint64) bool {
 			at, known := s.caughtUp[id]
 			return known && at <= s.Now
@@ -282,8 +284,8 @@ func (s *Simulation) CarryOut() {
 	}
 }
 
-// execute does what the leader of a region does, and checks that the order is possible, and that
-// the region keeps a live majority.
+// execute acts as the region's leader. It checks that the order can be executed and that the region
+// keeps a live majority.
 func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 	if order.Kind == balance.TransferLeader && s.Dead[order.Store] {
 		return // the scheduler doesn't know yet
@@ -300,7 +302,7 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 	s.check("orders", has == needsReplica,
 		"a replica is added where there is none, and changed where there is one", "%v", order)
 
-	// The view shares its slices with r, so they are copied before they change.
+	// The view shares its slices with r, so copy them before modifying them.
 	r.Region.Epoch.ConfVer++
 	r.Region.Peers = slices.Clone(r.Region.Peers)
 	r.Learners = slices.Clone(r.Learners)
@@ -328,7 +330,7 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 			"%v, which has a learner", order)
 		s.check("orders", !slices.Contains(r.Pending, peer.ID) && !slices.Contains(r.Down, peer.ID),
 			"the next leader is responsive and has the data", "%v", order)
-		r.Region.Epoch.ConfVer-- // a transfer changes no members
+		r.Region.Epoch.ConfVer-- // a transfer doesn't change the membership
 		r.Leader = peer
 		r.Term++
 		s.Transfers++
@@ -343,7 +345,7 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 	s.Report(r)
 }
 
-// checkMajority checks that a majority of the region's voters is alive.
+// checkMajority checks that a majority of the region's voters are alive.
 func (s *Simulation) checkMajority(r *cluster.RegionInfo) {
 	voters, alive := 0, 0
 	for _, p := range r.Region.Peers {
@@ -358,7 +360,7 @@ func (s *Simulation) checkMajority(r *cluster.RegionInfo) {
 		"a majority of the region's voters is alive after each order", "%d of %d", alive, voters)
 }
 
-// merge lets the target of a region's operator take over the region.
+// merge makes the target of a region's operator absorb the region.
 func (s *Simulation) merge(source cluster.RegionInfo) {
 	o, _ := s.Balancer.Operator(source.Region.ID)
 	target, _ := s.View.RegionByID(o.Target.ID)
@@ -377,7 +379,7 @@ func (s *Simulation) merge(source cluster.RegionInfo) {
 	s.Report(target)
 }
 
-// stores returns where a region has replicas.
+// stores returns the stores on which a region has replicas.
 func stores(r *cluster.RegionInfo) (ids []uint64) {
 	for _, p := range r.Region.Peers {
 		ids = append(ids, p.StoreID)
@@ -385,7 +387,7 @@ func stores(r *cluster.RegionInfo) (ids []uint64) {
 	return ids
 }
 
-// Drain makes a store offline.
+// Drain puts a store in the Offline state.
 func (s *Simulation) Drain(id uint64) {
 	s.Logf("store %d is drained", id)
 	change, err := s.View.DrainStore(id)
@@ -393,7 +395,7 @@ func (s *Simulation) Drain(id uint64) {
 	s.View.Commit(change)
 }
 
-// Pass lets time pass, in steps of ten seconds.
+// Pass advances time in ten-second steps.
 func (s *Simulation) Pass(d time.Duration) {
 	for end := s.Now + d.Milliseconds(); s.Now < end; {
 		s.Now += 9 * Tick // Step adds the tenth second
@@ -401,8 +403,8 @@ func (s *Simulation) Pass(d time.Duration) {
 	}
 }
 
-// Settle runs until no operator has run for more than a minute, and the patrols have visited every
-// region in that time.
+// Settle runs until more than a minute has passed with no operator running, and the patrols have
+// visited every region in that time.
 func (s *Simulation) Settle() {
 	const (
 		quietPatrols     = 7    // patrols without operators are ten seconds apart, so this exceeds a minute

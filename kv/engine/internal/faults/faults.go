@@ -11,10 +11,11 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Stop ends the process because the disk under dir reported an error. After a failed write or sync
-// the operating system may drop the data and report success the next time, so no later result of
-// this disk can be trusted. Engines also call Stop if a file is missing, which is damage. So the
-// message also has the argument advice, which says what to do about corrupt files, as in Damaged.
+// Stop exits the process because the disk that holds dir reported an error. After a failed write or
+// sync, the operating system may drop the data and report success the next time, so no later result
+// from this disk can be trusted. Engines also call Stop if a file is missing, which counts as
+// corruption. The message therefore includes advice, which says what to do about corrupt files, as
+// in Damaged.
 func Stop(log *slog.Logger, dir string, err error, advice string) {
 	message := "the disk failed, exiting: repair the disk or free up space on it, then restart; if files are " +
 		"corrupt, " + remedy(advice)
@@ -22,9 +23,9 @@ func Stop(log *slog.Logger, dir string, err error, advice string) {
 	os.Exit(1)
 }
 
-// Damaged returns the error for an Open that has found corrupt files. The error wraps
-// engine.ErrCorrupt. Its text is one line that ends with advice, which tells the operator what to
-// do. If advice is empty, the text advises the operator to restore a backup.
+// Damaged returns the error for an Open that found corrupt files. The error wraps
+// engine.ErrCorrupt. Its message is a single line ending with advice, which tells the operator what
+// to do. If advice is empty, the message recommends restoring a backup.
 func Damaged(dir string, err error, advice string) error {
 	return fmt.Errorf("open %s: %w: %s; %s", dir, engine.ErrCorrupt, oneLine(err), remedy(advice))
 }

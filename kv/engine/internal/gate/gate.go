@@ -1,5 +1,5 @@
-// Package gate lets Close of an engine wait for its readers and writers. Each reader and writer
-// calls Enter before it uses the engine, and Leave afterwards. Close calls Shut.
+// Package gate lets an engine's Close wait for its readers and writers. Each reader and writer
+// calls Enter before using the engine and Leave afterwards. Close calls Shut.
 package gate
 
 import (
@@ -12,10 +12,10 @@ import (
 type Gate struct {
 	mu     sync.Mutex
 	inside int
-	empty  chan struct{} // nil while the gate is open; Shut makes it, and it is closed once inside is 0
+	empty  chan struct{} // nil while the gate is open; created by Shut, and closed once inside is 0
 }
 
-// Enter counts the caller as inside, until the caller calls Leave. After Shut, Enter returns
+// Enter counts the caller as inside until it calls Leave. After Shut, Enter returns
 // engine.ErrClosed, and the caller must not call Leave.
 func (g *Gate) Enter() error {
 	g.mu.Lock()
@@ -27,7 +27,7 @@ func (g *Gate) Enter() error {
 	return nil
 }
 
-// Leave ends a successful Enter.
+// Leave undoes a successful Enter.
 func (g *Gate) Leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -37,8 +37,8 @@ func (g *Gate) Leave() {
 	}
 }
 
-// Shut makes Enter fail from now on, and waits until all callers have left. A second Shut returns
-// engine.ErrClosed at once.
+// Shut makes Enter fail from now on and waits until all callers have left. A second Shut returns
+// engine.ErrClosed immediately.
 func (g *Gate) Shut() error {
 	g.mu.Lock()
 	if g.empty != nil {

@@ -1,5 +1,5 @@
-// The files: blocks go to the active segment, and a full segment makes way for the next one. doc.go
-// explains the terms, and the invariants S1 to S4.
+// The files: blocks go to the active segment, and when that segment is full, a new one starts.
+// doc.go explains the terminology and the invariants S1 to S4.
 
 package segment
 
@@ -16,23 +16,23 @@ import (
 const (
 	nameFormat = "%010d.raftlog"
 
-	// growBytes is the step in which a file grows, filled with zeros. A sync is much faster if the
-	// file has not grown: the file system then has no metadata to write. That is also the reason to
-	// reuse files.
+	// growBytes is the increment by which a file is extended with zeros. A sync is much faster if
+	// the file hasn't grown, because the file system has no metadata to write. This is also why
+	// files are reused.
 	growBytes = 256 << 10
 
-	// bufferBytes is the size at which a block is written although no caller has asked for a sync.
+	// bufferBytes is the size at which a block is written even if no caller has requested a sync.
 	bufferBytes = 1 << 20
 )
 
-// zeros fills a file when it grows.
+// zeros is used to pad a file as it grows.
 var zeros [growBytes]byte
 
-// location says where a record is, and has the record's checksum, so that a read can verify a
-// single record.
+// location holds a record's position and its checksum, so that a read can verify an individual
+// record.
 type location struct{ segment, offset, size, checksum uint32 }
 
-// files are the segments of a log. Their numbers are consecutive: first the free ones, then the
+// files holds a log's segments. They are numbered consecutively: first the free ones, then the
 // sealed ones, then the active one. Any goroutine may call sync; only the log's goroutine may call
 // the other methods.
 type files struct {
@@ -41,16 +41,16 @@ type files struct {
 	free   int   // the number of free segments
 	sealed []int // the sizes of the sealed segments, oldest first
 
-	syncMu   sync.Mutex // is held while a block is written; guards the next six fields
-	active   uint32     // the number of the active segment
-	file     vfs.File   // the file of the active segment
+	syncMu   sync.Mutex // held while writing a block; guards the next six fields
+	active   uint32     // the active segment's number
+	file     vfs.File   // the active segment's file
 	fileSize int
-	unused   []byte            // the buffer of the last written block, for reuse
-	empty    [headerBytes]byte // memory for the empty block that confirm writes
-	failure  error             // the error of a failed write or sync; it is final
+	unused   []byte            // the last written block's buffer, kept for reuse
+	empty    [headerBytes]byte // buffer for the empty block that confirm writes
+	failure  error             // the error from a failed write or sync; never cleared
 
-	blockMu sync.Mutex // guards all below; lock syncMu first
-	block   []byte     // the next block, with room for its header; empty without records
+	blockMu sync.Mutex // guards the fields below; lock syncMu first
+	block   []byte     // the next block, with room for its header; empty if it has no records
 	offset  int        // the offset of that block in the active segment
 }
 
@@ -60,9 +60,8 @@ func (f *files) path(segment uint32) string {
 
 func (f *files) oldestSealed() uint32 { return f.active - uint32(len(f.sealed)) }
 
-// atomically calls fill while it holds blockMu, so all records that fill adds go into the same
-// block. It returns the size of that block, and the size of the active segment including that
-// block.
+// atomically calls fill while holding blockMu, so all the records that fill adds go into the same
+// block. It returns the size of that block and the size of the active segment including the block.
 func (f *files) atomically(fill func()) (blockBytes, segmentBytes int) {
 	f.blockMu.Lock()
 	defer f.blockMu.Unlock()
@@ -70,7 +69,7 @@ func (f *files) atomically(fill func()) (blockBytes, segmentBytes int) {
 	return len(f.block), f.offset + len(f.block)
 }
 
-// add adds a record to the next block. It must be called within atomically.
+// add adds a record to the next block. It must be called from within atomically.
 func (f *files) add(r *record) location {
 	if len(f.block) == 0 {
 		f.block = append(f.block, make([]byte, headerBytes)...)
@@ -86,12 +85,12 @@ func (f *files) add(r *record) location {
 	}
 }
 
-// sync makes all added records durable.
+// sync makes all records added so far durable.
 func (f *files) sync() error {
 	f.syncMu.Lock()
 	defer f.syncMu.Unlock()
 
-	// Take the block, and start the next one. Records can then be added during the slow write.
+	// Take the block and start the next one, so that records can be added during the slow write.
 	f.blockMu.Lock()
 	block, offset := f.block, f.offset
 	f.block = f.unused
@@ -105,7 +104,7 @@ func (f *files) sync() error {
 			f.failure = f.confirm(offset + len(block))
 		}
 	}
-	if cap(block) <= 2*bufferBytes { // don't keep the memory of an unusually large block
+	if cap(block) <= 2*bufferBytes { // don't retain the buffer of an unusually large block
 		f.unused = block[:0]
 	}
 	return f.failure
@@ -117,8 +116,8 @@ func (f *files) writeBlock(block []byte, offset int) error {
 	if _, err := f.file.WriteAt(block, int64(offset)); err != nil {
 		return err
 	}
-	// Grow the file if the empty block of confirm would not fit. A small file doubles, and a large
-	// file grows by growBytes.
+	// Grow the file if the empty block that confirm writes wouldn't fit. A small file doubles; a
+	// large one grows by growBytes.
 	if end := offset + len(block); end+headerBytes > f.fileSize {
 		f.fileSize = end + min(end, growBytes)
 		if _, err := f.file.WriteAt(zeros[:f.fileSize-end], int64(end)); err != nil {
@@ -128,15 +127,16 @@ func (f *files) writeBlock(block []byte, offset int) error {
 	return f.file.SyncData()
 }
 
-// confirm writes an empty block after a block that is durable (S4). It needs no sync, and the next
-// block overwrites it.
+// confirm writes an empty block after a durable block (S4). The empty block needs no sync, and the
+// next block overwrites it.
 func (f *files) confirm(offset int) error {
 	finishBlock(f.empty[:], f.active, offset)
 	_, err := f.file.WriteAt(f.empty[:], int64(offset))
 	return err
 }
 
-// rotate seals the active segment and starts the next one (S2), in a free file if there is one.
+// rotate seals the active segment and starts the next one (S2), reusing a free file if there is
+// one.
 func (f *files) rotate() error {
 	if err := f.sync(); err != nil {
 		return err
@@ -166,8 +166,7 @@ func (f *files) takeFree() string {
 	return path
 }
 
-// openActive opens or creates the file of the active segment, and makes its name and its content
-// durable.
+// openActive opens or creates the active segment's file and makes its name and contents durable.
 func (f *files) openActive() (err error) {
 	if err := f.close(); err != nil {
 		return err
@@ -200,7 +199,7 @@ func (f *files) list() (segments []uint32, err error) {
 	for _, name := range names {
 		var n uint32
 		_, err := fmt.Sscanf(name, nameFormat, &n)
-		// Sscanf ignores extra characters at the end, so compare the whole name.
+		// Sscanf ignores trailing characters, so compare the whole name.
 		if err == nil && name == fmt.Sprintf(nameFormat, n) {
 			segments = append(segments, n)
 		}
@@ -209,7 +208,7 @@ func (f *files) list() (segments []uint32, err error) {
 	return segments, nil
 }
 
-// content returns a whole segment.
+// content reads an entire segment.
 func (f *files) content(segment uint32) ([]byte, error) {
 	file, err := f.fs.Open(f.path(segment))
 	if err != nil {

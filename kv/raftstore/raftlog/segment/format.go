@@ -1,4 +1,4 @@
-// The format of a segment. It is a sequence of blocks, and an empty block ends it. A block holds
+// The segment format. A segment is a sequence of blocks terminated by an empty block. A block holds
 // the records of whole batches.
 //
 //	block    segment u32, offset u32, length u32, crc32c u32; records
@@ -9,8 +9,8 @@
 //	           removal   nothing
 //	           owned     owner; then as state. It replaces a state record if State.Owner is not 0
 //
-// A u32 is little endian, and the other numbers are uvarints. A block contains its own segment
-// number and offset. A reused file gets a new segment number, so its old blocks are invalid. The
+// A u32 is little-endian; all other numbers are uvarints. A block contains its own segment number
+// and offset. A reused file gets a new segment number, which invalidates its old blocks. The
 // checksum covers the rest of the block.
 
 package segment
@@ -25,18 +25,18 @@ import (
 )
 
 const (
-	headerBytes = 16 // the header of a block
-	lengthBytes = 4  // the length of a record
+	headerBytes = 16 // a block's header
+	lengthBytes = 4  // a record's length field
 )
 
-// The positions of the fields in the header of a block. The segment number comes first.
+// Field offsets within a block header. The segment number comes first.
 const (
 	offsetAt   = 4
 	lengthAt   = 8
 	checksumAt = 12
 )
 
-// The kinds of records.
+// Record kinds.
 const (
 	entryRecord = iota + 1
 	stateRecord
@@ -55,7 +55,7 @@ func blockChecksum(block []byte) uint32 {
 	return crc32.Update(checksum(block[:checksumAt]), castagnoli, block[headerBytes:])
 }
 
-// finishBlock fills in the header of a block.
+// finishBlock fills in a block's header.
 func finishBlock(block []byte, segment uint32, offset int) {
 	order.PutUint32(block, segment)
 	order.PutUint32(block[offsetAt:], uint32(offset))
@@ -63,7 +63,7 @@ func finishBlock(block []byte, segment uint32, offset int) {
 	order.PutUint32(block[checksumAt:], blockChecksum(block))
 }
 
-// blockAt returns the records of the block at an offset of a segment, and false if no valid block
+// blockAt returns the records in the block at the given segment offset, or false if no valid block
 // begins there.
 func blockAt(content []byte, segment uint32, offset int) ([]byte, bool) {
 	p := content[offset:]
@@ -80,7 +80,7 @@ func blockAt(content []byte, segment uint32, offset int) ([]byte, bool) {
 	return p[headerBytes:size], true
 }
 
-// hasBlockFrom reports whether a valid block begins at or after an offset.
+// hasBlockFrom reports whether a valid block begins at or after offset.
 func hasBlockFrom(content []byte, segment uint32, offset int) bool {
 	start := order.AppendUint32(nil, segment) // the first bytes of each block
 	for ; ; offset++ {
@@ -95,7 +95,7 @@ func hasBlockFrom(content []byte, segment uint32, offset int) bool {
 	}
 }
 
-// record is a decoded record. The kind says whether entry or state is set.
+// record is a decoded record. Its kind determines whether entry or state is set.
 type record struct {
 	kind, region uint64
 	entry        raft.Entry
@@ -105,7 +105,7 @@ type record struct {
 // appendTo appends the encoded record to p.
 func (r *record) appendTo(p []byte) []byte {
 	start := len(p)
-	p = order.AppendUint32(p, 0) // room for the length, which is filled in at the end
+	p = order.AppendUint32(p, 0) // room for the length, which is filled in last
 	if r.state.Owner != 0 {
 		p = appendNumbers(p, ownedRecord, r.region, r.state.Owner)
 	} else {
@@ -129,8 +129,8 @@ func (r *record) appendTo(p []byte) []byte {
 	return p
 }
 
-// decodeRecord returns the first record of p and its size. The checksum of p must have been
-// verified. An entry shares the memory of p.
+// decodeRecord returns the first record in p and its size. The checksum of p must already have been
+// verified. An entry shares memory with p.
 func decodeRecord(p []byte) (r record, size int) {
 	size = int(order.Uint32(p))
 	p = readNumbers(p[lengthBytes:size:size], &r.kind, &r.region)
@@ -166,7 +166,8 @@ func appendNumbers(p []byte, numbers ...uint64) []byte {
 	return p
 }
 
-// readNumbers decodes one uvarint from p into each of numbers, and returns the remaining bytes.
+// readNumbers decodes one uvarint from p into each element of numbers and returns the remaining
+// bytes.
 func readNumbers(p []byte, numbers ...*uint64) (rest []byte) {
 	for _, n := range numbers {
 		value, size := binary.Uvarint(p)

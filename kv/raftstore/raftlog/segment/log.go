@@ -19,24 +19,24 @@ type Log struct {
 	files        files
 	segmentBytes int
 	regions      map[uint64]*regionLog
-	liveBytes    int          // the size of all live records
-	changed      []*regionLog // the regions that the current Write changes
-	failure      error        // the error of an earlier Write
+	liveBytes    int          // the total size of the live records
+	changed      []*regionLog // the regions changed by the current Write
+	failure      error        // the error from an earlier Write
 }
 
 var _ raftlog.Log = (*Log)(nil)
 
-// regionLog is the index of one region.
+// regionLog is the index for one region.
 type regionLog struct {
 	id      uint64
 	state   raftlog.State
 	stateAt location // the newest state record
-	slots   []slot   // one for each entry after state.Truncated
+	slots   []slot   // one per entry after state.Truncated
 	bytes   int      // the size of their records
-	changed bool     // the region is in Log.changed
+	changed bool     // whether the region is in Log.changed
 
-	// cache holds the entries of the last slots. Callers have slices of it, so its elements are
-	// never overwritten (invariant G4 of package raftlog).
+	// cache holds the entries for the last slots. Callers hold slices of it, so its elements are
+	// never overwritten (invariant G4 in package raftlog).
 	cache []raft.Entry
 }
 
@@ -65,7 +65,7 @@ func (l *Log) Bytes(region uint64) uint64 {
 	return 0
 }
 
-// slotsOf returns the slots of the entries in [lo, hi). r is nil for an unknown region.
+// slotsOf returns the slots for the entries in [lo, hi). r is nil for an unknown region.
 func (r *regionLog) slotsOf(lo, hi uint64) ([]slot, error) {
 	if r == nil {
 		return nil, raft.ErrUnavailable
@@ -93,7 +93,8 @@ func (l *Log) Term(region, index uint64) (uint64, error) {
 	return slots[0].term, nil
 }
 
-// Entries implements raftlog.Log. For maxBytes, the size of an entry is the size of its record.
+// Entries implements raftlog.Log. For the maxBytes limit, an entry's size is the size of its
+// record.
 func (l *Log) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	r := l.regions[region]
 	slots, err := r.slotsOf(lo, hi)
@@ -102,12 +103,12 @@ func (l *Log) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	}
 	slots = fitting(slots, maxBytes)
 
-	// The cache has the last entries of the log. uncached is the number of entries from lo to the
-	// beginning of the cache, and is negative if lo is further inside the cache.
+	// The cache holds the tail of the log. uncached is the number of entries from lo to the start
+	// of the cache, and is negative if lo is past that point.
 	fromLoToEnd := int(r.state.Last.Index + 1 - lo)
 	uncached := fromLoToEnd - len(r.cache)
 	if uncached <= 0 {
-		first := -uncached // the place of lo in the cache
+		first := -uncached // the position of lo in the cache
 		return slices.Clip(r.cache[first : first+len(slots)]), nil
 	}
 
@@ -123,7 +124,7 @@ func (l *Log) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	return append(entries, r.cache[:len(slots)-len(entries)]...), nil
 }
 
-// fitting returns the first slots, as many as fit into maxBytes but at least one.
+// fitting returns as many leading slots as fit in maxBytes, but at least one.
 func fitting(slots []slot, maxBytes uint64) []slot {
 	for i, s := range slots {
 		if uint64(s.size) > maxBytes {
@@ -134,7 +135,7 @@ func fitting(slots []slot, maxBytes uint64) []slot {
 	return slots
 }
 
-// readSegment appends the entries of the leading slots that are in the same segment as slots[0].
+// readSegment appends the entries for the leading slots that are in the same segment as slots[0].
 func (l *Log) readSegment(entries []raft.Entry, slots []slot) ([]raft.Entry, error) {
 	file, err := l.files.fs.Open(l.files.path(slots[0].segment))
 	if err != nil {
@@ -154,8 +155,8 @@ func (l *Log) readSegment(entries []raft.Entry, slots []slot) ([]raft.Entry, err
 	return entries, nil
 }
 
-// readRecord reads one record from the content of a segment, and verifies its checksum. A short
-// read gives a wrong checksum, so io.EOF needs no handling of its own.
+// readRecord reads one record from a segment's contents and verifies its checksum. A short read
+// causes a checksum mismatch, so io.EOF needs no special handling.
 func (l *Log) readRecord(segment io.ReaderAt, at location) (record, error) {
 	p := make([]byte, at.size)
 	if _, err := segment.ReadAt(p, int64(at.offset)); err != nil && !errors.Is(err, io.EOF) {

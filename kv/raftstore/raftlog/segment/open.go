@@ -14,16 +14,16 @@ import (
 
 // Options configure a log. The zero value is a good default.
 type Options struct {
-	FS vfs.FS // nil: the real file system
+	FS vfs.FS // nil means the real file system
 
-	// SegmentBytes is the size at which a segment is sealed. The entries of the last four segments
-	// are cached. Default: 8 MiB.
+	// SegmentBytes is the size at which a segment is sealed. Entries in the last four segments are
+	// cached. Default: 8 MiB.
 	SegmentBytes int
 }
 
-// Open opens the log in dir, which it creates if it is missing. The caller must make sure that no
-// other process uses dir. Everything that Open finds is durable when it returns. Errors:
-// raftlog.ErrCorrupt, errors from the file system.
+// Open opens the log in dir, creating the directory if needed. The caller must ensure that no other
+// process is using dir. Everything Open finds is durable by the time it returns. Errors:
+// raftlog.ErrCorrupt, file system errors.
 func Open(dir string, opts Options) (*Log, error) {
 	l := &Log{
 		files:        files{fs: cmp.Or(opts.FS, vfs.Default), dir: dir, active: 1},
@@ -36,14 +36,14 @@ func Open(dir string, opts Options) (*Log, error) {
 	return l, nil
 }
 
-// foundEntry is an entry record that Open has found. It may be garbage: only the region's newest
-// state, which comes later in the files, tells.
+// foundEntry is an entry record found by Open. It may be garbage: that depends on the region's
+// newest state, which comes later in the files.
 type foundEntry struct {
 	index uint64
 	slot
 }
 
-// recover builds the index from the segments on disk, and opens a segment for new writes.
+// recover builds the index from the segments on disk and opens a segment for new writes.
 func (l *Log) recover() error {
 	f := &l.files
 	if err := f.fs.MkdirAll(f.dir, 0o755); err != nil {
@@ -58,7 +58,7 @@ func (l *Log) recover() error {
 	}
 
 	// Read the segments. Each becomes the active one in turn, and its predecessor counts as sealed.
-	// Former free files count as sealed, too, until they are purged again.
+	// Files that used to be free also count as sealed until they are purged again.
 	found := map[uint64][]foundEntry{} // by region, oldest first
 	for i, segment := range segments {
 		if i > 0 {
@@ -81,15 +81,15 @@ func (l *Log) recover() error {
 		}
 	}
 
-	// Seal the last segment, so that no new block mixes with the remains of a torn block.
+	// Seal the last segment so that new blocks never mix with the remains of a torn block.
 	if err := f.openActive(); err != nil {
 		return err
 	}
 	return f.rotate()
 }
 
-// loadSegment reads the blocks of a segment, and returns where its records end. It adds the entry
-// records to found, and applies the other records to l.regions.
+// loadSegment reads a segment's blocks and returns the offset where its records end. It adds the
+// entry records to found and applies the other records to l.regions.
 func (l *Log) loadSegment(segment uint32, isLast bool, found map[uint64][]foundEntry) (offset int, err error) {
 	content, err := l.files.content(segment)
 	if err != nil {
@@ -99,7 +99,7 @@ func (l *Log) loadSegment(segment uint32, isLast bool, found map[uint64][]foundE
 		records, ok := blockAt(content, segment, offset)
 		if !ok {
 			// A crash can tear only the last block of the last segment (invariants S1 and S2 in
-			// doc.go). Any other invalid block is damage.
+			// doc.go). Any other invalid block is corrupt.
 			torn := isLast && !hasBlockFrom(content, segment, offset)
 			if !torn {
 				return 0, l.damaged(segment, offset)
@@ -133,7 +133,7 @@ func (l *Log) loadSegment(segment uint32, isLast bool, found map[uint64][]foundE
 	}
 }
 
-// fillSlots points the slot of each index in a region's log to the newest record with that index.
+// fillSlots points the slot for each index in a region's log at the newest record with that index.
 func (l *Log) fillSlots(r *regionLog, found []foundEntry) error {
 	first := r.state.Truncated.Index + 1
 	last := r.state.Last.Index

@@ -9,30 +9,30 @@ import (
 	"tinykv/kv/engine"
 )
 
-// maxFree bounds the files that wait for reuse. One compaction of a busy region frees about
+// maxFree limits the number of files awaiting reuse. One compaction of a busy region frees about
 // maxFree/2 files.
 const maxFree = 8
 
-// shouldPurge reports whether more than half of the bytes in the sealed segments are garbage. With
-// that rule the log copies, over time, fewer bytes than it frees. The newest cachedSegments sealed
+// shouldPurge reports whether more than half of the bytes in the sealed segments are garbage. Over
+// time, this rule makes the log copy fewer bytes than it frees. The newest cachedSegments sealed
 // segments are never purged.
 func (l *Log) shouldPurge() bool {
 	total := 0
 	for _, size := range l.files.sealed {
-		total += max(size, l.segmentBytes) // a segment that a restart has sealed early counts as full
+		total += max(size, l.segmentBytes) // a segment sealed early by a restart counts as full
 	}
 	return len(l.files.sealed) > cachedSegments && total > 2*l.liveBytes
 }
 
-// purge copies the live records of the oldest sealed segment to the active one, and makes its file
-// free.
+// purge copies the live records from the oldest sealed segment to the active one and marks the old
+// file as free.
 func (l *Log) purge() error {
 	f := &l.files
 	if err := l.copyLive(f.oldestSealed()); err != nil {
 		return err
 	}
-	// copyLive has not copied removal records. They are no longer needed: segments disappear oldest
-	// first (S3), so no older record of a removed region remains.
+	// copyLive didn't copy the removal records. They are no longer needed: segments are dropped
+	// oldest first (S3), so no older record for a removed region remains.
 	f.sealed = f.sealed[1:]
 	f.free++
 	if f.free <= maxFree {
@@ -45,9 +45,9 @@ func (l *Log) purge() error {
 	return f.syncDir(f.dir)
 }
 
-// copyLive appends the live records of a segment to the active segment, and syncs. It syncs even if
-// it has nothing to copy: the writes that made the other records garbage must be durable before the
-// segment disappears.
+// copyLive appends a segment's live records to the active segment and syncs. It syncs even if there
+// is nothing to copy, because the writes that turned the other records into garbage must be durable
+// before the segment is dropped.
 func (l *Log) copyLive(segment uint32) error {
 	var live []*slot
 	regions, _ := l.Regions()
@@ -74,7 +74,7 @@ func (l *Log) copyLive(segment uint32) error {
 	return l.write(addCopies, engine.Synced)
 }
 
-// readSlots returns the records of slots in a segment, with at most one read.
+// readSlots returns the records for the given slots in a segment, using at most one read.
 func (l *Log) readSlots(segment uint32, slots []*slot) ([]record, error) {
 	if len(slots) == 0 {
 		return nil, nil

@@ -1,4 +1,4 @@
-// Writing: the changes of a batch become records, and update the index.
+// Writing: turning a batch's changes into records and updating the index.
 
 package segment
 
@@ -11,8 +11,8 @@ import (
 	"tinykv/raft"
 )
 
-// cachedSegments is the number of sealed segments whose entries stay in memory, besides the entries
-// of the active segment.
+// cachedSegments is the number of sealed segments whose entries stay in memory, in addition to
+// those of the active segment.
 const cachedSegments = 3
 
 // Write implements raftlog.Log. A batch of any size is atomic.
@@ -30,7 +30,7 @@ func (l *Log) Write(b *raftlog.Batch, d engine.Durability) error {
 // Sync makes every completed Write durable. Any goroutine may call it.
 func (l *Log) Sync() error { return l.files.sync() }
 
-// write writes the records that fill adds, and the states of the regions that it changes.
+// write writes the records that fill adds, followed by the states of the regions it changes.
 func (l *Log) write(fill func(), d engine.Durability) error {
 	blockBytes, segmentBytes := l.files.atomically(func() {
 		fill()
@@ -39,15 +39,15 @@ func (l *Log) write(fill func(), d engine.Durability) error {
 	switch {
 	case segmentBytes >= l.segmentBytes:
 		defer l.shrinkCaches()
-		return l.files.rotate() // rotate syncs, too
+		return l.files.rotate() // rotate also syncs
 	case d == engine.Synced || blockBytes >= bufferBytes:
 		return l.files.sync()
 	}
 	return nil
 }
 
-// change returns a region's in-memory index, and notes that its state must be written. An unknown
-// region gets an empty log.
+// change returns a region's in-memory index and notes that its state must be written. It creates an
+// empty log for an unknown region.
 func (l *Log) change(region uint64) *regionLog {
 	r, ok := l.regions[region]
 	if !ok {
@@ -61,7 +61,7 @@ func (l *Log) change(region uint64) *regionLog {
 	return r
 }
 
-// addStates adds a state record for each region in l.changed, and empties that list.
+// addStates adds a state record for each region in l.changed and clears the list.
 func (l *Log) addStates() {
 	for _, r := range l.changed {
 		if r.changed { // otherwise it was removed
@@ -74,7 +74,7 @@ func (l *Log) addStates() {
 	l.changed = l.changed[:0]
 }
 
-// shrinkCaches drops the entries of old segments from the caches.
+// shrinkCaches evicts the cached entries that belong to old segments.
 func (l *Log) shrinkCaches() {
 	for _, r := range l.regions {
 		n := len(r.cache) // the number of entries to keep; they belong to the last n slots
@@ -97,7 +97,7 @@ func (r *regionLog) limitCache(n int) {
 	}
 }
 
-// count adds the sizes of slots to the live bytes, or subtracts them if sign is -1.
+// count adds the sizes of slots to the live byte count, or subtracts them if sign is -1.
 func (l *Log) count(r *regionLog, slots []slot, sign int) {
 	for _, s := range slots {
 		r.bytes += sign * int(s.size)
@@ -105,14 +105,14 @@ func (l *Log) count(r *regionLog, slots []slot, sign int) {
 	}
 }
 
-// writer implements raftlog.Writer. Its methods update the index at once, and add entry and removal
-// records to the next block. addStates adds the state records afterwards.
+// writer implements raftlog.Writer. Its methods update the index immediately and add entry and
+// removal records to the next block. addStates adds the state records afterwards.
 type writer struct{ *Log }
 
 func (w writer) Append(region uint64, entries []raft.Entry) {
 	r := w.change(region)
 
-	// Drop the old entries that the new entries replace.
+	// Drop the old entries that the new ones replace.
 	kept := r.countUpTo(entries[0].Index - 1)
 	if replaced := r.slots[kept:]; len(replaced) > 0 {
 		w.count(r, replaced, -1)
@@ -132,8 +132,9 @@ func (w writer) Append(region uint64, entries []raft.Entry) {
 	r.cache = append(r.cache, entries...)
 }
 
-// withRoom returns a list with room for n more elements. It doubles a full list: append would grow
-// it by only a quarter, and so copy each element of a long log about five times.
+// withRoom returns list with room for n more elements. It doubles the capacity of a full list,
+// because append would grow it by only a quarter and so copy each element of a long log about five
+// times.
 func withRoom[E any](list []E, n int) []E {
 	if len(list)+n <= cap(list) {
 		return list
@@ -141,8 +142,8 @@ func withRoom[E any](list []E, n int) []E {
 	return slices.Grow(list, max(n, len(list)+1))
 }
 
-// countUpTo returns the number of entries up to and including an index. It panics if the index is
-// outside the log.
+// countUpTo returns the number of entries up to and including index. It panics if index is outside
+// the log.
 func (r *regionLog) countUpTo(index uint64) int {
 	if s := &r.state; index < s.Truncated.Index || index > s.Last.Index {
 		panic(fmt.Sprintf("segment: index %d is outside the log of region %d, which spans %d to %d", index, r.id,

@@ -1,4 +1,4 @@
-// Cluster: the stores, the recorded steps, and how a failure is reported.
+// Cluster: the stores, the recorded steps, and failure reporting.
 
 package storetest
 
@@ -17,40 +17,40 @@ import (
 )
 
 const (
-	// ClusterID is the cluster id of all stores.
+	// ClusterID is the cluster id shared by all stores.
 	ClusterID = 7
-	// TickInterval is the time between two ticks.
+	// TickInterval is the time between ticks.
 	TickInterval = 100 * time.Millisecond
-	// FirstIndex is the index of the first entry of every log. store.Bootstrap starts logs after
-	// the entry with index 5 and term 5.
+	// FirstIndex is the index of the first entry in every log. store.Bootstrap starts each log
+	// after the entry with index 5 and term 5.
 	FirstIndex = 6
 	// FirstTerm is the term of the entry before the first one.
 	FirstTerm = 5
 
-	// maxRounds bounds Run, so that stores that never become idle fail the test.
+	// maxRounds bounds Run, so that the test fails if the stores never become idle.
 	maxRounds = 10_000
 )
 
 // Options describe a cluster. The zero value is three stores and one region.
 type Options struct {
-	Stores  int // stores that have a peer of each region: 1 to 5; default 3
-	Extra   int // further stores, which start with empty disks
+	Stores  int // stores that have a peer of every region: 1 to 5; default 3
+	Extra   int // additional stores, which start with empty disks
 	Regions int // default 1. Region 2 starts at key "b", region 3 at "c", and so on; region 27 at "z00027"
-	// CacheBytes is the size of the raft log's cache; default 1 MiB. With the value 1, nearly every
-	// read goes to the disk.
+	// CacheBytes is the size of the raft log cache; default 1 MiB. If it is 1, nearly every read
+	// goes to disk.
 	CacheBytes uint64
-	Config     func(cfg *store.Config) // changes the configuration of every store; may be nil
-	Rule       Rule                    // the rule that a graded test checks, which failures cite; may be nil
-	Quiet      bool                    // no steps are recorded, which makes the cluster faster
+	Config     func(cfg *store.Config) // modifies every store's configuration; may be nil
+	Rule       Rule                    // the rule that a graded test checks and its failures cite; may be nil
+	Quiet      bool                    // disables step recording, which makes the cluster faster
 }
 
-// Rule formats the failures of a graded test: a test of a lab, which checks one rule of a handout.
-// In both methods, the arguments did, want and got are the history of steps, the expected result,
-// and the actual result.
+// Rule formats the failures of a graded test, that is, a lab test that checks one rule from a
+// handout. In both methods, did is the history of steps, want is the expected result, and got is
+// the actual result.
 type Rule interface {
-	// Failed ends the test: a check in a test of the rule has failed.
+	// Failed ends the test because a check of the rule failed.
 	Failed(t testing.TB, did, want, got string, notes ...string)
-	// Interrupted ends the test: a step failed that the rule does not cover.
+	// Interrupted ends the test because a step that the rule does not cover failed.
 	Interrupted(t testing.TB, what, did, want, got string)
 }
 
@@ -60,29 +60,29 @@ type Cluster struct {
 	Rule   Rule // see Options; a test may change it
 	Stores []*Store
 
-	// Network decides what happens to each message; nil delivers all of them. It is not asked about
-	// isolated stores.
+	// Network decides what happens to each message; if it is nil, all messages are delivered. It is
+	// not consulted for isolated stores.
 	Network func(m *replica.Message) Delivery
-	Sent    []replica.Message // every message that a store sent, lost ones included
-	Held    []replica.Message // messages that Network holds back; see DeliverHeld
+	Sent    []replica.Message // every message sent by any store, including lost ones
+	Held    []replica.Message // messages held back by Network; see DeliverHeld
 
-	// Before is called before each effect is carried out, and After afterwards. Both may crash the
-	// store; both may be nil.
+	// Before and After are called before and after each effect is carried out. Either may crash the
+	// store, and either may be nil.
 	Before, After func(s *Store, e store.Effect)
 
 	// Diagnose is called when a check fails under a Rule; it may be nil. It may check a more basic
-	// rule, and end the test if that rule is broken too. So all tests cite the same rule for the
-	// same mistake.
+	// rule and end the test if that rule is broken too. This way, all tests cite the same rule for
+	// the same mistake.
 	Diagnose func()
 
-	ChunkBytes int // the size of a snapshot's chunks; 0 is the default of package snapshot
+	ChunkBytes int // the snapshot chunk size; 0 means package snapshot's default
 
 	options  Options
 	regions  []region.Region     // as bootstrapped
-	steps    []string            // what has happened so far, one line of text for each step
+	steps    []string            // what has happened so far, one line of text per step
 	isolated []uint64            // the ids of the isolated stores
 	requests map[uint64]*Request // all requests, by id
-	files    int                 // counts the files that ReceiveSnapshot has written
+	files    int                 // counts the files written by ReceiveSnapshot
 }
 
 // New starts a cluster. The logs of all regions are bootstrapped on the first Options.Stores
@@ -109,17 +109,17 @@ func New(t testing.TB, options Options) *Cluster {
 	return c
 }
 
-// newest maps each running test (testing.TB) to the last Cluster that the test has created.
+// newest maps each running test (testing.TB) to the last Cluster it created.
 var newest sync.Map
 
-// printHistory arranges that a failed test prints the last steps of the newest cluster that it
-// created before the failure.
+// printHistory arranges for a failed test to print the last steps of the newest cluster it created
+// before the failure.
 func (c *Cluster) printHistory() {
 	if c.T.Failed() {
 		return
 	}
 	if _, again := newest.Swap(c.T, c); again {
-		return // an earlier cluster of this test has registered the cleanup
+		return // an earlier cluster in this test already registered the cleanup
 	}
 	c.T.Cleanup(func() {
 		last, _ := newest.LoadAndDelete(c.T)
@@ -129,7 +129,7 @@ func (c *Cluster) printHistory() {
 	})
 }
 
-// firstRegion returns a region as it is bootstrapped: with a peer on each store but the extra ones.
+// firstRegion returns a region as bootstrapped, with a peer on every store except the extra ones.
 func (c *Cluster) firstRegion(id uint64) region.Region {
 	r := region.Region{ID: id, Epoch: region.Epoch{ConfVer: 1, Version: 1}}
 	if id > 1 {
@@ -159,23 +159,23 @@ func Peer(regionID, storeID uint64) region.Peer {
 	return region.Peer{ID: 10*regionID + storeID, StoreID: storeID}
 }
 
-// Store returns the store with this id.
+// Store returns the store with the given id.
 func (c *Cluster) Store(id uint64) *Store { return c.Stores[id-1] }
 
-// Others returns all stores but one.
+// Others returns all stores except s.
 func (c *Cluster) Others(s *Store) []*Store {
 	return slices.DeleteFunc(slices.Clone(c.Stores), func(o *Store) bool { return o == s })
 }
 
-// Regions returns all regions, ascending by id, each as the running store with the newest epoch
-// knows it. Regions that were merged into another one are not among them.
+// Regions returns all regions in ascending id order, each as seen by the running store that has its
+// newest epoch. It omits regions that were merged into another.
 func (c *Cluster) Regions() []region.Region {
-	// Start with the bootstrapped regions, and add or update them from the stores' views.
+	// Start with the bootstrapped regions, then add or update regions from the stores' views.
 	newest := slices.Clone(c.regions)
 	for _, s := range c.Stores {
 		for _, v := range s.Views {
 			if len(v.Region.Peers) == 0 {
-				continue // the peer waits for its first snapshot
+				continue // the peer is waiting for its first snapshot
 			}
 			i, found := slices.BinarySearchFunc(newest, v.Region.ID, func(r region.Region, id uint64) int {
 				return cmp.Compare(r.ID, id)
@@ -189,7 +189,7 @@ func (c *Cluster) Regions() []region.Region {
 		}
 	}
 
-	// Leave out the regions that another region has taken over.
+	// Omit regions that were merged into another.
 	var merged []uint64
 	for _, r := range newest {
 		merged = append(merged, r.Merged...)
@@ -197,7 +197,7 @@ func (c *Cluster) Regions() []region.Region {
 	return slices.DeleteFunc(newest, func(r region.Region) bool { return slices.Contains(merged, r.ID) })
 }
 
-// Region returns one of Regions. It ends the test if there is no such region.
+// Region looks up a region in Regions. It ends the test if there is no such region.
 func (c *Cluster) Region(id uint64) region.Region {
 	c.T.Helper()
 	for _, r := range c.Regions() {
@@ -209,7 +209,7 @@ func (c *Cluster) Region(id uint64) region.Region {
 	return region.Region{}
 }
 
-// RegionOf returns the id of the region that holds a key.
+// RegionOf returns the id of the region that contains key.
 func (c *Cluster) RegionOf(key string) uint64 {
 	c.T.Helper()
 	for _, r := range c.Regions() {
@@ -221,14 +221,14 @@ func (c *Cluster) RegionOf(key string) uint64 {
 	return 0
 }
 
-// Logf records a step of the test.
+// Logf records a test step.
 func (c *Cluster) Logf(format string, args ...any) {
 	if !c.options.Quiet {
 		c.steps = append(c.steps, fmt.Sprintf(format, args...))
 	}
 }
 
-// log is Logf for frequent steps, which a quiet cluster doesn't even format.
+// log is like Logf, but for frequent steps, which a quiet cluster doesn't even format.
 func (c *Cluster) log(step func() string) {
 	if !c.options.Quiet {
 		c.steps = append(c.steps, step())
@@ -241,12 +241,12 @@ func (c *Cluster) Recorded() []string { return slices.Clone(c.steps) }
 // Steps returns the number of recorded steps.
 func (c *Cluster) Steps() int { return len(c.steps) }
 
-// ForgetSteps removes all steps but the first n, so that the test can replace many small ones by a
-// summary.
+// ForgetSteps removes all but the first n steps, so that the test can replace many small steps with
+// a summary.
 func (c *Cluster) ForgetSteps(n int) { c.steps = c.steps[:n] }
 
-// Fail ends the test. The argument want says what should hold. The formatted text says what holds
-// instead.
+// Fail ends the test. want describes what was expected, and the formatted text describes what
+// happened instead.
 func (c *Cluster) Fail(want, format string, args ...any) {
 	c.T.Helper()
 	got := fmt.Sprintf(format, args...)
@@ -257,19 +257,19 @@ func (c *Cluster) Fail(want, format string, args ...any) {
 	c.Rule.Failed(c.T, history(c.steps, want+" "+got), want, got)
 }
 
-// diagnose calls Diagnose for a check that has failed.
+// diagnose calls Diagnose for a failed check.
 func (c *Cluster) diagnose(want, got string) {
 	c.T.Helper()
 	if diagnose := c.Diagnose; diagnose != nil {
-		c.Diagnose = nil // a failure within diagnose must not call it again
+		c.Diagnose = nil // a failure inside diagnose must not call it again
 		c.Logf("the test fails: expected %s; got %s", want, got)
 		diagnose()
-		c.ForgetSteps(max(0, c.Steps()-1)) // diagnose has not ended the test, so the last step is not needed
+		c.ForgetSteps(max(0, c.Steps()-1)) // diagnose didn't end the test, so the last step isn't needed
 	}
 }
 
-// Cite makes failures cite a rule until the caller calls restore. A helper that many tests share
-// names its own rule with it:
+// Cite makes failures cite rule until restore is called. A helper shared by many tests uses it to
+// name its own rule:
 //
 //	defer c.Cite(rule)()
 func (c *Cluster) Cite(rule Rule) (restore func()) {
@@ -278,7 +278,7 @@ func (c *Cluster) Cite(rule Rule) (restore func()) {
 	return func() { c.Rule = old }
 }
 
-// Check calls Fail unless ok.
+// Check calls Fail if ok is false.
 func (c *Cluster) Check(ok bool, want, format string, args ...any) {
 	c.T.Helper()
 	if !ok {
@@ -286,7 +286,7 @@ func (c *Cluster) Check(ok bool, want, format string, args ...any) {
 	}
 }
 
-// Must ends the test if an operation failed that the test relies on.
+// Must ends the test if an operation that the test relies on has failed.
 func (c *Cluster) Must(what string, err error) {
 	c.T.Helper()
 	if err != nil {
@@ -295,7 +295,7 @@ func (c *Cluster) Must(what string, err error) {
 }
 
 // interrupt ends a test that can't continue. The failure doesn't cite the test's rule as broken,
-// because the code under test may well obey that rule.
+// because the code under test may still obey it.
 func (c *Cluster) interrupt(what, want, got string) {
 	c.T.Helper()
 	if c.Rule == nil {

@@ -1,4 +1,4 @@
-// Disks on which the test chooses what a crash loses.
+// Disks that let the test choose what is lost in a crash.
 
 package storetest
 
@@ -9,7 +9,7 @@ import (
 	"tinykv/kv/sim/simstore"
 )
 
-// Keep says what a crash leaves of unsynced writes.
+// Keep specifies which unsynced writes survive a crash.
 type Keep uint8
 
 const (
@@ -17,7 +17,7 @@ const (
 	LoseUnsynced Keep = iota
 	// KeepAll loses none of them, as when only the process is killed.
 	KeepAll
-	// KeepSome keeps a random prefix of them, and may tear the last record.
+	// KeepSome keeps a random prefix of them and may tear the last record.
 	KeepSome
 )
 
@@ -25,29 +25,29 @@ func (k Keep) String() string {
 	return [...]string{"loses unsynced writes", "loses no writes", "may lose unsynced writes"}[k]
 }
 
-// Keeps are all values of Keep.
+// Keeps lists all Keep values.
 var Keeps = []Keep{LoseUnsynced, KeepAll, KeepSome}
 
-// Disk is a disk in memory.
+// Disk is an in-memory disk.
 type Disk struct {
 	*mem.Disk
 	random *random
 }
 
-// NewDisk returns an empty disk. The seed decides what KeepSome keeps.
+// NewDisk returns an empty disk. The seed determines what KeepSome keeps.
 func NewDisk(seed uint64) *Disk {
 	r := newRandom(seed, 0)
 	return &Disk{Disk: mem.NewDisk(rand.New(r), mem.Options{}), random: r}
 }
 
-// Crash ends the process that uses the disk.
+// Crash kills the process that is using the disk.
 func (d *Disk) Crash(keep Keep) {
 	d.keepAtCrash(keep)
 	d.Disk.Crash()
 }
 
-// keepAtCrash decides what the next crash leaves. mem.Disk draws at random how much of the unsynced
-// data survives, so keepAtCrash fixes the disk's random source.
+// keepAtCrash sets what survives the next crash. mem.Disk chooses at random how much unsynced data
+// survives, so keepAtCrash pins the disk's random source.
 func (d *Disk) keepAtCrash(keep Keep) {
 	switch keep {
 	case LoseUnsynced:
@@ -62,13 +62,13 @@ func (d *Disk) keepAtCrash(keep Keep) {
 // Open opens an engine on the disk.
 func (d *Disk) Open() (*simstore.Engine, error) { return simstore.OpenEngine(d.Disk) }
 
-// random is a random source that a test can fix.
+// random is a random source whose output a test can pin.
 type random struct {
 	*rand.PCG
 	mode mode
 }
 
-// mode says which numbers a random returns.
+// mode selects which numbers a random source returns.
 type mode uint8
 
 const (
@@ -83,7 +83,7 @@ func newRandom(seed, stream uint64) *random { return &random{PCG: rand.NewPCG(se
 func (r *random) Uint64() uint64 {
 	switch r.mode {
 	case lowest:
-		return 1 << 32 // not 0, because rand.IntN may reject 0, and would then draw again for ever
+		return 1 << 32 // not 0, because rand.IntN may reject 0 and would then retry forever
 	case highest:
 		return 1<<64 - 1
 	}

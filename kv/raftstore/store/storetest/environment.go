@@ -1,4 +1,4 @@
-// The environment of a store: it records the steps, and connects the store to the cluster.
+// A store's environment, which records steps and connects the store to the cluster.
 
 package storetest
 
@@ -21,8 +21,8 @@ func (env environment) Now() time.Duration { return env.s.clock }
 
 func (env environment) Receive(e store.Event) { env.s.Deliver(e) }
 
-// Publish records each view as a step, except for the first view of each region that the store has
-// found at its start. The step of the start describes those regions already.
+// Publish records each view as a step, except for the first view of each region that the store
+// found at startup. The startup step already describes those regions.
 func (env environment) Publish(views []replica.View) {
 	s := env.s
 	for _, v := range views {
@@ -38,8 +38,8 @@ func (env environment) Publish(views []replica.View) {
 
 func (env environment) Send(m *replica.Message) { env.s.Cluster.send(copyMessage(m)) }
 
-// Answer gives an answer to its request. A read that succeeds reads its keys now. It does so with
-// Store.Get, which also works if the store has not marked the answer as a read.
+// Answer attaches an answer to its request. A successful read fetches its keys at this point. It
+// uses Store.Get, which works even if the store has not marked the answer as a read.
 func (env environment) Answer(a *replica.Answer, _ engine.Snapshot) {
 	s := env.s
 	c := env.s.Cluster
@@ -52,7 +52,7 @@ func (env environment) Answer(a *replica.Answer, _ engine.Snapshot) {
 	if r.answer != nil {
 		c.Fail("one answer to "+r.Name, "two answers: %s, then %s", formatResult(r.answer.Err), formatResult(a.Err))
 	}
-	if r.Store != s || r.start != s.starts { // the request went to another store, or came before a restart
+	if r.Store != s || r.start != s.starts { // the request went to another store or predates a restart
 		c.Fail("a store answers the requests it has received since it started", "store %d answers %s", s.ID, r.Name)
 	}
 	r.answer = new(*a)
@@ -121,7 +121,7 @@ func (env environment) Stopped(err error) {
 	}
 }
 
-// copyMessage returns a message that shares no memory with the sender's.
+// copyMessage returns a copy of m that shares no memory with the sender's.
 func copyMessage(m *replica.Message) replica.Message {
 	c := *m
 	c.Raft.Entries = slices.Clone(m.Raft.Entries)

@@ -1,4 +1,4 @@
-// Formatting of messages, entries, batches and stores, for the recorded steps and for failures.
+// Formatting of messages, entries, batches and stores for recorded steps and failures.
 
 package storetest
 
@@ -20,13 +20,13 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-const maxShown = 40 // the bytes of a key or value that are shown
+const maxShown = 40 // how many bytes of a key or value are shown
 
-// FormatMessage shows a message with the stores that it travels between. An example is "region 2,
-// store 1 -> 3: Heartbeat t6". For region 1 the region is left out.
+// FormatMessage formats a message with its source and destination stores, for example "region 2,
+// store 1 -> 3: Heartbeat t6". The region is omitted for region 1.
 func FormatMessage(m *replica.Message) string {
-	// The text from rafttest begins with the ids of the peers, which Cut removes. Package rafttest
-	// can't decode commands, so an append is formatted here.
+	// The text from rafttest begins with the peer ids, which Cut removes. Package rafttest can't
+	// decode commands, so appends are formatted here.
 	plain := m.Raft
 	plain.Entries = nil
 	_, text, _ := strings.Cut(rafttest.FormatMessage(&plain), " ")
@@ -47,7 +47,7 @@ func FormatMessage(m *replica.Message) string {
 	return fmt.Sprintf("%sstore %d -> %d: %s", region, m.From.StoreID, m.To.StoreID, text)
 }
 
-// FormatEntries shows entries with their commands: [7/6 {a=1}, 8/6 no-op].
+// FormatEntries formats entries with their commands: [7/6 {a=1}, 8/6 no-op].
 func FormatEntries(list []raft.Entry) string {
 	var parts []string
 	for i := range list {
@@ -56,7 +56,7 @@ func FormatEntries(list []raft.Entry) string {
 	return "[" + strings.Join(shorten(parts), ", ") + "]"
 }
 
-// FormatEntry shows one entry.
+// FormatEntry formats one entry.
 func FormatEntry(e *raft.Entry) string {
 	name := fmt.Sprintf("%d/%d", e.Index, e.Term)
 	switch {
@@ -91,20 +91,20 @@ func FormatEntry(e *raft.Entry) string {
 	return fmt.Sprintf("%s %q", name, e.Data)
 }
 
-// metaNames names a peer's other keys in the column family meta, by their first byte.
+// metaNames names a peer's other keys in the meta column family, by their first byte.
 var metaNames = map[byte]string{'a': "applied position", 'o': "origin", 's': "last split"}
 
-// formatMetaKey names a key of the column family meta. A record is named with its region, because
-// the batch of a split or a merge has the records of several regions.
+// formatMetaKey names a key in the meta column family. A record's name includes its region, because
+// a split or merge batch contains records for several regions.
 func formatMetaKey(key []byte) string {
-	const keyBytes = 9 // the first byte and the region's id
+	const keyBytes = 9 // the first byte plus the region id
 	if key[0] == 'r' && len(key) == keyBytes {
 		return fmt.Sprint("record of region ", binary.BigEndian.Uint64(key[1:]))
 	}
 	return metaNames[key[0]]
 }
 
-// FormatBatch shows the operations of a batch: {a=1 delete b}.
+// FormatBatch formats the operations in a batch: {a=1 delete b}.
 func FormatBatch(b *engine.Batch) string {
 	var parts []string
 	for op := range b.Ops() {
@@ -128,9 +128,9 @@ func FormatBatch(b *engine.Batch) string {
 	return "{" + strings.Join(shorten(parts), " ") + "}"
 }
 
-// shorten leaves out the middle of a long list.
+// shorten omits the middle of a long list.
 func shorten(parts []string) []string {
-	const head, tail = 3, 2 // the parts that stay at each end
+	const head, tail = 3, 2 // how many parts to keep at each end
 	n := len(parts)
 	omitted := n - head - tail
 	if omitted <= 1 {
@@ -140,12 +140,12 @@ func shorten(parts []string) []string {
 	return slices.Concat(parts[:head], []string{gap}, parts[n-tail:])
 }
 
-// FormatHard shows a hard state.
+// FormatHard formats a hard state.
 func FormatHard(h raft.HardState) string {
 	return fmt.Sprintf("term %d, vote %d, commit %d", h.Term, h.Vote, h.Commit)
 }
 
-// FormatPosition shows a position as index/term.
+// FormatPosition formats a position as index/term.
 func FormatPosition(p raftlog.Position) string { return fmt.Sprintf("%d/%d", p.Index, p.Term) }
 
 // plural returns a number with its noun: "1 store", "3 stores".
@@ -156,8 +156,8 @@ func plural(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// formatBytes shows a key or value: as it is if it is short and printable, otherwise quoted and
-// cut.
+// formatBytes formats a key or value: unchanged if it is short and printable, otherwise quoted and
+// truncated.
 func formatBytes(p []byte) string {
 	needsQuotes := func(c byte) bool { return c <= ' ' || c > '~' }
 	switch {
@@ -173,7 +173,7 @@ func formatBytes(p []byte) string {
 	return string(p)
 }
 
-// describeJob names the work that an effect starts in the background.
+// describeJob names the background work that an effect starts.
 func describeJob(e store.Effect) string {
 	switch e := e.(type) {
 	case store.SyncData:
@@ -205,7 +205,7 @@ func formatState(s raftlog.State) string {
 	return text
 }
 
-// formatChanges shows the regions whose log state has changed.
+// formatChanges describes the regions whose log state has changed.
 func formatChanges(before, after map[uint64]raftlog.State) string {
 	var parts []string
 	for _, id := range slices.Sorted(maps.Keys(after)) {
@@ -242,8 +242,8 @@ func formatView(v *replica.View) string {
 	return text
 }
 
-// describeDisks shows the log state and the applied position of each region that has a log, and
-// that concerns a check.
+// describeDisks describes the log state and applied position of each region that has a log and is
+// relevant to the given check.
 func (s *Store) describeDisks(check string) string {
 	var parts []string
 	states := s.logStates()
@@ -257,17 +257,17 @@ func (s *Store) describeDisks(check string) string {
 	return joinRegions(parts, check)
 }
 
-// joinRegions joins the descriptions of the regions that concern a check.
+// joinRegions joins the descriptions of the regions relevant to the given check.
 func joinRegions(parts []string, check string) string {
 	parts = slices.DeleteFunc(parts, func(part string) bool { return !concerns(regionName, part, check) })
 	return cmp.Or(strings.Join(parts, "; "), "nothing")
 }
 
-// String describes the store: what it published last, and what its disks hold.
+// String describes the store: what it last published and what is on its disks.
 func (s *Store) String() string { return s.Describe("") }
 
-// Describe is like String. But if the text of a check names regions, as in "region 7", Describe
-// leaves out all other regions.
+// Describe is like String, but if the text of a check names regions, as in "region 7", it omits all
+// other regions.
 func (s *Store) Describe(check string) string {
 	if !s.Running() {
 		return fmt.Sprintf("store %d is down", s.ID)

@@ -1,5 +1,5 @@
 // The history of a failed test. A cluster records thousands of steps, and this file selects the few
-// that help to understand a failure.
+// that help explain a failure.
 
 package storetest
 
@@ -12,29 +12,29 @@ import (
 
 // How many steps of each kind a long history shows.
 const (
-	historySteps   = 30 // in all
-	historyCauses  = 6  // steps with which a test begins something; see the pattern cause
-	historyChanges = 14 // steps that change what a check can read; see the pattern change
+	historySteps   = 30 // in total
+	historyCauses  = 6  // steps in which a test starts something; see the cause pattern
+	historyChanges = 14 // steps that change what a check can read; see the change pattern
 )
 
 var (
-	// cause matches the steps with which a test begins something, such as "store 2 crashes ..." or
+	// cause matches the steps in which a test starts something, such as "store 2 crashes ..." or
 	// "the network isolates store 3". The other steps are their consequences.
 	cause = regexp.MustCompile(`^store \d+ (receives|crashes)|^the network`)
 	// change matches the steps that change what a check can read, such as "store 2 publishes ...".
-	// Its group is the store: "store 2".
+	// Its group captures the store: "store 2".
 	change     = regexp.MustCompile(`^(store \d+) (?:writes|publishes|installs|answers|stops)`)
 	storeName  = regexp.MustCompile(`store \d+`)
 	regionName = regexp.MustCompile(`region \d+`)
 )
 
-// History returns the steps that matter most, one per line.
+// History returns the most important steps, one per line.
 func (c *Cluster) History() string { return history(c.steps, "") }
 
-// history selects from all steps the ones that explain a failed check. The argument check is the
-// text of that failure. The result has the last causes, the last changes of the stores and regions
-// that this text names, and the last steps of any kind. A line begins with "…" if steps before it
-// are left out. Heartbeats are omitted unless the check is about them.
+// history selects the steps that explain a failed check, where check is the text of the failure.
+// The result contains the last causes, the last changes to the stores and regions named in that
+// text, and the last steps of any kind. A line begins with "…" if steps before it were skipped.
+// Heartbeats are omitted unless the check is about them.
 func history(all []string, check string) string {
 	withHeartbeats := strings.Contains(strings.ToLower(check), "heartbeat")
 	steps, times := foldRepeats(all, withHeartbeats)
@@ -76,7 +76,7 @@ func history(all []string, check string) string {
 	return strings.Join(lines, "\n")
 }
 
-// foldRepeats returns the steps without repetitions, and how often each step occurs in a row.
+// foldRepeats returns the steps with repeats collapsed, and how many times in a row each occurs.
 func foldRepeats(all []string, withHeartbeats bool) (steps []string, times []int) {
 	for _, step := range all {
 		if isHeartbeat(step) && !withHeartbeats {
@@ -92,12 +92,12 @@ func foldRepeats(all []string, withHeartbeats bool) (steps []string, times []int
 	return steps, times
 }
 
-// isHeartbeat reports whether a step is a heartbeat, or the response to one.
+// isHeartbeat reports whether a step is a heartbeat or a heartbeat response.
 func isHeartbeat(step string) bool { return strings.Contains(step, ": Heartbeat") }
 
-// concerns reports whether a step is relevant to a check. The given pattern finds the names of
-// stores, or the names of regions. The step is relevant if the step and the check contain the same
-// name, or if one of the two contains no such name.
+// concerns reports whether a step is relevant to a check. The given pattern matches either store
+// names or region names. The step is relevant if it shares a name with the check, or if either of
+// them contains no such name.
 func concerns(name *regexp.Regexp, step, check string) bool {
 	inStep := name.FindAllString(step, -1)
 	inCheck := name.FindAllString(check, -1)

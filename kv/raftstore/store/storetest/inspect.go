@@ -1,4 +1,4 @@
-// What a store has published, and what its disks hold.
+// What a store has published and what is on its disks.
 
 package storetest
 
@@ -14,16 +14,16 @@ import (
 	"tinykv/raft"
 )
 
-// View returns the last view of a region that the store has published since its start.
+// View returns the last view of a region that the store has published since it started.
 func (s *Store) View(regionID ...uint64) replica.View { return s.Views[regionOr1(regionID)] }
 
-// Leads reports whether the store leads a region, by its last view.
+// Leads reports whether the store leads a region, according to its last view.
 func (s *Store) Leads(regionID ...uint64) bool {
 	v := s.View(regionID...)
 	return s.Running() && v.Leads()
 }
 
-// LogState returns what the raft log holds of a region besides its entries.
+// LogState returns what the raft log holds for a region, apart from its entries.
 func (s *Store) LogState(regionID ...uint64) raftlog.State {
 	s.Cluster.T.Helper()
 	state, _, err := s.Log.State(regionOr1(regionID))
@@ -31,14 +31,14 @@ func (s *Store) LogState(regionID ...uint64) raftlog.State {
 	return state
 }
 
-// Entries returns all entries of a region's log.
+// Entries returns all entries in a region's log.
 func (s *Store) Entries(regionID ...uint64) []raft.Entry {
 	s.Cluster.T.Helper()
 	return s.Cluster.entries(s.Log, regionOr1(regionID))
 }
 
-// LogOnDisk reads a region's log from the disk, bypassing the cache: what a restart finds if
-// nothing is lost.
+// LogOnDisk reads a region's log from disk, bypassing the cache. This is what a restart would find
+// if nothing were lost.
 func (s *Store) LogOnDisk(regionID ...uint64) (raftlog.State, []raft.Entry) {
 	s.Cluster.T.Helper()
 	log, err := raftlog.Open(readOnly{s.LogEngine}, raftlog.Options{})
@@ -65,7 +65,7 @@ type readOnly struct{ engine.Engine }
 
 func (readOnly) Write(*engine.Batch, engine.Durability) error { return nil }
 
-// Applied returns a region's applied position as the data engine has recorded it.
+// Applied returns a region's applied position as recorded in the data engine.
 func (s *Store) Applied(regionID ...uint64) raftlog.Position {
 	s.Cluster.T.Helper()
 	snap := s.snapshot()
@@ -87,7 +87,7 @@ func (s *Store) snapshot() engine.Snapshot {
 // NoValue is what Get returns for a key that does not exist.
 const NoValue = "(no value)"
 
-// Get returns the value of a key in column family default, as this store has applied it.
+// Get returns the value of a key in the default column family, as applied on this store.
 func (s *Store) Get(key string) string {
 	s.Cluster.T.Helper()
 	snap := s.snapshot()
@@ -100,7 +100,7 @@ func (s *Store) Get(key string) string {
 	return string(value)
 }
 
-// Pairs returns all pairs of clients that the store has applied, one line per column family:
+// Pairs returns all client key-value pairs that the store has applied, one line per column family:
 // "default: a=1 b=2".
 func (s *Store) Pairs() string {
 	s.Cluster.T.Helper()
@@ -122,10 +122,10 @@ func (s *Store) Pairs() string {
 	return strings.Join(lines, "\n")
 }
 
-// LogSyncs returns how often the disk of the raft log was synced.
+// LogSyncs returns how many times the raft log disk has been synced.
 func (s *Store) LogSyncs() int { return s.LogDisk.Stats().Syncs }
 
-// DataSyncs returns how often the disk of the data was synced.
+// DataSyncs returns how many times the data disk has been synced.
 func (s *Store) DataSyncs() int { return s.DataDisk.Stats().Syncs }
 
 // logStates returns the log state of every region.

@@ -1,4 +1,4 @@
-// Background work: syncs, asynchronous apply, streams and installations of snapshots.
+// Background work: syncs, asynchronous apply, and snapshot streaming and installation.
 
 package storetest
 
@@ -18,18 +18,18 @@ import (
 )
 
 // Job is a simstore.Job or a simstore.Stream that the test can hold. A store may crash between any
-// two of its steps. A step of a stream carries one chunk, and the last step of each job also
-// reports its result.
+// two steps of a job. Each step of a stream carries one chunk, and a job's last step also reports
+// its result.
 type Job struct {
 	Store  *Store
 	Effect store.Effect // store.SyncData, store.SyncLog, store.Apply, store.Stream or store.Install
 	Held   bool         // Run does not advance it
-	Steps  int          // the number of steps done so far
+	Steps  int          // the number of steps taken so far
 
-	step func() (ended bool) // does the next step
+	step func() (ended bool) // takes the next step
 }
 
-// Jobs returns the running jobs of a store that effects of kind E started.
+// Jobs returns the store's running jobs that were started by effects of kind E.
 func Jobs[E store.Effect](s *Store) []*Job {
 	return slices.DeleteFunc(slices.Clone(s.Jobs), func(j *Job) bool { return !simstore.Is[E](j.Effect) })
 }
@@ -39,9 +39,9 @@ func (s *Store) addJob(e store.Effect, step func() (ended bool)) {
 	s.Jobs = append(s.Jobs, &Job{Store: s, Effect: e, Held: held, step: step})
 }
 
-// startJob adds a job for any background work except a stream, and records its start and its end.
+// startJob adds a job for any background work except a stream, and records when it starts and ends.
 func (s *Store) startJob(j *simstore.Job) {
-	if discard, ok := j.Effect.(store.Discard); ok { // runs at once: no event reports its end, so no test waits for it
+	if discard, ok := j.Effect.(store.Discard); ok { // runs now: no event reports its end, so no test waits for it
 		s.Cluster.Logf("store %d deletes snapshot file %s", s.ID, discard.File)
 		j.Step()
 		return
@@ -71,7 +71,7 @@ func (j *Job) Step() (ended bool) {
 	return true
 }
 
-// Finish advances a job to its end.
+// Finish runs a job to completion.
 func (j *Job) Finish() {
 	for !j.Step() {
 	}
@@ -79,17 +79,17 @@ func (j *Job) Finish() {
 
 var errDisconnected = errors.New("the connection broke")
 
-// startStream adds a job that sends a snapshot. Network sees each chunk as a message of type
-// MsgSnap: unless the chunk is delivered, the stream fails.
+// startStream adds a job that sends a snapshot. Network sees each chunk as a MsgSnap message, and
+// the stream fails if the chunk is not delivered.
 func (s *Store) startStream(stream *simstore.Stream) {
 	c := s.Cluster
 	header := &stream.Effect.Header
 	to := c.Store(header.To.StoreID)
 	c.Logf("store %d starts sending a snapshot at %s to store %d", s.ID, FormatPosition(header.Position), to.ID)
 	stream.Open(to.Store, c.ChunkBytes)
-	start := to.starts // a restart of the receiver changes to.starts, and breaks the connection
+	start := to.starts // restarting the receiver changes to.starts and breaks the connection
 
-	// carryChunk moves one chunk. After the last chunk it returns the event for the receiver.
+	// carryChunk transfers one chunk. After the last one, it returns the event for the receiver.
 	carryChunk := func() (*store.SnapshotReceived, error) {
 		chunk, err := stream.NextChunk()
 		if err != nil {
@@ -122,8 +122,8 @@ func (c *Cluster) connects(h *snapshot.Header) bool {
 	return !c.separates(&m) && (c.Network == nil || c.Network(&m) == Deliver)
 }
 
-// SnapshotHeader returns the header of a snapshot of region 1 at a position, between the
-// bootstrapped peers on two stores. The sender leads in the term of that position.
+// SnapshotHeader returns the header for a snapshot of region 1 at a position, sent between the
+// bootstrapped peers on two stores. The sender is the leader in that position's term.
 func (c *Cluster) SnapshotHeader(from, to uint64, at raftlog.Position) snapshot.Header {
 	h := snapshot.Header{ClusterID: ClusterID, RegionID: 1, From: Peer(1, from), To: Peer(1, to), Region: c.Region(1),
 		Position: at, Term: at.Term}
@@ -133,8 +133,8 @@ func (c *Cluster) SnapshotHeader(from, to uint64, at raftlog.Position) snapshot.
 	return h
 }
 
-// ReceiveSnapshot writes a snapshot with these pairs into a file of the store, as if another store
-// had sent it, and delivers store.SnapshotReceived. It returns the name of the file.
+// ReceiveSnapshot writes a snapshot with the given pairs to a file on the store, as if another
+// store had sent it, and delivers store.SnapshotReceived. It returns the file name.
 func (s *Store) ReceiveSnapshot(h snapshot.Header, pairs *engine.Batch) string {
 	s.Cluster.T.Helper()
 	s.Cluster.files++
@@ -173,7 +173,7 @@ func (s *Store) writeSnapshotFile(name string, h snapshot.Header, pairs *engine.
 	c.Must("committing the snapshot file", file.Commit())
 }
 
-// SnapshotFiles returns the names of the snapshot files that the store keeps.
+// SnapshotFiles returns the names of the store's snapshot files.
 func (s *Store) SnapshotFiles() []string {
 	s.Cluster.T.Helper()
 	names, err := s.Snapshots.List()

@@ -19,23 +19,23 @@ type Delivery uint8
 const (
 	// Deliver delivers the message once, in order.
 	Deliver Delivery = iota
-	// Drop loses it. The sender is not told.
+	// Drop discards it. The sender is not notified.
 	Drop
 	// Duplicate delivers it twice.
 	Duplicate
-	// Hold keeps it until DeliverHeld.
+	// Hold keeps it until DeliverHeld is called.
 	Hold
 )
 
-// DropAll is a Network that loses every message.
+// DropAll is a Network that drops every message.
 func DropAll(*replica.Message) Delivery { return Drop }
 
-// DropTypes returns a Network that loses messages of some types.
+// DropTypes returns a Network that drops messages of the given types.
 func DropTypes(types ...raft.MessageType) func(*replica.Message) Delivery {
 	return onTypes(Drop, types)
 }
 
-// HoldTypes returns a Network that holds messages of some types.
+// HoldTypes returns a Network that holds messages of the given types.
 func HoldTypes(types ...raft.MessageType) func(*replica.Message) Delivery {
 	return onTypes(Hold, types)
 }
@@ -76,12 +76,12 @@ func (c *Cluster) send(m replica.Message) {
 	}
 }
 
-// separates reports whether sender and receiver are separated by Isolate.
+// separates reports whether Isolate has separated the sender from the receiver.
 func (c *Cluster) separates(m *replica.Message) bool {
 	return slices.Contains(c.isolated, m.From.StoreID) || slices.Contains(c.isolated, m.To.StoreID)
 }
 
-// Deliver puts a message into the inbox of its receiver, whatever Network and Isolate say.
+// Deliver puts a message in its receiver's inbox, regardless of Network and Isolate.
 func (c *Cluster) Deliver(m replica.Message) {
 	if m.To.StoreID == 0 || m.To.StoreID > uint64(len(c.Stores)) {
 		return
@@ -91,7 +91,7 @@ func (c *Cluster) Deliver(m replica.Message) {
 	}
 }
 
-// DeliverHeld delivers the messages that the network holds, in the order in which they were sent.
+// DeliverHeld delivers the held messages in the order they were sent.
 func (c *Cluster) DeliverHeld() {
 	held := c.Held
 	c.Held = nil
@@ -101,8 +101,9 @@ func (c *Cluster) DeliverHeld() {
 	}
 }
 
-// Isolate drops every message to and from the given stores. It replaces any earlier isolation, so a
-// call without stores ends the isolation. Messages between two isolated stores are dropped, too.
+// Isolate drops all messages to and from the given stores. It replaces any earlier isolation, so
+// calling it with no stores ends the isolation. Messages between two isolated stores are dropped
+// too.
 func (c *Cluster) Isolate(stores ...*Store) {
 	c.isolated = nil
 	for _, s := range stores {
@@ -115,14 +116,14 @@ func (c *Cluster) Isolate(stores ...*Store) {
 	c.Logf("the network isolates store %s", strings.Trim(fmt.Sprint(c.isolated), "[]"))
 }
 
-// Heal ends Isolate and removes Network. Held messages stay held.
+// Heal undoes Isolate and clears Network. Held messages stay held.
 func (c *Cluster) Heal() {
 	c.Logf("the network delivers everything")
 	c.isolated = nil
 	c.Network = nil
 }
 
-// SentBy returns the messages that a store sent, of the given types, or of all types if none is
+// SentBy returns the messages of the given types that a store sent, or all of them if no types are
 // given.
 func (c *Cluster) SentBy(s *Store, types ...raft.MessageType) []replica.Message {
 	return slices.DeleteFunc(slices.Clone(c.Sent), func(m replica.Message) bool {
@@ -131,9 +132,9 @@ func (c *Cluster) SentBy(s *Store, types ...raft.MessageType) []replica.Message 
 	})
 }
 
-// Message returns a message between the bootstrapped peers of region 1 on two stores, with the
-// region's first epoch. Vote requests and heartbeats have the range of all keys, so they can create
-// the receiver.
+// Message returns a message between region 1's bootstrapped peers on two stores, with the region's
+// first epoch. Vote requests and heartbeats carry the full key range, so they can create the
+// receiving peer.
 func Message(from, to uint64, m raft.Message) replica.Message {
 	sender, receiver := Peer(1, from), Peer(1, to)
 	m.From = sender.ID

@@ -19,20 +19,20 @@ type Request struct {
 	Store  *Store
 	ID     uint64
 	Name   string   // for messages: "put a=1 (request 3)"
-	Values []string // the values that a successful Read found
+	Values []string // the values found by a successful Read
 
-	keys   []string        // the keys of a Read
+	keys   []string        // the keys for a Read
 	answer *replica.Answer // nil until the store answers
 	start  uint64          // the value of Store.starts when the request was made
 }
 
-// Answered reports whether the request has its answer.
+// Answered reports whether the request has been answered.
 func (r *Request) Answered() bool { return r.answer != nil }
 
 // OK reports whether the request succeeded.
 func (r *Request) OK() bool { return r.answer != nil && r.answer.Err == nil }
 
-// Err returns the error of the answer, or nil if there is no answer yet.
+// Err returns the answer's error, or nil if there is no answer yet.
 func (r *Request) Err() error {
 	if r.answer == nil {
 		return nil
@@ -40,7 +40,7 @@ func (r *Request) Err() error {
 	return r.answer.Err
 }
 
-// Term returns the term of the answer.
+// Term returns the answer's term.
 func (r *Request) Term() uint64 {
 	if r.answer == nil {
 		return 0
@@ -48,7 +48,7 @@ func (r *Request) Term() uint64 {
 	return r.answer.Term
 }
 
-// String says how the request was answered, with the type of an error.
+// String describes how the request was answered, including the type of any error.
 func (r *Request) String() string {
 	switch {
 	case r.answer == nil:
@@ -59,20 +59,20 @@ func (r *Request) String() string {
 	return fmt.Sprintf("%s fails: %v (%T)", r.Name, r.answer.Err, r.answer.Err)
 }
 
-// ErrorAs returns the error of the answer if it is an E: ErrorAs[*region.NotLeaderError](r).
+// ErrorAs returns the answer's error if it is an E: ErrorAs[*region.NotLeaderError](r).
 func ErrorAs[E error](r *Request) (E, bool) {
 	var e E
 	return e, errors.As(r.Err(), &e)
 }
 
 // Context returns a request context that names the cluster, this store and the region, but no peer
-// and no epoch.
+// or epoch.
 func (s *Store) Context(regionID ...uint64) store.RequestContext {
 	return store.RequestContext{ClusterID: ClusterID, StoreID: s.ID, RegionID: regionOr1(regionID)}
 }
 
-// Request puts a request of any kind into the inbox. The function event gets the id of the request,
-// and returns the event to deliver.
+// Request puts a request of any kind in the inbox. The event function takes the request id and
+// returns the event to deliver.
 func (s *Store) Request(name string, event func(id uint64) store.Event) *Request {
 	id := uint64(len(s.Cluster.requests)) + 1
 	r := &Request{Store: s, ID: id, Name: fmt.Sprintf("%s (request %d)", name, id), start: s.starts}
@@ -82,13 +82,13 @@ func (s *Store) Request(name string, event func(id uint64) store.Event) *Request
 	return r
 }
 
-// Put requests to write a pair.
+// Put requests a write of one key-value pair.
 func (s *Store) Put(key, value string) *Request {
 	return s.Write(PutBatch(key, value), func(w *store.Write) { w.RegionID = s.Cluster.RegionOf(key) })
 }
 
-// Write requests to write a batch to region 1. Each function in changes may alter the request
-// before it is delivered.
+// Write requests a batch write to region 1. Each function in changes may modify the request before
+// it is delivered.
 func (s *Store) Write(b *engine.Batch, changes ...func(w *store.Write)) *Request {
 	w := store.Write{RequestContext: s.Context(), Batch: b}
 	for _, change := range changes {
@@ -104,8 +104,8 @@ func (s *Store) Write(b *engine.Batch, changes ...func(w *store.Write)) *Request
 	})
 }
 
-// Read requests to read keys of one region. Without keys, the request goes to region 1 and returns
-// no values.
+// Read requests a read of keys in one region. With no keys, the request goes to region 1 and
+// returns no values.
 func (s *Store) Read(keys ...string) *Request { return s.read(store.Read{}, keys) }
 
 // ReplicaRead is a Read that a follower may serve.
@@ -133,7 +133,7 @@ func (s *Store) Cancel(r *Request, regionID ...uint64) {
 	s.Deliver(store.Cancel{ID: r.ID, RegionID: regionOr1(regionID)})
 }
 
-// TransferLeader requests to transfer leadership to another store.
+// TransferLeader requests a leadership transfer to another store.
 func (s *Store) TransferLeader(to *Store, regionID ...uint64) *Request {
 	id := regionOr1(regionID)
 	peer, _ := s.Cluster.Region(id).PeerOn(to.ID)
@@ -151,8 +151,8 @@ func (s *Store) ChangePeer(kind raft.ConfChangeType, peer region.Peer, regionID 
 	})
 }
 
-// ReplaceVoter requests a joint change of a region, in which a learner replaces a voter. The
-// argument "from" is the id of the voter's store, and "to" is the id of the learner's store.
+// ReplaceVoter requests a joint change in which a learner replaces a voter in a region. "from" is
+// the voter's store id, and "to" is the learner's.
 func (s *Store) ReplaceVoter(from, to uint64, regionID ...uint64) *Request {
 	id := regionOr1(regionID)
 	return s.Request(fmt.Sprintf("move region %d's vote from store %d to %d", id, from, to),
@@ -166,7 +166,7 @@ func (s *Store) ReplaceVoter(from, to uint64, regionID ...uint64) *Request {
 		})
 }
 
-// Split requests to split a region at some keys. The new regions get the next free ids, and their
+// Split requests a region split at the given keys. The new regions get the next free ids, and their
 // peers get the ids that Peer returns.
 func (s *Store) Split(regionID uint64, keys ...string) *Request {
 	s.Cluster.T.Helper()
@@ -176,7 +176,7 @@ func (s *Store) Split(regionID uint64, keys ...string) *Request {
 	})
 }
 
-// Merge requests to merge a region into its left neighbour.
+// Merge requests that a region be merged into its left neighbour.
 func (s *Store) Merge(regionID, target uint64) *Request {
 	return s.Request(fmt.Sprintf("merge region %d into region %d", regionID, target), func(id uint64) store.Event {
 		return store.MergeRegion{ID: id, RequestContext: s.Context(regionID), Target: target}
@@ -186,7 +186,7 @@ func (s *Store) Merge(regionID, target uint64) *Request {
 // NewRegions returns the new regions that Split would request for these keys.
 func (c *Cluster) NewRegions(regionID uint64, keys ...string) []command.NewRegion {
 	c.T.Helper()
-	// The new regions get the ids after the highest one. A merged region's id is not used again.
+	// The new regions get the ids after the highest one. A merged region's id is not reused.
 	var next uint64
 	for _, r := range c.Regions() {
 		next = max(next, r.ID)
@@ -212,7 +212,7 @@ func (s *Store) MustPut(key, value string) {
 	s.Cluster.MustSucceed(s.Put(key, value))
 }
 
-// MustSucceed calls Run, and ends the test unless all requests succeeded.
+// MustSucceed calls Run and ends the test unless all the requests have succeeded.
 func (c *Cluster) MustSucceed(requests ...*Request) {
 	c.T.Helper()
 	c.Run()
@@ -227,28 +227,28 @@ func (c *Cluster) MustWait(r *Request, why string) {
 	c.Check(!r.Answered(), "no answer yet to "+r.Name+": "+why, "%s", r)
 }
 
-// PutBatch returns a batch that puts one pair into column family default.
+// PutBatch returns a batch that puts one pair into the default column family.
 func PutBatch(key, value string) *engine.Batch {
 	b := new(engine.Batch)
 	b.Put(engine.Default, []byte(key), []byte(value))
 	return b
 }
 
-// PutEntry returns the log entry of a put, proposed at the region's first epoch.
+// PutEntry returns the log entry for a put proposed at the region's first epoch.
 func PutEntry(index, term uint64, key, value string) raft.Entry {
 	return WriteEntry(index, term, region.Epoch{ConfVer: 1, Version: 1}, PutBatch(key, value))
 }
 
-// WriteEntry returns the log entry of a write that was proposed at an epoch.
+// WriteEntry returns the log entry for a write proposed at the given epoch.
 func WriteEntry(index, term uint64, epoch region.Epoch, b *engine.Batch) raft.Entry {
 	data, err := command.Encode(command.Write{Epoch: epoch, Batch: b})
 	if err != nil {
-		panic(err) // the test asks for more than an entry holds
+		panic(err) // the test asked for more than fits in an entry
 	}
 	return raft.Entry{Index: index, Term: term, Data: data}
 }
 
-// regionOr1 returns the optional region id of a call, or 1 if the caller gave none.
+// regionOr1 returns the optional region id argument, or 1 if there is none.
 func regionOr1(ids []uint64) uint64 {
 	if len(ids) == 0 {
 		return 1

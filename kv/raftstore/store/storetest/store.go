@@ -1,4 +1,4 @@
-// Store: the simulated store, with the hooks and crashes that a test can ask for.
+// Store: the simulated store, with the hooks and crashes that a test can request.
 
 package storetest
 
@@ -17,37 +17,37 @@ import (
 	"tinykv/kv/sim/simstore"
 )
 
-// Store is a simulated store whose steps the test controls. A crash leaves what the disks hold,
-// and nothing else.
+// Store is a simulated store whose steps the test controls. Only what is on its disks survives a
+// crash.
 type Store struct {
 	*simstore.Store
 	Cluster           *Cluster
 	LogDisk, DataDisk *Disk // a test may replace them while the store is down
 
-	// MayFail must be set before the store stops with an error; otherwise that ends the test.
+	// MayFail must be set before the store stops with an error; otherwise the error ends the test.
 	MayFail bool
 	// HoldJobs selects background jobs that wait for the test to call Job.Step; nil selects none.
 	HoldJobs func(e store.Effect) bool
 
-	// The fields below start anew with each start of the process.
+	// The fields below are reset each time the process starts.
 
 	Views     map[uint64]replica.View // the last published view of each region
-	Checksums map[uint64]uint64       // the result of the last consistency check of each region
+	Checksums map[uint64]uint64       // the result of each region's last consistency check
 	Jobs      []*Job                  // running in the background, oldest first
 	Stopped   bool
 	Err       error // why it stopped; nil if it was asked to
 
-	clock        time.Duration // the time since the start
-	starts       uint64        // counts the starts; unlike the other fields, a start doesn't reset it
+	clock        time.Duration // the time since startup
+	starts       uint64        // counts starts; unlike the other fields, it isn't reset at startup
 	crash        *Crash        // see CrashAt
-	random       constant      // decides the election timeouts
+	random       constant      // determines the election timeouts
 	config       store.Config
-	startStates  map[uint64]raftlog.State // the log states at the start
+	startStates  map[uint64]raftlog.State // the log states at startup
 	loggedStates map[uint64]raftlog.State // the log states after the last write; a step shows only changes
 }
 
 func newStore(c *Cluster, id uint64) *Store {
-	// Each disk and each random source gets a seed or a stream of its own.
+	// Each disk and each random source gets its own seed or stream.
 	s := &Store{Cluster: c, LogDisk: NewDisk(2 * id), DataDisk: NewDisk(2*id + 1)}
 	machine := simstore.Machine{
 		ClusterID:  ClusterID,
@@ -61,7 +61,7 @@ func newStore(c *Cluster, id uint64) *Store {
 	return s
 }
 
-// configure completes the store's configuration at each start, and keeps a copy of it.
+// configure fills in the store's configuration on each start and keeps a copy.
 func (s *Store) configure(cfg *store.Config) {
 	cfg.TickInterval = TickInterval
 	cfg.Rand = rand.New(&s.random)
@@ -80,8 +80,8 @@ func (s *Store) Start() {
 	}
 }
 
-// TryStart is Start for a store whose disks may be corrupt. If it returns an error, the store is
-// down.
+// TryStart is like Start, but for a store whose disks may be corrupt. If it returns an error, the
+// store is down.
 func (s *Store) TryStart() error {
 	s.starts++
 	s.Views = map[uint64]replica.View{}
@@ -106,10 +106,10 @@ func (s *Store) TryStart() error {
 	return nil
 }
 
-// Crash ends the process, at any point of a turn. Requests that wait get no answer.
+// Crash kills the process at any point in a turn. Pending requests get no answer.
 func (s *Store) Crash(keep Keep) { s.CrashDisks(keep, keep) }
 
-// CrashDisks is Crash for a machine whose two disks lose different writes.
+// CrashDisks is like Crash, but lets the machine's two disks lose different writes.
 func (s *Store) CrashDisks(log, data Keep) {
 	switch {
 	case !s.Running():
@@ -129,34 +129,34 @@ func (s *Store) endProcess(log, data Keep) {
 	s.Store.Crash()
 }
 
-// Restart is Crash and Start.
+// Restart calls Crash and then Start.
 func (s *Store) Restart(keep Keep) {
 	s.Cluster.T.Helper()
 	s.Crash(keep)
 	s.Start()
 }
 
-// LoseData restarts the store with a complete log and without any unsynced write to the data. The
-// store must apply the lost entries again.
+// LoseData restarts the store with its log intact but all unsynced data writes lost. The store must
+// reapply the lost entries.
 func (s *Store) LoseData() {
 	s.Cluster.T.Helper()
 	s.CrashDisks(KeepAll, LoseUnsynced)
 	s.Start()
 }
 
-// Crash is a point at which a store crashes, and what it loses.
+// Crash describes when a store crashes and what it loses.
 type Crash struct {
-	Effect int // how many effects are carried out before it
+	Effect int // how many effects are carried out before the crash
 	Keep   Keep
 }
 
 // CrashAt crashes the store before one of its next effects.
 func (s *Store) CrashAt(at Crash) { s.crash = &at }
 
-// EachCrash runs a test many times, each time with another crash of one store. The store crashes
-// before its first effect, then before its second effect, and so on, once for each Keep. create
-// returns a new cluster and the store that is to crash. run gives the store work. check is called
-// after the store has restarted.
+// EachCrash runs a test many times, crashing one store differently each time. The store crashes
+// before its first effect, then before its second, and so on, once for each Keep. create returns a
+// new cluster and the store to crash. run gives the store work to do. check is called after the
+// store has restarted.
 func EachCrash(create func() (*Cluster, *Store), run, check func(c *Cluster, s *Store)) {
 	for _, keep := range Keeps {
 		for n := 0; ; n++ {
@@ -166,7 +166,7 @@ func EachCrash(create func() (*Cluster, *Store), run, check func(c *Cluster, s *
 			if s.Running() {
 				want := fmt.Sprintf("store %d writes, sends or publishes something in this period", s.ID)
 				c.Check(n > 0, want, "it does nothing")
-				break // the store has no effect number n, so every point of a crash is covered
+				break // the store has no effect number n, so every crash point has been covered
 			}
 			c.Before = nil
 			s.Start()
@@ -175,8 +175,8 @@ func EachCrash(create func() (*Cluster, *Store), run, check func(c *Cluster, s *
 	}
 }
 
-// crashes is called before each effect e. It counts down to the crash that CrashAt has requested,
-// and crashes the store when that point is reached. It reports whether it has crashed the store.
+// crashes is called before each effect e. It counts down to the crash requested by CrashAt and
+// crashes the store at that point. It reports whether it did so.
 func (s *Store) crashes(e store.Effect) bool {
 	if s.crash == nil {
 		return false
@@ -190,12 +190,12 @@ func (s *Store) crashes(e store.Effect) bool {
 	return true
 }
 
-// Turn handles the inbox and starts a turn, without carrying out any effect. It reports whether
+// Turn processes the inbox and starts a turn without carrying out any effects. It reports whether
 // there are Effects; Next and FinishTurn carry them out.
 func (s *Store) Turn() bool { return s.Running() && s.Store.Turn(math.MaxInt) }
 
-// Next carries out the next effect, and ends the turn after the last one. It reports whether more
-// effects are left.
+// Next carries out the next effect and ends the turn after the last one. It reports whether any
+// effects remain.
 func (s *Store) Next() bool {
 	s.Cluster.T.Helper()
 	if !s.InTurn() {
@@ -206,7 +206,7 @@ func (s *Store) Next() bool {
 		before(s, e)
 	}
 	if !s.InTurn() {
-		return false // the hook has crashed the store
+		return false // the hook crashed the store
 	}
 	if crashed := s.crashes(e); crashed {
 		return false
@@ -221,7 +221,7 @@ func (s *Store) Next() bool {
 	return s.InTurn()
 }
 
-// FinishTurn carries out the remaining effects of the turn.
+// FinishTurn carries out the turn's remaining effects.
 func (s *Store) FinishTurn() {
 	s.Cluster.T.Helper()
 	for s.Next() {
@@ -248,5 +248,5 @@ func (s *Store) work() bool {
 	return busy && s.Running()
 }
 
-// electionTicks returns the election timeout in ticks. 10 is the default of package store.
+// electionTicks returns the election timeout in ticks. The default in package store is 10.
 func (s *Store) electionTicks() int { return cmp.Or(s.config.Raft.ElectionTicks, 10) }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Run lets all stores work and their messages arrive until every store is idle. No time passes.
+// Run runs all stores and delivers their messages until every store is idle. No time passes.
 func (c *Cluster) Run() {
 	c.T.Helper()
 	for range maxRounds {
@@ -26,7 +26,7 @@ func (c *Cluster) Run() {
 		fmt.Sprintf("they still have work after %d turns each; the last steps repeat", maxRounds))
 }
 
-// Tick lets ticks pass on the given stores, or on all, and calls Run after each.
+// Tick advances time on the given stores, or on all of them, and calls Run after each tick.
 func (c *Cluster) Tick(ticks int, stores ...*Store) {
 	c.T.Helper()
 	for range ticks {
@@ -40,7 +40,7 @@ func (c *Cluster) Tick(ticks int, stores ...*Store) {
 		c.Run()
 		isNews := func(step string) bool { return !isHeartbeat(step) }
 		if !slices.ContainsFunc(c.steps[steps:], isNews) {
-			c.ForgetSteps(steps) // heartbeats and their responses: nothing new happened in this tick
+			c.ForgetSteps(steps) // only heartbeats and their responses: nothing new happened in this tick
 		}
 	}
 }
@@ -57,7 +57,7 @@ func (c *Cluster) logTick(stores []*Store) {
 		}
 	}
 
-	// If the last step counts ticks on the same stores, increase its count.
+	// If the last step counts ticks on the same stores, increment its count.
 	if n := len(c.steps); n > 0 {
 		var count int
 		_, err := fmt.Sscanf(c.steps[n-1], "%d tick", &count)
@@ -69,37 +69,37 @@ func (c *Cluster) logTick(stores []*Store) {
 	c.Logf("1 tick%s", where)
 }
 
-// Tick lets one tick pass on the store's clock. Its next turn handles the tick.
+// Tick advances the store's clock by one tick, which its next turn handles.
 func (s *Store) Tick() { s.clock += TickInterval }
 
-// Clock returns the time since the store's start.
+// Clock returns the time since the store started.
 func (s *Store) Clock() time.Duration { return s.clock }
 
-// Pause lets time pass while the store's loop stands still. Its next turn makes up for the ticks.
+// Pause advances time while the store's loop is stalled. Its next turn catches up on the ticks.
 func (s *Store) Pause(d time.Duration) {
 	s.clock += d
 	s.Cluster.Logf("store %d pauses for %v", s.ID, d)
 }
 
-// Elect lets time pass until a store leads all its regions and has applied an entry of its term in
-// each. It does not depose a leader that the others can reach: isolate such a leader first.
+// Elect advances time until a store leads all its regions and has applied an entry from its term in
+// each. It does not depose a leader that the others can reach: isolate that leader first.
 func (c *Cluster) Elect(id uint64) *Store {
 	c.T.Helper()
 	return c.elect(id, (*Store).leadsAll)
 }
 
-// Campaign is Elect, but returns as soon as the store leads one region, by default region 1. It may
-// not have committed anything in its term.
+// Campaign is like Elect, but returns as soon as the store leads one region (region 1 by default).
+// The store might not have committed anything in its term yet.
 func (c *Cluster) Campaign(id uint64, regionID ...uint64) *Store {
 	c.T.Helper()
 	return c.elect(id, func(s *Store) bool { return s.Leads(regionID...) })
 }
 
-// elect lets time pass until the function elected returns true for the store with this id. At first
-// only that store gets ticks, for two election timeouts, so that it campaigns first. That fails if
-// the other stores still follow an old leader. Then all stores get ticks, and the chosen store wins
-// because it draws the shortest election timeout. The recorded steps of the election are replaced
-// by a summary.
+// elect advances time until elected returns true for the store with the given id. For the first two
+// election timeouts, only that store is ticked, so that it campaigns first. This fails if the other
+// stores are still following an old leader. Then all stores are ticked, and the chosen store wins
+// because it draws the shortest election timeout. The election's recorded steps are replaced with a
+// summary.
 func (c *Cluster) elect(id uint64, elected func(s *Store) bool) *Store {
 	c.T.Helper()
 	s := c.Store(id)
@@ -118,8 +118,8 @@ func (c *Cluster) elect(id uint64, elected func(s *Store) bool) *Store {
 	return s
 }
 
-// mustBeElected ends the test unless the election of a store has succeeded. An election only
-// prepares a test, so the failure doesn't cite the test's rule.
+// mustBeElected ends the test unless the store has been elected. An election is only test setup, so
+// the failure doesn't cite the test's rule.
 func (c *Cluster) mustBeElected(s *Store, elected func(s *Store) bool) {
 	c.T.Helper()
 	if elected(s) {
@@ -138,16 +138,16 @@ func (s *Store) logElection() {
 		s.ID, s.View().Term, FormatPosition(s.Applied()))
 }
 
-// ElectBehind elects a new leader (the argument next) without the knowledge of the old leader (the
-// argument old). The old leader is isolated and gets no ticks, so it still believes that it leads.
-// The new leader has applied an entry of its term in all its regions.
+// ElectBehind elects next as the new leader without the knowledge of the previous leader, old. The
+// old leader is isolated and isn't ticked, so it still believes it is the leader. On return, the
+// new leader has applied an entry from its term in all its regions.
 func (c *Cluster) ElectBehind(old, next *Store) *Store {
 	c.T.Helper()
 	c.electBehind(old, next, (*Store).leadsAll)
 	return next
 }
 
-// CampaignBehind is ElectBehind, but returns as early as Campaign does.
+// CampaignBehind is like ElectBehind, but returns as early as Campaign does.
 func (c *Cluster) CampaignBehind(old, next *Store, regionID ...uint64) *Store {
 	c.T.Helper()
 	c.electBehind(old, next, func(s *Store) bool { return s.Leads(regionID...) })
@@ -160,7 +160,7 @@ func (c *Cluster) electBehind(old, next *Store, elected func(s *Store) bool) {
 	followers := slices.DeleteFunc(c.Others(old), func(s *Store) bool { return s == next })
 	steps := c.Steps()
 	if len(followers) > 0 {
-		c.Tick(next.electionTicks()+1, followers...) // until they no longer wait for the old leader
+		c.Tick(next.electionTicks()+1, followers...) // until they stop waiting for the old leader
 	}
 	for n := 4 * next.electionTicks(); n > 0 && !elected(next); n-- {
 		c.Tick(1, next)
@@ -171,8 +171,8 @@ func (c *Cluster) electBehind(old, next *Store, elected func(s *Store) bool) {
 	next.logElection()
 }
 
-// WaitForLeader lets time pass until a store that is not isolated leads all its regions, and has
-// applied an entry of its term in each.
+// WaitForLeader advances time until a non-isolated store leads all its regions and has applied an
+// entry from its term in each.
 func (c *Cluster) WaitForLeader() *Store {
 	c.T.Helper()
 	for range 20 * c.Stores[0].electionTicks() {
@@ -194,8 +194,8 @@ func (c *Cluster) WaitForLeader() *Store {
 	return nil
 }
 
-// leadsAll reports whether the store leads all its regions, and has applied an entry of its term in
-// each.
+// leadsAll reports whether the store leads all its regions and has applied an entry from its term
+// in each.
 func (s *Store) leadsAll() bool {
 	if !s.Running() || len(s.Views) == 0 {
 		return false

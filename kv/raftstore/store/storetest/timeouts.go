@@ -1,4 +1,4 @@
-// Election timeouts that a test chooses, through the random source of a store.
+// Election timeouts that a test controls through a store's random source.
 
 package storetest
 
@@ -22,9 +22,9 @@ func (s *Store) drawLongestTimeouts() {
 	s.random = numberFor(base, 2*base-1, math.MaxUint64)
 }
 
-// drawShortTimeouts makes them draw the timeout at a quarter of the range.
+// drawShortTimeouts makes them draw the timeout a quarter of the way into the range.
 func (s *Store) drawShortTimeouts() {
-	const quarter = 1<<62 + 1<<30 // in the high and in the low 32 bits
+	const quarter = 1<<62 + 1<<30 // in both the high and the low 32 bits
 	base := s.electionTicks()
 	s.random = numberFor(base, base+base/4, quarter)
 }
@@ -32,9 +32,9 @@ func (s *Store) drawShortTimeouts() {
 // numbers caches the results of numberFor.
 var numbers sync.Map
 
-// numberFor returns a number from which Raft derives the given election timeout. The guess is right
-// for rand.IntN. But Raft may draw in any way, so numberFor tries numbers on a node. If none fits,
-// it returns the guess.
+// numberFor returns a number from which Raft derives the given election timeout. The guess is
+// correct for rand.IntN, but Raft may draw the timeout in any way, so numberFor tries numbers on a
+// node. If none works, it returns the guess.
 func numberFor(electionTicks, timeout int, guess constant) constant {
 	key := [2]int{electionTicks, timeout}
 	if known, ok := numbers.Load(key); ok {

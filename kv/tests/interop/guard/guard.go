@@ -1,6 +1,6 @@
 // Package guard checks that our protocol is a subset of TiKV's and PD's. Every message, field, enum
-// value and method in our .proto files must exist there with the same number, name and type, and
-// every number that we leave out must be reserved.
+// value and method in our .proto files must exist in theirs with the same number, name and type,
+// and every number we omit must be reserved.
 //
 //	proto/*.proto  ── protocompile ──▶ descriptors ┐
 //	                                               ├─ Compare ──▶ differences, one line each
@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Compare returns a line for each element of ours that isn't in theirs, in the order of the file.
-// If it returns no line, a program that was built with theirs can read and write all our messages.
+// Compare returns one line for each element of ours that isn't in theirs, in file order. If it
+// returns no lines, a program built with theirs can read and write all our messages.
 func Compare(ours, theirs protoreflect.FileDescriptor) []string {
 	c := &comparison{}
 	c.same(ours, "package", ours.Package(), theirs.Package())
@@ -28,8 +28,8 @@ func Compare(ours, theirs protoreflect.FileDescriptor) []string {
 	return c.differences
 }
 
-// comparison collects differences. In its methods, ours is an element of our .proto files, and
-// theirs or original is TiKV's element.
+// comparison collects differences. In its methods, ours is an element from our .proto files, and
+// theirs or original is TiKV's counterpart.
 type comparison struct {
 	differences []string
 }
@@ -73,7 +73,7 @@ func (c *comparison) message(ours, theirs protoreflect.MessageDescriptor) {
 		c.field(field, original)
 	}
 
-	// If we leave an original field out, its number must be reserved.
+	// If we omit an original field, its number must be reserved.
 	for i := range theirs.Fields().Len() {
 		original := theirs.Fields().Get(i)
 		number := original.Number()
@@ -85,7 +85,7 @@ func (c *comparison) message(ours, theirs protoreflect.MessageDescriptor) {
 
 	// We may reserve only numbers that the original uses or reserves.
 	for i := range ours.ReservedRanges().Len() {
-		reserved := ours.ReservedRanges().Get(i) // the start, inclusive, and the end, exclusive
+		reserved := ours.ReservedRanges().Get(i) // start (inclusive) and end (exclusive)
 		for number := reserved[0]; number < reserved[1]; number++ {
 			if theirs.Fields().ByNumber(number) == nil && !theirs.ReservedRanges().Has(number) {
 				c.report(ours, "number %d is reserved, but the original doesn't use it", number)

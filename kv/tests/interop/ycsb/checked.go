@@ -1,14 +1,14 @@
-// The checks that go-ycsb itself lacks. In go-ycsb, threads continue after an error, reads and
-// updates of a missing row succeed, and the result of a scan is ignored. With these checks,
+// The checks that go-ycsb itself doesn't perform. In go-ycsb, threads continue after an error,
+// reads and updates of a missing row succeed, and scan results are ignored. With these checks,
 //
-//   - any error of any operation makes the whole run fail, except a write conflict: that
-//     transaction is counted and repeated;
-//   - every read after the acknowledged insert of a row returns all its fields; go-ycsb compares
-//     the values (its data integrity mode, which ends the program at the first wrong byte);
-//   - a scan returns the expected number of rows, in order, and begins at the requested row;
-//   - the database gets exactly the requested number of operations;
-//   - at the end the table has exactly the acknowledged rows, and the checksum of all their fields
-//     equals the checksum of the input.
+//   - an error in any operation fails the whole run, except for a write conflict, in which case the
+//     transaction is counted and retried;
+//   - once a row's insert is acknowledged, every read returns all of its fields; go-ycsb compares
+//     the values (in its data integrity mode, which exits at the first wrong byte);
+//   - a scan starts at the requested row and returns the expected number of rows, in order;
+//   - the database receives exactly the requested number of operations;
+//   - at the end, the table contains exactly the acknowledged rows, and the checksum of all their
+//     fields matches that of the input.
 
 package main
 
@@ -28,7 +28,7 @@ import (
 	tikverr "github.com/tikv/client-go/v2/error"
 )
 
-// maxErrors is the number of errors that a report shows.
+// maxErrors is the number of errors shown in a report.
 const maxErrors = 10
 
 // checkedDB wraps the benchmark's database and checks its results.
@@ -49,7 +49,7 @@ func (c *checkedDB) Read(ctx context.Context, table, key string, fields []string
 	return row, c.record("read", key, err)
 }
 
-// find reads a row. If the row's insert was acknowledged before, all its fields must be there.
+// find reads a row. If its insert was already acknowledged, all of its fields must be present.
 func (c *checkedDB) find(ctx context.Context, table, key string, fields []string) (map[string][]byte, error) {
 	known := c.model.has(key)
 	row, err := c.DB.Read(ctx, table, key, fields)
@@ -60,7 +60,7 @@ func (c *checkedDB) find(ctx context.Context, table, key string, fields []string
 	return row, err
 }
 
-// retryConflicts runs a write until it ends without a write conflict, or until ctx ends.
+// retryConflicts retries a write until it completes without a write conflict or ctx is done.
 func (c *checkedDB) retryConflicts(ctx context.Context, write func() error) error {
 	for {
 		err := write()
@@ -71,8 +71,8 @@ func (c *checkedDB) retryConflicts(ctx context.Context, write func() error) erro
 	}
 }
 
-// Update reads and writes the whole row. The raw database's own Update isn't used, because it
-// ignores the error of its read.
+// Update reads and writes the whole row. It avoids the raw database's own Update, which ignores
+// read errors.
 func (c *checkedDB) Update(ctx context.Context, table, key string, values map[string][]byte) error {
 	c.updates.Add(1)
 	if c.transactional {
@@ -110,9 +110,10 @@ func (c *checkedDB) Scan(
 	return rows, c.record("scan", start, err)
 }
 
-// checkScan checks the keys and the number of rows. The values of a row begin with its key.
+// checkScan checks the keys and the number of rows. A row's values start with its key.
 func (c *checkedDB) checkScan(start string, count int, rows []map[string][]byte) error {
-	// The rows of the load must be there. Rows that the workload has inserted since may be there.
+	// The initially loaded rows must be present. Rows the workload has inserted since then may be
+	// present too.
 	atLeast := min(count, c.model.loadedFrom(start))
 	if len(rows) < atLeast || len(rows) > count {
 		return fmt.Errorf("got %d rows, want %d to %d", len(rows), atLeast, count)
@@ -156,8 +157,8 @@ func (c *checkedDB) check(m mix, operations int) error {
 		return fmt.Errorf("%d of %d operations failed, including:\n%w", n, operations, errors.Join(c.errors...))
 	}
 	done := c.reads.Load() + c.inserts.Load() + c.scans.Load()
-	// A read-modify-write is one operation, but reaches the database as a read and an update. The
-	// workload with such operations has no other updates, so there the updates are not counted.
+	// A read-modify-write is one operation, but it reaches the database as a read and an update.
+	// The workload that uses it has no other updates, so its updates are not counted.
 	if m.modify == 0 {
 		done += c.updates.Load()
 	}
@@ -171,8 +172,8 @@ func (c *checkedDB) check(m mix, operations int) error {
 type model struct {
 	mu     sync.RWMutex
 	rows   map[string]bool // the keys of all acknowledged inserts
-	sum    uint64          // the XOR of their checksums; updates write the same values again
-	loaded []string        // the sorted keys of the initial load; the method sort sets it once
+	sum    uint64          // the XOR of their checksums; updates rewrite the same values
+	loaded []string        // the sorted keys from the initial load; set once by the sort method
 }
 
 func newModel() *model { return &model{rows: map[string]bool{}} }
@@ -189,8 +190,8 @@ func (m *model) add(key string, fields map[string][]byte) {
 
 var ecma = crc64.MakeTable(crc64.ECMA)
 
-// checksumOf returns the checksum of a row. It is the XOR of a checksum for each field, because the
-// client stores the fields in any order.
+// checksumOf returns the checksum of a row. It is the XOR of per-field checksums, because the
+// client may store the fields in any order.
 func checksumOf(key string, fields map[string][]byte) (sum uint64) {
 	for name, value := range fields {
 		sum ^= crc64.Update(crc64.Checksum([]byte(key+" "+name+" "), ecma), ecma, value)
@@ -210,8 +211,8 @@ func (m *model) len() int {
 	return len(m.rows)
 }
 
-// sort records the current rows as the rows of the load. It must be called once, at the end of the
-// load.
+// sort records the current rows as the initially loaded rows. It must be called once, at the end of
+// the load.
 func (m *model) sort() {
 	m.loaded = slices.Sorted(maps.Keys(m.rows))
 }

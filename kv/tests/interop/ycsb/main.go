@@ -1,19 +1,19 @@
-// Command ycsb runs the Yahoo! Cloud Serving Benchmark with the unmodified go-ycsb and the
-// unmodified TiKV client against our server, and checks each result.
+// Command ycsb runs the Yahoo! Cloud Serving Benchmark against our server, using unmodified go-ycsb
+// and the unmodified TiKV client, and checks every result.
 //
 // By default it starts its own server in a temporary directory. Run it in kv/tests/interop:
 //
 //	go run ./ycsb
 //	go run ./ycsb -engine badger -records 100000 -operations 100000
 //
-// With -stores 3 it starts a cluster. With -scheduler 127.0.0.1:2379 it uses a running server, and
-// first empties the table usertable. With -api txn each operation is a transaction, and with
-// -api raw,txn a raw and a transactional client run concurrently. This command only loads the data,
-// into regions that split:
+// With -stores 3, it starts a cluster. With -scheduler 127.0.0.1:2379, it uses a running server and
+// empties usertable first. With -api txn, each operation is a transaction, and with -api raw,txn, a
+// raw client and a transactional client run concurrently. The following command only loads the
+// data, splitting regions as they grow:
 //
 //	go run ./ycsb -stores 3 -split-mib 32 -records 1000000 -workloads ""
 //
-// The exit status is 0 only if every operation succeeded with the right result (checked.go).
+// The exit status is 0 only if every operation succeeded with the correct result (checked.go).
 package main
 
 import (
@@ -34,18 +34,18 @@ import (
 	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
-// settings are the values of the flags.
+// settings holds the flag values.
 type settings struct {
-	scheduler  string // address of a running scheduler; empty starts a server
-	engine     string // the engine of a single store
+	scheduler  string // address of a running scheduler; if empty, start a server
+	engine     string // the engine for a single store
 	api        string // raw, txn, or raw,txn
-	stores     int    // the number of stores to start; 1: a single store without replicas
-	programs   string // directory of the servers' executables; empty: build them
+	stores     int    // the number of stores to start; 1 means a single store without replicas
+	programs   string // directory containing the server executables; if empty, build them
 	records    int    // rows to load
-	operations int    // in each workload
+	operations int    // per workload
 	threads    int    // concurrent clients
-	workloads  string // one letter for each workload, such as "abcdef"
-	splitMiB   int    // size of the parts into which a large region splits; 0: the default of a store
+	workloads  string // one letter per workload, such as "abcdef"
+	splitMiB   int    // size of the parts a large region splits into; 0 means the store's default
 }
 
 func main() {
@@ -73,7 +73,7 @@ func main() {
 	}
 }
 
-// run runs the benchmark against the scheduler in s, or against servers that it starts and stops.
+// run runs the benchmark against the scheduler in s, or against servers it starts and stops itself.
 func run(ctx context.Context, s settings, out io.Writer) error {
 	if err := s.check(); err != nil {
 		return err
@@ -118,7 +118,7 @@ func (s settings) clusterConfig(kv launcher.Program, dir string) launcher.Cluste
 		return cfg
 	}
 	if s.api == "raw" {
-		cfg.SchedulerFlags = []string{"--api", "raw"} // its regions split between any two rows
+		cfg.SchedulerFlags = []string{"--api", "raw"} // its regions can split between any two rows
 	}
 	if s.splitMiB > 0 {
 		cfg.StoreFlags = []string{
@@ -129,8 +129,8 @@ func (s settings) clusterConfig(kv launcher.Program, dir string) launcher.Cluste
 	return cfg
 }
 
-// usage returns the total CPU time of the stores, and the peak memory of the largest store.
-// The stores must have ended.
+// usage returns the stores' total CPU time and the highest peak memory usage of any store. The
+// stores must have exited.
 func usage(cluster *launcher.Cluster) (cpu time.Duration, maxMemoryKiB int64) {
 	for _, id := range cluster.Stores() {
 		state := cluster.Process(id).State()
@@ -142,11 +142,11 @@ func usage(cluster *launcher.Cluster) (cpu time.Duration, maxMemoryKiB int64) {
 	return cpu, maxMemoryKiB
 }
 
-// maxRegionMiB is the size above which a region splits: 1.5 times the size of the parts, as in the
-// defaults of a store.
+// maxRegionMiB is the size above which a region splits: 1.5 times the split size, as in a store's
+// defaults.
 func (s settings) maxRegionMiB() int { return s.splitMiB * 3 / 2 }
 
-// check returns an error for flags that are invalid, or that don't fit together.
+// check returns an error if the flags are invalid or incompatible.
 func (s settings) check() error {
 	if s.threads < 1 || s.records < s.threads || s.operations < 10*s.threads {
 		return fmt.Errorf("need at least as many records as threads and ten times as many operations; got %d, %d, %d",

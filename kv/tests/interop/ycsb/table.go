@@ -1,4 +1,4 @@
-// The whole table, emptied and verified with a client of its own.
+// Emptying and verifying the whole table, using a separate client.
 
 package main
 
@@ -17,14 +17,14 @@ import (
 	"github.com/tikv/client-go/v2/txnkv"
 )
 
-// A row's key is the table's name, a colon and the row's name.
+// A row's key consists of the table name, a colon and the row name.
 const (
 	tablePrefix = "usertable:"
-	tableEnd    = "usertable;" // the colon's successor
+	tableEnd    = "usertable;" // the byte after the colon
 )
 
-// A table is the rows of one API. The raw and the transactional table have the same keys, and don't
-// see each other.
+// A table holds the rows for one API. The raw and transactional tables use the same keys but are
+// invisible to each other.
 type table struct {
 	api   string // raw or txn
 	model *model
@@ -61,7 +61,7 @@ func (t *table) empty(ctx context.Context) error {
 	return err
 }
 
-// scan returns the first scanRows rows whose key is >= start, or fewer if the table ends.
+// scan returns the first scanRows rows whose key is >= start, or fewer at the end of the table.
 func (t *table) scan(ctx context.Context, start []byte) (keys, values [][]byte, err error) {
 	if t.raw != nil {
 		return t.raw.Scan(ctx, start, []byte(tableEnd), scanRows)
@@ -82,10 +82,10 @@ func (t *table) scan(ctx context.Context, start []byte) (keys, values [][]byte, 
 	return keys, values, err
 }
 
-// scanRows is how many rows one scan returns, of 1 KB each.
+// scanRows is the number of 1 KB rows that one scan returns.
 const scanRows = 2000
 
-// verify checks that the table has exactly the rows of the model.
+// verify checks that the table contains exactly the rows in the model.
 func (t *table) verify(ctx context.Context) error {
 	want := t.model
 	codec := util.NewRowCodec(properties.NewProperties())
@@ -124,12 +124,12 @@ func (t *table) verify(ctx context.Context) error {
 }
 
 const (
-	splitTimeout      = 10 * time.Minute // for reading the whole table, and for the last splits
-	splitPollInterval = time.Second      // between two looks at the regions
+	splitTimeout      = 10 * time.Minute // for reading the whole table and finishing the last splits
+	splitPollInterval = time.Second      // between polls of the regions
 )
 
-// awaitSplits waits until no region is larger than its limit, and prints the sizes. Nothing may be
-// written meanwhile.
+// awaitSplits waits until no region exceeds its size limit, then prints the sizes. There must be no
+// concurrent writes.
 func (t *table) awaitSplits(ctx context.Context, s settings, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, splitTimeout)
 	defer cancel()
@@ -139,7 +139,7 @@ func (t *table) awaitSplits(ctx context.Context, s settings, out io.Writer) erro
 	}
 	defer pd.Close()
 
-	// Measuring a region takes a scan, so its size is kept until a split changes its version.
+	// Measuring a region requires a scan, so its size is cached until a split changes its version.
 	type state struct{ region, version uint64 }
 	known := map[state]uint64{} // sizes in bytes
 	limit := uint64(s.maxRegionMiB()) << 20

@@ -1,4 +1,4 @@
-// The workloads A to F, as YCSB's paper defines them.
+// Workloads A to F, as defined in the YCSB paper.
 
 package main
 
@@ -20,11 +20,11 @@ import (
 	"github.com/pingcap/go-ycsb/pkg/ycsb"
 )
 
-// A mix gives the share of each kind of operation in a workload. The shares add up to 1.
+// A mix gives the proportion of each kind of operation in a workload. The proportions sum to 1.
 type mix struct {
 	name                               string
 	read, update, insert, scan, modify float64
-	// which rows are requested: zipfian (a few rows often) or latest (new rows often)
+	// which rows are requested most: zipfian (a few popular rows) or latest (new rows)
 	distribution string
 }
 
@@ -37,12 +37,12 @@ var workloads = map[rune]mix{
 	'f': {name: "read, modify, write", read: 0.5, modify: 0.5, distribution: "zipfian"},
 }
 
-// maxScanRows is the maximum number of rows of a scan in workload E. The numbers are uniformly
+// maxScanRows is the maximum number of rows per scan in workload E. Scan lengths are uniformly
 // distributed.
 const maxScanRows = 100
 
-// bench loads a table for each API and runs the workloads one by one. At the end each table must
-// have exactly the acknowledged rows.
+// bench loads a table for each API and runs the workloads one by one. At the end, each table must
+// contain exactly the acknowledged rows.
 func bench(ctx context.Context, s settings, out io.Writer) error {
 	var tables []*table
 	for api := range strings.SplitSeq(s.api, ",") {
@@ -90,7 +90,7 @@ func bench(ctx context.Context, s settings, out io.Writer) error {
 	return nil
 }
 
-// phase runs the load or one workload on all tables at the same time, and returns an error if any
+// phase runs the load or one workload on all tables concurrently and returns an error if any
 // operation failed. letter is the workload's letter, or "load".
 func phase(
 	ctx context.Context, s settings, letter string, m mix, operations int, tables []*table, out io.Writer,
@@ -140,7 +140,7 @@ func phase(
 	return nil
 }
 
-// propertiesOf returns the properties that go-ycsb reads from a file or its command line.
+// propertiesOf returns the properties go-ycsb normally reads from a file or the command line.
 func propertiesOf(s settings, letter string, m mix, operations int) *properties.Properties {
 	p := properties.NewProperties()
 	set := func(name string, value any) { p.MustSet(name, fmt.Sprint(value)) }
@@ -151,7 +151,7 @@ func propertiesOf(s settings, letter string, m mix, operations int) *properties.
 	set(prop.RecordCount, s.records)
 	set(prop.ThreadCount, s.threads)
 	set(prop.DataIntegrity, true)   // values are derived from the key, and each read checks them
-	set(prop.LogInterval, 24*60*60) // seconds: a day, so that go-ycsb prints no progress
+	set(prop.LogInterval, 24*60*60) // one day in seconds, to suppress go-ycsb's progress output
 	if letter == "load" {
 		set(prop.DoTransactions, false)
 		return p
@@ -165,8 +165,8 @@ func propertiesOf(s settings, letter string, m mix, operations int) *properties.
 	set(prop.RequestDistribution, m.distribution)
 	set(prop.MaxScanLength, maxScanRows)
 	if m.distribution == "zipfian" {
-		// go-ycsb's generator treats this bound as inclusive. Without the -1 it would request a row
-		// after the last one, which is missing unless the workload inserts rows.
+		// go-ycsb's generator treats this bound as inclusive. Without the -1, it would request the
+		// row after the last one, which doesn't exist unless the workload inserts rows.
 		set(prop.InsertCount, s.records-1)
 	}
 	return p

@@ -1,6 +1,6 @@
-// Package page shows a running cluster in a browser: its stores, its regions along the key space,
-// the Raft logs of one region, the locks and versions of two keys, and what changes and why. Each
-// button runs commands of the shell, and shows those commands.
+// Package page shows a running cluster in a browser: its stores, its regions across the key space,
+// one region's Raft logs, the locks and versions of two keys, and what is changing and why. Each
+// button runs shell commands and displays them.
 //
 //	GET  /         the page: index.html, style.css and the scripts, all embedded
 //	GET  /events   the state as JSON whenever it changes, as server-sent events ◄── stores and scheduler
@@ -8,12 +8,11 @@
 //
 // # Invariants
 //
-//  1. What the page draws is a function of one State. newState makes it from reports, without I/O.
-//     Locks and versions are the output of the shell's command mvcc.
-//  2. The page adds no commands of its own: a user can type in the shell whatever a button does.
-//  3. Stores are asked only while a browser shows the page.
-//  4. Another website can neither read the state nor run a command, although it may know the
-//     address.
+//  1. What the page draws is a function of a single State, which newState builds from reports
+//     without I/O. Locks and versions are the output of the shell's mvcc command.
+//  2. The page adds no commands of its own: anything a button does can also be typed in the shell.
+//  3. Stores are polled only while the page is open in a browser.
+//  4. Another website can neither read the state nor run a command, even if it knows the address.
 //
 // # Example
 //

@@ -24,15 +24,15 @@ import (
 var files embed.FS
 
 const (
-	// pollInterval is the time between two polls of the cluster: short compared with an election,
-	// which takes half a second.
+	// pollInterval is how often the cluster is polled. It is short compared with an election, which
+	// takes half a second.
 	pollInterval = 200 * time.Millisecond
 	// schedulerTimeout bounds a request to the scheduler. The scheduler is down if a standalone
 	// store was killed.
 	schedulerTimeout = time.Second
-	// maxRegions is how many regions the page shows.
+	// maxRegions is the maximum number of regions shown.
 	maxRegions = 1000
-	// maxCommandBytes bounds a request to run a command.
+	// maxCommandBytes limits the size of a command request.
 	maxCommandBytes = 1 << 20
 )
 
@@ -42,24 +42,23 @@ type Cluster interface {
 	Operators() []server.StartedOperator
 }
 
-// Scheduler is the part of the scheduler's client that the page needs.
+// Scheduler is the part of the scheduler client that the page needs.
 type Scheduler interface {
 	API(ctx context.Context) (scheduler.API, error)
 	Stores(ctx context.Context) ([]scheduler.StoreInfo, error)
 	ScanRegions(ctx context.Context, keys region.Range, limit int) ([]scheduler.RegionInfo, error)
 }
 
-// Config connects the page with a cluster.
+// Config connects the page to a cluster.
 type Config struct {
 	Cluster   Cluster
 	Scheduler Scheduler
 	Health    func(ctx context.Context) (scheduler.Health, error)
-	// Run runs lines of the shell as one session, and returns what they print. Several calls may
-	// run at once.
+	// Run runs shell lines as one session and returns their output. It may be called concurrently.
 	Run func(ctx context.Context, lines string) (output string, err error)
 }
 
-// New returns the handler of the page.
+// New returns the page's handler.
 func New(cfg Config) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
@@ -74,13 +73,13 @@ func New(cfg Config) http.Handler {
 	})
 }
 
-// message is the data of one server-sent event.
+// message is the payload of one server-sent event.
 type message struct {
 	State  State    `json:"state"`
 	Events []string `json:"events"` // what has happened since the previous message, in words
 }
 
-// events sends the state, and then each new one, until the browser leaves.
+// events sends the current state and then each new one, until the browser disconnects.
 func (cfg Config) events(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
@@ -103,28 +102,28 @@ func (cfg Config) events(w http.ResponseWriter, r *http.Request) {
 
 // sendEvent sends a message as a server-sent event.
 func sendEvent(w http.ResponseWriter, m message) error {
-	data, _ := json.Marshal(m) // a message has only plain values
+	data, _ := json.Marshal(m) // a message contains only plain values
 	if _, err := fmt.Fprintf(w, "data: %s\n\n", data); err != nil {
 		return err
 	}
 	return http.NewResponseController(w).Flush()
 }
 
-// watcher follows the cluster for one browser.
+// watcher watches the cluster for one browser.
 type watcher struct {
 	cfg Config
 
-	// The scheduler's last answers. They stay while the scheduler is down.
+	// The scheduler's latest responses, which are kept while it is down.
 	api     scheduler.API
 	regions []scheduler.RegionInfo
 	stores  []scheduler.StoreInfo
 
-	last     State     // the state that the browser has
+	last     State     // the state the browser has
 	lastJSON []byte    // nil before the first message
 	shown    time.Time // only operators that start after this time are new to the browser
 }
 
-// poll returns the next message for the browser. It returns false if nothing has changed.
+// poll returns the next message for the browser, or false if nothing has changed.
 func (w *watcher) poll(ctx context.Context) (m message, changed bool) {
 	w.askScheduler(ctx)
 	stores := w.cfg.Cluster.List(ctx)
@@ -135,7 +134,7 @@ func (w *watcher) poll(ctx context.Context) (m message, changed bool) {
 	m.State.remember(w.last)
 	m.Events, w.shown = reasons(w.cfg.Cluster.Operators(), w.shown)
 
-	encoded, _ := json.Marshal(m.State) // a state has only plain values
+	encoded, _ := json.Marshal(m.State) // a state contains only plain values
 	if bytes.Equal(encoded, w.lastJSON) && len(m.Events) == 0 {
 		return m, false
 	}
@@ -147,12 +146,12 @@ func (w *watcher) poll(ctx context.Context) (m message, changed bool) {
 	return m, true
 }
 
-// askScheduler updates api, regions and stores. A field whose request fails keeps its value.
+// askScheduler updates api, regions and stores. If a request fails, its field is left unchanged.
 func (w *watcher) askScheduler(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, schedulerTimeout)
 	defer cancel()
 	if w.api == "" {
-		w.api, _ = w.cfg.Scheduler.API(ctx) // after an error it is still ""
+		w.api, _ = w.cfg.Scheduler.API(ctx) // still "" after an error
 	}
 	if regions, err := w.cfg.Scheduler.ScanRegions(ctx, region.Range{}, maxRegions+1); err == nil {
 		w.regions = regions
@@ -162,9 +161,9 @@ func (w *watcher) askScheduler(ctx context.Context) {
 	}
 }
 
-// run runs a command of the shell. It accepts only JSON, which keeps other websites from running
-// commands: a browser lets another site send JSON only if a CORS preflight response allows it, and
-// this handler never sends such a response.
+// run runs a shell command. It accepts only JSON, which keeps other websites from running commands:
+// a browser lets another site send JSON only if a CORS preflight response allows it, and this
+// handler never sends such a response.
 func (cfg Config) run(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Content-Type") != "application/json" {
 		http.Error(w, "send JSON", http.StatusUnsupportedMediaType)
@@ -187,5 +186,5 @@ func (cfg Config) run(w http.ResponseWriter, r *http.Request) {
 		answer.Error = err.Error()
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(answer) // an error means that the browser has left
+	_ = json.NewEncoder(w).Encode(answer) // an error means the browser has disconnected
 }

@@ -1,4 +1,4 @@
-// Draws each state that /events sends, and runs commands of the shell.
+// Draws each state that /events sends, and runs shell commands.
 "use strict";
 
 const $ = (id) => document.getElementById(id);
@@ -6,7 +6,7 @@ const $ = (id) => document.getElementById(id);
 let state = { stores: [], regions: [], problems: [] };
 const selected = { region: 0, store: 0 }; // ids: the cell to which buttons and keys apply
 
-// make returns an element with a class and text.
+// make returns an element with the given class and text.
 function make(tag, className = "", text = "") {
   const element = document.createElement(tag);
   element.className = className;
@@ -14,12 +14,13 @@ function make(tag, className = "", text = "") {
   return element;
 }
 
-// setText changes the text only if it is new: screen readers read changes.
+// setText sets the text only if it differs, because screen readers announce changes.
 function setText(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
-// list gives parent one child for each item, in order. Children stay the same elements, so that CSS can animate their changes.
+// list gives parent one child per item, in order. Existing child elements are reused so that CSS
+// can animate their changes.
 function list(parent, items, create, update) {
   const old = new Map();
   for (const child of parent.children) if (!child.classList.contains("gone")) old.set(child.dataset.id, child);
@@ -56,7 +57,8 @@ function size(bytes) {
   return `${(bytes / 1024 ** unit).toFixed(unit ? 1 : 0)} ${units[unit]}`;
 }
 
-// drawSummary says which stores are in trouble, and what that means for clients. The scheduler's health report follows.
+// drawSummary shows which stores have faults and what that means for clients, followed by the
+// scheduler's health report.
 function drawSummary() {
   const { stores, regions, moreRegions, problems } = state;
   const faults = Object.entries(Object.groupBy(stores.filter(trouble), trouble))
@@ -172,7 +174,8 @@ function select(region, store, focus = true) {
 
 // ---- Raft ----
 
-// drawRaft draws the logs of the selected region on one axis, which shows the newest entries and reaches back to the slowest replica.
+// drawRaft draws the selected region's logs on one axis, which extends from the newest entries back
+// to the slowest replica.
 function drawRaft() {
   const r = state.regions.find((r) => r.id === selected.region);
   const logs = r?.peers.map((p) => p.raft).filter(Boolean) ?? [];
@@ -203,7 +206,8 @@ function drawRaft() {
     setText(role, silent ? trouble(store) : learner ? "learner" : raft?.role ?? "no report");
     role.dataset.role = role.textContent;
     setText(term, raft ? `term ${raft.term}` : "");
-    // Stores report at slightly different times, so a replica that works may seem to be an entry or two behind.
+    // Stores report at slightly different times, so a healthy replica may appear to be an entry or
+    // two behind.
     setText(note, raft?.installing ? "installing a snapshot"
       : [!silent && trouble(store), behind > (works(store) ? 2 : 0) && `${behind} behind`].filter(Boolean).join(", "));
     setText(indexes, raft ? `applied ${raft.applied} · committed ${raft.committed} · appended ${raft.appended}` : "");
@@ -216,8 +220,8 @@ function drawRaft() {
 const writePause = 250; // ms between two puts: slow enough to follow
 let written = 0, writer = false;
 
-// While the switch is on, one put after the other goes to the selected region. Only the first put, and the first error in a row, get
-// into the log.
+// While the switch is on, puts are sent to the selected region one after another. Only the first
+// put and the first of any consecutive errors are logged.
 $("writing").onchange = async () => {
   if (writer) return;
   writer = true;
@@ -234,8 +238,8 @@ $("writing").onchange = async () => {
 
 // ---- Commands ----
 
-// storeCommands and regionCommands return what can be done to the selected store and region: a key, a name, the line for the shell,
-// and, if there is none, why.
+// storeCommands and regionCommands return the actions for the selected store and region. Each has a
+// key, a name, a shell line and, if it is unavailable, the reason.
 function storeCommands(s) {
   const alone = state.stores.length === 1 && "no other store";
   return [
@@ -251,7 +255,7 @@ function storeCommands(s) {
 
 function regionCommands(r, s) {
   const at = state.regions.indexOf(r);
-  // A region merges only into its left neighbour, so the first region takes over the second.
+  // A region merges only into its left neighbour, so the first region absorbs the second.
   const [left, right] = state.regions.slice(Math.max(at - 1, 0));
   const has = r.peers.some((p) => p.store === s.id);
   // A replica whose store is down moves first, and the leader last.
@@ -298,7 +302,7 @@ function drawCommands() {
   }
 }
 
-// send runs a line of the shell, and returns its output and its error.
+// send runs a shell line and returns its output and error.
 async function send(line) {
   try {
     const response = await fetch("run", {

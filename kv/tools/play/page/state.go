@@ -1,5 +1,5 @@
-// State is what the page draws. This file builds a State from the reports of the scheduler and the
-// stores, and describes the differences between two states in words.
+// State is what the page draws. This file builds a State from scheduler and store reports and
+// describes the differences between two states in words.
 
 package page
 
@@ -24,13 +24,13 @@ import (
 type State struct {
 	Stores   []Store   `json:"stores"`   // by id
 	Regions  []Region  `json:"regions"`  // in key order
-	Problems []Problem `json:"problems"` // the stores' faults, and the problems that the scheduler sees
+	Problems []Problem `json:"problems"` // the stores' faults and the problems the scheduler sees
 
-	MoreRegions bool `json:"moreRegions"` // the cluster has further regions, which the page doesn't show
+	MoreRegions bool `json:"moreRegions"` // the cluster has more regions than the page shows
 }
 
-// Problem is a line of the health report. Subject has the result of the method
-// scheduler.Problem.Subject, so that the browser gets it as part of the JSON.
+// Problem is one line of the health report. Subject holds the result of the
+// scheduler.Problem.Subject method so that the browser receives it in the JSON.
 type Problem struct {
 	scheduler.Problem
 	Subject string `json:"subject"`
@@ -44,7 +44,7 @@ func problemsOf(health scheduler.Health) []Problem {
 	return problems
 }
 
-// Processes returns the stores as the shell describes them.
+// Processes converts the stores to the shell's representation.
 func Processes(stores []play.Store) []shell.Process {
 	var list []shell.Process
 	for _, s := range stores {
@@ -63,28 +63,28 @@ func Processes(stores []play.Store) []shell.Process {
 	return list
 }
 
-// Store is a store, also while its process is dead.
+// Store describes a store, even if its process is dead.
 type Store struct {
 	ID    uint64 `json:"id"`
-	State string `json:"state"` // the state of play.Store
+	State string `json:"state"` // the state from play.Store
 	Cut   bool   `json:"cut"`   // it is cut off from the other stores
-	Drain bool   `json:"drain"` // its replicas have to leave
+	Drain bool   `json:"drain"` // its replicas must be moved off
 }
 
-// Region is a region as the page shows it. Its keys are quoted as the shell reads them, except that
-// bounds within TiDB's tables are decoded (see boundText). An empty Start or End is the start or
-// the end of the key space.
+// Region is a region as the page shows it. Its keys are quoted in the shell's syntax, except that
+// bounds within TiDB tables are decoded (see boundText). An empty Start or End means the start or
+// end of the key space.
 type Region struct {
 	ID    uint64 `json:"id"`
 	Start string `json:"start"`
 	End   string `json:"end"`
 	Split string `json:"split"` // a key in the middle; "" if there is none
-	// A key of the region that people are unlikely to use, for the page's own writes; "" if there
+	// A key in the region that people are unlikely to use, for the page's own writes; "" if there
 	// is none.
 	Counter string `json:"counter"`
-	Leader  uint64 `json:"leader"` // the store that leads; 0: none does
+	Leader  uint64 `json:"leader"` // the leader's store; 0 if there is none
 	Peers   []Peer `json:"peers"`  // by store
-	Size    uint64 `json:"size"`   // bytes, as the leader estimates them
+	Size    uint64 `json:"size"`   // in bytes, as estimated by the leader
 
 	keys region.Range // Start and End as bytes
 }
@@ -92,14 +92,14 @@ type Region struct {
 // Peer is a replica of a region.
 type Peer struct {
 	Store   uint64 `json:"store"`
-	Learner bool   `json:"learner"`       // it has no vote, because it still receives the data
-	Raft    Raft   `json:"raft,omitzero"` // zero: the store has not reported this replica, or is standalone
+	Learner bool   `json:"learner"`       // it has no vote because it is still receiving data
+	Raft    Raft   `json:"raft,omitzero"` // zero if the store hasn't reported this replica or is standalone
 }
 
-// Raft is the state of a replica in its Raft group. Compacted is the index of the last entry that
-// was compacted, and likewise for Applied, Committed and Appended.
+// Raft is a replica's state in its Raft group. Compacted is the index of the last compacted entry,
+// and likewise for Applied, Committed and Appended.
 type Raft struct {
-	Role       string `json:"role"` // the role of statusapi.RegionStatus
+	Role       string `json:"role"` // the role from statusapi.RegionStatus
 	Term       uint64 `json:"term"`
 	Compacted  uint64 `json:"compacted"`
 	Applied    uint64 `json:"applied"`
@@ -124,11 +124,11 @@ func raftOf(r statusapi.RegionStatus) Raft {
 	}
 }
 
-// replicaID names the replica of a region on a store.
+// replicaID identifies a region's replica on a store.
 type replicaID struct{ store, region uint64 }
 
-// newState combines what the scheduler knows of the regions with what the stores say of their
-// replicas. Only the stores know at once that a leader is lost.
+// newState combines what the scheduler knows about the regions with what the stores report about
+// their replicas. Only the stores know immediately when a leader is lost.
 func newState(api scheduler.API, stores []play.Store, regions []scheduler.RegionInfo) State {
 	s := State{Stores: []Store{}, Regions: []Region{}}
 	reports := map[replicaID]statusapi.RegionStatus{}
@@ -178,8 +178,8 @@ func newRegion(
 	return r
 }
 
-// markDrained sets Drain for the stores that are being drained. Only the scheduler knows about a
-// drain: it gives the store the state Offline.
+// markDrained sets Drain for stores that are being drained. Only the scheduler knows about a drain:
+// it marks the store Offline.
 func (s State) markDrained(stores []scheduler.StoreInfo) {
 	for i := range s.Stores {
 		s.Stores[i].Drain = slices.ContainsFunc(stores, func(info scheduler.StoreInfo) bool {
@@ -188,8 +188,8 @@ func (s State) markDrained(stores []scheduler.StoreInfo) {
 	}
 }
 
-// remember gives each replica whose store doesn't answer the Raft state that it had in the previous
-// State. Its log then stands still on the page, which shows how the replica falls behind.
+// remember gives each replica on an unresponsive store the Raft state it had in the previous State.
+// Its log then stays frozen on the page, which shows the replica falling behind.
 func (s State) remember(before State) {
 	known := map[replicaID]Raft{}
 	for _, r := range before.Regions {
@@ -214,13 +214,13 @@ func keyText(key []byte) string {
 	return shell.Quote(key)
 }
 
-// boundText returns the text for a bound of a region. If the key looks like a key of TiDB, the text
-// names its table and its row or index: "t110 r200" is row 200 of table 110. Any other key is
-// quoted by keyText.
+// boundText returns the text for a region bound. If the key looks like a TiDB key, the text names
+// its table and its row or index: "t110 r200" is row 200 of table 110. Any other key is quoted by
+// keyText.
 func boundText(key []byte) string {
 	const (
-		tableBytes = 1 + 8 // t, and the id of the table
-		partBytes  = 2 + 8 // _r and the id of a row, or _i and the id of an index
+		tableBytes = 1 + 8 // t and the table id
+		partBytes  = 2 + 8 // _r and a row id, or _i and an index id
 	)
 	// The encoding of a small positive id begins with \x80\x00: see decodeID.
 	if len(key) < tableBytes || !bytes.HasPrefix(key, []byte("t\x80\x00")) {
@@ -238,22 +238,22 @@ func boundText(key []byte) string {
 	return strings.TrimSpace(text + " " + keyText(rest))
 }
 
-// decodeID decodes an id in one of TiDB's keys: big endian, with the sign bit flipped.
+// decodeID decodes an id in a TiDB key: big-endian, with the sign bit flipped.
 func decodeID(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ 1<<63) }
 
 // middle returns a short key inside a range, or nil if there is none. The key ends in a letter or a
 // digit.
 func middle(keys region.Range) []byte {
-	// Copy keys.Start to key byte by byte, with zeros after its end. Stop as soon as a readable
-	// byte can be appended that puts key above keys.Start and below keys.End.
+	// Copy keys.Start to key byte by byte, padding with zeros. Stop as soon as appending a readable
+	// byte can put key above keys.Start and below keys.End.
 	var key []byte
-	bounded := len(keys.End) > 0 // key is a prefix of keys.End, which then limits the next byte
+	bounded := len(keys.End) > 0 // key is a prefix of keys.End, so keys.End limits the next byte
 	for i := 0; ; i++ {
 		if bounded && i == len(keys.End) {
 			return nil // key has reached keys.End
 		}
 		var startByte byte
-		low, high := 0, 256 // a last byte must be in [low, high)
+		low, high := 0, 256 // the last byte must be in [low, high)
 		if i < len(keys.Start) {
 			startByte = keys.Start[i]
 			low = int(startByte) + 1
@@ -281,9 +281,9 @@ func readableByte(low, high int) (b byte, found bool) {
 	return 0, false
 }
 
-// reasons describes why the scheduler started each operator. It skips the operators that started no
-// later than the argument after. It also returns the value of that argument for the next call: the
-// start time of the last operator that was described.
+// reasons describes why the scheduler started each operator, skipping those whose start time is not
+// later than after. It also returns the value of after for the next call: the start time of the
+// last operator described.
 func reasons(operators []server.StartedOperator, after time.Time) ([]string, time.Time) {
 	var lines eventLines
 	last := after
@@ -297,7 +297,7 @@ func reasons(operators []server.StartedOperator, after time.Time) ([]string, tim
 	return lines.text(), last
 }
 
-// changes says in words what has happened between two states, one line for each kind of event.
+// changes describes what happened between two states, with one line per kind of event.
 func changes(before, after State) []string {
 	var lines eventLines
 	for _, s := range after.Stores {
@@ -314,7 +314,7 @@ func changes(before, after State) []string {
 		}
 	}
 
-	// Regions that have changed. A new region was split from the region that had its first key.
+	// Regions that have changed. A new region was split from the one that held its first key.
 	for _, r := range after.Regions {
 		if old, existed := before.region(r.ID); existed {
 			lines.addRegion(old, r)
@@ -323,7 +323,7 @@ func changes(before, after State) []string {
 		}
 	}
 
-	// A region that is gone was merged into the region that has its first key now.
+	// A region that is gone was merged into the one that now holds its first key.
 	for _, r := range before.Regions {
 		if _, exists := after.region(r.ID); exists {
 			continue
@@ -343,7 +343,7 @@ func (s State) region(id uint64) (Region, bool) {
 	return s.Regions[i], true
 }
 
-// regionOf returns the region of a key.
+// regionOf returns the region containing key.
 func (s State) regionOf(key []byte) (Region, bool) {
 	i := slices.IndexFunc(s.Regions, func(r Region) bool { return r.keys.Contains(key) })
 	if i < 0 {
@@ -358,9 +358,9 @@ type eventLines struct {
 	events []event
 }
 
-// event is one line: the same thing has happened to one or more stores, or to one or more regions.
+// event is one line: something that happened to one or more stores, or to one or more regions.
 type event struct {
-	kind, what string   // kind is "store" or "region"; what says what has happened
+	kind, what string   // kind is "store" or "region"; what describes the event
 	ids        []uint64 // the stores or regions
 }
 
@@ -374,7 +374,7 @@ func (l *eventLines) add(kind string, id uint64, what string) {
 	l.events = append(l.events, event{kind: kind, what: what, ids: []uint64{id}})
 }
 
-// addRegion adds the changes of a region's leader and replicas. old is the region in the earlier
+// addRegion adds the changes to a region's leader and replicas. old is the region in the earlier
 // state, and r is the region now.
 func (l *eventLines) addRegion(old, r Region) {
 	switch {

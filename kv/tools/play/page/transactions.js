@@ -7,7 +7,8 @@ const transfers = [...document.querySelectorAll("[data-end]")];
 const recordsPause = 300; // ms between two looks
 const maxRecords = 20;
 
-// drawAccount draws the output of mvcc. Each of its lines has a time or "locked", the value, and the transaction.
+// drawAccount draws the output of mvcc. Each line has a time or "locked", the value, and the
+// transaction.
 async function drawAccount(account) {
   const { output, error } = await send(`mvcc ${keyOf(account)}`);
   if (account.shown === output + error) return;
@@ -42,7 +43,8 @@ for (const button of transfers) {
   };
 }
 
-// The reader locks nothing. It meets the lock of the other key first, so it has to ask the primary.
+// The reader takes no locks. It encounters the other key's lock first, so it has to check the
+// primary.
 $("reader").onclick = () => run(["begin", ...accounts.toReversed().map((a) => `get ${keyOf(a)}`), "commit"].join("\n"));
 
 (async () => {

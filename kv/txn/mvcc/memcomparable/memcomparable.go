@@ -1,10 +1,10 @@
 // Package memcomparable encodes byte strings so that they can be followed by other data and still
 // sort like the originals.
 //
-// The versions of a key are stored under the key and a timestamp. Without an encoding, the versions
-// of "a" and of "ab" would mix, since a timestamp can contain any bytes. The encoding cuts the key
-// into groups of eight bytes. A marker after each group says how many of its bytes belong to the
-// key:
+// A key's versions are stored under the key plus a timestamp. Without an encoding, the versions of
+// "a" and "ab" would be interleaved, since a timestamp can contain any bytes. The encoding splits
+// the key into groups of eight bytes. A marker after each group says how many of its bytes belong
+// to the key:
 //
 //	""           00 00 00 00 00 00 00 00  F7
 //	"abc"        61 62 63 00 00 00 00 00  FA
@@ -14,11 +14,11 @@
 // Invariants:
 //
 //  1. Encode(a) < Encode(b) if and only if a < b.
-//  2. No encoding is a prefix of another one. So a suffix never changes the order of two keys.
-//  3. Decode accepts nothing but what Encode returns.
+//  2. No encoding is a prefix of another, so a suffix never changes the order of two keys.
+//  3. Decode accepts only what Encode returns.
 //
 // The format comes from MyRocks ("MyRocks record format", section "Memcomparable format") and TiKV.
-// The regions of a transactional cluster begin and end at encoded keys, so clients need it, too.
+// Regions in a transactional cluster start and end at encoded keys, so clients need the format too.
 package memcomparable
 
 import (
@@ -28,14 +28,14 @@ import (
 )
 
 const (
-	groupSize  = 8    // bytes of the key in a group
-	fullMarker = 0xFF // the marker of a group without padding
+	groupSize  = 8    // key bytes per group
+	fullMarker = 0xFF // the marker for a group with no padding
 )
 
-// ErrInvalid is the error of Decode for bytes that Encode never returns.
+// ErrInvalid is returned by Decode for bytes that Encode never produces.
 var ErrInvalid = errors.New("not a memcomparable key")
 
-// Encode returns the encoding of key, in new memory. The package's comment has the format.
+// Encode returns the encoding of key in a new slice. See the package comment for the format.
 func Encode(key []byte) []byte {
 	encoded := make([]byte, 0, (len(key)/groupSize+1)*(groupSize+1))
 	for {
@@ -51,9 +51,9 @@ func Encode(key []byte) []byte {
 	}
 }
 
-// Decode is the reverse of [Encode]. It returns the key whose encoding begins the input, in new
-// memory, and the bytes that follow that encoding. The error is [ErrInvalid] if the input does not
-// begin with the encoding of any key.
+// Decode is the inverse of [Encode]. It returns the key encoded at the start of the input, in a new
+// slice, and the bytes that follow the encoding. It returns [ErrInvalid] if the input does not
+// start with the encoding of any key.
 func Decode(encoded []byte) (key, rest []byte, err error) {
 	key = make([]byte, 0, len(encoded))
 	for rest = encoded; len(rest) > groupSize; {
@@ -63,7 +63,7 @@ func Decode(encoded []byte) (key, rest []byte, err error) {
 		if n < 0 {
 			return nil, nil, fmt.Errorf("%w: marker %#x", ErrInvalid, marker)
 		}
-		// Other padding would give one key two encodings, which sort to different places.
+		// Allowing other padding would give one key two encodings that sort differently.
 		for _, padding := range group[n:] {
 			if padding != 0 {
 				return nil, nil, fmt.Errorf("%w: padding %#x", ErrInvalid, group[n:])
@@ -77,13 +77,13 @@ func Decode(encoded []byte) (key, rest []byte, err error) {
 	return nil, nil, fmt.Errorf("%w: it has no last group", ErrInvalid)
 }
 
-// Ceil returns the smallest valid encoding that is >= b. b can be any bytes. The regions of a
-// transactional cluster begin at encodings, so Ceil rounds b up to a valid region boundary. The
-// encoding of the empty key is never the result: as a boundary it would mean "no bound".
+// Ceil returns the smallest valid encoding that is >= b. b may contain any bytes. Regions in a
+// transactional cluster start at encoded keys, so Ceil rounds b up to a valid region boundary. It
+// never returns the encoding of the empty key, which as a boundary would mean "no bound".
 //
 // Example: Ceil("g") is Encode("g").
 func Ceil(b []byte) []byte {
-	var key []byte // the key whose encoding is the result, as far as it is known
+	var key []byte // the key whose encoding is the result, as built so far
 	for {
 		// Read the next bytes of b as a group and its marker. Missing bytes count as zeros.
 		var group [groupSize]byte
@@ -93,22 +93,22 @@ func Ceil(b []byte) []byte {
 			marker, rest = int(b[groupSize]), b[groupSize+1:]
 		}
 
-		// Try to end the key in this group, with n bytes of key and then padding. Only the zeros
-		// at the end of the group can be padding. The first n whose encoding is not below b wins.
+		// Try to end the key in this group, with n key bytes followed by padding. Only the group's
+		// trailing zeros can be padding. Use the first n whose encoding is not below b.
 		least := len(bytes.TrimRight(group[:], "\x00"))
 		if len(key) == 0 {
 			least = max(least, 1) // the key must not be empty
 		}
 		for n := least; n < groupSize; n++ {
-			ownMarker := fullMarker - groupSize + n // the marker of that encoding
+			ownMarker := fullMarker - groupSize + n // that encoding's marker
 			equalsB := ownMarker == marker && len(rest) == 0
 			if ownMarker > marker || equalsB {
 				return Encode(append(key, group[:n]...))
 			}
 		}
 
-		// The key needs the whole group, which then gets the full marker. If the marker in b is
-		// lower, the encoding is above b already, and the key can end here.
+		// The key needs the whole group, which therefore gets the full marker. If the marker in b
+		// is lower, the encoding is already above b and the key can end here.
 		key = append(key, group[:]...)
 		if marker < fullMarker {
 			return Encode(key)
