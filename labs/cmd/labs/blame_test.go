@@ -125,7 +125,7 @@ func TestHangAtStartupExplainsNoBugOfTheTestedStage(t *testing.T) {
 	const hangs = "return n }\nfunc init() { for {} }\nfunc two() int { return 2"
 	student, _ := stack{hangs, referenceStack.b, "return two()"}.write(t)
 	r, err := grade.Run(t.Context(), grade.Options{
-		Root: student, Stages: table[2:], Table: table, Reference: reference, StartLimit: 2 * time.Second,
+		Root: student, Stages: table[2:], Table: table, Reference: reference, StartTimeout: 2 * time.Second,
 	})
 	require.NoError(t, err)
 	assert.Equal(t, grade.NeverBegan, r.Stages[0].Tests[0].Outcome)

@@ -252,7 +252,7 @@ var breakages = map[string]breakage{
 	"a step whose test needs a later function": {
 		check: "steps", stage: "1a",
 		edits: []overlay.Edit{{File: addText, Old: "## Tasks\n", New: "## Tasks\n| `Sub` | `TestAdd` |\n"}},
-		want:  []string{"TestAdd: not implemented", "lacks [Add in kv/a/a.go]"},
+		want:  []string{"TestAdd: not implemented", "is missing [Add in kv/a/a.go]"},
 	},
 	"tasks that don't end with a checkpoint": {
 		check: "steps", stage: "1a",
