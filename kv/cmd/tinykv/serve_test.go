@@ -101,14 +101,14 @@ func TestGuideListsEachFlagForItsKindOfStore(t *testing.T) {
 	page, err := os.ReadFile("../../../doc/operations/serve.md")
 	require.NoError(t, err)
 	_, tables, _ := strings.Cut(string(page), "\n## Flags\n")
-	_, ofCluster, _ := strings.Cut(tables, "For a store of a cluster:")
+	_, ofCluster, _ := strings.Cut(tables, "For a store in a cluster:")
 	cmd, _ := serveCommand()
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		row := regexp.MustCompile("(?m)^\\| [^|]*`--" + f.Name + "`")
 		assert.True(t, row.MatchString(tables), "give --%s a row in doc/operations/serve.md", f.Name)
 		needsCluster := f.Name == schedulerFlag || slices.Contains(clusterFlags, f.Name)
 		assert.Equal(t, row.MatchString(ofCluster), needsCluster,
-			"--%s: clusterFlags must match the page's table for a store of a cluster", f.Name)
+			"--%s: clusterFlags must match the page's table for a store in a cluster", f.Name)
 	})
 }
 
