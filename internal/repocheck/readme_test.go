@@ -105,7 +105,7 @@ func TestReadmeHasTheHoursOfTheHandouts(t *testing.T) {
 	for _, way := range []span{whole, hours[6]} {
 		assert.Contains(t, readFile(t, "labs/handouts/README.md"), fmt.Sprintf("| %d–%d |", way.least, way.most))
 	}
-	assert.Contains(t, readme, fmt.Sprintf("in %d to %d hours", hours[6].least, hours[6].most))
+	assert.Contains(t, readme, fmt.Sprintf("course of %d to %d hours", hours[6].least, hours[6].most))
 	assert.Equal(t, fmt.Sprint(len(course.Stages())), findAll(t, `(\d+) stages`, readme)[0][1], "the number of stages")
 }
 
@@ -121,7 +121,7 @@ func TestReadmeAndWorkflowNameTheGoOfTheModule(t *testing.T) {
 
 func TestReadmeHasTheSizeOfTheTree(t *testing.T) {
 	t.Chdir(treeRoot)
-	stated := findAll(t, `whole tree has about ([\d,]+) lines`, readFile(t, "README.md"))[0][1]
+	stated := findAll(t, `whole tree is about ([\d,]+) lines`, readFile(t, "README.md"))[0][1]
 	claimed, err := strconv.Atoi(strings.ReplaceAll(stated, ",", ""))
 	require.NoError(t, err)
 	counted := 0
