@@ -1,12 +1,12 @@
 // Package stage6b_test grades exercise 6b: Percolator from an empty package.
 //
-// The tests know nothing of the requests, or of the layout in the engine. They decide which
-// requests arrive when, and they watch what transactions return.
+// The tests know nothing about the requests or the data layout in the engine. They decide which
+// requests arrive when, and observe what transactions return.
 package stage6b_test
 
 import "tinykv/internal/explain"
 
-// The rules of the handout 6b.
+// The rules from handout 6b.
 var (
 	snapshot = explain.Rule{ID: "INV-6b.1",
 		Says: "a transaction reads its own writes, and otherwise the newest commit at or below its start timestamp"}
@@ -24,7 +24,7 @@ var (
 	reported = explain.Rule{ID: "INV-6b.7",
 		Says: "Execute returns any errors from its snapshot"}
 	repeatable = explain.Rule{ID: "INV-6b.8",
-		Says: "given the same replies, the same calls send the same requests"}
+		Says: "given the same replies, the same calls produce the same requests"}
 	isolated = explain.Rule{ID: "INV-6b.9",
 		Says: "concurrent transactions maintain snapshot isolation, however their requests are ordered"}
 )
