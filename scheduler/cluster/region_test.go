@@ -86,7 +86,7 @@ func errorKind(err error) string {
 	return "undocumented"
 }
 
-// threeRegions returns a cluster with the regions 1:.-g 2:g-p 4:t-. and a gap from p to t.
+// threeRegions returns a cluster with regions 1:.-g 2:g-p 4:t-. and a gap from p to t.
 func threeRegions(t *testing.T) *cluster.Cluster {
 	t.Helper()
 	c := bootstrapped(t)

@@ -132,7 +132,7 @@ func TestHibernatingLeaderHasNoLease(t *testing.T) {
 		}
 		return storetest.Deliver // the stores still respond, so nothing wakes the leader
 	}
-	c.Store(2).Read("k") // wakes a follower, which then misses its leader
+	c.Store(2).Read("k") // wakes a follower, which then can't reach its leader
 	c.Tick(60)
 	next := c.WaitForLeader()
 	next.MustPut("k", "2")

@@ -1,4 +1,4 @@
-// Crashes. The tests copy the files of a running engine, as a killed process would leave them.
+// Crash tests. They copy a running engine's files to get what a killed process would leave behind.
 
 package stage1a_test
 
@@ -18,8 +18,7 @@ import (
 	"tinykv/kv/engine/enginetest"
 )
 
-// copyFiles copies the files of an engine, and returns the directory of the copy. The copy doesn't
-// have badger's lock file.
+// copyFiles copies an engine's files, except for badger's lock file, and returns the new directory.
 func copyFiles(t *testing.T, dir string) string {
 	t.Helper()
 	copied := filepath.Join(t.TempDir(), "copy")
@@ -34,8 +33,8 @@ func TestSyncedWritesSurviveACrash(t *testing.T) {
 	h := suite.Begin(t, enginetest.Durable)
 	model := enginetest.Model{}
 
-	// A crash is a copy of the files, taken while the engine is open. The copies are opened at the
-	// end.
+	// A crash is simulated by copying the files while the engine is open. The copies are opened at
+	// the end.
 	type crash struct {
 		restarted *enginetest.Harness
 		want      map[engine.CF][]enginetest.Pair
@@ -85,9 +84,9 @@ func TestSyncedWritesSurviveACrash(t *testing.T) {
 	}
 }
 
-// TestTornBatchIsDropped writes two batches. Then it makes copies of the engine's files in which
-// only the beginning of the second batch has reached the log, as after a crash during the write.
-// Each copy must open, and have either all of the second batch or nothing of it.
+// TestTornBatchIsDropped writes two batches. It then makes copies of the engine's files in which
+// only a prefix of the second batch has reached the log, as if the engine had crashed during the
+// write. Each copy must open and contain either all of the second batch or none of it.
 func TestTornBatchIsDropped(t *testing.T) {
 	h := suite.Begin(t, enginetest.BatchAtomic)
 	h.WriteSynced(enginetest.Put(engine.Default, "a", "1"), enginetest.Put(engine.Default, "z", "1"))
@@ -98,7 +97,7 @@ func TestTornBatchIsDropped(t *testing.T) {
 	}
 	h.WriteSynced(append(puts, enginetest.Delete(engine.Default, "a"))...)
 
-	// The last batch is in the bytes [from, to) of one log.
+	// The last batch occupies bytes [from, to) of one log.
 	var log string
 	var from, to int64
 	for name, size := range explain.InOrder(logSizes(t, h.Dir)) {
@@ -140,8 +139,9 @@ func TestTornBatchIsDropped(t *testing.T) {
 	}
 }
 
-// hasLastBatch reports whether the engine has the last batch of TestTornBatchIsDropped: the puts,
-// and the delete of "a". It fails if the engine has a part of that batch, or lacks the first batch.
+// hasLastBatch reports whether the engine has the last batch from TestTornBatchIsDropped: the puts
+// and the deletion of "a". It fails the test if the engine has only part of that batch or is
+// missing the first batch.
 func hasLastBatch(t *testing.T, h *enginetest.Harness, puts []engine.Op) bool {
 	t.Helper()
 	s := h.Snapshot()
@@ -176,8 +176,8 @@ func hasLastBatch(t *testing.T, h *enginetest.Harness, puts []engine.Op) bool {
 	return all
 }
 
-// zeroRange overwrites the bytes [from, to) of a file with zeros. The engine allocates its log in
-// advance, so bytes that were not written are zero.
+// zeroRange overwrites bytes [from, to) of a file with zeros. The engine preallocates its log, so
+// unwritten bytes are zero.
 func zeroRange(t *testing.T, path string, from, to int64) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -187,7 +187,7 @@ func zeroRange(t *testing.T, path string, from, to int64) {
 	require.NoError(t, err)
 }
 
-// logSizes returns the size of each log, without the zeros at its end.
+// logSizes returns the size of each log, excluding trailing zeros.
 func logSizes(t *testing.T, dir string) map[string]int64 {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*.vlog"))

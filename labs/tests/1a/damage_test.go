@@ -1,5 +1,5 @@
-// Bit rot: the tests change the files of an open engine. A read must find the damage, and never
-// return a wrong value.
+// Bit rot: these tests corrupt the files of an open engine. A read must detect the corruption and
+// never return a wrong value.
 
 package stage1a_test
 
@@ -18,7 +18,7 @@ import (
 	"tinykv/kv/engine/enginetest"
 )
 
-// location is the place of a pair.
+// location identifies a pair.
 type location struct {
 	cf  engine.CF
 	key string
@@ -26,14 +26,14 @@ type location struct {
 
 func (at location) String() string { return fmt.Sprintf("%v %q", at.cf, at.key) }
 
-// value returns the value that the tests write at this location. All values are different, so a
-// test can find a value in the engine's files by its bytes.
+// value returns the value that the tests write at this location. Each value is unique, so a test
+// can find it by searching the engine's files for its bytes.
 func (at location) value() string { return fmt.Sprintf("<%-7s|%s|as it was written>", at.cf, at.key) }
 
-// damageKeys exist in each column family.
+// damageKeys are written to every column family.
 var damageKeys = []string{"key 0", "key 1", "key 2", "key 3", "key 4"}
 
-// damageCases each change one stored value.
+// damageCases each corrupt one stored value.
 var damageCases = []struct {
 	what string
 	at   location
@@ -45,7 +45,7 @@ var damageCases = []struct {
 	{"write zeros", location{engine.Write, "key 3"}, func(value []byte) { clear(value) }},
 }
 
-// flipBit flips one bit inside a value. Any other bit would do as well.
+// flipBit flips one bit in a value. The choice of bit is arbitrary.
 func flipBit(value []byte) { value[10] ^= 4 }
 
 // damagedEngine is an engine with one corrupt value.
@@ -56,9 +56,9 @@ type damagedEngine struct {
 	damage   location
 }
 
-// eachDamage creates a corrupt engine for each of damageCases, and calls the function check with
-// it. That function returns true if the engine has met the damage, and false if it had the
-// undamaged value in a cache. The engine must meet the damage in at least one case.
+// eachDamage creates a corrupt engine for each case in damageCases and passes it to check, which
+// returns true if the engine hit the corruption and false if it had the intact value cached. The
+// engine must hit the corruption in at least one case.
 func eachDamage(t *testing.T, check func(d *damagedEngine) bool) {
 	found := 0
 	for _, c := range damageCases {
@@ -86,8 +86,8 @@ func eachDamage(t *testing.T, check func(d *damagedEngine) bool) {
 	}
 }
 
-// changeFiles changes a value in each file of the engine that contains it. It overwrites the bytes
-// in the existing file, so an engine that has mapped the file into memory sees the change.
+// changeFiles modifies a value in every engine file that contains it. It overwrites the bytes in
+// place, so an engine that has memory-mapped the file sees the change.
 func changeFiles(t *testing.T, dir string, value []byte, change func(value []byte)) {
 	t.Helper()
 	changed := false
@@ -132,7 +132,7 @@ func TestDamagedValueIsErrCorrupt(t *testing.T) {
 				}
 				got, err := d.snapshot.Get(cf, key)
 				if err == nil && string(got) == at.value() {
-					continue // the engine had the undamaged value in a cache
+					continue // the engine had the intact value cached
 				}
 				found = true
 				if !errors.Is(err, engine.ErrCorrupt) {
@@ -153,13 +153,13 @@ func TestIteratorStopsAtDamage(t *testing.T) {
 				}
 			}
 		}
-		// A range without the corrupt pair is readable.
+		// A range that excludes the corrupt pair is readable.
 		cf := d.damage.cf
 		model := enginetest.Model{}
 		for _, key := range damageKeys {
 			model.Apply(enginetest.Put(cf, key, location{cf, key}.value()))
 		}
-		// The ranges ["", below) and [above, "") have all keys except the corrupt one.
+		// The ranges ["", below) and [above, "") cover all keys except the corrupt one.
 		below, above := d.damage.key, d.damage.key+"\x00"
 		d.snapshot.WantPairs(cf, "", below, model.Pairs(cf, "", below)...)
 		d.snapshot.WantPairs(cf, above, "", model.Pairs(cf, above, "")...)
@@ -167,7 +167,7 @@ func TestIteratorStopsAtDamage(t *testing.T) {
 	})
 }
 
-// walkUntilDamage walks over a column family, and reports whether the corrupt pair stopped the
+// walkUntilDamage iterates over a column family and reports whether the corrupt pair stopped the
 // iterator.
 func (d *damagedEngine) walkUntilDamage(cf engine.CF, backward bool) bool {
 	d.t.Helper()
@@ -193,7 +193,7 @@ func (d *damagedEngine) walkUntilDamage(cf engine.CF, backward bool) bool {
 	return false
 }
 
-// wantStopped checks an iterator that the corrupt pair has stopped, and closes it.
+// wantStopped checks and closes an iterator that was stopped by the corrupt pair.
 func (d *damagedEngine) wantStopped(w *enginetest.Iterator) {
 	d.t.Helper()
 	wantCorrupt := func(moved bool) {
@@ -203,7 +203,7 @@ func (d *damagedEngine) wantStopped(w *enginetest.Iterator) {
 			d.h.Fail("false, no current pair, and Err() is engine.ErrCorrupt", w.Describe(w.Raw.Valid()))
 		}
 	}
-	wantCorrupt(false) // the result of the move that has met the damage
+	wantCorrupt(false) // the result of the move that hit the corruption
 	wantCorrupt(w.Next())
 	wantCorrupt(w.Prev())
 	w.Step("Close()")

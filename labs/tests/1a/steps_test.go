@@ -1,5 +1,5 @@
-// Tests of the functions that a student writes first. At that point snapshots can't be read yet, so
-// these tests read none. Each test needs one function more than the test before it.
+// Tests for the functions that a student writes first. Snapshots can't be read yet at that point,
+// so these tests don't read any. Each test needs one more function than the previous one.
 
 package stage1a_test
 
@@ -14,16 +14,16 @@ import (
 	"tinykv/kv/engine/enginetest"
 )
 
-// sortedKeys are keys in ascending order.
+// sortedKeys lists keys in ascending order.
 var sortedKeys = []string{"\x00", "a", "a\x00", "ab", "b", "cat", "\xff", "\xff\xff\xff"}
 
-// encodeCall returns a call of EncodeKey as text, for a failure message.
+// encodeCall formats a call to EncodeKey for a failure message.
 func encodeCall(cf engine.CF, key string) string { return fmt.Sprintf("EncodeKey(%v, %q)", cf, key) }
 
-// TestEncodeKey encodes each of sortedKeys in each column family, and checks four properties of the
-// results.
+// TestEncodeKey encodes every key in sortedKeys for every column family and checks four properties
+// of the results.
 func TestEncodeKey(t *testing.T) {
-	calls := map[string]string{} // maps each result so far to the call that has returned it
+	calls := map[string]string{} // maps each result so far to the call that returned it
 	for _, cf := range engine.CFs {
 		var previous []byte
 		for _, key := range sortedKeys {
@@ -32,20 +32,20 @@ func TestEncodeKey(t *testing.T) {
 			encoded := badger.EncodeKey(cf, argument)
 			want := string(encoded)
 
-			// The result is a prefix, followed by the key.
+			// The result is a prefix followed by the key.
 			if len(encoded) <= len(key) || !bytes.HasSuffix(encoded, []byte(key)) {
 				enginetest.FamiliesIndependent.Failed(t, call, fmt.Sprintf("the prefix for %v, then %q", cf, key),
 					explain.Bytes(encoded))
 			}
 
-			// No two calls have the same result.
+			// No two calls return the same result.
 			if other, taken := calls[want]; taken {
 				enginetest.FamiliesIndependent.Broken(t, other+"\n"+call, "two different results",
 					"both are "+explain.Bytes(encoded))
 			}
 			calls[want] = call
 
-			// Within a column family, the results have the order of the keys.
+			// Within a column family, the encoding preserves key order.
 			if bytes.Compare(previous, encoded) >= 0 {
 				enginetest.EncodingOrdered.Broken(t, calls[string(previous)]+"\n"+call,
 					"the second result is greater, like its key",
@@ -53,7 +53,7 @@ func TestEncodeKey(t *testing.T) {
 			}
 			previous = bytes.Clone(encoded)
 
-			// The result shares no memory with the argument, or with the result of a later call.
+			// The result doesn't share memory with the argument or with the result of a later call.
 			clear(argument[:cap(argument)])
 			badger.EncodeKey(cf, []byte("x"))
 			if string(encoded) != want {
@@ -75,7 +75,7 @@ func TestEncodeRange(t *testing.T) {
 	}
 }
 
-// checkRange checks which keys of all column families are in the encoded range.
+// checkRange checks which keys, across all column families, fall within the encoded range.
 func checkRange(t *testing.T, cf engine.CF, start, end string) {
 	t.Helper()
 	lower, upper := badger.EncodeRange(cf, []byte(start), []byte(end))
@@ -83,7 +83,7 @@ func checkRange(t *testing.T, cf engine.CF, start, end string) {
 		for _, key := range sortedKeys {
 			encoded := badger.EncodeKey(family, []byte(key))
 			inside := bytes.Compare(lower, encoded) <= 0 && bytes.Compare(encoded, upper) < 0
-			belowEnd := key < end || end == "" // an empty end is no bound
+			belowEnd := key < end || end == "" // an empty end means no upper bound
 			want := family == cf && start <= key && belowEnd
 			if inside == want {
 				continue
@@ -104,7 +104,7 @@ func checkRange(t *testing.T, cf engine.CF, start, end string) {
 }
 
 // wantStored checks whether the engine has a key. It asks for the size of the key's range, because
-// that needs no snapshot.
+// that doesn't require a snapshot.
 func wantStored(t *testing.T, h *enginetest.Harness, cf engine.CF, key string, want bool) {
 	t.Helper()
 	size := h.ApproximateSize(cf, key, key+"\x00")
@@ -128,8 +128,8 @@ func TestWriteStoresPairs(t *testing.T) {
 }
 
 func TestSnapshotNeedsAnOpenEngine(t *testing.T) {
-	// This test leaves an engine open, so no other test may open one later (see Harness.Reopen).
-	// As the only parallel test of the package, it runs last.
+	// This test leaves an engine open, so no other test may open one afterwards (see
+	// Harness.Reopen). As the only parallel test in the package, it runs last.
 	t.Parallel()
 	h := suite.Begin(t, enginetest.ErrorsNamed)
 	closed := h.Engine

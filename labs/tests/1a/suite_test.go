@@ -1,8 +1,8 @@
-// Package stage1a_test grades exercise 1a: the engine on badger, through its exported functions.
+// Package stage1a_test grades exercise 1a, the badger-based engine, through its exported functions.
 //
-// The tests in this file are cases of kv/engine/enginetest, the suite that every engine must pass.
-// The other files test what only badger has, with the harness of that suite. A failure names the
-// rule of the handout and shows the last calls.
+// The tests in this file come from kv/engine/enginetest, the suite that every engine must pass. The
+// other files use that suite's harness to test badger-specific behaviour. A failure cites the rule
+// from the handout and shows the most recent calls.
 package stage1a_test
 
 import (
@@ -14,8 +14,8 @@ import (
 	"tinykv/kv/engine/enginetest"
 )
 
-// WaitTimeout is shorter than the grader's time limit. So if Close blocks, the suite fails the
-// test first, with a message that says more than the grader's timeout.
+// WaitTimeout is shorter than the grader's time limit, so if Close blocks, the suite fails the test
+// first, with a more helpful message than the grader's timeout.
 var suite = enginetest.Suite{Stage: "1a", Open: openBadger, WaitTimeout: 8 * time.Second}
 
 func openBadger(_ testing.TB, dir string) (engine.Engine, error) {

@@ -1,5 +1,5 @@
-// Tests of two consequences of badger's transactions. A deleted range must fit into one batch, and
-// an open transaction keeps old versions alive.
+// Tests for two consequences of using badger's transactions: a deleted range must fit in one batch,
+// and an open transaction keeps old versions alive.
 
 package stage1a_test
 
@@ -15,15 +15,15 @@ import (
 	"tinykv/kv/engine/enginetest"
 )
 
-// Badger deletes each key of a range by itself. So it must refuse a range with more keys than a
-// batch may hold, and apply nothing of that batch.
+// Badger deletes the keys in a range one by one, so it must reject a range with more keys than a
+// batch may hold, without applying any part of that batch.
 func TestLargeDeleteRange(t *testing.T) {
 	suite.TestLargeDeleteRange(t)
 
 	h := suite.Begin(t, enginetest.BatchAtomic)
 	const batches, keysPerBatch = 2, 512
-	// The 1024 keys alone are just below engine.MaxBatchSize. With engine.OpOverhead for each key,
-	// they are just above it.
+	// The 1024 keys alone total just under engine.MaxBatchSize. With engine.OpOverhead per key,
+	// they just exceed it.
 	padding := strings.Repeat("k", engine.MaxKeySize-engine.OpOverhead)
 	key := func(i int) string { return fmt.Sprintf("%04d", i) + padding }
 	for batch := range batches {
@@ -54,12 +54,12 @@ func TestLargeDeleteRange(t *testing.T) {
 	s.WantPairs(engine.Write, "", "")
 }
 
-// Badger keeps every version that an open transaction may read. That shows only after many
-// compactions, so the test looks at the transaction itself.
+// Badger keeps every version that an open transaction may read. The effect is only visible after
+// many compactions, so the test inspects the transaction itself.
 func TestClosedSnapshotDiscardsItsTransaction(t *testing.T) {
 	h := suite.Begin(t, enginetest.SnapshotHoldsEngine)
 	s := h.Snapshot()
-	// The field snapshot.txn.raw is not exported, so only reflection can read it.
+	// The field snapshot.txn.raw is unexported, so reading it requires reflection.
 	snapshot := reflect.ValueOf(s.Raw).Elem()
 	txn := snapshot.FieldByName("txn").Elem().FieldByName("raw").Elem()
 	s.Close()

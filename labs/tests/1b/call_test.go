@@ -13,7 +13,7 @@ type call struct {
 // A sender sends one request.
 type sender = func(h *harness) (anyResponse, error)
 
-// The following functions return the sender of a request.
+// Each of the following functions returns a sender for a request.
 
 func rawGet(req *kvrpcpb.RawGetRequest) sender {
 	return func(h *harness) (anyResponse, error) { return h.kv.RawGet(h.ctx(), req) }

@@ -1,4 +1,4 @@
-// Errors: invalid requests, and a storage that fails.
+// Errors: invalid requests and storage failures.
 
 package stage1b_test
 
@@ -14,7 +14,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// invalidRequests returns requests that the service must refuse. The key "a" is expected to exist.
+// invalidRequests returns requests that the service must reject. It assumes that the key "a"
+// exists.
 func invalidRequests() []call {
 	const minusOne = 1<<64 - 1 // as a uint64
 	longKey := strings.Repeat("k", raw.MaxKeySize+1)
@@ -68,8 +69,8 @@ func invalidRequests() []call {
 	}
 }
 
-// TestInvalidRequestsReturnErrors checks that each invalid request gets an error that the client
-// doesn't retry, and writes nothing.
+// TestInvalidRequestsReturnErrors checks that each invalid request writes nothing and fails with an
+// error that the client doesn't retry.
 func TestInvalidRequestsReturnErrors(t *testing.T) {
 	h := newHarness(t, bounded)
 	h.put("a", "1")
@@ -93,7 +94,7 @@ func TestInvalidRequestsReturnErrors(t *testing.T) {
 		}
 		h.requireAllClosed()
 	}
-	h.requireValue("", "a", "1") // the service continues
+	h.requireValue("", "a", "1") // the service still works
 
 	// A key of exactly the maximum size is valid, and so is a scan bound that is one byte longer.
 	longest := strings.Repeat("k", raw.MaxKeySize)
@@ -103,7 +104,8 @@ func TestInvalidRequestsReturnErrors(t *testing.T) {
 	h.requireScan(query{start: longest, end: longest + "\x00", limit: 5}, pair{longest, "the longest key"})
 }
 
-// requests returns one valid request of each kind. Compare-and-swap is both a read and a write.
+// requests returns one valid request of each kind. Compare-and-swap counts as both a read and a
+// write.
 func requests() (reads, writes []call) {
 	getTTL := func(h *harness) (anyResponse, error) {
 		return h.kv.RawGetKeyTTL(h.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Key: []byte("a")})
@@ -133,15 +135,15 @@ func requests() (reads, writes []call) {
 	return reads, writes
 }
 
-// TestReadErrorsAreReported sends each kind of read while the storage fails in one of three ways. A
-// request that has met a fault must return an error, and must write nothing.
+// TestReadErrorsAreReported sends each kind of read while the storage is failing in one of three
+// ways. A request that hits a fault must return an error and must not write anything.
 func TestReadErrorsAreReported(t *testing.T) {
 	h := newHarness(t, reported)
 	reads, _ := requests()
 	for _, fault := range []struct {
 		name          string
 		getErr, itErr error // returned by the snapshot's Get and Iterator
-		breakAt       int   // the move at which an iterator fails; 0 means never
+		breakAt       int   // the move on which an iterator fails; 0 means never
 	}{
 		{name: "every snapshot read fails", getErr: errDisk, itErr: errDisk},
 		{
@@ -180,10 +182,10 @@ func TestReadErrorsAreReported(t *testing.T) {
 		}
 	}
 	h.batchPut(pair{"a", "1"})
-	h.requireValue("", "a", "1") // the service continues
+	h.requireValue("", "a", "1") // the service still works
 
-	// Now the storage works, but holds no bytes under "a". A valid stored value has at least one
-	// byte, for its flags. So each request that reads "a" must fail.
+	// Now the storage works, but "a" has a zero-length value. A valid stored value has at least one
+	// byte, for its flags, so every request that reads "a" must fail.
 	h.steps = nil
 	h.step(`the storage has an invalid value under "a"`)
 	var b engine.Batch
@@ -222,7 +224,7 @@ func TestFailedWritesAreNotAcknowledged(t *testing.T) {
 		}
 		h.requireAllClosed()
 	}
-	// A failed request holds no latch: the next one for the same keys succeeds.
+	// A failed request leaves no latch held: the next request for the same keys succeeds.
 	for _, c := range writes {
 		h.batchPut(pair{"a", "1"}, pair{"b", "2"})
 		h.step("%s", c.name)
@@ -231,8 +233,8 @@ func TestFailedWritesAreNotAcknowledged(t *testing.T) {
 	}
 }
 
-// TestRegionErrorsAreReported makes the storage return the errors of package region. The service
-// must put each of them into the matching field of the response's region_error.
+// TestRegionErrorsAreReported makes the storage return errors from package region. The service must
+// put each one in the matching field of the response's region_error.
 func TestRegionErrorsAreReported(t *testing.T) {
 	h := newHarness(t, reported)
 	reads, writes := requests()
@@ -254,7 +256,7 @@ func TestRegionErrorsAreReported(t *testing.T) {
 		h.requireAllClosed()
 	}
 
-	// Each kind of region error has a field of its own, from which the client decides what to do.
+	// Each kind of region error has its own field, which the client uses to decide what to do.
 	isBusy := func(e *errorpb.Error) bool { return e.GetServerIsBusy() != nil }
 	for _, c := range []struct {
 		err   error
@@ -313,7 +315,7 @@ func TestRegionErrorsAreReported(t *testing.T) {
 		}
 	}
 
-	// The storage may also detect the error when it writes.
+	// The storage may also detect the error during a write.
 	for _, c := range writes {
 		h.batchPut(pair{"a", "1"}, pair{"b", "2"})
 		h.store.writeErr = &region.NotLeaderError{RegionID: 1, Leader: region.Peer{ID: 4, StoreID: 5}}
@@ -331,8 +333,8 @@ func TestRegionErrorsAreReported(t *testing.T) {
 	}
 }
 
-// A failed read returns no bytes. A service that decodes them anyway reports a corrupt value,
-// instead of the error of the disk.
+// A failed read returns no bytes. A service that decodes the result anyway reports a corrupt value
+// instead of the disk error.
 func TestReadErrorIsNotReplaced(t *testing.T) {
 	h := newHarness(t, reported)
 	h.store.getErr, h.store.itErr = errDisk, errDisk

@@ -1,5 +1,5 @@
-// Time to live, and checksums. Some tests call the functions of kv/raw directly, with the time as a
-// parameter.
+// Time to live and checksums. Some tests call kv/raw functions directly, passing the time as an
+// argument.
 
 package stage1b_test
 
@@ -30,8 +30,8 @@ func (h *harness) withSnapshot(f func(snap engine.Snapshot)) {
 // secondZero is the time at which TestExpiredPairsAreNotFound writes its pairs.
 const secondZero = 1_000_000
 
-// TestExpiredPairsAreNotFound writes pairs that expire at the seconds 5, 10 and 20. It reads them
-// one second before each of these times, and exactly at these times.
+// TestExpiredPairsAreNotFound writes pairs that expire at seconds 5, 10 and 20. It reads them one
+// second before each expiry time and again exactly at that time.
 func TestExpiredPairsAreNotFound(t *testing.T) {
 	h := newHarness(t, expires)
 	writeExpiringPairs(h)
@@ -50,8 +50,8 @@ func TestExpiredPairsAreNotFound(t *testing.T) {
 	h.withSnapshot(func(snap engine.Snapshot) { checkSwapsOfExpiredPairs(h, snap) })
 }
 
-// writeExpiringPairs writes the keys a to g. The keys e and f expire at second 5, a at second 10,
-// and c and d at second 20. The keys b and g never expire.
+// writeExpiringPairs writes keys a to g. Keys e and f expire at second 5, a at second 10, and c and
+// d at second 20. Keys b and g never expire.
 func writeExpiringPairs(h *harness) {
 	h.t.Helper()
 	write := func(b *engine.Batch, err error) {
@@ -78,8 +78,8 @@ func writeExpiringPairs(h *harness) {
 	write(raw.Put(engine.Default, []byte("g"), []byte("y"), raw.NoTTL, secondZero))
 }
 
-// checkLiveKeys checks that each kind of read finds exactly the live keys. Each letter of the
-// argument live is one key.
+// checkLiveKeys checks that each kind of read finds exactly the live keys. Each letter in live is
+// one key.
 func checkLiveKeys(h *harness, snap engine.Snapshot, second uint64, live string) {
 	h.t.Helper()
 	now := secondZero + second
@@ -157,7 +157,7 @@ func checkSwapsOfExpiredPairs(h *harness, snap engine.Snapshot) {
 		{raw.Swap{Key: []byte("a"), Expected: []byte("10s")}, 10, false},
 		{raw.Swap{Key: []byte("a"), ExpectAbsent: true}, 9, false},
 		{raw.Swap{Key: []byte("a"), ExpectAbsent: true}, 10, true},
-		// An expired pair with an empty value is missing, too.
+		// An expired pair with an empty value also counts as missing.
 		{raw.Swap{Key: []byte("d"), Expected: nil}, 20, false},
 	} {
 		r, batch, err := raw.CompareAndSwap(snap, engine.Default, c.swap, secondZero+c.second)
@@ -174,7 +174,7 @@ func checkSwapsOfExpiredPairs(h *harness, snap engine.Snapshot) {
 	}
 }
 
-// names returns the keys of pairs, joined into one string. It fails the test if err is not nil.
+// names returns the keys of pairs, concatenated. It fails the test if err is not nil.
 func names(h *harness, pairs []raw.Pair, err error) string {
 	h.t.Helper()
 	if err != nil {
@@ -195,8 +195,8 @@ func reversed(s string) string {
 	return out
 }
 
-// TestTTL sets times to live through the service, with each kind of request that has one. Then it
-// moves the service's clock, and checks which pairs are left.
+// TestTTL sets TTLs through the service, using each kind of request that takes one. It then
+// advances the service's clock and checks which pairs remain.
 func TestTTL(t *testing.T) {
 	h := newHarness(t, expires)
 	h.step(`RawPut("k", "v", ttl 1000)`)
@@ -217,7 +217,7 @@ func TestTTL(t *testing.T) {
 		h.fail("succeed true", "succeed false")
 	}
 
-	// RawGetKeyTTL returns the time that is left, or 0 for a pair that never expires.
+	// RawGetKeyTTL returns the remaining time, or 0 for a pair that never expires.
 	secondsLeft := map[string]uint64{"k": 1000, "l": 2000, "m": 0, "n": 500, "o": 500, "p": 700}
 	for key, most := range explain.InOrder(secondsLeft) {
 		h.step("RawGetKeyTTL(%q)", key)
@@ -236,7 +236,7 @@ func TestTTL(t *testing.T) {
 		h.fail("not_found true", "not_found false")
 	}
 
-	// After 600 seconds n and o have expired, and after 1200 seconds also k and p.
+	// After 600 seconds, n and o have expired. After 1200 seconds, so have k and p.
 	k := pair{"k", "v"}
 	l := pair{"l", "v"}
 	m := pair{"m", "v"}
@@ -261,8 +261,8 @@ func TestTTL(t *testing.T) {
 	h.requireAllClosed()
 }
 
-// checkSwapsWithTTL checks that a successful swap sets a new time to live, and that a swap fails if
-// it expects the value of an expired pair. It assumes that l is live, and that k has expired.
+// checkSwapsWithTTL checks that a successful swap sets a new TTL and that a swap fails if it
+// expects the value of an expired pair. It assumes that l is live and k has expired.
 func checkSwapsWithTTL(h *harness) {
 	renewed, failed := h.swap(swap{key: "l", previous: "v", value: "v", ttl: 9000})
 	h.requireOK(failed)
@@ -280,8 +280,8 @@ func checkSwapsWithTTL(h *harness) {
 	}
 }
 
-// TestChecksum checks RawChecksum for several lists of ranges. The checksum is the XOR of the
-// CRC-64 of each pair's key and value.
+// TestChecksum checks RawChecksum on several lists of ranges. The checksum is the XOR of one CRC-64
+// per pair, computed over its key and value.
 func TestChecksum(t *testing.T) {
 	h := newHarness(t, roundTrip)
 	all := []pair{{"a", "1"}, {"b", ""}, {"c", "three"}, {"d", "4"}}
@@ -291,7 +291,7 @@ func TestChecksum(t *testing.T) {
 		ranges []*kvrpcpb.KeyRange
 		keys   string // the keys in these ranges
 	}{
-		{[]*kvrpcpb.KeyRange{{}}, "abcd"}, // one range without bounds
+		{[]*kvrpcpb.KeyRange{{}}, "abcd"}, // one unbounded range
 		{[]*kvrpcpb.KeyRange{{StartKey: []byte("b"), EndKey: []byte("d")}}, "bc"},
 		{[]*kvrpcpb.KeyRange{{StartKey: []byte("d")}, {StartKey: []byte("a"), EndKey: []byte("b")}}, "ad"},
 		{nil, ""},

@@ -1,8 +1,8 @@
-// This test sends random requests, valid or not, while time passes and the storage fails now and
-// then. It compares each response with a model, which keeps the pairs in maps.
+// This test sends random requests, both valid and invalid, while time passes and the storage
+// occasionally fails. It checks each response against a model that keeps the pairs in maps.
 //
-// Most cases are small. In a few large cases, Case.Scale(0, n) returns a number up to n instead of
-// 0. These cases have long lists and long values, to find fixed limits in the service.
+// Most cases are small. In a few large cases, Case.Scale(0, n) returns a number up to n instead
+// of 0. These cases use long lists and long values to expose hard-coded limits in the service.
 
 package stage1b_test
 
@@ -34,14 +34,14 @@ func TestGeneratedRequests(t *testing.T) {
 			g.cf = explain.Pick(c, "", "", "", "", "", "", "lock", "write")
 			g.invalid = false
 			g.injectFault()
-			// A kind of request that is listed more often is drawn more often.
+			// The more often a kind of request is listed, the more often it is drawn.
 			sendRequest := explain.Pick(c,
 				g.put, g.get, g.batchPut, g.batchPut, g.batchGet, g.scan, g.scan, g.scan,
 				g.swap, g.swap, g.delete, g.ttl)
 			sendRequest()
 		}
 
-		// At the end, each column family must have exactly the live pairs of the model.
+		// At the end, each column family must contain exactly the model's live pairs.
 		g.store.heal()
 		for _, cf := range slices.Sorted(maps.Keys(g.model)) {
 			g.cf = cf
@@ -53,12 +53,12 @@ func TestGeneratedRequests(t *testing.T) {
 	})
 }
 
-// generator makes random requests. Its methods put, get, scan and so on each draw the arguments of
-// one request, send it, check the response, and update the model.
+// generator generates random requests. Each of its methods put, get, scan and so on draws the
+// arguments for one request, sends it, checks the response, and updates the model.
 type generator struct {
 	*harness
 	c     *explain.Case
-	model map[string]map[string]entry // by column family and key, expired pairs included
+	model map[string]map[string]entry // by column family and key; includes expired pairs
 
 	// The current request.
 	cf      string
@@ -92,7 +92,7 @@ func (g *generator) set(key, value string, ttl uint64) {
 
 var generatedKeys = []string{"a", "b", "a\x00", "ab", "\x00", "\xff", strings.Repeat("k", raw.MaxKeySize)}
 
-// key draws a key. Rarely the key is invalid, and key then sets g.invalid.
+// key draws a key. Occasionally it draws an invalid one and sets g.invalid.
 func (g *generator) key() string {
 	if g.c.OneIn(40) {
 		g.invalid = true
@@ -101,7 +101,7 @@ func (g *generator) key() string {
 	return explain.Pick(g.c, generatedKeys...)
 }
 
-// keys draws one to four keys. In a large case, up to 1100 further keys come before them.
+// keys draws one to four keys. In a large case, they are preceded by up to 1100 more.
 func (g *generator) keys() (keys []string) {
 	for i := range g.c.Scale(0, 1100) {
 		keys = append(keys, fmt.Sprintf("a-%04d", i))
@@ -112,8 +112,8 @@ func (g *generator) keys() (keys []string) {
 	return keys
 }
 
-// repeatedKeys returns nothing in a small case. In a large case it lists the keys of small live
-// pairs again and again, so that a result can have more pairs than any scan.
+// repeatedKeys returns nothing in a small case. In a large case, it repeats the keys of small live
+// pairs many times, so that a result can have more pairs than any scan returns.
 func (g *generator) repeatedKeys() (keys []string) {
 	var small []string
 	for _, key := range slices.Sorted(maps.Keys(g.model[g.cf])) {
@@ -128,7 +128,7 @@ func (g *generator) repeatedKeys() (keys []string) {
 	return keys
 }
 
-// bounds draws a range. Rarely the range is inverted, and bounds then sets g.invalid.
+// bounds draws a range. Occasionally it draws an inverted one and sets g.invalid.
 func (g *generator) bounds() (lower, upper string) {
 	lower = g.bound()
 	upper = g.bound()
@@ -142,22 +142,22 @@ func (g *generator) bounds() (lower, upper string) {
 	return upper, lower
 }
 
-// bound returns a key, or "" for a range without that bound.
+// bound returns a key, or "" to leave that side unbounded.
 func (g *generator) bound() string {
 	key := explain.Pick(g.c, generatedKeys...)
 	return explain.Pick(g.c, "", key)
 }
 
 // value draws one of a few values. The last two look like the suffix that the service appends to a
-// stored value: the flags alone, and an expiry time with the flags.
+// stored value: the flags alone, and an expiry time plus the flags.
 func (g *generator) value() string {
 	return explain.Pick(g.c, "1", "", "12", "\x00", "\x00\x00\x00\x00\x00\x00\x00\x01\x01")
 }
 
-// anyValue is like value, but may be long in a large case.
+// anyValue is like value, but its result may be long in a large case.
 func (g *generator) anyValue() string { return strings.Repeat("v", g.c.Scale(0, 70_000)) + g.value() }
 
-// timeToLive draws a time to live. Rarely it is too long, and timeToLive then sets g.invalid.
+// timeToLive draws a TTL. Occasionally it draws one that is too long and sets g.invalid.
 func (g *generator) timeToLive() uint64 {
 	if g.c.OneIn(40) {
 		g.invalid = true
@@ -166,7 +166,7 @@ func (g *generator) timeToLive() uint64 {
 	return explain.Pick[uint64](g.c, raw.NoTTL, raw.NoTTL, 1, 2, raw.MaxTTL)
 }
 
-// injectFault ends the previous fault. For one request in eight, it starts a new one.
+// injectFault clears the previous fault. For one request in eight, it injects a new one.
 func (g *generator) injectFault() {
 	g.store.heal()
 	if !g.c.OneIn(8) {
@@ -185,9 +185,9 @@ func (g *generator) injectFault() {
 	}
 }
 
-// succeeded checks what all requests have in common, and reports whether the request has succeeded.
-// A request must fail if and only if it is invalid or the storage has failed. It sets g.rule to the
-// argument rule, so that the caller's checks of the result cite that rule.
+// succeeded runs the checks common to all requests and reports whether the request succeeded. A
+// request must fail if and only if it is invalid or the storage failed. succeeded sets g.rule to
+// rule, so that the caller's checks on the result cite that rule.
 func (g *generator) succeeded(f failure, rule explain.Rule) bool {
 	count, _ := g.store.counted()
 	check := func(rule explain.Rule, ok bool, want string, got any) {
@@ -232,14 +232,14 @@ func (g *generator) batchPut() {
 		request.Pairs = append(request.Pairs, &kvrpcpb.KvPair{Key: []byte(key), Value: []byte(g.value())})
 	}
 
-	// A valid request has no time to live, one for all pairs, or one for each pair. With n pairs, a
-	// list of 2 or of n+1 times to live is therefore usually invalid.
+	// A valid request has no TTL, one TTL for all pairs, or one per pair. With n pairs, a list of 2
+	// or n+1 TTLs is therefore usually invalid.
 	n := len(request.Pairs)
 	count := explain.Pick(g.c, 0, 0, 1, 1, n, n, n, 2, n+1)
 	for i := range count {
-		// Only the last five times to live are drawn. If all were drawn, a long list would almost
-		// always contain an invalid one. The others are 1 second for the first half of the pairs,
-		// and 2 seconds for the second half.
+		// Only the last five TTLs are drawn at random; otherwise a long list would almost always
+		// contain an invalid one. The rest are 1 second for the first half of the pairs and 2
+		// seconds for the second half.
 		if i < count-5 {
 			half := n / 2
 			request.Ttls = append(request.Ttls, uint64(1+i/half))
@@ -261,7 +261,7 @@ func (g *generator) batchPut() {
 		ttls = []uint64{raw.NoTTL}
 	}
 	for i, p := range plain(request.Pairs) {
-		g.set(p.k, p.v, ttls[i%len(ttls)]) // a single time to live holds for all pairs
+		g.set(p.k, p.v, ttls[i%len(ttls)]) // a single TTL applies to all pairs
 	}
 }
 
@@ -338,8 +338,8 @@ func (g *generator) batchGet() {
 	}
 }
 
-// pairs returns the result of a scan, and how many stored pairs the scan may visit. A scan may
-// notice that it has reached its limit only at the next live pair.
+// pairs returns the result of a scan and the number of stored pairs the scan may visit. A scan
+// might not notice that it has reached its limit until the next live pair.
 func (g *generator) pairs(s query) (result []pair, visited int) {
 	keys := slices.Sorted(maps.Keys(g.model[s.cf]))
 	lower := s.start
@@ -399,7 +399,7 @@ func (g *generator) scan() {
 
 func (g *generator) swap() {
 	s := swap{key: g.key(), value: g.anyValue(), ttl: g.timeToLive(), absent: g.c.OneIn(3)}
-	g.cf = "" // the type swap has no field for the column family
+	g.cf = "" // the swap type has no column family field
 	e, _ := g.live(s.key)
 	s.previous = explain.Pick(g.c, e.value, g.value())
 	g.checkSwap(s)
@@ -412,15 +412,14 @@ func (g *generator) swap() {
 	}
 }
 
-// checkSwap sends a compare-and-swap, compares the response with the model, and updates the model.
+// checkSwap sends a compare-and-swap, checks the response against the model, and updates the model.
 func (g *generator) checkSwap(s swap) {
 	e, has := g.live(s.key)
-	holds := has && e.value == s.previous // whether the condition of the swap is true
+	holds := has && e.value == s.previous // whether the swap's condition is true
 	if s.absent {
 		holds = !has
 	}
-	// The function q shortens long values in the texts below, so the values are also compared in
-	// full.
+	// q truncates long values in the strings below, so the values are also compared in full.
 	const text = "succeed %v, previous_not_exist %v, previous_value %s"
 	r, f := g.harness.swap(s)
 	if !g.succeeded(f, atomicSwap) {

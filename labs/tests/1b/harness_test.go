@@ -1,8 +1,8 @@
-// Package stage1b_test grades exercise 1b: the raw service, called over gRPC, with a storage that
-// records its calls.
+// Package stage1b_test grades exercise 1b: the raw service, called over gRPC and backed by a
+// storage that records its calls.
 //
-// The harness calls the service and records each call. A failure names the rule of the handout and
-// shows the last calls.
+// The harness calls the service and records each call. A failure cites the rule from the handout
+// and shows the most recent calls.
 package stage1b_test
 
 import (
@@ -26,7 +26,7 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// The rules of the handout 1b.
+// The rules from handout 1b.
 var (
 	oneSnapshot = explain.Rule{ID: "INV-1b.1",
 		Says: "a request reads everything from one snapshot"}
@@ -59,29 +59,29 @@ var (
 		Says: "a read returns what the last acknowledged write left in its column family"}
 )
 
-// testTimeout limits every call and every wait for another goroutine. It is longer than the
-// grader's limit, because only the grader can name the line at which the service loops or waits.
+// testTimeout bounds every call and every wait for another goroutine. It is longer than the
+// grader's limit, because only the grader can report the line where the service is looping or
+// waiting.
 const testTimeout = 2 * time.Minute
 
-// harness is a service under test, with a record of the calls.
+// harness holds a service under test and a record of the calls to it.
 type harness struct {
 	t           testing.TB
-	rule        explain.Rule // the rule that the next failure names
+	rule        explain.Rule // the rule that the next failure cites
 	store       *spy
 	sweep       func(context.Context, *kvrpcpb.Context) (int, error) // deletes expired pairs
 	kv          tikvpb.TikvClient
-	clockOffset atomic.Int64 // seconds by which the clock of the service has moved
-	steps       []string     // the calls so far, as text for a failure message
+	clockOffset atomic.Int64 // how far the service's clock has advanced, in seconds
+	steps       []string     // the calls so far, formatted for a failure message
 }
 
-// newHarness starts the service with an empty storage, and connects to it by gRPC within the
-// process.
+// newHarness starts the service with an empty storage and connects to it over in-process gRPC.
 func newHarness(t testing.TB, rule explain.Rule) *harness {
 	t.Helper()
 	h := &harness{t: t, rule: rule, store: newSpy()}
 	const bufferBytes = 1 << 20
 	lis := bufconn.Listen(bufferBytes)
-	const startTime = 1_800_000_000 // seconds since 1970; the clock moves only when a test moves it
+	const startTime = 1_800_000_000 // seconds since 1970; the clock moves only when a test advances it
 	clock := func() time.Time { return time.Unix(startTime+h.clockOffset.Load(), 0) }
 	service := newService(h.store, clock)
 	h.sweep = service.SweepExpired
@@ -110,15 +110,15 @@ func (h *harness) step(format string, args ...any) {
 	h.steps = append(h.steps, fmt.Sprintf(format, args...))
 }
 
-// fail ends the test: the last call had a wrong result.
+// fail stops the test, reporting that the last call returned a wrong result.
 func (h *harness) fail(want, got string, notes ...string) {
 	h.t.Helper()
-	const shown = 14 // the message has only the last steps
+	const shown = 14 // the message shows only the last steps
 	steps := h.steps
 	if omitted := len(steps) - shown; omitted > 0 {
 		steps = append([]string{fmt.Sprintf("(%d earlier steps)", omitted)}, steps[omitted:]...)
 	}
-	// When an iterator of the spy moves, it overwrites its previous key and value with "?".
+	// When a spy iterator moves, it overwrites its previous key and value with "?".
 	if strings.Contains(got, `"?`) && !strings.Contains(want, `"?`) {
 		notes = append(notes,
 			"? marks memory that an iterator has reused: results must be copies ("+copies.ID+")")
@@ -126,16 +126,16 @@ func (h *harness) fail(want, got string, notes ...string) {
 	h.rule.Failed(h.t, strings.Join(steps, "\n"), want, got, notes...)
 }
 
-// failure is the error of a request: a region error or a text in the response, or a gRPC status.
-// Most tests accept any of them.
+// failure is a request's error: a region error or error string in the response, or a gRPC status.
+// Most tests accept any of these.
 type failure struct {
 	region *errorpb.Error
 	text   string
 	status error
 }
 
-// final reports whether a client gives up at this error instead of retrying. Of the region errors,
-// only raft_entry_too_large is final.
+// final reports whether a client gives up on this error instead of retrying. The only final region
+// error is raft_entry_too_large.
 func (f failure) final() bool {
 	return f.any() && (f.region == nil || f.region.GetRaftEntryTooLarge() != nil)
 }
@@ -161,7 +161,7 @@ func oneLine(message any) string { return strings.Join(strings.Fields(fmt.Sprint
 // anyResponse is the response to any raw request.
 type anyResponse interface{ GetRegionError() *errorpb.Error }
 
-// failureOf returns the error of a call.
+// failureOf extracts the error from a call's results.
 func failureOf(r anyResponse, err error) failure {
 	if err != nil {
 		return failure{status: err}
@@ -171,7 +171,7 @@ func failureOf(r anyResponse, err error) failure {
 		f.text = e.GetError()
 	}
 
-	// A response with a list of pairs reports an error in one of the pairs.
+	// A response with a list of pairs carries its error in one of the pairs.
 	var listed []*kvrpcpb.KvPair
 	switch r := r.(type) {
 	case *kvrpcpb.RawScanResponse:
@@ -207,17 +207,17 @@ func (h *harness) requireOK(f failure) {
 // pair is a key and its value.
 type pair struct{ k, v string }
 
-// q quotes a key or a value for a message.
+// q quotes a key or value for use in a message.
 func q(s string) string { return explain.Bytes([]byte(s)) }
 
-// put writes one pair, which must succeed.
+// put writes one pair and fails the test on error.
 func (h *harness) put(key, value string) {
 	h.t.Helper()
 	h.requireOK(h.tryPut("", key, value))
 }
 
-// tryPut writes one pair, and returns the error of the request. Here and in all other helpers, the
-// column family "" is the default one.
+// tryPut writes one pair and returns the request's error. As in all other helpers, "" means the
+// default column family.
 func (h *harness) tryPut(cf, key, value string) failure {
 	h.step("RawPut(%s%s, %s)", inCF(cf), q(key), q(value))
 	r, err := h.kv.RawPut(h.ctx(), &kvrpcpb.RawPutRequest{Cf: cf, Key: []byte(key), Value: []byte(value)})
@@ -284,7 +284,7 @@ func (h *harness) batchPut(pairs ...pair) {
 	h.requireOK(h.tryBatchPut("", pairs...))
 }
 
-// kvPairs converts pairs for a request.
+// kvPairs converts pairs for use in a request.
 func kvPairs(pairs ...pair) (kvs []*kvrpcpb.KvPair) {
 	for _, p := range pairs {
 		kvs = append(kvs, &kvrpcpb.KvPair{Key: []byte(p.k), Value: []byte(p.v)})
@@ -318,7 +318,7 @@ func (h *harness) tryDeleteRange(cf, start, end string) failure {
 	return failureOf(r, err)
 }
 
-// query is a RawScanRequest in short form.
+// query is shorthand for a RawScanRequest.
 type query struct {
 	cf, start, end string
 	limit          uint32
@@ -363,7 +363,7 @@ func (h *harness) requirePairs(want, got []pair) {
 	}
 }
 
-// plain converts the pairs of a response.
+// plain converts the pairs in a response.
 func plain(kvs []*kvrpcpb.KvPair) []pair {
 	var out []pair
 	for _, p := range kvs {
@@ -372,9 +372,9 @@ func plain(kvs []*kvrpcpb.KvPair) []pair {
 	return out
 }
 
-// list formats pairs. It shortens a long list.
+// list formats pairs, truncating a long list.
 func list(pairs []pair) string {
-	const most = 10 // items in the result, "…" included
+	const most = 10 // items in the result, including "…"
 	var out []string
 	for i, p := range pairs {
 		if i == most-1 && len(pairs) > most {
@@ -401,10 +401,10 @@ func (h *harness) requireAllClosed() {
 	}
 }
 
-// swap is a RawCASRequest in short form.
+// swap is shorthand for a RawCASRequest.
 type swap struct {
 	key, value string
-	absent     bool   // expect that the key is missing
+	absent     bool   // expect the key to be missing
 	previous   string // expect this value
 	ttl        uint64
 }
@@ -428,8 +428,7 @@ func (h *harness) swap(s swap) (*kvrpcpb.RawCASResponse, failure) {
 	return r, failureOf(r, err)
 }
 
-// stored returns the pairs of a column family as the storage holds them, without calling the
-// service.
+// stored returns the pairs in a column family in their stored form, bypassing the service.
 func (h *harness) stored(cf engine.CF) map[string]string {
 	s, err := h.store.e.Snapshot()
 	if err != nil {

@@ -1,4 +1,4 @@
-// Limits of a request: its deadline and the size of its result.
+// Per-request limits: the deadline and the result size.
 
 package stage1b_test
 
@@ -15,11 +15,11 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// stall is how long the storage waits for the end of a context that should end within 20 ms.
+// stall is how long the storage waits on a context that should be done within 20 ms.
 const stall = 2 * time.Second
 
-// untilDone waits for the end of ctx, as a blocked storage does. After the time stall it gives up,
-// and returns nil.
+// untilDone waits until ctx is done, as a blocked storage would. Once stall has elapsed, it gives
+// up and returns nil.
 func untilDone(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -29,8 +29,8 @@ func untilDone(ctx context.Context) error {
 	}
 }
 
-// TestRequestsEndWithTheirContext sends requests with a deadline of 20 ms to a storage that takes
-// longer.
+// TestRequestsEndWithTheirContext sends requests with a 20 ms deadline to a storage that takes
+// longer than that.
 func TestRequestsEndWithTheirContext(t *testing.T) {
 	h := newHarness(t, reported)
 	rc := &kvrpcpb.Context{MaxExecutionDurationMs: 20}
@@ -60,8 +60,8 @@ func TestRequestsEndWithTheirContext(t *testing.T) {
 	checkCancellation(h)
 }
 
-// requireTimeout checks that a request fails soon after its deadline. The argument meanwhile says
-// what delays the request.
+// requireTimeout checks that a request fails soon after its deadline. meanwhile describes what is
+// delaying the request.
 func (h *harness) requireTimeout(c call, meanwhile string) {
 	h.t.Helper()
 	h.step("%s with max_execution_duration_ms 20, while %s", c.name, meanwhile)
@@ -78,13 +78,13 @@ func (h *harness) requireTimeout(c call, meanwhile string) {
 	}
 }
 
-// checkSlowWrite gives a compare-and-swap its snapshot at once, but blocks its write.
+// checkSlowWrite gives a compare-and-swap its snapshot immediately but blocks its write.
 func checkSlowWrite(h *harness, cas call) {
 	h.t.Helper()
 	calls := 0
 	h.store.onContext = func(ctx context.Context) error {
 		calls++
-		if calls == 1 { // the call of Snapshot
+		if calls == 1 { // the call to Snapshot
 			return nil
 		}
 		return untilDone(ctx)
@@ -94,10 +94,10 @@ func checkSlowWrite(h *harness, cas call) {
 	h.requireValue("", "k", "old")
 }
 
-// checkSlowIterator gives a long scan its snapshot at once, but delays a move of its iterator.
+// checkSlowIterator gives a long scan its snapshot immediately but delays one iterator move.
 func checkSlowIterator(h *harness, scan call) {
 	h.t.Helper()
-	const many, slowAt = 3000, 10 // the number of pairs, and the move that lasts until the deadline
+	const many, slowAt = 3000, 10 // the number of pairs, and the move that blocks until the deadline
 	var pairs []pair
 	for i := range many {
 		pairs = append(pairs, pair{fmt.Sprintf("k%04d", i), ""})
@@ -124,7 +124,7 @@ func checkSlowIterator(h *harness, scan call) {
 	h.requireAllClosed()
 }
 
-// checkCancellation checks that a request without a deadline ends when its client cancels it.
+// checkCancellation checks that a request without a deadline stops when its client cancels it.
 func checkCancellation(h *harness) {
 	h.t.Helper()
 	for _, c := range []struct {
@@ -139,7 +139,7 @@ func checkCancellation(h *harness) {
 	} {
 		h.step("%s; the client cancels it while the storage is busy", c.name)
 		ctx, cancel := context.WithCancel(h.ctx())
-		ended := make(chan error, 1) // gets the error of the storage's context, or nil if it doesn't end
+		ended := make(chan error, 1) // receives the storage context's error, or nil if that context is never done
 		h.store.onContext = func(ctx context.Context) error {
 			cancel()
 			err := untilDone(ctx)
@@ -162,8 +162,8 @@ func checkCancellation(h *harness) {
 	}
 }
 
-// checkWaitForLatch blocks the write of a first request, which holds the latch of a key. A second
-// request for that key must end at its deadline, too.
+// checkWaitForLatch blocks the first request's write while that request holds a key's latch. A
+// second request for the same key must still time out at its deadline.
 func checkWaitForLatch(h *harness, first, second call) {
 	h.t.Helper()
 	h.put("k", "old")
@@ -194,10 +194,10 @@ func checkWaitForLatch(h *harness, first, second call) {
 	h.store.onWrite = nil
 }
 
-// TestResultSizeLimit reads as much as one request may return, and more.
+// TestResultSizeLimit reads as much as one request may return, and then more.
 func TestResultSizeLimit(t *testing.T) {
 	h := newHarness(t, bounded)
-	const most = raw.MaxResultSize / raw.MaxValueSize // how many of the largest values fit into a result
+	const most = raw.MaxResultSize / raw.MaxValueSize // how many maximum-size values fit in a result
 	value := []byte(strings.Repeat("v", raw.MaxValueSize))
 	const now = 0 // no pair expires, so the time doesn't matter
 	for i := range most + 1 {
@@ -210,7 +210,7 @@ func TestResultSizeLimit(t *testing.T) {
 		}
 	}
 
-	// check checks the result of a read of n pairs.
+	// check verifies the result of reading n pairs.
 	check := func(what string, n int, pairs []raw.Pair, err error) {
 		t.Helper()
 		h.step("%s of %d pairs of %d MiB each", what, n, raw.MaxValueSize>>20)

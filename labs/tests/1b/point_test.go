@@ -32,7 +32,7 @@ func TestPutGetDelete(t *testing.T) {
 	h.requireAllClosed()
 }
 
-// Each kind of read must return a key with an empty value, and must leave out a missing key.
+// Each kind of read must return a key whose value is empty and omit a missing key.
 func TestMissingKeyIsNotAnEmptyValue(t *testing.T) {
 	h := newHarness(t, notEmpty)
 	h.requireNotFound("", "a")
@@ -58,8 +58,8 @@ func TestMissingKeyIsNotAnEmptyValue(t *testing.T) {
 	h.requireScan(query{limit: 10, reverse: true}, pair{"c", "3"}, pair{"b", ""})
 }
 
-// TestColumnFamilies writes the key "k" to all three column families. Then each kind of request
-// must read or change only the column family that it names.
+// TestColumnFamilies writes the key "k" to all three column families. Each kind of request must
+// then read or modify only the column family it names.
 func TestColumnFamilies(t *testing.T) {
 	h := newHarness(t, roundTrip)
 	for _, cf := range []string{"", "lock", "write"} {
@@ -123,7 +123,7 @@ func TestBatchGetKeepsRequestOrder(t *testing.T) {
 		want []pair
 	}{
 		{[]string{"a", "b"}, []pair{{"a", "1"}, {"b", "2"}}},
-		{[]string{"d", "a", "c"}, []pair{{"d", "4"}, {"a", "1"}, {"c", "3"}}}, // the order of the request
+		{[]string{"d", "a", "c"}, []pair{{"d", "4"}, {"a", "1"}, {"c", "3"}}}, // in request order
 		{[]string{"x", "b", "y", "z", "c"}, []pair{{"b", "2"}, {"c", "3"}}},   // only existing keys
 		// A repeated key is returned each time.
 		{[]string{"b", "b", "x", "b"}, []pair{{"b", "2"}, {"b", "2"}, {"b", "2"}}},
@@ -137,14 +137,14 @@ func TestBatchGetKeepsRequestOrder(t *testing.T) {
 	h.requireAllClosed()
 }
 
-// TestRequestReadsOneSnapshot changes all keys while a request runs. At any moment all keys have
-// the same number as their value. So a result with two different numbers comes from two snapshots.
+// TestRequestReadsOneSnapshot changes all keys while a request is running. At any moment, all keys
+// hold the same number, so a result with two different numbers must come from two snapshots.
 func TestRequestReadsOneSnapshot(t *testing.T) {
 	for _, hook := range []string{"snapshot", "read"} {
 		h := newHarness(t, oneSnapshot)
-		// While the request runs, another client writes a new number to all keys: before each
-		// snapshot, or before each read. The function bump then runs inside of the service, so it
-		// must neither call the service nor end the test. That is why the values are encoded first.
+		// While the request is running, another client writes a new number to all keys, either
+		// before each snapshot or before each read. Because bump runs inside the service, it must
+		// neither call the service nor stop the test, so the values are encoded in advance.
 		var values [][]byte
 		for number := range 50 {
 			values = append(values, h.encoded(fmt.Sprint(number)))
@@ -157,7 +157,7 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 			for _, k := range keys {
 				b.Put(engine.Raw, []byte(k), values[bumps%len(values)])
 			}
-			_ = h.store.e.Write(&b, engine.Buffered) // it fails only after the test has closed the engine
+			_ = h.store.e.Write(&b, engine.Buffered) // fails only after the test has closed the engine
 		}
 		bump(0)
 		if hook == "snapshot" {
@@ -165,7 +165,7 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 		} else {
 			h.store.onRead = bump
 		}
-		// check checks that a result has n pairs, all with the same number.
+		// check verifies that a result has n pairs, all with the same number.
 		check := func(n int, got []pair, failed failure) {
 			t.Helper()
 			h.requireOK(failed)
@@ -177,7 +177,7 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 						"during the request, another client wrote a new number to all keys before each "+hook)
 				}
 			}
-			if !complete { // the loop doesn't notice an empty result
+			if !complete { // the loop doesn't catch an empty result
 				h.fail(fmt.Sprint(n, " pairs"), list(got))
 			}
 		}
@@ -192,8 +192,8 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 	}
 }
 
-// encoded returns the stored form of a value. It lets the service write the value to a column
-// family that the test doesn't read, and takes the bytes from the storage.
+// encoded returns the stored form of a value. It has the service write the value to a column family
+// that the test doesn't read, then fetches the bytes from the storage.
 func (h *harness) encoded(value string) []byte {
 	r, err := h.kv.RawPut(h.ctx(), &kvrpcpb.RawPutRequest{Cf: "write", Key: []byte("probe"), Value: []byte(value)})
 	if failed := failureOf(r, err); failed.any() {
@@ -202,8 +202,8 @@ func (h *harness) encoded(value string) []byte {
 	return []byte(h.stored(engine.RawWrite)["probe"])
 }
 
-// The iterators of the test's storage overwrite their key and value at each move. So a service that
-// returns these bytes without copying them returns wrong pairs.
+// The test storage's iterators overwrite their key and value on every move, so a service that
+// doesn't copy these bytes returns wrong pairs.
 func TestResultsAreCopies(t *testing.T) {
 	h := newHarness(t, copies)
 	want := []pair{{"a", "first"}, {"b", "2"}, {"c", "the third"}, {"dd", ""}, {"e", "5th"}}

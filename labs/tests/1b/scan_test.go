@@ -11,9 +11,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// newScanHarness returns a service with the keys b, d, f and h in the column family default. It
-// also has keys that a scan of default must not return: the deleted key e, and keys in lock and
-// write.
+// newScanHarness returns a service with keys b, d, f and h in the default column family. It also
+// has keys that a scan of default must not return: the deleted key e, and keys in lock and write.
 func newScanHarness(t *testing.T) *harness {
 	h := newHarness(t, exactScan)
 	h.batchPut(pair{"b", "2"}, pair{"d", "4"}, pair{"f", "6"}, pair{"h", "8"}, pair{"e", "x"})
@@ -23,7 +22,7 @@ func newScanHarness(t *testing.T) *harness {
 	return h
 }
 
-// The pairs that newScanHarness leaves in the column family default.
+// The pairs that newScanHarness leaves in the default column family.
 var pairB, pairD, pairF, pairH = pair{"b", "2"}, pair{"d", "4"}, pair{"f", "6"}, pair{"h", "8"}
 
 func TestScanForward(t *testing.T) {
@@ -52,7 +51,7 @@ func TestScanForward(t *testing.T) {
 func TestScanReverse(t *testing.T) {
 	h := newScanHarness(t)
 	for _, c := range []struct {
-		start, end string // the scan goes downwards, so start is the upper bound
+		start, end string // the scan runs backwards, so start is the upper bound
 		want       []pair
 	}{
 		{"", "", []pair{pairH, pairF, pairD, pairB}},
@@ -82,7 +81,7 @@ func TestScanLimit(t *testing.T) {
 		h.requireScan(query{limit: limit}, up[:n]...)
 		h.requireScan(query{limit: limit, reverse: true}, down[:n]...)
 
-		// limited returns the pairs of a range that are within the limit.
+		// limited truncates the pairs in a range to the limit.
 		limited := func(pairs ...pair) []pair { return pairs[:min(int(limit), len(pairs))] }
 		h.requireScan(query{start: "c", limit: limit}, limited(pairD, pairF, pairH)...)
 		h.requireScan(query{start: "g", limit: limit, reverse: true}, limited(pairF, pairD, pairB)...)
@@ -92,8 +91,8 @@ func TestScanLimit(t *testing.T) {
 	h.requireAllClosed()
 
 	h.rule = bounded
-	// These limits are too high. The last two are negative if the service converts them to int32. A
-	// response may have one pair, which carries the error.
+	// These limits are too high. The last two become negative if the service converts them to
+	// int32. A response may contain one pair, which carries the error.
 	for _, limit := range []uint32{raw.MaxScanLimit + 1, 1<<31 - 1, 1 << 31, 1<<32 - 1} {
 		if got, failed := h.scan(query{limit: limit}); !failed.any() || len(got) > 1 {
 			h.fail(fmt.Sprintf("an error: the maximum limit is %d", raw.MaxScanLimit),
@@ -116,7 +115,7 @@ func TestScanKeysOnly(t *testing.T) {
 }
 
 // TestScanByPages reads 23 pairs in pages of 5, first forwards and then backwards. Each scan
-// continues behind the last key of the page before it.
+// resumes just past the last key of the previous page.
 func TestScanByPages(t *testing.T) {
 	h := newHarness(t, exactScan)
 	var all []pair
@@ -128,7 +127,7 @@ func TestScanByPages(t *testing.T) {
 	const pageSize = 5
 	var got []pair
 	start := ""
-	for len(got) <= len(all) { // the condition stops a scan that never ends
+	for len(got) <= len(all) { // the condition guards against an endless scan
 		page, failed := h.scan(query{start: start, limit: pageSize})
 		h.requireOK(failed)
 		got = append(got, page...)
@@ -154,8 +153,8 @@ func TestScanByPages(t *testing.T) {
 	h.requirePairs(all, got)
 }
 
-// TestRequestsReadNoMoreThanNeeded stores 200 pairs, and counts the calls of the storage for
-// requests that concern only a few of them.
+// TestRequestsReadNoMoreThanNeeded stores 200 pairs and counts the storage calls made by requests
+// that touch only a few of them.
 func TestRequestsReadNoMoreThanNeeded(t *testing.T) {
 	h := newHarness(t, cheap)
 	var all []pair
@@ -164,8 +163,7 @@ func TestRequestsReadNoMoreThanNeeded(t *testing.T) {
 	}
 	h.batchPut(all...)
 
-	// The function within checks a count of calls since the last reset. The argument most is the
-	// highest count that is allowed.
+	// within checks a call count since the last reset; most is the highest count allowed.
 	within := func(what string, most int, count func(counts) int) {
 		t.Helper()
 		if c, _ := h.store.counted(); count(c) > most {

@@ -1,4 +1,4 @@
-// Creation of the service under test.
+// Setup for the service under test.
 
 package stage1b_test
 

@@ -1,6 +1,6 @@
 // A storage that observes the service: it counts snapshots, iterators and reads, records every
-// batch, fails when a test tells it to, and reuses its memory as early as the contract of
-// engine.Iterator allows.
+// batch, fails when a test tells it to, and reuses its memory as early as the engine.Iterator
+// contract allows.
 
 package stage1b_test
 
@@ -18,31 +18,31 @@ import (
 
 var errDisk = errors.New("the test's disk has failed")
 
-// spy implements server.Storage with an engine in memory. A test sets the hooks and the errors
-// directly. A hook's argument n counts from 1, since the last reset.
+// spy implements server.Storage on an in-memory engine. Tests set the hooks and errors directly.
+// The n passed to a hook counts from 1, starting at the last reset.
 type spy struct {
 	disk *mem.Disk
-	e    engine.Engine // a test uses it to read or write without being counted
+	e    engine.Engine // tests use it for reads and writes that aren't counted
 
 	mu       sync.Mutex
 	count    counts
 	writes   [][]engine.Op      // every batch, in order
 	onSnap   func(n int)        // called before the n-th snapshot is taken
-	onRead   func(n int)        // called before the n-th read of the storage: a Get, or a move of an iterator
+	onRead   func(n int)        // called before the n-th storage read: a Get or an iterator move
 	onWrite  func(n int)        // called before the n-th batch is written
 	snapErr  error              // returned by Snapshot
 	getErr   error              // returned by Get
 	itErr    error              // returned by Iterator
 	writeErr error              // returned by Write, which then writes nothing
-	breakAt  int                // an iterator fails at this move; 0 means never
+	breakAt  int                // an iterator fails on this move; 0 means never
 	contexts []*kvrpcpb.Context // the request contexts passed to Snapshot and Write
 
-	// onContext is called at the beginning of each Snapshot and Write. It may block the call, or
-	// fail it by an error.
+	// onContext is called at the start of each Snapshot and Write. It may block the call, or fail
+	// it by returning an error.
 	onContext func(ctx context.Context) error
 }
 
-// counts are the calls since the last reset.
+// counts holds the call counts since the last reset.
 type counts struct {
 	snapshots, closedSnapshots int
 	iterators, closedIterators int
@@ -56,16 +56,16 @@ func newSpy() *spy {
 	return s
 }
 
-// start opens the engine with the content of the disk.
+// start opens the engine from the disk's contents.
 func (s *spy) start() {
 	e, err := mem.Open(s.disk)
 	if err != nil {
-		panic(err) // a disk in memory can always be opened
+		panic(err) // opening an in-memory disk never fails
 	}
 	s.e = e
 }
 
-// reset forgets the counts and the batches.
+// reset clears the counts and the recorded batches.
 func (s *spy) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +82,7 @@ func (s *spy) clearFaults() {
 	s.breakAt = 0
 }
 
-// heal is reset and clearFaults.
+// heal calls reset and clearFaults.
 func (s *spy) heal() {
 	s.reset()
 	s.clearFaults()
@@ -132,7 +132,7 @@ func (s *spy) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batc
 	s.mu.Lock()
 	s.contexts = append(s.contexts, rc)
 	s.count.writes++
-	var ops []engine.Op // a copy of the batch, which shares no memory with it
+	var ops []engine.Op // a deep copy of the batch
 	for op := range batch.Ops() {
 		key := append([]byte{}, op.Key...)
 		value := append([]byte{}, op.Value...)
@@ -159,7 +159,7 @@ func (s *spy) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batc
 	return s.e.Write(batch, engine.Synced)
 }
 
-// read counts one read, and calls onRead. The argument points to s.count.gets or s.count.moves.
+// read counts one read and calls onRead. count points to s.count.gets or s.count.moves.
 func (s *spy) read(count *int) {
 	s.mu.Lock()
 	*count++
@@ -171,14 +171,14 @@ func (s *spy) read(count *int) {
 	}
 }
 
-// failed counts a read that the test has made fail.
+// failed counts a read that failed because of an injected fault.
 func (s *spy) failed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.count.faults++
 }
 
-// spySnapshot is a snapshot that reports its calls to the spy, and fails as the spy says.
+// spySnapshot is a snapshot that reports its calls to the spy and fails when the spy tells it to.
 type spySnapshot struct {
 	s    *spy
 	snap engine.Snapshot
@@ -233,9 +233,8 @@ type spyIterator struct {
 	err        error
 }
 
-// move counts a move, and makes it by calling the function step, unless the spy's breakAt says that
-// the move fails. It spoils the previous key and value, and copies the new ones into the same
-// memory if they fit.
+// move counts a move and performs it by calling step, unless the spy's breakAt makes it fail. It
+// overwrites the previous key and value, then copies the new ones into the same memory if they fit.
 func (i *spyIterator) move(step func() bool) bool {
 	i.s.read(&i.s.count.moves)
 	i.moves++
@@ -252,7 +251,7 @@ func (i *spyIterator) move(step func() bool) bool {
 	return ok
 }
 
-// spoil overwrites the memory that Key and Value have returned.
+// spoil overwrites the memory returned by Key and Value.
 func (i *spyIterator) spoil() {
 	for _, p := range [][]byte{i.key[:cap(i.key)], i.value[:cap(i.value)]} {
 		for at := range p {

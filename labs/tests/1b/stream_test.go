@@ -10,7 +10,8 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// Short names for the generated types. A type such as inRawBatchGet wraps a request for a frame.
+// Short names for the generated types. A type such as inRawBatchGet wraps a request for use in a
+// frame.
 type (
 	request  = tikvpb.BatchCommandsRequest_Request
 	response = tikvpb.BatchCommandsResponse_Response
@@ -27,7 +28,7 @@ type (
 	inRawScan        = tikvpb.BatchCommandsRequest_Request_RawScan
 )
 
-// frame sends a frame and returns the responses to its requests by id.
+// frame sends a frame and returns the responses to its requests, keyed by id.
 func (h *harness) frame(stream tikvpb.Tikv_BatchCommandsClient, ids []uint64, reqs []*request) map[uint64]*response {
 	h.t.Helper()
 	if err := stream.Send(&tikvpb.BatchCommandsRequest{Requests: reqs, RequestIds: ids}); err != nil {
@@ -86,8 +87,8 @@ func TestBatchCommandsAnswersEachRequest(t *testing.T) {
 		{Cmd: &inEmpty{Empty: &tikvpb.BatchCommandsEmptyRequest{TestId: 21}}},
 	})
 
-	// want fails the test unless the response with this id is right. A getter such as GetRawPut
-	// returns nil if the response has another type.
+	// want fails the test unless the response with this id is correct. A getter such as GetRawPut
+	// returns nil if the response has a different type.
 	want := func(id uint64, what string, right bool) {
 		t.Helper()
 		if !right {
@@ -126,7 +127,7 @@ func TestBatchCommandsAnswersEachRequest(t *testing.T) {
 }
 
 // TestBatchCommandsRunsRequestsConcurrently checks that a blocked request doesn't delay the
-// responses to the other requests of its frame.
+// responses to other requests in the same frame.
 func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 	h := newHarness(t, answered)
 	h.put("a", "1")
@@ -149,7 +150,7 @@ func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// All gets are answered while the put's write is blocked.
+	// All gets receive responses while the put's write is blocked.
 	seen := map[uint64]bool{}
 	for len(seen) < gets {
 		r, err := stream.Recv()
@@ -168,7 +169,7 @@ func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 		}
 	}
 
-	// The put is answered after its write.
+	// The put's response follows its write.
 	close(release)
 	r, err := stream.Recv()
 	onlyThePut := err == nil && len(r.GetRequestIds()) == 1 && r.GetRequestIds()[0] == putID

@@ -17,16 +17,16 @@ import (
 func TestCompareAndSwap(t *testing.T) {
 	missing := "(missing)"
 	for _, c := range []struct {
-		present string // the value of the key before the swap; "(missing)" if it has none
+		present string // the key's value before the swap, or "(missing)" if it has none
 		swap    swap
 		succeed bool
 	}{
 		{missing, swap{absent: true, value: "new"}, true},
 		{missing, swap{absent: true, value: ""}, true},
-		{missing, swap{previous: "", value: "new"}, false}, // missing is not empty
+		{missing, swap{previous: "", value: "new"}, false}, // missing is not the same as empty
 		{missing, swap{previous: "old", value: "new"}, false},
 		{"", swap{previous: "", value: "new"}, true},
-		{"", swap{absent: true, value: "new"}, false}, // empty is not missing
+		{"", swap{absent: true, value: "new"}, false}, // empty is not the same as missing
 		{"", swap{previous: "old", value: "new"}, false},
 		{"old", swap{previous: "old", value: "new"}, true},
 		{"old", swap{previous: "old", value: ""}, true},
@@ -52,7 +52,7 @@ func TestCompareAndSwap(t *testing.T) {
 			h.fail(fmt.Sprintf("succeed %v: the key is %s", c.succeed, c.present),
 				fmt.Sprintf("succeed %v", r.GetSucceed()))
 		}
-		// The response has the previous value whether or not the swap succeeds.
+		// The response includes the previous value whether or not the swap succeeds.
 		wasMissing := c.present == missing
 		if r.GetPreviousNotExist() != wasMissing {
 			h.fail(fmt.Sprintf("previous_not_exist %v: the key is %s", wasMissing, c.present),
@@ -77,8 +77,8 @@ func TestCompareAndSwap(t *testing.T) {
 	}
 }
 
-// blockFirstWrite makes the first Write of the storage wait until the test closes the channel
-// release. The channel reached is closed when that Write begins.
+// blockFirstWrite makes the storage's first Write block until the test closes release. The reached
+// channel is closed when that Write begins.
 func (h *harness) blockFirstWrite() (reached, release chan struct{}) {
 	reached = make(chan struct{})
 	release = make(chan struct{})
@@ -113,7 +113,7 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 		// Start the compare-and-swap, and wait until its write blocks.
 		first := make(chan *kvrpcpb.RawCASResponse, 1)
 		h.step(`RawCompareAndSwap("k": if "old" then "first"); the storage is writing its batch`)
-		var firstErr error // may be read after a receive from first
+		var firstErr error // safe to read after receiving from first
 		go func() {
 			r, err := h.kv.RawCompareAndSwap(h.ctx(), swap{key: "k", previous: "old", value: "first"}.request())
 			firstErr = err
@@ -127,7 +127,7 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 				"no batch, and "+failureOf(r, firstErr).String())
 		}
 
-		// Start the second request, and give it the time to overtake the first one.
+		// Start the second request and give it time to overtake the first.
 		var secondResponse anyResponse
 		var secondErr error
 		secondDone := make(chan struct{})
@@ -141,7 +141,7 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 		case <-time.After(30 * time.Millisecond):
 		}
 
-		// Let both requests end.
+		// Let both requests finish.
 		close(release)
 		h.step("the storage has written the first batch")
 		firstResponse := <-first
@@ -176,9 +176,9 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 	}
 }
 
-// TestCompareAndSwapWaitsForWrites blocks a plain write while a compare-and-swap of its key starts.
-// The compare-and-swap must wait. Otherwise it would read the old value, succeed, and overwrite the
-// result of the plain write.
+// TestCompareAndSwapWaitsForWrites blocks a plain write and starts a compare-and-swap on the same
+// key. The compare-and-swap must wait. Otherwise it would read the old value, succeed, and
+// overwrite the result of the plain write.
 func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 	for _, c := range []struct {
 		call
@@ -193,8 +193,8 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 		h.put("k", "old")
 		h.store.reset()
 
-		// The first batch is the plain write. A second batch is the write of the swap.
-		reached := make(chan struct{})  // closed when the first batch arrives at the storage
+		// The first batch is the plain write. A second batch, if any, is the swap's write.
+		reached := make(chan struct{})  // closed when the first batch reaches the storage
 		compared := make(chan struct{}) // closed when a second batch arrives
 		letWrite := make(chan struct{}) // closed to let the first batch be written
 		letSwap := make(chan struct{})  // closed to let the second batch be written
@@ -261,9 +261,9 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 	}
 }
 
-// The sweep (SweepExpired) finds expired pairs, reads them a second time under their latches, and
-// deletes the pairs that are still expired. It must not delete a pair that a client has written in
-// the meantime.
+// The sweep (SweepExpired) finds expired pairs, rereads them while holding their latches, and
+// deletes those that are still expired. It must not delete a pair that a client has written in the
+// meantime.
 func TestSweepKeepsRewrittenPairs(t *testing.T) {
 	for _, key := range []string{"a", "b", "c"} {
 		checkPutDuringSweep(withExpiredPairs(t), key)
@@ -271,7 +271,7 @@ func TestSweepKeepsRewrittenPairs(t *testing.T) {
 	checkSweepAfterRewrite(withExpiredPairs(t))
 }
 
-// withExpiredPairs returns a service whose pairs a, b and c have expired.
+// withExpiredPairs returns a service in which pairs a, b and c have expired.
 func withExpiredPairs(t *testing.T) *harness {
 	h := newHarness(t, atomicSwap)
 	for _, k := range []string{"a", "b", "c"} {
@@ -285,7 +285,8 @@ func withExpiredPairs(t *testing.T) *harness {
 	return h
 }
 
-// checkPutDuringSweep checks that a pair remains if it is rewritten while the sweep deletes it.
+// checkPutDuringSweep checks that a pair survives if it is rewritten while the sweep is deleting
+// it.
 func checkPutDuringSweep(h *harness, key string) {
 	type result struct {
 		removed int
@@ -329,7 +330,7 @@ func checkPutDuringSweep(h *harness, key string) {
 			h.fail("both requests finish", fmt.Sprintf("one is still waiting after %v", testTimeout))
 		}
 	}
-	h.requireValue("", key, "new") // the sweep latches all of its keys, not only the first
+	h.requireValue("", key, "new") // the sweep latches all of its keys, not just the first
 	h.requireAllClosed()
 }
 
@@ -344,7 +345,7 @@ func checkSweepAfterRewrite(h *harness) {
 		}
 		var b engine.Batch
 		for _, k := range []string{"a", "b", "c"} {
-			const now = 0 // irrelevant without a time to live
+			const now = 0 // irrelevant without a TTL
 			put, err := raw.Put(engine.Raw, []byte(k), []byte("new"), raw.NoTTL, now)
 			if err != nil {
 				t.Error(err)
@@ -395,11 +396,11 @@ func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 	h.requireAllClosed()
 }
 
-// increment adds 1 to the number at key, the given number of times. It repeats each swap that
-// another client has overtaken, and stops at the first request that fails. So it needs at most as
-// many attempts as all clients together have increments, which is the argument total.
+// increment adds 1 to the number at key the given number of times. It retries any swap that loses a
+// race with another client, and stops at the first failed request. It therefore needs at most total
+// attempts, where total is the number of increments across all clients.
 func (h *harness) increment(ctx context.Context, key string, times, total int) failure {
-	current := "0" // the last value that this client has seen
+	current := "0" // the last value this client saw
 	for done, attempts := 0, 0; done < times; attempts++ {
 		if attempts == total {
 			return failure{text: "swaps keep failing, although no other client has changed the number"}
@@ -421,8 +422,8 @@ func (h *harness) increment(ctx context.Context, key string, times, total int) f
 	return failure{}
 }
 
-// TestCompareAndSwapReleasesItsLatch lets swaps of one key fail in each possible way. If one of
-// them kept the key's latch, the next request would wait until its deadline.
+// TestCompareAndSwapReleasesItsLatch makes swaps on one key fail in every possible way. If one of
+// them kept the key's latch, the next request would block until its deadline.
 func TestCompareAndSwapReleasesItsLatch(t *testing.T) {
 	h := newHarness(t, atomicSwap)
 	h.put("k", "1")

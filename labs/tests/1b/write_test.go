@@ -1,4 +1,4 @@
-// Writes: each request is one batch, also across a crash.
+// Writes: each request is one batch, even across a crash.
 
 package stage1b_test
 
@@ -11,8 +11,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// requireOneBatch checks that the service has written exactly one batch since the storage's last
-// reset, with this number of operations. Then it resets the storage's counts.
+// requireOneBatch checks that the service has written exactly one batch, with the given number of
+// operations, since the storage was last reset. It then resets the storage's counts.
 func (h *harness) requireOneBatch(operations int) {
 	h.t.Helper()
 	_, batches := h.store.counted()
@@ -90,8 +90,8 @@ func TestDeleteRangeExcludesEndKey(t *testing.T) {
 }
 
 // TestWritesAreAtomicAcrossACrash sends requests that each set all keys to the request's number,
-// and crashes the disk during the last request. After the restart all keys must have the same
-// number: the number of the last acknowledged request, or of the interrupted one.
+// and crashes the disk during the last one. After the restart, all keys must hold the same number:
+// that of either the last acknowledged request or the interrupted one.
 func TestWritesAreAtomicAcrossACrash(t *testing.T) {
 	for round := range 8 {
 		h := newHarness(t, durable)
@@ -102,13 +102,13 @@ func TestWritesAreAtomicAcrossACrash(t *testing.T) {
 			}
 			return pairs
 		}
-		acked := 4 + round // the number of requests before the crash; it differs in each round
+		acked := 4 + round // the number of requests before the crash; varies by round
 		for n := 1; n <= acked; n++ {
 			h.batchPut(numbered(n)...)
 		}
 
-		// The last write reaches the engine, but the process crashes before it is synced. To
-		// imitate that, the hook writes the batch without a sync, and then the storage's Write
+		// The last write reaches the engine, but the process crashes before the write is synced. To
+		// simulate this, the hook writes the batch without a sync, and then the storage's Write
 		// fails.
 		h.store.writeErr = errDisk
 		h.store.onWrite = func(int) {
@@ -145,7 +145,7 @@ func TestWritesAreAtomicAcrossACrash(t *testing.T) {
 	}
 }
 
-// The Context of a request names its region. The service must pass it to each call of the storage.
+// A request's Context identifies its region. The service must pass it to every storage call.
 func TestRequestContextReachesStorage(t *testing.T) {
 	h := newHarness(t, reported)
 	rc := &kvrpcpb.Context{RegionId: 7, Term: 3}
@@ -182,7 +182,7 @@ func TestRequestContextReachesStorage(t *testing.T) {
 		if len(h.store.contexts) == 0 {
 			h.fail("the service calls the storage", "no call")
 		}
-		for _, rc := range h.store.contexts { // compare-and-swap calls the storage twice: for a snapshot, and to write
+		for _, rc := range h.store.contexts { // compare-and-swap makes two storage calls: a snapshot and a write
 			if rc.GetRegionId() != 7 {
 				h.fail("the storage receives the request's context, which it uses to check the region",
 					fmt.Sprintf("region_id %d", rc.GetRegionId()))

@@ -1,8 +1,8 @@
 // The candidate's side of an election: its requests, how it counts the responses, and when it gives
-// up. Most tests run only node 1, and make the messages of the other nodes by hand.
+// up. Most tests run only node 1 and build the other nodes' messages by hand.
 //
-// logOf(conf, 1, 1, 3) is a disk whose log has entries of these terms, and whose current term is
-// the last of them. voteResp(from, term, granted) is a response to a vote request. 3/2 is the entry
+// logOf(conf, 1, 1, 3) is a disk whose log entries have these terms and whose current term is the
+// last of them. voteResp(from, term, granted) is a response to a vote request. 3/2 is the entry
 // with index 3 and term 2. An election timeout is 10 to 19 ticks.
 
 package stage2aa_test
@@ -16,8 +16,8 @@ import (
 )
 
 // isRequestOfTerm4 reports whether m is the request that the next two tests expect: for term 4,
-// from a node whose log ends at 3/3, and without Force, which only an election after a leadership
-// transfer sets.
+// from a node whose log ends at 3/3, and without Force, which is set only in an election after a
+// leadership transfer.
 func isRequestOfTerm4(m raft.Message) bool {
 	rightLogEnd := m.Index == 3 && m.LogTerm == 3
 	return m.Term == 4 && rightLogEnd && !m.Force
@@ -67,7 +67,7 @@ func TestPreCandidateKeepsTermAndVote(t *testing.T) {
 		c.Broken("no change without responses, even after many tries: "+formatHardState(before), n.Describe())
 	}
 
-	// A quorum grants the pre-vote: the election begins.
+	// A quorum grants the pre-vote, so the election begins.
 	n = n.Restart()
 	n.MustCampaign()
 	ms = n.Receive(raft.Message{Type: raft.MsgPreVoteResp, From: 3, Term: 4})
@@ -108,16 +108,16 @@ func TestGrantedPreVoteLeavesVoteFree(t *testing.T) {
 	}
 }
 
-// A node in term 6 rejects pre-votes. The rejection carries term 6, so that an outdated
-// pre-candidate learns it. But it never carries less than the pre-candidate's own term, which is
-// one below the requested term. Silence is no rejection, because a response also carries the commit
-// index: see raft/election_commit.go.
+// A node in term 6 rejects pre-votes. The rejection carries term 6 so that a stale pre-candidate
+// learns that term. However, it never carries a term lower than the pre-candidate's own, which is
+// one below the requested term. Staying silent doesn't count as rejecting, because a response also
+// carries the commit index (see raft/election_commit.go).
 func TestRejectedPreVoteCarriesTerm(t *testing.T) {
 	c := newCluster(t, terms)
 	disk := logOf(votersUpTo(3), 1, 1)
 	disk.SetHardState(raft.HardState{Term: 6})
 	n := c.Start(1, disk)
-	for _, asked := range []uint64{5, 6} { // these terms are not after the node's term
+	for _, asked := range []uint64{5, 6} { // neither term is higher than the node's
 		ms := n.Receive(raft.Message{Type: raft.MsgPreVote, From: 2, Term: asked, Index: 9, LogTerm: 1})
 		if len(find(ms, raft.MsgPreVoteResp, 2)) == 0 {
 			c.Broken("a rejection with term 6. Node 2 has the better log, and will request this term forever unless "+
@@ -138,14 +138,14 @@ func TestRejectedPreVoteCarriesTerm(t *testing.T) {
 		}
 	}
 
-	// A pre-candidate in term 1 that gets such a rejection enters term 6.
+	// A pre-candidate in term 1 that receives such a rejection moves to term 6.
 	late := c.Start(2, logOf(votersUpTo(3), 1))
 	late.MustCampaign()
 	late.Receive(raft.Message{Type: raft.MsgPreVoteResp, From: 1, Term: 6, Reject: true})
 	late.MustBe(raft.StateFollower, 6)
 }
 
-// Pre-votes for another term don't answer this node's request.
+// Pre-votes for a different term aren't responses to this node's request.
 func TestPreVotesForOtherTermsAreIgnored(t *testing.T) {
 	c := newCluster(t, majority)
 	n := c.StartEmpty(1, votersUpTo(5))
@@ -156,7 +156,7 @@ func TestPreVotesForOtherTermsAreIgnored(t *testing.T) {
 		c.Broken("pre-votes for term 9 don't count for a node that requests them for term 1", n.Describe())
 	}
 
-	// A repeated pre-vote counts once.
+	// A duplicate pre-vote counts only once.
 	n.Receive(raft.Message{Type: raft.MsgPreVoteResp, From: 2, Term: 1},
 		raft.Message{Type: raft.MsgPreVoteResp, From: 2, Term: 1})
 	if n.Role() != raft.StatePreCandidate {
@@ -165,7 +165,7 @@ func TestPreVotesForOtherTermsAreIgnored(t *testing.T) {
 	n.Receive(raft.Message{Type: raft.MsgPreVoteResp, From: 3, Term: 1})
 	n.MustBe(raft.StateCandidate, 1)
 
-	// Further pre-votes arrive after the real election has begun.
+	// More pre-votes arrive after the real election has begun.
 	n.Receive(raft.Message{Type: raft.MsgPreVoteResp, From: 4, Term: 1},
 		raft.Message{Type: raft.MsgPreVoteResp, From: 5, Term: 1},
 		raft.Message{Type: raft.MsgPreVoteResp, From: 4, Term: 2})
@@ -174,16 +174,16 @@ func TestPreVotesForOtherTermsAreIgnored(t *testing.T) {
 	}
 }
 
-// Counting votes for all cluster sizes from 2 to 6 (§5.2).
+// Vote counting for all cluster sizes from 2 to 6 (§5.2).
 func TestQuorumOfVotesElectsLeader(t *testing.T) {
 	for size := 2; size <= 6; size++ {
 		for refusals := 0; refusals < size; refusals++ {
 			c := newCluster(t, majority)
 			n := c.StartEmpty(1, votersUpTo(size), noPreVote)
 			n.MustCampaign()
-			granted, refused := 1, 0 // the candidate has its own vote
+			granted, refused := 1, 0 // the candidate votes for itself
 			for id := 2; id <= size; id++ {
-				grant := id > 1+refusals // the refusals arrive first
+				grant := id > 1+refusals // the rejections arrive first
 				n.Receive(voteResp(uint64(id), 1, grant))
 				if grant {
 					granted++
@@ -195,7 +195,7 @@ func TestQuorumOfVotesElectsLeader(t *testing.T) {
 				switch {
 				case granted >= quorum:
 					want = raft.StateLeader
-				case size-refused < quorum: // even all remaining votes would not be enough
+				case size-refused < quorum: // even all the remaining votes wouldn't be enough
 					want = raft.StateFollower
 				}
 				if n.Role() != want {
@@ -234,9 +234,9 @@ func TestInvalidVotesAreIgnored(t *testing.T) {
 	n.MustCampaign()
 	n.MustCampaign()
 	n.MustBe(raft.StateCandidate, 2)
-	n.Receive(voteResp(2, 1, yes)) // a vote of the earlier term
+	n.Receive(voteResp(2, 1, yes)) // a vote from the earlier term
 	n.MustBe(raft.StateCandidate, 2)
-	n.Receive(voteResp(4, 2, yes), voteResp(9, 2, yes)) // a learner, and a node that is no member
+	n.Receive(voteResp(4, 2, yes), voteResp(9, 2, yes)) // a learner and a non-member
 	n.MustBe(raft.StateCandidate, 2)
 	n.Receive(voteResp(1, 2, yes)) // the candidate's own vote, again
 	n.MustBe(raft.StateCandidate, 2)
@@ -244,7 +244,7 @@ func TestInvalidVotesAreIgnored(t *testing.T) {
 	n.MustBe(raft.StateLeader, 2)
 }
 
-// A new campaign starts without votes.
+// A new campaign starts with no votes.
 func TestNewCampaignResetsVotes(t *testing.T) {
 	c := newCluster(t, majority)
 	n := c.StartEmpty(1, votersUpTo(5), noPreVote)
@@ -272,7 +272,7 @@ func TestJointElectionNeedsBothMajorities(t *testing.T) {
 	n.Receive(voteResp(4, 1, yes))
 	n.MustBe(raft.StateLeader, 1)
 
-	// On a second try, a majority of the outgoing voters rejects the candidate.
+	// On a second attempt, a majority of the outgoing voters rejects the candidate.
 	n = c.Start(1, logOf(conf), noPreVote)
 	n.MustCampaign()
 	n.Receive(voteResp(2, 1, no), voteResp(3, 1, no))
@@ -298,7 +298,7 @@ func TestCandidateFollowsLeaderOfItsTerm(t *testing.T) {
 	}
 }
 
-// A candidate that loses campaigns again after its timeout.
+// A candidate that loses an election campaigns again after its timeout.
 func TestLostElectionIsRetried(t *testing.T) {
 	for _, opts := range [][]option{{noPreVote}, nil} {
 		c := newCluster(t, stepDown)
@@ -319,8 +319,8 @@ func TestLostElectionIsRetried(t *testing.T) {
 	}
 }
 
-// Node 1 is not in its own configuration: it was removed. Such a node still campaigns, because the
-// others may need its uncommitted entries. Once it has lost an election, it must stop.
+// Node 1 has been removed, so it is not in its own configuration. Such a node still campaigns,
+// because the others may need its uncommitted entries. Once it has lost an election, it must stop.
 func TestRejectedRemovedNodeStopsCampaigning(t *testing.T) {
 	c := newCluster(t, stepDown)
 	n := c.Start(1, logOf(raft.ConfState{Voters: []uint64{2, 3}}, 1, 1), noPreVote)

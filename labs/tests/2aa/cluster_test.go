@@ -1,7 +1,7 @@
 // What a new leader does first, and elections in whole clusters.
 //
-// logOf(conf, 1, 1) is a disk whose log has entries of these terms, and whose current term is the
-// last of them. voteResp(from, term, granted) and heartbeat(from, term) are messages made by hand.
+// logOf(conf, 1, 1) is a disk whose log entries have these terms and whose current term is the last
+// of them. voteResp(from, term, granted) and heartbeat(from, term) are hand-built messages.
 // c.Nodes[i] is node i+1. An election timeout is 10 to 19 ticks.
 
 package stage2aa_test
@@ -47,10 +47,11 @@ func TestNewLeaderAppendsEmptyEntry(t *testing.T) {
 	}
 }
 
-// A leader checks every 10 ticks whether a quorum has responded. Its first check always passes, and
-// without responses it steps down at the second. These ticks must count from its victory, not from
-// the start of its campaign. Here a candidate wins after 9 ticks. Counted from the campaign, its
-// second check would come 11 ticks after the victory. So it must still lead after 15 ticks.
+// A leader checks every 10 ticks whether a quorum has responded. The first check always passes;
+// without responses, the leader steps down at the second. These ticks must be counted from when it
+// wins, not from when its campaign starts. Here a candidate wins after 9 ticks. Counting from the
+// campaign would put the second check 11 ticks after the win, so the test requires the node to
+// still be leader after 15.
 func TestNewLeaderRestartsItsTimers(t *testing.T) {
 	c := newCluster(t, newLeader)
 	n := c.StartEmpty(1, votersUpTo(3), noPreVote)
@@ -62,9 +63,9 @@ func TestNewLeaderRestartsItsTimers(t *testing.T) {
 	n.MustBe(raft.StateLeader, 1)
 }
 
-// Node 1 leads in term 1, and learns that node 3 has entry 1. Then it is deposed, and leads again
-// in term 3. In between the followers' logs may have changed, so it must forget what it knew about
-// them (§5.3).
+// Node 1 is the leader in term 1 and learns that node 3 has entry 1. It is then deposed and becomes
+// leader again in term 3. The followers' logs may have changed in between, so it must forget what
+// it knew about them (§5.3).
 func TestNewLeaderResetsProgress(t *testing.T) {
 	c := newCluster(t, newLeader)
 	n := c.StartEmpty(1, votersUpTo(3), noPreVote)
@@ -125,13 +126,13 @@ func TestFailedLeaderIsReplaced(t *testing.T) {
 	}
 }
 
-// Random timeouts resolve a split vote (§5.2).
+// Randomized timeouts resolve a split vote (§5.2).
 func TestSplitVoteIsResolved(t *testing.T) {
 	for seed := uint64(1); seed <= 20; seed++ {
 		c := newCluster(t, liveness)
 		ownRand := func(cfg *raft.Config) { cfg.Rand = rand.New(rand.NewPCG(seed, cfg.ID)) }
 		c.StartAll(votersUpTo(2), noPreVote, ownRand)
-		// Both nodes campaign before either gets the other's request.
+		// Both nodes campaign before either receives the other's request.
 		requests := c.Nodes[0].MustCampaign()
 		requests = append(requests, c.Nodes[1].MustCampaign()...)
 		c.Run(requests...)
@@ -145,7 +146,7 @@ func TestSplitVoteIsResolved(t *testing.T) {
 	}
 }
 
-// With pre-vote, an isolated node returns without disturbing the leader (dissertation §9.6).
+// With pre-vote, an isolated node rejoins without disrupting the leader (dissertation §9.6).
 func TestReturningNodeDoesNotDeposeLeader(t *testing.T) {
 	c := newCluster(t, preVote).StartAll(votersUpTo(3))
 	n := c.Elect(1)
@@ -162,8 +163,8 @@ func TestReturningNodeDoesNotDeposeLeader(t *testing.T) {
 	}
 }
 
-// A node in a higher term whose log is outdated can't win. The others must elect a leader that it
-// follows.
+// A node with a higher term but an outdated log can't win. The others must elect a leader that it
+// then follows.
 func TestNodeInHigherTermRejoins(t *testing.T) {
 	for _, opts := range [][]option{nil, {noPreVote}} {
 		c := newCluster(t, liveness).StartAll(votersUpTo(3), opts...)
@@ -181,8 +182,8 @@ func TestNodeInHigherTermRejoins(t *testing.T) {
 	}
 }
 
-// rules maps each invariant that the simulator in package rafttest checks to the rule of the
-// handout that a failure cites.
+// rules maps each invariant checked by the simulator in package rafttest to the handout rule that a
+// failure cites.
 var rules = map[string]string{
 	"election-safety":      oneLeader.Headline(),
 	"monotone":             terms.Headline(),
@@ -219,8 +220,8 @@ func TestElectionsUnderRestarts(t *testing.T) {
 	})
 }
 
-// A follower has forwarded a read to its leader, and gets no answer. When the follower becomes the
-// leader itself and has committed an entry, it must serve that read. For that it sends heartbeats.
+// A follower forwards a read to its leader and gets no response. Once the follower has become
+// leader itself and committed an entry, it must serve that read. To do so, it sends heartbeats.
 func TestNewLeaderServesItsForwardedReads(t *testing.T) {
 	c := newCluster(t, newLeader)
 	n := c.StartEmpty(1, votersUpTo(3), noPreVote)

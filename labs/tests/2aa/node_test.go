@@ -1,5 +1,5 @@
-// Helpers of this stage's tests, and the checks that run on every Ready: a term never falls, a vote
-// never changes within its term, and a vote is durable before it is sent.
+// Helpers for this stage's tests, and the checks that run on every Ready: the term never decreases,
+// a vote never changes within its term, and a vote is durable before it is sent.
 
 package stage2aa_test
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// Options for a node.
+// Node options.
 func noPreVote(cfg *raft.Config)           { cfg.DisablePreVote = true }
 func longElectionTimeout(cfg *raft.Config) { cfg.ElectionTicks, cfg.HeartbeatTicks = 100, 1 }
 func noCheckQuorum(cfg *raft.Config)       { cfg.DisableCheckQuorum = true }
@@ -21,7 +21,7 @@ func noCheckQuorum(cfg *raft.Config)       { cfg.DisableCheckQuorum = true }
 // voters returns the ids 1 to n.
 func voters(n int) []uint64 { return votersUpTo(n).Voters }
 
-// heartbeat returns a heartbeat with the commit index 0.
+// heartbeat returns a heartbeat with commit index 0.
 func heartbeat(from, term uint64) raft.Message { return raftharness.Heartbeat(from, term, 0) }
 
 // newCluster returns a cluster that checks every Ready.
@@ -39,7 +39,7 @@ func newCluster(t *testing.T, rule explain.Rule) *cluster {
 	return c
 }
 
-// checkHardState checks that the next hard state lowers no term and changes no vote.
+// checkHardState checks that the next hard state doesn't lower the term or change the vote.
 func checkHardState(n *node, next raft.HardState) {
 	n.Cluster.T.Helper()
 	before, _, _ := n.Disk.InitialState()
@@ -56,14 +56,13 @@ func checkHardState(n *node, next raft.HardState) {
 	}
 }
 
-// checkVotesAreDurable checks that the votes in messages are durable, so that a crash can't revoke
-// them.
+// checkVotesAreDurable checks that the votes in ms are durable, so that a crash can't revoke them.
 func checkVotesAreDurable(n *node, ms []raft.Message) {
 	n.Cluster.T.Helper()
 	hard, _, _ := n.Disk.InitialState()
 	for i := range ms {
 		m := &ms[i]
-		var candidate uint64 // the node that gets the vote in m
+		var candidate uint64 // the node that m votes for
 		switch {
 		case m.Type == raft.MsgVote:
 			candidate = n.ID
@@ -81,8 +80,8 @@ func checkVotesAreDurable(n *node, ms []raft.Message) {
 	}
 }
 
-// ticksUntilCampaign ticks until the node requests a vote or a pre-vote, and returns the number of
-// ticks, or limit+1 if it takes longer.
+// ticksUntilCampaign ticks the node until it requests a vote or a pre-vote. It returns the number
+// of ticks, or limit+1 if limit ticks aren't enough.
 func ticksUntilCampaign(n *node, limit int) int {
 	n.Cluster.T.Helper()
 	for i := 1; i <= limit; i++ {
@@ -94,7 +93,7 @@ func ticksUntilCampaign(n *node, limit int) int {
 	return limit + 1
 }
 
-// campaignAfter describes a result of ticksUntilCampaign with this limit.
+// campaignAfter describes the result of calling ticksUntilCampaign with the given limit.
 func campaignAfter(ticks, limit int) string {
 	if ticks > limit {
 		return fmt.Sprintf("no campaign within %d ticks", limit)
@@ -107,8 +106,8 @@ func voteRequests(ms []raft.Message) []raft.Message {
 	return append(find(ms, raft.MsgPreVote), find(ms, raft.MsgVote)...)
 }
 
-// response returns the last message in ms with the given type and receiver. There must be at least
-// one such message, and either all of them reject or none does.
+// response returns the last message in ms with the given type and recipient. There must be at least
+// one such message, and either all or none of them must be rejections.
 func response(n *node, ms []raft.Message, t raft.MessageType, to uint64) raft.Message {
 	n.Cluster.T.Helper()
 	got := find(ms, t, to)
@@ -123,8 +122,8 @@ func response(n *node, ms []raft.Message, t raft.MessageType, to uint64) raft.Me
 	return got[len(got)-1]
 }
 
-// grantsVote delivers a MsgVote or a MsgPreVote, and reports whether the node grants it. No
-// response means no.
+// grantsVote delivers a MsgVote or MsgPreVote and reports whether the node grants it. No response
+// counts as a refusal.
 func grantsVote(n *node, request raft.Message) bool {
 	n.Cluster.T.Helper()
 	ms := n.Receive(request)

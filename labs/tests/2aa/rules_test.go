@@ -1,5 +1,5 @@
-// Package stage2aa_test grades exercise 2aa: leader election, with messages made by hand and with
-// seeded clusters.
+// Package stage2aa_test grades exercise 2aa: leader election, using hand-built messages and seeded
+// clusters.
 //
 // rules_test.go holds the handout's rules; package raftharness is the test harness.
 package stage2aa_test
@@ -22,10 +22,10 @@ var (
 	voteResp, formatHardState = raftharness.VoteResp, raftharness.FormatHardState
 )
 
-// The last argument of voteResp(from, term, granted).
+// Values for the last argument to voteResp(from, term, granted).
 const yes, no = true, false
 
-// The rules of the handout 2aa.
+// The rules from handout 2aa.
 var (
 	terms = explain.Rule{ID: "INV-2aa.1",
 		Says: "A node's term never decreases. The node enters a later term as a follower, even if its member list is " +

@@ -1,10 +1,10 @@
 // The election timer: how long a node waits, what restarts the wait, and which nodes campaign at
 // all.
 //
-// ElectionTicks is 10, so a timeout is 10 to 19 ticks, and 9 ticks are always too few.
+// ElectionTicks is 10, so a timeout is 10 to 19 ticks, and 9 ticks are never enough.
 // ticksUntilCampaign(n, limit) returns limit+1 if the node doesn't campaign. logOf(conf, 1, 1) is a
-// disk whose log has entries of these terms. voteResp(from, term, granted) and heartbeat(from,
-// term) are messages made by hand.
+// disk whose log has entries with the given terms. voteResp(from, term, granted) and
+// heartbeat(from, term) are hand-built messages.
 
 package stage2aa_test
 
@@ -15,8 +15,8 @@ import (
 	"tinykv/raft"
 )
 
-// The election timeout is random within its range (§5.2). A node's id is the seed of its random
-// numbers, so the test tries 80 ids.
+// The election timeout is random within its range (§5.2). A node's id seeds its random number
+// generator, so the test tries 80 ids.
 func TestElectionTimeoutIsInRange(t *testing.T) {
 	seen := map[int]bool{}
 	for id := uint64(1); id <= 80; id++ {
@@ -36,12 +36,12 @@ func TestElectionTimeoutIsInRange(t *testing.T) {
 	}
 }
 
-// Each timeout of a node is random, and chosen once (§5.2).
+// Each of a node's timeouts is chosen at random, once per wait (§5.2).
 func TestElectionTimeoutIsRandomizedEachTime(t *testing.T) {
 	for _, opts := range [][]option{{longElectionTimeout}, {longElectionTimeout, noPreVote}} {
 		c := newCluster(t, timeouts)
 		n := c.StartEmpty(1, votersUpTo(3), opts...)
-		short, long := 1000, 0 // the shortest and the longest timeout so far
+		short, long := 1000, 0 // the shortest and longest timeouts so far
 		for range 60 {
 			ticks := ticksUntilCampaign(n, 400)
 			if ticks < 100 || ticks > 199 {
@@ -58,7 +58,7 @@ func TestElectionTimeoutIsRandomizedEachTime(t *testing.T) {
 	}
 }
 
-// A campaign restarts the election timer, also one that the application has started.
+// A campaign restarts the election timer, even if the application started the campaign.
 func TestCampaignRestartsElectionTimer(t *testing.T) {
 	for _, opts := range [][]option{{noPreVote}, nil} {
 		c := newCluster(t, timeouts)
@@ -87,8 +87,8 @@ func TestHeartbeatResetsElectionTimer(t *testing.T) {
 	c.Check(ticks <= 20, "a campaign within 20 ticks of the last heartbeat", "none")
 }
 
-// In each term the node gets 27 ticks, more than any timeout. It grants a vote after 9 ticks, and
-// repeats that vote after 18 ticks. So it must never campaign.
+// In each term the node ticks 27 times, longer than any timeout. It grants a vote after 9 ticks and
+// repeats that vote after 18, so it must never campaign.
 func TestGrantedVoteResetsElectionTimer(t *testing.T) {
 	c := newCluster(t, timeouts)
 	n := c.StartEmpty(1, votersUpTo(5), noPreVote, noCheckQuorum)
@@ -113,7 +113,7 @@ func TestGrantedVoteResetsElectionTimer(t *testing.T) {
 	}
 }
 
-// A candidate that can't win must not prevent the campaign of a node that can.
+// A candidate that can't win must not keep a node that can win from campaigning.
 func TestRejectedVoteKeepsElectionTimer(t *testing.T) {
 	c := newCluster(t, timeouts)
 	n := c.Start(1, logOf(votersUpTo(3), 1, 1), noPreVote)
@@ -123,7 +123,7 @@ func TestRejectedVoteKeepsElectionTimer(t *testing.T) {
 		if len(voteRequests(n.Drain())) > 0 {
 			return // the node campaigns in time
 		}
-		// The node rejects this request, because the log of node 3 is too short.
+		// The node rejects this request because node 3's log is too short.
 		grantsVote(n, raft.Message{Type: raft.MsgVote, From: 3, Term: 2, Index: 1, LogTerm: 1})
 	}
 	c.Broken("a campaign within 19 ticks, even though node 3 keeps requesting votes it can't get", "no campaign")

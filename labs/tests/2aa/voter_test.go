@@ -1,9 +1,9 @@
-// The voter's side of an election, and how a node treats messages of other terms. Most tests run
-// only one node, and make the messages of the other nodes by hand.
+// The voter's side of an election, and how a node handles messages from other terms. Most tests run
+// only one node and build the other nodes' messages by hand.
 //
-// In a vote request, Index and LogTerm are the candidate's last entry. Many tests use Index 9 to
-// give the candidate a longer log than the voter has. logOf(conf, 1, 1) is a disk whose log has
-// entries of these terms, and whose current term is the last of them. The other messages are
+// In a vote request, Index and LogTerm identify the candidate's last entry. Many tests use Index 9
+// to give the candidate a longer log than the voter's. logOf(conf, 1, 1) is a disk whose log has
+// entries with the given terms, the last of which is its current term. The other messages are
 // heartbeat(from, term) and voteResp(from, term, granted).
 
 package stage2aa_test
@@ -53,7 +53,7 @@ func TestVoteRequestKeepsLeaderOfTerm(t *testing.T) {
 	c := newCluster(t, stickiness)
 	n := c.StartEmpty(1, votersUpTo(3), noCheckQuorum)
 	n.Receive(heartbeat(2, 3))
-	// Node 3 can't win term 3, so either answer is right.
+	// Node 3 can't win term 3, so either response is correct.
 	grantsVote(n, raft.Message{Type: raft.MsgVote, From: 3, Term: 3, Index: 9, LogTerm: 3})
 	c.Check(n.Lead() == 2 && n.Term() == 3, "a follower of node 2 in term 3", "%s", n.Describe())
 }
@@ -73,7 +73,7 @@ func TestVoteSurvivesRestart(t *testing.T) {
 		c.Broken("granted again to node 2", "rejected")
 	}
 
-	// A new node 1 votes for itself, and restarts.
+	// A new node 1 votes for itself and restarts.
 	n = c.StartEmpty(1, votersUpTo(3), noPreVote)
 	n.MustCampaign()
 	n = n.Restart()
@@ -82,10 +82,11 @@ func TestVoteSurvivesRestart(t *testing.T) {
 	}
 }
 
-// Which log is more up to date (§5.4.1): the higher last term, and with equal terms the longer log.
+// The log with the higher last term is more up to date; if the terms are equal, the longer log is
+// (§5.4.1).
 func TestVoteNeedsUpToDateLog(t *testing.T) {
 	tests := []struct {
-		voterIndex  int    // the voter's last entry has this index, and term 2
+		voterIndex  int    // the index of the voter's last entry, whose term is 2
 		index, term uint64 // the candidate's last entry
 		want        bool   // whether the vote is granted
 		why         string
@@ -146,8 +147,8 @@ func TestCandidateOfEarlierTermIsRejected(t *testing.T) {
 	c.Check(granted, "a vote for the same candidate in term 4", "no vote")
 }
 
-// A node in term 4 gets heartbeats and an append from the leader of term 3. They must not change
-// its leader, its log or its election timer.
+// A node in term 4 receives heartbeats and an append from the leader of term 3. They must not
+// change its leader, its log or its election timer.
 func TestLeaderOfEarlierTermIsRejected(t *testing.T) {
 	c := newCluster(t, terms)
 	n := c.Start(1, logOf(votersUpTo(3), 1, 4))
@@ -173,11 +174,11 @@ func TestLeaderOfEarlierTermIsRejected(t *testing.T) {
 	}
 }
 
-// A node of any role that receives a higher term enters it as a follower (§5.1).
+// Whatever its role, a node that sees a higher term becomes a follower in that term (§5.1).
 func TestHigherTermMakesFollower(t *testing.T) {
 	messages := []struct {
 		m    raft.Message
-		lead uint64 // the leader that the node knows afterwards
+		lead uint64 // the node's known leader afterwards
 	}{
 		{heartbeat(2, 7), 2},
 		{raft.Message{Type: raft.MsgApp, From: 2, Term: 7}, 2},
@@ -202,7 +203,7 @@ func TestHigherTermMakesFollower(t *testing.T) {
 	}
 }
 
-// startInRole starts node 1 of three voters, and gives it the role.
+// startInRole starts node 1 as one of three voters and puts it in the given role.
 func startInRole(c *cluster, role raft.StateType) *node {
 	c.T.Helper()
 	switch role {
@@ -232,8 +233,8 @@ func TestVoteRequestOfSameTermDoesNotDeposeLeader(t *testing.T) {
 	}
 }
 
-// MsgTimeoutNow tells a node to campaign at once. It may be the first message that the node gets
-// from the leader of term 4. The node must accept that leader, and campaign in term 5.
+// MsgTimeoutNow tells a node to campaign immediately. It may be the first message the node receives
+// from the leader of term 4. The node must accept that leader and campaign in term 5.
 func TestLeaderOfLaterTermIsKnown(t *testing.T) {
 	c := newCluster(t, terms)
 	n := c.StartEmpty(1, votersUpTo(3))
@@ -253,8 +254,8 @@ func TestLeaderOfLaterTermIsKnown(t *testing.T) {
 	n.MustBe(raft.StateCandidate, 5)
 }
 
-// Leader stickiness: a node that has heard from its leader within the last ElectionTicks (10) gives
-// no vote and no pre-vote. That protects a working leader (§6; dissertation §4.2.3).
+// Leader stickiness: a node that has heard from its leader within the last ElectionTicks (10)
+// doesn't grant votes or pre-votes. This protects a working leader (§6; dissertation §4.2.3).
 func TestNoVoteWhileLeaderIsAlive(t *testing.T) {
 	c := newCluster(t, stickiness)
 	n := c.StartEmpty(1, votersUpTo(3))
@@ -269,7 +270,7 @@ func TestNoVoteWhileLeaderIsAlive(t *testing.T) {
 			n.Describe()+", sends "+format(ms))
 	}
 
-	// The leader itself refuses, too.
+	// The leader itself also refuses.
 	c = newCluster(t, stickiness).StartAll(votersUpTo(3))
 	lead := c.Elect(1)
 	granted := grantsVote(lead, raft.Message{Type: raft.MsgVote, From: 3, Term: 9, Index: 9, LogTerm: 1})
@@ -284,7 +285,7 @@ func TestNoVoteWhileLeaderIsAlive(t *testing.T) {
 func TestVotesAfterLeaderFallsSilent(t *testing.T) {
 	c := newCluster(t, stickiness)
 	for _, kind := range []raft.MessageType{raft.MsgPreVote, raft.MsgVote} {
-		// The node is a learner, so that it doesn't campaign itself during the 20 ticks.
+		// The node is a learner so that it won't start its own campaign during the 20 ticks.
 		n := c.Start(4, logOf(raft.ConfState{Voters: voters(3), Learners: []uint64{4}}))
 		n.Receive(heartbeat(2, 1))
 		n.TickN(20)
@@ -299,8 +300,8 @@ func TestVotesAfterLeaderFallsSilent(t *testing.T) {
 	}
 }
 
-// After a leadership transfer the target campaigns on behalf of the leader. Its request has Force,
-// so a node votes although it has just heard from that leader.
+// After a leadership transfer, the target campaigns on the leader's behalf. Its request has Force
+// set, so a node votes even though it has just heard from that leader.
 func TestForcedVoteOverridesStickiness(t *testing.T) {
 	c := newCluster(t, stickiness)
 	n := c.StartEmpty(1, votersUpTo(3))

@@ -1,5 +1,5 @@
-// Replication in whole clusters. A log is written as the list of its entries' terms, from index 1
-// on. c.Nodes[i] is node i+1.
+// Replication in whole clusters. A log is written as the list of its entries' terms, starting at
+// index 1. c.Nodes[i] is node i+1.
 
 package stage2ab_test
 
@@ -13,13 +13,11 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// linear is the option with which a leader ignores the hint in a rejection, and goes back by one
-// entry.
+// linear is an option that makes a leader ignore the hint in a rejection and go back one entry.
 func linear(cfg *raft.Config) { cfg.LinearBacktrack = true }
 
-// pair starts three nodes. The argument mine is the log of node 1, and the argument theirs is the
-// log of node 2. Node 3 has an empty log. Node 1 wins the election, in the term after the highest
-// term of both logs.
+// pair starts three nodes: node 1 with the log mine, node 2 with the log theirs, and node 3 with an
+// empty log. Node 1 wins the election in the term after the highest term in either log.
 func pair(c *cluster, mine, theirs []uint64, opts ...option) {
 	c.T.Helper()
 	own := logOf(votersUpTo(3), mine...)
@@ -34,7 +32,7 @@ func pair(c *cluster, mine, theirs []uint64, opts ...option) {
 	c.Elect(1)
 }
 
-// Every follower of figure 7 in the Raft paper ends up with the leader's log.
+// Every follower in figure 7 of the Raft paper ends up with the leader's log.
 func TestFigure7(t *testing.T) {
 	mine := []uint64{1, 1, 1, 4, 4, 5, 5, 6, 6, 6}
 	for name, theirs := range explain.InOrder(map[string][]uint64{
@@ -50,7 +48,7 @@ func TestFigure7(t *testing.T) {
 			c.Logf("figure 7 (%s): a follower whose log has terms %v", name, theirs)
 			pair(c, mine, theirs, opts...)
 			c.Tick(3)
-			want := append(slices.Clone(mine), c.Nodes[0].Term()) // with the new leader's empty entry
+			want := append(slices.Clone(mine), c.Nodes[0].Term()) // plus the new leader's empty entry
 			for _, n := range c.Nodes {
 				hasLog(n, want...)
 				committed(n, uint64(len(want)))
@@ -59,7 +57,7 @@ func TestFigure7(t *testing.T) {
 	}
 }
 
-// A hundred conflicting entries of one term cost one round trip (end of §5.3).
+// A hundred conflicting entries from the same term cost one round trip (end of §5.3).
 func TestRejectionsSkipTerms(t *testing.T) {
 	hundred := func(term uint64) []uint64 { return slices.Repeat([]uint64{term}, 100) }
 	mine := slices.Concat(hundred(1), hundred(4))
@@ -70,14 +68,15 @@ func TestRejectionsSkipTerms(t *testing.T) {
 	if n := len(rejected); n > 6 {
 		c.Broken("at most 6 rejections for a log that differs in two terms", fmt.Sprint(n))
 	}
-	hasLog(c.Nodes[1], append(mine, 5)...) // with the empty entry of the leader, whose term is 5
+	hasLog(c.Nodes[1], append(mine, 5)...) // plus the leader's empty entry from term 5
 }
 
-// With LinearBacktrack the leader ignores the hint, and the logs converge too.
+// With LinearBacktrack, the leader ignores the hint, and the logs still converge.
 func TestLinearBacktrackStepsByOne(t *testing.T) {
 	c := newCluster(t, convergence)
 	n, _ := leader(c, 3, []uint64{1, 1, 1, 1}, linear)
-	// Node 2 rejects the append after entry 4. Its hint, 0, would send the leader to the start.
+	// Node 2 rejects the append after entry 4. Its hint, 0, would send the leader back to the
+	// start.
 	sent := n.Receive(reject(2, 2, 4, 0, 0))
 	ms := find(sent, raft.MsgApp, 2)
 	if len(ms) != 1 || ms[0].Index == 0 || ms[0].Index > 3 {
@@ -106,7 +105,7 @@ func TestThreeNodesReplicate(t *testing.T) {
 	}
 }
 
-// An isolated leader returns with entries that no other node has.
+// An isolated leader rejoins with entries that no other node has.
 func TestUncommittedEntriesOfDeposedLeaderAreReplaced(t *testing.T) {
 	c := newCluster(t, safety).StartAll(votersUpTo(3))
 	old := c.Elect(1)
@@ -114,9 +113,9 @@ func TestUncommittedEntriesOfDeposedLeaderAreReplaced(t *testing.T) {
 	old.MustPropose("lost 1")
 	old.MustPropose("lost 2")
 	c.Run()
-	committed(old, 1) // only the empty entry of its term
+	committed(old, 1) // only the empty entry from its term
 
-	// 60 ticks pass on nodes 2 and 3, and one of them becomes the leader.
+	// Nodes 2 and 3 tick 60 times, and one of them becomes the leader.
 	c.Tick(60, 2, 3)
 	var lead *node
 	for _, n := range c.Nodes[1:] {
@@ -139,8 +138,8 @@ func TestUncommittedEntriesOfDeposedLeaderAreReplaced(t *testing.T) {
 	}
 }
 
-// rules maps each invariant that the simulator in package rafttest checks to the rule of the
-// handout that a failure cites.
+// rules maps each invariant checked by the simulator in package rafttest to the handout rule that a
+// failure cites.
 var rules = map[string]string{
 	"log-matching":         matching.Headline(),
 	"state-machine-safety": safety.Headline(),
@@ -175,8 +174,8 @@ func TestReplicationWithSmallLimits(t *testing.T) {
 		MustCover: []string{"log truncated"},
 		Options: rafttest.Options{
 			Config: raft.Config{MaxInflightMessages: 1, MaxMessageBytes: 30, LinearBacktrack: true},
-			// A follower can lack hundreds of entries. With these limits each of them takes a round
-			// trip to find, and another one to send.
+			// A follower may be missing hundreds of entries. With these limits, each entry takes
+			// one round trip to find and another to send.
 			LivenessTicks: 1600,
 		},
 	})

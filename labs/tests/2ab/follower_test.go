@@ -1,11 +1,11 @@
-// The follower's side of replication. The tests run only node 1, and make the appends of its leader
-// by hand:
+// The follower's side of replication. The tests run only node 1 and build its leader's appends by
+// hand:
 //
 //	app(term, previous index, previous term, commit, terms of new entries...)
 //
 // 2/1 is the entry with index 2 and term 1. For example, app(3, 2, 1, 0, 3, 3) comes from the
-// leader of term 3. It has the entries 3/3 and 4/3, which follow the entry 2/1, and the commit
-// index 0. A log is written as the list of its entries' terms, from index 1 on.
+// leader of term 3. It carries commit index 0 and entries 3/3 and 4/3, which follow entry 2/1. A
+// log is written as the list of its entries' terms, starting at index 1.
 
 package stage2ab_test
 
@@ -20,13 +20,13 @@ import (
 	"tinykv/raft"
 )
 
-// follower starts node 1 of three, with a log of these terms.
+// follower starts node 1 of three. Its log has the given terms.
 func follower(c *cluster, logTerms ...uint64) *node {
 	c.T.Helper()
 	return c.Start(1, logOf(votersUpTo(3), logTerms...))
 }
 
-// newcomer starts node 1 without members, as every new replica begins. Its log has these terms.
+// newcomer starts node 1 with no members, like every new replica. Its log has the given terms.
 func newcomer(c *cluster, logTerms ...uint64) *node {
 	c.T.Helper()
 	c.Logf("node 1 was just added, so it doesn't know any members, even itself")
@@ -81,7 +81,7 @@ func TestAppendNeedsMatchingPreviousEntry(t *testing.T) {
 	hasLog(n, 1)
 }
 
-// Conflicting entries are replaced, matching ones are kept (figure 2, AppendEntries 3 and 4).
+// Conflicting entries are replaced and matching ones are kept (figure 2, AppendEntries 3 and 4).
 func TestConflictingEntriesAreReplaced(t *testing.T) {
 	for _, tt := range []struct {
 		have []uint64 // the log before the append
@@ -106,7 +106,7 @@ func TestConflictingEntriesAreReplaced(t *testing.T) {
 	}
 }
 
-// Entries that the log already holds are not written again.
+// Entries that are already in the log are not written again.
 func TestKnownEntriesAreNotWrittenAgain(t *testing.T) {
 	c := newCluster(t, conflicts)
 	n := follower(c, 1, 1, 1)
@@ -118,7 +118,8 @@ func TestKnownEntriesAreNotWrittenAgain(t *testing.T) {
 	}
 }
 
-// Each of these appends matches the log, and ends before the log does. The later entries must stay.
+// Each of these appends matches the log but ends before the log does. The later entries must be
+// kept.
 func TestStaleAppendDoesNotTruncate(t *testing.T) {
 	c := newCluster(t, conflicts)
 	n := follower(c, 1, 1, 1, 1)
@@ -127,15 +128,16 @@ func TestStaleAppendDoesNotTruncate(t *testing.T) {
 		hasLog(n, 1, 1, 1, 1)
 	}
 
-	// Given code (stepAppend) protects an entry whose commit the node has learned from elsewhere.
+	// The provided code (stepAppend) protects an entry that the node knows from another source to
+	// be committed.
 	c.Logf("node 1: CommitTo(2)")
 	n.CommitTo(2)
 	responseTo(n, app(3, 1, 1, 0, 3))
 	hasLog(n, 1, 1, 1, 1)
 }
 
-// The log is truncated twice in a row: first with a write to the disk between the two truncations,
-// and then without one.
+// The log is truncated twice in a row: first with a disk write between the two truncations, then
+// without one.
 func TestEntriesAreReplacedTwice(t *testing.T) {
 	c := newCluster(t, conflicts)
 	n := follower(c, 1, 1, 1)
@@ -149,7 +151,7 @@ func TestEntriesAreReplacedTwice(t *testing.T) {
 	hasLog(n, 1, 4, 5, 5)
 }
 
-// An acknowledgement names the index at which the append ends, even if the follower's log is
+// An acknowledgement carries the index at which the append ends, even if the follower's log is
 // longer. The entries after that index may differ from the leader's.
 func TestAckCoversOnlyTheMessage(t *testing.T) {
 	for _, tt := range []struct {
@@ -173,7 +175,8 @@ func TestAckCoversOnlyTheMessage(t *testing.T) {
 	}
 }
 
-// The logs match up to the commit index, so the follower may answer a stale append with that index.
+// The logs match up to the commit index, so the follower may respond to a stale append with that
+// index.
 func TestAppendBelowCommitIsAcknowledged(t *testing.T) {
 	c := newCluster(t, ackedPrefix)
 	n := follower(c, 1, 1, 1, 1)
@@ -216,7 +219,7 @@ func TestRejectedAppendCommitsNothing(t *testing.T) {
 	committed(n, 0)
 }
 
-// A heartbeat raises the commit index to the index that it sends, and never lowers it.
+// A heartbeat raises the commit index to the one it carries, but never lowers it.
 func TestHeartbeatAdvancesCommit(t *testing.T) {
 	c := newCluster(t, followerCommit)
 	n := follower(c, 1, 1, 1)
@@ -244,7 +247,7 @@ func TestHeartbeatAdvancesCommit(t *testing.T) {
 }
 
 // Entries 1 and 2 are committed. The leaders of terms 3 and 4 each replace entry 3. The leader of
-// term 5 sends entry 1 again, which changes nothing.
+// term 5 resends entry 1, which changes nothing.
 func TestCommittedEntriesAreNotReplaced(t *testing.T) {
 	c := newCluster(t, appendOnly)
 	n := follower(c, 1, 1, 1)
@@ -258,8 +261,9 @@ func TestCommittedEntriesAreNotReplaced(t *testing.T) {
 	committed(n, 2)
 }
 
-// The hint is the last index up to which the logs may match (end of §5.3). That is the follower's
-// last entry whose index and term are both no higher than in the append's previous entry.
+// The hint is the last index up to which the logs may match (end of §5.3). It identifies the
+// follower's last entry whose index and term are both no higher than those of the entry before the
+// append.
 func TestRejectionCarriesHint(t *testing.T) {
 	for _, tt := range []struct {
 		have []uint64
@@ -287,7 +291,7 @@ func TestRejectionCarriesHint(t *testing.T) {
 }
 
 // An index beyond the end of the log can't be committed. A heartbeat with such an index is ignored.
-// A call of CommitTo with such an index is a bug, and panics.
+// Calling CommitTo with one is a bug and causes a panic.
 func TestCommitBeyondLog(t *testing.T) {
 	c := newCluster(t, followerCommit)
 	n := follower(c, 1, 1, 1)
@@ -303,7 +307,7 @@ func TestCommitBeyondLog(t *testing.T) {
 
 var errDisk = errors.New("disk failure")
 
-// failingDisk is a Storage with a switch: if a test sets the field fail, the next read fails.
+// failingDisk is a Storage that fails on demand: if a test sets fail, the next read fails.
 type failingDisk struct {
 	raft.Storage
 	fail bool
@@ -354,9 +358,9 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 	}
 }
 
-// The leader numbers its heartbeat rounds, and the Context of an append is the current number.
-// Every response repeats it, and so confirms to the leader that it still led in that round. That
-// holds for a rejection, too.
+// The leader numbers its heartbeat rounds, and an append's Context is the current round number.
+// Every response, even a rejection, echoes that number, confirming to the leader that it was still
+// the leader in that round.
 func TestRejectionRepeatsRound(t *testing.T) {
 	c := newCluster(t, rounds)
 	n := follower(c, 1)
@@ -368,8 +372,9 @@ func TestRejectionRepeatsRound(t *testing.T) {
 	}
 }
 
-// The entry before this append is compacted, so the follower can't compare its term. It must
-// acknowledge anyway: after a rejection the leader would try an even earlier entry.
+// The entry before this append has been compacted, so the follower can't check its term. It must
+// still acknowledge the append, because a rejection would make the leader try an even earlier
+// entry.
 func TestAppendBeforeCompactedEntriesIsAcknowledged(t *testing.T) {
 	c := newCluster(t, ackedPrefix)
 	disk := logOf(votersUpTo(3), 1, 1, 1, 1, 1)

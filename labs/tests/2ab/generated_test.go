@@ -1,5 +1,5 @@
-// The randomized test for this stage. It runs random scripts on a few nodes. After each call of a
-// node, the harness compares the node's state and output with a model of the functions' contracts.
+// The randomized test for this stage. It runs random scripts on a few nodes. After each call to a
+// node, the harness checks the node's state and output against a model of the functions' contracts.
 
 package stage2ab_test
 
@@ -10,7 +10,7 @@ import (
 	h "tinykv/labs/tests/raftharness"
 )
 
-// Replication among late and repeated messages, new leaders, restarts and slow disks.
+// Replication with delayed and duplicated messages, new leaders, restarts and slow disks.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "2ab",

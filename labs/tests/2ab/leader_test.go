@@ -1,15 +1,15 @@
-// The leader's side of replication: what it sends, and when it commits.
+// The leader's side of replication: what it sends and when it commits.
 //
-// leader(c, 3, terms) makes node 1 the leader of three voters. Its log has entries of these terms.
-// It leads in the term after the last of them, and appends an empty entry. So if terms is nil, it
-// leads in term 1, and its first proposal is entry 2. The responses of the followers are made by
-// hand:
+// leader(c, 3, terms) makes node 1 the leader of three voters. Its log has entries with the given
+// terms. It becomes leader in the term after the last of them and appends an empty entry. So if
+// terms is nil, it is the leader of term 1, and its first proposal is entry 2. The followers'
+// responses are built by hand:
 //
 //	ack(from, term, lastIndex)
 //	reject(from, term, previous index of the append, hint index, hint term)
 //
-// A follower is in the state probe until it has acknowledged an append, and then in the state
-// replicate. So many tests begin with acknowledgements of the empty entry.
+// A follower is in the probe state until it acknowledges an append, and then moves to the replicate
+// state. This is why many tests begin by acknowledging the empty entry.
 
 package stage2ab_test
 
@@ -47,7 +47,7 @@ func TestQuorumOfAcksCommits(t *testing.T) {
 		n.Drain()
 		majority := size/2 + 1
 		for id := 2; id <= size; id++ {
-			// Before the acknowledgement of node id, the nodes 1 to id-1 have the entry.
+			// Before node id acknowledges the entry, nodes 1 to id-1 have it.
 			if copies := id - 1; copies < majority {
 				committed(n, 0)
 			}
@@ -81,8 +81,8 @@ func TestCommitIsHighestIndexOfMajority(t *testing.T) {
 	}
 	n.Drain()
 
-	// The leader has the entries 1 to 10. Each row is an acknowledgement, and the commit index
-	// after it: the third highest index among the five nodes.
+	// The leader has entries 1 to 10. Each row gives an acknowledgement and the resulting commit
+	// index, which is the third highest index among the five nodes.
 	for _, tt := range []struct{ from, index, want uint64 }{
 		{from: 2, index: 9, want: 0},
 		{from: 3, index: 4, want: 4},
@@ -117,8 +117,9 @@ func TestLeaderCountsItselfWhenDurable(t *testing.T) {
 	committed(n, 2)
 }
 
-// Figure 8: an entry of an earlier term isn't committed by counting replicas (§5.4.2). Nodes 3 to 5
-// may have elected node 5 in term 3. With an entry 2/3, it can still get the votes of nodes 2 to 4.
+// Figure 8: an entry from an earlier term isn't committed by counting replicas (§5.4.2). Nodes 3 to
+// 5 may have elected node 5 in term 3. With an entry 2/3, node 5 can still win the votes of nodes 2
+// to 4.
 func TestEntriesOfEarlierTermsCommitIndirectly(t *testing.T) {
 	c := newCluster(t, quorum)
 	disk := logOf(votersUpTo(5), 1, 2)
@@ -140,7 +141,7 @@ func TestResponsesOfEarlierTermsAreIgnored(t *testing.T) {
 	n, _ := leader(c, 3, []uint64{1, 2})
 	n.Receive(ack(2, 2, 3), ack(3, 1, 3)) // the leader is in term 3
 	committed(n, 0)
-	n.Receive(ack(9, n.Term(), 3)) // node 9 is no member
+	n.Receive(ack(9, n.Term(), 3)) // node 9 isn't a member
 	committed(n, 0)
 	n.Receive(ack(2, n.Term(), 99)) // the log has no entry 99
 	committed(n, 0)
@@ -179,7 +180,7 @@ func TestStaleResponsesDoNotLowerMatch(t *testing.T) {
 	}
 }
 
-// In probe a rejection counts only if it responds to the append in flight.
+// In the probe state, a rejection counts only if it responds to the append in flight.
 func TestStaleRejectionIsIgnored(t *testing.T) {
 	c := newCluster(t, staleMessages)
 	n, _ := leader(c, 3, []uint64{1, 1, 1, 1, 1, 1})
@@ -199,8 +200,8 @@ func TestStaleRejectionIsIgnored(t *testing.T) {
 	}
 }
 
-// The append of entry 4 overtakes the append of entry 2, and the two responses swap places too.
-// So the rejection counts, but its hint is older than the acknowledgement.
+// The append of entry 4 overtakes the append of entry 2, and the two responses are reordered too.
+// The rejection therefore counts, but its hint is older than the acknowledgement.
 func TestOldHintKeepsNextAboveMatch(t *testing.T) {
 	c := newCluster(t, staleMessages)
 	n, _ := leader(c, 3, nil)
@@ -233,7 +234,7 @@ func TestHeartbeatCommitIsBoundedByMatch(t *testing.T) {
 	}
 }
 
-// The leader itself needs no heartbeat.
+// The leader itself doesn't need a heartbeat.
 func TestHeartbeatsReachAllOthers(t *testing.T) {
 	c := newCluster(t, liveness)
 	conf := raft.ConfState{Voters: voters(3), Learners: []uint64{4}}
@@ -250,9 +251,9 @@ func TestHeartbeatsReachAllOthers(t *testing.T) {
 	}
 }
 
-// The leader numbers its heartbeat rounds, and a read begins a new round. Appends and
-// heartbeats carry the current round as their Context. The read waits until a quorum has responded
-// to that round.
+// The leader numbers its heartbeat rounds, and a read starts a new round. Appends and heartbeats
+// carry the current round as their Context. The read waits until a quorum has responded to that
+// round.
 func TestMessagesCarryRound(t *testing.T) {
 	c := newCluster(t, rounds)
 	n, _ := leader(c, 3, nil)
@@ -271,7 +272,7 @@ func TestMessagesCarryRound(t *testing.T) {
 	}
 }
 
-// Followers learn the commit index with the next heartbeat at the latest.
+// Followers learn the commit index no later than the next heartbeat.
 func TestFollowersLearnCommitIndex(t *testing.T) {
 	c := newCluster(t, liveness).StartAll(votersUpTo(3))
 	n := c.Elect(1)
@@ -302,7 +303,7 @@ func TestLostAppendIsResent(t *testing.T) {
 	}
 }
 
-// Without losses the leader sends each entry to a follower once.
+// If nothing is lost, the leader sends each entry once per follower.
 func TestEachEntryIsSentOnce(t *testing.T) {
 	c := newCluster(t, bounds).StartAll(votersUpTo(3))
 	n := c.Elect(1)
@@ -319,15 +320,16 @@ func TestEachEntryIsSentOnce(t *testing.T) {
 	committed(n, 51) // the empty entry and the 50 proposals
 }
 
-// A leader sends a lagging follower the end of the log and not the whole log, which would be
-// gigabytes after each election. (It may search further back than necessary.)
+// A leader sends a lagging follower only the tail of the log. Sending the whole log would cost
+// gigabytes after each election. (The leader may search further back than necessary.)
 func TestOnlyMissingEntriesAreSent(t *testing.T) {
 	c := newCluster(t, bounds)
-	const has = 197 // the number of entries that node 2 has
-	const all = 201 // the number of the leader's entries, with the empty entry of its term
+	const has = 197 // the number of entries on node 2
+	const all = 201 // the number of entries on the leader, including its empty entry
 	n, ms := leader(c, 3, slices.Repeat([]uint64{1}, all-1))
 
-	// The test plays node 2. It answers each append, until its log matches the whole log of node 1.
+	// The test acts as node 2. It responds to each append until its log matches all of node 1's
+	// log.
 	sent := 0  // the number of entries in the appends that node 2 has accepted
 	match := 0 // the highest index that node 2 has acknowledged
 	for round := 0; match < all && round < 3*all; round++ {
@@ -358,13 +360,13 @@ func TestOnlyMissingEntriesAreSent(t *testing.T) {
 	}
 }
 
-// Appends have a limit in bytes.
+// Appends have a size limit in bytes.
 func TestAppendSizeIsBounded(t *testing.T) {
 	c := newCluster(t, bounds)
 	n, _ := leader(c, 3, nil, func(cfg *raft.Config) { cfg.MaxMessageBytes = 250 })
 	n.Receive(ack(2, 1, 1), ack(3, 1, 1))
 	for range 5 {
-		n.MustPropose(string(make([]byte, 84))) // an entry counts 16 bytes more than its data: 100
+		n.MustPropose(string(make([]byte, 84))) // an entry counts as its data plus 16 bytes: 100
 	}
 	ms := n.Drain()
 	for _, m := range find(ms, raft.MsgApp) {
@@ -413,12 +415,12 @@ func TestProbeSendsOneAppendAtATime(t *testing.T) {
 		c.Broken("entries 2 to 6 are sent after the response", formatIndexes(got))
 	}
 
-	// A rejection shows a loss, so the leader probes again. A stale response doesn't answer this
-	// probe.
+	// A rejection indicates a lost message, so the leader probes again. A stale response doesn't
+	// answer this probe.
 	n.MustPropose("z") // entry 7
 	n.Drain()
 	n.Receive(ack(2, 1, 4))
-	again := n.Receive(reject(2, 1, 6, 4, 1))         // node 2 lacks entries 5 and 6, so it rejects entry 7
+	again := n.Receive(reject(2, 1, 6, 4, 1))         // node 2 is missing entries 5 and 6, so it rejects entry 7
 	again = append(again, n.Receive(ack(2, 1, 2))...) // the stale response
 	for range 3 {                                     // entries 8 to 10
 		n.MustPropose("y")
@@ -433,8 +435,8 @@ func TestProbeSendsOneAppendAtATime(t *testing.T) {
 	}
 }
 
-// A queued append keeps its entries when a new leader replaces them in the log, whether they are
-// already durable or not.
+// A queued append keeps its entries when a new leader replaces them in the log, whether or not they
+// are already durable.
 func TestSentMessagesAreImmutable(t *testing.T) {
 	for _, written := range []bool{true, false} {
 		c := newCluster(t, immutable)
@@ -448,7 +450,7 @@ func TestSentMessagesAreImmutable(t *testing.T) {
 		if written {
 			n.FinishReady(rd)
 		}
-		// The leader of term 5 replaces everything after entry 1 by three entries of its own.
+		// The leader of term 5 replaces everything after entry 1 with three entries of its own.
 		n.MustStep(app(5, 1, 1, 0, 5, 5, 5))
 		if !written {
 			c.Logf("the appends from term 1 are still queued")
@@ -465,7 +467,7 @@ func TestSentMessagesAreImmutable(t *testing.T) {
 	}
 }
 
-// The leader's log must not grow without bound while nothing is committed.
+// The leader's log must not grow without bound while nothing is being committed.
 func TestUncommittedEntriesAreBounded(t *testing.T) {
 	c := newCluster(t, bounds)
 	n, _ := leader(c, 3, nil, func(cfg *raft.Config) { cfg.MaxUncommittedBytes = 1000 })
@@ -482,7 +484,7 @@ func TestUncommittedEntriesAreBounded(t *testing.T) {
 	n.MustPropose(string(data))
 }
 
-// With EagerCommit, followers needn't wait for the next append or heartbeat.
+// With EagerCommit, followers don't have to wait for the next append or heartbeat.
 func TestEagerCommitIsSentAtOnce(t *testing.T) {
 	c := newCluster(t, liveness)
 	n, _ := leader(c, 3, nil, func(cfg *raft.Config) { cfg.EagerCommit = true })
@@ -496,8 +498,8 @@ func TestEagerCommitIsSentAtOnce(t *testing.T) {
 	}
 }
 
-// A configuration change depends on the result of the previous change, so the leader refuses it
-// until that one is applied. An unapplied ordinary command, such as "x", doesn't block a change.
+// A configuration change depends on the result of the previous one, so the leader refuses it until
+// the previous one is applied. An ordinary unapplied command, such as "x", doesn't block a change.
 func TestConfChangeWaitsForPreviousOne(t *testing.T) {
 	c := newCluster(t, onePendingChange)
 	n, _ := leader(c, 3, nil)

@@ -1,5 +1,5 @@
-// Helpers of this stage's tests, and a check that runs on every Ready: the appends that a leader
-// sends match its log.
+// Helpers for this stage's tests, and a check that runs on every Ready: the appends a leader sends
+// must match its log.
 
 package stage2ab_test
 
@@ -38,7 +38,7 @@ func checkAppends(n *node, ms []raft.Message) {
 		if m.Type != raft.MsgApp || !stillLeads {
 			continue
 		}
-		// The entry before the append is checked like the entries in it.
+		// Check the entry before the append in the same way as the entries in it.
 		previous := raft.Entry{Index: m.Index, Term: m.LogTerm}
 		ok := true
 		for j, e := range append([]raft.Entry{previous}, m.Entries...) {
@@ -56,14 +56,14 @@ func checkAppends(n *node, ms []raft.Message) {
 	}
 }
 
-// terms returns the terms of the durable log.
+// terms returns the terms in the durable log.
 func terms(n *node) []uint64 {
 	first, _ := n.Disk.FirstIndex()
 	last, _ := n.Disk.LastIndex()
 	if first > last {
 		return nil
 	}
-	const maxBytes = 1 << 30 // more than any log of these tests
+	const maxBytes = 1 << 30 // larger than any log in these tests
 	ents, err := n.Disk.Entries(first, last+1, maxBytes)
 	if err != nil {
 		n.Cluster.Broken("Storage returns the log", explain.Error(err))
@@ -75,7 +75,7 @@ func terms(n *node) []uint64 {
 	return out
 }
 
-// hasLog fails the test unless the durable log has these terms.
+// hasLog fails the test unless the durable log has the given terms.
 func hasLog(n *node, want ...uint64) {
 	n.Cluster.T.Helper()
 	if got := terms(n); !slices.Equal(got, want) {
@@ -83,7 +83,7 @@ func hasLog(n *node, want ...uint64) {
 	}
 }
 
-// committed fails the test unless the node has this commit index.
+// committed fails the test unless the node's commit index is want.
 func committed(n *node, want uint64) {
 	n.Cluster.T.Helper()
 	if got := n.Commit(); got != want {
@@ -103,14 +103,14 @@ func responseTo(n *node, m raft.Message) raft.Message {
 	return got[len(got)-1]
 }
 
-// app returns an append from node 2, the leader of the given term. The arguments index and logTerm
-// name the entry before the new entries. The append has one new entry for each of logTerms.
+// app returns an append from node 2, the leader of the given term. index and logTerm identify the
+// entry before the new ones. The append has one new entry per element of logTerms.
 func app(term, index, logTerm, commit uint64, logTerms ...uint64) raft.Message {
 	return raftharness.App(2, term, index, logTerm, commit, raftharness.Entries(index, logTerms...)...)
 }
 
-// leader starts node 1 in a cluster of voters with the given size, with a log of these terms, and
-// makes it the leader of the next term. As a new leader it appends an empty entry, which no
+// leader starts node 1 in a cluster with the given number of voters and makes it the leader of the
+// next term. Its log has the given terms. As a new leader, it appends an empty entry, which no
 // follower has acknowledged yet. leader also returns the node's first appends.
 func leader(c *cluster, size int, logTerms []uint64, opts ...option) (*node, []raft.Message) {
 	c.T.Helper()
@@ -119,8 +119,8 @@ func leader(c *cluster, size int, logTerms []uint64, opts ...option) (*node, []r
 	return elect(n, size)
 }
 
-// elect makes node 1 the leader of the next term, with the votes of a bare majority. The argument
-// size is the number of voters. It returns the node, and the messages that it sends on these votes.
+// elect makes node 1 the leader of the next term with a bare majority of votes. size is the number
+// of voters. elect returns the node and the messages it sends on receiving those votes.
 func elect(n *node, size int) (*node, []raft.Message) {
 	n.Cluster.T.Helper()
 	n.MustCampaign()
@@ -134,7 +134,7 @@ func elect(n *node, size int) (*node, []raft.Message) {
 	return n, ms
 }
 
-// compactUpTo replaces the entries up to index by a snapshot with three voters and no data.
+// compactUpTo replaces the entries up to index with a snapshot that has three voters and no data.
 func compactUpTo(t *testing.T, disk *raft.MemoryStorage, index uint64) {
 	t.Helper()
 	if err := disk.CreateSnapshot(index, votersUpTo(3), nil); err != nil {
@@ -145,12 +145,12 @@ func compactUpTo(t *testing.T, disk *raft.MemoryStorage, index uint64) {
 	}
 }
 
-// formatProgress returns what the leader knows about a follower, in words.
+// formatProgress describes what the leader knows about a follower.
 func formatProgress(p raft.ProgressStatus) string {
 	return fmt.Sprintf("node %d in %v, match %d, next %d", p.ID, p.State, p.Match, p.Next)
 }
 
-// formatIndexes returns the indexes of entries in words.
+// formatIndexes describes a list of entry indexes.
 func formatIndexes(list []uint64) string {
 	const most = 20
 	switch n := len(list); {
@@ -162,7 +162,7 @@ func formatIndexes(list []uint64) string {
 	return fmt.Sprintf("entries %v", list)
 }
 
-// sentTo returns the indexes of the entries in the appends to a node.
+// sentTo returns the indexes of the entries in the appends sent to a node.
 func sentTo(ms []raft.Message, to uint64) []uint64 {
 	var out []uint64
 	for _, m := range find(ms, raft.MsgApp, to) {

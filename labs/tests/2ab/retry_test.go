@@ -1,8 +1,8 @@
 // What the leader sends after a rejection.
 //
-// leader(c, 3, terms) makes node 1 the leader of three voters, with a log of these terms and then
-// its own empty entry. Here the leader is always in term 2. The responses of the followers are made
-// by hand:
+// leader(c, 3, terms) makes node 1 the leader of three voters. Its log has the given terms,
+// followed by its own empty entry. Here the leader is always in term 2. The followers' responses
+// are built by hand:
 //
 //	ack(from, term, lastIndex)
 //	reject(from, term, previous index of the append, hint index, hint term)
@@ -28,7 +28,7 @@ func TestEmptyFollowerReceivesWholeLog(t *testing.T) {
 	}
 }
 
-// The leader no longer has the entries, so it sends a snapshot. Exercise 2ca is about that.
+// The leader no longer has the entries, so it sends a snapshot. Exercise 2ca covers snapshots.
 func TestCompactedEntriesNeedSnapshot(t *testing.T) {
 	c := newCluster(t, bounds)
 	disk := logOf(votersUpTo(3), 1, 1, 1, 1, 1, 1)
@@ -53,7 +53,7 @@ func TestCompactedEntriesNeedSnapshot(t *testing.T) {
 	}
 }
 
-// An error of Storage delays an append, and doesn't change it.
+// A Storage error delays an append but doesn't change it.
 func TestAppendIsSentAfterStorageError(t *testing.T) {
 	c := newCluster(t, storageErrors)
 	disk := &failingDisk{}

@@ -1,5 +1,5 @@
-// Package stage2ab_test grades exercise 2ab: log replication and commit, with messages made by hand
-// and with seeded clusters.
+// Package stage2ab_test grades exercise 2ab: log replication and commit, using hand-built messages
+// and seeded clusters.
 //
 // rules_test.go holds the handout's rules; package raftharness is the test harness.
 package stage2ab_test
@@ -23,10 +23,10 @@ var (
 	ack, reject       = raftharness.Ack, raftharness.Reject
 )
 
-// yes is the last argument of voteResp(from, term, granted).
+// yes is a value for the last argument to voteResp(from, term, granted).
 const yes = true
 
-// The rules of the handout 2ab.
+// The rules from handout 2ab.
 var (
 	matching = explain.Rule{ID: "INV-2ab.1",
 		Says: "A follower accepts an append if and only if its log contains the preceding entry with the same term, " +

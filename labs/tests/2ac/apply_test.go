@@ -1,8 +1,8 @@
-// Applying entries, restarts, and errors of Storage.
+// Applying entries, restarts, and Storage errors.
 //
-// TakeReady only calls Ready. FinishReady writes and applies that Ready, and calls Advance.
+// TakeReady only calls Ready. FinishReady writes and applies that Ready, then calls Advance.
 // HandleReadies does both until the node is idle. logOf(conf, terms...) is a disk whose log has
-// entries of these terms. The messages of other nodes are made by hand:
+// entries with the given terms. Messages from other nodes are built by hand:
 //
 //	app(from, term, previous index, previous term, commit, entries...)
 //	entries(previous index, term of each entry...)
@@ -50,7 +50,7 @@ func TestCommittedEntriesAreAppliedInOrder(t *testing.T) {
 	inSequence(n, 1, 5)
 }
 
-// One part of the log is in Storage, the other in memory.
+// Part of the log is in Storage, and the rest is in memory.
 func TestApplyAcrossStorageAndMemory(t *testing.T) {
 	c := newCluster(t, inOrder)
 	n := c.Start(1, logOf(voters(1, 2, 3), 1, 1, 1))
@@ -60,7 +60,7 @@ func TestApplyAcrossStorageAndMemory(t *testing.T) {
 }
 
 // Ten entries are committed at once. Together they exceed MaxApplyBytes, and one of them exceeds it
-// alone.
+// on its own.
 func TestApplyIsBatched(t *testing.T) {
 	c := newCluster(t, inOrder)
 	n := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.MaxApplyBytes = 100 })
@@ -83,8 +83,8 @@ func TestApplyIsBatched(t *testing.T) {
 	inSequence(n, 1, 10)
 }
 
-// An application that installs a large snapshot pauses applying. Elections and replication
-// continue.
+// An application pauses applying entries while it installs a large snapshot. Elections and
+// replication continue.
 func TestPausedNodeAppliesNothing(t *testing.T) {
 	c := newCluster(t, inOrder)
 	n := c.StartEmpty(1, voters(1, 2, 3))
@@ -101,8 +101,8 @@ func TestPausedNodeAppliesNothing(t *testing.T) {
 	inSequence(n, 1, 2)
 }
 
-// MaxUncommittedBytes limits only the entries that this leader has appended. So when the entries of
-// an earlier leader are committed, that makes no room for proposals.
+// MaxUncommittedBytes limits only the entries that this leader has appended, so committing an
+// earlier leader's entries doesn't make room for proposals.
 func TestOnlyOwnEntriesMakeRoomForProposals(t *testing.T) {
 	c := newCluster(t, inOrder)
 	n := c.Start(1, logOf(voters(1, 2, 3)), func(cfg *raft.Config) { cfg.MaxUncommittedBytes = 300 })
@@ -132,7 +132,7 @@ func TestOnlyOwnEntriesMakeRoomForProposals(t *testing.T) {
 	}
 }
 
-// The leader ends a joint configuration by itself (AutoLeave).
+// The leader leaves a joint configuration automatically (AutoLeave).
 func TestAppliedJointConfigurationIsLeft(t *testing.T) {
 	conf := voters(1, 2, 3)
 	c := raftharness.Bootstrap(t, continues, conf)
@@ -147,8 +147,9 @@ func TestAppliedJointConfigurationIsLeft(t *testing.T) {
 	}
 }
 
-// A node with a committed change to apply doesn't know who may vote, so it can't campaign yet. If
-// it gets MsgTimeoutNow at that time, it must campaign as soon as it has applied the change.
+// A node that has yet to apply a committed change doesn't know who may vote, so it can't campaign.
+// If it receives MsgTimeoutNow in that state, it must campaign as soon as it has applied the
+// change.
 func TestTransferTargetCampaignsAfterApplying(t *testing.T) {
 	c := newCluster(t, continues)
 	n := c.StartEmpty(1, voters(1, 2, 3))
@@ -230,11 +231,11 @@ func TestRestartResumesFromSnapshot(t *testing.T) {
 	inSequence(n, 4, 4)
 }
 
-// A node starts from every state that a crash can leave if writes keep their order.
+// A node can start from any state that a crash may leave behind, provided writes aren't reordered.
 func TestRestartFromTornWrites(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
-		hard         raft.HardState // on the disk, beside a log with the entries 1/1 and 2/2
+		hard         raft.HardState // on disk, alongside a log with entries 1/1 and 2/2
 		applied      uint64         // Config.Applied
 		term, commit uint64         // expected after the restart
 	}{
@@ -296,11 +297,11 @@ func TestInvalidStatesAreRejected(t *testing.T) {
 // failingStorage is a Storage in which one method fails.
 type failingStorage struct {
 	raft.Storage
-	at  string // the name of the method that fails
+	at  string // the name of the failing method
 	err error
 }
 
-// fails returns the error of the method with this name, or nil.
+// fails returns the error for the named method, or nil.
 func fails(s *failingStorage, at string) error {
 	if s.at == at {
 		return s.err
@@ -402,8 +403,8 @@ func TestUnreadableEntriesAreSentLater(t *testing.T) {
 	}
 }
 
-// rules maps each invariant that the simulator in package rafttest checks to the rule of the
-// handout that a failure cites. The key "" stands for all other safety invariants.
+// rules maps each invariant checked by the simulator in package rafttest to the handout rule that a
+// failure cites. The key "" stands for all other safety invariants.
 var rules = map[string]string{
 	"persist-before-send": promises.Headline(),
 	"apply-order":         inOrder.Headline(),
@@ -435,7 +436,7 @@ func TestClusterSurvivesQuickRestarts(t *testing.T) {
 func TestAsyncStorage(t *testing.T) {
 	c := newCluster(t, durable)
 	n := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true })
-	// take accepts the next Ready, and leaves its write pending.
+	// take accepts the next Ready and leaves its write pending.
 	take := func() raft.Ready {
 		rd := n.TakeReady()
 		if len(rd.CommittedEntries) > 0 {
@@ -446,9 +447,9 @@ func TestAsyncStorage(t *testing.T) {
 		return rd
 	}
 
-	// The entry at index 1 is written three times: with term 2, with term 3, and again with term 2.
-	// Then it is committed. The first write has the right entry, but the second write will replace
-	// it on the disk. So the end of the first write must not make the entry count as durable.
+	// The entry at index 1 is written three times: with term 2, with term 3, and with term 2 again.
+	// Then it is committed. The first write has the right entry, but the second will overwrite it
+	// on disk, so the entry must not count as durable when the first write completes.
 	n.MustStep(app(2, 2, 0, 0, 0, entries(0, 2)...))
 	first := take()
 	n.MustStep(app(3, 3, 0, 0, 0, entries(0, 3)...))
@@ -473,15 +474,15 @@ func TestAsyncStorage(t *testing.T) {
 	})
 }
 
-// checkWritesEndTogether checks that one call of Persisted for the writes of two terms makes the
-// later term durable. A message of a durable term may leave at once. But a correct node may also
-// defer it, so the test can't expect a fixed number of such messages. It compares the node with
-// another node, which gets one call for each write.
+// checkWritesEndTogether checks that a single Persisted call covering the writes for two terms
+// makes the later term durable. A message from a durable term may be sent immediately, but a
+// correct node may also defer it, so the test can't expect a fixed number of such messages.
+// Instead, it compares the node with another one that gets one call per write.
 func checkWritesEndTogether(t *testing.T) {
 	c := newCluster(t, promises)
-	// The function immediate lets a new follower enter the terms 2 and 3, in two writes, and
-	// reports these writes as durable. Then the follower forwards a proposal. The result is the
-	// number of messages that may leave at once.
+	// immediate makes a new follower enter terms 2 and 3, in two writes, and reports those writes
+	// as durable. The follower then forwards a proposal. The result is the number of messages that
+	// may be sent immediately.
 	immediate := func(id uint64, oneCall bool) int {
 		n := c.StartEmpty(id, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true })
 		var numbers []uint64
@@ -508,7 +509,7 @@ func checkWritesEndTogether(t *testing.T) {
 		"node 2 has %d", got)
 }
 
-// A second Ready is taken while the snapshot of the first one is being written.
+// A second Ready is taken while the snapshot from the first is being written.
 func TestAsyncStorageWritesSnapshotOnce(t *testing.T) {
 	c := newCluster(t, once)
 	n := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true })
@@ -535,14 +536,14 @@ func TestAsyncStorageWritesSnapshotOnce(t *testing.T) {
 	}
 }
 
-// Two appends each bring one entry and commit it. Each entry is in a Ready of its own, and only the
+// Two appends each carry one entry and commit it. Each entry is in its own Ready, and only the
 // first write is reported as durable.
 func TestAsyncStorageAppliesOnlyPersistedEntries(t *testing.T) {
 	c := newCluster(t, durable)
 	n := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true })
 	var numbers []uint64
 	for i := range uint64(2) {
-		previousTerm := i // 0 for the empty log, and then 1
+		previousTerm := i // 0 for the empty log, then 1
 		n.MustStep(app(2, 1, i, previousTerm, i+1, entries(i, 1)...))
 		rd := n.TakeReady()
 		c.Check(len(rd.CommittedEntries) == 0,

@@ -1,5 +1,5 @@
-// The randomized test for this stage. It runs random scripts on a few nodes. After each call of a
-// node, the harness compares the node's state and output with a model of the functions' contracts.
+// The randomized test for this stage. It runs random scripts on a few nodes. After each call to a
+// node, the harness checks the node's state and output against a model of the functions' contracts.
 
 package stage2ac_test
 
@@ -10,7 +10,7 @@ import (
 	h "tinykv/labs/tests/raftharness"
 )
 
-// Inputs between Ready and Advance, writes that end late, old reports, and restarts.
+// Inputs between Ready and Advance, writes that complete late, stale reports, and restarts.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "2ac", Extra: 1,

@@ -1,9 +1,9 @@
-// The order of effects: some messages wait until their Ready is written to the disk, nothing counts
-// as durable or applied before Advance, and input may arrive between Ready and Advance.
+// The order of effects: some messages wait until their Ready is written to disk, nothing counts as
+// durable or applied before Advance, and input may arrive between Ready and Advance.
 //
-// TakeReady only calls Ready. FinishReady writes and applies that Ready, and calls Advance.
-// HandleReady does both, and HandleReadies repeats that until the node is idle. The messages of
-// other nodes are made by hand:
+// TakeReady only calls Ready. FinishReady writes and applies that Ready, then calls Advance.
+// HandleReady does both, and HandleReadies repeats this until the node is idle. Messages from other
+// nodes are built by hand:
 //
 //	app(from, term, previous index, previous term, commit, entries...)
 //	entries(previous index, term of each entry...)
@@ -67,10 +67,10 @@ func TestVotesAndAcksWaitForTheWrite(t *testing.T) {
 }
 
 // A node that sends a term before it is durable may forget that term in a crash. It could then
-// campaign or vote in the same term again, and the term could get two leaders.
+// campaign or vote in the same term again, and the term could end up with two leaders.
 func TestNewTermIsDurableBeforeItIsSent(t *testing.T) {
 	c := newCluster(t, promises)
-	// The only voter wins at once. Its learner must not learn the term before that is durable.
+	// The only voter wins immediately. Its learner must not see the term before it is durable.
 	n := c.StartEmpty(1, raft.ConfState{Voters: []uint64{1}, Learners: []uint64{2}})
 	c.Logf("node 1: Campaign (it is the only voter; node 2 is a learner)")
 	if err := n.Campaign(); err != nil {
@@ -175,8 +175,8 @@ func TestAdvanceRaisesApplied(t *testing.T) {
 	}
 }
 
-// Advance must mark as done only what its Ready has contained. Input that arrives in between
-// belongs to the next Ready.
+// Advance must mark as done only what its Ready contained. Input that arrives in between belongs to
+// the next Ready.
 func TestInputBetweenReadyAndAdvance(t *testing.T) {
 	c := newCluster(t, once)
 	n := c.StartEmpty(1, voters(1)).WinElection()
@@ -231,7 +231,7 @@ func TestTruncationBetweenReadyAndAdvance(t *testing.T) {
 	onDisk(n, 2, 2, 2)
 }
 
-// onDisk checks that the durable log has entries of these terms, from index 1 on.
+// onDisk checks that the durable log has entries with the given terms, starting at index 1.
 func onDisk(n *node, want ...uint64) {
 	n.Cluster.T.Helper()
 	last, _ := n.Disk.LastIndex()
@@ -242,8 +242,8 @@ func onDisk(n *node, want ...uint64) {
 }
 
 // TestReadyIsImmutable checks that a Ready and its node don't overwrite each other's memory. Later
-// input must not change a Ready that the caller holds, and the caller's appends to the slices of a
-// Ready must not change the node.
+// input must not change a Ready that the caller holds, and when the caller appends to a Ready's
+// slices, the node must not change.
 func TestReadyIsImmutable(t *testing.T) {
 	c := newCluster(t, immutable)
 	n := c.StartEmpty(1, voters(1, 2, 3))
@@ -252,7 +252,7 @@ func TestReadyIsImmutable(t *testing.T) {
 	same := watchReady(c, &rd)
 	n.MustStep(app(3, 2, 1, 1, 1, entries(1, 2, 2)...))
 	same("a truncation")
-	// A caller may append to its slices. That must not change the log.
+	// A caller may append to its slices. Doing so must not change the log.
 	appendAsCaller(c, rd)
 	c.Logf("the caller appends messages for nodes 99 and 98 to rd.Messages and rd.Immediate()")
 	_ = append(rd.Messages, raft.Message{Type: raft.MsgApp, To: 99})
@@ -288,7 +288,7 @@ func TestReadyIsImmutable(t *testing.T) {
 	p.MustPropose("b")
 	p.MustStep(raft.Message{Type: raft.MsgVoteResp, From: 3, Term: 9, Reject: true})
 	previous := rd.Entries[0].Index - 1
-	const previousTerm = 1 // the term in which the node has led
+	const previousTerm = 1 // the term in which the node was leader
 	p.MustStep(app(3, 9, previous, previousTerm, 0, entries(previous, 9)...))
 	same("a loss of leadership and a truncation")
 	appendAsCaller(c, rd)
@@ -301,14 +301,14 @@ func TestReadyIsImmutable(t *testing.T) {
 	}
 }
 
-// appendAsCaller appends an entry to the entries of a Ready, as the owner of a slice may.
+// appendAsCaller appends to a Ready's entries, as the owner of a slice is allowed to.
 func appendAsCaller(c *raftharness.Cluster, rd raft.Ready) {
 	c.Logf(`the caller runs append(rd.Entries, 99/99 "the caller's") on the last Ready`)
 	_ = append(rd.Entries, raft.Entry{Term: 99, Index: 99, Data: []byte("the caller's")})
 }
 
-// watchReady records the content of rd. The returned function fails the test if that content has
-// changed; its argument names what has happened meanwhile.
+// watchReady records the contents of rd. The returned function fails the test if they have changed;
+// its argument describes what happened in the meantime.
 func watchReady(c *raftharness.Cluster, rd *raft.Ready) (same func(when string)) {
 	stored := formatEntries(rd.Entries)
 	applied := formatEntries(rd.CommittedEntries)

@@ -1,14 +1,15 @@
 // A Ready contains each effect once, when it is due.
 //
-// TakeReady only calls Ready. FinishReady writes and applies that Ready, and calls Advance.
-// HandleReady does both, and HandleReadies repeats that until the node is idle. The messages of
-// other nodes are made by hand:
+// TakeReady only calls Ready. FinishReady writes and applies that Ready, then calls Advance.
+// HandleReady does both, and HandleReadies repeats this until the node is idle. Messages from other
+// nodes are built by hand:
 //
 //	app(from, term, previous index, previous term, commit, entries...)
 //	entries(previous index, term of each entry...)
 //	heartbeat(from, term, commit)
 //
-// To tell a node a higher term and nothing else, the tests send it a MsgVoteResp with Reject.
+// To tell a node about a higher term and nothing else, the tests send it a MsgVoteResp with Reject
+// set.
 
 package stage2ac_test
 
@@ -38,8 +39,8 @@ func TestIdleNodeHasNoReady(t *testing.T) {
 	idleAsLeader(n)
 }
 
-// idleAsLeader checks that a leader with nothing to send is idle too. It starts a new node 1 in the
-// cluster of n.
+// idleAsLeader checks that a leader with nothing to send is idle too. It starts a new node 1 in n's
+// cluster.
 func idleAsLeader(n *node) {
 	n.Cluster.T.Helper()
 	p := n.Cluster.StartEmpty(1, voters(1))
@@ -51,7 +52,7 @@ func idleAsLeader(n *node) {
 	}
 }
 
-// With AsyncStorage a leader can be idle while it writes.
+// With AsyncStorage, a leader can be idle while it is writing.
 func TestWritingLeaderIsIdle(t *testing.T) {
 	c := newCluster(t, asksOnly)
 	n := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true }).WinElection(2, 3)
@@ -61,7 +62,7 @@ func TestWritingLeaderIsIdle(t *testing.T) {
 	}
 }
 
-// A single effect of any kind makes a Ready.
+// A single effect of any kind produces a Ready.
 func TestHasReadyReportsEachEffect(t *testing.T) {
 	c := newCluster(t, asksOnly)
 	// due fails the test unless the node has a Ready.
@@ -123,7 +124,7 @@ func TestHasReadyReportsEachEffect(t *testing.T) {
 		c.Brokenf("a leader accepts the read", "%v", err)
 	}
 	due(n, "a heartbeat round must confirm its leadership")
-	round := uint64(0) // the heartbeats carry the number of their round as Context
+	round := uint64(0) // heartbeats carry their round number in Context
 	for _, m := range n.HandleReadies() {
 		round = max(round, m.Context)
 	}
@@ -146,7 +147,7 @@ func TestHasReadyReportsEachEffect(t *testing.T) {
 	c.Steps = c.Steps[:0]
 }
 
-// snapshotAt returns a snapshot with three voters, whose last entry has this index and term.
+// snapshotAt returns a three-voter snapshot whose last entry has the given index and term.
 func snapshotAt(index, term uint64) *raft.Snapshot {
 	meta := raft.SnapshotMetadata{Index: index, Term: term, ConfState: voters(1, 2, 3)}
 	return &raft.Snapshot{Data: []byte("state"), Metadata: meta}
@@ -232,7 +233,7 @@ func TestReadyReturnsMessagesOnce(t *testing.T) {
 	}
 }
 
-// A leader's Ready can contain immediate and deferred messages.
+// A leader's Ready can contain both immediate and deferred messages.
 func TestReadyHoldsImmediateAndDeferredMessages(t *testing.T) {
 	c := newCluster(t, once)
 	n := c.StartEmpty(1, voters(1, 2, 3)).WinElection(2, 3)
@@ -293,7 +294,7 @@ func formatHardState(h raft.HardState) string {
 func TestMustSync(t *testing.T) {
 	c := newCluster(t, mustSync)
 	n := c.StartEmpty(1, voters(1, 2, 3))
-	// want handles the next Ready, and checks its MustSync.
+	// want handles the next Ready and checks its MustSync.
 	want := func(sync bool, why string) {
 		t.Helper()
 		if rd := n.HandleReady(); rd.MustSync != sync {
@@ -318,7 +319,7 @@ func TestMustSync(t *testing.T) {
 func TestReadyReturnsChangedSoftState(t *testing.T) {
 	c := newCluster(t, once)
 	n := c.StartEmpty(1, voters(1, 2, 3))
-	// want handles the next Ready, and checks its SoftState. nil means that it has none.
+	// want handles the next Ready and checks its SoftState. nil means there should be none.
 	want := func(soft *raft.SoftState, why string) {
 		t.Helper()
 		rd := n.HandleReady()
@@ -339,8 +340,8 @@ func TestReadyReturnsChangedSoftState(t *testing.T) {
 	want(&raft.SoftState{}, "the leader of term 7 is unknown")
 }
 
-// Before its next Ready, the node gets a snapshot at 9, and an append with the entries 10 and 11
-// and the commit index 10.
+// Before its next Ready, the node receives a snapshot at index 9 and an append with entries 10 and
+// 11 and commit index 10.
 func TestReadyReturnsSnapshotOnce(t *testing.T) {
 	c := newCluster(t, once)
 	n := c.Start(1, logOf(voters(1, 2, 3), 1, 1))

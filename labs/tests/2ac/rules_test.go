@@ -1,5 +1,5 @@
-// Package stage2ac_test grades exercise 2ac: RawNode and Ready, from the view of the program that
-// drives a node.
+// Package stage2ac_test grades exercise 2ac: RawNode and Ready, as seen by the program that drives
+// a node.
 //
 // rules_test.go holds the handout's rules; package raftharness is the test harness.
 package stage2ac_test
@@ -22,14 +22,14 @@ var (
 	formatReady, formatEntries = raftharness.FormatReady, raftharness.FormatEntries
 )
 
-// newCluster returns an empty cluster for a test of a rule.
+// newCluster returns an empty cluster for testing a rule.
 func newCluster(t testing.TB, rule explain.Rule, options ...raftharness.Option) *raftharness.Cluster {
 	c := raftharness.New(t, rule, options...)
 	c.Durability = durable
 	return c
 }
 
-// The rules of the handout 2ac.
+// The rules from handout 2ac.
 var (
 	asksOnly = explain.Rule{ID: "INV-2ac.1",
 		Says: "HasReady is true if and only if a Ready would contain something. It is false between Ready and Advance"}

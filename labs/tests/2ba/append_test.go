@@ -1,15 +1,15 @@
 // Appending: what the log contains afterwards, in memory, on disk and after a crash.
 //
-// A new log has the regions 1 and 2. Both are empty and start after logtest.Start, so their first
-// index is 6. 8/7 is the entry with index 8 and term 7. Entries are written as a first index and a
-// list of terms:
+// A new log has regions 1 and 2. Both are empty and start after logtest.Start, so their first index
+// is 6. 8/7 is the entry with index 8 and term 7. Entries are written as a first index and a list
+// of terms:
 //
 //	l.Append(region, first index, term of each entry...)
 //	l.Append(1, 6, 6, 6, 7)       appends 6/6, 7/6 and 8/7 to region 1
 //	logtest.Entries(6, 6, 6, 7)   returns the same entries
 //
-// l.CheckLog(region, start, entries) checks a whole log, and l.Reopen crashes and restarts it. Most
-// tests run with a large cache and with none, so that reads come from memory and from the disk.
+// l.CheckLog(region, start, entries) checks an entire log, and l.Reopen crashes and restarts it.
+// Most tests run both with a large cache and with none, to cover reads from memory and from disk.
 
 package stage2ba_test
 
@@ -53,13 +53,13 @@ func TestConflictingEntriesAreReplaced(t *testing.T) {
 		l.Reopen(storetest.LoseUnsynced)
 		l.CheckLog(1, logtest.Start, logtest.Entries(6, 8, 8, 8, 8, 8))
 		l.Append(1, 11, 8, 8)
-		l.Append(1, 10, 9) // replaces 11 and 12, which are cached, and 10, which is only on the disk
+		l.Append(1, 10, 9) // replaces 11 and 12, which are cached, and 10, which is only on disk
 		l.CheckLog(1, logtest.Start, logtest.Entries(6, 8, 8, 8, 8, 9))
 	}
 }
 
-// A leader of term 7 replaces the entries 8 to 11 by one entry. The entries 9 to 11 must not come
-// back from the disk.
+// The leader of term 7 replaces entries 8 to 11 with a single entry. Entries 9 to 11 must not
+// reappear from disk.
 func TestReplacedEntriesStayGoneAfterCrash(t *testing.T) {
 	for _, cache := range []uint64{large, none} {
 		l := logtest.New(t, replaced, cache)
@@ -91,7 +91,7 @@ func TestReplacingEntriesChangesOneRegion(t *testing.T) {
 	}
 }
 
-// A batch may replace entries that it has appended itself, and append after a position that it has
+// A batch may replace entries that it appended itself, and may append after a position that it
 // compacted to.
 func TestEntriesAreReplacedWithinABatch(t *testing.T) {
 	for _, cache := range []uint64{large, none} {
@@ -120,10 +120,10 @@ func TestEntriesAreReplacedWithinABatch(t *testing.T) {
 	}
 }
 
-// A correct replica never appends after a gap, or in place of a compacted entry. If one does, a
-// panic protects the log.
+// A correct replica never appends after a gap or over a compacted entry. If one does, a panic
+// protects the log.
 func TestAppendWithGapIsRefused(t *testing.T) {
-	for _, first := range []uint64{5, 7, 9, 11} { // only 9 is a valid index among these
+	for _, first := range []uint64{5, 7, 9, 11} { // of these indexes, only 9 is valid
 		l := logtest.New(t, replaced, large)
 		l.Append(1, 6, 6, 6, 6, 6)
 		l.Compact(1, logtest.At(7, 6))
@@ -145,7 +145,7 @@ func TestAppendWithGapIsRefused(t *testing.T) {
 	}
 }
 
-// An append that is too large for one batch of the engine is written in several.
+// An append that is too large for one engine batch is split into several.
 func TestLargeAppendIsWrittenInParts(t *testing.T) {
 	l := logtest.New(t, replaced, none)
 	list := logtest.Entries(6, 6, 6, 6)

@@ -1,5 +1,5 @@
-// The randomized test for this stage. It runs random scripts on a cluster of stores, and compares
-// each effect of a store with a model of the committed logs.
+// The randomized test for this stage. It runs random scripts on a cluster of stores and checks each
+// of a store's effects against a model of the committed logs.
 
 package stage2ba_test
 

@@ -13,15 +13,14 @@ import (
 	"tinykv/raft"
 )
 
-// Random appends, compactions and crashes: with a cache of any size, the log equals a list in
-// memory.
+// Random appends, compactions and crashes: whatever the cache size, the log matches an in-memory
+// list.
 func TestRandomLogsMatchTheModel(t *testing.T) {
 	explain.Generate(t, "2ba", 30, func(c *explain.Case) {
 		caches := []uint64{none, 5 * logtest.EntryBytes, 40 * logtest.EntryBytes, large}
 		l := logtest.New(c, replaced, caches[c.IntN(len(caches))])
 
-		// The model: the variable at is the last compacted entry, and list has the entries after
-		// it.
+		// The model: at is the last compacted entry, and list holds the entries after it.
 		at := logtest.Start
 		var list []raft.Entry
 		term := uint64(6)
@@ -35,14 +34,14 @@ func TestRandomLogsMatchTheModel(t *testing.T) {
 					l.Compact(1, at)
 					list = list[n:]
 				}
-			default: // append at the end; sometimes a new term keeps only a prefix, and replaces the rest
+			default: // append at the end; sometimes a new term keeps only a prefix and replaces the rest
 				keep := len(list)
 				if c.IntN(3) == 0 {
 					keep = c.IntN(len(list) + 1)
 					term++
 				}
-				// A few generated cases are large. In these, Scale may add further entries. The
-				// variable most limits their number, and falls as the log grows.
+				// A few generated cases are large, and in those, Scale may add more entries. Their
+				// number is capped by most, which decreases as the log grows.
 				most := 1100 / (1 + keep/100)
 				count := c.Scale(1+c.IntN(6), most)
 				terms := slices.Repeat([]uint64{term}, count)
@@ -64,8 +63,8 @@ func TestRandomLogsMatchTheModel(t *testing.T) {
 			}
 		}
 
-		// At last one entry replaces the whole log, however long. Only a restart shows what is left
-		// on the disk.
+		// Finally, one entry replaces the whole log, however long it is. Only a restart shows what
+		// is left on disk.
 		next := at.Index + uint64(len(list)) + 1
 		count := 1 + explain.Grows(c, 4400) // first append 1 entry, or 4401 in a large case
 		l.Append(1, next, slices.Repeat([]uint64{term}, count)...)

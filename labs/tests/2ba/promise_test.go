@@ -1,12 +1,12 @@
-// Promises of whole stores. A promise is a message that must wait for the write to the log: a vote,
-// an acknowledgement of entries, or any message of a new term. After a restart, the store must
-// still have what it has promised.
+// Promises made by whole stores. A promise is a message that must wait for the log write: a vote,
+// an acknowledgement of entries, or any message in a new term. After a restart, the store must
+// still have what it promised.
 //
-// Every log starts after the entry 5/5 (index 5, term 5). Many tests drop all messages between the
-// stores, and play the other stores by hand: storetest.Message(from, to, m) is a message between
-// two stores, and storetest.PutEntry(index, term, key, value) is the entry of a put.
-// storetest.EachCrash(create, run, check) repeats a scenario, and crashes the store each time
-// before another of its effects, such as a write to the log. It calls check after each restart.
+// Every log starts after entry 5/5 (index 5, term 5). Many tests drop all messages between stores
+// and simulate the other stores by hand: storetest.Message(from, to, m) is a message between two
+// stores, and storetest.PutEntry(index, term, key, value) is the entry for a put.
+// storetest.EachCrash(create, run, check) repeats a scenario, each time crashing the store before a
+// different effect, such as a log write. It calls check after each restart.
 
 package stage2ba_test
 
@@ -25,8 +25,8 @@ import (
 	"tinykv/raft"
 )
 
-// watchPromises ends the test if a store sends a promise that is not durable. The content of the
-// logs at the time of this call counts as durable.
+// watchPromises ends the test if a store sends a promise that is not durable. Whatever the logs
+// contain at the time of the call counts as durable.
 func watchPromises(c *storetest.Cluster) {
 	durable := map[*storetest.Store]map[uint64]raftlog.State{} // by store and region, as of the last sync
 	record := func(s *storetest.Store) {
@@ -53,7 +53,7 @@ func watchPromises(c *storetest.Cluster) {
 	}
 }
 
-// checkPromise ends the test if m promises more than the durable state of the log.
+// checkPromise ends the test if m promises more than is durable in the log.
 func checkPromise(c *storetest.Cluster, s *storetest.Store, m *replica.Message, durable raftlog.State) {
 	r := &m.Raft
 	hard := durable.Hard
@@ -76,7 +76,7 @@ func checkPromise(c *storetest.Cluster, s *storetest.Store, m *replica.Message, 
 		s.ID, storetest.FormatMessage(m), storetest.FormatHard(hard), storetest.FormatPosition(durable.Last))
 }
 
-// granted returns the responses of a store that are not rejections.
+// granted returns a store's responses, excluding rejections.
 func granted(c *storetest.Cluster, s *storetest.Store, t raft.MessageType) []replica.Message {
 	return slices.DeleteFunc(c.SentBy(s, t), func(m replica.Message) bool { return m.Raft.Reject })
 }
@@ -107,8 +107,8 @@ func TestVoteIsDurableBeforeItIsSent(t *testing.T) {
 	storetest.EachCrash(create, run, check)
 }
 
-// appendOf returns an append from the leader of the given term. The arguments after and afterTerm
-// are the index and the term of the entry before the new ones.
+// appendOf returns an append from the leader of the given term. after and afterTerm are the index
+// and term of the entry before the new ones.
 func appendOf(term, after, afterTerm, commit uint64, list ...raft.Entry) raft.Message {
 	return raft.Message{Type: raft.MsgApp, Term: term, Index: after, LogTerm: afterTerm, Commit: commit, Entries: list}
 }
@@ -139,7 +139,7 @@ func TestEntriesAreDurableBeforeTheyAreAcknowledged(t *testing.T) {
 	storetest.EachCrash(create, run, check)
 }
 
-// Elections, writes, and a new leader that replaces entries which only the old one has.
+// Elections, writes, and a new leader replacing entries that only the old leader has.
 func TestClusterKeepsItsPromises(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: promises, Regions: 2})
 	watchPromises(c)
@@ -159,7 +159,7 @@ func TestClusterKeepsItsPromises(t *testing.T) {
 	c.Check(leader.Get("a") == "2", "store 1 applies a=2, too", "a=%s", leader.Get("a"))
 }
 
-// When a follower has acknowledged entries of a new leader, the entries that they replace are gone
+// Once a follower has acknowledged entries from a new leader, the entries they replace are gone
 // from its disk.
 func TestFollowerReplacesConflictingEntries(t *testing.T) {
 	for _, keep := range storetest.Keeps {
@@ -174,7 +174,7 @@ func TestFollowerReplacesConflictingEntries(t *testing.T) {
 		}
 		c.Deliver(storetest.Message(1, 2, appendOf(6, 5, 5, 5, old...)))
 		c.Run()
-		// The leader of term 7 replaces the entries 7 to 9 by its empty entry.
+		// The leader of term 7 replaces entries 7 to 9 with its empty entry.
 		c.Deliver(storetest.Message(3, 2, appendOf(7, 6, 6, 5, raft.Entry{Index: 7, Term: 7})))
 		c.Run()
 		s.Restart(keep)
@@ -212,13 +212,13 @@ func TestVoteSurvivesRestart(t *testing.T) {
 	}
 }
 
-// A restarted store applies the entries up to its commit index, without hearing from a leader.
+// A restarted store applies the entries up to its commit index without hearing from a leader.
 func TestRestartAppliesCommittedEntries(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: restarts})
 	leader := c.Elect(1)
 	leader.MustPut("a", "1")
 	leader.MustPut("b", "2")
-	c.Tick(2) // heartbeats carry the commit index 8: the leader's empty entry 6, and the two puts
+	c.Tick(2) // heartbeats carry commit index 8: the leader's empty entry 6, plus the two puts
 	for _, s := range c.Stores {
 		c.Check(s.LogState().Hard.Commit == 8, fmt.Sprintf("store %d's log contains commit index 8", s.ID),
 			"%s", storetest.FormatHard(s.LogState().Hard))
@@ -247,8 +247,8 @@ func TestSingleStoreRestarts(t *testing.T) {
 	}
 }
 
-// One Ready has a snapshot and the entry that follows it. The snapshot replaces the log, so it must
-// be written first.
+// A single Ready contains a snapshot and the entry that follows it. The snapshot replaces the log,
+// so it must be written first.
 func TestSnapshotIsWrittenBeforeEntries(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: replaced})
 	c.Network = storetest.DropAll
@@ -266,8 +266,8 @@ func TestSnapshotIsWrittenBeforeEntries(t *testing.T) {
 		"after %s it has %s", storetest.FormatPosition(state.Truncated), storetest.FormatEntries(list))
 }
 
-// failsWhenSynced is an engine that refuses synced writes. Of a write in several parts, only the
-// last part is synced.
+// failsWhenSynced is an engine that rejects synced writes. In a multi-part write, only the last
+// part is synced.
 type failsWhenSynced struct{ engine.Engine }
 
 func (e failsWhenSynced) Write(b *engine.Batch, d engine.Durability) error {
@@ -277,9 +277,9 @@ func (e failsWhenSynced) Write(b *engine.Batch, d engine.Durability) error {
 	return e.Engine.Write(b, d)
 }
 
-// A large write to the log has several parts, and a crash may keep only the first ones. If the hard
+// A large log write has several parts, and only the first ones may survive a crash. If the hard
 // state were in an early part, its commit index could be beyond the end of the log, and the store
-// could not start.
+// would be unable to start.
 func TestEntriesAreWrittenBeforeHardState(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: restarts})
 	c.Network = storetest.DropAll

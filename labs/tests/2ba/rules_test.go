@@ -1,13 +1,13 @@
 // Package stage2ba_test grades exercise 2ba: persisting a Ready, from the raft log to the order of
 // a turn's effects.
 //
-// This file contains the rules of the handout. Package logtest drives a single raft log, package
-// storetest whole stores.
+// This file holds the handout's rules. Package logtest drives a single raft log, and package
+// storetest drives whole stores.
 package stage2ba_test
 
 import "tinykv/internal/explain"
 
-// The rules of the handout 2ba.
+// The rules from handout 2ba.
 var (
 	replaced = explain.Rule{ID: "INV-2ba.1",
 		Says: "a log contains what was most recently appended. Replaced entries are removed from both memory and disk"}
@@ -29,13 +29,13 @@ var (
 			"two effects"}
 )
 
-// Sizes of entry caches.
+// Entry cache sizes.
 const (
-	large = 1 << 20 // room for all entries of a test
-	none  = 1       // room for no entry
+	large = 1 << 20 // holds all the entries in a test
+	none  = 1       // too small for any entry
 )
 
-// recovered calls f and returns the value of its panic, or nil.
+// recovered calls f and returns the value it panics with, or nil.
 func recovered(f func()) (value any) {
 	defer func() { value = recover() }()
 	f()

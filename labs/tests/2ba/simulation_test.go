@@ -10,11 +10,11 @@ import (
 	"tinykv/kv/sim"
 )
 
-// The leader (store 1) or a follower (store 2) crashes before one of its effects while a client
-// writes three values. In the end, all stores have each value whose write was acknowledged.
+// The leader (store 1) or a follower (store 2) crashes before one of its effects while a client is
+// writing three values. In the end, every store has every value whose write was acknowledged.
 func TestAcknowledgedWritesSurviveCrashes(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
-		var puts []*storetest.Request // puts[i] writes the value i to the key "k" + i
+		var puts []*storetest.Request // puts[i] writes the value i to key "k" + i
 		create := func() (*storetest.Cluster, *storetest.Store) {
 			c := storetest.New(t, storetest.Options{Rule: together})
 			c.Elect(1)
@@ -51,7 +51,7 @@ func TestAcknowledgedWritesSurviveCrashes(t *testing.T) {
 	}
 }
 
-// rules maps the invariants of the simulator to the rules of this stage.
+// rules maps the simulator's invariants to this stage's rules.
 var rules = map[string]string{
 	"persist-before-send":  promises.Headline(),
 	"durable":              restarts.Headline(),

@@ -1,9 +1,9 @@
-// Turns of whole stores: syncs, the order of effects, and the next turn.
+// Turns on whole stores: syncs, the order of effects, and the next turn.
 //
-// A turn is one pass of a store's loop: the store handles its inbox, and then carries out the
-// effects of all its regions, such as WriteLog, Send, WriteData, Answer and Publish. The hooks
-// c.Before and c.After see each effect. Every log starts after index 5, so the first leader's empty
-// entry is 6, and the first put is 7.
+// A turn is one iteration of a store's loop: the store handles its inbox and then carries out the
+// effects for all its regions, such as WriteLog, Send, WriteData, Answer and Publish. The c.Before
+// and c.After hooks see each effect. Every log starts after index 5, so the first leader's empty
+// entry is 6 and the first put is 7.
 
 package stage2ba_test
 
@@ -21,15 +21,15 @@ import (
 	"tinykv/raft"
 )
 
-// costs counts the log writes and the syncs of each store since measure was called.
+// costs counts each store's log writes and syncs since measure was called.
 type costs struct {
 	c         *storetest.Cluster
 	logWrites map[uint64]int // by store id, like the two maps below
-	logSyncs  map[uint64]int // the totals at the time when measure was called
-	dataSyncs map[uint64]int // the totals at the time when measure was called
+	logSyncs  map[uint64]int // the totals when measure was called
+	dataSyncs map[uint64]int // the totals when measure was called
 }
 
-// measure begins to count. It replaces the hook c.After.
+// measure starts counting. It replaces the c.After hook.
 func measure(c *storetest.Cluster) *costs {
 	m := &costs{c: c, logWrites: map[uint64]int{}, logSyncs: map[uint64]int{}, dataSyncs: map[uint64]int{}}
 	for _, s := range c.Stores {
@@ -44,8 +44,8 @@ func measure(c *storetest.Cluster) *costs {
 	return m
 }
 
-// checkSyncs ends the test unless each store has synced its log this many times, and its data
-// never.
+// checkSyncs ends the test unless each store has synced its log want times and has not synced its
+// data.
 func (m *costs) checkSyncs(want int, why string) {
 	m.c.T.Helper()
 	for _, s := range m.c.Stores {
@@ -96,21 +96,21 @@ func TestOneSyncForAllRegions(t *testing.T) {
 	m.checkSyncs(1, "The entries from all five regions share one")
 }
 
-// In one turn of store 2, region 1 has an entry to acknowledge, which is a promise and needs a
-// sync. Region 2 has only a new commit index, which needs none. In whichever order the messages
-// arrive, the turn's single write to the log is synced.
+// In a single turn on store 2, region 1 has an entry to acknowledge, which is a promise and needs a
+// sync. Region 2 has only a new commit index, which doesn't need one. Whatever order the messages
+// arrive in, the turn's one log write is synced.
 func TestOnePromiseSyncsTheWholeTurn(t *testing.T) {
 	for _, promiseFirst := range []bool{true, false} {
 		c := storetest.New(t, storetest.Options{Rule: counted, Regions: 2})
 		leader := c.Elect(1)
 		c.Tick(2)
-		leader.MustPut("b", "1") // the followers don't know yet that it is committed
+		leader.MustPut("b", "1") // the followers don't yet know that it is committed
 		c.Network = func(*replica.Message) storetest.Delivery { return storetest.Hold }
 		leader.Put("a", "1") // region 1 sends an append
-		c.Tick(1)            // the heartbeat of region 2, which holds "b", carries the commit index
+		c.Tick(1)            // the heartbeat for region 2, which holds "b", carries the commit index
 		needsPromise := func(m *replica.Message) bool { return m.RegionID == 1 && m.Raft.Type == raft.MsgApp }
 
-		// Store 2 gets the messages that need a promise before the others, or after them.
+		// Store 2 receives the messages that need a promise either before or after the others.
 		var first, second []replica.Message
 		for _, m := range c.Held {
 			switch {
@@ -175,9 +175,9 @@ func TestCommitIndexAloneIsNotSynced(t *testing.T) {
 	}
 }
 
-// A store must write the data of a put before it answers the client. It must also do so before it
-// publishes the new applied index in a view, which is a copy of a peer's state for readers outside
-// the loop.
+// A store must write a put's data before it answers the client. It must also write the data before
+// it publishes the new applied index in a view, which is a copy of a peer's state for readers
+// outside the loop.
 func TestAnswersAndViewsFollowDataWrites(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: ordered, Regions: 2})
 	leader := c.Elect(1)
@@ -186,7 +186,7 @@ func TestAnswersAndViewsFollowDataWrites(t *testing.T) {
 		switch e := e.(type) {
 		case store.Answer:
 			for _, a := range e.Answers {
-				// The values are single digits that rise, so a lower one is an older one.
+				// The values are increasing single digits, so a lower value is older.
 				if a.Err == nil && s.Get("a") < values[a.ID] {
 					c.Fail("the data engine has a="+values[a.ID]+" before that write is acknowledged",
 						"a=%s", s.Get("a"))
@@ -210,7 +210,7 @@ func TestAnswersAndViewsFollowDataWrites(t *testing.T) {
 	c.Tick(2)
 }
 
-// One turn may apply more than fits into one batch of an engine.
+// A turn may apply more data than fits in one engine batch.
 func TestAllDataOfATurnIsWritten(t *testing.T) {
 	c := storetest.New(t, storetest.Options{
 		Rule:   ordered,
@@ -231,8 +231,8 @@ func TestAllDataOfATurnIsWritten(t *testing.T) {
 	}
 }
 
-// After TimeoutNow, another peer can become leader at once. So before the old leader sends it, the
-// readers on its store must learn that its lease has ended.
+// After TimeoutNow, another peer can become leader immediately, so before the old leader sends it,
+// the readers on its store must learn that its lease has ended.
 func TestLeaseIsRevokedBeforeMessagesAreSent(t *testing.T) {
 	c := storetest.New(t, storetest.Options{
 		Rule:   ordered,
@@ -261,8 +261,8 @@ func TestLeaseIsRevokedBeforeMessagesAreSent(t *testing.T) {
 	c.Check(sent, "store 1 sends TimeoutNow to store 2", "it does not")
 }
 
-// The next turn continues the work without a tick. A single store, for example, applies an entry in
-// the turn after it wrote it.
+// The next turn continues the work without a tick. For example, a single store writes an entry in
+// one turn and applies it in the next.
 func TestNextTurnContinuesWithoutTick(t *testing.T) {
 	for _, stores := range []int{1, 3} {
 		for _, regions := range []int{1, 4} {
@@ -270,13 +270,13 @@ func TestNextTurnContinuesWithoutTick(t *testing.T) {
 			leader := c.Elect(1)
 			for i := range 8 {
 				key := string(rune('a' + i%regions)) // "a" is in region 1, "b" in region 2, and so on
-				leader.MustPut(key, fmt.Sprint(i))   // lets no time pass
+				leader.MustPut(key, fmt.Sprint(i))   // doesn't advance time
 			}
 		}
 	}
 }
 
-// Raft accepts a membership change only when it knows that the previous one is applied.
+// Raft accepts a membership change only when it knows that the previous one has been applied.
 func TestMembershipChangesFollowEachOther(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: concluded, Extra: 2})
 	leader := c.Elect(1)
@@ -287,7 +287,7 @@ func TestMembershipChangesFollowEachOther(t *testing.T) {
 	}
 }
 
-// No effect of a turn is repeated in the next one.
+// None of a turn's effects are repeated in the next turn.
 func TestEffectsAreCarriedOutOnce(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: concluded})
 	leader := c.Elect(1)
@@ -332,7 +332,7 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 	leader.MustPut("b", "1")
 	c.Tick(2)
 
-	// check checks the peers and the epoch of all messages in c.Sent. confVer is the expected
+	// check verifies the peers and epoch of every message in c.Sent. confVer is the expected
 	// ConfVer of region 1.
 	check := func(confVer uint64) {
 		t.Helper()
@@ -354,7 +354,7 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 	}
 	check(1)
 
-	// A new peer raises the ConfVer of region 1, and later messages must have the new epoch.
+	// Adding a peer increases region 1's ConfVer, and later messages must carry the new epoch.
 	r := leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, 4))
 	c.Tick(5)
 	c.MustSucceed(r)
@@ -369,9 +369,9 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 		"it sends none")
 }
 
-// A peer finds the store of a message's receiver in its peer cache, which holds only a few
-// non-members. Here twelve non-members send requests in one turn. When the turn builds the
-// responses, the cache has already evicted the first senders.
+// A peer looks up the recipient's store in its peer cache, which holds only a few non-members. Here
+// twelve non-members send requests in one turn. By the time the turn builds the responses, the
+// cache has already evicted the first senders.
 func TestMessageToUnknownPeerIsDropped(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: addressed})
 	c.Network = storetest.DropAll
@@ -408,7 +408,7 @@ func TestDestroyedPeerIsForgotten(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: concluded})
 	leader := c.Elect(1)
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
-	removals := 0 // the number of log writes after which the store has no region
+	removals := 0 // the number of log writes that leave the store with no regions
 	c.After = func(s *storetest.Store, e store.Effect) {
 		if ids, _ := s.Log.Regions(); len(ids) == 0 && simstore.Is[store.WriteLog](e) {
 			removals++

@@ -1,15 +1,15 @@
-// Applying: data and applied position in one batch, each entry exactly once, and a second check of
-// each write. The applied position is the index and term of the last applied entry. A turn is one
-// pass of a store's loop.
+// Applying entries: data and applied position go in one batch, each entry is applied exactly once,
+// and each write is rechecked. The applied position is the index and term of the last applied
+// entry. A turn is one iteration of a store's loop.
 //
-// Every log starts after the entry 5/5 (index 5, term 5), and the first leader has term 6. Some
-// tests drop all messages, and play the leader for store 2 by hand:
+// Every log starts after entry 5/5 (index 5, term 5), and the first leader is in term 6. Some tests
+// drop all messages and act as store 2's leader by hand:
 //
 //	deliverAppend(c, s, term, previous index, previous term, commit, entries...)
 //	storetest.PutEntry(index, term, key, value)
 //
 // checkData compares a store's data with the result of its applied entries. checkBatches checks
-// that each batch for the data engine contains an applied position.
+// that each data engine batch contains an applied position.
 
 package stage2bb_test
 
@@ -59,8 +59,8 @@ func TestDataAndAppliedPositionAreOneBatch(t *testing.T) {
 	}
 }
 
-// Entries that change no data advance the applied position, too: the first entry of a term, and a
-// CompactLog.
+// Entries that don't change any data also advance the applied position: the first entry of a term
+// and a CompactLog.
 func TestAppliedPositionAdvancesWithEachEntry(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: once})
 	c.Network = storetest.DropAll
@@ -68,9 +68,9 @@ func TestAppliedPositionAdvancesWithEachEntry(t *testing.T) {
 	compact, err := command.Encode(command.CompactLog{Index: 6, Term: 6})
 	c.Must("encoding a CompactLog", err)
 	noOp := raft.Entry{Term: 6}
-	// The loop sets the indexes. Each append brings one entry, and commits it.
+	// The loop sets the indexes. Each append carries one entry and commits it.
 	entries := []raft.Entry{noOp, {Term: 6, Data: compact}, noOp, storetest.PutEntry(0, 6, "a", "1"), noOp}
-	last := raftlog.Position{Index: 5, Term: 5} // the end of the log of store 2
+	last := raftlog.Position{Index: 5, Term: 5} // the end of store 2's log
 	for _, e := range entries {
 		e.Index = last.Index + 1
 		deliverAppend(c, s, 6, last.Index, last.Term, e.Index, e)
@@ -83,9 +83,9 @@ func TestAppliedPositionAdvancesWithEachEntry(t *testing.T) {
 	c.Check(s.Pairs() == "default: a=1", "store 2 has a=1", "%s", s.Pairs())
 }
 
-// The leader (store 1) or a follower (store 2) crashes before one of its effects, while a client
-// sends three writes. After its restart, the store must continue after its applied position. Each
-// write deletes all keys and puts one, so the data shows which write was applied last.
+// The leader (store 1) or a follower (store 2) crashes before one of its effects while a client is
+// sending three writes. After restarting, the store must resume right after its applied position.
+// Each write deletes all keys and puts one, so the data shows which write was applied last.
 func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
 		var writes []*storetest.Request
@@ -124,7 +124,7 @@ func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 						"%s", o.Pairs())
 				}
 			}
-			// Each write leaves one pair, and the text of a later pair sorts after an earlier one.
+			// Each write leaves one pair, and as strings, later pairs sort after earlier ones.
 			c.Check(want == storetest.NoValue || leader.Pairs() >= want,
 				"the leader has the last acknowledged write or a later one: "+want,
 				"%s", leader.Pairs())
@@ -133,8 +133,8 @@ func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 	}
 }
 
-// A crash loses all unsynced writes to the data engine, but nothing of the raft log. The store
-// applies the lost entries again.
+// A crash loses all unsynced data engine writes but leaves the raft log intact. The store reapplies
+// the lost entries.
 func TestLostDataIsAppliedAgain(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: once})
 	leader := c.Elect(1)
@@ -155,10 +155,9 @@ func TestLostDataIsAppliedAgain(t *testing.T) {
 	checkData(c, leader)
 }
 
-// One turn applies three entries of 6 MiB, more than fits into one batch of an engine. Each batch
-// has its own applied position, so a crash between two of them neither loses nor repeats an entry.
-// Each large entry deletes all keys in default and puts one, so the data shows which of them was
-// applied last.
+// One turn applies three 6 MiB entries, more than fits in one engine batch. Each batch has its own
+// applied position, so a crash between two batches neither loses nor repeats an entry. Each large
+// entry deletes all keys in the default CF and puts one, so the data shows which was applied last.
 func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 	large := func(index uint64, key string) raft.Entry {
 		b := new(engine.Batch)
@@ -177,7 +176,7 @@ func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 		deliverAppend(c, s, 6, 5, 5, 5, raft.Entry{Index: 6, Term: 6}, large(7, "a"), large(8, "b"), large(9, "c"),
 			storetest.PutEntry(10, 6, "d", "d"))
 
-		// The variable crash is the number of batches that store 2 writes before it crashes.
+		// crash is the number of batches store 2 writes before it crashes.
 		batches := 0
 		check := checkBatches(c)
 		c.Before = func(o *storetest.Store, e store.Effect) {
@@ -219,7 +218,7 @@ func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 	}
 }
 
-// The regions of a turn share its batches. Each has its own applied position.
+// The regions in a turn share its batches. Each region has its own applied position.
 func TestRegionsShareABatch(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: once, Regions: 3})
 	leader := c.Elect(1)
@@ -250,10 +249,10 @@ func TestRegionsShareABatch(t *testing.T) {
 	}
 }
 
-// A region can change between the proposal of a write and its application. So each replica checks
-// the write again. Region 1 has the keys before "b", and the epoch 1/1 (ConfVer/Version). Each row
-// of the table becomes one write, which puts "a" and has one more operation. If the write doesn't
-// fit the region, neither may take effect.
+// A region may change between the time a write is proposed and the time it is applied, so each
+// replica rechecks the write. Region 1 holds the keys before "b" and has epoch 1/1
+// (ConfVer/Version). Each table row becomes a write that puts "a" and performs one other operation.
+// If the write doesn't fit the region, neither operation may take effect.
 func TestEpochIsCheckedAgainWhenApplied(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: again, Regions: 2})
 	c.Network = storetest.DropAll
@@ -296,8 +295,8 @@ func TestEpochIsCheckedAgainWhenApplied(t *testing.T) {
 	}
 }
 
-// A correct leader never proposes an entry that does not decode. The store stops with an error and
-// applies no later entry.
+// A correct leader never proposes an entry that can't be decoded. The store stops with an error and
+// doesn't apply any later entries.
 func TestCorruptEntryStopsStore(t *testing.T) {
 	whole := storetest.PutEntry(7, 6, "a", "1")
 	for _, tt := range []struct {
@@ -331,7 +330,7 @@ func TestCorruptEntryStopsStore(t *testing.T) {
 	}
 }
 
-// rules maps the invariants of the simulator to the rules of this stage.
+// rules maps the simulator's invariants to this stage's rules.
 var rules = map[string]string{
 	"one-answer":           waits.Headline(),
 	"answers":              waits.Headline(),

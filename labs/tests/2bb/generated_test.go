@@ -1,5 +1,5 @@
-// The randomized test for this stage. It runs random scripts on a cluster of stores, and compares
-// each effect of a store with a model of the committed logs.
+// The randomized test for this stage. It runs random scripts on a cluster of stores and checks each
+// of a store's effects against a model of the committed logs.
 
 package stage2bb_test
 
@@ -10,7 +10,8 @@ import (
 	m "tinykv/labs/tests/storemodel"
 )
 
-// Writes that are refused, overwritten, cancelled, repeated, or overtaken by a split or a snapshot.
+// Writes that are rejected, overwritten, cancelled, repeated, or overtaken by a split or a
+// snapshot.
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "2bb",

@@ -1,8 +1,8 @@
-// The outcomes of proposals: acknowledged, stale, undetermined, or still pending.
+// Proposal outcomes: acknowledged, stale, undetermined, or still pending.
 //
 // A stale proposal will never take effect. An undetermined one may or may not have taken effect.
-// Every log starts after the entry 5/5 (index 5, term 5), and the first leader has term 6. Some
-// tests play the other stores by hand:
+// Every log starts after entry 5/5 (index 5, term 5), and the first leader is in term 6. Some tests
+// simulate the other stores by hand:
 //
 //	deliverAppend(c, s, term, previous index, previous term, commit, entries...)
 //	storetest.PutEntry(index, term, key, value)
@@ -24,8 +24,8 @@ import (
 	"tinykv/raft"
 )
 
-// Request 1 writes k1=1, request 2 writes k2=2, and so on. So from the id in an answer, the hook
-// knows which pair the data engine must already have.
+// Request 1 writes k1=1, request 2 writes k2=2, and so on, so the id in an answer tells the hook
+// which pair must already be in the data engine.
 func TestWriteIsAcknowledgedWhenApplied(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: acknowledged})
 	leader := c.Elect(1)
@@ -41,12 +41,12 @@ func TestWriteIsAcknowledgedWhenApplied(t *testing.T) {
 		}
 	}
 	for i := range uint64(5) {
-		id := fmt.Sprint(i + 1) // the id that the request will get
+		id := fmt.Sprint(i + 1) // the id the request will be assigned
 		c.MustSucceed(leader.Put("k"+id, id))
 	}
 }
 
-// The leader must not acknowledge a write before it knows that a quorum has the entry.
+// The leader must not acknowledge a write until it knows that a quorum has the entry.
 func TestNoAcknowledgementWithoutAQuorum(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: acknowledged})
 	leader := c.Elect(1)
@@ -60,7 +60,7 @@ func TestNoAcknowledgementWithoutAQuorum(t *testing.T) {
 	c.MustSucceed(r)
 }
 
-// Of several writes that arrive together, each is answered when its own entry is applied.
+// When several writes arrive together, each is answered once its own entry is applied.
 func TestEachCallerWaitsForItsOwnEntry(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: acknowledged, Regions: 2})
 	leader := c.Elect(1)
@@ -76,8 +76,8 @@ func TestEachCallerWaitsForItsOwnEntry(t *testing.T) {
 		"%s", leader.Pairs())
 }
 
-// Two leaders propose different entries at one index. The first leader must not mistake the other's
-// entry for its own.
+// Two leaders propose different entries at the same index. The first leader must not mistake the
+// other's entry for its own.
 func TestOverwrittenProposalIsStale(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: lost})
 	old := c.Elect(1)
@@ -98,21 +98,21 @@ func TestOverwrittenProposalIsStale(t *testing.T) {
 	}
 }
 
-// One applied entry of a later term makes all pending proposals of the earlier leader stale, even
-// at higher indexes. Terms never fall along a log, so their entries can't follow it.
+// Applying one entry from a later term makes all of the old leader's pending proposals stale, even
+// those at higher indexes. Terms never decrease along a log, so their entries can't follow it.
 func TestLaterTermDecidesEarlierProposals(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: lost})
 	old := c.Elect(1)
 	kept := old.Put("a", "kept")
 	c.Network = storetest.DropTypes(raft.MsgAppResp)
-	c.Run() // all stores have this entry, but the leader does not know it
+	c.Run() // all stores have this entry, but the leader doesn't know that
 	c.Isolate(old)
 	var replaced []*storetest.Request
 	for i := range 20 {
 		replaced = append(replaced, old.Put("a", fmt.Sprint(i)))
 	}
 	c.Run()
-	c.Heal() // ends the loss of acknowledgements, but store 1 is isolated again at once
+	c.Heal() // stops dropping acknowledgements, but store 1 is immediately isolated again
 	c.Isolate(old)
 	next := c.Elect(2)
 	c.Check(lastIndex(next) < lastIndex(old), "store 2's log is shorter than store 1's",
@@ -127,7 +127,7 @@ func TestLaterTermDecidesEarlierProposals(t *testing.T) {
 }
 
 // The followers receive an entry, but their leader gets no responses and is deposed. The next
-// leader commits the entry. When the old leader learns that, it acknowledges the write.
+// leader commits the entry. When the old leader learns of this, it acknowledges the write.
 func TestNextLeaderCommitsPendingWrite(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: waits})
 	old := c.Elect(1)
@@ -142,7 +142,7 @@ func TestNextLeaderCommitsPendingWrite(t *testing.T) {
 	c.Isolate(old)
 	c.Network = nil
 	next := c.Elect(2)
-	c.Tick(30) // the old leader steps down, because no follower responds
+	c.Tick(30) // the old leader steps down because no follower responds
 	c.Check(!old.Leads(), "store 1 steps down", "%s", old)
 	c.MustWait(r, "store 1 does not know whether its entry will be committed")
 	c.Check(next.Get("a") == "1", "store 2 commits the entry: a=1", "a=%s", next.Get("a"))
@@ -152,9 +152,9 @@ func TestNextLeaderCommitsPendingWrite(t *testing.T) {
 	c.Check(r.Term() == 6, "the answer contains term 6, in which the write was proposed", "term %d", r.Term())
 }
 
-// Store 1 proposes three writes in term 6 and is deposed. It is elected again before it has applied
-// the entries of term 7, and proposes one more write. The entries of term 7 make the three early
-// proposals stale, but the late proposal must wait for its own entry.
+// Store 1 proposes three writes in term 6 and is deposed. It is re-elected before it has applied
+// the entries from term 7, and it proposes one more write. The entries from term 7 make the three
+// early proposals stale, but the late proposal must wait for its own entry.
 func TestProposalsOfTwoTermsArePending(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: lost})
 	s := c.Elect(1)
@@ -165,7 +165,8 @@ func TestProposalsOfTwoTermsArePending(t *testing.T) {
 	other.MustPut("a", "between")
 	c.Heal()
 
-	// Store 1 receives the entries of term 7, but the network lowers their commit index to 6.
+	// Store 1 receives the entries from term 7, but the network caps the messages' commit index
+	// at 6.
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		m.Raft.Commit = min(m.Raft.Commit, 6)
 		return storetest.Deliver
@@ -175,7 +176,7 @@ func TestProposalsOfTwoTermsArePending(t *testing.T) {
 		c.MustWait(r, "store 1 has not yet applied an entry from a later term")
 	}
 
-	// Store 1 is elected again, but can't commit anything yet.
+	// Store 1 is re-elected but can't commit anything yet.
 	c.Isolate(other)
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.Raft.Type == raft.MsgAppResp && m.To.StoreID == s.ID {
@@ -214,11 +215,11 @@ func TestCancelledWriteWaitsForItsOutcome(t *testing.T) {
 	c.MustSucceed(r, other)
 	leader.Cancel(r)
 	leader.Cancel(other)
-	c.Tick(1) // both are answered already; a second answer would end the test
+	c.Tick(1) // both are already answered; a second answer would fail the test
 }
 
-// A write is undetermined as soon as it is cancelled and its peer no longer leads. The test tries
-// these two events in both orders.
+// A write is undetermined as soon as it has been cancelled and its peer is no longer the leader.
+// The test tries these two events in both orders.
 func TestCancelledWriteIsUndeterminedWithoutLeadership(t *testing.T) {
 	for _, cancelFirst := range []bool{true, false} {
 		c := storetest.New(t, storetest.Options{Rule: cancelled})
@@ -248,8 +249,8 @@ func TestCancelledWriteIsUndeterminedWithoutLeadership(t *testing.T) {
 	}
 }
 
-// The peer leads again, but in a later term. A cancelled proposal of the earlier term gets its
-// answer at once.
+// The peer is the leader again, but in a later term. A cancelled proposal from the earlier term is
+// answered immediately.
 func TestCancelledWriteOfAnEarlierTerm(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: cancelled})
 	s := c.Elect(1)
@@ -269,9 +270,9 @@ func TestCancelledWriteOfAnEarlierTerm(t *testing.T) {
 	c.Tick(5)
 }
 
-// A deposed leader with 60 pending writes lags far behind, and receives a snapshot. A snapshot has
-// the data, but not the outcomes of single writes. So the proposals up to its index are
-// undetermined. The later proposals are stale, because the snapshot has a later term.
+// A deposed leader with 60 pending writes falls far behind and receives a snapshot. A snapshot
+// contains the data but not the outcomes of individual writes, so the proposals up to its index are
+// undetermined. The later proposals are stale because the snapshot has a later term.
 func TestSnapshotDecidesPendingWrites(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: covered, Config: func(cfg *store.Config) {
 		cfg.Limits = replica.Limits{CompactEntries: 4, MaxLagEntries: 4}
@@ -279,7 +280,7 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 	old := c.Elect(1)
 	c.Isolate(old)
 	var all []*storetest.Request
-	var indexes []uint64 // indexes[i] is the index of the entry of all[i]
+	var indexes []uint64 // indexes[i] is the log index of all[i]
 	for i := range 60 {
 		all = append(all, old.Put("a", fmt.Sprint(i)))
 		c.Run()
@@ -294,7 +295,8 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 		c.MustWait(r, "store 1 does not know whether its entry will be committed")
 	}
 
-	// Hold the installation. Then no later entry is applied, so the snapshot alone decides.
+	// Hold the installation so that no later entry is applied and the snapshot alone decides the
+	// outcomes.
 	c.Heal()
 	old.HoldJobs = simstore.Is[store.Install]
 	for range 20 {
@@ -324,8 +326,8 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 	c.Check(old.Pairs() == next.Pairs(), "store 1 has the same pairs as store 2: "+next.Pairs(), "%s", old.Pairs())
 }
 
-// twoProposals returns store 2 of five, the leader of term 7. Its log has the no-op 6/7 and the
-// proposals 7/7 and 8/7, and none is committed. The test plays the other stores.
+// twoProposals returns store 2 of five, the leader in term 7. Its log contains no-op 6/7 and
+// proposals 7/7 and 8/7, all uncommitted. The test simulates the other stores.
 func twoProposals(
 	t *testing.T, rule explain.Rule,
 ) (c *storetest.Cluster, s *storetest.Store, first, second *storetest.Request) {
@@ -351,8 +353,8 @@ func TestEarlierEntryDoesNotAnswerProposal(t *testing.T) {
 	c.MustWait(first, "its entry is 7/7, and only 6/7 has been applied")
 }
 
-// The leader of term 6 is elected again in term 8, and commits its old entries (Raft, figure 8). So
-// store 2 applies the entry 7/6 at the index of its proposal 7/7.
+// The leader of term 6 is re-elected in term 8 and commits its old entries (Raft, figure 8), so
+// store 2 applies entry 7/6 at the same index as its own proposal 7/7.
 func TestEntryOfEarlierTermDoesNotAnswerProposal(t *testing.T) {
 	c, s, first, _ := twoProposals(t, acknowledged)
 	deliverAppend(c, s, 8, 5, 5, 8, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "other"),
@@ -361,8 +363,8 @@ func TestEntryOfEarlierTermDoesNotAnswerProposal(t *testing.T) {
 	mustFail[*region.StaleCommandError](c, first, "its entry was 7/7, but the applied entries are 7/6 and 8/8")
 }
 
-// deliverSnapshot lets store 2 install a snapshot from store 1, the leader of term 9. The arguments
-// index and term name the snapshot's last entry.
+// deliverSnapshot makes store 2 install a snapshot from store 1, the leader of term 9. index and
+// term identify the snapshot's last entry.
 func deliverSnapshot(c *storetest.Cluster, index, term uint64) {
 	c.T.Helper()
 	h := c.SnapshotHeader(1, 2, raftlog.Position{Index: index, Term: term})
@@ -371,9 +373,9 @@ func deliverSnapshot(c *storetest.Cluster, index, term uint64) {
 	c.Run()
 }
 
-// The leader of term 8 replaces the proposals 7/7 and 8/7, but only in the log of store 2. The
-// leader of term 9 still has them. It sends a snapshot at 7/7, and then commits 8/7. So the second
-// proposal must wait, and succeeds in the end.
+// The leader of term 8 overwrites proposals 7/7 and 8/7, but only in store 2's log. The leader of
+// term 9 still has them. It sends a snapshot at 7/7 and then commits 8/7. The second proposal must
+// therefore wait, and it eventually succeeds.
 func TestProposalAfterSnapshotOfItsTermWaits(t *testing.T) {
 	c, s, first, second := twoProposals(t, covered)
 	deliverAppend(c, s, 8, 5, 5, 5, raft.Entry{Index: 6, Term: 8})

@@ -1,8 +1,8 @@
-// Proposing: which writes the leader accepts, and how the others are refused.
+// Proposing: which writes the leader accepts, and how the others are rejected.
 //
-// The first regions have the epoch 1/1 (ConfVer/Version). Region 1 has the peers 11, 12 and 13 on
-// the stores 1, 2 and 3. With several regions, region 2 starts at the key "b", and region 3 at "c".
-// Store.Write sends a batch to region 1, unless a function among its arguments changes the request.
+// The initial regions have epoch 1/1 (ConfVer/Version). Region 1 has peers 11, 12 and 13 on stores
+// 1, 2 and 3. When there are several regions, region 2 starts at key "b" and region 3 at "c".
+// Store.Write sends a batch to region 1 unless a function passed to it changes the request.
 
 package stage2bb_test
 
@@ -44,7 +44,7 @@ func TestWriteIsAppliedOnAllStores(t *testing.T) {
 func TestRequestsWithWrongPeerOrEpochAreRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: admitted})
 	leader := c.Elect(1)
-	wantLast := lastIndex(leader) // grows by one with each write that succeeds
+	wantLast := lastIndex(leader) // increases by one per successful write
 	peer := func(id uint64) func(w *store.Write) { return func(w *store.Write) { w.PeerID = id } }
 	epoch := func(confVer, version uint64) func(w *store.Write) {
 		return func(w *store.Write) { w.Epoch = region.Epoch{ConfVer: confVer, Version: version} }
@@ -80,7 +80,8 @@ func TestRequestsWithWrongPeerOrEpochAreRefused(t *testing.T) {
 	}
 }
 
-// A client with a stale region cache receives the current region, so it need not ask the scheduler.
+// A client with a stale region cache receives the current region, so it doesn't need to ask the
+// scheduler.
 func TestEpochNotMatchNamesCurrentRegion(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: admitted})
 	leader := c.Elect(1)
@@ -93,7 +94,7 @@ func TestEpochNotMatchNamesCurrentRegion(t *testing.T) {
 	}
 }
 
-// Every peer can correct a stale epoch, so the epoch is checked before leadership.
+// Any peer can correct a stale epoch, so the epoch is checked before leadership.
 func TestEpochIsCheckedBeforeLeadership(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: admitted})
 	c.Elect(1)
@@ -105,7 +106,8 @@ func TestEpochIsCheckedBeforeLeadership(t *testing.T) {
 	mustFail[*region.PeerNotMatchError](c, r, "the request is for a different peer, which a follower can detect")
 }
 
-// An uninitialized peer waits for its first snapshot. It has no region to compare a request with.
+// An uninitialized peer is waiting for its first snapshot, so it has no region to check a request
+// against.
 func TestUninitializedPeerRefusesWrites(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: admitted, Extra: 1})
 	leader := c.Elect(1)
@@ -137,7 +139,7 @@ func TestOnlyTheLeaderProposes(t *testing.T) {
 		checkNoProposal(c, s, before)
 	}
 
-	// A restarted follower gets a write in its first turn, before any message of the leader.
+	// A restarted follower receives a write in its first turn, before any message from the leader.
 	follower.Restart(storetest.LoseUnsynced)
 	r = follower.Put("a", "1")
 	follower.Turn()
@@ -161,8 +163,9 @@ func TestDeposedLeaderNamesNewLeader(t *testing.T) {
 	next.MustPut("a", "2")
 }
 
-// A write may name a term, and is then refused in any other term. A compare-and-swap names the term
-// of its read: in a later term, another leader may have changed the value.
+// A write may specify a term, in which case it is rejected in any other term. A compare-and-swap
+// specifies the term of its read, because in a later term another leader may have changed the
+// value.
 func TestWriteWithWrongTermIsRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leads})
 	leader := c.Elect(1)
@@ -176,7 +179,7 @@ func TestWriteWithWrongTermIsRefused(t *testing.T) {
 			{term: term - 1, ok: false},
 			{term: term + 1, ok: false},
 			{term: 1, ok: false},
-			{term: 0, ok: true}, // the write requires no term
+			{term: 0, ok: true}, // the write accepts any term
 		} {
 			before := lastIndex(leader)
 			r := leader.Write(storetest.PutBatch("a", "1"), func(w *store.Write) { w.Term = tt.term })
@@ -191,7 +194,7 @@ func TestWriteWithWrongTermIsRefused(t *testing.T) {
 			mustFail[*region.StaleCommandError](c, r, fmt.Sprintf("store 1 is the leader in term %d", term))
 			checkNoProposal(c, leader, before)
 		}
-		if round == 0 { // store 1 loses its leadership, and leads the second round in a later term
+		if round == 0 { // store 1 loses leadership and regains it in a later term for the second round
 			c.Isolate(leader)
 			c.Elect(2)
 			c.Heal()
@@ -203,8 +206,8 @@ func TestWriteWithWrongTermIsRefused(t *testing.T) {
 	}
 }
 
-// Each write goes to region 2, which has the keys in [b, c). Its batch has a valid put and one
-// operation from the table. If that operation is invalid, the whole batch must be refused.
+// Each write goes to region 2, which holds the keys in [b, c). Its batch contains a valid put and
+// one operation from the table. If that operation is invalid, the whole batch must be rejected.
 func TestBatchOutsideRegionIsRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: fits, Regions: 3})
 	leader := c.Elect(1)
@@ -278,14 +281,14 @@ func unknownCF(err error) bool { return errors.Is(err, engine.ErrUnknownCF) }
 
 func tooLarge(err error) bool { return errors.Is(err, engine.ErrTooLarge) }
 
-// The first region has no start, and the last one has no end.
+// The first region has no lower bound, and the last has no upper bound.
 func TestFirstAndLastRegionHaveOpenEnds(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: fits, Regions: 2})
 	leader := c.Elect(1)
 	for _, tt := range []struct {
 		region uint64
 		op     engine.Op
-		ok     bool // the region contains all keys of op; region 2 starts at "b"
+		ok     bool // the region contains all of op's keys; region 2 starts at "b"
 	}{
 		{1, deleteRangeOp("", "b"), true},
 		{1, deleteRangeOp("", "a"), true},
@@ -325,21 +328,21 @@ func TestLargeBatchesAreRefused(t *testing.T) {
 	leader.MustPut("a", "1")
 }
 
-// Many small operations need more room in a batch of an engine than in a log entry. So a write can
-// fit into an entry, and still fill a batch. But a store adds its applied position to the batch
-// when it applies the entry. Without room for that, no store could apply the entry, so the leader
-// must not propose it.
+// Many small operations take more space in an engine batch than in a log entry, so a write can fit
+// in an entry and still fill a batch. But a store adds its applied position to the batch when it
+// applies the entry. Without room for it, no store could apply the entry, so the leader must not
+// propose the write.
 func TestBatchLeavesRoomForAppliedPosition(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: fits, Stores: 1})
 	leader := c.Elect(1)
 	before := lastIndex(leader)
-	const each = engine.OpOverhead + 4 // key and value have 4 bytes together
+	const each = engine.OpOverhead + 4 // key and value total 4 bytes
 	ops := []engine.Op{
 		{Kind: engine.OpPut, Key: []byte("a"), Value: []byte("111")},
 		{Kind: engine.OpPut, Key: []byte("aa"), Value: []byte("11")},
 	}
 
-	// Fill a batch up to the limit of an engine.
+	// Fill a batch to the engine's size limit.
 	b := new(engine.Batch)
 	b.Grow(engine.MaxBatchSize / each)
 	for i := range engine.MaxBatchSize / each {
@@ -355,7 +358,7 @@ func TestBatchLeavesRoomForAppliedPosition(t *testing.T) {
 	leader.MustPut("a", "1")
 }
 
-// An empty batch gets the same checks as any write, but adds no entry to the log.
+// An empty batch goes through the same checks as any other write but doesn't add a log entry.
 func TestEmptyBatchIsOnlyChecked(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: fits})
 	leader := c.Elect(1)
@@ -415,7 +418,7 @@ func TestDroppedProposalsAreBusy(t *testing.T) {
 	c.Check(len(accepted) > 0 && len(dropped) > 0,
 		"with MaxUncommittedBytes 200, some of 10 writes are accepted and some dropped",
 		"%d accepted, %d dropped", len(accepted), len(dropped))
-	wantLast := storetest.FirstIndex + uint64(len(accepted)) // the first entry is the leader's empty one
+	wantLast := storetest.FirstIndex + uint64(len(accepted)) // the first entry is the leader's no-op
 	c.Check(lastIndex(leader) == wantLast,
 		fmt.Sprintf("the log has one entry per accepted write and ends at %d", wantLast),
 		"the log ends at %d", lastIndex(leader))
@@ -442,8 +445,8 @@ func TestProposalsDuringTransferAreBusy(t *testing.T) {
 	}
 }
 
-// A membership change is answered when its entry is applied. While it is pending, raft refuses a
-// second one, which is answered at once and not again later.
+// A membership change is answered when its entry is applied. While it is pending, raft rejects a
+// second change, which is answered immediately and only once.
 func TestMembershipChangeWaitsForItsEntry(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: waits, Extra: 2})
 	leader := c.Elect(1)
@@ -467,7 +470,7 @@ func TestMembershipChangeWaitsForItsEntry(t *testing.T) {
 	c.Isolate(leader)
 	c.Elect(2)
 	c.Heal()
-	c.Tick(3) // store 1 applies an entry of a later term, which would answer any request that is still pending
+	c.Tick(3) // store 1 applies an entry from a later term, which would answer any request still pending
 }
 
 func TestRemovedPeerRefusesWrites(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	"tinykv/raft"
 )
 
-// The rules of the handout 2bb.
+// The rules from handout 2bb.
 var (
 	admitted = explain.Rule{ID: "INV-2bb.1",
 		Says: "a request with the wrong region, peer or epoch gets the error that identifies the mistake, and " +
@@ -61,7 +61,7 @@ var (
 // lastIndex returns the index of the last entry in a store's log.
 func lastIndex(s *storetest.Store) uint64 { return s.LogState().Last.Index }
 
-// mustFail ends the test unless a request failed with an error of type E, and returns the error.
+// mustFail fails the test unless the request failed with an error of type E. It returns that error.
 func mustFail[E error](c *storetest.Cluster, r *storetest.Request, why string) E {
 	c.T.Helper()
 	e, ok := storetest.ErrorAs[E](r)
@@ -71,7 +71,7 @@ func mustFail[E error](c *storetest.Cluster, r *storetest.Request, why string) E
 	return e
 }
 
-// batch returns a batch of operations.
+// batch returns a batch containing ops.
 func batch(ops ...engine.Op) *engine.Batch {
 	b := new(engine.Batch)
 	for _, op := range ops {
@@ -88,21 +88,21 @@ func deleteOp(key string) engine.Op {
 	return engine.Op{Kind: engine.OpDelete, CF: engine.Default, Key: []byte(key)}
 }
 
-// deleteRangeOp deletes the keys in [start, end). An empty end is no bound. An engine.Op of this
-// kind keeps the end in its field Value.
+// deleteRangeOp deletes the keys in [start, end). An empty end means no upper bound. An engine.Op
+// of this kind stores end in its Value field.
 func deleteRangeOp(start, end string) engine.Op {
 	return engine.Op{Kind: engine.OpDeleteRange, CF: engine.Default, Key: []byte(start), Value: []byte(end)}
 }
 
-// checkNoProposal ends the test if the log of a store has grown. The argument before is the earlier
-// last index of that log.
+// checkNoProposal fails the test if the store's log has grown. before is the log's previous last
+// index.
 func checkNoProposal(c *storetest.Cluster, s *storetest.Store, before uint64) {
 	c.T.Helper()
 	c.Check(lastIndex(s) == before, fmt.Sprintf("store %d proposes nothing: its log ends at %d", s.ID, before),
 		"the log ends at %d", lastIndex(s))
 }
 
-// model is the expected content of a data engine. It applies entries to a region that never
+// model holds the expected contents of a data engine. It applies entries to a region that never
 // changes.
 type model struct {
 	region region.Region
@@ -117,7 +117,7 @@ func newModel(r region.Region) *model {
 	return m
 }
 
-// apply applies an entry. Only a write that was proposed at the region's Version changes the model.
+// apply applies an entry. Only writes proposed at the region's Version change the model.
 func (m *model) apply(e *raft.Entry) {
 	if e.Type != raft.EntryNormal || len(e.Data) == 0 {
 		return
@@ -145,8 +145,7 @@ func (m *model) apply(e *raft.Entry) {
 	}
 }
 
-// String returns the pairs as storetest.Store.Pairs does. Keys and values must be short and
-// printable.
+// String formats the pairs like storetest.Store.Pairs. Keys and values must be short and printable.
 func (m *model) String() string {
 	var lines []string
 	for i, pairs := range m.pairs {
@@ -161,8 +160,8 @@ func (m *model) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// checkData ends the test unless a store's data is the result of the entries up to its applied
-// position. The log must still contain all of them.
+// checkData fails the test unless the store's data is the result of the entries up to its applied
+// position. The log must still contain all of those entries.
 func checkData(c *storetest.Cluster, s *storetest.Store) {
 	c.T.Helper()
 	applied := s.Applied().Index
@@ -179,8 +178,8 @@ func checkData(c *storetest.Cluster, s *storetest.Store) {
 	}
 }
 
-// checkBatches returns a Cluster.Before that checks each batch for the data engine: it must contain
-// an applied position, so that a crash can't separate data and position.
+// checkBatches returns a Cluster.Before hook that checks that each data engine batch contains an
+// applied position, so that the data and the position are written atomically.
 func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect) {
 	return func(s *storetest.Store, e store.Effect) {
 		w, ok := e.(store.WriteData)
@@ -189,7 +188,7 @@ func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 		}
 		positions := 0
 		for op := range w.Batch.Ops() {
-			// The key of an applied position is 'a' and the 8 bytes of the region's id.
+			// An applied position's key is 'a' followed by the 8-byte region id.
 			isPositionKey := len(op.Key) == 1+8 && op.Key[0] == 'a'
 			if op.CF == engine.Meta && isPositionKey {
 				positions++
@@ -204,9 +203,9 @@ func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 	}
 }
 
-// deliverAppend delivers an append to a store, as if store 1 led in the given term and had sent it,
-// and calls Run. The arguments after and afterTerm are the index and the term of the entry before
-// the new ones.
+// deliverAppend delivers an append to a store as if store 1 had sent it as leader of the given
+// term, then calls Run. after and afterTerm are the index and term of the entry preceding the new
+// ones.
 func deliverAppend(
 	c *storetest.Cluster, s *storetest.Store, term, after, afterTerm, commit uint64, entries ...raft.Entry,
 ) {

@@ -1,5 +1,5 @@
-// The randomized test for this stage. It runs random scripts on a cluster of stores, and compares
-// each effect of a store with a model of the committed logs.
+// The randomized test for this stage. It runs random scripts on a cluster of stores and checks each
+// of a store's effects against a model of the committed logs.
 
 package stage2bc_test
 
@@ -10,7 +10,7 @@ import (
 	m "tinykv/labs/tests/storemodel"
 )
 
-// Reads and leases while leaders change, stores stand still, and regions split.
+// Reads and leases while leaders change, stores stall, and regions split.
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "2bc",

@@ -1,11 +1,11 @@
-// Reads by read index: what they return, when they are answered, and what they cost.
+// Read index reads: what they return, when they are answered, and what they cost.
 //
-// The leader takes its commit index as the read index. It confirms its leadership with a round: it
-// sends heartbeats, and a quorum responds. It answers the read when it has applied the read index.
-// The reads of one turn (one pass of the store's loop) form a batch, and share one round.
+// The leader uses its commit index as the read index. It confirms its leadership with a round: it
+// sends heartbeats, and a quorum responds. It answers the read once it has applied up to the read
+// index. The reads in one turn (one iteration of the store's loop) form a batch and share a round.
 //
 // c.ElectBehind(old, next) isolates the old leader and elects the next one. No time passes on the
-// old leader, so it still believes that it leads.
+// old leader, so it still believes it is the leader.
 
 package stage2bc_test
 
@@ -91,9 +91,9 @@ func TestDeposedLeaderServesNoRead(t *testing.T) {
 	checkNotLeader(c, r, 2)
 }
 
-// The followers respond to the round of a first read, but their responses are delayed. Then they
-// elect another leader, which acknowledges a write. A second read arrives at the old leader before
-// the delayed responses do. These responses must not confirm the second read.
+// The followers respond to the first read's round, but their responses are delayed. They then elect
+// another leader, which acknowledges a write. A second read reaches the old leader before the
+// delayed responses do. Those responses must not confirm the second read.
 func TestEarlierRoundDoesNotConfirmRead(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: confirmed})
 	old := c.Elect(1)
@@ -122,7 +122,8 @@ func TestEarlierRoundDoesNotConfirmRead(t *testing.T) {
 	c.Check(first.Answered(), first.Name+" has an answer", "%s", first)
 }
 
-// A leader doesn't know the commit index until it has committed an entry of its own term (Raft §8).
+// A leader doesn't know the commit index until it has committed an entry from its own term (Raft
+// §8).
 func TestReadWaitsForEntryOfOwnTerm(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: newest})
 	old := c.Elect(1)
@@ -152,8 +153,8 @@ func TestReadWaitsForEntryOfOwnTerm(t *testing.T) {
 	checkValue(c, r, "1")
 }
 
-// The leader has committed 20 writes, and applies one per turn. A read of the last key arrives when
-// two are applied. It must wait for all 20.
+// The leader has committed 20 writes and applies one per turn. A read of the last key arrives after
+// two have been applied. It must wait for all 20.
 func TestReadWaitsUntilItsIndexIsApplied(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: appliedFirst, Config: applyOnePerTurn})
 	leader := c.Elect(1)
@@ -169,7 +170,7 @@ func TestReadWaitsUntilItsIndexIsApplied(t *testing.T) {
 			r = leader.Read("key19")
 		}
 		answered := r != nil && r.OK()
-		if answered && got == never { // the first moment at which the read has its answer
+		if answered && got == never { // the first time the read is seen to be answered
 			got = fmt.Sprintf("it is answered at applied index %d and returns %q", leader.Applied().Index, r.Values)
 		}
 	})
@@ -208,7 +209,7 @@ func TestOneRoundForAllReads(t *testing.T) {
 		for range each {
 			reads = append(reads, leader.Read("a"))
 		}
-		c.ForgetSteps(c.Steps() - each) // one line in the report replaces a line for each read
+		c.ForgetSteps(c.Steps() - each) // report one line instead of one per read
 		c.Logf("store 1 receives %d reads at once", each)
 		c.Run()
 		sent := len(c.SentBy(leader, raft.MsgHeartbeat)) - before
@@ -263,8 +264,8 @@ func TestRegionsConfirmReadsIndependently(t *testing.T) {
 	checkValue(c, b, "2")
 }
 
-// takeHeld lets the stores work, and removes the messages that the network then holds. It returns a
-// function that delivers these messages. So a test can deliver groups of responses in any order.
+// takeHeld runs the stores and then removes the messages the network is holding. It returns a
+// function that delivers them, so a test can deliver groups of responses in any order.
 func takeHeld(c *storetest.Cluster) (deliver func()) {
 	c.Run()
 	held := c.Held
@@ -276,8 +277,8 @@ func takeHeld(c *storetest.Cluster) (deliver func()) {
 	}
 }
 
-// A split makes the pending reads fail. Raft doesn't know that, and confirms their batch later.
-// That confirmation must not count for the batch of a newer read.
+// A split makes the pending reads fail. Raft is unaware of this and later confirms their batch.
+// That confirmation must not count for a newer read's batch.
 func TestFailedBatchConfirmsNoOtherRead(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: confirmed})
 	leader := c.Elect(1)
@@ -293,7 +294,7 @@ func TestFailedBatchConfirmsNoOtherRead(t *testing.T) {
 	confirmFailed()
 	c.MustWait(r, "Raft has confirmed only the batch containing "+failed.Name+", which has a different number")
 
-	// Now one round confirms a failed batch and the batch after it, so both answers are in one
+	// Now one round confirms both a failed batch and the next one, so both answers are in the same
 	// Ready.
 	c = storetest.New(t, storetest.Options{Rule: oneAnswer})
 	leader = c.Elect(1)
@@ -310,13 +311,13 @@ func TestFailedBatchConfirmsNoOtherRead(t *testing.T) {
 	c.MustSucceed(r)
 }
 
-// The first read finds no lease and waits for a round. The second one finds a lease, so Raft
-// confirms it first.
+// The first read finds no lease and waits for a round. The second finds a lease, so Raft confirms
+// it first.
 func TestBatchesAreConfirmedInAnyOrder(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: oneAnswer, Config: withLeases})
 	leader := c.Elect(1)
 	holdResponses(c)
-	c.Tick(leaseTicks + 1) // the lease ends, because the responses to the heartbeats are held
+	c.Tick(leaseTicks + 1) // the lease expires because the heartbeat responses are held
 	renewLease := takeHeld(c)
 	first := leader.Read("a")
 	confirmFirst := takeHeld(c)

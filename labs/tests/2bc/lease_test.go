@@ -1,9 +1,9 @@
-// Published leases: when they start and end, and when they are revoked.
+// Published leases: when they start, when they expire, and when they are revoked.
 //
-// A round is one broadcast of heartbeats. A response is a promise: when a quorum has responded, no
-// other leader can be elected until leaseTicks (8) ticks after the start of that round. The leader
-// publishes the end of that time in its view, which is its state for readers outside the store's
-// loop. The field LeaseUntil is a time on the leader's own clock, and 0 means no lease.
+// A round is one heartbeat broadcast. A response is a promise: once a quorum has responded, no
+// other leader can be elected until leaseTicks (8) ticks after the round started. The leader
+// publishes the end of that period in its view, the state it exposes to readers outside the store's
+// loop. The LeaseUntil field is a time on the leader's own clock, and 0 means no lease.
 
 package stage2bc_test
 
@@ -66,7 +66,7 @@ func TestReadsWithinALeaseSendNothing(t *testing.T) {
 	}
 }
 
-// Store 1 is isolated. The promise of its quorum ends 8 ticks after the last round began.
+// Store 1 is isolated. Its quorum's promise expires 8 ticks after the last round began.
 func TestLeaseEndsWithQuorumPromise(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leaseEnds, Config: withLeases})
 	leader := c.Elect(1)
@@ -86,9 +86,9 @@ func TestLeaseEndsWithQuorumPromise(t *testing.T) {
 		"%s", formatLease(leader.View().LeaseUntil))
 }
 
-// The leader's loop stands still for a while, and then processes the missed ticks late. The lease
-// must be computed from the times at which the ticks were due, not from the time at which they are
-// processed. Most pauses end between two ticks.
+// The leader's loop stalls for a while and then processes the missed ticks late. The lease must be
+// computed from when the ticks were due, not from when they are processed. Most of the pauses end
+// between two ticks.
 func TestLateTicksDoNotExtendLease(t *testing.T) {
 	for _, late := range []time.Duration{
 		tick + tick/10, 2*tick + tick/2, 5*tick + 9*tick/10, 7 * tick, 9*tick + tick/2,
@@ -112,7 +112,7 @@ func TestLateTicksDoNotExtendLease(t *testing.T) {
 	}
 }
 
-// A lease counts from the start of the round, however late the responses arrive.
+// A lease is measured from the start of the round, no matter how late the responses arrive.
 func TestLateResponsesDoNotExtendLease(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leaseEnds, Config: withLeases})
 	leader := c.Elect(1)
@@ -131,8 +131,9 @@ func TestLateResponsesDoNotExtendLease(t *testing.T) {
 		"%s", formatLease(v.LeaseUntil))
 }
 
-// After a pause of 25.5 ticks, an isolated follower must make up for the missed ticks in all its
-// regions. That is more than any election timeout, so it campaigns in each of them.
+// After a pause of 25.5 ticks, an isolated follower must process the missed ticks in all its
+// regions. The pause is longer than any election timeout, so the follower campaigns in every
+// region.
 func TestAllDueTicksAreProcessed(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leaseEnds, Regions: 3, Config: withLeases})
 	c.Elect(1)
@@ -155,10 +156,10 @@ func TestAllDueTicksAreProcessed(t *testing.T) {
 	c.Check(next == want, fmt.Sprintf("at %v, NextTick returns %v", s.Clock(), want), "%v", next)
 }
 
-// A process that was stopped for a day is almost a million ticks late, so a store processes only
-// the last of its missed ticks. The test begins with a short pause of 1000 ticks. A store that
-// processes every tick fails there, instead of hanging in the long pause. A loop that only skips
-// the ticks of a day is fast enough.
+// A process that was suspended for a day is almost a million ticks behind, so a store processes
+// only the most recent missed ticks. The test begins with a short pause of 1000 ticks, so a store
+// that processes every tick fails there instead of hanging on the long pause. A loop that merely
+// skips a day's ticks is fast enough.
 func TestOldTicksAreSkipped(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leaseEnds, Config: withLeases})
 	s := c.Elect(1)
@@ -178,7 +179,7 @@ func TestOldTicksAreSkipped(t *testing.T) {
 		"%v", next)
 	c.Check(!hasLease(s), "store 1 has no lease after the pause", "%s", formatLease(s.View().LeaseUntil))
 
-	// A single store is its own quorum, so its lease shows the time of the last tick that it got.
+	// A single store is its own quorum, so its lease shows the time of the last tick it received.
 	c = storetest.New(t, storetest.Options{Rule: leaseRead, Stores: 1, Config: withLeases})
 	s = c.Elect(1)
 	c.Tick(3)
@@ -192,8 +193,8 @@ func TestOldTicksAreSkipped(t *testing.T) {
 	}
 }
 
-// A new leader must apply every write that the old one acknowledged before it serves reads. Here it
-// has 12 such writes to apply, one per turn, and must publish no lease until it has applied them.
+// Before it serves reads, a new leader must apply every write the old one acknowledged. Here it has
+// 12 such writes to apply, one per turn, and must not publish a lease until it has applied them.
 func TestLeaseWaitsForEntryOfOwnTerm(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: ownTerm, Config: combine(withLeases, applyOnePerTurn)})
 	old := c.Elect(1)
@@ -205,7 +206,7 @@ func TestLeaseWaitsForEntryOfOwnTerm(t *testing.T) {
 			return
 		}
 		if next.Leads() && r == nil {
-			r = next.Read("key11") // starts a round, which gives Raft a lease at once
+			r = next.Read("key11") // starts a round, which immediately gives Raft a lease
 		}
 		if hasLease(next) && next.Get("key11") != "v" {
 			c.Fail(
@@ -223,9 +224,9 @@ func TestLeaseWaitsForEntryOfOwnTerm(t *testing.T) {
 		"%s", formatLease(next.View().LeaseUntil))
 }
 
-// checkRevocation installs a hook that ends the test if a store has a lease while it stops, or
-// while it sends a message that can make another leader. Such a message is a TimeoutNow, or has a
-// later term than the store's view.
+// checkRevocation installs a hook that fails the test if a store holds a lease when it stops or
+// when it sends a message that can lead to a new leader: a TimeoutNow, or a message with a later
+// term than the store's view.
 func checkRevocation(c *storetest.Cluster) {
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		switch e := e.(type) {
@@ -263,8 +264,8 @@ func TestLeaseIsRevokedBeforeTransfer(t *testing.T) {
 	c.Check(hasLease(next), "store 2 has a lease", "%s", formatLease(next.View().LeaseUntil))
 }
 
-// After a failed transfer, the other peer may still campaign, so the leader gets no new lease in
-// this term.
+// After a failed transfer, the other peer may still campaign, so the leader doesn't acquire a new
+// lease in this term.
 func TestFailedTransferDoesNotRestoreLease(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: revokedFirst, Config: withLeases})
 	leader := c.Elect(1)

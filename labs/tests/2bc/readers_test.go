@@ -1,13 +1,13 @@
 // Readers outside the loop: when they may rely on a lease, and when they must not.
 //
-// A reader is the goroutine of a request. The store's loop publishes a view of each peer's state.
-// If that view has a lease, the reader takes an engine snapshot without the loop's help. Otherwise
-// it asks the loop.
+// A reader is the goroutine handling a request. The store's loop publishes a view of each peer's
+// state. If the view has a lease, the reader takes an engine snapshot without involving the loop.
+// Otherwise it asks the loop.
 //
 // onServer(t, rule, peers, test) runs a real store 1 in virtual time (server_test.go). Its region
-// has the given number of peers, and the keys before "n". The test plays the other peers. The hooks
-// s.data.beforeSnapshot and afterSnapshot run inside the reader, so they can change the store at
-// the worst moment.
+// has the given number of peers and holds the keys before "n". The test simulates the other peers.
+// The s.data.beforeSnapshot and afterSnapshot hooks run inside the reader, so they can change the
+// store at the worst possible moment.
 
 package stage2bc_test
 
@@ -31,8 +31,8 @@ import (
 	"tinykv/raft"
 )
 
-// blockLoop blocks writes to the raft log and starts the write b=2, so that the loop waits for the
-// disk. The channel receives the result of that write, after the test has opened s.log.gate.
+// blockLoop blocks raft log writes and starts writing b=2, so the loop waits for the disk. The
+// returned channel receives the write's result once the test opens s.log.gate.
 func blockLoop(s *server) <-chan error {
 	s.t.Helper()
 	const writesThatPass = 0
@@ -43,7 +43,7 @@ func blockLoop(s *server) <-chan error {
 	return done
 }
 
-// poll returns the result of a read, and whether there is one yet.
+// poll returns a read's result and reports whether it is available yet.
 func poll(c <-chan readResult) (readResult, bool) {
 	synctest.Wait()
 	select {
@@ -83,7 +83,7 @@ func TestExpiredLeaseServesNoRead(t *testing.T) {
 			s.waitForLease()
 			s.mustPut("a", "1")
 			written := blockLoop(s)
-			// The clock moves exactly to the end of the lease, or far beyond it.
+			// Advance the clock to exactly when the lease expires, or far beyond that.
 			untilLeaseEnds := s.view().LeaseUntil - s.clock()
 			s.pauseLoop(untilLeaseEnds + beyond)
 			read := s.startRead(s.context())
@@ -100,7 +100,7 @@ func TestExpiredLeaseServesNoRead(t *testing.T) {
 	}
 }
 
-// A request with a wrong context is refused, with or without a lease.
+// A request with an incorrect context is rejected, with or without a lease.
 func TestLeaseReadChecksRequest(t *testing.T) {
 	var ( // targets for errors.As
 		cluster *store.ClusterError
@@ -116,7 +116,7 @@ func TestLeaseReadChecksRequest(t *testing.T) {
 		for _, tt := range []struct {
 			what   string
 			change func(rc *kvrpcpb.Context)
-			want   any // pointer to an error of the wanted type; nil if the read succeeds
+			want   any // pointer to an error of the expected type; nil if the read succeeds
 		}{
 			{"with a different cluster id", func(rc *kvrpcpb.Context) { rc.ClusterId++ }, &cluster},
 			{"with a different store id", func(rc *kvrpcpb.Context) { rc.Peer.StoreId++ }, &other},
@@ -181,8 +181,8 @@ func TestReaderAsksLoopWhenSnapshotFails(t *testing.T) {
 	})
 }
 
-// A reader checks the view and is paused. Meanwhile the peer loses leadership and starts to install
-// a Raft snapshot from the new leader.
+// A reader checks the view and is paused. Meanwhile, the peer loses leadership and starts
+// installing a Raft snapshot from the new leader.
 func TestInstallationDuringLeaseRead(t *testing.T) {
 	onServer(t, readerRule, 3, func(s *server) {
 		s.waitForLease()
@@ -192,8 +192,7 @@ func TestInstallationDuringLeaseRead(t *testing.T) {
 		s.data.beforeSnapshot = func() {
 			s.logf("a reader finds a valid lease and is paused before it takes its engine snapshot")
 			s.receive(raft.Message{Type: raft.MsgHeartbeat, Term: term})
-			// The Raft snapshot is so large that it needs several batches. Only the first is
-			// written.
+			// The Raft snapshot is large enough to need several batches. Only the first is written.
 			const writesThatPass = 1
 			s.data.gate.close(writesThatPass)
 			large := strings.Repeat("x", 3<<20)
@@ -211,9 +210,9 @@ func TestInstallationDuringLeaseRead(t *testing.T) {
 	})
 }
 
-// A reader checks the view and is paused. Meanwhile the peer becomes a follower, and applies a
-// write of the new leader. That leader may apply the write later, and serve the old value by its
-// own lease until then. So the reader must not return the new value.
+// A reader checks the view and is paused. Meanwhile, the peer becomes a follower and applies a
+// write from the new leader. That leader may apply the write later and serve the old value under
+// its own lease until then, so the reader must not return the new value.
 func TestNewLeaderDuringLeaseRead(t *testing.T) {
 	onServer(t, readerRule, 3, func(s *server) {
 		s.waitForLease()
@@ -234,7 +233,7 @@ func TestNewLeaderDuringLeaseRead(t *testing.T) {
 	})
 }
 
-// A reader checks the view and is paused. Meanwhile the region splits, and the new region leaves
+// A reader checks the view and is paused. Meanwhile, the region splits and the new region moves off
 // the store.
 func TestSplitDuringLeaseRead(t *testing.T) {
 	onServer(t, readerRule, 1, func(s *server) {
@@ -258,10 +257,10 @@ func TestSplitDuringLeaseRead(t *testing.T) {
 	})
 }
 
-// A reader's engine snapshot must not be older than the view that it checks. Here store 1 is a
-// follower with a=1. A wrong reader takes its snapshot first. At that moment the test lets the
-// store apply a=2 and become the leader. The reader then checks the view, finds a lease, and
-// returns the old value.
+// A reader's engine snapshot must not be older than the view it checks. Here store 1 is a follower
+// with a=1. A buggy reader takes its snapshot first. At that point, the test makes the store apply
+// a=2 and become the leader. The reader then checks the view, finds a lease, and returns the old
+// value.
 func TestViewIsCheckedBeforeEngineSnapshot(t *testing.T) {
 	onServer(t, readerRule, 3, func(s *server) {
 		s.receive(raft.Message{Type: raft.MsgApp, Term: 6, Index: 5, LogTerm: 5, Commit: 6,
@@ -282,7 +281,7 @@ func TestViewIsCheckedBeforeEngineSnapshot(t *testing.T) {
 	})
 }
 
-// A leader that has lost its quorum serves reads until its lease ends, and none after that.
+// A leader that has lost its quorum serves reads until its lease expires, but not after that.
 func TestLeaderWithoutQuorumServesNoRead(t *testing.T) {
 	onServer(t, newest, 3, func(s *server) {
 		s.waitForLease()
@@ -303,7 +302,7 @@ func TestLeaderWithoutQuorumServesNoRead(t *testing.T) {
 			if ok {
 				result.close()
 			} else {
-				go func() { // the read still waits; close its snapshot whenever it ends
+				go func() { // the read is pending; close its snapshot when it completes
 					late := <-read
 					late.close()
 				}()
@@ -313,8 +312,8 @@ func TestLeaderWithoutQuorumServesNoRead(t *testing.T) {
 	})
 }
 
-// A reader checks the view and is paused. Meanwhile the store learns that its peer was replaced by
-// a newer one, and deletes the region's data.
+// A reader checks the view and is paused. Meanwhile, the store learns that its peer has been
+// replaced by a newer one and deletes the region's data.
 func TestPeerIsDestroyedDuringLeaseRead(t *testing.T) {
 	onServer(t, readerRule, 3, func(s *server) {
 		s.waitForLease()

@@ -1,8 +1,8 @@
-// Package stage2bc_test grades exercise 2bc: linearizable reads, by read index and by lease.
+// Package stage2bc_test grades exercise 2bc: linearizable reads using the read index and leases.
 //
-// rules_test.go holds the rules of the handout and shared helpers. index_test.go and
-// waiting_test.go test reads through the loop, lease_test.go tests published leases,
-// readers_test.go readers that use them, simulation_test.go whole clusters with faults.
+// rules_test.go holds the handout's rules and shared helpers. index_test.go and waiting_test.go
+// test reads through the loop, lease_test.go tests published leases, readers_test.go tests the
+// readers that use them, and simulation_test.go tests whole clusters under faults.
 package stage2bc_test
 
 import (
@@ -19,7 +19,7 @@ import (
 	"tinykv/raft"
 )
 
-// The rules of the handout 2bc.
+// The rules from handout 2bc.
 var (
 	newest = explain.Rule{ID: "INV-2bc.1",
 		Says: "a read sees every write that was acknowledged before the read arrived"}
@@ -53,10 +53,10 @@ var (
 		Says: "despite any losses, delays or crashes, clients see what a single copy of the data could have shown"}
 )
 
-// leaseTicks is the length of a lease in these tests.
+// leaseTicks is the lease duration in these tests.
 const leaseTicks = 8
 
-// withLeases lets every store serve reads by lease.
+// withLeases enables lease reads on every store.
 func withLeases(cfg *store.Config) {
 	cfg.Raft.ReadMode = raft.ReadLease
 	cfg.Raft.ElectionTicks = 10
@@ -66,7 +66,7 @@ func withLeases(cfg *store.Config) {
 // applyOnePerTurn limits every store to applying one entry per turn.
 func applyOnePerTurn(cfg *store.Config) { cfg.Raft.MaxApplyBytes = 1 }
 
-// combine returns a change of the configuration that applies all given ones.
+// combine returns a function that applies all the given configuration changes.
 func combine(changes ...func(cfg *store.Config)) func(cfg *store.Config) {
 	return func(cfg *store.Config) {
 		for _, change := range changes {
@@ -80,27 +80,27 @@ func isResponse(m *replica.Message) bool {
 	return m.Raft.Type == raft.MsgHeartbeatResp || m.Raft.Type == raft.MsgAppResp
 }
 
-// holdResponses holds the responses of all followers, until healAndDeliver.
+// holdResponses holds all follower responses until healAndDeliver is called.
 func holdResponses(c *storetest.Cluster) {
 	c.Logf("the network holds the followers' responses")
 	c.Network = storetest.HoldTypes(raft.MsgHeartbeatResp, raft.MsgAppResp)
 }
 
-// healAndDeliver repairs the network and delivers the held messages.
+// healAndDeliver heals the network and delivers the held messages.
 func healAndDeliver(c *storetest.Cluster) {
 	c.Heal()
 	c.DeliverHeld()
 	c.Run()
 }
 
-// depose delivers a heartbeat of store 2, the leader of the next term, to a store.
+// depose delivers to s a heartbeat from store 2, the leader of the next term.
 func depose(c *storetest.Cluster, s *storetest.Store) {
 	m := storetest.Message(2, s.ID, raft.Message{Type: raft.MsgHeartbeat, Term: s.View().Term + 1})
 	c.Logf("store %d receives a heartbeat from the next term: %s", s.ID, storetest.FormatMessage(&m))
 	c.Deliver(m)
 }
 
-// checkValue ends the test unless a read of one key succeeded with this value.
+// checkValue fails the test unless a single-key read succeeded and returned want.
 func checkValue(c *storetest.Cluster, r *storetest.Request, want string) {
 	c.T.Helper()
 	c.Check(r.OK(), r.Name+" succeeds", "%s", r)
@@ -108,8 +108,8 @@ func checkValue(c *storetest.Cluster, r *storetest.Request, want string) {
 		"it returns %q", r.Values)
 }
 
-// checkNotLeader ends the test unless a request failed with a NotLeaderError that names the
-// leader's store. If the argument leader is 0, any store is right.
+// checkNotLeader fails the test unless the request failed with a NotLeaderError that names the
+// leader's store. If leader is 0, any store is accepted.
 func checkNotLeader(c *storetest.Cluster, r *storetest.Request, leader uint64) {
 	c.T.Helper()
 	e, ok := storetest.ErrorAs[*region.NotLeaderError](r)
@@ -119,19 +119,19 @@ func checkNotLeader(c *storetest.Cluster, r *storetest.Request, leader uint64) {
 		"%v", e)
 }
 
-// checkCancelled ends the test unless a read failed with ErrCancelled.
+// checkCancelled fails the test unless the read failed with ErrCancelled.
 func checkCancelled(c *storetest.Cluster, r *storetest.Request) {
 	c.T.Helper()
 	c.Check(errors.Is(r.Err(), store.ErrCancelled), r.Name+" fails with ErrCancelled", "%s", r)
 }
 
-// hasLease reports whether readers of a store may rely on its lease now.
+// hasLease reports whether a store's readers may currently rely on its lease.
 func hasLease(s *storetest.Store, regionID ...uint64) bool {
 	v := s.View(regionID...)
 	return s.Running() && v.LeaseUntil > s.Clock()
 }
 
-// mustHaveLease ends the test unless a store has a lease. Tests call it before they check that the
+// mustHaveLease fails the test unless the store has a lease. Tests call it before checking that the
 // lease ends.
 func mustHaveLease(c *storetest.Cluster, s *storetest.Store) {
 	c.T.Helper()
@@ -142,7 +142,7 @@ func mustHaveLease(c *storetest.Cluster, s *storetest.Store) {
 	c.Rule = rule
 }
 
-// formatLease shows when a lease ends on the store's clock.
+// formatLease formats a lease's expiry time on the store's clock.
 func formatLease(until time.Duration) string {
 	if until == 0 {
 		return "no lease"
@@ -150,11 +150,10 @@ func formatLease(until time.Duration) string {
 	return fmt.Sprintf("a lease until %v", until)
 }
 
-// whileApplying puts the keys key00, key01 and so on, n in all, through a leader that applies one
-// entry per turn of its loop. All values are "v". Each time the leader has written a batch to its
-// data engine, afterWrite is called with the number of batches so far. All entries are committed by
-// then, so a read that afterWrite starts must wait for the remaining ones. whileApplying returns
-// the last key.
+// whileApplying writes n keys (key00, key01 and so on) through a leader that applies one entry per
+// turn of its loop. All values are "v". Each time the leader writes a batch to its data engine,
+// afterWrite is called with the number of batches so far. All entries are committed by then, so a
+// read started by afterWrite must wait for the remaining ones. whileApplying returns the last key.
 func whileApplying(
 	t *testing.T, c *storetest.Cluster, leader *storetest.Store, n int, afterWrite func(written int),
 ) (last string) {
@@ -175,8 +174,8 @@ func whileApplying(
 	return last
 }
 
-// writeAll writes n keys, key00, key01 and so on, at once. All writes are acknowledged. The
-// followers have the entries, but don't know yet that they are committed.
+// writeAll writes n keys (key00, key01 and so on) concurrently. All writes are acknowledged. The
+// followers have the entries but don't yet know that they are committed.
 func writeAll(c *storetest.Cluster, s *storetest.Store, n int) {
 	c.T.Helper()
 	var writes []*storetest.Request

@@ -1,6 +1,6 @@
-// The harness of readers_test.go: a real store with its goroutines, which runs in virtual time on
-// engines in memory. The harness is also the store's transport, and plays the other peers of its
-// region.
+// The harness for readers_test.go: a real store and its goroutines, running in virtual time on
+// in-memory engines. The harness also acts as the store's transport and simulates the region's
+// other peers.
 
 package stage2bc_test
 
@@ -34,7 +34,7 @@ import (
 	"tinykv/raft"
 )
 
-// server is store 1 with its disks, its transport and its clock.
+// server is store 1 together with its disks, transport and clock.
 type server struct {
 	t      *testing.T
 	rule   explain.Rule
@@ -43,14 +43,14 @@ type server struct {
 	region region.Region
 	log    *blockableLog
 	data   *hookedData
-	began  time.Time // the time at which the store's clock was 0
+	began  time.Time // when the store's clock read 0
 
 	mu     sync.Mutex    // guards the fields below
-	ahead  time.Duration // how far pauseLoop has set the clock forward
-	silent bool          // the other peers don't answer
+	ahead  time.Duration // how far pauseLoop has advanced the clock
+	silent bool          // the other peers don't respond
 }
 
-// onServer runs a test, in virtual time, on a server whose region has this many peers.
+// onServer runs a test in virtual time on a server whose region has the given number of peers.
 func onServer(t *testing.T, rule explain.Rule, peers uint64, test func(s *server)) {
 	checkLoopCanSleep(t)
 	virtualtime.Test(t, func(t *testing.T) {
@@ -70,8 +70,8 @@ func onServer(t *testing.T, rule explain.Rule, peers uint64, test func(s *server
 	})
 }
 
-// checkLoopCanSleep ends the test if Store.tick leaves a tick due. The real loop sleeps until the
-// next tick, so it would spin, and the test would hang instead of naming the mistake.
+// checkLoopCanSleep fails the test if a tick is still due after Store.tick. The real loop sleeps
+// until the next tick, so it would spin, and the test would hang instead of reporting the mistake.
 func checkLoopCanSleep(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leaseEnds, Stores: 1})
 	c.Tick(1)
@@ -89,7 +89,7 @@ func newEngine(seed uint64) engine.Engine {
 	return e
 }
 
-// open bootstraps the region on new engines, and starts the store.
+// open bootstraps the region on new engines and starts the store.
 func (s *server) open() {
 	s.t.Helper()
 	s.data = &hookedData{Engine: newEngine(1)}
@@ -128,8 +128,8 @@ func (s *server) logf(format string, args ...any) {
 	s.steps = append(s.steps, fmt.Sprintf(format, args...))
 }
 
-// check ends the test unless ok is true. The argument want says what should hold. The arguments
-// format and args describe what holds instead.
+// check fails the test unless ok is true. want describes what was expected, and format and args
+// describe what happened instead.
 func (s *server) check(ok bool, want, format string, args ...any) {
 	s.t.Helper()
 	if !ok {
@@ -151,7 +151,7 @@ func (s *server) clock() time.Duration {
 	return time.Since(s.began) + s.ahead
 }
 
-// pauseLoop sets the clock forward, as if the machine had slept.
+// pauseLoop advances the clock, as if the machine had been asleep.
 func (s *server) pauseLoop(d time.Duration) {
 	s.logf("store 1's loop stalls for %v", d)
 	s.mu.Lock()
@@ -166,13 +166,13 @@ func (s *server) view() replica.View {
 	return replica.View{}
 }
 
-// hasLease reports whether readers may rely on a lease now.
+// hasLease reports whether readers may currently rely on a lease.
 func (s *server) hasLease() bool {
 	v := s.view()
 	return v.Leads() && s.clock() < v.LeaseUntil
 }
 
-// waitUntil lets time pass until a condition holds. It ends the test if that takes 100 ticks.
+// waitUntil lets time pass until a condition holds. It fails the test after 100 ticks.
 func (s *server) waitUntil(what string, holds func() bool) {
 	s.t.Helper()
 	for range 100 {
@@ -188,7 +188,7 @@ func (s *server) waitUntil(what string, holds func() bool) {
 		v.Term, v.Leader.StoreID, v.Applied.Index, v.Applied.Term, formatLease(v.LeaseUntil))
 }
 
-// waitForLease waits until the store leads and has a lease.
+// waitForLease waits until the store is the leader and has a lease.
 func (s *server) waitForLease() {
 	s.t.Helper()
 	s.waitUntil("store 1 is the leader and has a lease", s.hasLease)
@@ -205,27 +205,27 @@ func (s *server) context() *kvrpcpb.Context {
 	}
 }
 
-// write starts to write a pair. The channel receives the result.
+// write starts writing a pair. The returned channel receives the result.
 func (s *server) write(key, value string) <-chan error {
 	done := make(chan error, 1)
 	go func() { done <- s.store.Write(context.Background(), s.context(), storetest.PutBatch(key, value)) }()
 	return done
 }
 
-// mustPut writes a pair and ends the test unless that succeeds.
+// mustPut writes a pair and fails the test on error.
 func (s *server) mustPut(key, value string) {
 	s.t.Helper()
 	s.must(<-s.write(key, value))
 	s.logf("the write %s=%s succeeds", key, value)
 }
 
-// readResult is what RaftStore.Snapshot returned.
+// readResult holds the results of RaftStore.Snapshot.
 type readResult struct {
 	snap engine.Snapshot
 	err  error
 }
 
-// startRead starts to read. The channel receives the result.
+// startRead starts a read. The returned channel receives the result.
 func (s *server) startRead(rc *kvrpcpb.Context) <-chan readResult {
 	done := make(chan readResult, 1)
 	go func() {
@@ -235,7 +235,7 @@ func (s *server) startRead(rc *kvrpcpb.Context) <-chan readResult {
 	return done
 }
 
-// get returns the value of a key, or the text of the error.
+// get returns a key's value, or the error message.
 func (r *readResult) get(key string) string {
 	switch {
 	case r.err != nil:
@@ -287,7 +287,7 @@ func (s *server) Send(messages []replica.Message) {
 	}
 }
 
-// respond returns the response of a healthy peer, and false if the message needs none.
+// respond returns a healthy peer's response, or false if the message doesn't need one.
 func respond(m *raft.Message) (raft.Message, bool) {
 	answer := raft.Message{Term: m.Term, Context: m.Context}
 	switch m.Type {
@@ -311,8 +311,8 @@ func (s *server) SendSnapshot(context.Context, uint64, transport.Source) error {
 	return errors.New("the test sends no snapshots")
 }
 
-// receiveSnapshot delivers a snapshot of the region from the peer on store 2. The snapshot has
-// these pairs. The argument at is the position of its last entry.
+// receiveSnapshot delivers a region snapshot containing the given pairs from the peer on store 2.
+// at is the position of the snapshot's last entry.
 func (s *server) receiveSnapshot(at raftlog.Position, pairs ...[2]string) {
 	s.t.Helper()
 	e := newEngine(4)
@@ -343,14 +343,14 @@ func (s *server) entry(index, term uint64, key, value string) raft.Entry {
 	return raft.Entry{Index: index, Term: term, Data: data}
 }
 
-// gate lets a test block other goroutines. While the gate is closed, its method pass blocks.
+// gate lets a test block other goroutines. While the gate is closed, its pass method blocks.
 type gate struct {
 	mu      sync.Mutex
 	blocked chan struct{} // nil if the gate is open
-	letPass int           // how many calls of pass may still get through the closed gate
+	letPass int           // how many more calls to pass may get through the closed gate
 }
 
-// close closes the gate. The next letPass calls of pass still return at once.
+// close closes the gate. The next letPass calls to pass still return immediately.
 func (g *gate) close(letPass int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -380,7 +380,7 @@ func (g *gate) pass() {
 	}
 }
 
-// blockableLog is a raft log whose writes the test can block, and the store's loop with them.
+// blockableLog is a raft log whose writes the test can block, which also blocks the store's loop.
 type blockableLog struct {
 	raftlog.Log
 	gate gate
@@ -392,7 +392,7 @@ func (l *blockableLog) Write(b *raftlog.Batch, d engine.Durability) error {
 }
 
 // hookedData is a data engine whose writes the test can block. It counts its open snapshots. Its
-// hooks and snapshotErr each affect only the next call of Snapshot.
+// hooks and snapshotErr each affect only the next call to Snapshot.
 type hookedData struct {
 	engine.Engine
 	gate gate
@@ -401,7 +401,7 @@ type hookedData struct {
 	opened         []*trackedSnapshot
 	beforeSnapshot func()                // runs before the next snapshot is taken
 	afterSnapshot  func(engine.Snapshot) // runs after it is taken, before Snapshot returns
-	snapshotErr    error                 // the next Snapshot returns it
+	snapshotErr    error                 // returned by the next Snapshot call
 }
 
 func (e *hookedData) Write(b *engine.Batch, d engine.Durability) error {

@@ -1,4 +1,4 @@
-// Simulated clusters with faults. The simulator checks client histories for linearizability, and
+// Simulated clusters with faults. The simulator checks that client histories are linearizable and
 // that leases don't overlap.
 
 package stage2bc_test

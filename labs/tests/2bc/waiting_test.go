@@ -1,9 +1,9 @@
 // Pending reads: limits, lost leadership, and cancellation.
 //
-// A read waits in three stages: for the end of the turn (one pass of the store's loop) in which it
-// has arrived, for a quorum to respond to a heartbeat round, and for its read index to be
-// applied. The reads of one turn form a batch. checkNotLeader(c, r, id) expects an error that names
-// the leader on that store, and depose(c, s) tells a store that store 2 leads in the next term.
+// A read waits in three stages: for the end of the turn (one iteration of the store's loop) in
+// which it arrived, for a quorum to respond to a heartbeat round, and for its read index to be
+// applied. The reads in one turn form a batch. checkNotLeader(c, r, id) expects an error naming the
+// leader on store id, and depose(c, s) tells s that store 2 is the leader of the next term.
 
 package stage2bc_test
 
@@ -23,13 +23,13 @@ func TestOnlyTheLeaderReads(t *testing.T) {
 	})
 	early := c.Store(2).Read("a")
 	c.Run()
-	const anyLeader = 0 // no store leads yet
+	const anyLeader = 0 // there is no leader yet
 	checkNotLeader(c, early, anyLeader)
 	c.Elect(1)
 	c.Tick(1)
 	for _, s := range c.Stores[1:] {
 		var reads []*storetest.Request
-		for range 5 { // more than MaxReads, which limits only reads that wait at a leader
+		for range 5 { // more than MaxReads, which limits only reads waiting at a leader
 			reads = append(reads, s.Read("a"))
 		}
 		c.Run()
@@ -67,8 +67,8 @@ func TestRequestsWithWrongPeerOrEpochAreRefused(t *testing.T) {
 	c.Check(r.OK(), r.Name+" succeeds", "%s", r)
 }
 
-// Only pending reads count toward MaxReads. The test fills the limit four times, and in between it
-// ends the pending reads in each possible way: by an answer, a cancellation, and lost leadership.
+// Only pending reads count toward MaxReads. The test reaches the limit four times. In between, it
+// clears the pending reads in each possible way: an answer, cancellation, and loss of leadership.
 func TestTooManyReadsAreRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{
 		Rule:   refusals,
@@ -76,7 +76,7 @@ func TestTooManyReadsAreRefused(t *testing.T) {
 	})
 	leader := c.Elect(1)
 
-	// fill starts MaxReads reads that stay pending, and checks that the next read is refused.
+	// fill starts MaxReads reads that stay pending and checks that the next read is rejected.
 	fill := func(why string) []*storetest.Request {
 		t.Helper()
 		holdResponses(c)
@@ -99,7 +99,7 @@ func TestTooManyReadsAreRefused(t *testing.T) {
 	for _, r := range reads {
 		checkValue(c, r, storetest.NoValue)
 	}
-	leader.Cancel(reads[0]) // it is no longer pending, so this makes no room
+	leader.Cancel(reads[0]) // no longer pending, so this doesn't free a slot
 
 	reads = fill("the earlier reads were answered")
 	for _, r := range reads {
@@ -128,14 +128,14 @@ func TestTooManyReadsAreRefused(t *testing.T) {
 	}
 }
 
-// Leadership is lost while reads wait for their turn, for a quorum, and for their index to be
-// applied.
+// Leadership is lost while reads are waiting for their turn, for a quorum, and for their index to
+// be applied.
 func TestLostLeadershipFailsPendingReads(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: oneAnswer, Config: applyOnePerTurn})
 	leader := c.Elect(1)
 	var reads []*storetest.Request
 
-	// checkFailedAndReelect checks that all reads have failed, and makes store 1 the leader again.
+	// checkFailedAndReelect checks that all reads have failed and makes store 1 the leader again.
 	checkFailedAndReelect := func() {
 		t.Helper()
 		for _, r := range reads {
@@ -156,7 +156,7 @@ func TestLostLeadershipFailsPendingReads(t *testing.T) {
 	c.Run()
 	checkFailedAndReelect()
 
-	// Reads wait for a quorum.
+	// Reads waiting for a quorum.
 	holdResponses(c)
 	reads = []*storetest.Request{leader.Read("a"), leader.Read("a")}
 	c.Run()
@@ -170,7 +170,7 @@ func TestLostLeadershipFailsPendingReads(t *testing.T) {
 	c.Run()
 	checkFailedAndReelect()
 
-	// Reads wait for their index to be applied.
+	// Reads waiting for their index to be applied.
 	reads = nil
 	whileApplying(t, c, leader, 20, func(written int) {
 		switch written {
@@ -220,7 +220,7 @@ func TestCancelledReadIsRemoved(t *testing.T) {
 		healAndDeliver(c)
 		checkValue(c, reads[0], "1")
 		checkValue(c, reads[2], "1")
-		// Cancelling a read that has its answer must not cause a second answer.
+		// Cancelling an already answered read must not produce a second answer.
 		leader.Cancel(reads[0])
 		leader.Cancel(reads[1])
 		c.Run()
@@ -255,7 +255,7 @@ func TestCancelledReadIsRemoved(t *testing.T) {
 	checkValue(c, reads[2], "v")
 }
 
-// Cancelling the only read of a batch must not block later reads.
+// Cancelling the only read in a batch must not block later reads.
 func TestCancelledBatchDelaysNoRead(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: oneAnswer})
 	leader := c.Elect(1)
@@ -275,7 +275,7 @@ func TestCancelledBatchDelaysNoRead(t *testing.T) {
 	checkValue(c, next, "1")
 }
 
-// Responses to rounds of an earlier term don't confirm reads of the current one.
+// Responses to rounds from an earlier term don't confirm reads in the current term.
 func TestOldResponsesDoNotConfirmReadsOfNextTerm(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: confirmed})
 	leader := c.Elect(1)
@@ -288,7 +288,8 @@ func TestOldResponsesDoNotConfirmReadsOfNextTerm(t *testing.T) {
 	c.Run()
 	checkNotLeader(c, old, 2)
 
-	// Store 1 leads again, but is cut off from both followers. Then the old responses arrive.
+	// Store 1 is the leader again but is cut off from both followers. Then the old responses
+	// arrive.
 	c.Network = nil
 	c.Isolate(c.Store(2))
 	c.Elect(1)

@@ -1,7 +1,7 @@
-// The follower's side: which snapshots it installs, and its responses.
+// The follower's side: which snapshots it installs and how it responds.
 //
 // 9/3 is the entry with index 9 and term 3. logOf(conf, terms...) is a disk whose log has one entry
-// for each of these terms. The tests run one node, and make its leader's messages by hand:
+// per listed term. The tests run a single node and build its leader's messages by hand:
 //
 //	snap(from, term, snapshotAt(lastIndex, lastTerm, conf))
 //	app(from, term, previous index, previous term, commit, entries...)
@@ -20,18 +20,18 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// snapshotAt returns a snapshot whose last entry has this index and term.
+// snapshotAt returns a snapshot whose last entry has the given index and term.
 func snapshotAt(index, term uint64, conf raft.ConfState) *raft.Snapshot {
 	meta := raft.SnapshotMetadata{Index: index, Term: term, ConfState: conf}
 	return &raft.Snapshot{Data: []byte("state"), Metadata: meta}
 }
 
-// snap returns the message in which a leader sends a snapshot.
+// snap returns a leader's snapshot message.
 func snap(from, term uint64, s *raft.Snapshot) raft.Message {
 	return raft.Message{Type: raft.MsgSnap, From: from, Term: term, Snapshot: s}
 }
 
-// ack checks that the node sends exactly one acknowledgement, and that it has the given index.
+// ack checks that the node sends exactly one acknowledgement, with the given index.
 func ack(n *node, messages []raft.Message, index uint64) {
 	n.Cluster.T.Helper()
 	acks := find(messages, raft.MsgAppResp)
@@ -41,8 +41,8 @@ func ack(n *node, messages []raft.Message, index uint64) {
 	}
 }
 
-// keeps(n, commit, terms...) checks that the node has installed no snapshot, and has this commit
-// index and a log of these terms. It doesn't check the terms of compacted entries.
+// keeps(n, commit, terms...) checks that the node hasn't installed a snapshot and has the given
+// commit index and log terms. It doesn't check the terms of compacted entries.
 func keeps(n *node, commit uint64, terms ...uint64) {
 	n.Cluster.T.Helper()
 	if n.Installed != nil {
@@ -60,8 +60,7 @@ func keeps(n *node, commit uint64, terms ...uint64) {
 	}
 }
 
-// The test checks the node at three moments: after Step, while it holds the Ready, and after
-// Advance.
+// The test checks the node at three points: after Step, while holding the Ready, and after Advance.
 func TestSnapshotIsInstalled(t *testing.T) {
 	c := newCluster(t, replaces)
 	n := c.Start(1, logOf(voters(1, 2, 3), 1, 1, 2, 2))
@@ -109,9 +108,9 @@ func TestSnapshotIsInstalled(t *testing.T) {
 	}
 }
 
-// Until the snapshot is durable, Storage still has the old log. The node must not use it. Here two
-// appends arrive before the next Ready: a stale one that matches the old log, and one that follows
-// the snapshot.
+// Until the snapshot is durable, Storage still has the old log, which the node must not use. Here
+// two appends arrive before the next Ready: a stale one that matches the old log, and one that
+// follows the snapshot.
 func TestLogEndsAtSnapshotBeforeItIsDurable(t *testing.T) {
 	c := newCluster(t, replaces)
 	n := c.Start(1, logOf(voters(1, 2, 3), 1, 1, 2, 2))
@@ -153,9 +152,8 @@ func TestLogContinuesAfterSnapshot(t *testing.T) {
 	}
 }
 
-// The write of the entries 1 to 12 is pending when a snapshot at 5/2 replaces the log, and the new
-// entries 6 and 7 arrive. The end of the old write must not make these new entries count as
-// durable.
+// A write of entries 1 to 12 is pending when a snapshot at 5/2 replaces the log and new entries 6
+// and 7 arrive. Completing the old write must not mark the new entries as durable.
 func TestSnapshotSupersedesPendingWrite(t *testing.T) {
 	c := newCluster(t, replaces)
 	n := c.StartEmpty(1, voters(1, 2, 3))
@@ -208,10 +206,10 @@ func TestStaleSnapshotIsAcknowledgedNotInstalled(t *testing.T) {
 	ack(n, out, 4)
 }
 
-// If the log holds the snapshot's last entry, the entries that follow it stay, since they may be
-// acknowledged (§7). Any other log is replaced, even if its entry at the snapshot's index has a
-// later term (figure 8 of the Raft paper). The test tries all logs of three entries with all
-// snapshots up to 4/3.
+// If the log contains the snapshot's last entry, the entries after it are kept, since they may have
+// been acknowledged (§7). Any other log is replaced, even if its entry at the snapshot's index has
+// a later term (figure 8 of the Raft paper). The test tries every three-entry log with every
+// snapshot up to 4/3.
 func TestSnapshotOfMatchingEntryKeepsLog(t *testing.T) {
 	logs := [][]uint64{
 		{1, 1, 1}, {1, 1, 2}, {1, 1, 3}, {1, 2, 2}, {1, 2, 3}, {1, 3, 3}, {2, 2, 2}, {2, 2, 3}, {2, 3, 3}, {3, 3, 3},
@@ -225,7 +223,7 @@ func TestSnapshotOfMatchingEntryKeepsLog(t *testing.T) {
 	}
 }
 
-// checkSnapshotOnLog gives a snapshot at index/term to a follower whose log has these terms.
+// checkSnapshotOnLog sends a snapshot at index/term to a follower whose log has the given terms.
 func checkSnapshotOnLog(t *testing.T, terms []uint64, index, term uint64) {
 	t.Helper()
 	c := newCluster(t, onlyForward)
@@ -250,7 +248,7 @@ func checkSnapshotOnLog(t *testing.T, terms []uint64, index, term uint64) {
 
 var errDisk = errors.New("disk failure")
 
-// unreadableLog is a Storage whose method Term fails while the field fail is true.
+// unreadableLog is a Storage whose Term method fails while the fail field is true.
 type unreadableLog struct {
 	raft.Storage
 	fail bool
@@ -300,7 +298,7 @@ func TestSnapshotOfEarlierTermIsRejected(t *testing.T) {
 			c.Broken("at most a rejection with term 5", list(out))
 		}
 	}
-	n.MustStep(snap(2, 5, snapshotAt(9, 5, voters(1, 2, 3)))) // in the current term it is taken
+	n.MustStep(snap(2, 5, snapshotAt(9, 5, voters(1, 2, 3)))) // accepted in the current term
 	ack(n, n.HandleReadies(), 9)
 }
 
@@ -357,8 +355,8 @@ func TestSnapshotMakesCandidateFollower(t *testing.T) {
 	}
 }
 
-// A snapshot may be older than the change that added this node, so its configuration lacks the
-// node. The node must install it anyway: a later entry contains that change.
+// A snapshot may predate the change that added this node, in which case its configuration doesn't
+// include the node. The node must install it anyway: a later entry contains that change.
 func TestSnapshotOlderThanMembershipIsInstalled(t *testing.T) {
 	c := newCluster(t, replaces)
 	n := c.StartEmpty(4, raft.ConfState{})
@@ -372,13 +370,13 @@ func TestSnapshotOlderThanMembershipIsInstalled(t *testing.T) {
 		c.Brokenf("ErrNotPromotable: the node isn't a voter yet", "%v", err)
 	}
 
-	// The node's own configuration may be out of date too, and lack the leader.
+	// The node's own configuration may also be out of date and not include the leader.
 	c = newCluster(t, answers)
 	n = c.StartOutdated()
 	n.MustStep(snap(2, 1, snapshotAt(9, 1, voters(1, 2, 3, 4))))
 	ack(n, n.HandleReadies(), 9)
 
-	// It may also lack the node itself.
+	// It may also omit the node itself.
 	n = newCluster(t, answers).StartUnlisted()
 	n.MustStep(snap(2, 1, snapshotAt(9, 1, voters(1, 2, 3, 4))))
 	ack(n, n.HandleReadies(), 9)

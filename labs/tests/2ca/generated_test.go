@@ -1,5 +1,5 @@
-// The randomized test for this stage. It runs random scripts on a few nodes. After each call of a
-// node, the harness compares the node's state and output with a model of the functions' contracts.
+// The randomized test for this stage. It runs random scripts on a few nodes. After each call to a
+// node, the harness checks the node's state and output against a model of the functions' contracts.
 
 package stage2ca_test
 
@@ -10,7 +10,7 @@ import (
 	h "tinykv/labs/tests/raftharness"
 )
 
-// Snapshots that are lost, late, repeated or unavailable, for members old and new.
+// Snapshots that are lost, delayed, duplicated or unavailable, for both old and new members.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "2ca", Extra: 1,

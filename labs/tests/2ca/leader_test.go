@@ -1,8 +1,8 @@
 // The leader's side: when it sends a snapshot, and how it processes responses and reports.
 //
-// Node 1 is the leader of term 1, and the tests make the responses of nodes 2 and 3 by hand. Most
-// tests start by calling the function behind. Then the leader's log ends at 10 and is compacted up
-// to 8, and node 3 has only entry 1. 8/1 is the entry with index 8 and term 1.
+// Node 1 is the leader of term 1, and the tests build the responses from nodes 2 and 3 by hand.
+// Most tests start by calling the behind function, after which the leader's log ends at 10 and is
+// compacted up to 8, and node 3 has only entry 1. 8/1 is the entry with index 8 and term 1.
 
 package stage2ca_test
 
@@ -17,14 +17,14 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// behind returns a leader of three nodes whose log ends at 10, and is compacted up to 8. Node 2 has
-// the whole log. Node 3 has acknowledged only entry 1.
+// behind returns the leader of a three-node cluster. Its log ends at 10 and is compacted up to 8.
+// Node 2 has the whole log. Node 3 has acknowledged only entry 1.
 func behind(c *cluster, options ...raftharness.Option) *node {
 	c.T.Helper()
 	return behindBy(c, 8, options...)
 }
 
-// behindBy is like the function behind, but compacts the log up to the given index.
+// behindBy is like behind but compacts the log up to the given index.
 func behindBy(c *cluster, index uint64, options ...raftharness.Option) *node {
 	c.T.Helper()
 	n := c.StartEmpty(1, voters(1, 2, 3), options...).WinElection(2, 3)
@@ -41,7 +41,7 @@ func behindBy(c *cluster, index uint64, options ...raftharness.Option) *node {
 	return n
 }
 
-// compacted creates a snapshot at index and compacts the log up to there.
+// compacted creates a snapshot at index and compacts the log up to that index.
 func compacted(n *node, index uint64) {
 	n.Cluster.T.Helper()
 	n.Cluster.Logf("node %d: CreateSnapshot(%d), Compact(%d)", n.ID, index, index)
@@ -56,8 +56,8 @@ func compacted(n *node, index uint64) {
 	}
 }
 
-// answersHeartbeats gives the leader one tick, on which it sends heartbeats. The followers with
-// these ids respond to them. It returns the leader's other messages.
+// answersHeartbeats ticks the leader once, which makes it send heartbeats. The followers with the
+// given ids respond to them. It returns the leader's other messages.
 func answersHeartbeats(n *node, ids ...uint64) []raft.Message {
 	n.Cluster.T.Helper()
 	var out []raft.Message
@@ -75,7 +75,7 @@ func answersHeartbeats(n *node, ids ...uint64) []raft.Message {
 	return append(out, n.HandleReadies()...)
 }
 
-// The function to returns the appends and snapshots for a node.
+// to returns the appends and snapshots addressed to the given node.
 func to(id uint64, messages []raft.Message) []raft.Message {
 	var list []raft.Message
 	for _, m := range messages {
@@ -86,8 +86,8 @@ func to(id uint64, messages []raft.Message) []raft.Message {
 	return list
 }
 
-// nextFor returns the appends and snapshots that the leader sends to a node: first at once, and
-// then after both followers have responded to a heartbeat.
+// nextFor returns the appends and snapshots the leader sends to a node, both immediately and after
+// the two followers have responded to a heartbeat.
 func nextFor(leader *node, id uint64) []raft.Message {
 	leader.Cluster.T.Helper()
 	sent := leader.HandleReadies()
@@ -95,7 +95,7 @@ func nextFor(leader *node, id uint64) []raft.Message {
 	return to(id, sent)
 }
 
-// list formats messages, one on each line.
+// list formats messages, one per line.
 func list(messages []raft.Message) string {
 	s := ""
 	for i := range messages {
@@ -107,18 +107,18 @@ func list(messages []raft.Message) string {
 	return s
 }
 
-// rejectionBy3 returns node 3's rejection of an append that follows the given index. The argument
-// hint is the index up to which the log of node 3 matches.
+// rejectionBy3 returns node 3's rejection of an append that follows the given index. hint is the
+// index up to which node 3's log matches.
 func rejectionBy3(leader *node, index, hint uint64) raft.Message {
 	const hintTerm = 1
 	return raftharness.Reject(3, leader.Term(), index, hint, hintTerm)
 }
 
-// untilSnapshot plays node 3, which has only entry 1 and rejects every append, until the leader
+// untilSnapshot simulates node 3, which has only entry 1 and rejects every append, until the leader
 // sends it a snapshot. It returns that message.
 func untilSnapshot(n *node) raft.Message {
 	n.Cluster.T.Helper()
-	const rounds = 12 // the leader may step back by one entry each time
+	const rounds = 12 // the leader may back up one entry at a time
 	for range rounds {
 		for _, m := range to(3, answersHeartbeats(n, 2, 3)) {
 			if m.Type == raft.MsgSnap {
@@ -134,7 +134,7 @@ func untilSnapshot(n *node) raft.Message {
 			}
 		}
 	}
-	n.Cluster.Rule = sends // the test that has called this helper may be about another rule
+	n.Cluster.Rule = sends // the calling test may be checking a different rule
 	n.Cluster.Broken("a snapshot for node 3, whose next entry has been compacted",
 		fmt.Sprintf("none in %d heartbeat rounds", rounds))
 	return raft.Message{}
@@ -158,7 +158,7 @@ func TestLaggingFollowerGetsSnapshot(t *testing.T) {
 	}
 }
 
-// The follower lacks only one compacted entry. A snapshot at that entry's index is enough.
+// The follower is missing only one compacted entry. A snapshot at that entry's index is enough.
 func TestSnapshotOfNextEntryIsSent(t *testing.T) {
 	c := newCluster(t, sends)
 	n := behindBy(c, 2)
@@ -212,7 +212,7 @@ func TestInactiveFollowerGetsNoSnapshot(t *testing.T) {
 	untilSnapshot(n)
 }
 
-// staysAboveMatch checks that the leader will send node 3 nothing that it has acknowledged.
+// staysAboveMatch checks that the leader won't send node 3 anything it has already acknowledged.
 func staysAboveMatch(n *node) {
 	n.Cluster.T.Helper()
 	if p := n.ProgressOf(3); p.Next <= p.Match {
@@ -311,12 +311,12 @@ func TestDeliveredSnapshotIsNotResent(t *testing.T) {
 	}
 }
 
-// A report may be late, or concern a node to which no snapshot is in flight.
+// A report may arrive late or refer to a node with no snapshot in flight.
 func TestUnexpectedReportsAreIgnored(t *testing.T) {
 	c := newCluster(t, goesOn)
 	n := behind(c)
 	before := n.ProgressOf(2)
-	for _, id := range []uint64{2, 9} { // node 2 needs no snapshot, and node 9 is no member
+	for _, id := range []uint64{2, 9} { // node 2 needs no snapshot, and node 9 isn't a member
 		n.ReportSnapshot(id, raft.SnapshotFailure)
 		c.Logf("node 1: ReportSnapshot(%d, failure), with no snapshot in flight to that node", id)
 		if got := n.ProgressOf(2); got != before {
@@ -340,8 +340,8 @@ func TestUnexpectedReportsAreIgnored(t *testing.T) {
 	}
 }
 
-// failingStorage is a Storage whose method Snapshot fails, or returns a wrong snapshot, as the test
-// says.
+// failingStorage is a Storage whose Snapshot method can be set to fail or to return an incorrect
+// snapshot.
 type failingStorage struct {
 	*raft.MemoryStorage
 	err  error          // if set, Snapshot returns it
@@ -358,7 +358,7 @@ func (s *failingStorage) Snapshot() (raft.Snapshot, error) {
 	return s.MemoryStorage.Snapshot()
 }
 
-// behindOn is like the function behind, but gives the leader a failingStorage.
+// behindOn is like behind but gives the leader a failingStorage.
 func behindOn(c *cluster) (*node, *failingStorage) {
 	c.T.Helper()
 	f := &failingStorage{}
@@ -392,8 +392,9 @@ func TestUnavailableSnapshotIsRetried(t *testing.T) {
 	untilSnapshot(n)
 }
 
-// tickUntilReadyFails ticks the leader six times, and returns the first error of Ready. Both
-// followers answer heartbeats, and node 3 rejects all appends. The leader must send no snapshot.
+// tickUntilReadyFails ticks the leader up to six times and returns the first error from Ready. Both
+// followers respond to heartbeats, and node 3 rejects all appends. The leader must not send a
+// snapshot.
 func tickUntilReadyFails(n *node) error {
 	n.Cluster.T.Helper()
 	for range 6 {
@@ -432,8 +433,8 @@ func TestSnapshotErrorsAreReturned(t *testing.T) {
 	c := newCluster(t, asksAgain)
 	for _, tt := range []struct {
 		name string
-		err  error          // the error of Storage.Snapshot
-		snap *raft.Snapshot // or else its result
+		err  error          // the error Storage.Snapshot returns
+		snap *raft.Snapshot // otherwise, its result
 	}{
 		{name: "Storage.Snapshot fails", err: errors.New("disk failure")},
 		{name: "Storage.Snapshot returns an empty snapshot", snap: &raft.Snapshot{}},
@@ -455,7 +456,7 @@ func TestSnapshotErrorsAreReturned(t *testing.T) {
 		storage.err, storage.snap = nil, nil
 		c.Logf("Storage recovers")
 		n.HandleReadies()
-		if p := n.ProgressOf(3); p.State != raft.ProgressSnapshot { // unless the snapshot has left already
+		if p := n.ProgressOf(3); p.State != raft.ProgressSnapshot { // unless the snapshot was already sent
 			untilSnapshot(n)
 		}
 	}

@@ -22,7 +22,7 @@ var (
 	formatReady, formatEntries = raftharness.FormatReady, raftharness.FormatEntries
 )
 
-// The rules of the handout 2ca.
+// The rules from handout 2ca.
 var (
 	sends = explain.Rule{ID: "INV-2ca.1",
 		Says: "A follower receives a snapshot if and only if its next entry has been compacted. The log continues " +

@@ -9,11 +9,11 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// rules maps each invariant that the simulator in package rafttest checks to the rule of the
-// handout that a failure cites. The key "" stands for all other safety invariants.
+// rules maps each invariant checked by the simulator in package rafttest to the handout rule that a
+// failure cites. The key "" stands for all other safety invariants.
 var rules = map[string]string{"disk": compacts.Headline(), "": together.Headline()}
 
-// snapshots are the events that must occur in the runs of a scenario.
+// snapshots lists the events that must occur across a scenario's runs.
 var snapshots = []string{"snapshot installed", "crash", "message lost"}
 
 func TestSnapshotsUnderFaults(t *testing.T) {

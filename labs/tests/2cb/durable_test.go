@@ -1,11 +1,11 @@
-// Truncation waits for durable data. A store writes its data without a sync, and after a crash it
-// applies the lost entries again from the log. So it may truncate a log only after a sync of the
+// Truncation waits for durable data. A store writes its data without syncing, and after a crash it
+// reapplies the lost entries from the log. It may therefore truncate a log only after syncing the
 // data. These tests check those syncs.
 //
-// newCluster compacts logs of more than 10 entries, and ends the test if a store truncates a log
+// newCluster compacts logs with more than 10 entries and fails the test if a store truncates a log
 // too early. writePairs(c, s, from, n) writes n numbered pairs. After holdSyncs(s), a data sync
-// runs until the test finishes it. Every log starts after the entry 5/5 (index 5, term 5). Some
-// tests play the leader by hand:
+// runs until the test finishes it. Every log starts after entry 5/5 (index 5, term 5). Some tests
+// act as the leader themselves:
 //
 //	receiveAppend(c, s, term, previous entry, commit, entries...)
 
@@ -35,7 +35,7 @@ func TestTruncationWaitsForDurableData(t *testing.T) {
 		runningSync(c, s)
 	}
 
-	// The followers lose their unsynced data, and restore it from their logs.
+	// The followers lose their unsynced data and restore it from their logs.
 	for _, s := range c.Stores[1:] {
 		s.LoseData()
 	}
@@ -48,7 +48,7 @@ func TestTruncationWaitsForDurableData(t *testing.T) {
 	checkTruncated(c, leader, "its data is durable")
 }
 
-// Entries that are applied while a sync runs are not covered by it.
+// A sync doesn't cover entries applied while it is running.
 func TestDataSyncCoversEntriesAppliedBefore(t *testing.T) {
 	c, leader := newCluster(t, syncCoverage)
 	holdSyncs(leader)
@@ -106,7 +106,7 @@ func TestOneSyncForAllRegions(t *testing.T) {
 				fmt.Sprintf("the log of region %d on store %d has at most %d entries", r+1, s.ID, manyEntries+slack),
 				"it has %s", logRange(s, r+1))
 		}
-		rounds := uint64(len(compactions(c))) // the compactions of region 1; all regions grow alike
+		rounds := uint64(len(compactions(c))) // region 1's compactions; all regions grow at the same rate
 		c.Check(dataSyncs(s) <= rounds+1,
 			fmt.Sprintf("store %d syncs its data at most %d times: one sync serves all regions", s.ID, rounds+1),
 			"%d data syncs", dataSyncs(s))
@@ -114,7 +114,7 @@ func TestOneSyncForAllRegions(t *testing.T) {
 }
 
 // Regions that need a sync while one is running share the next one. The logs of 20 regions grow too
-// long, one after the other. Region 1 starts a sync, which is held until all others need one too.
+// long, one after another. Region 1 starts a sync, which is held until all the others need one too.
 func TestWaitingRegionsShareNextSync(t *testing.T) {
 	const regions = 20
 	c := storetest.New(t, storetest.Options{Rule: sharedSync, Regions: regions, Config: shortLogs()})
@@ -124,7 +124,7 @@ func TestWaitingRegionsShareNextSync(t *testing.T) {
 	for r := range uint64(regions) {
 		mark := c.Steps()
 		for i := range 30 {
-			key := fmt.Sprintf("%c%02d", 'a'+byte(r), i) // a key of region r+1
+			key := fmt.Sprintf("%c%02d", 'a'+byte(r), i) // a key in region r+1
 			leader.MustPut(key, fmt.Sprint(i))
 		}
 		c.ForgetSteps(mark)
@@ -166,9 +166,9 @@ func TestDataIsSyncedOnlyForTruncation(t *testing.T) {
 	}
 }
 
-// The store starts a sync with the effect SyncData, which has a number called a token. The event
-// DataSynced reports the end of the sync, and repeats that token. A DataSynced with any other token
-// must truncate nothing.
+// The store starts a sync with the SyncData effect, which carries a number called a token. The
+// DataSynced event reports that the sync has completed and echoes that token. A DataSynced with any
+// other token must not truncate anything.
 func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 	c, leader := newCluster(t, syncCoverage)
 	holdSyncs(leader)
@@ -196,7 +196,7 @@ func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 		restore()
 	}
 
-	// The token of the first sync arrives again, while a second sync is running.
+	// The first sync's token arrives again while a second sync is running.
 	writePairs(c, leader, 30, 30)
 	c.Tick(3)
 	secondSync := runningSync(c, leader)
@@ -214,7 +214,7 @@ func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 	c.Check(leader.LogState().Truncated.Index > truncated.Index,
 		"the log is truncated further after the second sync", "it has %s", logRange(leader))
 
-	// The token of the second sync arrives again, after that sync has ended.
+	// The second sync's token arrives again after that sync has completed.
 	truncated = leader.LogState().Truncated
 	leader.Deliver(store.DataSynced{Token: secondSync.Effect.(store.SyncData).Token})
 	c.Tick(1)
@@ -222,7 +222,7 @@ func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 		"the log has %s", logRange(leader))
 }
 
-// A crash that undoes a truncation leaves a longer log, which does no harm.
+// A crash that undoes a truncation leaves a longer log, which is harmless.
 func TestTruncationNeedsNoLogSync(t *testing.T) {
 	c, leader := newCluster(t, sharedSync)
 	holdSyncs(leader)
@@ -243,9 +243,9 @@ func TestTruncationNeedsNoLogSync(t *testing.T) {
 		"%d more log writes", leader.Core.Stats().LogWrites-writesBefore)
 }
 
-// The command CompactLog allows truncation up to 12/8, but the data is durable only up to entry 9.
-// So the log is truncated only up to entry 9. It must then record the term of that entry, not the
-// term that the CompactLog names.
+// The CompactLog command allows truncation up to 12/8, but the data is durable only up to entry 9,
+// so the log is truncated only that far. The log must then record entry 9's term, not the term in
+// the CompactLog.
 func TestTruncatedHasTermOfItsEntry(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: logStart, Config: shortLogs()})
 	checkTruncations(c)
@@ -272,8 +272,8 @@ func TestTruncatedHasTermOfItsEntry(t *testing.T) {
 		"it has %s", logRange(s))
 }
 
-// The logs of destroyed peers are removed when the deletion of their data is durable. One sync
-// serves all of them.
+// The logs of destroyed peers are removed once the deletion of their data is durable. One sync
+// covers all of them.
 func TestLogOfDestroyedPeerIsRemovedAfterSync(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: sharedSync, Regions: 2, Config: shortLogs()})
 	checkTruncations(c)
@@ -330,7 +330,7 @@ func TestLogOfDestroyedPeerWaitsForNextSync(t *testing.T) {
 }
 
 // A log must keep the term of its last truncated entry. Without a cache, that term has to be read
-// from the disk. If the read fails, the store must stop and leave the log as it is.
+// from disk. If the read fails, the store must stop and leave the log unchanged.
 func TestUnreadableTermStopsTruncation(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: logStart, CacheBytes: none, Config: shortLogs()})
 	leader := c.Elect(1)
@@ -349,7 +349,7 @@ func TestUnreadableTermStopsTruncation(t *testing.T) {
 	checkNotTruncated(c, leader, "the store can't read the term of the last entry to truncate")
 }
 
-// A disk that fails to sync stops the store.
+// A failed disk sync stops the store.
 func TestFailedSyncTruncatesNothing(t *testing.T) {
 	c, leader := newCluster(t, durable)
 	holdSyncs(leader)

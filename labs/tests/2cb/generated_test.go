@@ -1,5 +1,5 @@
-// The randomized test for this stage. It runs random scripts on a cluster of stores, and compares
-// each effect of a store with a model of the committed logs.
+// The randomized test for this stage. It runs random scripts on a cluster of stores and checks each
+// of a store's effects against a model of the committed logs.
 
 package stage2cb_test
 
@@ -11,8 +11,9 @@ import (
 	m "tinykv/labs/tests/storemodel"
 )
 
-// Compactions among slow syncs, crashes, lagging stores and repeated commands. The limits are tiny,
-// so that short scripts cause compactions. Listing an event several times makes it more likely.
+// Compactions mixed with slow syncs, crashes, lagging stores and repeated commands. The limits are
+// tiny so that short scripts trigger compactions. Listing an event several times makes it more
+// likely.
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage:  "2cb",

@@ -1,9 +1,9 @@
 // Lagging followers: when compaction waits for them, and when they receive a snapshot.
 //
-// newCluster compacts logs of more than manyEntries (10) entries, and waits for a follower that
-// lacks at most lagEntries (40). writePairs(c, s, 3, 20) writes 20 numbered pairs, the first with
-// the number 3. The tests let each call start where the previous one has ended. writeLarge(c, s, n,
-// size) writes n values of that size. c.Isolate() without a store ends the isolation.
+// newCluster compacts logs with more than manyEntries (10) entries and waits for a follower that is
+// missing at most lagEntries (40). writePairs(c, s, 3, 20) writes 20 numbered pairs, starting at
+// number 3. In these tests, each call starts where the previous one stopped. writeLarge(c, s, n,
+// size) writes n values of the given size. c.Isolate() with no arguments ends the isolation.
 
 package stage2cb_test
 
@@ -19,8 +19,8 @@ import (
 	"tinykv/raft"
 )
 
-// rejoin reconnects the store s, lets it catch up, and checks that it then has this number of
-// pairs. It returns how many snapshots the leader has sent meanwhile.
+// rejoin reconnects s, lets it catch up, and checks that it then has the given number of pairs. It
+// returns how many snapshots the leader sent in the meantime.
 func rejoin(c *storetest.Cluster, leader, s *storetest.Store, pairs int) uint64 {
 	c.T.Helper()
 	before := snapshotsSent(leader)
@@ -72,9 +72,9 @@ func TestLogIsCompactedUpToSlowestFollower(t *testing.T) {
 		"%d snapshots", snapshots)
 }
 
-// The last entry that all stores have can be of an earlier term than the leader's. Store 2 becomes
-// the leader while store 3 lags. Store 3 then catches up, one entry per append, but only up to an
-// entry of the old term. The variable border is the position of that entry.
+// The last entry that all stores have may be from an earlier term than the leader's. Store 2
+// becomes leader while store 3 is lagging. Store 3 then catches up, one entry per append, but only
+// as far as an entry from the old term. The border variable holds that entry's position.
 func TestLogIsCompactedInEarlierTerm(t *testing.T) {
 	c, leader := newCluster(t, permitted, func(cfg *store.Config) { cfg.Raft.MaxMessageBytes = 1 })
 	late, next := c.Store(3), c.Store(2)
@@ -127,8 +127,8 @@ func TestLaggingFollowerDoesNotDelayCompaction(t *testing.T) {
 	}
 }
 
-// A follower lacks few entries, but large ones. With limitBytes, a log is too long above 8 KiB, and
-// a follower lags too far above 32 KiB.
+// A follower is missing only a few entries, but they are large. With limitBytes, a log is too long
+// above 8 KiB, and a follower is too far behind above 32 KiB.
 func TestLagInBytesDoesNotDelayCompaction(t *testing.T) {
 	c, leader := newCluster(t, laggingFollower, limitBytes)
 	late := c.Store(3)
@@ -150,7 +150,7 @@ func TestLagInBytesDoesNotDelayCompaction(t *testing.T) {
 	c.Check(late.Pairs() == leader.Pairs(), "store 3 has the leader's data", "%s", late)
 }
 
-// The lag in bytes counts only the entries that the follower lacks, not the whole log.
+// The lag in bytes counts only the entries the follower is missing, not the whole log.
 func TestLagCountsMissingBytes(t *testing.T) {
 	c, leader := newCluster(t, neededEntries, func(cfg *store.Config) {
 		cfg.Limits = replica.Limits{CompactBytes: 8 << 10, MaxLagBytes: 9 << 10}
@@ -171,8 +171,8 @@ func TestLagCountsMissingBytes(t *testing.T) {
 	c.Check(late.Pairs() == leader.Pairs(), "store 3 has the leader's data", "%s", late)
 }
 
-// A follower needs the entries after a snapshot as soon as it has installed it. So while the
-// snapshot is on its way, the leader keeps these entries, as if the follower already had the
+// As soon as a follower has installed a snapshot, it needs the entries that follow. So while the
+// snapshot is in flight, the leader keeps those entries as if the follower already had the
 // snapshot.
 func TestCompactionWaitsForSnapshot(t *testing.T) {
 	for _, newLeader := range []bool{false, true} { // a new leader has never heard from store 3
@@ -212,8 +212,8 @@ func TestCompactionWaitsForSnapshot(t *testing.T) {
 	}
 }
 
-// While a snapshot is on its way, the leader appends more than lagEntries entries after it. Then it
-// no longer keeps them for the follower.
+// While a snapshot is in flight, the leader appends more than lagEntries entries after it. It then
+// stops keeping them for the follower.
 func TestSlowSnapshotDoesNotDelayCompaction(t *testing.T) {
 	c, leader := newCluster(t, laggingFollower)
 	late := c.Store(3)
@@ -237,8 +237,7 @@ func TestSlowSnapshotDoesNotDelayCompaction(t *testing.T) {
 	checkShort(c, leader)
 }
 
-// runningStream returns the snapshot stream that a store is sending. It ends the test if there is
-// none.
+// runningStream returns the snapshot stream a store is sending. It fails the test if there is none.
 func runningStream(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 	c.T.Helper()
 	jobs := storetest.Jobs[store.Stream](s)
@@ -246,8 +245,8 @@ func runningStream(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 	return jobs[0]
 }
 
-// A new leader doesn't know the log of a follower that hasn't answered yet, so its Match is 0. The
-// leader must not conclude that the follower lacks the whole log and lags too far.
+// A new leader knows nothing about a follower's log until the follower responds, so its Match is 0.
+// The leader must not conclude that the follower is missing the whole log and is too far behind.
 func TestNewLeaderWaitsForSilentFollower(t *testing.T) {
 	c, leader := newCluster(t, neededEntries)
 	late, next := c.Store(3), c.Store(2)
@@ -273,7 +272,7 @@ func TestNewLeaderWaitsForSilentFollower(t *testing.T) {
 	checkShort(c, next)
 }
 
-// A new leader doesn't wait forever for a follower that has never answered it.
+// A new leader doesn't wait forever for a follower that has never responded to it.
 func TestSilentFollowerDoesNotDelayCompaction(t *testing.T) {
 	c, leader := newCluster(t, laggingFollower)
 	late, next := c.Store(3), c.Store(2)

@@ -1,8 +1,8 @@
-// A raft log alone, after a compaction: in memory, on disk, and after a restart.
+// A raft log on its own after a compaction: in memory, on disk, and after a restart.
 //
-// A new log has the regions 1 and 2. Both are empty and start after logtest.Start, so their first
-// index is 6. 8/7 is the entry with index 8 and term 7, and logtest.At(8, 7) is its position. The
-// calls are:
+// A new log has regions 1 and 2. Both are empty and start after logtest.Start, so their first index
+// is 6. 8/7 is the entry with index 8 and term 7, and logtest.At(8, 7) is its position. The calls
+// are:
 //
 //	l.Append(region, first index, term of each entry...)   returns the entries
 //	l.Compact(region, last deleted entry)
@@ -27,10 +27,10 @@ import (
 	"tinykv/raft"
 )
 
-// Sizes of entry caches.
+// Entry cache sizes.
 const (
-	large = 4 << 20 // holds every entry of a test
-	none  = 1       // holds no entry
+	large = 4 << 20 // holds all entries in a test
+	none  = 1       // holds no entries
 )
 
 // writeUnrelated writes a hard state and no entries.
@@ -54,26 +54,26 @@ func pairsOnDisk(l *logtest.Log) (n int) {
 	return n
 }
 
-// checkPairsLeft checks that compacted entries are gone from the disk. It writes a few hard states,
-// and then counts the pairs in the log's engine. The argument entries is the number of entries that
-// may remain, beside the states of two regions.
+// checkPairsLeft checks that compacted entries are gone from the disk. It writes a few hard states
+// and then counts the pairs in the log's engine. entries is the number of entries that may remain,
+// in addition to the state of the two regions.
 func checkPairsLeft(l *logtest.Log, entries int) {
 	l.T.Helper()
 	for i := range 4 {
 		writeUnrelated(l, 1, 100+uint64(i))
 	}
 	l.Logf("four hard state writes")
-	const states = 4 // room for the records of both regions that are no entries
+	const states = 4 // room for both regions' non-entry records
 	l.Check(pairsOnDisk(l) <= entries+states,
 		fmt.Sprintf("the disk holds at most %d pairs: %d entries and the states of two regions",
 			entries+states, entries),
 		"%d pairs", pairsOnDisk(l))
 }
 
-// terms returns the terms for n entries of one term.
+// terms returns the terms of n entries that all have the same term.
 func terms(n int, term uint64) []uint64 { return slices.Repeat([]uint64{term}, n) }
 
-// caches are the cache sizes with which most tests run: for all entries, for three, and for none.
+// caches lists the cache sizes most tests run with: room for all entries, for three, and for none.
 var caches = []uint64{large, 3 * logtest.EntryBytes, none}
 
 func TestTruncatedLogKeepsItsEntries(t *testing.T) {
@@ -151,7 +151,7 @@ func TestCompactAfterLastEntryPanics(t *testing.T) {
 		l.Check(panicked != nil && !strings.Contains(text, "runtime error"),
 			"Compact panics with a message, because the last entry is 11",
 			"%v", panicked)
-		numbers := regexp.MustCompile(`\d+`).FindAllString(text, -1) // all numbers in the text
+		numbers := regexp.MustCompile(`\d+`).FindAllString(text, -1) // all numbers in the message
 		for _, number := range []string{"1", fmt.Sprint(beyond), "11"} {
 			l.Check(slices.Contains(numbers, number),
 				fmt.Sprintf("the panic message contains region id 1 and indexes %d and 11", beyond),
@@ -203,7 +203,7 @@ func TestTruncatedEntriesAreDeletedOnDisk(t *testing.T) {
 	}
 }
 
-// All regions share the limit of the cache. Truncated entries must not take space in it.
+// All regions share the cache's size limit. Truncated entries must not take up space in the cache.
 func TestTruncatedEntriesLeaveCache(t *testing.T) {
 	l := logtest.New(t, deletion, 20*logtest.EntryBytes)
 	one := l.Append(1, 6, terms(10, 6)...) // entries 6 to 15, of which only the last remains
@@ -212,25 +212,24 @@ func TestTruncatedEntriesLeaveCache(t *testing.T) {
 	}
 	checkPairsLeft(l, 1)
 	two := l.Append(2, 6, terms(19, 7)...)
-	taken := l.Engine.Snapshots // each read from the disk takes a snapshot of the engine
+	taken := l.Engine.Snapshots // each disk read takes an engine snapshot
 	l.CheckEntries(2, 6, 25, math.MaxUint64, two)
 	l.CheckEntries(1, 15, 16, math.MaxUint64, one[9:])
 	l.Check(l.Engine.Snapshots == taken, "all 20 remaining entries fit in the cache and are read from memory",
 		"%d reads from disk", l.Engine.Snapshots-taken)
 }
 
-// Random appends, compactions and crashes: the log equals a list in memory.
+// After random appends, compactions and crashes, the log matches an in-memory list.
 func TestRandomCompactionsMatchTheModel(t *testing.T) {
 	explain.Generate(t, "2cb", 30, func(c *explain.Case) {
 		l := logtest.New(c, logStart, caches[c.IntN(len(caches))])
 
-		// The model: the variable truncated is the last deleted entry, and list has the entries
-		// after it.
+		// The model: truncated is the last deleted entry, and list holds the entries after it.
 		truncated := logtest.Start
 		var list []raft.Entry
 		term := uint64(6)
 		for range c.Steps(50) {
-			n := c.IntN(len(list) + 1) // how many entries a compaction deletes, or a conflict keeps
+			n := c.IntN(len(list) + 1) // how many entries a compaction deletes or a conflict keeps
 			switch c.IntN(5) {
 			case 0: // a crash and a restart
 				l.Reopen(keeps[c.IntN(len(keeps))])
@@ -244,14 +243,14 @@ func TestRandomCompactionsMatchTheModel(t *testing.T) {
 				oldIndex := truncated.Index - uint64(c.IntN(5))
 				anyTerm := truncated.Term + uint64(c.IntN(2))
 				l.Compact(1, logtest.At(oldIndex, anyTerm))
-			default: // an append; sometimes it has a new term and replaces entries
+			default: // an append, which sometimes has a new term and replaces entries
 				kept := len(list)
 				if c.IntN(3) == 0 {
 					kept = n
 					term++
 				}
-				// A few generated cases are large. In these, Scale may add further entries. The
-				// variable most limits their number, and falls as the log grows.
+				// A few generated cases are large, and in those, Scale may add more entries. Their
+				// number is capped by most, which decreases as the log grows.
 				most := 2200 / (1 + kept/100)
 				count := c.Scale(1+c.IntN(6), most)
 				more := l.Append(1, truncated.Index+uint64(kept)+1, terms(count, term)...)

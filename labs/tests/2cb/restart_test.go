@@ -1,8 +1,8 @@
-// Crashes: a store restarts with its truncated log and loses no acknowledged write.
+// Crashes: a store restarts with its truncated log and doesn't lose any acknowledged writes.
 //
-// newCluster compacts logs of more than manyEntries (10) entries. writePairs(c, s, 3, 20) writes 20
-// numbered pairs, the first with the number 3. checkPairs(c, s, n) checks the first n pairs. Every
-// log starts after the entry 5/5 (index 5, term 5).
+// newCluster compacts logs with more than manyEntries (10) entries. writePairs(c, s, 3, 20) writes
+// 20 numbered pairs, starting at number 3. checkPairs(c, s, n) checks the first n pairs. Every log
+// starts after entry 5/5 (index 5, term 5).
 
 package stage2cb_test
 
@@ -21,7 +21,7 @@ import (
 	"tinykv/raft"
 )
 
-// keeps lists what a crash can leave of unsynced writes: nothing, everything, or a part.
+// keeps lists which unsynced writes can survive a crash: none, all, or some.
 var keeps = []storetest.Keep{storetest.LoseUnsynced, storetest.KeepAll, storetest.KeepSome}
 
 func TestTruncatedLogSurvivesRestart(t *testing.T) {
@@ -60,8 +60,8 @@ func TestTruncatedLogSurvivesRestart(t *testing.T) {
 	}
 }
 
-// A restarted store counts the bytes of the entries that it finds in its log. With limitBytes, a
-// log is too long above 8 KiB.
+// A restarted store counts the bytes of the entries it finds in its log. With limitBytes, a log is
+// too long above 8 KiB.
 func TestRestartKnowsSizeOfLog(t *testing.T) {
 	c, leader := newCluster(t, restarts, limitBytes)
 	writeLarge(c, leader, 7, 1<<10)
@@ -76,9 +76,9 @@ func TestRestartKnowsSizeOfLog(t *testing.T) {
 	}
 }
 
-// The data falls back to its last sync. The log must still have every entry after it.
+// The data reverts to its last sync. The log must still have every entry after that point.
 func TestLogRestoresLostData(t *testing.T) {
-	for n := 5; n < 60; n += 7 { // the crash comes at different distances from the last compaction
+	for n := 5; n < 60; n += 7 { // vary the distance between the last compaction and the crash
 		c, leader := newCluster(t, durable)
 		for i := range n {
 			writePairs(c, leader, i, 1)
@@ -128,7 +128,7 @@ func TestAppendAfterTruncatedEntry(t *testing.T) {
 }
 
 // The leader (store 1) or a follower (store 2) crashes during a compaction: before its first
-// effect, then in a new cluster before its second effect, and so on.
+// effect, then (in a new cluster) before its second, and so on.
 func TestCrashesDuringCompaction(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
 		for _, keep := range keeps {
@@ -140,15 +140,15 @@ func TestCrashesDuringCompaction(t *testing.T) {
 	}
 }
 
-// crashAt makes the logs too long, lets the store with this id carry out n effects, and crashes it
-// before the next one. Then it restarts the store, and checks that no acknowledged write is lost.
-// It reports false if the store has no further effect, and so doesn't crash.
+// crashAt makes the logs too long, lets the store with the given id carry out n effects, and
+// crashes it before the next one. It then restarts the store and checks that no acknowledged write
+// was lost. It returns false if the store has no more effects and so doesn't crash.
 func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 	t.Helper()
 	c, leader := newCluster(t, restarts)
 	writePairs(c, leader, 0, manyEntries+4)
 	s := c.Store(id)
-	previousHook := c.Before // the hook of checkTruncations
+	previousHook := c.Before // the hook set by checkTruncations
 	effects := 0             // counts the effects of s
 	c.Before = func(actor *storetest.Store, e store.Effect) {
 		previousHook(actor, e)
@@ -188,7 +188,7 @@ func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 	for _, o := range c.Stores {
 		checkPairs(c, o, acked)
 	}
-	writePairs(c, leader, acked+1, manyEntries) // skips the pair whose write may be undecided
+	writePairs(c, leader, acked+1, manyEntries) // skip the pair whose write may be undecided
 	c.Tick(5)
 	for _, o := range c.Stores {
 		c.Check(o.Pairs() == leader.Pairs(), fmt.Sprintf("store %d has the leader's data: %s", o.ID, leader.Pairs()),
@@ -216,7 +216,7 @@ var rules = map[string]string{
 	"stop":                 logStart.Headline(),
 }
 
-// tinyLimits make every store compact its logs all the time.
+// tinyLimits makes every store compact its logs constantly.
 var tinyLimits = replica.Limits{CompactEntries: 5, MaxLagEntries: 25}
 
 func TestCompactingStoresSurviveCrashes(t *testing.T) {

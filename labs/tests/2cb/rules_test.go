@@ -1,9 +1,9 @@
 // Package stage2cb_test grades exercise 2cb: log compaction, from the command to the entries on
 // disk.
 //
-// rules_test.go holds the rules of the handout and shared helpers. log_test.go tests a log alone,
-// when_test.go the leader's decision, lagging_test.go slow followers, durable_test.go syncs of the
-// data, restart_test.go crashes.
+// rules_test.go holds the handout's rules and shared helpers. log_test.go tests a log on its own,
+// when_test.go the leader's decision, lagging_test.go slow followers, durable_test.go data syncs,
+// and restart_test.go crashes.
 package stage2cb_test
 
 import (
@@ -23,7 +23,7 @@ import (
 	"tinykv/raft"
 )
 
-// The rules of the handout 2cb.
+// The rules from handout 2cb.
 var (
 	logStart = explain.Rule{ID: "INV-2cb.1",
 		Says: "a compacted log starts at a later index. Deleted entries are reported as compacted, the term just " +
@@ -58,17 +58,17 @@ var (
 			"crash between two effects"}
 )
 
-// Limits of most tests: a log is too long if it has more than 10 entries. A follower lags too far
-// if it lacks more than 40.
+// The limits most tests use: a log is too long if it has more than 10 entries, and a follower is
+// too far behind if it is missing more than 40.
 const (
 	manyEntries = 10
 	lagEntries  = 40
-	// slack is how many entries above the limit an idle log may have. Each compaction adds an entry
-	// itself.
+	// slack is how many entries an idle log may have beyond the limit. Each compaction adds an
+	// entry of its own.
 	slack = 5
 )
 
-// shortLogs returns a configuration with these limits. The given changes apply on top.
+// shortLogs returns a configuration with these limits and the given changes applied on top.
 func shortLogs(changes ...func(cfg *store.Config)) func(cfg *store.Config) {
 	return func(cfg *store.Config) {
 		cfg.Raft.ElectionTicks = 10
@@ -91,8 +91,8 @@ func newCluster(
 	return c, c.Elect(1)
 }
 
-// writePairs writes n pairs, one after the other, and ends the test unless all writes succeed. The
-// pairs are numbered, and the argument from is the first number. Pair 7 is k007=7.
+// writePairs writes n pairs, one after another, and fails the test unless all the writes succeed.
+// The pairs are numbered starting at from. Pair 7 is k007=7.
 func writePairs(c *storetest.Cluster, s *storetest.Store, from, n int) {
 	c.T.Helper()
 	c.Logf("store %d receives writes for k%03d to k%03d, one at a time", s.ID, from, from+n-1)
@@ -100,11 +100,11 @@ func writePairs(c *storetest.Cluster, s *storetest.Store, from, n int) {
 	for i := from; i < from+n; i++ {
 		s.MustPut(fmt.Sprintf("k%03d", i), fmt.Sprint(i))
 	}
-	c.ForgetSteps(mark) // the report shows two lines instead of all the steps of the writes
+	c.ForgetSteps(mark) // the report shows two lines instead of every step of every write
 	c.Logf("store %d has acknowledged k%03d to k%03d; its log has %s", s.ID, from, from+n-1, logRange(s))
 }
 
-// checkPairs ends the test unless the data of a store has the pairs 0 to n-1.
+// checkPairs fails the test unless a store's data contains pairs 0 to n-1.
 func checkPairs(c *storetest.Cluster, s *storetest.Store, n int) {
 	c.T.Helper()
 	for i := range n {
@@ -120,14 +120,14 @@ func logLength(s *storetest.Store, regionID ...uint64) uint64 {
 	return state.Last.Index - state.Truncated.Index
 }
 
-// logRange shows which entries a log has.
+// logRange describes the range of entries in a log.
 func logRange(s *storetest.Store, regionID ...uint64) string {
 	state := s.LogState(regionID...)
 	return fmt.Sprintf("entries after %s up to %s",
 		storetest.FormatPosition(state.Truncated), storetest.FormatPosition(state.Last))
 }
 
-// checkShort ends the test unless the log of a store is within its limit.
+// checkShort fails the test unless a store's log is within its limit.
 func checkShort(c *storetest.Cluster, s *storetest.Store) {
 	c.T.Helper()
 	if logLength(s) > manyEntries+slack {
@@ -136,8 +136,8 @@ func checkShort(c *storetest.Cluster, s *storetest.Store) {
 	}
 }
 
-// furthestCompaction returns the CompactLog in a store's log that allows most: the index of its
-// entry, and the index that it names. Both are 0 if the log has none.
+// furthestCompaction finds the CompactLog in a store's log that allows the most truncation. It
+// returns its entry's index and the index it names. Both are 0 if the log has none.
 func furthestCompaction(s *storetest.Store) (entry, upTo uint64) {
 	found := map[raftlog.Position]command.CompactLog{}
 	addCompactions(found, s.Entries())
@@ -150,8 +150,8 @@ func furthestCompaction(s *storetest.Store) (entry, upTo uint64) {
 	return entry, upTo
 }
 
-// compactionState says how far the next compaction of region 1 has come on a store. A compaction
-// has four steps: the proposal, its application, a sync of the data, and the truncation.
+// compactionState describes how far region 1's next compaction has progressed on a store. A
+// compaction has four steps: proposing it, applying it, syncing the data, and truncating the log.
 func compactionState(s *storetest.Store) string {
 	entry, upTo := furthestCompaction(s)
 	if upTo <= s.LogState().Truncated.Index {
@@ -168,8 +168,8 @@ func compactionState(s *storetest.Store) string {
 		"either the peer gets no sync for this entry or it doesn't truncate afterwards", allows, dataSyncs(s))
 }
 
-// checkNotTruncated ends the test if the log of a store has lost its first entry. The argument why
-// gives the reason for the report.
+// checkNotTruncated fails the test if a store's log has lost its first entry. why is the reason to
+// show in the report.
 func checkNotTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 	c.T.Helper()
 	at := raftlog.Position{Index: storetest.FirstIndex - 1, Term: storetest.FirstTerm}
@@ -177,8 +177,8 @@ func checkNotTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 		"it has %s", logRange(s))
 }
 
-// checkTruncated ends the test unless the log of a store has lost its first entry. The argument why
-// gives the reason for the report.
+// checkTruncated fails the test unless a store's log has lost its first entry. why is the reason to
+// show in the report.
 func checkTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 	c.T.Helper()
 	if s.LogState().Truncated.Index < storetest.FirstIndex {
@@ -187,8 +187,8 @@ func checkTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 	}
 }
 
-// compactions returns all CompactLog commands that any append of a region has carried, by the
-// position of their own entry. Without an id, the region is 1.
+// compactions returns all CompactLog commands sent in a region's appends, keyed by the position of
+// their own entry. The region defaults to 1.
 func compactions(c *storetest.Cluster, regionID ...uint64) map[raftlog.Position]command.CompactLog {
 	found := map[raftlog.Position]command.CompactLog{}
 	id := uint64(1)
@@ -203,7 +203,7 @@ func compactions(c *storetest.Cluster, regionID ...uint64) map[raftlog.Position]
 	return found
 }
 
-// addCompactions adds the CompactLog commands in a list of entries to the map found.
+// addCompactions adds the CompactLog commands in entries to found.
 func addCompactions(found map[raftlog.Position]command.CompactLog, entries []raft.Entry) {
 	for _, e := range entries {
 		if e.Type != raft.EntryNormal || len(e.Data) == 0 {
@@ -219,7 +219,7 @@ func addCompactions(found map[raftlog.Position]command.CompactLog, entries []raf
 	}
 }
 
-// formatCompactions shows the number of commands and the first five.
+// formatCompactions formats the number of commands and the first five of them.
 func formatCompactions(found map[raftlog.Position]command.CompactLog) string {
 	positions := slices.SortedFunc(maps.Keys(found), func(a, b raftlog.Position) int {
 		return cmp.Compare(a.Index, b.Index)
@@ -241,17 +241,17 @@ func compactEntry(c *storetest.Cluster, index, term uint64, cmd command.CompactL
 	return raft.Entry{Index: index, Term: term, Data: data}
 }
 
-// dataSyncs returns how many syncs of the data a store has requested since it started.
+// dataSyncs returns how many data syncs a store has requested since it started.
 func dataSyncs(s *storetest.Store) uint64 { return s.Core.Stats().DataSyncs }
 
-// holdSyncs keeps data syncs of a store running until the test finishes them.
+// holdSyncs keeps a store's data syncs running until the test finishes them.
 func holdSyncs(s *storetest.Store) {
 	s.Cluster.Logf("data syncs on store %d are slow", s.ID)
 	s.HoldJobs = simstore.Is[store.SyncData]
 }
 
-// runningSync returns the data sync that a store is running. It ends the test unless there is
-// exactly one.
+// runningSync returns the data sync a store is running. It fails the test unless there is exactly
+// one.
 func runningSync(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 	c.T.Helper()
 	jobs := storetest.Jobs[store.SyncData](s)
@@ -259,27 +259,27 @@ func runningSync(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 	return jobs[0]
 }
 
-// snapshotsSent returns how many snapshots a store has started to send.
+// snapshotsSent returns how many snapshots a store has started sending.
 func snapshotsSent(s *storetest.Store) uint64 { return s.Core.Stats().SnapshotsSent }
 
-// durableData is what checkTruncations knows about a store's data since its start.
+// durableData is what checkTruncations knows about a store's data since the store started.
 type durableData struct {
 	core    *store.Store                         // a restart replaces it
-	durable map[uint64]uint64                    // region -> applied index that is durable
+	durable map[uint64]uint64                    // region -> durable applied index
 	running map[*storetest.Job]map[uint64]uint64 // data sync -> region -> applied index when the sync began
 }
 
-// checkTruncations installs the hooks c.Before and c.After. They end the test if a store truncates
-// a log beyond its durable data. The durable data is what the store had applied when its last
-// finished sync began, or else when it started.
+// checkTruncations installs the c.Before and c.After hooks, which fail the test if a store
+// truncates a log beyond its durable data. The durable data is what the store had applied when its
+// last completed sync began or, if there is none, when the store started.
 func checkTruncations(c *storetest.Cluster) {
 	stores := map[*storetest.Store]*durableData{}
 
-	// update returns what is known about the data of a store. A sync that has left s.Jobs has
+	// update returns what is known about a store's data. A sync that is no longer in s.Jobs has
 	// finished.
 	update := func(s *storetest.Store) *durableData {
 		data := stores[s]
-		if data == nil || data.core != s.Core { // the store has started, or restarted
+		if data == nil || data.core != s.Core { // the store has started or restarted
 			data = &durableData{
 				core:    s.Core,
 				durable: appliedOf(c, s),
@@ -291,7 +291,7 @@ func checkTruncations(c *storetest.Cluster) {
 			if slices.Contains(s.Jobs, job) {
 				continue
 			}
-			// Several syncs may have finished, and the map gives them in any order.
+			// Several syncs may have finished, and the map yields them in arbitrary order.
 			for regionID, index := range applied {
 				data.durable[regionID] = max(data.durable[regionID], index)
 			}
@@ -314,8 +314,8 @@ func checkTruncations(c *storetest.Cluster) {
 	}
 }
 
-// checkTruncation ends the test if the log of a region is truncated beyond durableIndex, unless a
-// snapshot has truncated it.
+// checkTruncation fails the test if a region's log is truncated beyond durableIndex, unless a
+// snapshot truncated it.
 func checkTruncation(c *storetest.Cluster, s *storetest.Store, regionID, durableIndex uint64) {
 	state := s.LogState(regionID)
 	if state.Install != nil || state.Truncated.Index <= max(durableIndex, installed(s, regionID)) {
@@ -326,8 +326,8 @@ func checkTruncation(c *storetest.Cluster, s *storetest.Store, regionID, durable
 	durable.Broken(c.T, c.History(), want, "it has "+logRange(s, regionID))
 }
 
-// installed returns the index of the last snapshot that a region has installed, or 0. An installed
-// snapshot is durable.
+// installed returns the index of the last snapshot a region installed, or 0. An installed snapshot
+// is durable.
 func installed(s *storetest.Store, regionID uint64) uint64 {
 	if v := s.View(regionID); v.Installs > 0 {
 		return v.Truncated.Index
@@ -344,8 +344,8 @@ func appliedOf(c *storetest.Cluster, s *storetest.Store) map[uint64]uint64 {
 	return m
 }
 
-// receiveAppend delivers an append to a store, as if store 1 led in the given term and had sent it,
-// and calls Run. The argument prev is the position of the entry before the new ones.
+// receiveAppend delivers an append to a store as if store 1 had sent it as leader of the given
+// term, and then calls Run. prev is the position of the entry before the new ones.
 func receiveAppend(c *storetest.Cluster, s *storetest.Store, term uint64, prev raftlog.Position, commit uint64,
 	entries ...raft.Entry) {
 	c.T.Helper()

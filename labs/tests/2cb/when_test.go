@@ -1,13 +1,13 @@
 // When a log is compacted, and how far: the leader's proposal, and how each replica applies it.
 //
-// On a tick, the leader of a log that is too long proposes the command CompactLog. It names the
-// last entry that may be deleted. Each replica applies the command, syncs its data, and then
-// truncates its own log.
+// On a tick, a leader whose log is too long proposes a CompactLog command, which names the last
+// entry that may be deleted. Each replica applies the command, syncs its data, and then truncates
+// its own log.
 //
-// newCluster compacts logs of more than manyEntries (10) entries. writePairs(c, s, 3, 20) writes 20
-// numbered pairs, the first with the number 3. compactions(c) returns the CompactLog commands that
-// were sent so far. c.Isolate() without a store ends the isolation. Every log starts after the
-// entry 5/5 (index 5, term 5). The tests of a replica play the leader by hand:
+// newCluster compacts logs with more than manyEntries (10) entries. writePairs(c, s, 3, 20) writes
+// 20 numbered pairs, starting at number 3. compactions(c) returns the CompactLog commands sent so
+// far. c.Isolate() with no arguments ends the isolation. Every log starts after entry 5/5 (index 5,
+// term 5). The replica tests act as the leader themselves:
 //
 //	receiveAppend(c, s, term, previous entry, commit, entries...)
 //	compactEntry(c, index, term, command)
@@ -68,7 +68,7 @@ func TestSingleStoreCompactsItsLog(t *testing.T) {
 	checkPairs(c, s, 60)
 }
 
-// A new leader counts the entries that it received as a follower.
+// A new leader counts the entries it received as a follower.
 func TestNewLeaderCompactsLongLog(t *testing.T) {
 	c, leader := newCluster(t, length, func(cfg *store.Config) {
 		cfg.Limits.CompactEntries = 100
@@ -86,13 +86,13 @@ func TestNewLeaderCompactsLongLog(t *testing.T) {
 	}
 }
 
-// limitBytes limits logs to 8 KiB, and a follower's lag to 32 KiB. The numbers of entries have
-// their default limits.
+// limitBytes limits logs to 8 KiB and a follower's lag to 32 KiB. The limits on entry counts keep
+// their defaults.
 func limitBytes(cfg *store.Config) {
 	cfg.Limits = replica.Limits{CompactBytes: 8 << 10, MaxLagBytes: 32 << 10}
 }
 
-// logBytes returns the size of the data of a log's entries.
+// logBytes returns the total size of the data in a log's entries.
 func logBytes(s *storetest.Store) (n int) {
 	for _, e := range s.Entries() {
 		n += len(e.Data)
@@ -100,7 +100,7 @@ func logBytes(s *storetest.Store) (n int) {
 	return n
 }
 
-// writeLarge writes n values of this size to one key, one after the other.
+// writeLarge writes n values of the given size to one key, one after another.
 func writeLarge(c *storetest.Cluster, s *storetest.Store, n, size int) {
 	c.T.Helper()
 	c.Logf("store %d receives %d writes of %d bytes, one after the other", s.ID, n, size)
@@ -129,8 +129,8 @@ func TestLargeLogIsCompacted(t *testing.T) {
 		"%d compactions", len(compactions(c)))
 }
 
-// When the logs of the regions that a store leads are too large together, the store asks their
-// peers to compact them.
+// When the combined size of the logs of the regions a store leads is too large, the store asks
+// their peers to compact them.
 func TestLogIsCompactedOnRequest(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: length, Regions: 2, Config: func(cfg *store.Config) {
 		cfg.Limits.StoreCompactBytes = 8 << 10
@@ -151,7 +151,7 @@ func TestLogIsCompactedOnRequest(t *testing.T) {
 		"%s", formatCompactions(compactions(c)))
 }
 
-// Followers track the size of their log, too, so a new leader knows it.
+// Followers also track the size of their log, so a new leader knows it.
 func TestNewLeaderKnowsSizeOfItsLog(t *testing.T) {
 	c, leader := newCluster(t, length, limitBytes)
 	writeLarge(c, leader, 6, 1<<10)
@@ -166,9 +166,9 @@ func TestNewLeaderKnowsSizeOfItsLog(t *testing.T) {
 	}
 }
 
-// Raft drops proposals during a leadership transfer, also the proposal of a compaction. Here the
-// transfer fails, because each TimeoutNow is lost. The leader must then propose the compaction
-// again, although no further write arrives.
+// Raft drops proposals during a leadership transfer, including compaction proposals. Here the
+// transfer fails because every TimeoutNow is lost. The leader must then propose the compaction
+// again, even though no more writes arrive.
 func TestDroppedCompactionIsProposedAgain(t *testing.T) {
 	c, leader := newCluster(t, length)
 	writePairs(c, leader, 0, 30)
@@ -180,7 +180,7 @@ func TestDroppedCompactionIsProposedAgain(t *testing.T) {
 	checkShort(c, leader)
 }
 
-// A CompactLog needs the term of its entry, which the leader may have to read from disk.
+// A CompactLog needs the term of the entry it names, which the leader may have to read from disk.
 func TestUnreadableTermDelaysCompaction(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: permitted, CacheBytes: none, Config: shortLogs()})
 	leader := c.Elect(1)
@@ -198,11 +198,11 @@ func TestUnreadableTermDelaysCompaction(t *testing.T) {
 	checkTruncated(c, leader, "it can read the term again, and all stores have the older entries")
 }
 
-// Entries that are appended between the proposal of a compaction and its application count in full
-// toward the size of the log. Here they alone exceed the limit, so a second compaction must follow.
+// Entries appended between proposing a compaction and applying it count fully toward the size of
+// the log. Here they alone exceed the limit, so a second compaction must follow.
 func TestEntriesAfterCompactionCount(t *testing.T) {
-	// To estimate the size of the log after a compaction, a replica multiplies the log's bytes by a
-	// number of entries. At scale 160, that product overflows 32 bits.
+	// To estimate the size of the log after a compaction, a replica multiplies the log's size in
+	// bytes by an entry count. At scale 160, that product overflows 32 bits.
 	for _, scale := range []int{1, 160} {
 		c, leader := newCluster(t, length, func(cfg *store.Config) {
 			cfg.Limits = replica.Limits{CompactBytes: uint64(8*scale) << 10}
@@ -235,8 +235,8 @@ func TestEntriesAfterCompactionCount(t *testing.T) {
 	}
 }
 
-// The leader's CompactLog can't be committed for 30 ticks, so the log stays too long. The leader
-// must not propose another one meanwhile.
+// The leader's CompactLog can't be committed for 30 ticks, so the log remains too long. The leader
+// must not propose another one in the meantime.
 func TestOneCompactionAtATime(t *testing.T) {
 	c, leader := newCluster(t, oneProposal)
 	c.Isolate(c.Store(3))
@@ -271,7 +271,7 @@ func holdsCompaction(c *storetest.Cluster, index uint64) bool {
 }
 
 func TestIdleLeaderProposesNoCompaction(t *testing.T) {
-	for _, hold := range []bool{false, true} { // with held syncs, the log is never truncated
+	for _, hold := range []bool{false, true} { // if syncs are held, the log is never truncated
 		c, leader := newCluster(t, oneProposal)
 		if hold {
 			for _, s := range c.Stores {
@@ -291,7 +291,7 @@ func TestIdleLeaderProposesNoCompaction(t *testing.T) {
 	}
 }
 
-// While a follower catches up slowly, each tick makes one more entry removable. Compacting each
+// While a follower is slowly catching up, each tick makes one more entry removable. Compacting each
 // time would add as many entries as it removes.
 func TestSmallCompactionIsNotProposed(t *testing.T) {
 	c, leader := newCluster(t, oneProposal, func(cfg *store.Config) {
@@ -304,8 +304,8 @@ func TestSmallCompactionIsNotProposed(t *testing.T) {
 	writePairs(c, leader, 0, lacks)
 	c.Isolate()
 
-	// The network delivers the acknowledgements of store 3 up to a limit, which grows by one with
-	// each tick. It holds the others until the end of the tick.
+	// The network delivers store 3's acknowledgements up to a limit, which grows by one per tick.
+	// It holds the rest until the end of the tick.
 	delivered, limit := 0, 0
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.From.StoreID == 3 && m.Raft.Type == raft.MsgAppResp {
@@ -336,8 +336,9 @@ func TestSmallCompactionIsNotProposed(t *testing.T) {
 	checkShort(c, leader)
 }
 
-// Store 1 proposes a compaction that reaches no follower, and is deposed. The next leader replaces
-// that entry. When store 1 leads again, it must not wait for its lost proposal.
+// Store 1 proposes a compaction that doesn't reach any follower, and is then deposed. The next
+// leader overwrites that entry. When store 1 becomes leader again, it must not wait for its lost
+// proposal.
 func TestLostCompactionIsReplaced(t *testing.T) {
 	c, leader := newCluster(t, oneProposal, func(cfg *store.Config) { cfg.Raft.MaxMessageBytes = 1 })
 	next, late := c.Store(2), c.Store(3)
@@ -371,7 +372,7 @@ func TestLostCompactionIsReplaced(t *testing.T) {
 	c.Tick(2)
 	c.Check(leader.Leads(), "store 1 is the leader again", "%s", leader)
 
-	// The log grows too long again, but stays shorter than the log that held the lost proposal.
+	// The log grows too long again but stays shorter than the log that held the lost proposal.
 	lostAt := slices.Collect(maps.Keys(lost))[0]
 	writePairs(c, leader, manyEntries+5, manyEntries+slack+5)
 	c.Check(leader.LogState().Last.Index < lostAt.Index,
@@ -383,8 +384,8 @@ func TestLostCompactionIsReplaced(t *testing.T) {
 	}
 }
 
-// entriesUpTo returns the entries of term 6 from index 6 to last. The first is the leader's empty
-// entry. The others put the pairs 0, 1, 2 and so on, as writePairs does.
+// entriesUpTo returns entries with term 6, from index 6 to last. The first is the leader's empty
+// entry. The rest put pairs 0, 1, 2 and so on, as writePairs does.
 func entriesUpTo(last uint64) []raft.Entry {
 	list := []raft.Entry{{Index: 6, Term: 6}}
 	const firstPut = 7
@@ -395,8 +396,8 @@ func entriesUpTo(last uint64) []raft.Entry {
 	return list
 }
 
-// Store 2 applies a CompactLog that no correct leader proposes, or that is applied too late. Its
-// log has the entries 6/6 to 13/6, and that command is the entry 11.
+// Store 2 applies a CompactLog that no correct leader would propose, or that is applied too late.
+// Its log has entries 6/6 to 13/6, and the command is entry 11.
 func TestImpossibleCompactionIsIgnored(t *testing.T) {
 	for _, tt := range []struct {
 		what string
@@ -438,7 +439,7 @@ func TestOldCompactionIsIgnored(t *testing.T) {
 	c.Network = storetest.DropAll
 	s := c.Store(2)
 	receiveAppend(c, s, 6, logtest.Start, 14, entriesUpTo(14)...)
-	want := raftlog.Position{} // the highest entry that a command has named so far
+	want := raftlog.Position{} // the highest entry any command has named so far
 	for i, cmd := range []command.CompactLog{
 		{Index: 10, Term: 6}, {Index: 8, Term: 6}, {Index: 10, Term: 6}, {Index: 12, Term: 6}, {Index: 6, Term: 6},
 		{Index: 11, Term: 6},
@@ -460,7 +461,7 @@ func TestOldCompactionIsIgnored(t *testing.T) {
 }
 
 // The target is the index up to which a replica may truncate its log. A later CompactLog with a
-// lower index doesn't lower it, even if the log is not truncated yet.
+// lower index doesn't lower it, even if the log hasn't been truncated yet.
 func TestOldCompactionDoesNotLowerTarget(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: permitted, Config: shortLogs()})
 	checkTruncations(c)
@@ -478,7 +479,7 @@ func TestOldCompactionDoesNotLowerTarget(t *testing.T) {
 		"it has %s", logRange(s))
 }
 
-// A CompactLog arrives in one append with the entries that it deletes, and names an entry of an
+// A CompactLog arrives in the same append as the entries it deletes, and names an entry from an
 // earlier term.
 func TestCompactLogNamesTermOfItsEntry(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: permitted, Config: shortLogs()})
@@ -519,7 +520,7 @@ func TestRegionsAreCompactedIndependently(t *testing.T) {
 	}
 }
 
-// A follower's log is too long, and only the follower gets ticks. If it proposed a compaction, Raft
+// A follower's log is too long, and only the follower is ticked. If it proposed a compaction, Raft
 // would forward the proposal to the leader. It must not propose one, because only the leader knows
 // which entries the other peers still need.
 func TestFollowerForwardsNoCompaction(t *testing.T) {

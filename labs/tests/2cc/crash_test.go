@@ -1,12 +1,13 @@
-// Crashes at any point while a store accepts and installs a snapshot, and the restarts after them.
+// Crashes at any point while a store is accepting and installing a snapshot, and the restarts that
+// follow.
 //
 // A store accepts a snapshot by writing an install record to its raft log. The record names the
-// snapshot's file. A background job then copies the file into the data engine, in several batches,
-// and at the end the store clears the record. After a crash, the record tells the store that its
-// data may be incomplete.
+// snapshot file. A background job then copies the file into the data engine in several batches, and
+// finally the store clears the record. After a crash, the record tells the store that its data may
+// be incomplete.
 //
-// In laggingCluster, store 1 leads and store 3 needs a snapshot. In installingCluster, store 3 has
-// accepted that snapshot, and the test advances the installation with install.Step.
+// In laggingCluster, store 1 is the leader and store 3 needs a snapshot. In installingCluster,
+// store 3 has accepted that snapshot, and the test advances the installation with install.Step.
 
 package stage2cc_test
 
@@ -27,11 +28,11 @@ import (
 	"tinykv/raft"
 )
 
-// keeps lists what a crash can leave of unsynced writes: nothing, everything, or a part.
+// keeps lists which unsynced writes can survive a crash: none, all, or some.
 var keeps = []storetest.Keep{storetest.LoseUnsynced, storetest.KeepAll, storetest.KeepSome}
 
-// checkRestart ends the test unless a restarted store has one of three states: its data from before
-// the snapshot, the data of the snapshot, or incomplete data together with an install record.
+// checkRestart fails the test unless a restarted store is in one of three states: it has its data
+// from before the snapshot, the snapshot's data, or incomplete data and an install record.
 // snapshotPairs is the leader's data at the time of the snapshot.
 func checkRestart(c *storetest.Cluster, s *storetest.Store, snapshotPairs string) {
 	c.T.Helper()
@@ -53,8 +54,9 @@ func checkRestart(c *storetest.Cluster, s *storetest.Store, snapshotPairs string
 	}
 }
 
-// Store 3 crashes before each of its effects in turn, while it receives, accepts and installs a
-// snapshot and continues with the log. After each crash it restarts and catches up with the leader.
+// Store 3 crashes before each of its effects in turn as it receives, accepts and installs a
+// snapshot and continues with the log. After each crash, it restarts and catches up with the
+// leader.
 func TestCrashBeforeEachEffect(t *testing.T) {
 	for _, keep := range keeps {
 		for n := 0; ; n++ {
@@ -62,7 +64,7 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 			c.Check(n < 1000, "store 3 catches up within a few effects", "more than %d effects", n)
 			snapshotPairs := leader.Pairs()
 			runUntilCrash(c, s, n, keep)
-			if s.Running() { // the store has no more than n effects, so it has not crashed
+			if s.Running() { // the store has at most n effects, so it didn't crash
 				c.Check(n >= 8 && s.Pairs() == snapshotPairs, "store 3 installs the snapshot, in at least 8 effects",
 					"%d effects, data %s", n, s.Pairs())
 				break
@@ -75,11 +77,11 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 	}
 }
 
-// runUntilCrash runs the cluster, and crashes the store s after n of its effects, just before the
-// next one. If s has no more than n effects in 12 ticks, it keeps running.
+// runUntilCrash runs the cluster and crashes s after n of its effects, just before the next one. If
+// s has at most n effects in 12 ticks, it keeps running.
 func runUntilCrash(c *storetest.Cluster, s *storetest.Store, n int, keep storetest.Keep) {
 	c.T.Helper()
-	otherChecks := c.Before // the hook that the cluster already has
+	otherChecks := c.Before // the cluster's existing hook
 	effects := 0            // counts the effects of s
 	c.Before = func(o *storetest.Store, e store.Effect) {
 		if o == s {
@@ -102,9 +104,9 @@ func runUntilCrash(c *storetest.Cluster, s *storetest.Store, n int, keep storete
 	c.Before = otherChecks
 }
 
-// Store 3 crashes after each step of an installation: between two batches, and before and after the
-// sync at the end. If the store must then repeat the installation, it crashes once more during the
-// repetition.
+// Store 3 crashes after each step of an installation: between batches, and before and after the
+// final sync. If the store then has to repeat the installation, it crashes again during the second
+// attempt.
 func TestCrashAtEachStepOfInstallation(t *testing.T) {
 	for _, keep := range keeps {
 		last := false // the installation has reached its last step
@@ -120,7 +122,7 @@ func TestCrashAtEachStepOfInstallation(t *testing.T) {
 			s.HoldJobs = isEffect[store.Install]
 			s.Start()
 			checkRestart(c, s, leader.Pairs())
-			if s.Applied() != effect.Header.Position { // the crash has left the installation incomplete
+			if s.Applied() != effect.Header.Position { // the crash left the installation incomplete
 				c.Run()
 				c.Check(len(jobs[store.Install](s)) == 1 && s.View().Installing,
 					"store 3 restarts the installation",
@@ -130,7 +132,7 @@ func TestCrashAtEachStepOfInstallation(t *testing.T) {
 					"store 3 installs the same file, "+effect.File,
 					"%s", again.File)
 
-				// Crash again, after one step of the second installation.
+				// Crash again after one step of the second installation.
 				jobs[store.Install](s)[0].Step()
 				s.Crash(keep)
 				s.Start()
@@ -147,9 +149,9 @@ func TestCrashAtEachStepOfInstallation(t *testing.T) {
 	}
 }
 
-// The store has installed a snapshot, cleared the install record, and applied a later entry. Then a
-// crash loses the unsynced writes to the log, so the record may be back, but the data is complete.
-// The store must not install the snapshot again, because that would undo the later entry.
+// The store has installed a snapshot, cleared the install record, and applied a later entry. A
+// crash then loses the unsynced log writes, so the record may reappear even though the data is
+// complete. The store must not install the snapshot again, because that would undo the later entry.
 func TestInstalledSnapshotIsNotInstalledAgain(t *testing.T) {
 	c, leader, s, install := installingCluster(t, crashIsSafe, storetest.Options{})
 	effect := install.Effect.(store.Install)
@@ -163,7 +165,7 @@ func TestInstalledSnapshotIsNotInstalledAgain(t *testing.T) {
 		"%s", s)
 	s.CrashDisks(storetest.LoseUnsynced, storetest.KeepAll)
 	s.Start()
-	c.Logf("its install record: %+v", s.LogState().Install) // nil if the store cleared it with a sync
+	c.Logf("its install record: %+v", s.LogState().Install) // nil if clearing it was a synced write
 	c.Check(s.Get("meanwhile") == "1", "store 3 has meanwhile=1", "meanwhile=%s", s.Get("meanwhile"))
 	s.HoldJobs = isEffect[store.Install]
 	c.Run()
@@ -176,7 +178,8 @@ func TestInstalledSnapshotIsNotInstalledAgain(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// The store crashes when the last batch is durable, before the end of the installation is reported.
+// The store crashes after the last batch is durable but before the installation is reported as
+// complete.
 func TestInstallationCompleteBeforeCrashIsKept(t *testing.T) {
 	c, leader, s, install := installingCluster(t, crashIsSafe, storetest.Options{})
 	effect := install.Effect.(store.Install)

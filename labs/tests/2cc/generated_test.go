@@ -11,7 +11,7 @@ import (
 	m "tinykv/labs/tests/storemodel"
 )
 
-// Snapshots that are late, repeated, overlapping or interrupted.
+// Late, repeated, overlapping or interrupted snapshots.
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "2cc",

@@ -1,7 +1,7 @@
-// A peer during an installation and right after it.
+// A peer during and immediately after an installation.
 //
-// Unless a test says otherwise, store 1 is the leader, and s is store 3, which has fallen behind
-// and gets a snapshot. The helpers that start such clusters are in rules_test.go.
+// Unless a test says otherwise, store 1 is the leader and s is store 3, which has fallen behind and
+// receives a snapshot. The helpers that start these clusters are in rules_test.go.
 
 package stage2cc_test
 
@@ -16,10 +16,10 @@ import (
 	"tinykv/kv/region"
 )
 
-// An installation writes the snapshot in several batches, and then syncs them. Until it ends, the
-// data may be a mixture of the old state and the snapshot. The store serves no reads and keeps its
-// old applied index. It still appends and acknowledges entries, so the leader and this store are a
-// quorum.
+// An installation writes the snapshot in several batches and then syncs them. Until it completes,
+// the data may be a mix of the old state and the snapshot. The store doesn't serve reads and keeps
+// its old applied index. It still appends and acknowledges entries, so it forms a quorum with the
+// leader.
 func TestInstallingPeerServesNothing(t *testing.T) {
 	c, leader, s, install := installingCluster(t, installingServesNothing, storetest.Options{})
 	effect := install.Effect.(store.Install)
@@ -27,8 +27,8 @@ func TestInstallingPeerServesNothing(t *testing.T) {
 	c.Check(s.View().Installing && s.View().Installs == 1, "store 3's view shows its first installation",
 		"%+v", s.View())
 
-	// Without store 2, a write commits only if store 3 acknowledges it. Each round of the loop
-	// checks a write and a read, and then lets the installation write one more batch.
+	// Without store 2, a write commits only if store 3 acknowledges it. Each iteration checks a
+	// write and a read, and then lets the installation write one more batch.
 	c.Isolate(c.Store(2))
 	for step := 0; ; step++ {
 		c.Check(step < 100, "the installation completes after a few batches", "more than %d batches", step)
@@ -47,7 +47,7 @@ func TestInstallingPeerServesNothing(t *testing.T) {
 			"meanwhile=%s", s.Get("meanwhile"))
 
 		if s.Applied() == effect.Header.Position {
-			break // the last batch is written, but not synced
+			break // the last batch is written but not synced
 		}
 		c.Check(s.Applied() == before, fmt.Sprintf("the applied index stays at %d until the last batch", before.Index),
 			"%d", s.Applied().Index)
@@ -78,8 +78,8 @@ func TestInstallingPeerVotes(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// Concurrent readers rely on View.Installs. The field counts the installations, and the store
-// publishes the new count before the data changes.
+// Concurrent readers rely on View.Installs. It counts installations, and the store publishes the
+// new count before the data changes.
 func TestViewShowsInstallationBeforeItStarts(t *testing.T) {
 	c, leader, s := laggingCluster(t, installingServesNothing, storetest.Options{})
 	previousHook := c.Before
@@ -98,7 +98,7 @@ func TestViewShowsInstallationBeforeItStarts(t *testing.T) {
 	c.Check(started == 1 && s.View().Installs == 1, "store 3 starts one installation, and Installs is 1",
 		"%d installations, Installs %d", started, s.View().Installs)
 
-	// Store 3 falls behind again, and needs a second snapshot.
+	// Store 3 falls behind again and needs a second snapshot.
 	fallBehind(c, leader, s)
 	c.Heal()
 	waitUntilEqual(c, leader, s)
@@ -106,9 +106,9 @@ func TestViewShowsInstallationBeforeItStarts(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// After the installation, the store has the snapshot's applied position. It applies the entries
-// that arrived meanwhile, clears the install record and deletes the snapshot's file. The install
-// record is the note in the log that this file is being installed.
+// After the installation, the store is at the snapshot's applied position. It applies the entries
+// that arrived in the meantime, clears the install record and deletes the snapshot file. The
+// install record is a note in the log saying that this file is being installed.
 func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 	c, leader, s, install := installingCluster(t, logContinues, storetest.Options{})
 	effect := install.Effect.(store.Install)
@@ -116,7 +116,7 @@ func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 	leader.MustPut("k0", "newer")
 	c.Tick(1)
 
-	// The installation writes all its batches, but doesn't sync them yet.
+	// The installation writes all its batches but doesn't sync them yet.
 	c.Isolate(leader) // no other event reaches store 3
 	for s.Applied() != effect.Header.Position {
 		ended := install.Step()
@@ -126,7 +126,7 @@ func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 	c.Check(s.View().Installing && s.LogState().Install != nil, "the installation lasts until the data is durable",
 		"%s", s)
 
-	// The installation ends. The hook counts how often store 3 deletes the file.
+	// The installation completes. The hook counts how many times store 3 deletes the file.
 	previousHook := c.Before
 	discards := 0
 	c.Before = func(actor *storetest.Store, e store.Effect) {
@@ -158,7 +158,7 @@ func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A store ignores the end of an installation that it doesn't run.
+// A store ignores the completion of an installation that it isn't running.
 func TestEndOfOtherInstallationIsIgnored(t *testing.T) {
 	c, leader, s, install := installingCluster(t, logContinues, storetest.Options{})
 	effect := install.Effect.(store.Install)
@@ -180,7 +180,7 @@ func TestEndOfOtherInstallationIsIgnored(t *testing.T) {
 			"files %v, install record %+v", s.SnapshotFiles(), s.LogState().Install)
 	}
 
-	// The real installation ends, and then its end is reported a second time.
+	// The real installation completes, and its completion is then reported a second time.
 	install.Finish()
 	waitUntilEqual(c, leader, s)
 	at := s.Applied()
@@ -194,11 +194,11 @@ func TestEndOfOtherInstallationIsIgnored(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// An installation leaves the data and the logs of other regions on the same store unchanged.
+// An installation doesn't change the data or logs of other regions on the same store.
 func TestInstallationChangesOneRegion(t *testing.T) {
 	c := newCluster(t, onlyRegionChanges, storetest.Options{Regions: 3})
 	leader, s := c.Elect(1), c.Store(3)
-	// Keys that start with a, b and c belong to the regions 1, 2 and 3.
+	// Keys starting with a, b and c belong to regions 1, 2 and 3.
 	for i := range 3 {
 		for _, key := range []string{"a", "b", "c"} {
 			leader.MustPut(fmt.Sprint(key, i), "before")
@@ -206,7 +206,7 @@ func TestInstallationChangesOneRegion(t *testing.T) {
 	}
 	c.Tick(2)
 
-	// Store 3 misses many entries of region 2, but only one write to region 3 and none to region 1.
+	// Store 3 misses many entries in region 2, but only one write to region 3 and none to region 1.
 	c.Isolate(s)
 	for i := range 20 {
 		leader.MustPut(fmt.Sprint("b", i%7), fmt.Sprint("new", i))
@@ -234,7 +234,7 @@ func TestInstallationChangesOneRegion(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A store installs several regions at the same time, independently of each other.
+// A store installs several regions concurrently and independently.
 func TestRegionsInstallIndependently(t *testing.T) {
 	const regions, maxSnapshots = 3, 4
 	c, leader, s := laggingRegions(t, regions, maxSnapshots)
@@ -242,7 +242,7 @@ func TestRegionsInstallIndependently(t *testing.T) {
 	s.HoldJobs = isEffect[store.Install]
 	waitUntil(c, "store 3 is installing three regions", func() bool { return len(jobs[store.Install](s)) == regions })
 
-	// The installations end one after the other.
+	// The installations complete one after another.
 	for i, j := range jobs[store.Install](s) {
 		id := j.Effect.(store.Install).RegionID
 		j.Finish()

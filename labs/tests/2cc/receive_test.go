@@ -1,7 +1,7 @@
 // Receiving: which snapshots a store refuses, which of several it accepts, and the write that
 // accepts one.
 //
-// Many tests make up a snapshot with newHeader(c, index, term). Index 50 is far beyond the end of
+// Many tests fabricate a snapshot with newHeader(c, index, term). Index 50 is far beyond the end of
 // the logs, and 6 is the term of the first elected leader. Peer 13 is region 1's peer on store 3.
 
 package stage2cc_test
@@ -22,7 +22,7 @@ import (
 	"tinykv/raft"
 )
 
-// storeState is the state of a store that a refused snapshot must not change.
+// storeState is the part of a store's state that a refused snapshot must not change.
 type storeState struct {
 	log     raftlog.State
 	pairs   string
@@ -44,9 +44,9 @@ func (s storeState) String() string {
 		storetest.FormatPosition(s.applied), s.region.Epoch, s.region.Peers, s.pairs)
 }
 
-// formatRefusals returns the reasons for which a store has counted refusals, with their counts.
+// formatRefusals formats a store's refusal counts by reason.
 func formatRefusals(s *storetest.Store) string {
-	counts := map[string]uint64{} // fmt prints a map in the order of its keys
+	counts := map[string]uint64{} // fmt prints maps sorted by key
 	for reason, count := range s.Core.Stats().Refused {
 		if count > 0 {
 			counts[replica.Reason(reason).String()] = count
@@ -55,13 +55,13 @@ func formatRefusals(s *storetest.Store) string {
 	return fmt.Sprint("refusals by reason: ", counts)
 }
 
-// refusals returns how many messages and snapshots a store has refused for a reason.
+// refusals returns how many messages and snapshots a store has refused for the given reason.
 func refusals(s *storetest.Store, reason replica.Reason) uint64 {
 	return s.Core.Stats().Refused[reason]
 }
 
-// A snapshot for another peer, of an older epoch, or with a header that contradicts itself is
-// refused. The store counts the refusal, deletes the snapshot's file, and changes nothing else.
+// A snapshot is refused if it is for another peer, is from an older epoch, or has an inconsistent
+// header. The store counts the refusal, deletes the snapshot file, and changes nothing else.
 func TestWrongSnapshotsAreRefused(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -142,8 +142,8 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 	}
 }
 
-// A new term starts while the snapshot is sent. A peer that has voted in the later term ignores the
-// snapshot, even if it doesn't know a leader yet.
+// A new term starts while the snapshot is in flight. A peer that has voted in the later term
+// ignores the snapshot, even if it doesn't know of a leader yet.
 func TestSnapshotOfEarlierTermIsIgnored(t *testing.T) {
 	c := newCluster(t, wrongSnapshotIsRefused, storetest.Options{})
 	c.Elect(1).MustPut("a", "1")
@@ -151,7 +151,7 @@ func TestSnapshotOfEarlierTermIsIgnored(t *testing.T) {
 	s := c.Store(3)
 	c.Isolate(s)
 
-	// Store 2 asks for a vote. With Force, store 3 votes although it has just heard from its
+	// Store 2 requests a vote. With Force, store 3 votes even though it has just heard from its
 	// leader.
 	last := s.LogState().Last
 	c.Deliver(storetest.Message(2, 3, raft.Message{
@@ -179,7 +179,7 @@ func TestSnapshotOfEarlierTermIsIgnored(t *testing.T) {
 	checkDeposedLeader(t)
 }
 
-// checkDeposedLeader ends the test unless a store that follows a new leader ignores a snapshot of
+// checkDeposedLeader fails the test unless a store following a new leader ignores a snapshot from
 // the old one.
 func checkDeposedLeader(t *testing.T) {
 	t.Helper()
@@ -189,7 +189,7 @@ func checkDeposedLeader(t *testing.T) {
 	c.Tick(2)
 	h := newHeader(c, 50, 6)
 
-	// Store 2 becomes the leader before the snapshot of store 1 arrives.
+	// Store 2 becomes leader before store 1's snapshot arrives.
 	c.Isolate(old)
 	next := c.Elect(2)
 	next.MustPut("a", "2")
@@ -216,7 +216,7 @@ func checkDeposedLeader(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A snapshot arrives late, when the store has already applied later entries. The store ignores it
+// A snapshot arrives late, after the store has already applied later entries. The store ignores it
 // and sends its index to the leader.
 func TestOldSnapshotIsIgnored(t *testing.T) {
 	c, leader, away := laggingCluster(t, oneInstallation, storetest.Options{})
@@ -246,8 +246,8 @@ func TestOldSnapshotIsIgnored(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// Two snapshots arrive in the same turn (one round of the store's loop). The store accepts the
-// newer one and deletes the file of the other.
+// Two snapshots arrive in the same turn (one iteration of the store's loop). The store accepts the
+// newer one and deletes the other's file.
 func TestOneOfTwoSnapshotsIsAccepted(t *testing.T) {
 	for _, newerFirst := range []bool{true, false} {
 		c := newCluster(t, oneInstallation, storetest.Options{})
@@ -288,8 +288,8 @@ func TestOneOfTwoSnapshotsIsAccepted(t *testing.T) {
 	}
 }
 
-// During an installation the store refuses every other snapshot, even a newer one. It accepts the
-// next one afterwards.
+// During an installation, the store refuses any other snapshot, even a newer one. Afterwards, it
+// accepts the next one.
 func TestSnapshotDuringInstallationIsRefused(t *testing.T) {
 	c := newCluster(t, oneInstallation, storetest.Options{})
 	c.Elect(1)
@@ -329,13 +329,13 @@ func TestSnapshotDuringInstallationIsRefused(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// One synced write to the log accepts a snapshot, and contains everything that a restart needs. The
-// acknowledgement and the installation follow.
+// A snapshot is accepted with a single synced log write, which contains everything needed for a
+// restart. The acknowledgement and the installation follow.
 func TestSnapshotIsAcceptedByOneSyncedWrite(t *testing.T) {
 	c, _, away := laggingCluster(t, acceptedByOneWrite, storetest.Options{})
 	old := away.LogState()
 
-	// The two hooks record in order when store 3 writes, acknowledges and installs.
+	// The two hooks record the order in which store 3 writes, acknowledges and installs.
 	previousHook := c.Before
 	var order []string
 	var install store.Install
@@ -379,7 +379,7 @@ func TestSnapshotIsAcceptedByOneSyncedWrite(t *testing.T) {
 		"store 3 writes, then acknowledges, then installs",
 		"%v", order)
 
-	// The log on the disk has everything that a restart needs.
+	// The log on disk has everything needed for a restart.
 	state := durableState(away)
 	at := install.Header.Position
 	c.Check(state.Truncated == at && state.Last == at,
@@ -406,7 +406,7 @@ func TestSnapshotIsAcceptedByOneSyncedWrite(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// durableState returns the log state that a store would find after a restart.
+// durableState returns the log state a store would find after a restart.
 func durableState(s *storetest.Store) raftlog.State {
 	s.Cluster.T.Helper()
 	state, _ := s.LogOnDisk()
@@ -414,15 +414,15 @@ func durableState(s *storetest.Store) raftlog.State {
 }
 
 // An isolated leader has pending proposals when it receives a snapshot. It answers them as soon as
-// it accepts the snapshot. The snapshot doesn't show which entries it contains, so the outcome of a
-// client's write up to the snapshot's index is unknown.
+// it accepts the snapshot. The snapshot doesn't show which entries it contains, so the outcome of
+// the pending client writes at or below the snapshot's index is unknown.
 func TestAcceptedSnapshotDecidesPendingWrites(t *testing.T) {
 	c := newCluster(t, writesAreAnswered, storetest.Options{})
 	old := c.Elect(1)
 	c.Isolate(old)
 
-	// The old leader proposes more writes than the next leader, so the snapshot's index lies
-	// between the indexes of the old leader's first and last write.
+	// The old leader proposes more writes than the next leader, so the snapshot's index falls
+	// between the indexes of the old leader's first and last writes.
 	const writes = 60
 	var all []*storetest.Request
 	var indexes []uint64 // indexes[i] is the log index of all[i]
@@ -459,7 +459,7 @@ func TestAcceptedSnapshotDecidesPendingWrites(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A store without a peer of the region gets its first state by a snapshot.
+// A store that has no peer for the region receives its initial state in a snapshot.
 func TestNewPeerStartsWithSnapshot(t *testing.T) {
 	c := newCluster(t, logContinues, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(4)
@@ -478,8 +478,8 @@ func TestNewPeerStartsWithSnapshot(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A snapshot may be the first message that a store gets for a region. The store's log then has no
-// state for that region yet.
+// A snapshot may be the first message a store receives for a region. In that case, the store's log
+// has no state for the region yet.
 func TestSnapshotCreatesPeer(t *testing.T) {
 	c := newCluster(t, acceptedByOneWrite, storetest.Options{Extra: 1})
 	c.Elect(1)
@@ -504,9 +504,9 @@ func TestSnapshotCreatesPeer(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A peer that has no data yet doesn't know the region's members, only the peers that have sent it
-// messages. It must still answer a snapshot from the leader of an earlier term, so that this leader
-// steps down.
+// A peer with no data yet doesn't know the region's members, only the peers that have sent it
+// messages. It must still respond to a snapshot from the leader of an earlier term, so that the old
+// leader steps down.
 func TestSnapshotSenderGetsResponse(t *testing.T) {
 	c := newCluster(t, wrongSnapshotIsRefused, storetest.Options{Extra: 1})
 	c.Elect(1)
@@ -516,7 +516,7 @@ func TestSnapshotSenderGetsResponse(t *testing.T) {
 	c.Deliver(candidate)
 	c.Run()
 
-	// Store 1 sends a snapshot of term 6.
+	// Store 1 sends a snapshot from term 6.
 	h := newHeader(c, 50, 6)
 	h.To = storetest.Peer(1, 4)
 	h.Region.Peers = append(slices.Clone(h.Region.Peers), h.To)
@@ -531,8 +531,8 @@ func TestSnapshotSenderGetsResponse(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A snapshot for peer 13 arrives after that peer was removed. The snapshot has the current epoch,
-// so the epoch is no reason to refuse it.
+// A snapshot for peer 13 arrives after that peer has been removed. The snapshot has the current
+// epoch, so the epoch is not a reason to refuse it.
 func TestRemovedPeerRefusesSnapshot(t *testing.T) {
 	c := newCluster(t, wrongSnapshotIsRefused, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)

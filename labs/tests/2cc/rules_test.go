@@ -1,7 +1,7 @@
 // Package stage2cc_test grades exercise 2cc: snapshots in the store, from the sender's engine to
 // the receiver's.
 //
-// rules_test.go holds the rules of the handout and shared helpers.
+// rules_test.go holds the handout's rules and shared helpers.
 package stage2cc_test
 
 import (
@@ -18,7 +18,7 @@ import (
 	"tinykv/kv/raftstore/store/storetest"
 )
 
-// The rules of the handout 2cc.
+// The rules from handout 2cc.
 var (
 	headerMatchesData = explain.Rule{ID: "INV-2cc.1",
 		Says: "a snapshot's index, region and members are read from the engine snapshot being sent"}
@@ -60,7 +60,7 @@ var (
 			"which stores crash or are unreachable"}
 )
 
-// shortLogs makes a follower that misses a few entries need a snapshot.
+// shortLogs keeps logs so short that a follower needs a snapshot after missing a few entries.
 func shortLogs(cfg *store.Config) {
 	cfg.Limits.CompactEntries = 4
 	cfg.Limits.MaxLagEntries = 4
@@ -83,8 +83,8 @@ func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) *storetest
 	return c
 }
 
-// checkEffects returns a function for Cluster.Before that checks each effect, whatever the test is
-// about.
+// checkEffects returns a Cluster.Before hook that checks every effect, regardless of what the test
+// is about.
 func checkEffects(c *storetest.Cluster) func(s *storetest.Store, e store.Effect) {
 	return func(s *storetest.Store, e store.Effect) {
 		c.T.Helper()
@@ -108,8 +108,7 @@ func checkEffects(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 	}
 }
 
-// checkHeader ends the test unless the header of a stream describes the engine snapshot that is
-// sent.
+// checkHeader fails the test unless a stream's header describes the engine snapshot being sent.
 func checkHeader(c *storetest.Cluster, s *storetest.Store, e *store.Stream) {
 	c.T.Helper()
 	id := e.Header.RegionID
@@ -142,7 +141,7 @@ func sameRegion(h *snapshot.Header, rec *replica.Record) bool {
 	return sameDescription && sameVoters && sameLearners
 }
 
-// checkRule is Cluster.Check for a rule that is not the test's own.
+// checkRule is like Cluster.Check, but for a rule other than the test's own.
 func checkRule(c *storetest.Cluster, rule explain.Rule, ok bool, want, format string, args ...any) {
 	c.T.Helper()
 	if ok {
@@ -152,7 +151,7 @@ func checkRule(c *storetest.Cluster, rule explain.Rule, ok bool, want, format st
 	c.Fail(want, format, args...)
 }
 
-// jobs returns the background jobs that effects of type E started.
+// jobs returns the background jobs started by effects of type E.
 func jobs[E store.Effect](s *storetest.Store) []*storetest.Job {
 	var found []*storetest.Job
 	for _, j := range s.Jobs {
@@ -163,15 +162,15 @@ func jobs[E store.Effect](s *storetest.Store) []*storetest.Job {
 	return found
 }
 
-// isEffect reports whether an effect has type E. A test sets Store.HoldJobs to isEffect[E] to
-// control the background jobs of that type step by step.
+// isEffect reports whether an effect has type E. A test sets Store.HoldJobs to isEffect[E] to run
+// background jobs of that type step by step.
 func isEffect[E store.Effect](e store.Effect) bool {
 	_, ok := e.(E)
 	return ok
 }
 
-// waitUntil ticks until a condition holds, and ends the test after 60 ticks. The argument what
-// describes the condition.
+// waitUntil ticks until a condition holds, or fails the test after 60 ticks. what describes the
+// condition.
 func waitUntil(c *storetest.Cluster, what string, holds func() bool) {
 	c.T.Helper()
 	for range 60 {
@@ -184,8 +183,9 @@ func waitUntil(c *storetest.Cluster, what string, holds func() bool) {
 	c.Fail("within 60 ticks: "+what, "still not true after 60 ticks\n%s", c)
 }
 
-// checkInstallationsEnd ends the test if a store has installed a snapshot of region 1, but its peer
-// still waits for that. Most tests install a snapshot, so the failure cites a rule of its own.
+// checkInstallationsEnd fails the test if a store has installed a snapshot of region 1 but its peer
+// is still waiting for the installation. Most tests install a snapshot, so the failure cites its
+// own rule.
 func checkInstallationsEnd(c *storetest.Cluster) {
 	c.T.Helper()
 	defer c.Cite(logContinues)()
@@ -199,9 +199,8 @@ func checkInstallationsEnd(c *storetest.Cluster) {
 	}
 }
 
-// fallBehind isolates the store in the argument away, and writes until that store needs a snapshot
-// of region 1. Meanwhile the leader writes k0 to k19 and overwrites or deletes keys that the store
-// has.
+// fallBehind isolates away and writes until that store needs a snapshot of region 1. During that
+// time, the leader writes k0 to k19 and overwrites or deletes keys that the store has.
 func fallBehind(c *storetest.Cluster, leader, away *storetest.Store) {
 	c.T.Helper()
 	for _, key := range []string{"a", "old", "overwritten"} {
@@ -227,8 +226,8 @@ func fallBehind(c *storetest.Cluster, leader, away *storetest.Store) {
 		away.LogState().Last.Index, leader.ID, leader.LogState().Truncated.Index)
 }
 
-// putMany writes n pairs to region 1, with a tick after each. The values contain the time, so a
-// second call overwrites the keys with other values.
+// putMany writes n pairs to region 1, with a tick after each. The values include the time, so a
+// second call overwrites the keys with different values.
 func putMany(c *storetest.Cluster, leader *storetest.Store, n int) {
 	c.T.Helper()
 	for i := range n {
@@ -237,8 +236,8 @@ func putMany(c *storetest.Cluster, leader *storetest.Store, n int) {
 	}
 }
 
-// laggingCluster starts a cluster in which store 1 leads and store 3 (away) needs a snapshot. Store
-// 3 has fallen behind while it was isolated, and is connected again.
+// laggingCluster starts a cluster in which store 1 is the leader and store 3 (away) needs a
+// snapshot. Store 3 fell behind while isolated and has been reconnected.
 func laggingCluster(
 	t *testing.T, rule explain.Rule, o storetest.Options,
 ) (c *storetest.Cluster, leader, away *storetest.Store) {
@@ -260,7 +259,7 @@ func installingCluster(
 	return c, leader, away, awaitInstall(c, away)
 }
 
-// awaitInstall waits until a store has accepted a snapshot, and returns the installation, which the
+// awaitInstall waits until a store has accepted a snapshot and returns the installation, which the
 // test controls.
 func awaitInstall(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 	c.T.Helper()
@@ -271,8 +270,8 @@ func awaitInstall(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 	return jobs[store.Install](s)[0]
 }
 
-// waitUntilEqual waits until a store has the leader's data and applied position, and installs
-// nothing.
+// waitUntilEqual waits until a store has the leader's data and applied position and isn't
+// installing a snapshot.
 func waitUntilEqual(c *storetest.Cluster, leader, s *storetest.Store) {
 	c.T.Helper()
 	what := fmt.Sprintf("store %d has the same data and applied index as store %d: %s", s.ID, leader.ID, leader.Pairs())
@@ -281,7 +280,7 @@ func waitUntilEqual(c *storetest.Cluster, leader, s *storetest.Store) {
 	})
 }
 
-// checkNothingLeft ends the test if a snapshot left something behind: an open engine snapshot, a
+// checkNothingLeft fails the test if a snapshot left anything behind: an open engine snapshot, a
 // file, or an install record.
 func checkNothingLeft(c *storetest.Cluster) {
 	c.T.Helper()
@@ -307,10 +306,10 @@ func checkNothingLeft(c *storetest.Cluster) {
 	}
 }
 
-// streamLog holds the streams that a store started, in order.
+// streamLog holds the streams a store has started, in order.
 type streamLog struct{ list []store.Stream }
 
-// recordStreams records all streams that a store starts from now on.
+// recordStreams records every stream a store starts from now on.
 func recordStreams(c *storetest.Cluster, s *storetest.Store) *streamLog {
 	streams := new(streamLog)
 	previousHook := c.Before
@@ -325,7 +324,8 @@ func recordStreams(c *storetest.Cluster, s *storetest.Store) *streamLog {
 	return streams
 }
 
-// newHeader returns the header of a snapshot of region 1 at a position, sent by store 1 to store 3.
+// newHeader returns the header for a snapshot of region 1 at the given position, sent by store 1 to
+// store 3.
 func newHeader(c *storetest.Cluster, index, term uint64) snapshot.Header {
 	return c.SnapshotHeader(1, 3, raftlog.Position{Index: index, Term: term})
 }

@@ -1,8 +1,8 @@
 // Sending snapshots: open engine snapshots, complete and broken streams, and reports to raft.
 //
-// Unless a test says otherwise, store 1 is the leader, and the variable away is store 3, which has
-// fallen behind and needs a snapshot. A turn is one round of a store's loop. The helpers that start
-// such clusters are in rules_test.go.
+// Unless a test says otherwise, store 1 is the leader and the away variable is store 3, which has
+// fallen behind and needs a snapshot. A turn is one iteration of a store's loop. The helpers that
+// start these clusters are in rules_test.go.
 
 package stage2cc_test
 
@@ -21,8 +21,8 @@ import (
 	"tinykv/raft"
 )
 
-// The leader no longer has the follower's next entry and sends a snapshot. The follower then has
-// the leader's data in all column families, without keys that were deleted meanwhile.
+// The leader no longer has the follower's next entry, so it sends a snapshot. The follower then has
+// the leader's data in all column families, without the keys deleted in the meantime.
 func TestLaggingStoreGetsSnapshot(t *testing.T) {
 	c, leader, away := laggingCluster(t, logContinues, storetest.Options{})
 	sent := recordStreams(c, leader)
@@ -39,14 +39,14 @@ func TestLaggingStoreGetsSnapshot(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// eagerAppend makes raft send at each proposal. So raft may ask for a snapshot at any time, not
+// eagerAppend makes raft send on every proposal, so raft may request a snapshot at any time, not
 // only when it returns a Ready.
 func eagerAppend(cfg *store.Config) { cfg.Raft.EagerAppend = true }
 
-// proposeDuringTurn delivers the held messages and a proposal right before the leader writes the
-// data of its next turn. The held messages (see holdResponses) show that store 3 lacks entries. So
-// raft asks for a snapshot for store 3 while the peer's applied index in memory is ahead of the
-// data engine.
+// proposeDuringTurn delivers the held messages and a proposal just before the leader writes the
+// data in its next turn. The held messages (see holdResponses) show that store 3 is missing
+// entries, so raft requests a snapshot for store 3 while the peer's in-memory applied index is
+// ahead of the data engine.
 func proposeDuringTurn(c *storetest.Cluster, leader *storetest.Store) {
 	c.T.Helper()
 	previousHook := c.Before
@@ -65,8 +65,8 @@ func proposeDuringTurn(c *storetest.Cluster, leader *storetest.Store) {
 	}
 }
 
-// holdResponses holds all messages from store 3 to the leader, so that the leader doesn't learn
-// that store 3 lacks entries.
+// holdResponses holds all messages from store 3 to the leader, so the leader doesn't learn that
+// store 3 is missing entries.
 func holdResponses(c *storetest.Cluster, leader, away *storetest.Store) {
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.From == storetest.Peer(1, away.ID) && m.To.StoreID == leader.ID {
@@ -76,8 +76,8 @@ func holdResponses(c *storetest.Cluster, leader, away *storetest.Store) {
 	}
 }
 
-// Raft asks for a snapshot in the middle of a turn, when the peer's applied index is ahead of the
-// data engine. checkEffects compares the header with the engine snapshot that is sent.
+// Raft requests a snapshot in the middle of a turn, while the peer's applied index is ahead of the
+// data engine. checkEffects compares the header with the engine snapshot being sent.
 func TestSnapshotPositionMatchesItsData(t *testing.T) {
 	c, leader, away := laggingCluster(t, headerMatchesData, storetest.Options{Config: eagerAppend})
 	sent := recordStreams(c, leader)
@@ -98,8 +98,8 @@ func TestSnapshotPositionMatchesItsData(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// Raft asks for a snapshot in the middle of a turn, when the peer has a membership change in memory
-// that is not in the data engine yet.
+// Raft requests a snapshot in the middle of a turn, while the peer has a membership change in
+// memory that isn't in the data engine yet.
 func TestSnapshotMembersMatchItsData(t *testing.T) {
 	c, leader, away := laggingCluster(t, headerMatchesData, storetest.Options{Extra: 1, Config: eagerAppend})
 	sent := recordStreams(c, leader)
@@ -124,8 +124,8 @@ func TestSnapshotMembersMatchItsData(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A new leader sends a snapshot before it has applied an entry of its own term. Header.Term must be
-// the leader's term. The term of the applied position is older, so the receiver would ignore a
+// A new leader sends a snapshot before it has applied an entry from its own term. Header.Term must
+// be the leader's term. The applied position's term is older, so the receiver would ignore a
 // snapshot with that term.
 func TestSnapshotCarriesLeadersTerm(t *testing.T) {
 	c, old, away := laggingCluster(t, headerMatchesData, storetest.Options{})
@@ -143,8 +143,8 @@ func TestSnapshotCarriesLeadersTerm(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// laggingRegions starts a cluster in which store 3 needs a snapshot of each region. limit is the
-// number of snapshots that a store may send at the same time.
+// laggingRegions starts a cluster in which store 3 needs a snapshot of every region. limit is the
+// number of snapshots a store may send concurrently.
 func laggingRegions(t *testing.T, regions, limit int) (c *storetest.Cluster, leader, away *storetest.Store) {
 	t.Helper()
 	c = newCluster(t, snapshotsAreClosed, storetest.Options{Regions: regions,
@@ -170,14 +170,15 @@ func laggingRegions(t *testing.T, regions, limit int) (c *storetest.Cluster, lea
 	return c, leader, away
 }
 
-// Each open engine snapshot prevents the engine from deleting old data. So their number is limited,
+// Each open engine snapshot prevents the engine from deleting old data, so their number is limited
 // and the other regions wait.
 func TestOutgoingSnapshotsAreBounded(t *testing.T) {
 	const regions, limit = 5, 2
 	c, leader, away := laggingRegions(t, regions, limit)
 	leader.HoldJobs = isEffect[store.Stream]
 
-	// Each round lets one stream end. sent holds the ids of the regions whose stream has ended.
+	// Each iteration lets one stream finish. sent holds the ids of the regions whose streams have
+	// finished.
 	sent := map[uint64]bool{}
 	for range 20 {
 		c.Tick(4)
@@ -202,16 +203,16 @@ func TestOutgoingSnapshotsAreBounded(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// More streams fail than the limit allows open engine snapshots, so a leader that leaks them would
-// stop sending. The peer reports each failure to raft. Raft sends another snapshot when the
-// follower answers again, and sends no entries after a snapshot that never arrived.
+// The number of failed streams exceeds the limit on open engine snapshots, so a leader that leaked
+// snapshots would stop sending. The peer reports each failure to raft. Raft sends another snapshot
+// when the follower responds again, and doesn't send entries after a snapshot that never arrived.
 func TestFailedStreamIsRepeated(t *testing.T) {
 	const limit = 2
 	c, leader, away := laggingCluster(t, streamIsReported,
 		storetest.Options{Config: func(cfg *store.Config) { cfg.Limits.MaxSnapshots = limit }})
 	sent := recordStreams(c, leader)
 
-	// The hook checks that no append to store 3 starts after the end of that store's log.
+	// The hook checks that no append to store 3 starts beyond the end of that store's log.
 	previousHook := c.Before
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if send, ok := e.(store.Send); ok && s == leader && len(sent.list) > 0 {
@@ -244,15 +245,15 @@ func TestFailedStreamIsRepeated(t *testing.T) {
 		"%d engine snapshots are open, %d streams are running",
 		leader.Data.OpenSnapshots, len(jobs[store.Stream](leader)))
 
-	// The network works again.
+	// The network recovers.
 	c.Before = previousHook
 	c.Network = nil
 	waitUntilEqual(c, leader, away)
 	checkNothingLeft(c)
 }
 
-// The snapshot arrives, but the follower's acknowledgement is lost. The leader learns from the end
-// of the stream that it can continue with entries.
+// The snapshot arrives, but the follower's acknowledgement is lost. The end of the stream tells the
+// leader that it can resume sending entries.
 func TestReceivedSnapshotIsNotSentAgain(t *testing.T) {
 	c, leader, away := laggingCluster(t, streamIsReported, storetest.Options{})
 	sent := recordStreams(c, leader)
@@ -277,8 +278,8 @@ func TestReceivedSnapshotIsNotSentAgain(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// The leader sends no entries to a follower while it sends a snapshot. Then it sends all entries
-// after the snapshot's index.
+// The leader doesn't send entries to a follower while sending it a snapshot. Afterwards, it sends
+// all entries after the snapshot's index.
 func TestEntriesFollowTheSnapshot(t *testing.T) {
 	c, leader, away := laggingCluster(t, streamIsReported, storetest.Options{})
 	leader.HoldJobs = isEffect[store.Stream]
@@ -316,8 +317,8 @@ func TestEntriesFollowTheSnapshot(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// The data engine fails while the peer makes a snapshot. The store stops with that error and closes
-// the engine snapshot.
+// The data engine fails while the peer is creating a snapshot. The store stops with that error and
+// closes the engine snapshot.
 func TestUnreadableSnapshotIsClosed(t *testing.T) {
 	diskErr := errors.New("disk failure")
 	for name, inject := range explain.InOrder(map[string]func(e *simstore.Engine){
@@ -338,7 +339,7 @@ func TestUnreadableSnapshotIsClosed(t *testing.T) {
 	}
 }
 
-// A leader that installs a snapshot has no consistent state to send.
+// A leader that is installing a snapshot has no consistent state to send.
 func TestInstallingPeerSendsNoSnapshot(t *testing.T) {
 	c := newCluster(t, installingServesNothing, storetest.Options{Stores: 5})
 	leader := c.Elect(1)
@@ -347,13 +348,13 @@ func TestInstallingPeerSendsNoSnapshot(t *testing.T) {
 	leader.MustPut("a", "before")
 	c.Tick(2)
 
-	// Stores 3 and 5 fall behind. Then only store 3 is connected again, and accepts a snapshot.
+	// Stores 3 and 5 fall behind. Then only store 3 is reconnected, and it accepts a snapshot.
 	c.Isolate(s, lagging)
 	putMany(c, leader, 20)
 	c.Isolate(lagging)
 	install := awaitInstall(c, s)
 
-	// Store 3 is elected during its installation. Then store 5 returns, and needs a snapshot from
+	// Store 3 is elected during its installation. Then store 5 returns and needs a snapshot from
 	// it.
 	c.Isolate(lagging, leader)
 	next := c.Campaign(s.ID)
@@ -369,10 +370,10 @@ func TestInstallingPeerSendsNoSnapshot(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// The leader makes a snapshot that it can't send, and must close the engine snapshot. Raft has a
+// The leader creates a snapshot that it can't send, and must close the engine snapshot. Raft has a
 // learner that is not among the region's peers, so the leader knows the learner's store only from
-// its peer cache. The cache remembers up to eight non-members that have sent a message, and drops
-// the oldest. The test pushes the learner out of the cache before the leader can send the snapshot.
+// its peer cache. The cache holds up to eight non-members that have sent a message and evicts the
+// oldest. The test forces the learner out of the cache before the leader can send the snapshot.
 func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 	const limit = 2
 	c := newCluster(t, snapshotsAreClosed,
@@ -403,7 +404,7 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 		})
 	}
 
-	// There are more rounds than the limit allows open engine snapshots.
+	// The number of iterations exceeds the limit on open engine snapshots.
 	for range 3 * limit {
 		c.Logf("store 1 receives messages from learner 14, then from eight other peers, which evict 14 from the " +
 			"peer cache")
@@ -424,8 +425,8 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// Store 2 is elected while its removal is in the log, and leads for a while after applying the
-// removal. It must send no snapshot to store 5, which has fallen behind.
+// Store 2 is elected while its removal is in the log, and remains leader for a while after applying
+// the removal. It must not send a snapshot to store 5, which has fallen behind.
 func TestRemovedPeerSendsNoSnapshot(t *testing.T) {
 	c := newCluster(t, headerMatchesData, storetest.Options{Stores: 5})
 	old, away := c.Elect(1), c.Store(5)
@@ -437,7 +438,7 @@ func TestRemovedPeerSendsNoSnapshot(t *testing.T) {
 	old.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 2))
 	c.Run()
 
-	// Store 2 is elected and commits the removal. It can't transfer leadership, because the network
+	// Store 2 is elected and commits the removal. It can't transfer leadership because the network
 	// drops MsgTimeoutNow.
 	c.Isolate(old, away)
 	s := c.Campaign(2)

@@ -1,4 +1,4 @@
-// Simulated clusters with short logs: a store needs a snapshot after a short isolation.
+// Simulated clusters with short logs: a store needs a snapshot after being isolated briefly.
 
 package stage2cc_test
 
@@ -40,7 +40,7 @@ var rules = map[string]string{
 	"rest":                 clusterKeepsWrites.Headline(),
 }
 
-// Stores fall behind and catch up by snapshots, while streams break and stores crash.
+// Stores fall behind and catch up from snapshots while streams break and stores crash.
 func TestStoresFallBehindAndCatchUp(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds:     20,

@@ -1,5 +1,5 @@
-// A test that runs generated scripts. After each call of a node, package raftharness compares
-// everything that the node exposes with a model of the contracts.
+// A test that runs generated scripts. After each call to a node, package raftharness compares
+// everything the node exposes with a model of the contracts.
 
 package stage3aa_test
 
@@ -10,7 +10,7 @@ import (
 	h "tinykv/labs/tests/raftharness"
 )
 
-// Transfers that overlap with each other, with proposals, reads and membership changes.
+// Transfers that overlap with each other and with proposals, reads and membership changes.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "3aa", Extra: 1, Leases: true,

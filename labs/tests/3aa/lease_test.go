@@ -1,4 +1,4 @@
-// Leases during transfers, and the successor of a removed leader.
+// Leases during transfers, and how a removed leader picks its successor.
 //
 // The election timeout is 10 ticks and a lease lasts 8. A transfer is aborted after an election
 // timeout, so after c.Tick(12) a transfer has either succeeded or been aborted.
@@ -24,8 +24,8 @@ func newLeaseCluster(t *testing.T) (*cluster, *node) {
 	return c, leader
 }
 
-// readsAlone requests a read and reports whether the node serves it without responses from others.
-// id is the id of the read request.
+// readsAlone requests a read and reports whether the node serves it without hearing from other
+// nodes. id identifies the read request.
 func readsAlone(n *node, id uint64) bool {
 	n.Cluster.T.Helper()
 	n.Must(fmt.Sprintf("ReadIndex(%d)", id), n.ReadIndex(id))
@@ -34,8 +34,8 @@ func readsAlone(n *node, id uint64) bool {
 	return len(n.Reads) > before
 }
 
-// A lease lasts LeaseTicks, counted from the start of the last heartbeat round that a quorum
-// has answered.
+// A lease lasts LeaseTicks, measured from the start of the last heartbeat round that a quorum
+// acknowledged.
 func TestLeaseExpires(t *testing.T) {
 	c, leader := newLeaseCluster(t)
 	c.Check(readsAlone(leader, 1), "during the lease, a read is served immediately", "it waits")
@@ -52,11 +52,11 @@ func TestNoLeaseWithoutLeaseMode(t *testing.T) {
 	c.Tick(2)
 	c.Check(!leader.InLease() && !readsAlone(leader, 1), "with ReadQuorum each read waits for a quorum",
 		"InLease is %v", leader.InLease())
-	newLeaseCluster(t) // the same steps give a lease in the other mode
+	newLeaseCluster(t) // the same steps yield a lease in the other mode
 }
 
-// A membership change ends the lease. The leader gets a new lease only from a quorum of the new
-// configuration.
+// A membership change ends the lease. Only a quorum of the new configuration can grant the leader a
+// new one.
 func TestNewConfigurationEndsLease(t *testing.T) {
 	c, leader := newLeaseCluster(t)
 	leader.MustChange(add(4))
@@ -66,7 +66,7 @@ func TestNewConfigurationEndsLease(t *testing.T) {
 	c.Check(leader.InLease(), "a lease again", "InLease is false")
 }
 
-// During a transfer reads wait for a quorum, because the target may win before the lease ends.
+// During a transfer, reads wait for a quorum because the target may win before the lease expires.
 func TestNoLeaseDuringTransfer(t *testing.T) {
 	c, leader := newLeaseCluster(t)
 	c.Isolate(3)
@@ -84,7 +84,7 @@ func TestNoLeaseDuringTransfer(t *testing.T) {
 func TestTimeoutNowRevokesLease(t *testing.T) {
 	c, leader := newLeaseCluster(t)
 	term := leader.Term()
-	// The network holds back each TimeoutNow until the leader has aborted the transfer.
+	// The network holds back every TimeoutNow until the leader has aborted the transfer.
 	var late []raft.Message
 	c.Drop = func(m raft.Message) bool {
 		if m.Type == raft.MsgTimeoutNow {
@@ -106,8 +106,8 @@ func TestTimeoutNowRevokesLease(t *testing.T) {
 	c.Check(!leader.InLease(), "no lease: the old leader may have been deposed", "InLease is true")
 }
 
-// Another transfer doesn't restore the lease. The leader has sent TimeoutNow to the first target,
-// and can't know that the network has lost it.
+// Another transfer doesn't restore the lease. The leader has sent TimeoutNow to the first target
+// and can't know that the message was lost.
 func TestRevokedLeaseIsNotRestoredByNextTransfer(t *testing.T) {
 	c, leader := newLeaseCluster(t)
 	c.Isolate(2)
@@ -117,14 +117,14 @@ func TestRevokedLeaseIsNotRestoredByNextTransfer(t *testing.T) {
 	c.Drop = func(m raft.Message) bool { return m.Type == raft.MsgTimeoutNow }
 	transfer(leader, 3)
 	c.Run()
-	transfer(leader, 2) // lacks an entry, so it gets no TimeoutNow
+	transfer(leader, 2) // is missing an entry, so it gets no TimeoutNow
 	c.Tick(12)
 	c.Check(leader.Role() == raft.StateLeader && !leader.InLease() && !readsAlone(leader, 1),
 		"a leader without a lease: node 3 may have campaigned and won",
 		"it is a %v, InLease is %v", leader.Role(), leader.InLease())
 }
 
-// The revocation ends with the term: the next leader has a lease.
+// The revocation lasts only until the term ends, so the next leader has a lease.
 func TestNewTermHasLeaseAgain(t *testing.T) {
 	c, leader := newLeaseCluster(t)
 	transfer(leader, 3)
@@ -138,7 +138,7 @@ func TestNewTermHasLeaseAgain(t *testing.T) {
 	c.Check(c.Node(1).InLease(), "node 1 has a lease when it is the leader again", "InLease is false")
 }
 
-// removeLeader makes the leader remove itself, and delivers all messages.
+// removeLeader makes the leader remove itself and then delivers all messages.
 func removeLeader(c *cluster, leader *node) {
 	c.T.Helper()
 	leader.MustChange(removal(leader.ID))
@@ -172,7 +172,7 @@ func TestRemovedLeaderDropsProposals(t *testing.T) {
 	c.Check(len(c.SentOf(raft.MsgTimeoutNow)) > 0, "a TimeoutNow for its successor", "none")
 }
 
-// The successor must have the whole log. A voter that lags first receives the missing entries.
+// The successor must have the whole log. A lagging voter receives the missing entries first.
 func TestSuccessorHasWholeLog(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
 	leader := c.Elect(1)
@@ -185,7 +185,7 @@ func TestSuccessorHasWholeLog(t *testing.T) {
 	c.Logf("nodes 2 and 3 receive the change, but not the last entry")
 	for _, m := range find(messages, raft.MsgApp) {
 		if len(m.Entries) > 0 && m.Index < removalIndex {
-			m.Entries = m.Entries[:removalIndex-m.Index] // cuts off the entries after the removal
+			m.Entries = m.Entries[:removalIndex-m.Index] // drops the entries after the removal
 			for _, answer := range c.Node(m.To).Receive(m) {
 				leader.Receive(answer)
 			}
@@ -222,7 +222,7 @@ func TestRemovedLeaderResendsTimeoutNow(t *testing.T) {
 	c.Check(lead == 2 || lead == 3, "node 2 or 3 eventually leads", "node %d does", lead)
 }
 
-// Neither a learner nor a voter that doesn't respond can be the successor.
+// Neither a learner nor an unresponsive voter can be the successor.
 func TestSuccessorIsActiveVoter(t *testing.T) {
 	c := bootstrap(t, successor, raft.ConfState{Voters: []uint64{2, 3, 4}, Learners: []uint64{1}})
 	leader := c.Elect(3)
@@ -237,13 +237,12 @@ func TestSuccessorIsActiveVoter(t *testing.T) {
 	}
 }
 
-// The removed leader chooses a successor, which then stops responding. After the transfer to that
-// node has timed out, the leader must choose another voter, although the first successor has the
-// whole log.
+// The removed leader chooses a successor, which then stops responding. Once that transfer times
+// out, the leader must choose another voter, even though the first successor has the whole log.
 func TestSilentSuccessorIsReplaced(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(4))
 	leader := c.Elect(1)
-	first := raft.None // the first successor: the receiver of the first TimeoutNow
+	first := raft.None // the first successor, which the first TimeoutNow is sent to
 	c.Drop = func(m raft.Message) bool {
 		if m.Type == raft.MsgTimeoutNow && first == raft.None {
 			first = m.To
@@ -259,8 +258,7 @@ func TestSilentSuccessorIsReplaced(t *testing.T) {
 	c.Check(lead > 1 && lead != first, "another voter is the leader", "the leader is %d", lead)
 }
 
-// A removed leader sends TimeoutNow to one voter only, because two candidates would split the
-// votes.
+// A removed leader sends TimeoutNow to only one voter, because two candidates would split the vote.
 func TestRemovedLeaderHasOneSuccessor(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
 	leader := c.Elect(1)
@@ -297,8 +295,8 @@ func TestVotingLeaderDoesNotTransfer(t *testing.T) {
 	c.Check(len(c.SentOf(raft.MsgTimeoutNow)) > 0, "a TimeoutNow, now that the leader has no vote", "none")
 }
 
-// rules makes the simulator cite the rule safety for every broken safety invariant. The key ""
-// stands for all of them.
+// rules makes the simulator cite the safety rule for any violated safety invariant. The key ""
+// matches all of them.
 var rules = map[string]string{"": safety.Headline()}
 
 // Continuous transfers while nodes crash and the network fails.

@@ -1,5 +1,5 @@
-// Package stage3aa_test grades exercise 3aa: leadership transfer, seen only through raft.RawNode
-// and its messages.
+// Package stage3aa_test grades exercise 3aa: leadership transfer, observed only through
+// raft.RawNode and its messages.
 //
 // rules_test.go holds the handout's rules; package raftharness is the test harness.
 package stage3aa_test
@@ -15,7 +15,7 @@ type (
 	node    = raftharness.Node
 )
 
-// Short names for the functions of the test harness.
+// Short names for the test harness's functions.
 var (
 	bootstrap, with    = raftharness.Bootstrap, raftharness.With
 	voters, votersUpTo = raftharness.Voters, raftharness.VotersUpTo
@@ -24,7 +24,7 @@ var (
 	change             = raftharness.Change
 )
 
-// The rules of the handout 3aa.
+// The rules from handout 3aa.
 var (
 	electsTarget = explain.Rule{ID: "INV-3aa.1",
 		Says: "Leadership moves to the requested voter without waiting for an election timeout"}

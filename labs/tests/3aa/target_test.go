@@ -1,7 +1,7 @@
 // The target's side of a transfer: when a node obeys TimeoutNow, and how it campaigns.
 //
-// Most tests send hand-made messages to one node. In these messages node 2 is the leader of term 5.
-// A bootstrapped log ends at index 1 with term 1.
+// Most tests send handcrafted messages to a single node. In these messages, node 2 is the leader of
+// term 5. A bootstrapped log ends at index 1, term 1.
 
 package stage3aa_test
 
@@ -13,8 +13,7 @@ import (
 	"tinykv/raft"
 )
 
-// The target campaigns without a pre-vote, which the others would reject because their leader is
-// alive.
+// The target skips the pre-vote, which the others would reject because their leader is alive.
 func TestTimeoutNowForcesElection(t *testing.T) {
 	c := bootstrap(t, overrides, votersUpTo(5))
 	leader := c.Elect(1)
@@ -33,15 +32,15 @@ func TestTimeoutNowForcesElection(t *testing.T) {
 	leads(c, 4, term+1)
 }
 
-// follower makes a node follow node 2 in a term, by a heartbeat.
+// follower sends a node a heartbeat that makes it follow node 2 in the given term.
 func follower(c *cluster, id, term uint64) *node {
 	n := c.Node(id)
 	n.Receive(raft.Message{Type: raft.MsgHeartbeat, From: 2, Term: term})
 	return n
 }
 
-// A node obeys TimeoutNow only from the leader of the term, and only if it is a follower and a
-// voter.
+// A node obeys TimeoutNow only from the current term's leader, and only if the node is a follower
+// and a voter.
 func TestTimeoutNowNeedsCurrentLeader(t *testing.T) {
 	conf := raft.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}
 	call := raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 5}
@@ -84,7 +83,7 @@ func TestTimeoutNowNeedsFollower(t *testing.T) {
 	c.Check(len(asked) == 0 && n.Term() == term, fmt.Sprintf("still a candidate in term %d", term),
 		"%d vote requests, term %d", len(asked), n.Term())
 
-	// Node 1 learns term 5 from a vote request, so it is a follower without a known leader.
+	// Node 1 learns of term 5 from a vote request, so it is a follower with no known leader.
 	c = bootstrap(t, obeysLeader, votersUpTo(3))
 	n = c.Node(1)
 	n.Receive(raft.Message{Type: raft.MsgVote, From: 3, Term: 5, Index: 1, LogTerm: 1})
@@ -94,7 +93,7 @@ func TestTimeoutNowNeedsFollower(t *testing.T) {
 	obeys(c, 1)
 }
 
-// A node that isn't a member yet is no voter, and doesn't campaign.
+// A node that isn't a member yet isn't a voter, so it doesn't campaign.
 func TestTimeoutNowNeedsVoter(t *testing.T) {
 	c := bootstrap(t, obeysLeader, votersUpTo(3))
 	disk := raft.NewMemoryStorage()
@@ -107,9 +106,9 @@ func TestTimeoutNowNeedsVoter(t *testing.T) {
 	obeys(c, 1)
 }
 
-// Node 1 gets TimeoutNow while it still has to apply a committed change, and that change removes
-// node 1. So node 1 ignores the TimeoutNow. It may still campaign after an election timeout,
-// because the other nodes may need its uncommitted entry.
+// Node 1 receives TimeoutNow before it has applied a committed change that removes it, so it
+// ignores the message. It may still campaign after an election timeout, because the other nodes may
+// need its uncommitted entry.
 func TestRemovedNodeIgnoresTimeoutNow(t *testing.T) {
 	c := bootstrap(t, obeysLeader, votersUpTo(3))
 	n := follower(c, 1, 5)
@@ -125,8 +124,8 @@ func TestRemovedNodeIgnoresTimeoutNow(t *testing.T) {
 	obeys(c, 3)
 }
 
-// A node with a committed configuration change to apply has an outdated configuration. It campaigns
-// after applying the change, if the term is still the same.
+// A node that has yet to apply a committed configuration change has an outdated configuration. It
+// campaigns after applying the change, provided the term hasn't changed.
 func TestTimeoutNowWaitsForConfChange(t *testing.T) {
 	for _, newerLeader := range []bool{false, true} {
 		c := bootstrap(t, obeysLeader, votersUpTo(3))
@@ -163,7 +162,7 @@ func TestTimeoutNowWaitsForConfChange(t *testing.T) {
 	}
 }
 
-// TimeoutNow triggers one campaign. After losing it, the node doesn't campaign again when it
+// TimeoutNow triggers a single campaign. If the node loses, it doesn't campaign again when it
 // applies an entry.
 func TestTimeoutNowExpiresWithItsTerm(t *testing.T) {
 	c := bootstrap(t, obeysLeader, votersUpTo(3))
@@ -178,8 +177,8 @@ func TestTimeoutNowExpiresWithItsTerm(t *testing.T) {
 }
 
 // obeys checks that a node campaigns once node 2, as the leader of a later term, sends it
-// TimeoutNow. A node that ignores every TimeoutNow would pass the tests of when to ignore one. So
-// each of those tests ends with this check.
+// TimeoutNow. A node that ignores every TimeoutNow would pass the tests that expect it to ignore
+// one, so each of those tests ends with this check.
 func obeys(c *cluster, id uint64) {
 	c.T.Helper()
 	n := follower(c, id, c.Node(id).Term()+1)

@@ -1,7 +1,6 @@
 // The leader's side of a transfer.
 //
-// The election timeout is 10 ticks, unless a test sets another. It is also the timeout of a
-// transfer.
+// The election timeout is 10 ticks unless a test overrides it. Transfers use the same timeout.
 
 package stage3aa_test
 
@@ -22,7 +21,7 @@ func transfer(n *node, to uint64) {
 	n.Must(fmt.Sprintf("TransferLeader(%d)", to), n.TransferLeader(to))
 }
 
-// leads checks that a node is the leader of a term.
+// leads checks that a node is the leader of the given term.
 func leads(c *cluster, id, term uint64) {
 	c.T.Helper()
 	n := c.Node(id)
@@ -30,7 +29,7 @@ func leads(c *cluster, id, term uint64) {
 		"node %d is a %v in term %d", id, n.Role(), n.Term())
 }
 
-// dropsProposals checks that the leader drops a proposal and doesn't change its log.
+// dropsProposals checks that the leader drops a proposal and leaves its log unchanged.
 func dropsProposals(n *node) {
 	n.Cluster.T.Helper()
 	last := n.LastIndex()
@@ -41,7 +40,7 @@ func dropsProposals(n *node) {
 	n.Cluster.Check(n.LastIndex() == last, "the log doesn't grow", "it grew from %d to %d", last, n.LastIndex())
 }
 
-// A target with the leader's whole log wins the election before any time passes (dissertation
+// A target that has the leader's whole log wins the election before any time passes (dissertation
 // §3.10).
 func TestTransferElectsTarget(t *testing.T) {
 	c := bootstrap(t, electsTarget, votersUpTo(3))
@@ -62,7 +61,7 @@ func TestTransferElectsTarget(t *testing.T) {
 	}
 }
 
-// The last append was lost. The leader resends it at once, without waiting for a heartbeat.
+// The last append was lost. The leader resends it immediately, without waiting for a heartbeat.
 func TestTransferResendsLostAppends(t *testing.T) {
 	c := bootstrap(t, wholeLog, votersUpTo(3))
 	leader := c.Elect(1)
@@ -76,7 +75,7 @@ func TestTransferResendsLostAppends(t *testing.T) {
 	leads(c, 3, term+1)
 }
 
-// A target that lacks entries can't win, so it receives them before TimeoutNow.
+// A target that is missing entries can't win, so it receives them before TimeoutNow.
 func TestLaggingTargetCatchesUpFirst(t *testing.T) {
 	c := bootstrap(t, wholeLog, votersUpTo(3))
 	leader := c.Elect(1)
@@ -96,8 +95,8 @@ func TestLaggingTargetCatchesUpFirst(t *testing.T) {
 	c.Check(len(got) == 5, "the new leader has all five entries", "it applied %q", got)
 }
 
-// checkTimeoutNow watches the network from now on. It fails the test if a TimeoutNow goes to a node
-// whose log is shorter than the leader's log is now.
+// checkTimeoutNow starts watching the network. It fails the test if a TimeoutNow is sent to a node
+// whose log is shorter than the leader's was at the time of the call.
 func checkTimeoutNow(leader *node, c *cluster) {
 	previousDrop := c.Drop
 	last := leader.LastIndex()
@@ -125,8 +124,8 @@ func TestTimeoutNowWaitsForLastAck(t *testing.T) {
 		"%s", raftharness.FormatMessages(ms))
 
 	for _, step := range []struct {
-		from, index uint64 // the sender of an acknowledgement, and the index that it acknowledges
-		want        int    // how many TimeoutNow the leader then sends
+		from, index uint64 // the sender of an acknowledgement, and the index it acknowledges
+		want        int    // how many TimeoutNow messages the leader then sends
 	}{
 		{from: 3, index: last - 1, want: 0},
 		{from: 2, index: last, want: 0},
@@ -149,7 +148,7 @@ func TestTimeoutNowWaitsForLastAck(t *testing.T) {
 	}
 }
 
-// During a transfer the leader drops commands, configuration changes and forwarded commands, so
+// During a transfer, the leader drops commands, configuration changes and forwarded commands so
 // that the target can catch up.
 func TestNoProposalsDuringTransfer(t *testing.T) {
 	c := bootstrap(t, noProposals, votersUpTo(3))
@@ -170,7 +169,7 @@ func TestNoProposalsDuringTransfer(t *testing.T) {
 		"it ends at %d", leader.LastIndex())
 }
 
-// Without a transfer the leader accepts proposals.
+// When no transfer is in progress, the leader accepts proposals.
 func TestProposalsWithoutTransfer(t *testing.T) {
 	c := bootstrap(t, noProposals, votersUpTo(3))
 	leader := c.Elect(1)
@@ -184,7 +183,7 @@ func TestProposalsWithoutTransfer(t *testing.T) {
 	dropsProposals(leader)
 }
 
-// An unreachable target blocks proposals for an election timeout at most.
+// An unreachable target blocks proposals for at most one election timeout.
 func TestTransferTimesOut(t *testing.T) {
 	for _, ticks := range []int{10, 16} {
 		c := bootstrap(t, timesOut, votersUpTo(3), with(raft.Config{ElectionTicks: ticks}))
@@ -207,7 +206,7 @@ func TestTransferTimesOut(t *testing.T) {
 	}
 }
 
-// The first transfer times out. The second transfer then lasts a full election timeout too.
+// The first transfer times out. The second one then gets a full election timeout of its own.
 func TestEachTransferHasItsOwnTimeout(t *testing.T) {
 	c := bootstrap(t, timesOut, votersUpTo(5))
 	leader := c.Elect(1)
@@ -223,7 +222,7 @@ func TestEachTransferHasItsOwnTimeout(t *testing.T) {
 	leader.MustPropose("after")
 }
 
-// A repeated request doesn't extend the timeout. Otherwise a client that retries could block the
+// A repeated request doesn't extend the timeout. Otherwise, a retrying client could block the
 // cluster.
 func TestRepeatedTransferKeepsTimeout(t *testing.T) {
 	c := bootstrap(t, latestRequest, votersUpTo(3))
@@ -239,7 +238,7 @@ func TestRepeatedTransferKeepsTimeout(t *testing.T) {
 	leader.MustPropose("after")
 }
 
-// A request for another target replaces the transfer, with a full timeout.
+// A request for a different target replaces the transfer and restarts the timeout.
 func TestNewTargetReplacesTransfer(t *testing.T) {
 	c := bootstrap(t, latestRequest, votersUpTo(5))
 	leader := c.Elect(1)
@@ -259,16 +258,16 @@ func TestNewTargetReplacesTransfer(t *testing.T) {
 	leads(c, 2, term+1)
 }
 
-// A request for the leader itself cancels the transfer.
+// A request that targets the leader itself cancels the transfer.
 func TestTransferToLeaderCancelsTransfer(t *testing.T) {
 	c := bootstrap(t, latestRequest, votersUpTo(3))
 	leader := c.Elect(1)
 	term := leader.Term()
-	transfer(leader, 1) // there is nothing to cancel, and proposals go on
+	transfer(leader, 1) // nothing to cancel; proposals are still accepted
 	leader.MustPropose("a")
 	c.Run()
 
-	// The transfer to node 3 can't finish, and the next request cancels it.
+	// The transfer to node 3 can't complete, and the next request cancels it.
 	c.Isolate(3)
 	leader.MustPropose("makes node 3 lag")
 	c.Run()
@@ -305,7 +304,7 @@ func TestTransferTargetMustBeVoter(t *testing.T) {
 		"the target is %d", leader.Status().Transferee)
 }
 
-// A follower that knows no leader can't forward the request, and returns ErrNoLeader.
+// A follower with no known leader can't forward the request, so it returns ErrNoLeader.
 func TestTransferNeedsLeader(t *testing.T) {
 	c := bootstrap(t, targets, votersUpTo(3))
 	err := c.Node(2).TransferLeader(3)
@@ -328,7 +327,8 @@ func TestFollowerForwardsTransfer(t *testing.T) {
 		leads(c, to, term+1)
 	}
 
-	// Only the leader can judge the target, because a follower's configuration may be out of date.
+	// Only the leader can validate the target, because a follower's configuration may be out of
+	// date.
 	c := raftharness.New(t, forwards)
 	c.StartOutdated()
 	n := follower(c, 1, 5)

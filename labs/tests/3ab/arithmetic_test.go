@@ -1,5 +1,5 @@
-// Tests of the configuration that results from a change. They call ApplyConfChange on a single
-// node. In the tables, add(id) makes a node a voter, learner(id) makes it a learner, and
+// These tests check the configuration that results from a change by calling ApplyConfChange on a
+// single node. In the tables, add(id) makes a node a voter, learner(id) makes it a learner, and
 // removal(id) removes it.
 
 package stage3ab_test
@@ -16,7 +16,7 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// alone starts node 1 with a configuration, without other nodes.
+// alone starts only node 1, with the given configuration.
 func alone(t testing.TB, rule explain.Rule, conf raft.ConfState, options ...raftharness.Option) *node {
 	t.Helper()
 	c := raftharness.New(t, rule, options...)
@@ -35,15 +35,15 @@ func show(conf raft.ConfState) string {
 	return fmt.Sprintf("%s auto leave %v", rafttest.FormatConf(conf), conf.AutoLeave)
 }
 
-// The last argument of leadsTo says whether the node must reject the change.
+// The last argument to leadsTo says whether the node must reject the change.
 const (
 	accepted = false
 	rejected = true
 )
 
-// leadsTo starts a node with the configuration in the argument from, applies cc, and checks that
-// the new configuration equals the argument want. If mustReject is true, ApplyConfChange must also
-// return ErrBadConfChange.
+// leadsTo starts a node whose configuration is from, applies cc, and checks that the new
+// configuration equals want. If mustReject is true, ApplyConfChange must also return
+// ErrBadConfChange.
 func leadsTo(
 	t *testing.T, rule explain.Rule, from raft.ConfState, cc raft.ConfChange, want raft.ConfState, mustReject bool,
 ) {
@@ -64,7 +64,7 @@ func leadsTo(
 
 func ids(list ...uint64) []uint64 { return list }
 
-// base is the configuration to which most tests apply their changes.
+// base is the configuration that most tests apply their changes to.
 var base = raft.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}
 
 // Simple changes: at most one voter is added or removed.
@@ -90,7 +90,7 @@ func TestSimpleChanges(t *testing.T) {
 	}
 }
 
-// Larger changes, or an explicit Transition, enter a joint configuration.
+// A larger change, or one with an explicit Transition, enters a joint configuration.
 func TestEnterJoint(t *testing.T) {
 	changeWith := func(tr raft.ConfChangeTransition, cs ...raft.ConfChangeSingle) raft.ConfChange {
 		return raft.ConfChange{Transition: tr, Changes: cs}
@@ -152,7 +152,7 @@ func TestLeaveJoint(t *testing.T) {
 	leadsTo(t, oneStep, joint, change(), raft.ConfState{Voters: []uint64{1}, Learners: []uint64{2, 3}}, accepted)
 }
 
-// Changes without a valid result, and changes of an unknown configuration.
+// Changes that have no valid result, and changes to an unknown configuration.
 func TestInvalidChanges(t *testing.T) {
 	single := voters(1)
 	leadsTo(t, arithmetic, single, change(removal(1)), single, rejected)
@@ -165,11 +165,11 @@ func TestInvalidChanges(t *testing.T) {
 	leadsTo(t, arithmetic, raft.ConfState{}, change(add(1)), raft.ConfState{}, rejected)
 }
 
-// model is a configuration as sets of node ids. The fields stand for Voters, VotersOutgoing,
-// Learners and LearnersNext of raft.ConfState.
+// model represents a configuration as sets of node ids. Its fields correspond to Voters,
+// VotersOutgoing, Learners and LearnersNext in raft.ConfState.
 type model struct{ voters, outgoing, learners, next map[uint64]bool }
 
-// keys returns the ids of a set in ascending order.
+// keys returns the ids in a set in ascending order.
 func keys(m map[uint64]bool) []uint64 {
 	var out []uint64
 	for id := range m {
@@ -179,15 +179,16 @@ func keys(m map[uint64]bool) []uint64 {
 	return out
 }
 
-// Random changes have the same result as in the model, and returned configurations never change.
+// Random changes give the same results as the model, and a configuration never changes once it has
+// been returned.
 func TestRandomChangesMatchModel(t *testing.T) {
 	explain.Generate(t, "3ab", 60, func(c *explain.Case) {
-		nodes := 7 + explain.Grows(c, 20, 270) // 7 node ids, and more in a large case
+		nodes := 7 + explain.Grows(c, 20, 270) // 7 node ids, or more in a large case
 		n := alone(c, arithmetic, voters(1, 2, 3))
 		current := raft.ConfState{Voters: []uint64{1, 2, 3}}
-		var returned, wanted []raft.ConfState // the results of the node and of the model, step by step
+		var returned, wanted []raft.ConfState // the node's and the model's results at each step
 		for range c.Steps(40) {
-			// Draw one of the three transitions, and up to three single changes (more in a large
+			// Pick one of the three transitions and up to three single changes (more in a large
 			// case).
 			cc := raft.ConfChange{Transition: raft.ConfChangeTransition(c.IntN(3))}
 			count := c.Scale(c.IntN(4), nodes)
@@ -224,7 +225,7 @@ func set(ids []uint64) map[uint64]bool {
 	return m
 }
 
-// expect returns the model's result of a change, and reports whether the change is valid.
+// expect returns the model's result for a change and reports whether the change is valid.
 func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 	m := model{
 		voters:   set(conf.Voters),
@@ -233,8 +234,8 @@ func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 		next:     set(conf.LearnersNext),
 	}
 
-	// An empty change is valid only in a joint configuration, and any other change only outside
-	// one.
+	// An empty change is valid only in a joint configuration. Any other change is valid only
+	// outside one.
 	joint := len(m.outgoing) > 0
 	leavesJoint := len(cc.Changes) == 0
 	if joint != leavesJoint {
@@ -272,8 +273,8 @@ func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 		return next, true
 	}
 
-	// The change enters a joint configuration. An old voter that is to become a learner waits in
-	// LearnersNext until the joint configuration is left.
+	// The change enters a joint configuration. An old voter being demoted to learner waits in
+	// LearnersNext until the group leaves the joint configuration.
 	next.VotersOutgoing = conf.Voters
 	next.AutoLeave = cc.Transition != raft.ConfChangeJointExplicit
 	next.LearnersNext = slices.DeleteFunc(slices.Clone(next.Learners), func(id uint64) bool {

@@ -21,7 +21,7 @@ func conf(n *node) raft.ConfState { return n.Status().ConfState }
 
 func committed(n *node) uint64 { return n.Status().HardState.Commit }
 
-// join starts nodes without a log or a configuration.
+// join starts nodes that have no log or configuration.
 func join(c *cluster, ids ...uint64) {
 	for _, id := range ids {
 		c.Start(id, raft.NewMemoryStorage())
@@ -37,7 +37,8 @@ func checkConf(c *cluster, want raft.ConfState, ids ...uint64) {
 	}
 }
 
-// refuses checks that the leader rejects a change with the given error and doesn't change its log.
+// refuses checks that the leader rejects a change with the given error and leaves its log
+// unchanged.
 func refuses(n *node, want error, cc raft.ConfChange) {
 	n.Cluster.T.Helper()
 	last := n.LastIndex()
@@ -47,7 +48,7 @@ func refuses(n *node, want error, cc raft.ConfChange) {
 	n.Cluster.Check(n.LastIndex() == last, "the log doesn't grow", "it grew from %d to %d", last, n.LastIndex())
 }
 
-// A new voter receives the log and counts in quorums (dissertation §4.1).
+// A new voter receives the log and counts toward quorums (dissertation §4.1).
 func TestAddVoter(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(3))
 	leader := c.Elect(1)
@@ -58,7 +59,7 @@ func TestAddVoter(t *testing.T) {
 	leader.MustPropose("after")
 	c.Tick(2)
 	checkConf(c, voters(1, 2, 3, 4), 1, 2, 3, 4)
-	applied := c.Node(4).Payloads() // the command "before" may have come in a snapshot
+	applied := c.Node(4).Payloads() // the "before" command may have arrived in a snapshot
 	c.Check(slices.Equal(applied, []string{"after"}) || len(applied) == 2,
 		"node 4 applies the commands", "it applied %q", applied)
 	c.Isolate(3)
@@ -68,7 +69,7 @@ func TestAddVoter(t *testing.T) {
 		"applied %q", leader.Payloads())
 }
 
-// The old configuration commits the change, and counts until the change is applied.
+// The old configuration commits the change and stays in effect until the change is applied.
 func TestChangeTakesEffectWhenApplied(t *testing.T) {
 	c := bootstrap(t, whenApplied, votersUpTo(3))
 	leader := c.Elect(1)
@@ -81,7 +82,7 @@ func TestChangeTakesEffectWhenApplied(t *testing.T) {
 		"committed %d of %d", committed(leader), index)
 	checkConf(c, voters(1, 2, 3, 4), 1)
 
-	// A removal that is only proposed has no effect either.
+	// A removal that has only been proposed has no effect either.
 	c = bootstrap(t, whenApplied, votersUpTo(3))
 	leader = c.Elect(1)
 	leader.MustChange(removal(3))
@@ -107,7 +108,7 @@ func TestAppliedChangeNeedsNewMajority(t *testing.T) {
 		"committed %d, was %d", committed(leader), before)
 }
 
-// The previous change must be applied, not only committed (§6).
+// The previous change must be applied, not just committed (§6).
 func TestOneChangeAtATime(t *testing.T) {
 	c := bootstrap(t, oneAtATime, votersUpTo(3))
 	leader := c.Elect(1)
@@ -126,8 +127,8 @@ func TestOneChangeAtATime(t *testing.T) {
 	leader.MustChange(add(5))
 }
 
-// A new leader's log may contain a change that isn't applied. It accepts no other change until its
-// log is applied.
+// A new leader's log may contain an unapplied change, so the leader doesn't accept another one
+// until it has applied its log.
 func TestNewLeaderWaitsForPendingChange(t *testing.T) {
 	c := bootstrap(t, oneAtATime, votersUpTo(3))
 	leader := c.Elect(1)
@@ -138,7 +139,8 @@ func TestNewLeaderWaitsForPendingChange(t *testing.T) {
 	c.Start(1, leader.Disk)
 	c.Tick(20)
 
-	// Any node may have won the election. It can't commit, because the acknowledgements are lost.
+	// Any node may have won the election. The winner can't commit because acknowledgements are
+	// being dropped.
 	leader = nil
 	for _, n := range c.Nodes {
 		if n.Role() == raft.StateLeader {
@@ -181,7 +183,7 @@ func TestInvalidChangeIsNotAppended(t *testing.T) {
 	leader.MustChange(add(2)) // the rejected changes are not pending
 }
 
-// A removal makes the quorum smaller. The leader at once commits the entries that have the new
+// A removal shrinks the quorum. The leader immediately commits entries that have reached the new
 // quorum.
 func TestRemovalCommitsPendingEntries(t *testing.T) {
 	c := bootstrap(t, follows, votersUpTo(2))
@@ -196,7 +198,8 @@ func TestRemovalCommitsPendingEntries(t *testing.T) {
 		"applied %q", leader.Payloads())
 }
 
-// A removal makes the quorum smaller. The leader at once serves the reads that have the new quorum.
+// A removal shrinks the quorum. The leader immediately serves reads that the new quorum has
+// confirmed.
 func TestRemovalConfirmsPendingReads(t *testing.T) {
 	c := bootstrap(t, follows, votersUpTo(2))
 	leader := c.Elect(1)
@@ -210,8 +213,8 @@ func TestRemovalConfirmsPendingReads(t *testing.T) {
 	c.Check(len(leader.Reads) == 1, "the read is served: node 1 is the only voter", "it is still waiting")
 }
 
-// A removal makes the quorum smaller, so a candidate may already have enough votes. A candidate
-// that is itself removed becomes a follower.
+// A removal shrinks the quorum, so a candidate may already have enough votes. A candidate that is
+// itself removed becomes a follower.
 func TestRemovalDecidesElection(t *testing.T) {
 	n := alone(t, follows, voters(1, 2))
 	n.Must("Campaign()", n.Campaign())
@@ -234,8 +237,8 @@ func TestRemovalDecidesElection(t *testing.T) {
 		explain.Mismatch(err, raft.ErrNotPromotable))
 }
 
-// joint is a configuration in which the voters 4 and 5 replace the voters 2 and 3. Node 1 is both
-// an old and a new voter.
+// joint is a configuration in which voters 4 and 5 replace voters 2 and 3. Node 1 is both an old
+// and a new voter.
 var joint = raft.ConfState{Voters: []uint64{1, 4, 5}, VotersOutgoing: []uint64{1, 2, 3}}
 
 // An election needs both majorities (§6).
@@ -261,7 +264,7 @@ func TestJointElection(t *testing.T) {
 	}
 }
 
-// A commit needs both majorities (§6).
+// Committing an entry needs both majorities (§6).
 func TestJointCommit(t *testing.T) {
 	for _, tt := range []struct {
 		cut  []uint64 // the isolated nodes
@@ -284,8 +287,8 @@ func TestJointCommit(t *testing.T) {
 	}
 }
 
-// countLeaves returns the number of empty changes that the node has applied. An empty change leaves
-// the joint configuration.
+// countLeaves returns the number of empty changes the node has applied. An empty change leaves the
+// joint configuration.
 func countLeaves(n *node) int {
 	leaves := 0
 	for _, e := range n.Applied {
@@ -297,7 +300,7 @@ func countLeaves(n *node) int {
 	return leaves
 }
 
-// Two voters replace two others. The leader leaves the joint configuration once.
+// Two voters replace two others. The leader leaves the joint configuration exactly once.
 func TestReplaceTwoVoters(t *testing.T) {
 	c := bootstrap(t, leaves, votersUpTo(3))
 	leader := c.Elect(1)
@@ -313,7 +316,7 @@ func TestReplaceTwoVoters(t *testing.T) {
 		"applied %q", leader.Payloads())
 }
 
-// A new leader leaves the joint configuration of its predecessor.
+// A new leader leaves the joint configuration that its predecessor entered.
 func TestNextLeaderLeavesJoint(t *testing.T) {
 	conf := raft.ConfState{Voters: []uint64{1, 2, 4}, VotersOutgoing: []uint64{1, 2, 3}, AutoLeave: true}
 	c := bootstrap(t, leaves, conf)
@@ -323,12 +326,12 @@ func TestNextLeaderLeavesJoint(t *testing.T) {
 	c.Check(countLeaves(leader) == 1, "the leader leaves the joint configuration once", "%d times", countLeaves(leader))
 }
 
-// The leader proposes the empty change that leaves the joint configuration, and the network keeps
-// it from being committed. The leader must not propose a second empty change meanwhile.
+// The leader proposes the empty change that leaves the joint configuration, but the network keeps
+// it from being committed. The leader must not propose a second empty change in the meantime.
 func TestJointIsLeftOnce(t *testing.T) {
 	conf := raft.ConfState{Voters: []uint64{1, 2, 4}, VotersOutgoing: []uint64{1, 2, 3}, AutoLeave: true}
 	c := bootstrap(t, leaves, conf)
-	c.Drop = func(m raft.Message) bool { // configuration changes are lost
+	c.Drop = func(m raft.Message) bool { // configuration changes are dropped
 		return slices.ContainsFunc(m.Entries, func(e raft.Entry) bool { return e.Type == raft.EntryConfChange })
 	}
 	leader := c.Elect(1)
@@ -343,7 +346,7 @@ func TestJointIsLeftOnce(t *testing.T) {
 	c.Check(countLeaves(leader) == 1, "the leader leaves the joint configuration once", "%d times", countLeaves(leader))
 }
 
-// An explicit joint configuration lasts until an empty change.
+// An explicit joint configuration lasts until an empty change ends it.
 func TestExplicitJointNeedsExplicitLeave(t *testing.T) {
 	c := bootstrap(t, leaves, votersUpTo(3))
 	leader := c.Elect(1)
@@ -357,7 +360,8 @@ func TestExplicitJointNeedsExplicitLeave(t *testing.T) {
 	checkConf(c, raft.ConfState{Voters: []uint64{1, 2}, Learners: []uint64{3}}, 1, 2, 3)
 }
 
-// A learner receives the log, and counts in quorums only after its promotion (dissertation §4.2.1).
+// A learner receives the log but counts toward quorums only after it is promoted (dissertation
+// §4.2.1).
 func TestLearner(t *testing.T) {
 	c := bootstrap(t, noVote, votersUpTo(3))
 	leader := c.Elect(1)
@@ -376,7 +380,7 @@ func TestLearner(t *testing.T) {
 	c.Check(errors.Is(err, raft.ErrNotPromotable), "ErrNotPromotable: a learner may not campaign",
 		"%s", explain.Mismatch(err, raft.ErrNotPromotable))
 
-	// The learner is promoted.
+	// Promote the learner.
 	c.Heal()
 	c.Tick(2)
 	leader.MustChange(add(4))
@@ -388,7 +392,7 @@ func TestLearner(t *testing.T) {
 		"applied %q", leader.Payloads())
 }
 
-// The leader sends nothing to a removed member, and aborts a transfer to it.
+// The leader sends nothing to a removed member and aborts any transfer to it.
 func TestRemovedMemberIsSentNothing(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(3))
 	leader := c.Elect(1)
@@ -408,7 +412,7 @@ func TestRemovedMemberIsSentNothing(t *testing.T) {
 	}
 }
 
-// A change keeps the leader's progress of the other members.
+// A change preserves the progress that the leader tracks for the other members.
 func TestChangeKeepsProgressOfOthers(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(3))
 	leader := c.Elect(1)
@@ -421,13 +425,13 @@ func TestChangeKeepsProgressOfOthers(t *testing.T) {
 	c.Check(len(after) == 4 && slices.Equal(after[:3], before), fmt.Sprintf("%+v and one more", before), "%+v", after)
 	c.Check(after[3].ID == 4 && after[3].Match == 0, "match 0 for node 4", "%+v", after[3])
 
-	// The progress also records whether a member has responded recently. A change must leave that
-	// flag as it is. If each change set the flag, an isolated leader that applies changes would
-	// never step down.
+	// The progress also records whether a member has responded recently. A change must not touch
+	// that flag. If every change set it, an isolated leader that keeps applying changes would never
+	// step down.
 	c = bootstrap(t, outside, votersUpTo(3))
 	leader = c.Elect(1)
 	c.Isolate(1)
-	for id := uint64(4); id < 34; id++ { // one change and one tick each, for three election timeouts
+	for id := uint64(4); id < 34; id++ { // one change per tick, for three election timeouts
 		if leader.Role() != raft.StateLeader {
 			break
 		}
@@ -441,8 +445,8 @@ func TestChangeKeepsProgressOfOthers(t *testing.T) {
 		"it is still the leader")
 }
 
-// A leader steps down unless a quorum has responded recently. For its first election timeout a new
-// member counts as if it had responded, which gives that member time to start.
+// A leader steps down unless a quorum has responded recently. For its first election timeout, a new
+// member is treated as having responded, which gives it time to start.
 func TestNewMemberCountsAsActiveAtFirst(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(1))
 	leader := c.Elect(1)
@@ -453,7 +457,7 @@ func TestNewMemberCountsAsActiveAtFirst(t *testing.T) {
 		"it is a %v", leader.Role())
 }
 
-// A change drops the lease, which the old configuration's quorum granted.
+// A change drops the lease, which was granted by a quorum of the old configuration.
 func TestChangeDropsLease(t *testing.T) {
 	c := bootstrap(t, follows, votersUpTo(3), with(raft.Config{ReadMode: raft.ReadLease}))
 	leader := c.Elect(1)
@@ -464,8 +468,8 @@ func TestChangeDropsLease(t *testing.T) {
 	c.Check(!leader.InLease(), "no lease: the quorum has changed", "InLease is true")
 }
 
-// A leader that removes itself commits the change, and then another node leads
-// (dissertation §4.2.2).
+// A leader that removes itself commits the change, and then another node takes over (dissertation
+// §4.2.2).
 func TestLeaderRemovesItself(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(3))
 	leader := c.Elect(1)
@@ -483,7 +487,7 @@ func TestLeaderRemovesItself(t *testing.T) {
 
 // Continuous changes while nodes crash and the network fails.
 func TestChangesUnderFaults(t *testing.T) {
-	rules := map[string]string{"": safety.Headline()} // the key "" stands for all safety invariants
+	rules := map[string]string{"": safety.Headline()} // the key "" matches all safety invariants
 	for _, scenario := range []rafttest.Scenario{
 		{
 			Name:      "changing",
@@ -506,7 +510,7 @@ func TestChangesUnderFaults(t *testing.T) {
 	}
 }
 
-// The leader applies the removal of node 5 during a transfer to node 3. The transfer goes on.
+// The leader applies the removal of node 5 during a transfer to node 3. The transfer continues.
 func TestTransferToVoterContinuesAfterChange(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(5))
 	leader := c.Elect(1)
@@ -521,8 +525,9 @@ func TestTransferToVoterContinuesAfterChange(t *testing.T) {
 		"%s", c.Describe())
 }
 
-// Node 1 has applied its own removal, and has an uncommitted entry after it. It still campaigns:
-// the other nodes may not know that the removal is committed, and may need the entries of node 1.
+// Node 1 has applied its own removal, which is followed by an uncommitted entry. It still
+// campaigns, because the other nodes may not know that the removal is committed and may need its
+// entries.
 func TestRemovedNodeWithUncommittedEntriesCampaigns(t *testing.T) {
 	n := alone(t, whenApplied, votersUpTo(3))
 	change := raft.ConfChange{Changes: []raft.ConfChangeSingle{removal(1)}}

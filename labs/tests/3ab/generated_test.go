@@ -1,5 +1,5 @@
-// A test that runs generated scripts. After each call of a node, package raftharness compares
-// everything that the node exposes with a model of the contracts.
+// A test that runs generated scripts. After each call to a node, package raftharness compares
+// everything the node exposes with a model of the contracts.
 
 package stage3ab_test
 
@@ -10,7 +10,7 @@ import (
 	h "tinykv/labs/tests/raftharness"
 )
 
-// Simple, joint and impossible changes, during elections, transfers and reads.
+// Simple, joint and impossible changes during elections, transfers and reads.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "3ab", Extra: 1, Leases: true,

@@ -1,5 +1,5 @@
-// Package stage3ab_test grades exercise 3ab: membership change, seen only through raft.RawNode and
-// its messages.
+// Package stage3ab_test grades exercise 3ab: membership change, observed only through raft.RawNode
+// and its messages.
 //
 // rules_test.go holds the handout's rules; package raftharness is the test harness.
 package stage3ab_test
@@ -15,7 +15,7 @@ type (
 	node    = raftharness.Node
 )
 
-// Short names for the functions of the test harness.
+// Short names for the test harness's functions.
 var (
 	bootstrap, with       = raftharness.Bootstrap, raftharness.With
 	voters, votersUpTo    = raftharness.Voters, raftharness.VotersUpTo
@@ -23,7 +23,7 @@ var (
 	change                = raftharness.Change
 )
 
-// The rules of the handout 3ab.
+// The rules from handout 3ab.
 var (
 	arithmetic = explain.Rule{ID: "INV-3ab.1",
 		Says: "A change either has the documented result or returns ErrBadConfChange and has no effect"}

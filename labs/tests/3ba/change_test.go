@@ -1,7 +1,7 @@
-// Membership changes: proposing and applying them.
+// Proposing and applying membership changes.
 //
-// storetest.Peer(r, s) is the peer of region r on store s, and has the id 10*r+s: peer 14 is region
-// 1's peer on store 4. An epoch is written ConfVer/Version, and a log position index/term. A
+// storetest.Peer(r, s) is region r's peer on store s. Its id is 10*r+s, so peer 14 is region 1's
+// peer on store 4. An epoch is written as ConfVer/Version, and a log position as index/term. A
 // bootstrapped region has epoch 1/1, and its log ends at 5/5.
 
 package stage3ba_test
@@ -21,8 +21,8 @@ import (
 	"tinykv/raft"
 )
 
-// The leader refuses each of these changes before it proposes anything. The region has the peers
-// 11, 12 and 13, and peer 11 leads.
+// The leader refuses each of these changes without proposing anything. The region has peers 11, 12
+// and 13, and peer 11 is the leader.
 func TestImpossibleChangesAreRefused(t *testing.T) {
 	c := newCluster(t, possible, storetest.Options{})
 	leader := c.Elect(1)
@@ -53,8 +53,8 @@ func TestImpossibleChangesAreRefused(t *testing.T) {
 	}
 }
 
-// The test makes five changes, one after the other. After each change, every member must publish
-// and record the same region.
+// The test makes five changes in sequence. After each one, every member must publish and record the
+// same region.
 func TestChangesReachAllReplicas(t *testing.T) {
 	c := newCluster(t, sameEverywhere, storetest.Options{Extra: 2})
 	leader := c.Elect(1)
@@ -108,8 +108,8 @@ func TestChangesReachAllReplicas(t *testing.T) {
 	}
 }
 
-// Views, records and messages share the slice Region.Peers. So a change must build a new slice, and
-// not modify the old one.
+// Views, records and messages share the Region.Peers slice, so a change must build a new slice
+// instead of modifying the old one.
 func TestPublishedRegionNeverChanges(t *testing.T) {
 	c := newCluster(t, sameEverywhere, storetest.Options{})
 	leader := c.Elect(1)
@@ -131,8 +131,8 @@ func TestPublishedRegionNeverChanges(t *testing.T) {
 	}
 }
 
-// Store 2 crashes before each of its effects in turn. Afterwards the region's record on the disk
-// has the change if and only if the change's entry is applied.
+// Store 2 crashes before each of its effects in turn. Afterwards, the region's on-disk record
+// includes the change if and only if the change's entry has been applied.
 func TestChangeAndPositionAreOneBatch(t *testing.T) {
 	create := func() (*storetest.Cluster, *storetest.Store) {
 		c := newCluster(t, recorded, storetest.Options{})
@@ -165,7 +165,7 @@ func TestChangeAndPositionAreOneBatch(t *testing.T) {
 	storetest.EachCrash(create, run, afterCrash)
 }
 
-// changeEntry returns the last membership change of a store's log.
+// changeEntry returns the last membership change in a store's log.
 func changeEntry(s *storetest.Store) raft.Entry {
 	s.Cluster.T.Helper()
 	entries := s.Entries()
@@ -178,8 +178,7 @@ func changeEntry(s *storetest.Store) raft.Entry {
 	return raft.Entry{}
 }
 
-// changeData returns the data of the entry by which a leader on store 2 proposes a change, at epoch
-// 1/1.
+// changeData returns the entry data that a leader on store 2 proposes for a change at epoch 1/1.
 func changeData(t *testing.T, kind raft.ConfChangeType, peer region.Peer) []byte {
 	t.Helper()
 	c := newCluster(t, oneWins, storetest.Options{})
@@ -188,9 +187,9 @@ func changeData(t *testing.T, kind raft.ConfChangeType, peer region.Peer) []byte
 	return changeEntry(leader).Data
 }
 
-// deliverEntries delivers an append from store 1, the leader of term 6, to a follower that has the
-// log up to 5/5. The append has the leader's empty entry at index 6, and then one entry for each
-// change, from index 7 on. All entries are committed.
+// deliverEntries delivers an append from store 1, the leader of term 6, to a follower whose log
+// ends at 5/5. The append contains the leader's empty entry at index 6, followed by one entry per
+// change, starting at index 7. All the entries are committed.
 func deliverEntries(c *storetest.Cluster, s *storetest.Store, changes ...[]byte) {
 	c.T.Helper()
 	entries := []raft.Entry{{Index: 6, Term: 6}}
@@ -210,8 +209,8 @@ func deliverEntries(c *storetest.Cluster, s *storetest.Store, changes ...[]byte)
 	c.Run()
 }
 
-// The log has three changes that were all proposed at epoch 1/1. The first change raises ConfVer,
-// so the other two must have no effect.
+// The log contains three changes, all proposed at epoch 1/1. The first increments ConfVer, so the
+// other two must have no effect.
 func TestChangeOfAnotherEpochChangesNothing(t *testing.T) {
 	add := changeData(t, addNode, storetest.Peer(1, 4))
 	remove := changeData(t, removeNode, storetest.Peer(1, 3))
@@ -230,9 +229,9 @@ func TestChangeOfAnotherEpochChangesNothing(t *testing.T) {
 		"%v", record(s).ConfState.Voters)
 }
 
-// A split changes no members, so a change that was proposed at another Version still fits.
+// A split doesn't affect membership, so a change proposed at a different Version still applies.
 func TestChangeOfAnotherVersionIsApplied(t *testing.T) {
-	// The first cluster only produces the entry: a change that is proposed after a split.
+	// The first cluster is only used to produce the entry: a change proposed after a split.
 	c := newCluster(t, oneWins, storetest.Options{})
 	leader := c.Elect(2)
 	c.MustSucceed(leader.Split(1, "g"))
@@ -249,7 +248,7 @@ func TestChangeOfAnotherVersionIsApplied(t *testing.T) {
 		"epoch %v, members %s", got.Epoch, members(got))
 }
 
-// A region can't lose its last voter. Raft refuses the change, on every replica.
+// A region can't lose its last voter. Raft refuses the change on every replica.
 func TestChangeThatRaftRefusesChangesNothing(t *testing.T) {
 	remove := changeData(t, removeNode, storetest.Peer(1, 1))
 	c := newCluster(t, oneWins, storetest.Options{Stores: 1})
@@ -267,16 +266,16 @@ func TestChangeThatRaftRefusesChangesNothing(t *testing.T) {
 	s.MustPut("k", "v")
 }
 
-// The log has a membership change that can't be decoded. A correct leader never proposes such an
-// entry. The store must stop: if this replica skipped the entry, the replicas would disagree on the
-// members.
+// The log contains a membership change that can't be decoded. A correct leader never proposes such
+// an entry. The store must stop: if this replica skipped the entry, the replicas would disagree
+// about the membership.
 func TestCorruptChangeStopsStore(t *testing.T) {
 	data := changeData(t, removeNode, storetest.Peer(1, 3))
 	c := newCluster(t, sameEverywhere, storetest.Options{})
 	c.Network = storetest.DropAll
 	s := c.Store(2)
 	c.Logf("store 2's log has a membership change with a flipped bit")
-	data[len(data)-6] ^= 1 // a bit in the change's Context, which is the end of the data
+	data[len(data)-6] ^= 1 // a bit in the change's Context, which is at the end of the data
 	var b raftlog.Batch
 	b.Append(1, []raft.Entry{{Index: 6, Term: 6}, {Index: 7, Term: 6, Type: raft.EntryConfChange, Data: data}})
 	b.SetHard(1, raft.HardState{Term: 6, Commit: 7})
@@ -288,8 +287,8 @@ func TestCorruptChangeStopsStore(t *testing.T) {
 		"stopped: %t, error: %v", s.Stopped, s.Err)
 }
 
-// The empty change that leaves a joint configuration names no member. So it changes Raft's
-// configuration, but neither the region's peers nor its epoch.
+// The empty change that leaves a joint configuration doesn't name a member, so it changes Raft's
+// configuration but not the region's peers or epoch.
 func TestLeavingJointConfigurationKeepsRegion(t *testing.T) {
 	c := newCluster(t, sameEverywhere, storetest.Options{})
 	leader := c.Elect(1)
@@ -303,7 +302,7 @@ func TestLeavingJointConfigurationKeepsRegion(t *testing.T) {
 		"the recorded configuration is no longer joint, and peer 14 is a voter", "%+v", rec.ConfState)
 }
 
-// Two operators each request a change for epoch 1/1. The first change raises the epoch, so the
+// Two operators each request a change at epoch 1/1. The first change advances the epoch, so the
 // leader refuses the second.
 func TestChangeWithStaleEpochIsRefused(t *testing.T) {
 	c := newCluster(t, possible, storetest.Options{})

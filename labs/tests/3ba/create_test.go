@@ -1,7 +1,7 @@
 // Which messages create a peer, and which must not.
 //
-// storetest.Peer(r, s) is the peer of region r on store s, and has the id 10*r+s. Regions with ids
-// from 50 on are made up: no store has them at first.
+// storetest.Peer(r, s) is region r's peer on store s. Its id is 10*r+s. Regions with ids of 50 and
+// above are made up: no store has them initially.
 
 package stage3ba_test
 
@@ -23,7 +23,8 @@ var (
 	nextEpoch  = region.Epoch{ConfVer: 2, Version: 1}
 )
 
-// A peer is added on a store that has none. The store creates the peer and gets the region's data.
+// A peer is added on a store that has none. The store creates the peer and receives the region's
+// data.
 func TestNewPeerGetsTheData(t *testing.T) {
 	for _, kind := range []raft.ConfChangeType{addNode, addLearner} {
 		c := newCluster(t, created, storetest.Options{Extra: 1})
@@ -52,7 +53,7 @@ func TestMessagesForOtherStoresAreRefused(t *testing.T) {
 		"a message for store 2")
 }
 
-// Each change of an epoch takes a log entry, so no correct peer reaches an epoch this high.
+// Every epoch change takes a log entry, so no correct peer can reach an epoch this high.
 func TestEpochFarAheadIsRefused(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
@@ -68,7 +69,7 @@ func TestEpochFarAheadIsRefused(t *testing.T) {
 	c.Check(s.Get("k") == "v" && s.View().Peer == storetest.Peer(1, 3), "store 3 keeps its peer and the data", "%s", s)
 }
 
-// Store 4 gets one message of each type, each for another region that it doesn't have. Only
+// Store 4 receives one message of each type, each for a different region that it doesn't have. Only
 // heartbeats and vote requests create a peer.
 func TestOnlyLeadersAndCandidatesCreatePeers(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{Extra: 1})
@@ -97,12 +98,12 @@ func TestOnlyLeadersAndCandidatesCreatePeers(t *testing.T) {
 	}
 }
 
-// Store 3 gets heartbeats of six unknown regions, and creates peers only up to its limit.
+// Store 3 receives heartbeats from six unknown regions but creates peers only up to its limit.
 func TestNewPeersAreBounded(t *testing.T) {
 	for _, tt := range []struct {
 		limit string
 		set   func(l *replica.Limits)
-		more  int // peers that store 3 can have besides its peer of region 1
+		more  int // how many peers store 3 can have besides its region 1 peer
 	}{
 		{"MaxUninitialized is 3", func(l *replica.Limits) { l.MaxUninitialized = 3 }, 3},
 		{"MaxPeers is 3", func(l *replica.Limits) { l.MaxPeers = 3 }, 2},
@@ -113,7 +114,7 @@ func TestNewPeersAreBounded(t *testing.T) {
 		})
 		c.Logf("%s", tt.limit)
 		leader, s := c.Elect(1), c.Store(3)
-		// Store 3 gives up region 2, so that no region there has the keys from "b" on.
+		// Store 3 gives up region 2, so that none of its regions covers the keys from "b" on.
 		change(leader, removeNode, storetest.Peer(2, 3), 2)
 		c.Tick(destroyTicks)
 
@@ -133,9 +134,9 @@ func TestNewPeersAreBounded(t *testing.T) {
 	}
 }
 
-// A message of an unknown region names keys that another region has on this store. The unknown
-// region may come from a split that this store has not applied yet. That split would create the
-// peer, so the message must not.
+// A message from an unknown region names keys that belong to another region on this store. The
+// unknown region may come from a split that the store hasn't applied yet. That split would create
+// the peer, so the message must not.
 func TestPeerIsNotCreatedWhereAnotherRegionIs(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{Regions: 2})
 	c.Network = storetest.DropAll
@@ -148,8 +149,8 @@ func TestPeerIsNotCreatedWhereAnotherRegionIs(t *testing.T) {
 		s.Core.Stats().Peers)
 }
 
-// After peer 13 is destroyed, late messages for that peer or for older peers create nothing, before
-// and after a restart. A message for a newer peer creates that peer.
+// Once peer 13 is destroyed, late messages for it or for older peers don't create a peer, either
+// before or after a restart. A message for a newer peer does create that peer.
 func TestRemovedPeerIsNotCreatedAgain(t *testing.T) {
 	c := newCluster(t, neverReturns, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
@@ -164,14 +165,14 @@ func TestRemovedPeerIsNotCreatedAgain(t *testing.T) {
 		}
 		s.Restart(storetest.LoseUnsynced)
 	}
-	c.Tick(2) // a crash may have restored the log of peer 13, which the store must remove first
+	c.Tick(2) // a crash may have restored peer 13's log, which the store must remove first
 	mustBe(c, accepted, deliver(s, heartbeat(region.Peer{ID: 14, StoreID: 3}, nextEpoch)),
 		"a message for peer 14, which is newer,")
 	c.Check(s.Core.Stats().Peers == 1, "store 3 has peer 14", "%d peers", s.Core.Stats().Peers)
 }
 
-// A store deletes the keys of a destroyed peer. Until that deletion is durable, a crash may restore
-// the peer, and the store then deletes the keys once more. So no other region may own these keys in
+// A store deletes a destroyed peer's keys. Until that deletion is durable, a crash may restore the
+// peer, and the store then deletes the keys again. Therefore, no other region may own those keys in
 // the meantime.
 func TestPeerIsNotCreatedWhereDeletionIsNotDurable(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{})
@@ -192,8 +193,8 @@ func TestPeerIsNotCreatedWhereDeletionIsNotDurable(t *testing.T) {
 	mustBe(c, accepted, deliver(s, m), "the same message, once the deletion is durable,")
 }
 
-// A store has one log for each region. So it creates a new peer only after it has removed the
-// log of the destroyed peer. The test delays that removal by holding back the sync of the data.
+// A store has one log per region, so it creates a new peer only after removing the destroyed peer's
+// log. The test delays that removal by holding back the data sync.
 func TestNewPeerWaitsUntilOldLogIsRemoved(t *testing.T) {
 	c := newCluster(t, neverReturns, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)

@@ -1,7 +1,7 @@
-// The end of a peer: when it is destroyed, what it deletes, and in which order.
+// Destroying a peer: when it happens, what is deleted, and in what order.
 //
-// storetest.Peer(r, s) is the peer of region r on store s, and has the id 10*r+s. In a cluster with
-// several regions, the keys "a", "b" and "c" belong to the regions 1, 2 and 3.
+// storetest.Peer(r, s) is region r's peer on store s. Its id is 10*r+s. In a cluster with several
+// regions, keys "a", "b" and "c" belong to regions 1, 2 and 3.
 
 package stage3ba_test
 
@@ -20,8 +20,8 @@ import (
 )
 
 // The region has four voters, and the peer on store 4 is removed. Only that peer learns that the
-// removal is committed, and then the leader crashes. Stores 2 and 3 still have the old
-// configuration, in which an election needs three votes. So they need the removed peer.
+// removal is committed before the leader crashes. Stores 2 and 3 still have the old configuration,
+// in which an election takes three votes, so they need the removed peer.
 func TestRemovedPeerStillVotes(t *testing.T) {
 	c := newCluster(t, stillVotes, storetest.Options{Stores: 4})
 	leader, removed := c.Elect(1), c.Store(4)
@@ -47,7 +47,7 @@ func TestRemovedPeerStillVotes(t *testing.T) {
 		"store 2 or 3 is elected, because the removed peer answers their vote requests", "%s", c)
 }
 
-// A removed peer serves no requests. The store keeps it for a while, and then destroys it.
+// A removed peer doesn't serve requests. The store keeps it for a while and then destroys it.
 func TestRemovedPeerIsDestroyed(t *testing.T) {
 	c := newCluster(t, stillVotes, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
@@ -64,12 +64,12 @@ func TestRemovedPeerIsDestroyed(t *testing.T) {
 	c.Check(s.Core.Stats().Peers == 0, "store 3 has no peer", "%s", s)
 }
 
-// Destroying a peer deletes the data, records and log of its own region.
+// Destroying a peer deletes its own region's data, records and log.
 func TestDestroyedPeerLeavesNothing(t *testing.T) {
 	for _, tt := range []struct {
 		remove []uint64 // the regions that remove their peer on store 3
 		data   string   // the pairs that store 3 keeps
-		logs   []uint64 // the regions whose log store 3 keeps
+		logs   []uint64 // the regions whose logs store 3 keeps
 	}{
 		{[]uint64{1}, "default: b=1 c=1", []uint64{2, 3}},
 		{[]uint64{2}, "default: a=1 c=1", []uint64{1, 3}},
@@ -109,18 +109,18 @@ func TestDestroyedPeerLeavesNothing(t *testing.T) {
 	}
 }
 
-// A peer without data has the zero value as its range, and that value means all keys. So the store
-// must delete no keys when it destroys such a peer.
+// The range of a peer without data is the zero value, which means all keys. The store therefore
+// must not delete any keys when it destroys such a peer.
 func TestPeerWithoutDataDeletesNothing(t *testing.T) {
 	c := newCluster(t, nothingLeft, storetest.Options{Regions: 2})
 	leader, s := c.Elect(1), c.Store(3)
 	leader.MustPut("a", "1")
-	// Store 3 gives up region 2, so that no region there has the keys from "b" on.
+	// Store 3 gives up region 2, so that none of its regions covers the keys from "b" on.
 	change(leader, removeNode, storetest.Peer(2, 3), 2)
 	c.Tick(destroyTicks)
 
-	// A heartbeat of the made-up region 50 creates peer 51. A heartbeat for peer 52 destroys peer
-	// 51.
+	// A heartbeat from the made-up region 50 creates peer 51. A heartbeat for peer 52 then destroys
+	// peer 51.
 	c.Network = lose(50)
 	m := heartbeat(region.Peer{ID: 51, StoreID: 3}, firstEpoch)
 	m.RegionID = 50
@@ -135,7 +135,7 @@ func TestPeerWithoutDataDeletesNothing(t *testing.T) {
 	c.Check(s.Get("a") == "1", "store 3 keeps region 1's data: a=1", "a=%s", s.Get("a"))
 }
 
-// Store 3 crashes before each of its effects in turn. Afterwards its peer is either intact or
+// Store 3 crashes before each of its effects in turn. Afterwards, its peer is either intact or
 // completely gone.
 func TestCrashWhilePeerIsDestroyed(t *testing.T) {
 	create := func() (*storetest.Cluster, *storetest.Store) {
@@ -150,7 +150,7 @@ func TestCrashWhilePeerIsDestroyed(t *testing.T) {
 	}
 	afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
 		c.Tick(destroyTicks)
-		if s.Core.Stats().Peers == 1 { // the crash has lost the removal, and no message repeats it
+		if s.Core.Stats().Peers == 1 { // the removal was lost in the crash, and no message repeats it
 			c.Check(s.Pairs() == c.Store(1).Pairs(),
 				"a peer that survives the crash has all its data: "+c.Store(1).Pairs(), "%s", s.Pairs())
 			return
@@ -161,8 +161,8 @@ func TestCrashWhilePeerIsDestroyed(t *testing.T) {
 	storetest.EachCrash(create, run, afterCrash)
 }
 
-// If a crash loses the deletion of the data, the peer exists again and needs its log. So the store
-// removes the log only after it has synced the deletion.
+// If the data deletion is lost in a crash, the peer comes back and needs its log. The store
+// therefore removes the log only after syncing the deletion.
 func TestLogIsRemovedAfterDeletionIsDurable(t *testing.T) {
 	c := newCluster(t, logGoesLast, storetest.Options{Regions: 2})
 	leader, s := c.Elect(1), c.Store(3)
@@ -193,7 +193,8 @@ func TestEarlierSyncDoesNotCoverDeletion(t *testing.T) {
 
 	change(leader, removeNode, storetest.Peer(1, 3))
 	c.Tick(destroyTicks)
-	// The first round ends the earlier sync, and the second round ends the sync of the deletion.
+	// The first iteration completes the earlier sync, and the second completes the sync that covers
+	// the deletion.
 	for range 2 {
 		c.Check(len(logs(s)) == 1 && len(s.Jobs) == 1, "the log is kept until a later sync completes",
 			"logs of regions %v, %d jobs", logs(s), len(s.Jobs))
@@ -204,8 +205,8 @@ func TestEarlierSyncDoesNotCoverDeletion(t *testing.T) {
 }
 
 // An isolated leader has a pending write and a pending read. The next leader removes the old
-// leader's peer, and the old leader's store learns of the removal from the scheduler
-// (store.CurrentRegion). The store must answer both requests when it destroys the peer.
+// leader's peer, whose store learns of the removal from the scheduler (store.CurrentRegion). The
+// store must answer both requests when it destroys the peer.
 func TestRequestsEndWithTheirPeer(t *testing.T) {
 	c := newCluster(t, answered, storetest.Options{})
 	old, next := c.Elect(1), c.Store(2)
@@ -223,8 +224,8 @@ func TestRequestsEndWithTheirPeer(t *testing.T) {
 	c.Check(busy, "the read fails with BusyError", "%s", read)
 }
 
-// Other goroutines read the data directly while the published view has a lease. So the store must
-// revoke the lease before it deletes the data.
+// Other goroutines read the data directly while the published view has a lease, so the store must
+// revoke the lease before deleting the data.
 func TestLeaseEndsBeforeDataIsDeleted(t *testing.T) {
 	c := newCluster(t, answered, storetest.Options{
 		Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease },
@@ -256,8 +257,8 @@ func TestLeaseEndsBeforeDataIsDeleted(t *testing.T) {
 		"store 1 has no peer and no lease", "%s", leader)
 }
 
-// A peer is removed while it installs a snapshot. The installation still writes data of the region,
-// so the store destroys the peer only after the installation has ended.
+// A peer is removed while it is installing a snapshot. The installation is still writing the
+// region's data, so the store destroys the peer only after the installation finishes.
 func TestInstallationEndsBeforePeerIsDestroyed(t *testing.T) {
 	c := newCluster(t, stillVotes, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(4)
@@ -283,7 +284,7 @@ func TestInstallationEndsBeforePeerIsDestroyed(t *testing.T) {
 	c.Check(len(s.SnapshotFiles()) == 0, "the snapshot file is deleted", "%v", s.SnapshotFiles())
 }
 
-// A snapshot arrives in the same turn of the store's loop in which the receiving peer is destroyed.
+// A snapshot arrives in the same turn of the store's loop that destroys the receiving peer.
 func TestReceivedSnapshotIsDeletedWithItsPeer(t *testing.T) {
 	c := newCluster(t, nothingLeft, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(4)

@@ -10,7 +10,7 @@ import (
 	m "tinykv/labs/tests/storemodel"
 )
 
-// Peers that come and go on the same stores, with stale changes and late messages.
+// Peers come and go on the same stores, with stale changes and late messages.
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "3ba",

@@ -17,7 +17,7 @@ import (
 	"tinykv/raft"
 )
 
-// The rules of the handout 3ba.
+// The rules from handout 3ba.
 var (
 	possible = explain.Rule{
 		ID: "INV-3ba.1",
@@ -64,18 +64,18 @@ const (
 	removeNode = raft.ConfChangeRemoveNode
 )
 
-// destroyTicks is enough time for a store to destroy a removed peer, which first keeps voting for a
+// destroyTicks is long enough for a store to destroy a removed peer, which first keeps voting for a
 // few election timeouts.
 const destroyTicks = 60
 
-// change changes the members of a region (by default region 1), and ends the test unless that
-// succeeds.
+// change changes the membership of a region (region 1 by default) and stops the test if that
+// doesn't succeed.
 func change(leader *storetest.Store, kind raft.ConfChangeType, peer region.Peer, regionID ...uint64) {
 	leader.Cluster.T.Helper()
 	leader.Cluster.MustSucceed(leader.ChangePeer(kind, peer, regionID...))
 }
 
-// putMany writes the n keys a0, a1, and so on, which belong to region 1.
+// putMany writes n keys (a0, a1, and so on), all of which belong to region 1.
 func putMany(s *storetest.Store, n int) {
 	s.Cluster.T.Helper()
 	for i := range n {
@@ -83,8 +83,7 @@ func putMany(s *storetest.Store, n int) {
 	}
 }
 
-// record returns what the data engine of s has recorded about a region's peer. The default is
-// region 1.
+// record returns the record of a region's peer from the data engine of s. The region defaults to 1.
 func record(s *storetest.Store, regionID ...uint64) replica.Record {
 	s.Cluster.T.Helper()
 	id := uint64(1)
@@ -99,7 +98,7 @@ func record(s *storetest.Store, regionID ...uint64) replica.Record {
 	return rec
 }
 
-// logs returns the regions of which a store has a log.
+// logs returns the regions for which a store has a log.
 func logs(s *storetest.Store) []uint64 {
 	s.Cluster.T.Helper()
 	ids, err := s.Log.Regions()
@@ -107,7 +106,7 @@ func logs(s *storetest.Store) []uint64 {
 	return ids
 }
 
-// members returns the peers of a region in ascending order: "11 on store 1, 12 on store 2".
+// members lists a region's peers in ascending order: "11 on store 1, 12 on store 2".
 func members(r region.Region) string {
 	peers := slices.SortedFunc(slices.Values(r.Peers), func(a, b region.Peer) int { return int(a.ID) - int(b.ID) })
 	text := ""
@@ -120,12 +119,13 @@ func members(r region.Region) string {
 	return text
 }
 
-// accepted is what deliver returns for a message that was not refused. No real reason has this
-// value.
+// accepted is what deliver returns for a message that wasn't refused. No real refusal reason has
+// this value.
 const accepted = replica.NumReasons
 
-// deliver delivers a message to a store. It returns why the store refused it, or accepted. It finds
-// the reason by comparing the store's counters of refusals before and after.
+// deliver delivers a message to a store. It returns the reason the store refused the message, or
+// the constant accepted if it wasn't refused. It finds the reason by comparing the store's refusal
+// counters before and after delivery.
 func deliver(s *storetest.Store, m replica.Message) replica.Reason {
 	s.Cluster.T.Helper()
 	before := s.Core.Stats().Refused
@@ -140,8 +140,8 @@ func deliver(s *storetest.Store, m replica.Message) replica.Reason {
 	return accepted
 }
 
-// mustBe ends the test unless the argument got, a result of deliver, equals the argument want. The
-// argument message describes the delivered message, and begins the sentence in the failure report.
+// mustBe stops the test unless got, a result from deliver, equals want. message describes the
+// delivered message and is used to start the sentence in the failure report.
 func mustBe(c *storetest.Cluster, want, got replica.Reason, message string) {
 	c.T.Helper()
 	name := func(r replica.Reason) string {
@@ -153,8 +153,8 @@ func mustBe(c *storetest.Cluster, want, got replica.Reason, message string) {
 	c.Check(want == got, message+" is "+name(want), "it is %s", name(got))
 }
 
-// heartbeat returns the first heartbeat of a leader on store 1 to a peer of region 1. Its term, 9,
-// is higher than the terms that the tests reach.
+// heartbeat returns the first heartbeat from a leader on store 1 to a peer of region 1. Its term,
+// 9, is higher than any term the tests reach.
 func heartbeat(to region.Peer, epoch region.Epoch) replica.Message {
 	m := storetest.Message(1, to.StoreID, raft.Message{Type: raft.MsgHeartbeat, Term: 9})
 	m.To = to
@@ -163,7 +163,7 @@ func heartbeat(to region.Peer, epoch region.Epoch) replica.Message {
 	return m
 }
 
-// lose returns a Network that loses all messages of a region.
+// lose returns a Network that drops all of a region's messages.
 func lose(regionID uint64) func(m *replica.Message) storetest.Delivery {
 	return func(m *replica.Message) storetest.Delivery {
 		if m.RegionID == regionID {

@@ -1,4 +1,4 @@
-// Simulated clusters whose regions move between the stores.
+// Simulated clusters whose regions move between stores.
 
 package stage3ba_test
 
@@ -30,7 +30,7 @@ var rules = map[string]string{
 	"converge":             together.Headline(),
 }
 
-// Peers move to extra stores and are destroyed, while stores crash.
+// Peers move to extra stores and are destroyed while stores crash.
 func TestMovesUnderFaults(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds:     12,
@@ -40,7 +40,7 @@ func TestMovesUnderFaults(t *testing.T) {
 	})
 }
 
-// Peers move while leaders serve reads from their leases.
+// Peers move while leaders serve lease reads.
 func TestMovesWithLeases(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds: 8,

@@ -1,8 +1,8 @@
-// Stale peers, which have missed their own removal, and what proves the removal to them.
+// Stale peers, which have missed their own removal, and what counts as proof of that removal.
 //
-// storetest.Peer(r, s) is the peer of region r on store s, and has the id 10*r+s. A peer with a
-// higher id is newer, so peer 99 is newer than peer 13. The event store.CurrentRegion tells a store
-// the scheduler's state of a region.
+// storetest.Peer(r, s) is region r's peer on store s. Its id is 10*r+s. A peer with a higher id is
+// newer, so peer 99 is newer than peer 13. The store.CurrentRegion event tells a store what state
+// the scheduler has for a region.
 
 package stage3ba_test
 
@@ -37,12 +37,12 @@ func TestNewPeerReplacesStalePeer(t *testing.T) {
 	c.Check(s.View().Peer == next && s.Pairs() == leader.Pairs(), "the same after a restart", "%s: %s", s, s.Pairs())
 }
 
-// Store 3 has peer 13 and gets a message for another peer of the region. The store always refuses
-// the message. It also destroys peer 13 if the message proves that this peer was removed.
+// Store 3 has peer 13 and receives a message for another peer in the same region. The store always
+// refuses the message. It also destroys peer 13 if the message proves that peer 13 was removed.
 func TestOnlyProofReplacesPeer(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		to    uint64 // the id of the peer that the message is for
+		to    uint64 // the id of the peer the message is addressed to
 		epoch region.Epoch
 		kind  raft.MessageType
 		gone  bool // whether store 3 destroys peer 13
@@ -73,9 +73,9 @@ func TestOnlyProofReplacesPeer(t *testing.T) {
 	}
 }
 
-// A message for a newer peer destroys the old peer at once in two cases. On store 3, the old peer
-// already knows that it was removed. On store 4, the old peer has no data, and the message has a
-// later ConfVer than any that the peer has heard of.
+// A message for a newer peer destroys the old peer immediately in two cases. On store 3, the old
+// peer already knows that it was removed. On store 4, the old peer has no data, and the message has
+// a later ConfVer than any the peer has seen.
 func TestRemovedOrEmptyPeerIsReplacedAtOnce(t *testing.T) {
 	c := newCluster(t, replaced, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(3)
@@ -96,8 +96,9 @@ func TestRemovedOrEmptyPeerIsReplacedAtOnce(t *testing.T) {
 	}
 }
 
-// A peer that has missed its removal gets no more messages. Its store learns of the removal from
-// the scheduler, which has the newest state of each region. Older states must not destroy the peer.
+// A peer that has missed its removal receives no more messages. Its store learns of the removal
+// from the scheduler, which has the latest state of each region. Older states must not destroy the
+// peer.
 func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -149,7 +150,7 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 			s, s.Pairs(), logs(s))
 	}
 
-	// The newest state has a peer on this store, but that peer is a different one.
+	// The latest state has a peer on this store, but it is a different peer.
 	c := newCluster(t, silentLearns, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
 	c.Isolate(s)
@@ -160,8 +161,8 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 	c.Check(s.Core.Stats().Peers == 0, "a state with peer 99 on store 3 proves that peer 13 was removed", "%s", s)
 }
 
-// Only a state with a later ConfVer and without the peer proves a removal. After any other state
-// from the scheduler, store 3 keeps its peer.
+// Only a state that has a later ConfVer and doesn't include the peer proves a removal. If the
+// scheduler reports any other state, store 3 keeps its peer.
 func TestMemberIsNotDestroyed(t *testing.T) {
 	c := newCluster(t, silentLearns, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)

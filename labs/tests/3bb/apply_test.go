@@ -1,7 +1,7 @@
-// Applying a split: regions, records, data, and the requests that are under way.
+// Applying a split: regions, records, data, and in-flight requests.
 //
-// Regions are written as id and range: `2 ["g", "p")`. storetest.Peer(r, s) is the peer of region r
-// on store s, and has the id 10*r+s. A split gives its new regions the next free ids. A record is
+// A region is written as its id and range: `2 ["g", "p")`. storetest.Peer(r, s) is region r's peer
+// on store s. Its id is 10*r+s. A split assigns the next free ids to its new regions. A record is
 // what a store keeps on disk about a region: its range, epoch and peers. The helpers are in
 // rules_test.go.
 
@@ -22,8 +22,8 @@ import (
 	"tinykv/raft"
 )
 
-// The test splits region 2, which starts at "b", and checks the ranges and peers of the result. It
-// calls only replica.SplitRegion, without a cluster.
+// The test splits region 2, which starts at "b", and checks the resulting ranges and peers. It
+// calls only replica.SplitRegion and doesn't use a cluster.
 func TestRegionsCoverTheOldRange(t *testing.T) {
 	peers := []region.Peer{{ID: 23, StoreID: 3}, {ID: 21, StoreID: 1}}
 	for _, tt := range []struct {
@@ -44,7 +44,7 @@ func TestRegionsCoverTheOldRange(t *testing.T) {
 		}
 		var regions []command.NewRegion
 		for i, key := range tt.keys {
-			// The peer ids are in the order of the old peers: first store 3, then store 1.
+			// The peer ids are in the same order as the old peers: store 3, then store 1.
 			id := 10 + uint64(i)
 			regions = append(regions, newRegion(id, key, 10*id+3, 10*id+1))
 		}
@@ -76,7 +76,7 @@ func TestRegionsCoverTheOldRange(t *testing.T) {
 	}
 }
 
-// After three splits, every store has the same six regions and its old data, and each region
+// After three splits, every store has the same six regions and still has its data, and each region
 // replicates new writes.
 func TestSplitReachesAllStores(t *testing.T) {
 	c := newCluster(t, covered, storetest.Options{Regions: 2})
@@ -131,7 +131,7 @@ func TestSplitCostsOneEntryAndNoData(t *testing.T) {
 }
 
 // The leader (store 1) or a follower (store 2) crashes before each of its effects in turn. After
-// each crash its disk has either the one old region or all three regions.
+// each crash, its disk has either just the old region or all three regions.
 func TestCrashLeavesWholeSplitOrNothing(t *testing.T) {
 	const before, after = `1 ["", end)`, `1 ["", "g"), 2 ["g", "p"), 3 ["p", end)`
 	for _, id := range []uint64{1, 2} {
@@ -162,7 +162,7 @@ func TestCrashLeavesWholeSplitOrNothing(t *testing.T) {
 	}
 }
 
-// mustWork ends the test unless each region has a leader and reaches all stores.
+// mustWork stops the test unless every region has a leader and replicates to all stores.
 func mustWork(c *storetest.Cluster) {
 	c.T.Helper()
 	defer c.Cite(together)()
@@ -178,9 +178,9 @@ func mustWork(c *storetest.Cluster) {
 	}
 }
 
-// The records of all regions of a split must be in one batch. Here three writes of 5 MiB come
-// before the split, and nearly fill a batch of 16 MiB. The long split keys make the records too
-// large for the rest of that batch.
+// The records of all the regions in a split must be written in one batch. Here, three 5 MiB writes
+// precede the split and nearly fill a 16 MiB batch. The long split keys make the records too large
+// to fit in the rest of that batch.
 func TestRecordsAreOneBatch(t *testing.T) {
 	c := newCluster(t, atomic, storetest.Options{Stores: 1})
 	leader := c.Elect(1)
@@ -191,11 +191,11 @@ func TestRecordsAreOneBatch(t *testing.T) {
 		regions = append(regions, newRegion(regionID, start, peerID))
 	}
 
-	records := map[*engine.Batch]int{} // counts the records in each batch that has any
+	records := map[*engine.Batch]int{} // the number of records in each batch that has any
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if w, ok := e.(store.WriteData); ok {
 			for op := range w.Batch.Ops() {
-				if op.CF == engine.Meta && op.Key[0] == 'r' { // the key of a record
+				if op.CF == engine.Meta && op.Key[0] == 'r' { // a record key
 					records[w.Batch]++
 				}
 			}
@@ -209,8 +209,9 @@ func TestRecordsAreOneBatch(t *testing.T) {
 	c.Check(len(records) == 1, "one batch has the records of all 101 regions", "%d batches have records", len(records))
 }
 
-// The log has the split and then two client writes, before any of them is applied. Both writes have
-// the old epoch, so they fail with an EpochNotMatchError that names the regions after the split.
+// The split and then two client writes are appended to the log before any of them is applied. Both
+// writes carry the old epoch, so they fail with an EpochNotMatchError that lists the regions after
+// the split.
 func TestWritesBehindSplitFail(t *testing.T) {
 	c := newCluster(t, rerouted, storetest.Options{})
 	leader := c.Elect(1)
@@ -226,8 +227,8 @@ func TestWritesBehindSplitFail(t *testing.T) {
 	}
 }
 
-// A read that is still waiting when the split is applied must fail. By the time of the answer, its
-// key may be in a new region that has another leader and a newer value.
+// A read that is still waiting when the split is applied must fail. By the time it is answered, its
+// key may be in a new region with a different leader and a newer value.
 func TestPendingReadsFailAtSplit(t *testing.T) {
 	c := newCluster(t, rerouted, storetest.Options{})
 	leader := c.Elect(1)
@@ -240,9 +241,9 @@ func TestPendingReadsFailAtSplit(t *testing.T) {
 	mustNameAll(read)
 }
 
-// Other goroutines read the data directly while the published view has a lease. Once the entry of
-// the split is sent, another store may apply it before the leader does, and a new region may accept
-// writes. So the leader must revoke the lease before it sends the entry.
+// Other goroutines read the data directly while the published view has a lease. Once the split
+// entry is sent, another store may apply it before the leader does, and a new region may accept
+// writes. The leader must therefore revoke the lease before sending the entry.
 func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 	c := newCluster(t, leaseEnds, storetest.Options{
 		Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease },
@@ -266,7 +267,7 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 			"the lease is revoked before the split is sent",
 			"it lasts until %v", leader.View().LeaseUntil)
 	}
-	c.Tick(3) // heartbeats are answered, so raft has a lease
+	c.Tick(3) // heartbeats are acknowledged, so raft has a lease
 	c.Check(sent && !request.Answered(), "the split is sent but not committed", "sent: %t, %s", sent, request)
 
 	c.Heal()
@@ -281,8 +282,8 @@ func hasRoles(rec replica.Record, voters, learners []uint64) bool {
 	return slices.Equal(rec.ConfState.Voters, voters) && slices.Equal(rec.ConfState.Learners, learners)
 }
 
-// Region 1 has learners on the stores 2 and 4 when it is split. The new region must have its
-// learners on the same stores.
+// Region 1 has learners on stores 2 and 4 when it is split. The new region must have its learners
+// on the same stores.
 func TestNewPeersKeepTheirRoles(t *testing.T) {
 	c := newCluster(t, sameStores, storetest.Options{Extra: 1})
 	leader := c.Elect(1)
@@ -310,15 +311,15 @@ func TestNewPeersKeepTheirRoles(t *testing.T) {
 	splitJointRegion(t)
 }
 
-// splitJointRegion splits region 1 while the vote of store 3 moves to store 4. The new region must
-// begin in the same joint configuration.
+// splitJointRegion splits region 1 while store 3's vote is moving to store 4. The new region must
+// start in the same joint configuration.
 func splitJointRegion(t *testing.T) {
 	c := newCluster(t, sameStores, storetest.Options{Extra: 1})
 	leader := c.Elect(1)
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 4)))
 	c.Tick(5)
 
-	var first replica.Record // the first record of region 2 on store 1
+	var first replica.Record // region 2's first record on store 1
 	proposed := false
 	c.After = func(s *storetest.Store, _ store.Effect) {
 		switch {
@@ -341,9 +342,9 @@ func splitJointRegion(t *testing.T) {
 	c.Check(got == want, "region 2 starts in the joint configuration "+want, "%s", got)
 }
 
-// Store 3 applies the removal of its peer and then a split. That can happen if the leader sends
+// Store 3 applies the removal of its peer, followed by a split. This can happen if the leader sends
 // both entries before it has applied the removal itself. The new regions have no peer on store 3,
-// so store 3 must delete their data.
+// so that store must delete their data.
 func TestRemovedPeerGetsNoNewRegion(t *testing.T) {
 	removal := removalOf(t, storetest.Peer(1, 3))
 	c := newCluster(t, sameStores, storetest.Options{Regions: 2})
@@ -366,7 +367,7 @@ func TestRemovedPeerGetsNoNewRegion(t *testing.T) {
 		"eventually, store 3 has only region 2", "%s, data %s", s, s.Pairs())
 }
 
-// removalOf returns the log entry by which the leader of region 1 removes a peer, at epoch 1/1.
+// removalOf returns the log entry that region 1's leader proposes to remove a peer at epoch 1/1.
 func removalOf(t *testing.T, peer region.Peer) raft.Entry {
 	t.Helper()
 	c := newCluster(t, sameStores, storetest.Options{})

@@ -1,8 +1,8 @@
 // The new regions' logs, peers and first leaders.
 //
-// Most tests split region 1 at "g", which creates region 2. The peer of region r on store s has the
-// id 10*r+s, so peer 24 is region 2's peer on store 4. vote(kind, from, to, term) returns a vote
-// request of region 2 between two stores. The helpers are in rules_test.go.
+// Most tests split region 1 at "g", which creates region 2. Region r's peer on store s has id
+// 10*r+s, so peer 24 is region 2's peer on store 4. vote(kind, from, to, term) returns a vote
+// request for region 2 from one store to another. The helpers are in rules_test.go.
 
 package stage3bb_test
 
@@ -23,8 +23,8 @@ import (
 	"tinykv/raft"
 )
 
-// hasRecord reports whether an effect writes the record of a region. The key of a record is 'r' and
-// the region's id in eight bytes, big-endian.
+// hasRecord reports whether an effect writes a region's record. A record's key is 'r' followed by
+// the region id as eight big-endian bytes.
 func hasRecord(e store.Effect, regionID byte) bool {
 	w, ok := e.(store.WriteData)
 	if !ok {
@@ -38,10 +38,10 @@ func hasRecord(e store.Effect, regionID byte) bool {
 	return false
 }
 
-// A store can't start if its data has the record of a region (range, epoch and peers) but the
-// region's log is missing: the store may have lost its vote with that log. So the new log must be
-// durable before the record is written. The test crashes store 2 right after it has written the
-// record: the data disk keeps everything, and the log disk loses unsynced writes.
+// A store can't start if its data contains a region's record (range, epoch and peers) but the
+// region's log is missing, because the store may have lost its vote along with the log. The new log
+// must therefore be durable before the record is written. The test crashes store 2 right after it
+// writes the record: the data disk keeps everything, and the log disk loses unsynced writes.
 func TestLogIsDurableBeforeRecord(t *testing.T) {
 	c := newCluster(t, ownLog, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(2)
@@ -64,8 +64,8 @@ func TestLogIsDurableBeforeRecord(t *testing.T) {
 	mustWork(c)
 }
 
-// A crash loses the split in the data engine, so the store applies the split again from the log of
-// region 1. That must not reset the log of region 2, because other peers rely on its content.
+// The data engine loses the split in a crash, so the store reapplies it from region 1's log. This
+// must not reset region 2's log, because other peers rely on its contents.
 func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 	c := newCluster(t, ownLog, storetest.Options{})
 	leader := c.Elect(1)
@@ -93,8 +93,8 @@ func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 	mustWork(c)
 }
 
-// Store 3 has voted in region 2, but has received no entry of that region yet. When store 3 applies
-// the split again after a crash, it must keep the vote.
+// Store 3 has voted in region 2 but hasn't received any of that region's entries yet. When it
+// reapplies the split after a crash, it must keep the vote.
 func TestNewRegionKeepsItsVoteWhenDataIsLost(t *testing.T) {
 	c := newCluster(t, ownLog, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
@@ -118,10 +118,10 @@ func TestNewRegionKeepsItsVoteWhenDataIsLost(t *testing.T) {
 		"%s", storetest.FormatHard(after))
 }
 
-// earlyPeer returns a cluster in which store 4 (s) has a peer of region 2, without data, before the
-// split that creates region 2. The given vote requests of region 2 create that peer. Only then does
-// store 4 join region 1, because the store would refuse those requests if its region 1 already had
-// the keys of region 2. Afterwards the network drops all messages of region 2.
+// earlyPeer returns a cluster in which store 4 (s) has a region 2 peer, without data, before the
+// split that creates region 2. The given vote requests for region 2 create that peer. Only then
+// does store 4 join region 1, because it would refuse those requests if its region 1 already
+// covered region 2's keys. After that, the network drops all of region 2's messages.
 func earlyPeer(t *testing.T, requests ...replica.Message) (c *storetest.Cluster, leader, s *storetest.Store) {
 	t.Helper()
 	c = newCluster(t, ownLog, storetest.Options{Extra: 1})
@@ -144,8 +144,8 @@ func earlyPeer(t *testing.T, requests ...replica.Message) (c *storetest.Cluster,
 	return c, leader, s
 }
 
-// Store 4 votes in region 2 before it applies the split. Afterwards it must still have that term
-// and that vote, and reject another candidate of the same term.
+// Store 4 votes in region 2 before applying the split. Afterwards, it must still have the same term
+// and vote, and must reject another candidate in that term.
 func TestSplitKeepsVoteOfPeerWithoutData(t *testing.T) {
 	for _, restarts := range []bool{false, true} { // after a restart, only the log has the vote
 		testVoteOfPeerWithoutData(t, restarts)
@@ -185,7 +185,7 @@ func testVoteOfPeerWithoutData(t *testing.T, restarts bool) {
 }
 
 // splitBehind splits region 1 at g. Store s has the entry, but the network holds back the message
-// with the new commit index.
+// that carries the new commit index.
 func splitBehind(leader, s *storetest.Store) {
 	c := leader.Cluster
 	c.T.Helper()
@@ -203,8 +203,8 @@ func splitBehind(leader, s *storetest.Store) {
 	c.Network = network
 }
 
-// Store 4 votes in the same turn (one round of its loop) in which it applies the split. The vote is
-// only in memory at that moment, and must not be lost.
+// Store 4 votes and applies the split in the same turn (one iteration of its loop). At that point
+// the vote exists only in memory, and it must not be lost.
 func TestSplitKeepsVoteOfTheSameTurn(t *testing.T) {
 	c, leader, s := earlyPeer(t, vote(raft.MsgVote, 1, 4, 9))
 	splitBehind(leader, s)
@@ -219,12 +219,13 @@ func TestSplitKeepsVoteOfTheSameTurn(t *testing.T) {
 		storetest.FormatHard(hard))
 }
 
-// Before store 4 applies the split, region 2 replaces its peer 24 on that store by peer 99, and
-// then removes peer 99 too. The entry of the split still names peer 24. The split must not create
-// that peer again.
+// Before store 4 applies the split, region 2 replaces peer 24 on that store with peer 99 and then
+// removes peer 99 too. The split entry still names peer 24, but the split must not recreate that
+// peer.
 //
-// The store removes the log of a destroyed peer in the turn after a sync. With sameTurn, store 4
-// applies the split in the turn that removes the log of peer 99, and otherwise in an earlier turn.
+// The store removes a destroyed peer's log in the turn after a sync. If sameTurn is set, store 4
+// applies the split in the turn that removes peer 99's log. Otherwise, it does so in an earlier
+// turn.
 func TestPeerRemovedBeforeSplitDoesNotReturn(t *testing.T) {
 	forPeer99 := vote(raft.MsgVote, 1, 4, 9)
 	forPeer99.To.ID = 99
@@ -235,7 +236,7 @@ func TestPeerRemovedBeforeSplitDoesNotReturn(t *testing.T) {
 		c, leader, s := earlyPeer(t, vote(raft.MsgVote, 1, 4, 9), forPeer99, forPeer99)
 		c.Rule = sameStores
 
-		// The scheduler's state of region 2 has no peer on store 4, so peer 99 is destroyed too.
+		// According to the scheduler, region 2 has no peer on store 4, so peer 99 is destroyed too.
 		s.Deliver(store.CurrentRegion{Region: region.Region{
 			ID:    2,
 			Epoch: region.Epoch{ConfVer: 5, Version: 2},
@@ -284,8 +285,8 @@ func TestSplitIntoExistingRegionStopsStore(t *testing.T) {
 	c.Check(s.Get("b") == "1", "region 2 keeps its data: b=1", "b=%s", s.Get("b"))
 }
 
-// The store that leads the old region campaigns in the new regions at once, and no other store
-// does. No time passes after the split, so no election timeout can help.
+// The store that leads the old region campaigns in the new regions immediately, and no other store
+// does. No time passes after the split, so an election timeout can't help.
 func TestNewRegionsHaveLeadersAtOnce(t *testing.T) {
 	for _, mode := range []raft.ReadMode{raft.ReadQuorum, raft.ReadLease} {
 		c := newCluster(t, leadsAtOnce, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = mode }})
@@ -303,8 +304,8 @@ func TestNewRegionsHaveLeadersAtOnce(t *testing.T) {
 	}
 }
 
-// withLateFollowers returns a cluster whose followers don't know yet that a split is committed. The
-// new region's first candidate, on store 1, has asked for their pre-votes.
+// withLateFollowers returns a cluster whose followers don't yet know that a split is committed. The
+// new region's first candidate, on store 1, has requested their pre-votes.
 func withLateFollowers(t *testing.T) *storetest.Cluster {
 	t.Helper()
 	c := newCluster(t, leadsAtOnce, storetest.Options{})
@@ -326,9 +327,9 @@ func withLateFollowers(t *testing.T) *storetest.Cluster {
 	return c
 }
 
-// No time passes, so the candidate doesn't ask again. In the second cluster, store 2 applies the
-// split first and grants the pre-vote. Its vote is lost, so the candidate needs the vote of store
-// 3, whose split is still pending when the request arrives.
+// No time passes, so the candidate doesn't retry. In the second cluster, store 2 applies the split
+// first and grants the pre-vote. Its vote is lost, so the candidate needs a vote from store 3,
+// whose split is still pending when the request arrives.
 func TestEarlyVoteRequestsAreAnswered(t *testing.T) {
 	c := withLateFollowers(t)
 	c.Heal()
@@ -361,12 +362,12 @@ func TestEarlyVoteRequestsAreAnswered(t *testing.T) {
 		"%s", c)
 }
 
-// A store keeps the 16 newest vote requests for regions whose split it has not applied yet, and
-// answers them after the split. Here store 3 lags behind, and gets one request for region 2 among
-// messages for made-up regions.
+// A store keeps the 16 newest vote requests for regions whose split it hasn't applied yet, and
+// answers them after the split. Here, store 3 is lagging and receives one request for region 2
+// among messages for made-up regions.
 func TestNewestVoteRequestsAreKept(t *testing.T) {
 	request := vote(raft.MsgVote, 2, 3, 9)
-	// many returns one message for each of n made-up regions, whose ids begin at 50.
+	// many returns one message for each of n made-up regions, with ids starting at 50.
 	many := func(n int, kind raft.MessageType) (list []replica.Message) {
 		for i := range n {
 			m := vote(kind, 2, 3, 9)
@@ -378,7 +379,7 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
 		before, after []replica.Message // what arrives before and after the request for region 2
-		kept          bool              // whether store 3 answers that request in the end
+		kept          bool              // whether store 3 eventually answers that request
 	}{
 		{"alone", nil, nil, true},
 		{"after 100 requests for other regions", many(100, raft.MsgVote), nil, true},
@@ -390,7 +391,7 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 		leader, s := c.Elect(1), c.Store(3)
 		c.Tick(1)
 
-		// Store 3 gets no message of region 1 for now, and the real messages of region 2 are lost.
+		// Store 3 receives no region 1 messages for now, and region 2's real messages are dropped.
 		c.Network = func(m *replica.Message) storetest.Delivery {
 			switch {
 			case m.RegionID != 1:
@@ -410,7 +411,7 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 		c.Run()
 		c.Check(len(answers(s)) == 0 && s.Core.Stats().Peers == 1, "store 3 can't respond before the split", "%s", s)
 
-		// Store 3 gets the split.
+		// Store 3 receives the split.
 		c.Network = only(2, s, storetest.Drop)
 		c.DeliverHeld()
 		c.Run()
@@ -423,9 +424,9 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 	}
 }
 
-// Store 4 has destroyed peer 24 before it applies the split that would create peer 24. The
-// tombstone, which records the destroyed peer, has exactly the id 24, and must keep the split from
-// creating the peer.
+// Store 4 destroys peer 24 before applying the split that would create it. The tombstone, which
+// records the destroyed peer, has an id of exactly 24 and must prevent the split from creating the
+// peer.
 func TestSplitDoesNotRestoreTheLastRemovedPeer(t *testing.T) {
 	c, leader, s := earlyPeer(t, vote(raft.MsgVote, 1, 4, 9))
 	c.Rule = sameStores
@@ -441,7 +442,7 @@ func TestSplitDoesNotRestoreTheLastRemovedPeer(t *testing.T) {
 }
 
 // replaysDespiteLaterRemoval checks that only a removal in the log counts. The new region's peer
-// has run before the crash, so the replay of the split must bring it back.
+// was running before the crash, so replaying the split must bring it back.
 func replaysDespiteLaterRemoval(t *testing.T) {
 	c := newCluster(t, sameStores, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
@@ -461,8 +462,8 @@ func replaysDespiteLaterRemoval(t *testing.T) {
 
 var errDisk = errors.New("disk failure")
 
-// failingLog is a log whose State fails for region 2. With ifExists, State fails once the log of
-// region 2 exists. Without it, State fails as long as that log doesn't exist.
+// failingLog is a log whose State method fails for region 2. If ifExists is set, State fails once
+// region 2's log exists. Otherwise, it fails as long as that log doesn't exist.
 type failingLog struct {
 	raftlog.Log
 	ifExists bool

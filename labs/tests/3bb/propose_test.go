@@ -1,9 +1,9 @@
-// Which splits are proposed, and which of two wins.
+// Which splits are proposed, and which of two competing splits wins.
 //
-// newRegion(id, start, peerIDs...) describes a new region of a split. Without peer ids, region 9
-// gets the peers 91, 92 and 93. In a cluster with three regions, region 2 has the keys from "b" to
-// "c", and the peers 21, 22 and 23. A split may create at most 2,048 regions, whose
-// keys have at most 1 MiB.
+// newRegion(id, start, peerIDs...) describes a region created by a split. If no peer ids are given,
+// region 9 gets peers 91, 92 and 93. In a three-region cluster, region 2 covers the keys from "b"
+// to "c" and has peers 21, 22 and 23. A split may create at most 2,048 regions, and the split keys
+// may total at most 1 MiB.
 
 package stage3bb_test
 
@@ -22,8 +22,8 @@ import (
 	"tinykv/raft"
 )
 
-// manyRegions returns n regions that start inside region 2 of a cluster with several regions. Each
-// start key has keyBytes bytes.
+// manyRegions returns n regions that start inside region 2 of a multi-region cluster. Each start
+// key is keyBytes bytes long.
 func manyRegions(n, keyBytes int) []command.NewRegion {
 	var regions []command.NewRegion
 	for i := range uint64(n) {
@@ -32,7 +32,7 @@ func manyRegions(n, keyBytes int) []command.NewRegion {
 	return regions
 }
 
-// The leader refuses each of these splits of region 2 before it proposes anything.
+// The leader rejects each of these splits of region 2 without proposing anything.
 func TestImpossibleSplitsAreRefused(t *testing.T) {
 	c := newCluster(t, possible, storetest.Options{Regions: 3})
 	leader := c.Elect(1)
@@ -93,7 +93,7 @@ func TestLargestSplitsAreAccepted(t *testing.T) {
 	}
 }
 
-// A leader proposes nothing during a leadership transfer.
+// A leader doesn't propose anything during a leadership transfer.
 func TestSplitDuringLeadershipTransferIsRefused(t *testing.T) {
 	c := newCluster(t, possible, storetest.Options{})
 	leader := c.Elect(1)
@@ -105,7 +105,7 @@ func TestSplitDuringLeadershipTransferIsRefused(t *testing.T) {
 	c.Check(ok, "the split fails with BusyError so that the client retries", "%s", r)
 }
 
-// No vote request arrives, so the new region has no leader and commits nothing.
+// Vote requests are dropped, so the new region has no leader and commits nothing.
 func TestSplitWaitsForTheLastOne(t *testing.T) {
 	c := newCluster(t, settled, storetest.Options{})
 	leader := c.Elect(1)
@@ -117,8 +117,8 @@ func TestSplitWaitsForTheLastOne(t *testing.T) {
 	c.Check(ok, "the second split fails with BusyError", "%s", r)
 }
 
-// Two operators each request a split for the same epoch. Both entries are in the log before the
-// first one is applied. The first split raises the epoch, so the second must have no effect.
+// Two operators each request a split at the same epoch. Both entries are in the log before the
+// first is applied. The first split advances the epoch, so the second must have no effect.
 func TestSecondSplitChangesNothing(t *testing.T) {
 	c := newCluster(t, oneWins, storetest.Options{})
 	leader := c.Elect(1)
@@ -132,9 +132,9 @@ func TestSecondSplitChangesNothing(t *testing.T) {
 	}
 }
 
-// A split has one new peer id for each peer that the region had when the split was proposed. If a
-// membership change is applied first, those ids may no longer fit. So the split must have no
-// effect.
+// A split carries one new peer id for each peer the region had when the split was proposed. If a
+// membership change is applied first, those ids may no longer match the peers, so the split must
+// have no effect.
 func TestSplitBehindMembershipChangeChangesNothing(t *testing.T) {
 	c := newCluster(t, oneWins, storetest.Options{Extra: 1})
 	leader := c.Elect(1)
@@ -150,8 +150,8 @@ func TestSplitBehindMembershipChangeChangesNothing(t *testing.T) {
 	}
 }
 
-// The log has an impossible split, which no correct leader proposes. All replicas must treat the
-// entry alike: they skip it and apply the next entries.
+// The log contains an impossible split, which no correct leader would propose. All replicas must
+// handle the entry the same way: skip it and apply the entries after it.
 func TestImpossibleSplitChangesNothingWhenApplied(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -165,8 +165,8 @@ func TestImpossibleSplitChangesNothingWhenApplied(t *testing.T) {
 		c.Network = storetest.DropAll
 		s := c.Store(2)
 		c.Logf("region 1's log has a split %s", tt.name)
-		noOp := raft.Entry{}                      // the first entry of a new leader
-		put := storetest.PutEntry(0, 0, "a", "1") // appendTo sets the index and the term
+		noOp := raft.Entry{}                      // a new leader's first entry
+		put := storetest.PutEntry(0, 0, "a", "1") // appendTo sets the index and term
 		appendTo(s, noOp, splitEntry(c, firstEpoch, tt.regions...), put)
 		mustHave(s, `1 ["", end)`)
 		c.Check(s.Get("a") == "1", "store 2 applies the next entry: a=1", "a=%s", s.Get("a"))
@@ -176,9 +176,9 @@ func TestImpossibleSplitChangesNothingWhenApplied(t *testing.T) {
 	}
 }
 
-// All regions that result from a split have the same epoch. Version grows by the number of new
-// regions, and ConfVer stays. The test first removes a peer, so region 1 has ConfVer 2 and Version
-// 1 before the splits.
+// All regions that result from a split have the same epoch. Version increases by the number of new
+// regions, and ConfVer is unchanged. The test first removes a peer, so region 1 has ConfVer 2 and
+// Version 1 before the splits.
 func TestEpochAfterSplit(t *testing.T) {
 	c := newCluster(t, newer, storetest.Options{Regions: 2})
 	leader := c.Elect(1)
@@ -195,7 +195,7 @@ func TestEpochAfterSplit(t *testing.T) {
 		for _, r := range c.Regions() {
 			existed := slices.ContainsFunc(before, func(old region.Region) bool { return old.ID == r.ID })
 			if existed && r.ID != 1 {
-				continue // this split doesn't concern the region
+				continue // not affected by this split
 			}
 			for _, s := range []*storetest.Store{leader, c.Store(2)} {
 				c.Check(s.View(r.ID).Region.Epoch == tt.epoch && record(s, r.ID).Region.Epoch == tt.epoch,

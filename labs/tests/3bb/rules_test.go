@@ -1,5 +1,5 @@
-// Package stage3bb_test grades exercise 3bb: region split. Regions are split while clients, crashes
-// and late messages go on.
+// Package stage3bb_test grades exercise 3bb: region split. Regions are split in the presence of
+// client requests, crashes and delayed messages.
 //
 // This file contains the handout's rules and shared helpers. Package storetest drives the stores.
 package stage3bb_test
@@ -21,7 +21,7 @@ import (
 	"tinykv/raft"
 )
 
-// The rules of the handout 3bb.
+// The rules from handout 3bb.
 var (
 	possible = explain.Rule{ID: "INV-3bb.1",
 		Says: "the leader proposes a split only at keys inside the region, in ascending order, and with new ids"}
@@ -67,9 +67,9 @@ func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) *storetest
 	return c
 }
 
-// diagnose runs after a check has failed. It checks the basic rules on which all others depend, so
-// that the report cites the rule that was broken first. The regions with ids up to lastBootstrapped
-// existed from the start, and all others come from a split.
+// diagnose runs after a check fails. It checks the basic rules that all the others depend on, so
+// that the report cites the rule that was broken first. Regions with ids up to lastBootstrapped
+// existed from the start; all others were created by splits.
 func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
 	c.T.Helper()
 	defer c.Cite(c.Rule)()
@@ -111,8 +111,8 @@ func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
 }
 
 // partitions reports whether each key is in exactly one of a store's regions. It sorts the regions.
-// After a membership change a store may rightly lack some regions. So partitions stops checking,
-// and reports true, at the first region whose ConfVer shows such a change.
+// After a membership change, a store may legitimately be missing some regions, so partitions stops
+// checking and returns true at the first region whose ConfVer shows such a change.
 func partitions(regions []region.Region) bool {
 	slices.SortFunc(regions, func(a, b region.Region) int { return bytes.Compare(a.Range.Start, b.Range.Start) })
 	var end []byte // where the previous region ends
@@ -129,7 +129,7 @@ func partitions(regions []region.Region) bool {
 	return len(end) == 0
 }
 
-// putKeys puts the given keys, each with the value 1.
+// putKeys sets each of the given keys to 1.
 func putKeys(s *storetest.Store, keys ...string) {
 	s.Cluster.T.Helper()
 	for _, key := range keys {
@@ -137,7 +137,8 @@ func putKeys(s *storetest.Store, keys ...string) {
 	}
 }
 
-// split splits a region, and ends the test unless that succeeds. All stores have time to apply it.
+// split splits a region and fails the test if the split doesn't succeed. It gives all stores time
+// to apply the split.
 func split(leader *storetest.Store, regionID uint64, keys ...string) {
 	leader.Cluster.T.Helper()
 	defer leader.Cluster.Cite(covered)()
@@ -145,7 +146,8 @@ func split(leader *storetest.Store, regionID uint64, keys ...string) {
 	leader.Cluster.Tick(2)
 }
 
-// newRegion returns a new region for a split. Without peers, region 9 gets the peers 91, 92 and 93.
+// newRegion returns a new region for a split. If peers is omitted, region 9 gets peers 91, 92
+// and 93.
 func newRegion(id uint64, start string, peers ...uint64) command.NewRegion {
 	if peers == nil {
 		peers = []uint64{10*id + 1, 10*id + 2, 10*id + 3}
@@ -153,9 +155,9 @@ func newRegion(id uint64, start string, peers ...uint64) command.NewRegion {
 	return command.NewRegion{ID: id, Start: []byte(start), PeerIDs: peers}
 }
 
-// splitInto requests to split a region into given regions.
+// splitInto requests that a region be split into the given regions.
 func splitInto(s *storetest.Store, rc store.RequestContext, regions ...command.NewRegion) *storetest.Request {
-	// The name of the request lists at most three of the regions.
+	// The request's name lists at most three of the regions.
 	var at []string
 	for _, r := range regions[:min(3, len(regions))] {
 		at = append(at, fmt.Sprintf("%.20q for region %d", r.Start, r.ID))
@@ -180,8 +182,7 @@ func record(s *storetest.Store, regionID uint64) replica.Record {
 	return rec
 }
 
-// published returns the regions that a store has published, in the order of their keys:
-// `1 ["", "g"), 2 ["g", end)`.
+// published returns the regions a store has published, in key order: `1 ["", "g"), 2 ["g", end)`.
 func published(s *storetest.Store) string {
 	var regions []region.Region
 	for _, v := range s.Views {
@@ -192,7 +193,7 @@ func published(s *storetest.Store) string {
 	return format(regions)
 }
 
-// recorded returns the regions of which the store's disk has a record.
+// recorded returns the regions recorded on the store's disk.
 func recorded(s *storetest.Store) string {
 	s.Cluster.T.Helper()
 	snap, err := s.Data.Uncounted()
@@ -209,8 +210,7 @@ func recorded(s *storetest.Store) string {
 	return format(regions)
 }
 
-// format sorts regions by their keys, and returns their ids and ranges:
-// `1 ["", "g"), 2 ["g", end)`.
+// format sorts regions by key and returns their ids and ranges: `1 ["", "g"), 2 ["g", end)`.
 func format(regions []region.Region) string {
 	slices.SortFunc(regions, func(a, b region.Region) int {
 		return strings.Compare(string(a.Range.Start), string(b.Range.Start))
@@ -222,10 +222,10 @@ func format(regions []region.Region) string {
 	return strings.Join(parts, ", ")
 }
 
-// mustHave ends the test unless a store has published and recorded these regions.
+// mustHave fails the test unless the store has published and recorded the given regions.
 func mustHave(s *storetest.Store, regions string) {
 	s.Cluster.T.Helper()
-	// Wrong regions break the rule covered, unless the test is about which split takes effect.
+	// A mismatch violates the covered rule, unless the test is about which split takes effect.
 	if s.Cluster.Rule != oneWins {
 		defer s.Cluster.Cite(covered)()
 	}
@@ -235,7 +235,7 @@ func mustHave(s *storetest.Store, regions string) {
 		"%s", recorded(s))
 }
 
-// mustNameAll ends the test unless a request fails with an EpochNotMatchError that names all
+// mustNameAll fails the test unless the request fails with an EpochNotMatchError that lists all
 // regions.
 func mustNameAll(r *storetest.Request) {
 	c := r.Store.Cluster
@@ -249,8 +249,8 @@ func mustNameAll(r *storetest.Request) {
 	c.Check(want == got, r.Name+" fails with EpochNotMatchError, which names "+want, "%s, which names %s", r, got)
 }
 
-// appendTo appends entries to the log of region 1 on the store s, and commits them. It sets their
-// indexes and terms, and sends them as store 1 would as the leader of the next term.
+// appendTo appends entries to region 1's log on store s and commits them. It sets their indexes and
+// terms and sends them as if store 1 were the leader of the next term.
 func appendTo(s *storetest.Store, entries ...raft.Entry) {
 	s.Cluster.T.Helper()
 	last := s.LogState().Last
@@ -266,7 +266,7 @@ func appendTo(s *storetest.Store, entries ...raft.Entry) {
 	s.Cluster.Run()
 }
 
-// splitEntry returns the log entry of a split that was proposed at an epoch.
+// splitEntry returns the log entry for a split proposed at the given epoch.
 func splitEntry(c *storetest.Cluster, epoch region.Epoch, regions ...command.NewRegion) raft.Entry {
 	c.T.Helper()
 	data, err := command.Encode(command.Split{Epoch: epoch, Regions: regions})
@@ -274,8 +274,8 @@ func splitEntry(c *storetest.Cluster, epoch region.Epoch, regions ...command.New
 	return raft.Entry{Data: data}
 }
 
-// vote returns a vote request for region 2, which starts at "g". from and to are the ids of the
-// candidate's and the receiver's stores. The candidate's log ends at index 99, so it is up to date.
+// vote returns a vote request for region 2, which starts at "g". from and to are the store ids of
+// the candidate and the receiver. The candidate's log ends at index 99, so it is up to date.
 func vote(kind raft.MessageType, from, to, term uint64) replica.Message {
 	m := storetest.Message(from, to, raft.Message{Type: kind, Term: term, Index: 99, LogTerm: term - 1})
 	m.RegionID = 2
@@ -286,8 +286,8 @@ func vote(kind raft.MessageType, from, to, term uint64) replica.Message {
 	return m
 }
 
-// only returns a Network that applies d to the messages of one region to one store, and delivers
-// all other messages.
+// only returns a Network that applies d to one region's messages to one store and delivers all
+// other messages.
 func only(regionID uint64, to *storetest.Store, d storetest.Delivery) func(m *replica.Message) storetest.Delivery {
 	return func(m *replica.Message) storetest.Delivery {
 		if m.RegionID == regionID && m.To.StoreID == to.ID {
@@ -297,7 +297,7 @@ func only(regionID uint64, to *storetest.Store, d storetest.Delivery) func(m *re
 	}
 }
 
-// answers returns the responses of a store to vote requests of region 2.
+// answers returns a store's responses to vote requests for region 2.
 func answers(s *storetest.Store) []replica.Message {
 	return slices.DeleteFunc(s.Cluster.SentBy(s, raft.MsgVoteResp, raft.MsgPreVoteResp), func(m replica.Message) bool {
 		return m.RegionID != 2

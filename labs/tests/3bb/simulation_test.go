@@ -1,4 +1,4 @@
-// Simulated clusters whose regions split and move between the stores.
+// Simulated clusters whose regions split and move between stores.
 
 package stage3bb_test
 
@@ -32,7 +32,7 @@ var rules = map[string]string{
 	"converge":             together.Headline(),
 }
 
-// One region splits into up to ten, while peers move and stores crash.
+// One region splits into as many as ten while peers move and stores crash.
 func TestSplitsUnderFaults(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds: 12,
@@ -43,7 +43,7 @@ func TestSplitsUnderFaults(t *testing.T) {
 	})
 }
 
-// Regions split while leaders serve reads from their leases.
+// Regions split while leaders serve lease reads.
 func TestSplitsWithLeases(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds: 8,

@@ -1,10 +1,10 @@
 // The target of a merge: how it takes over the source.
 //
-// Unless a test says otherwise, region 2 (the keys from "b" on) is the source, and region 1 is the
-// target. Tests that call newFollower play the leaders themselves: commit(s, 1, takeOver(6))
-// commits a CommitMerge in region 1, for a PrepareMerge at index 6 of region 2. The first entry of
-// each log has index 6, and the test's entries have term 7. epoch(4, 1) is ConfVer 4, Version 1.
-// The helpers are in rules_test.go.
+// Unless a test says otherwise, region 2 (the keys from "b" onward) is the source and region 1 is
+// the target. Tests that call newFollower act as the leaders themselves: commit(s, 1, takeOver(6))
+// commits a CommitMerge in region 1 for a PrepareMerge at index 6 in region 2. Each log starts at
+// index 6, and the test's entries have term 7. epoch(4, 1) means ConfVer 4, Version 1. The helpers
+// are in rules_test.go.
 
 package stage3bc_test
 
@@ -23,9 +23,9 @@ import (
 	"tinykv/raft"
 )
 
-// After a merge, the target's Version is 1 above the higher of the two Versions. PrepareMerge first
-// adds 1 to the source's Version, and that must count even if this store never receives the
-// PrepareMerge, as here. So the result is max(source+1, target) + 1.
+// After a merge, the target's Version is the higher of the two Versions plus 1. PrepareMerge first
+// adds 1 to the source's Version, and that increment must count even if, as here, the store never
+// receives the PrepareMerge. The result is therefore max(source+1, target) + 1.
 func TestVersionIsHigherThanBoth(t *testing.T) {
 	for _, tt := range []struct{ source, target, want uint64 }{
 		{source: 1, target: 1, want: 3},
@@ -44,9 +44,9 @@ func TestVersionIsHigherThanBoth(t *testing.T) {
 	}
 }
 
-// Region.Merged lists the regions that a region has taken over. After a merge, the target's list is
-// the source's list, then its own old list, and then the source's id. The list keeps the last 1024
-// ids.
+// Region.Merged lists the regions that a region has taken over. After a merge, the target's list
+// consists of the source's list, its own old list and the source's id, in that order. Only the last
+// 1024 ids are kept.
 func TestTargetNamesMergedRegions(t *testing.T) {
 	const maxMerged = 1024
 	for _, earlier := range []int{1, maxMerged - 1, maxMerged} {
@@ -65,7 +65,7 @@ func TestTargetNamesMergedRegions(t *testing.T) {
 	}
 }
 
-// shortList formats a list of ids, without the middle of a long one.
+// shortList formats a list of ids, omitting the middle of a long list.
 func shortList(ids []uint64) string {
 	if len(ids) <= 6 {
 		return fmt.Sprint(ids)
@@ -103,11 +103,11 @@ func TestStaleCommitMergeChangesNothing(t *testing.T) {
 	}
 }
 
-// A removed peer of the target may still get a CommitMerge. The peer must not merge, because its
-// store need not have the source.
+// A peer that has been removed from the target may still receive a CommitMerge. It must not merge,
+// because its store might not have the source.
 func TestRemovedPeerTakesOverNothing(t *testing.T) {
 	_, s := newFollower(t, stale, 2)
-	// Store 2 has the second of the region's peers.
+	// The region's second peer is on store 2.
 	restartWith(s, 1, func(rec *replica.Record) { rec.Region.Peers = slices.Delete(rec.Region.Peers, 1, 2) })
 	commit(s, 1, takeOver(6))
 	mustHave(s, `2 ["b", end)`)
@@ -116,7 +116,7 @@ func TestRemovedPeerTakesOverNothing(t *testing.T) {
 }
 
 // replaysDespiteLaterRemoval checks that only a removal in the log counts. A peer that skips a
-// CommitMerge in its replay can't repeat the split that follows, and its store stops.
+// CommitMerge during replay can't reapply the split that follows, and its store stops.
 func replaysDespiteLaterRemoval(t *testing.T) {
 	c, s := newFollower(t, covered, 2)
 	s.HoldJobs = simstore.Is[store.SyncData]
@@ -133,11 +133,11 @@ func replaysDespiteLaterRemoval(t *testing.T) {
 	mustHave(s, `9 ["m", end)`)
 }
 
-// The source has the entries 6 and 7 on this store, but knows only that the log is committed up to
-// 5 or 6, and its leader is gone. The CommitMerge names a PrepareMerge at index 8, which this store
-// never gets. A leader proposes PrepareMerge only if all peers have its whole log. So this store's
-// entries 6 and 7 are the committed ones, and the store must apply them. Its entry 8 is from the
-// leader of a later term, who reached no other store, and it must not be applied (Raft, figure 8).
+// On this store, the source has entries 6 and 7 but knows only that the log is committed up to 5 or
+// 6, and its leader is gone. The CommitMerge refers to a PrepareMerge at index 8, which this store
+// never receives. A leader proposes PrepareMerge only if all peers have its entire log, so this
+// store's entries 6 and 7 are the committed ones, and it must apply them. Its entry 8 came from a
+// leader in a later term that reached no other store, and must not be applied (Raft, figure 8).
 func TestSourceCatchesUpWithoutLeader(t *testing.T) {
 	for _, knownCommit := range []uint64{5, 6} {
 		_, s := newFollower(t, complete, 2)
@@ -180,7 +180,7 @@ func waitsForFirstSnapshot(t *testing.T) {
 		"region 1 waits, and region 2 commits nothing", "%s", s)
 }
 
-// waitsForInstallation checks that the target waits while the source installs a snapshot, and
+// waitsForInstallation checks that the target waits while the source is installing a snapshot and
 // merges afterwards.
 func waitsForInstallation(t *testing.T) {
 	c, leader := newCluster(t, complete, storetest.Options{Config: func(cfg *store.Config) {
@@ -188,7 +188,7 @@ func waitsForInstallation(t *testing.T) {
 		cfg.Limits.MaxLagEntries = 3
 	}})
 
-	// Store 3 falls behind the short log of region 2, and starts to install a snapshot.
+	// Store 3 falls behind region 2's short log and starts installing a snapshot.
 	s := c.Store(3)
 	c.Isolate(s)
 	for range 8 {
@@ -202,7 +202,7 @@ func waitsForInstallation(t *testing.T) {
 	jobs := storetest.Jobs[store.Install](s)
 	c.Check(len(jobs) == 1, "store 3 installs a snapshot of region 2", "%s", s)
 
-	// The other stores write once more and merge the regions.
+	// The other stores perform one more write and merge the regions.
 	putIndex := leader.LogState(2).Last.Index + 1
 	c.Logf("the network drops everything that tells store 3 that entry %d of region 2 is committed", putIndex)
 	c.Network = func(m *replica.Message) storetest.Delivery {
@@ -222,9 +222,9 @@ func waitsForInstallation(t *testing.T) {
 	mustHold(s, "a=1 b=new")
 }
 
-// On this store the source has applied the PrepareMerge at index 6, and is frozen: it serves
-// nothing. But entry 7 rolls that merge back. The CommitMerge belongs to a second PrepareMerge, at
-// index 9. So the store must first apply the write at index 8 (tikv/tikv#6460).
+// On this store, the source has applied the PrepareMerge at index 6 and is frozen: it serves no
+// requests. But entry 7 rolls that merge back. The CommitMerge belongs to a second PrepareMerge, at
+// index 9, so the store must first apply the write at index 8 (tikv/tikv#6460).
 func TestEarlierPrepareMergeDoesNotCount(t *testing.T) {
 	_, s := newFollower(t, complete, 2)
 	const knownCommit = 6
@@ -235,7 +235,7 @@ func TestEarlierPrepareMergeDoesNotCount(t *testing.T) {
 	mustHold(s, "b=between")
 }
 
-// No correct leader proposes these merges. Continuing would give some keys to two regions.
+// No correct leader would propose these merges. Continuing would assign some keys to two regions.
 func TestImpossibleCommitMergeStopsStore(t *testing.T) {
 	stops := func(s *storetest.Store, target uint64, why string) {
 		t.Helper()
@@ -262,7 +262,7 @@ func TestMergeReachesAllStores(t *testing.T) {
 		{3, 2, `1 ["", "b"), 2 ["b", end)`},
 	} {
 		c, leader := newCluster(t, covered, storetest.Options{Regions: 3})
-		// This gives region 2 another epoch, and another order of its peers.
+		// This gives region 2 a different epoch and reorders its peers.
 		c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 2), 2))
 		c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(2, 2), 2))
 		c.MustSucceed(leader.Merge(tt.source, tt.target))
@@ -286,9 +286,9 @@ func TestTargetLedElsewhereMergesAtOnce(t *testing.T) {
 	c.MustSucceed(merge)
 }
 
-// The target hibernates (gets no ticks) when the merge begins, and the network loses the target's
-// first messages. Only a leader that gets ticks repeats messages, so the merge ends only if the
-// target has woken up.
+// The target is hibernating (not being ticked) when the merge begins, and the network drops the
+// target's first messages. A leader resends messages only when it is ticked, so the merge completes
+// only if the target has woken up.
 func TestHibernatingTargetWakesUp(t *testing.T) {
 	c, leader := newCluster(t, ends, storetest.Options{Config: func(cfg *store.Config) { cfg.HibernateTicks = 5 }})
 	c.Tick(20)
@@ -302,7 +302,7 @@ func TestHibernatingTargetWakesUp(t *testing.T) {
 }
 
 // The leader (store 1) or a follower (store 2) crashes before each of its effects in turn. Its disk
-// then has the whole merge or nothing of it, and in the end all stores agree.
+// then has either all of the merge or none of it, and all stores eventually agree.
 func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
 		create := func() (*storetest.Cluster, *storetest.Store) {
@@ -321,11 +321,11 @@ func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 				`exactly one region has recorded the key "b"`,
 				"%+v and %+v", source, target)
 
-			c.Tick(15, s) // so that the election timeouts of the stores end at different times
+			c.Tick(15, s) // so that the stores' election timeouts expire at different times
 			c.Tick(5, c.Store(3))
 			c.Tick(40)
 			for _, other := range c.Stores {
-				other.Put("bb", "3") // one of them leads
+				other.Put("bb", "3") // one of them is the leader
 			}
 			c.Tick(2)
 			for _, other := range c.Stores {
@@ -339,7 +339,7 @@ func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 }
 
 // mergesOtherwise checks that a CommitMerge merges the regions on a fresh store, where nothing
-// prevents the merge. Code that ignores every merge would pass the tests of when a merge has no
+// prevents it. Code that ignores every merge would pass the tests that expect a merge to have no
 // effect.
 func mergesOtherwise(t *testing.T) {
 	t.Helper()

@@ -1,9 +1,9 @@
 // The source of a merge: when its leader proposes PrepareMerge, and how that command freezes it. A
 // frozen region serves no requests until the merge ends.
 //
-// leader.Merge(2, 1) merges region 2, the source, into region 1, the target. epoch(2, 1) is ConfVer
-// 2, Version 1, and an applied PrepareMerge adds 1 to both. lose(1, 1, 2, 3) loses the messages of
-// region 1 to the stores 1, 2 and 3, so the target can't commit and the source stays frozen. The
+// leader.Merge(2, 1) merges region 2, the source, into region 1, the target. epoch(2, 1) means
+// ConfVer 2, Version 1, and applying a PrepareMerge adds 1 to both. lose(1, 1, 2, 3) drops region
+// 1's messages to stores 1, 2 and 3, so the target can't commit and the source stays frozen. The
 // helpers are in rules_test.go.
 
 package stage3bc_test
@@ -19,7 +19,7 @@ import (
 	"tinykv/raft"
 )
 
-// The target must be the source's left neighbour, and have its peers on the same stores.
+// The target must be the source's left neighbour and have its peers on the same stores.
 func TestImpossibleMergesAreRefused(t *testing.T) {
 	refused := func(leader *storetest.Store, source, target uint64, why string) {
 		t.Helper()
@@ -47,7 +47,7 @@ func TestImpossibleMergesAreRefused(t *testing.T) {
 	refused(leader, 2, 1, "both have two peers, but on different stores")
 }
 
-// The leader refuses a merge while a peer lacks an entry of its log.
+// The leader rejects a merge while any peer is missing one of its log entries.
 func TestMergeNeedsWholeLogOnAllPeers(t *testing.T) {
 	// The peer on store 3, a voter or a learner, misses a write.
 	for _, role := range []raft.ConfChangeType{raft.ConfChangeAddNode, raft.ConfChangeAddLearner} {
@@ -65,7 +65,7 @@ func TestMergeNeedsWholeLogOnAllPeers(t *testing.T) {
 	mustFail[*region.BusyError](leader.Merge(2, 1))
 }
 
-// No vote request arrives, so the region that was split from the source commits nothing.
+// Vote requests are dropped, so the region split off from the source commits nothing.
 func TestMergeWaitsForTheLastSplit(t *testing.T) {
 	c, leader := newCluster(t, settled, storetest.Options{})
 	c.Network = storetest.DropTypes(raft.MsgPreVote, raft.MsgVote)
@@ -80,8 +80,8 @@ func TestMergeDuringLeadershipTransferIsRefused(t *testing.T) {
 	mustFail[*region.BusyError](leader.Merge(2, 1))
 }
 
-// Once PrepareMerge is sent, the other stores may complete the merge and change the source's keys
-// before the leader hears from them. So the leader must give up its lease first.
+// Once PrepareMerge is sent, the other stores may complete the merge and modify the source's keys
+// before the leader hears from them, so the leader must give up its lease first.
 func TestLeaseEndsBeforePrepareMergeIsSent(t *testing.T) {
 	c, leader := newCluster(t, leaseEnds,
 		storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
@@ -98,21 +98,21 @@ func TestLeaseEndsBeforePrepareMergeIsSent(t *testing.T) {
 	c.Check(sent, "store 1 sends PrepareMerge", "it sends no entries")
 }
 
-// PrepareMerge freezes the source only if the source has the command's epoch and is not in a joint
-// configuration.
+// PrepareMerge freezes the source only if the source is at the command's epoch and is not in a
+// joint configuration.
 func TestStalePrepareMergeChangesNothing(t *testing.T) {
 	_, s := newFollower(t, stale, 2)
-	// First ConfVer differs, and then Version.
+	// First ConfVer differs, then Version.
 	restartWith(s, 2, func(rec *replica.Record) { rec.Region.Epoch = epoch(2, 2) })
 	commit(s, 2, prepare(epoch(1, 2)), prepare(epoch(2, 1)))
 	mustBe(s, epoch(2, 2), wantNotFrozen)
 
-	// The epoch fits, but the configuration is joint.
+	// The epoch matches, but the configuration is joint.
 	restartWith(s, 2, func(rec *replica.Record) { rec.ConfState.VotersOutgoing = []uint64{21, 22} })
 	commit(s, 2, prepare(epoch(2, 2)))
 	mustBe(s, epoch(2, 2), wantNotFrozen)
 
-	// Nothing is in the way.
+	// Nothing prevents the merge.
 	restartWith(s, 2, func(rec *replica.Record) { rec.ConfState.VotersOutgoing = nil })
 	commit(s, 2, prepare(epoch(2, 2)))
 	s.Cluster.Rule = frozen
@@ -132,7 +132,7 @@ func TestFrozenSourceRefusesRequests(t *testing.T) {
 	merge := leader.Merge(2, 1)
 	c.Run()
 	c.MustWait(merge, "region 1 has no quorum")
-	// The second round checks the same after a restart.
+	// The second round repeats the checks after a restart.
 	for range 2 {
 		mustFail[*region.BusyError](leader.Put("b", "3"))
 		mustFail[*region.BusyError](leader.Read("b"))
@@ -141,7 +141,7 @@ func TestFrozenSourceRefusesRequests(t *testing.T) {
 		c.Campaign(leader.ID, 2)
 	}
 
-	// When the target has a quorum again, the merge ends, and the target serves the key.
+	// Once the target regains a quorum, the merge completes and the target serves the key.
 	c.Rule = ends
 	c.Heal()
 	c.Campaign(leader.ID, 1)

@@ -1,9 +1,9 @@
 // Merges that can never be committed, and merges that only appear to have failed.
 //
-// Region 2 is the source and region 1 the target. epoch(2, 3) is ConfVer 2, Version 3. The source
-// starts at 1/1, has 2/2 after PrepareMerge, and 2/3 after RollbackMerge. Between the two commands
-// it is frozen, and serves no requests. lose(1, 1) loses the messages of region 1 to store 1. The
-// helpers are in rules_test.go.
+// Region 2 is the source and region 1 the target. epoch(2, 3) means ConfVer 2, Version 3. The
+// source starts at 1/1 and moves to 2/2 after PrepareMerge and 2/3 after RollbackMerge. Between the
+// two commands it is frozen and serves no requests. lose(1, 1) drops region 1's messages to
+// store 1. The helpers are in rules_test.go.
 
 package stage3bc_test
 
@@ -20,8 +20,9 @@ import (
 	"tinykv/raft"
 )
 
-// Two leaders may propose the same rollback, and another merge may begin between the two entries.
-// So a RollbackMerge ends only the merge whose PrepareMerge it names, here the entry at index 6.
+// Two leaders may propose the same rollback, and another merge may begin between the two entries. A
+// RollbackMerge therefore ends only the merge whose PrepareMerge it refers to, here the entry at
+// index 6.
 func TestRollbackEndsOnlyItsOwnMerge(t *testing.T) {
 	_, s := newFollower(t, stale, 2)
 	rollback := command.RollbackMerge{Index: 6, Term: 7}
@@ -31,9 +32,9 @@ func TestRollbackEndsOnlyItsOwnMerge(t *testing.T) {
 	mustBe(s, epoch(3, 4), wantFrozen)
 }
 
-// The target's epoch changes right after the merge was requested for its old epoch: by a split, by
-// a membership change, or by a merge of its own. The merge is rolled back, and all keys are served
-// again.
+// Right after a merge is requested at the target's old epoch, that epoch changes because of a
+// split, a membership change or the target's own merge. The requested merge is rolled back, and all
+// keys are served again.
 func TestMergeIsRolledBackIfTargetChanges(t *testing.T) {
 	for _, change := range []func(leader *storetest.Store){
 		func(leader *storetest.Store) { leader.Split(1, "am") },
@@ -50,7 +51,7 @@ func TestMergeIsRolledBackIfTargetChanges(t *testing.T) {
 		mustBe(c.Store(2), epoch(2, 3), wantNotFrozen)
 	}
 
-	// Region 2 is the source of one merge, and the target of another one.
+	// Region 2 is the source of one merge and the target of another.
 	c, leader := newCluster(t, ends, storetest.Options{Regions: 3})
 	earlier, later := leader.Merge(2, 1), leader.Merge(3, 2)
 	c.MustSucceed(earlier)
@@ -59,10 +60,10 @@ func TestMergeIsRolledBackIfTargetChanges(t *testing.T) {
 	leader.MustPut("c", "3")
 }
 
-// Store 2 misses a membership change of the target, and then becomes the leader of the frozen
-// source. On store 2, the target's epoch is older than the one that the PrepareMerge expects. That
-// doesn't mean that the merge has failed, so store 2 must wait. The merge succeeds when the
-// target's messages arrive again.
+// Store 2 misses a membership change in the target and then becomes leader of the frozen source. On
+// store 2, the target's epoch is older than the PrepareMerge expects. That doesn't mean the merge
+// has failed, so store 2 must wait. The merge succeeds once the target's messages are delivered
+// again.
 func TestSourceWaitsForLaggingTarget(t *testing.T) {
 	c, leader := newCluster(t, decided, storetest.Options{})
 	c.Network = lose(1, 2)
@@ -81,8 +82,8 @@ func TestSourceWaitsForLaggingTarget(t *testing.T) {
 	mustHaveMerged(next, `1 ["", end)`)
 }
 
-// mustWaitAsLeader ends the test unless region 2 is still frozen, and the store has not tried to
-// transfer its leadership.
+// mustWaitAsLeader fails the test unless region 2 is still frozen and the store has not tried to
+// transfer leadership.
 func mustWaitAsLeader(s *storetest.Store) {
 	s.Cluster.T.Helper()
 	mustBe(s, epoch(2, 2), wantFrozen)
@@ -90,9 +91,9 @@ func mustWaitAsLeader(s *storetest.Store) {
 		"it transfers its leadership")
 }
 
-// withoutTarget returns the leader of region 2, which is frozen. Its store has only a tombstone of
-// the target, with a newer epoch. The argument merged lists the regions that the target had taken
-// over, as the tombstone records them.
+// withoutTarget returns the leader of region 2, which is frozen. Its store has only a tombstone for
+// the target, with a newer epoch. merged lists the regions the target had taken over, as recorded
+// in the tombstone.
 func withoutTarget(t *testing.T, merged ...uint64) *storetest.Store {
 	t.Helper()
 	c, s := newFollower(t, decided, 2)
@@ -109,17 +110,19 @@ func withoutTarget(t *testing.T, merged ...uint64) *storetest.Store {
 	return c.Campaign(2, 2)
 }
 
-// A newer epoch of the target doesn't prove that the merge has failed: the target's epoch also
-// grows when it takes over this very source (tikv/tikv#6584). So the leader rolls the merge back
-// only if the target's Merged doesn't list region 2. Region 7 stands for some other region.
+// A newer target epoch doesn't prove that the merge has failed, because the target's epoch also
+// advances when it takes over this same source (tikv/tikv#6584). The leader therefore rolls the
+// merge back only if the target's Merged doesn't list region 2. Region 7 stands for some other
+// region.
 func TestCommittedMergeIsNotRolledBack(t *testing.T) {
 	mustWaitAsLeader(withoutTarget(t, 2, 7))
 	mustBe(withoutTarget(t, 7), epoch(2, 3), wantNotFrozen)
 }
 
-// The store can't read the target's tombstone. It must stop, and not guess how the merge has ended.
+// The store can't read the target's tombstone. It must stop rather than guess the outcome of the
+// merge.
 func TestUnreadableTombstoneStopsStore(t *testing.T) {
-	mustBe(withoutTarget(t, 7), epoch(2, 3), wantNotFrozen) // a readable tombstone decides the merge
+	mustBe(withoutTarget(t, 7), epoch(2, 3), wantNotFrozen) // a readable tombstone decides the outcome
 	s := withoutTarget(t, 2)
 	s.MayFail = true
 	s.Cluster.Logf("from now on, store 2 can't read its data from disk")
@@ -128,9 +131,9 @@ func TestUnreadableTombstoneStopsStore(t *testing.T) {
 	s.Cluster.Check(errors.Is(s.Err, s.Data.FailRead), "store 2 stops with the disk error", "error: %v", s.Err)
 }
 
-// Store 1 learns from the scheduler that its peer of the target was removed, but not whether the
-// merge was committed before. So store 1 can't decide the merge, and must hand the source's
-// leadership to another store.
+// Store 1 learns from the scheduler that its peer was removed from the target, but not whether the
+// merge was committed first. It can't decide the outcome, so it must transfer leadership of the
+// source to another store.
 func TestAnotherStoreDecidesIfTargetIsGone(t *testing.T) {
 	c, leader := newCluster(t, ends, storetest.Options{})
 	other := c.Store(2)

@@ -20,7 +20,7 @@ import (
 	"tinykv/raft"
 )
 
-// The rules of the handout 3bc.
+// The rules from handout 3bc.
 var (
 	possible = explain.Rule{ID: "INV-3bc.1",
 		Says: "the leader proposes a merge only into the left neighbour, on the same stores, " +
@@ -50,18 +50,18 @@ var (
 		Says: "a region is merged away only when each region from its last split has committed an entry"}
 )
 
-// separate is what ranges returns while regions 1 and 2 are not merged.
+// separate is what ranges returns when regions 1 and 2 have not been merged.
 const separate = `1 ["", "b"), 2 ["b", end)`
 
-// first is the epoch with which all regions start.
+// first is the initial epoch of every region.
 var first = epoch(1, 1)
 
 func epoch(confVer, version uint64) region.Epoch {
 	return region.Epoch{ConfVer: confVer, Version: version}
 }
 
-// newCluster returns a cluster with at least two regions, which store 1 leads. Region 1 has a=1,
-// and region 2 has b=2.
+// newCluster returns a cluster with at least two regions, all led by store 1. Region 1 holds a=1
+// and region 2 holds b=2.
 func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	o.Rule = rule
@@ -74,8 +74,8 @@ func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) (*storetes
 	return c, leader
 }
 
-// newFollower starts a cluster with the given number of regions, without leaders and without a
-// working network, and returns store 2. The test plays the leaders: see commit.
+// newFollower starts a cluster with the given number of regions, no leaders and no working network,
+// and returns store 2. The test acts as the leaders; see commit.
 func newFollower(t *testing.T, rule explain.Rule, regions int) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c := storetest.New(t, storetest.Options{Rule: rule, Regions: regions})
@@ -84,17 +84,16 @@ func newFollower(t *testing.T, rule explain.Rule, regions int) (*storetest.Clust
 	return c, c.Store(2)
 }
 
-// commit appends commands to a follower's log of a region, in term 7, and commits them. The first
-// entry of a log has index 6.
+// commit appends commands to a region's log on a follower, in term 7, and commits them. Each log
+// starts at index 6.
 func commit(s *storetest.Store, regionID uint64, commands ...command.Command) {
 	s.Cluster.T.Helper()
 	replicate(s, regionID, s.LogState(regionID).Last.Index+uint64(len(commands)), commands...)
-	replicate(s, regionID, s.LogState(regionID).Last.Index) // in place of the next heartbeat
+	replicate(s, regionID, s.LogState(regionID).Last.Index) // acts as the next heartbeat
 }
 
-// replicate delivers an append of store 1, as the leader of term 7, to the follower s. The commands
-// follow the last entry of the region's log, and the argument committed is the append's commit
-// index.
+// replicate delivers an append to follower s from store 1, acting as the leader of term 7. The
+// commands follow the last entry in the region's log, and committed is the append's commit index.
 func replicate(s *storetest.Store, regionID, committed uint64, commands ...command.Command) {
 	c := s.Cluster
 	last := s.LogState(regionID).Last
@@ -124,18 +123,18 @@ func fromLeader(s *storetest.Store, regionID uint64, m raft.Message) replica.Mes
 	return replica.Message{RegionID: regionID, From: from, To: to, Epoch: first, Raft: m}
 }
 
-// prepare returns the command that prepares region 2, at an epoch, for a merge into region 1.
+// prepare returns the command that prepares region 2, at epoch e, to merge into region 1.
 func prepare(e region.Epoch) command.PrepareMerge {
 	return command.PrepareMerge{Epoch: e, Target: 1, TargetEpoch: first}
 }
 
-// takeOver returns the command by which a target takes over region 2. The argument is the index of
-// the PrepareMerge in the log of region 2.
+// takeOver returns the command that makes a target take over region 2. index is the index of the
+// PrepareMerge in region 2's log.
 func takeOver(index uint64) command.CommitMerge {
 	return command.CommitMerge{Epoch: first, Source: 2, Index: index, Term: 7}
 }
 
-// put returns a command that writes one pair, proposed at the epoch e.
+// put returns a command that writes one key-value pair, proposed at epoch e.
 func put(e region.Epoch, key, value string) command.Write {
 	return command.Write{Epoch: e, Batch: storetest.PutBatch(key, value)}
 }
@@ -151,7 +150,7 @@ func record(s *storetest.Store, regionID uint64) replica.Record {
 	return rec
 }
 
-// restartWith changes the record of a region on the disk, and restarts the store.
+// restartWith modifies a region's record on disk and restarts the store.
 func restartWith(s *storetest.Store, regionID uint64, change func(rec *replica.Record)) {
 	s.Cluster.T.Helper()
 	rec := record(s, regionID)
@@ -164,8 +163,7 @@ func restartWith(s *storetest.Store, regionID uint64, change func(rec *replica.R
 	s.Cluster.Run()
 }
 
-// ranges returns the regions that a store has published, in the order of their ids:
-// `1 ["", "b"), 2 ["b", end)`.
+// ranges returns the regions a store has published, ordered by id: `1 ["", "b"), 2 ["b", end)`.
 func ranges(s *storetest.Store) string {
 	var all []string
 	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
@@ -176,8 +174,8 @@ func ranges(s *storetest.Store) string {
 	return strings.Join(all, ", ")
 }
 
-// mustHave ends the test unless a store has exactly these regions. If an expected merge is missing
-// altogether, the failure cites the rule that says when a store merges.
+// mustHave fails the test unless the store has exactly the given regions. If an expected merge
+// didn't happen at all, the failure cites the rule that says when a store merges.
 func mustHave(s *storetest.Store, want string) {
 	s.Cluster.T.Helper()
 	got := ranges(s)
@@ -190,8 +188,8 @@ func mustHave(s *storetest.Store, want string) {
 	s.Cluster.Check(got == want, fmt.Sprintf("store %d has regions %s", s.ID, want), "%s", got)
 }
 
-// mustHaveMerged is mustHave after a merge that has succeeded. Wrong regions then break the rule of
-// the merge's result, whichever rule the test is about.
+// mustHaveMerged is like mustHave, for use after a successful merge. A mismatch then violates the
+// rule about the merge's result, whichever rule the test is about.
 func mustHaveMerged(s *storetest.Store, want string) {
 	s.Cluster.T.Helper()
 	rule := s.Cluster.Rule
@@ -200,21 +198,21 @@ func mustHaveMerged(s *storetest.Store, want string) {
 	s.Cluster.Rule = rule
 }
 
-// mustHold ends the test unless a store has exactly these pairs.
+// mustHold fails the test unless the store has exactly the given key-value pairs.
 func mustHold(s *storetest.Store, want string) {
 	s.Cluster.T.Helper()
 	s.Cluster.Check(s.Pairs() == "default: "+want, fmt.Sprintf("store %d has the pairs %s", s.ID, want), "%q",
 		s.Pairs())
 }
 
-// The values of the last argument of mustBe.
+// Values for the last argument to mustBe.
 const (
 	wantFrozen    = true
 	wantNotFrozen = false
 )
 
-// mustBe ends the test unless a store has published and recorded region 2 with this epoch, and as
-// frozen or not.
+// mustBe fails the test unless the store has published and recorded region 2 with the given epoch
+// and frozen state.
 func mustBe(s *storetest.Store, e region.Epoch, isFrozen bool) {
 	s.Cluster.T.Helper()
 	rec := record(s, 2)
@@ -226,7 +224,7 @@ func mustBe(s *storetest.Store, e region.Epoch, isFrozen bool) {
 		s.View(2).Region.Epoch, rec.Region.Epoch, rec.ConfState.Voters, rec.Merging)
 }
 
-// mustFail calls Run, and ends the test unless the request has failed with an E.
+// mustFail calls Run and fails the test unless the request has failed with an error of type E.
 func mustFail[E error](r *storetest.Request) E {
 	c := r.Store.Cluster
 	c.T.Helper()
@@ -236,7 +234,7 @@ func mustFail[E error](r *storetest.Request) E {
 	return err
 }
 
-// lose returns a Network that loses the messages of a region to the given stores.
+// lose returns a Network that drops a region's messages to the given stores.
 func lose(regionID uint64, to ...uint64) func(m *replica.Message) storetest.Delivery {
 	return func(m *replica.Message) storetest.Delivery {
 		if m.RegionID == regionID && slices.Contains(to, m.To.StoreID) {

@@ -24,8 +24,7 @@ var rules = map[string]string{
 	"":               together.Headline(),
 }
 
-// Merges are committed and rolled back, while stores crash and leaders serve reads from their
-// leases.
+// Merges are committed and rolled back while stores crash and leaders serve lease reads.
 func TestMergesUnderFaults(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds: 8,

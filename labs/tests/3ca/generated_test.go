@@ -2,7 +2,7 @@
 // regions with a model: a plain map of the heartbeats that the view should have kept.
 //
 // A few of the generated cases are "large". explain.Grows and Case.Scale increase a count in a
-// large case, and add 0 in any other case. The notation of heartbeats is in harness_test.go.
+// large case and add 0 otherwise. See harness_test.go for the heartbeat notation.
 
 package stage3ca_test
 
@@ -22,19 +22,19 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// bounds are the keys at which regions begin and end, in their order. Some are prefixes of others.
-// "g" has very close neighbours: "f\xff\xff" is shortly before it, and "g\x00" is the next key
-// after it.
+// bounds are the keys at which regions begin and end, in order. Some are prefixes of others. "g"
+// has very close neighbours: "f\xff\xff" sorts just before it, and "g\x00" is its immediate
+// successor.
 var bounds = []string{"", "a", "f\xff\xff", "g", "g\x00", "t", "tt"}
 
-// The view gets heartbeats of any kind, also heartbeats that no correct store sends.
+// The view receives all kinds of heartbeats, including ones that no correct store would send.
 func TestGeneratedHeartbeats(t *testing.T) {
 	explain.Generate(t, "3ca", 200, func(c *explain.Case) {
 		m := newModel(c)
 		sent := []cluster.RegionInfo{m.view[1]}
 		sent = append(sent, m.fill(c)...)
 		for range c.Steps(25) {
-			// Most heartbeats differ little from an earlier one, or from the view.
+			// Most heartbeats differ only slightly from an earlier one or from the view.
 			info := explain.Pick(c, sent...)
 			if known, ok := m.view[info.Region.ID]; ok && !c.OneIn(3) {
 				info = known
@@ -54,15 +54,15 @@ func (m *model) vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInf
 	bounds := m.bounds
 	stores := m.stores
 	switch c.IntN(10) {
-	case 0: // another size
+	case 0: // a different size
 		info.ApproximateSize = explain.Pick[uint64](c, 0, 1, 10, 1<<33)
-	case 1: // another term and leader
+	case 1: // a different term and leader
 		info.Term = uint64(4 + c.IntN(3))
 		peersOrNone := append(slices.Clone(r.Peers), region.Peer{})
 		info.Leader = explain.Pick(c, peersOrNone...)
 	case 2: // any epoch
 		r.Epoch = region.Epoch{ConfVer: uint64(1 + c.IntN(4)), Version: uint64(1 + c.IntN(6))}
-	case 3: // other peers, usually with a new ConfVer
+	case 3: // different peers, usually with a new ConfVer
 		if !c.OneIn(4) {
 			r.Epoch.ConfVer++
 		}
@@ -71,19 +71,19 @@ func (m *model) vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInf
 			info.Leader = r.Peers[0]
 		}
 	case 4:
-		r.Peers = slices.Concat(r.Peers[1:], r.Peers[:1]) // the same peers in another order
-	case 5: // other learners, pending peers or down peers
+		r.Peers = slices.Concat(r.Peers[1:], r.Peers[:1]) // the same peers in a different order
+	case 5: // different learners, pending peers or down peers
 		list := explain.Pick(c, &info.Learners, &info.Pending, &info.Down)
 		*list = explain.Pick(c, nil, []uint64{r.Peers[0].ID})
 		info.ApproximateKeys = uint64(c.IntN(2))
-	case 6, 7: // another region id, with another range
+	case 6, 7: // a different region id and range
 		r.ID = uint64(1 + c.IntN(5))
 		fallthrough
-	default: // another range, usually with a new Version
+	default: // a different range, usually with a new Version
 		r.Epoch.Version += explain.Pick[uint64](c, 1, 0, 1, 2)
 		from := c.IntN(len(bounds))
 		to := min(from+explain.Pick(c, 1, 1, 2, 3, 7), len(bounds))
-		end := "" // after the last bound, the range is open
+		end := "" // past the last bound, the range is open-ended
 		if to < len(bounds) {
 			end = bounds[to]
 		}
@@ -92,7 +92,7 @@ func (m *model) vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInf
 	return info
 }
 
-// drawPeers draws peers on consecutive stores. A store may get either of two peer ids. For store 3
+// drawPeers draws peers on consecutive stores. Each store has two possible peer ids: for store 3,
 // they are 13 and 23.
 func drawPeers(c *explain.Case, stores int) (peers []region.Peer) {
 	first := c.IntN(stores)
@@ -105,16 +105,17 @@ func drawPeers(c *explain.Case, stores int) (peers []region.Peer) {
 	return peers
 }
 
-// Regions split, merge and change their members as real ones do. Their heartbeats arrive late,
-// twice or never. In the end each region reports its current state, and then the view must be
+// Regions split, merge and change membership as real ones do. Their heartbeats arrive late, twice
+// or not at all. Finally, each region reports its current state, after which the view must be
 // correct.
 func TestGeneratedHistoriesConverge(t *testing.T) {
 	explain.Generate(t, "3ca", 100, func(c *explain.Case) {
 		m := newModel(c)
-		truth := m.Regions()          // the regions as they really are, in key order
-		states := slices.Clone(truth) // every state that a region has ever had
+		truth := m.Regions()          // the actual regions, in key order
+		states := slices.Clone(truth) // every state any region has ever had
 		for step := range c.Steps(30) {
-			// Each step either delivers a heartbeat of any state, or changes a real region.
+			// Each step either delivers a heartbeat for an arbitrary state or changes an actual
+			// region.
 			if c.OneIn(2) {
 				r := explain.Pick(c, states...)
 				m.deliver(cluster.RegionInfo{
@@ -142,8 +143,8 @@ func TestGeneratedHistoriesConverge(t *testing.T) {
 	})
 }
 
-// change splits the first region, merges it with the second, or changes its members. It returns the
-// results, and how many regions they replace. The caller passes an id that no region has yet.
+// change splits the first region, merges it with the second, or changes its membership. It returns
+// the resulting regions and how many regions they replace. The caller passes an unused region id.
 func change(c *explain.Case, regions []region.Region, id uint64) ([]region.Region, int) {
 	r := regions[0]
 	at := []byte(explain.Pick(c, bounds...))
@@ -169,11 +170,11 @@ func change(c *explain.Case, regions []region.Region, id uint64) ([]region.Regio
 	return []region.Region{r}, 1
 }
 
-// model is a view under test, and the heartbeats that it should have kept.
+// model holds the view under test and the heartbeats it should have kept.
 type model struct {
 	*harness
 	view   map[uint64]cluster.RegionInfo // what the view should hold, by region id
-	bounds []string                      // the package's bounds, and more in a large case
+	bounds []string                      // the package-level bounds, plus more in a large case
 	stores int                           // the number of stores
 }
 
@@ -187,8 +188,8 @@ func newModel(c *explain.Case) *model {
 	}
 }
 
-// fill gives a large case more stores, and many regions between the bounds g and t. It returns the
-// heartbeats of some of them.
+// fill adds more stores to a large case, and many regions between the bounds g and t. It returns
+// heartbeats for some of those regions.
 func (m *model) fill(c *explain.Case) (some []cluster.RegionInfo) {
 	n := explain.Grows(c, 20, 70, 270, 1100, 70, 20)
 	if n == 0 {
@@ -232,7 +233,7 @@ func (m *model) fill(c *explain.Case) (some []cluster.RegionInfo) {
 	return some
 }
 
-// within returns the regions of the model that overlap keys, in key order.
+// within returns the model's regions that overlap keys, in key order.
 func (m *model) within(keys region.Range) []cluster.RegionInfo {
 	all := slices.SortedFunc(maps.Values(m.view), func(a, b cluster.RegionInfo) int {
 		return bytes.Compare(a.Region.Range.Start, b.Region.Range.Start)
@@ -240,9 +241,9 @@ func (m *model) within(keys region.Range) []cluster.RegionInfo {
 	return slices.DeleteFunc(all, func(info cluster.RegionInfo) bool { return !info.Region.Range.Overlaps(keys) })
 }
 
-// predict says what the view must do with a heartbeat. If refusals is nil, the view must accept the
-// heartbeat, and its result must equal want. Otherwise the view must return one of the refusals.
-// predict also sets m.Rule to the rule that decides.
+// predict returns what the view must do with a heartbeat. If refusals is nil, the view must accept
+// the heartbeat, and its result must equal want. Otherwise the view must return one of the
+// refusals. predict also sets m.Rule to the rule that applies.
 func (m *model) predict(info cluster.RegionInfo) (want cluster.HeartbeatResult, refusals []string) {
 	r := info.Region
 	old, known := m.view[r.ID]
@@ -251,8 +252,8 @@ func (m *model) predict(info cluster.RegionInfo) (want cluster.HeartbeatResult, 
 		Leader: !known || info.Leader != old.Leader,
 	}
 
-	// The heartbeat replaces the other regions that it overlaps, unless one of them has the same or
-	// a higher Version.
+	// The heartbeat replaces any other regions it overlaps, unless one of them has an equal or
+	// higher Version.
 	m.Rule = newest
 	for _, other := range m.within(r.Range) {
 		if o := other.Region; o.ID != r.ID {
@@ -275,7 +276,7 @@ func (m *model) predict(info cluster.RegionInfo) (want cluster.HeartbeatResult, 
 		refusals = []string{"stale"}
 	case contradicts(r, old.Region):
 		m.Rule = consistent
-		refusals = append(refusals, "invalid") // if it is also stale, either error is right
+		refusals = append(refusals, "invalid") // if it is also stale, either error is correct
 	}
 	return want, refusals
 }
@@ -291,7 +292,7 @@ func contradicts(a, b region.Region) bool {
 	return a.Epoch.ConfVer == b.Epoch.ConfVer && !slices.Equal(peersOfA, peersOfB)
 }
 
-// deliver delivers a heartbeat to the view and the model, and compares them.
+// deliver sends a heartbeat to both the view and the model, then compares the two.
 func (m *model) deliver(info cluster.RegionInfo) {
 	want, refusals := m.predict(info)
 
@@ -310,7 +311,7 @@ func (m *model) deliver(info cluster.RegionInfo) {
 	}
 
 	allKeys := region.Range{}
-	const noLimit = 9999 // more than any case has regions
+	const noLimit = 9999 // exceeds the region count in every case
 	m.same(m.within(allKeys), m.ScanRegions(allKeys, noLimit), "the view")
 	m.Rule = reported
 	if refusals == nil {
@@ -323,7 +324,7 @@ func (m *model) deliver(info cluster.RegionInfo) {
 // checkLookups compares the results of the view's lookups with the model.
 func (m *model) checkLookups(c *explain.Case) {
 	m.Rule = found
-	// one turns the results of a lookup into a list with one region or none.
+	// one converts a lookup result to a list of at most one region.
 	one := func(info cluster.RegionInfo, ok bool) []cluster.RegionInfo {
 		if !ok {
 			return nil
@@ -331,7 +332,7 @@ func (m *model) checkLookups(c *explain.Case) {
 		return []cluster.RegionInfo{info}
 	}
 
-	// vary uses the region ids 1 to 5.
+	// vary uses region ids 1 to 5.
 	for id := range uint64(6) {
 		info, ok := m.view[id]
 		m.same(one(info, ok), one(m.RegionByID(id)), "RegionByID(%d)", id)
@@ -351,21 +352,21 @@ func (m *model) checkLookups(c *explain.Case) {
 	keys := region.Range{Start: at, End: m.drawKey(c)}
 	limit := c.Scale(explain.Pick(c, 9, 1, 2, 3, 0, -1), 1100)
 	if c.OneIn(8) {
-		limit = math.MaxInt // a store that wants all regions of a range passes this
+		limit = math.MaxInt // what a store passes to get all regions in a range
 	}
 	want := m.within(keys)
 	want = want[:max(0, min(limit, len(want)))]
 	m.same(want, m.ScanRegions(keys, limit), "ScanRegions(%q to %q, limit %d)", keys.Start, keys.End, limit)
 }
 
-// drawKey draws a bound, or a key shortly after one.
+// drawKey draws a bound or a key just after one.
 func (m *model) drawKey(c *explain.Case) []byte {
 	bound := explain.Pick(c, m.bounds...)
 	suffix := explain.Pick(c, "", "", "\x00", "\xff")
 	return []byte(bound + suffix)
 }
 
-// endingAt returns the regions of the model that end at a key. An open end doesn't count.
+// endingAt returns the model's regions that end at key. An open end doesn't count.
 func (m *model) endingAt(key []byte) (infos []cluster.RegionInfo) {
 	for _, info := range m.view {
 		end := info.Region.Range.End
@@ -376,7 +377,7 @@ func (m *model) endingAt(key []byte) (infos []cluster.RegionInfo) {
 	return infos
 }
 
-// checkLoads compares the load of each store with the sums over the model's regions.
+// checkLoads compares each store's load with the sums over the model's regions.
 func (m *model) checkLoads() {
 	m.Rule = loads
 	for _, s := range m.Stores() {
@@ -396,8 +397,7 @@ func (m *model) checkLoads() {
 	}
 }
 
-// same checks the regions that a call has returned. The arguments call and args describe that call,
-// as in fmt.Sprintf.
+// same checks the regions returned by a call. call and args describe the call, as in fmt.Sprintf.
 func (m *model) same(want, got []cluster.RegionInfo, call string, args ...any) {
 	if len(want)+len(got) == 0 || reflect.DeepEqual(want, got) {
 		return

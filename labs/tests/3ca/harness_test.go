@@ -1,9 +1,9 @@
-// Package stage3ca_test grades exercise 3ca: the scheduler's view of the regions, from heartbeats
-// that arrive late, twice and in any order.
+// Package stage3ca_test grades exercise 3ca: the scheduler's view of the regions, built from
+// heartbeats that arrive late, twice and in any order.
 //
-// A heartbeat is written as "2 g-p 1/3 21,22 21 5": region 2 has the keys from g to p, the epoch
-// 1/3 (ConfVer/Version), the peers 21 and 22, of which 21 leads in term 5. A dot is an open end of
-// the key space. The last digit of a peer is its store.
+// A heartbeat is written as "2 g-p 1/3 21,22 21 5": region 2 covers the keys from g to p and has
+// epoch 1/3 (ConfVer/Version) and peers 21 and 22, with 21 as the leader in term 5. A dot marks an
+// open end of the key space. The last digit of a peer id is its store.
 package stage3ca_test
 
 import (
@@ -18,7 +18,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// The rules of the handout 3ca.
+// The rules from handout 3ca.
 var (
 	newest = explain.Rule{ID: "INV-3ca.1",
 		Says: "the view keeps the newest state of a region: epoch first, then term"}
@@ -38,7 +38,7 @@ var (
 		Says: "a lookup among 100,000 regions costs only a binary search"}
 )
 
-// harness is a scheduler's view under test.
+// harness wraps the scheduler view under test.
 type harness struct {
 	explain.History
 	*cluster.Cluster
@@ -47,7 +47,7 @@ type harness struct {
 // stores is the number of stores in a new harness.
 const stores = 4
 
-// newHarness returns a cluster with the stores 1 to 4 and region 1, whose peer is 11.
+// newHarness returns a cluster with stores 1 to 4 and region 1, whose only peer is 11.
 func newHarness(t testing.TB, rule explain.Rule) *harness {
 	t.Helper()
 	h := &harness{History: explain.History{T: t, Rule: rule}}
@@ -67,8 +67,8 @@ func newHarness(t testing.TB, rule explain.Rule) *harness {
 	return h
 }
 
-// parse returns the heartbeat that a text such as "2 g-p 1/3 21,22 21 5" describes. The leader 0
-// means that there is none.
+// parse returns the heartbeat described by a string such as "2 g-p 1/3 21,22 21 5". A leader of 0
+// means there is none.
 func parse(t testing.TB, text string) cluster.RegionInfo {
 	t.Helper()
 	var bounds, peers string
@@ -101,8 +101,8 @@ func (h *harness) heartbeat(text string) (cluster.HeartbeatResult, string) {
 	return h.send(info)
 }
 
-// accepted delivers a heartbeat, and ends the test if the view refuses it. The failure cites the
-// rule by which the heartbeat is newer, whichever rule the test is about.
+// accepted delivers a heartbeat and fails the test if the view rejects it. The failure cites the
+// rule that makes the heartbeat newer, whichever rule the test is about.
 func (h *harness) accepted(text string) cluster.HeartbeatResult {
 	h.T.Helper()
 	_, known := h.RegionByID(parse(h.T, text).Region.ID)
@@ -117,7 +117,8 @@ func (h *harness) accepted(text string) cluster.HeartbeatResult {
 	return result
 }
 
-// send delivers a heartbeat without logging it. It returns the result, and ok, stale or invalid.
+// send delivers a heartbeat without logging it. It returns the result and one of ok, stale or
+// invalid.
 func (h *harness) send(info cluster.RegionInfo) (cluster.HeartbeatResult, string) {
 	result, err := h.RegionHeartbeat(info)
 	switch {
@@ -131,7 +132,7 @@ func (h *harness) send(info cluster.RegionInfo) (cluster.HeartbeatResult, string
 	return result, "an undocumented error: " + err.Error()
 }
 
-// layout returns the regions in the order of their keys: "1:.-g 2:g-.".
+// layout returns the regions in key order: "1:.-g 2:g-.".
 func (h *harness) layout() string {
 	var words []string
 	for _, r := range h.Regions() {
@@ -150,13 +151,13 @@ func inWords(layout string) string {
 	return "the view has " + cmp.Or(strings.Join(regions, ", "), "no region")
 }
 
-// parseRange returns the range that a text such as ".-g" describes.
+// parseRange returns the range described by a string such as ".-g".
 func parseRange(bounds string) region.Range {
 	start, end, _ := strings.Cut(strings.ReplaceAll(bounds, ".", ""), "-")
 	return region.Range{Start: []byte(start), End: []byte(end)}
 }
 
-// dot formats a bound of a range. The empty key, an open end, becomes a dot.
+// dot formats a range bound. The empty key (an open end) becomes a dot.
 func dot(key []byte) string {
 	if len(key) == 0 {
 		return "."
@@ -164,8 +165,8 @@ func dot(key []byte) string {
 	return strings.Trim(fmt.Sprintf("%q", key), `"`)
 }
 
-// play runs each named script on a new cluster. A step such as "1 .-g 1/2 11 11 5 -> ok  1:.-g" has
-// a heartbeat, the expected result, and the expected layout of the regions afterwards.
+// play runs each named script on a new cluster. A step such as "1 .-g 1/2 11 11 5 -> ok 1:.-g"
+// consists of a heartbeat, the expected result and the expected region layout afterwards.
 func play(t *testing.T, rule explain.Rule, scripts map[string][]string) {
 	t.Helper()
 	for name, steps := range explain.InOrder(scripts) {

@@ -1,10 +1,10 @@
 // Which heartbeats the view accepts, and what they change.
 //
-// "2 g-p 1/3 21,22 21 5" is a heartbeat of region 2, with the keys from g to p, the epoch 1/3
-// (ConfVer/Version), the peers 21 and 22, the leader 21 and the term 5. A dot is an open end, and
-// the last digit of a peer is its store. After "->" come the expected result and the regions of the
-// view, each as id:start-end. Every test starts with region 1, which has all keys, epoch 1/1 and
-// peer 11.
+// "2 g-p 1/3 21,22 21 5" is a heartbeat for region 2, with the keys from g to p, epoch 1/3
+// (ConfVer/Version), peers 21 and 22, leader 21 and term 5. A dot marks an open end, and the last
+// digit of a peer id is its store. The "->" is followed by the expected result and the regions in
+// the view, each as id:start-end. Every test starts with region 1, which covers all keys and has
+// epoch 1/1 and peer 11.
 
 package stage3ca_test
 
@@ -122,7 +122,7 @@ func TestRefusedHeartbeatChangesNothing(t *testing.T) {
 		"1 .-. 2/1 11,12 11 5", // an older term
 		"1 .-. 1/1 11 11 9",    // an older epoch
 		"9 a-b 1/1 91 91 9",    // overlaps region 1 without a higher Version
-		"1 .-g 2/1 11,12 11 7", // another range with the same epoch
+		"1 .-g 2/1 11,12 11 7", // a different range at the same epoch
 	} {
 		_, verdict := h.heartbeat(refused)
 		h.Logf("  -> %s", verdict)
@@ -178,7 +178,7 @@ func TestHeartbeatOfTheSameLeaderIsKept(t *testing.T) {
 	report("a peer that is down")
 }
 
-// The test checks the load of store 1 after each heartbeat. The peers 11 and 21 are on that store.
+// The test checks store 1's load after each heartbeat. Peers 11 and 21 are on that store.
 func TestLoadOfAStore(t *testing.T) {
 	h := newHarness(t, loads)
 	for _, step := range []struct {

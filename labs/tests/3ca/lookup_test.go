@@ -1,8 +1,7 @@
 // Finding regions in the view: by key, by the next region's key, and by range.
 //
-// "2:g-p" is region 2 with the keys from g to p, and a dot is an open end. The notation of
-// heartbeats is in harness_test.go. In the tables, the region id 0 means that the lookup finds no
-// region.
+// "2:g-p" is region 2 with the keys from g to p, and a dot marks an open end. See harness_test.go
+// for the heartbeat notation. In the tables, region id 0 means the lookup finds no region.
 
 package stage3ca_test
 
@@ -16,7 +15,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// threeRegions returns a cluster with the regions 1:.-g 2:g-p 4:t-. and a gap from p to t.
+// threeRegions returns a cluster with regions 1:.-g 2:g-p 4:t-. and a gap from p to t.
 func threeRegions(t *testing.T, rule explain.Rule) *harness {
 	t.Helper()
 	h := newHarness(t, rule)
@@ -50,9 +49,9 @@ func TestRegionIsFoundByItsKeys(t *testing.T) {
 	}
 }
 
-// PreviousRegion finds the region that ends where the key's region starts. It finds none for the
-// keys of region 1, which is the first region, for "p", which is in the gap, and for the keys of
-// region 4, which follows the gap.
+// PreviousRegion finds the region that ends where the key's region starts. It finds nothing for
+// keys in region 1 (the first region), for "p" (which is in the gap) or for keys in region 4 (which
+// follows the gap).
 func TestPreviousRegion(t *testing.T) {
 	h := threeRegions(t, found)
 	steps := h.Steps()
@@ -72,7 +71,7 @@ func TestScanRegions(t *testing.T) {
 	for _, q := range []struct {
 		start, end string
 		limit      int
-		want       string // the ids of the regions
+		want       string // the region ids
 	}{
 		{"", "", 10, "1 2 4"},
 		{"", "", 2, "1 2"},
@@ -98,8 +97,8 @@ func TestScanRegions(t *testing.T) {
 	}
 }
 
-// A linear search takes a thousand times as long as a binary search, and exceeds the time limit of
-// the test.
+// A linear search takes a thousand times as long as a binary search and exceeds the test's time
+// limit.
 func TestLookupAmongManyRegions(t *testing.T) {
 	const regions, lookups = 100_000, 100_000
 	all := make([]region.Region, regions)

@@ -1,10 +1,11 @@
 // Scenarios for the balancer, each on a simulated cluster (see harness_test.go).
 //
 // h.AddRegions(n, r) adds n regions with r replicas each. h.Settle runs the cluster until the
-// balancer has nothing left to do. A move is one added replica, and h.requireMoves(n) allows 20
-// percent more than the n moves that are necessary. By default a region should have 3 replicas, and
-// a store is lost after 30 minutes of silence. The balancer looks at the regions in rounds, called
-// patrols, and starts an operator (a list of steps) for a region that needs a change.
+// balancer has nothing left to do. Each added replica counts as a move, and h.requireMoves(n)
+// allows 20 percent more than the n necessary moves. By default, a region should have 3 replicas,
+// and a store is considered lost after 30 minutes of silence. The balancer examines the regions in
+// rounds, called patrols, and starts an operator (a list of steps) for a region that needs a
+// change.
 
 package stage3cb_test
 
@@ -26,7 +27,7 @@ func TestMissingReplicasAreAdded(t *testing.T) {
 	h.requireMoves(20) // two for each of the 10 regions
 }
 
-// Four replicas tolerate only one failure, just as three do. Two replicas tolerate none.
+// Four replicas tolerate only one failure, the same as three. Two replicas tolerate none.
 func TestFewStoresHaveOddNumbersOfReplicas(t *testing.T) {
 	for _, tt := range []struct{ stores, replicas int }{{1, 1}, {2, 1}, {3, 3}, {4, 3}} {
 		h := newHarness(t, testSeed, balance.Options{}, withoutZones(tt.stores)...)
@@ -47,8 +48,8 @@ func TestNewReplicasGoToTheEmptiestStores(t *testing.T) {
 	h.requireMoves(120) // two for each of the 60 regions
 }
 
-// A region has a learner, because the operator that added it has ended early. The balancer promotes
-// the learner, and adds no other replica.
+// A region has a learner because the operator that added it ended early. The balancer promotes the
+// learner and doesn't add another replica.
 func TestLearnerGetsAVote(t *testing.T) {
 	h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)
 	h.AddRegions(1, 3)
@@ -67,7 +68,8 @@ func TestExtraReplicaIsRemoved(t *testing.T) {
 	h.AddRegions(10, 5)
 	h.Settle()
 	h.requireReplicas(3)
-	// Ties between equally full stores can fall so that the last removals leave the stores uneven.
+	// Depending on how ties between equally full stores are broken, the last removals may leave the
+	// stores uneven.
 	h.require(cheap, h.Moves <= 2, "at most 2 moves, to even out the stores after the removals", "%d", h.Moves)
 }
 
@@ -106,8 +108,8 @@ func TestLostStoreIsReplaced(t *testing.T) {
 	h.requireMoves(90) // store 4 had a tenth of the 900 replicas
 }
 
-// Store 1 has been silent for less than 30 minutes, so it is not lost yet. Its replicas stay,
-// although an empty store has joined.
+// Store 1 has been silent for less than 30 minutes, so it is not yet lost. Its replicas stay in
+// place even though an empty store has joined.
 func TestSilentStoreKeepsItsReplicas(t *testing.T) {
 	h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)
 	h.AddRegions(40, 3)
@@ -123,8 +125,8 @@ func TestSilentStoreKeepsItsReplicas(t *testing.T) {
 	requireAction(t)
 }
 
-// One patrol starts at most AddLimit additions for each store. With 1 replica the regions lack
-// replicas, and with 3 replicas they only need balancing.
+// One patrol starts at most AddLimit additions per store. With 1 replica, the regions are
+// under-replicated; with 3, they only need balancing.
 func TestStoreReceivesFewReplicasAtATime(t *testing.T) {
 	for _, replicas := range []int{1, 3} {
 		h := newHarness(t, testSeed, balance.Options{AddLimit: 2}, withoutZones(3)...)
@@ -200,7 +202,7 @@ func TestNewReplicasGoToOtherZones(t *testing.T) {
 	h.requireMoves(60) // two for each of the 30 regions
 }
 
-// Store 5 in zone c is lost. Its replicas must move to store 6, the other store of that zone.
+// Store 5 in zone c is lost. Its replicas must move to store 6, the other store in that zone.
 func TestReplacementStaysInTheLostZone(t *testing.T) {
 	h := newHarness(t, testSeed, balance.Options{LocationLabels: []string{"zone"}}, "a", "a", "b", "b", "c", "c")
 	h.AddRegions(30, 3)
@@ -212,8 +214,8 @@ func TestReplacementStaysInTheLostZone(t *testing.T) {
 	h.requireZones(3)
 }
 
-// Store 1 leads all regions. Of 60 leaders, 40 must move to the other two stores. Of two leaders,
-// as after the first split, one must move.
+// Store 1 leads all regions. With 60 leaders, 40 must move to the other two stores. With two
+// leaders, as after the first split, one must move.
 func TestLeadersAreSpread(t *testing.T) {
 	settle := func(regions int) harness {
 		h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)
@@ -238,9 +240,9 @@ func TestLeadersAreSpread(t *testing.T) {
 		"%d transfers", h.Transfers)
 }
 
-// Leaders must not move to replicas that are down or pending (behind the leader's log). The
-// simulation checks each order of the balancer, so the test itself only checks that leaders move at
-// all.
+// Leadership must not move to replicas that are down or pending (behind the leader's log). The
+// simulation checks every order the balancer issues, so the test itself only checks that some
+// leaders move.
 func TestNextLeaderRespondsAndHasTheData(t *testing.T) {
 	h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)
 	h.AddRegions(20, 3)
@@ -278,7 +280,7 @@ func TestLeaderStaysWhileNoOtherReplicaHasTheData(t *testing.T) {
 	requireAction(t)
 }
 
-// The sizes of the regions vary by up to 2 MiB all the time. That must not keep replicas moving.
+// Region sizes constantly fluctuate by up to 2 MiB. This must not keep replicas moving.
 func TestBalancedClusterRests(t *testing.T) {
 	h := newHarness(t, testSeed, balance.Options{}, withoutZones(5)...)
 	h.AddRegions(200, 3)
@@ -288,7 +290,7 @@ func TestBalancedClusterRests(t *testing.T) {
 	for _, r := range h.Regions() {
 		sizes[r.Region.ID] = r.ApproximateSize
 	}
-	for range 100 { // sizes change a little all the time
+	for range 100 { // sizes keep changing slightly
 		for _, r := range h.Regions() {
 			r.ApproximateSize = sizes[r.Region.ID] + h.Random.Uint64N(2<<20)
 			h.Report(r)
@@ -300,8 +302,8 @@ func TestBalancedClusterRests(t *testing.T) {
 	requireAction(t)
 }
 
-// An administrator moves a replica by hand, and first adds a fourth one. The balancer leaves the
-// region alone for a minute, and only then removes the extra replica.
+// An administrator moves a replica manually, starting by adding a fourth one. The balancer leaves
+// the region alone for a minute before removing the extra replica.
 func TestRegionIsLeftAloneWhileItIsMovedByHand(t *testing.T) {
 	h := newHarness(t, testSeed, balance.Options{}, withoutZones(4)...)
 	h.AddRegions(1, 3)
@@ -322,8 +324,8 @@ func TestRegionIsLeftAloneWhileItIsMovedByHand(t *testing.T) {
 	h.requireReplicas(3)
 }
 
-// The balancer doesn't balance regions for a minute after a change by hand, although a new store is
-// empty. It still moves replicas away from a drained store.
+// The balancer doesn't rebalance regions for a minute after a manual change, even though a new
+// store is empty. It still moves replicas off a drained store.
 func TestReplicasAndLeadersStayWhereTheyAreMovedByHand(t *testing.T) {
 	h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)
 	h.AddRegions(40, 3)
@@ -385,10 +387,10 @@ func TestLearnerOnALostStoreIsRemoved(t *testing.T) {
 	h.requireReplicas(3)
 }
 
-// Any way to break a tie is correct, if it is the same each time. The simulator of the later stages
-// runs this balancer, and must be able to replay a seed.
+// Any way of breaking ties is correct as long as it is deterministic. The simulator in later stages
+// runs this balancer and must be able to replay a seed.
 func TestEqualClustersGetEqualOperators(t *testing.T) {
-	// Many cases are needed, because a small map often keeps its order.
+	// Many cases are needed because a small map often iterates in the same order.
 	for seed := range uint64(60) {
 		first := statesWithTies(t, seed)
 		for i, state := range statesWithTies(t, seed) {
@@ -401,8 +403,8 @@ func TestEqualClustersGetEqualOperators(t *testing.T) {
 	}
 }
 
-// statesWithTies takes a cluster through each kind of change, and returns the regions after each.
-// The cluster has few regions, so that many stores are equally full.
+// statesWithTies takes a cluster through each kind of change and returns the regions after each
+// one. The cluster has few regions so that many stores are equally full.
 func statesWithTies(t *testing.T, seed uint64) (states []string) {
 	regions, replicas := 1+int(seed%7), 1+int(seed%5)
 	h := newHarness(t, seed, balance.Options{}, withoutZones(5)...)

@@ -1,10 +1,10 @@
-// Tests with generated clusters. The model in model_test.go checks each operator that starts
-// against the contracts. It also checks that a region without an operator needs none. An operator
-// is a list of steps that changes one region, and a patrol is the balancer's round that starts
+// Tests with generated clusters. The model in model_test.go checks each new operator against the
+// contracts. It also checks that a region without an operator doesn't need one. An operator is a
+// list of steps that changes one region, and a patrol is a round in which the balancer starts
 // operators.
 //
 // A few of the generated cases are "large". explain.Grows and Case.Scale increase a count in a
-// large case, and add 0 in any other case. An alternative that explain.Pick lists several times is
+// large case and add 0 otherwise. Passing an alternative to explain.Pick several times makes it
 // more likely.
 
 package stage3cb_test
@@ -21,24 +21,24 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// The values of the argument thorough of model.patrol.
+// Values for the thorough argument to model.patrol.
 const (
 	checkAllRegions    = true
 	checkOnlyOperators = false
 )
 
-// The values of the argument odd of model.addRegions.
+// Values for the odd argument to model.addRegions.
 const (
 	withFlaws    = true
 	withoutFlaws = false
 )
 
-// The test builds a cluster in a random state, and checks the operators of a single patrol.
+// The test builds a cluster in a random state and checks the operators from a single patrol.
 func TestGeneratedPatrols(t *testing.T) {
 	explain.Generate(t, "3cb", 1000, func(c *explain.Case) {
 		m := newModel(c)
 
-		fates := map[string][]uint64{} // the ids of the stores, by what happens to them; "" is nothing
+		fates := map[string][]uint64{} // store ids, by what happens to the store; "" means nothing
 		stores := 2 + c.IntN(7) + explain.Grows(c, 10, 18, 10, 70)
 		for range c.Steps(stores) {
 			fate := explain.Pick(c, "", "", "", "", "", "", "lost", "silent", "drained", "busy")
@@ -67,7 +67,8 @@ func TestGeneratedPatrols(t *testing.T) {
 	})
 }
 
-// killAndWait kills stores, and lets at least millis pass. Without stores, no time passes.
+// killAndWait kills stores and advances time by at least millis. If stores is empty, no time
+// passes.
 func (m *model) killAndWait(stores []uint64, millis int64) {
 	if len(stores) == 0 {
 		return
@@ -83,12 +84,12 @@ func (m *model) killAndWait(stores []uint64, millis int64) {
 	}
 }
 
-// Stores join, die and are drained, also while replicas are moving. In the end no region may need
-// an operator.
+// Stores join, die and are drained, even while replicas are moving. At the end, there must be no
+// region that needs an operator.
 func TestGeneratedClustersComeToRest(t *testing.T) {
 	explain.Generate(t, "3cb", 60, func(c *explain.Case) {
 		m := newModel(c)
-		// step lets five seconds pass, with one patrol.
+		// step advances time by five seconds and runs one patrol.
 		step := func() {
 			c.Spend(1 + len(m.Regions()))
 			m.Now += 5_000
@@ -103,7 +104,7 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 		// Random events change the cluster, with a few steps after each. At most one store dies,
 		// and only if all regions keep a majority without it.
 		for range c.Steps(8) {
-			victim := uint64(1 + c.IntN(6)) // the store to drain or kill; if it doesn't exist, a store joins
+			victim := uint64(1 + c.IntN(6)) // the store to drain or kill; if it doesn't exist, one joins
 			event := c.IntN(7)
 			switch {
 			case event < 3:
@@ -122,7 +123,7 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 
 		// The cluster is at rest when no operator has run for more than a minute.
 		const patrolsAtRest, maxPatrols = 14, 2000
-		quiet := 0 // patrols in a row without an operator
+		quiet := 0 // consecutive patrols without an operator
 		for patrols := 0; quiet < patrolsAtRest; patrols++ {
 			running := m.Balancer.Operators()
 			if patrols == maxPatrols {
@@ -154,13 +155,13 @@ type flaw int
 
 const (
 	healthy flaw = iota
-	pending      // the peer lags; as the leader's flaw, it gives the region term 0 (no leader has reported)
+	pending      // the peer lags; on the leader, this gives the region term 0 (no leader has reported)
 	down
 	learner
 	pendingLearner
 )
 
-// drawStores draws the stores of a region. There may be too few or too many of them.
+// drawStores draws the stores for a region. It may return too few or too many.
 func (m *model) drawStores(c *explain.Case, mayBeDead bool) (stores []uint64) {
 	var free []uint64
 	for _, s := range m.View.Stores() {
@@ -177,8 +178,8 @@ func (m *model) drawStores(c *explain.Case, mayBeDead bool) (stores []uint64) {
 	return stores
 }
 
-// addRegions adds regions that are all alike. If the argument odd is true, they may be on dead
-// stores, and have peers that aren't healthy voters.
+// addRegions adds regions that are all alike. If odd is true, they may be on dead stores and have
+// peers that aren't healthy voters.
 func (m *model) addRegions(c *explain.Case, odd bool) {
 	stores := m.drawStores(c, odd)
 	if len(stores) == 0 {
@@ -205,8 +206,8 @@ func (m *model) addRegions(c *explain.Case, odd bool) {
 	}
 }
 
-// newRegion returns a region with a peer on each of the stores. The first store leads it. flaws[i]
-// is the flaw of the peer on stores[i].
+// newRegion returns a region with a peer on each of the given stores and its leader on the first.
+// flaws[i] is the flaw of the peer on stores[i].
 func (m *model) newRegion(stores []uint64, flaws []flaw, size uint64) cluster.RegionInfo {
 	id := m.NewID()
 	r := cluster.RegionInfo{Term: 1, ApproximateSize: size}
@@ -241,7 +242,7 @@ func (m *model) newRegion(stores []uint64, flaws []flaw, size uint64) cluster.Re
 	return r
 }
 
-// survives reports whether each region keeps a majority without a store.
+// survives reports whether every region keeps a majority without the given store.
 func (m *model) survives(store uint64) bool {
 	return !slices.ContainsFunc(m.Regions(), func(r cluster.RegionInfo) bool {
 		_, has := r.Region.PeerOn(store)
@@ -250,7 +251,7 @@ func (m *model) survives(store uint64) bool {
 	})
 }
 
-// newModel returns a cluster without stores, whose balancer has random options.
+// newModel returns a cluster with no stores and random balancer options.
 func newModel(c *explain.Case) *model {
 	labels := []string{"zone", "rack"}
 	opts := balance.Options{

@@ -1,7 +1,7 @@
 // Package stage3cb_test grades exercise 3cb: where replicas and leaders belong.
 //
-// There are many good balancers, so the tests check what all of them have in common. Package
-// balancetest simulates the cluster, and checks each step that the balancer orders.
+// There are many good balancers, so the tests check what they all have in common. Package
+// balancetest simulates the cluster and checks each step the balancer orders.
 package stage3cb_test
 
 import (
@@ -15,7 +15,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// The rules of the handout 3cb.
+// The rules from handout 3cb.
 var (
 	complete = explain.Rule{ID: "INV-3cb.1",
 		Says: "each region gets as many replicas as it should have, on stores that are neither lost nor drained"}
@@ -43,15 +43,15 @@ type harness struct {
 }
 
 const (
-	testSeed = 1       // the seed of every simulation
-	noZone   = ""      // the zone of a store whose zone doesn't matter
-	tebibyte = 1 << 40 // the capacity of the stores that a cluster starts with
+	testSeed = 1       // the seed for most simulations
+	noZone   = ""      // for stores whose zone doesn't matter
+	tebibyte = 1 << 40 // the capacity of a cluster's initial stores
 )
 
-// withoutZones returns the zones of n stores whose zones don't matter.
+// withoutZones returns the zones for n stores whose zones don't matter.
 func withoutZones(n int) []string { return make([]string, n) }
 
-// newHarness returns a cluster with one store for each element of zones. Tests in which zones don't
+// newHarness returns a cluster with one store per element of zones. Tests in which zones don't
 // matter pass withoutZones(n).
 func newHarness(t testing.TB, seed uint64, opts balance.Options, zones ...string) harness {
 	t.Helper()
@@ -59,7 +59,7 @@ func newHarness(t testing.TB, seed uint64, opts balance.Options, zones ...string
 	return harness{balancetest.New(reporter{h}, seed, opts, zones...), h}
 }
 
-// reporter reports a broken invariant of the simulation as the matching rule of the handout.
+// reporter reports a violated simulation invariant as the corresponding handout rule.
 type reporter struct{ *explain.History }
 
 func (r reporter) Broken(invariant, want, got string) {
@@ -68,15 +68,15 @@ func (r reporter) Broken(invariant, want, got string) {
 	r.History.Broken(rules[invariant], want, got)
 }
 
-// require ends the test unless ok, and cites the rule. The argument got is a format for args.
+// require fails the test, citing rule, unless ok is true. got is a format string for args.
 func (h harness) require(rule explain.Rule, ok bool, want, got string, args ...any) {
 	h.T.Helper()
 	h.Rule = rule
 	h.Check(ok, want, got, args...)
 }
 
-// requireReplicas checks the number of replicas of each region, and that none is on a lost or
-// drained store.
+// requireReplicas checks each region's replica count, and that no replica is on a lost or drained
+// store.
 func (h harness) requireReplicas(want int) {
 	h.T.Helper()
 	lost := map[uint64]bool{}
@@ -94,7 +94,8 @@ func (h harness) requireReplicas(want int) {
 	}
 }
 
-// requireEven checks that the live stores have about the same number of replicas and of leaders.
+// requireEven checks that the live stores have about the same number of replicas and about the same
+// number of leaders.
 func (h harness) requireEven() {
 	h.T.Helper()
 	var replicas, leaders []int
@@ -114,7 +115,7 @@ func withinATenth(counts []int, slack float64) bool {
 	return float64(slices.Max(counts)) <= 1.1*float64(slices.Min(counts))+slack
 }
 
-// requireZones checks that the replicas of each region are in the given number of zones.
+// requireZones checks that each region's replicas span the given number of zones.
 func (h harness) requireZones(want int) {
 	h.T.Helper()
 	zones := map[uint64]string{}
@@ -138,8 +139,8 @@ func (h harness) requireMoves(needed int) {
 	h.require(cheap, h.Moves <= most, fmt.Sprintf("at most %d moves, since %d are needed", most, needed), "%d", h.Moves)
 }
 
-// requireAction checks that the balancer acts where it must. A balancer that never creates an
-// operator would pass the tests of when to create none.
+// requireAction checks that the balancer acts when it must. A balancer that never creates an
+// operator would pass the tests that expect none.
 func requireAction(t *testing.T) {
 	t.Helper()
 	h := newHarness(t, testSeed, balance.Options{}, withoutZones(3)...)

@@ -1,9 +1,8 @@
-// A model of what the contracts demand of an operator, which is a list of steps that changes one
-// region. The tests in generated_test.go use it.
+// A model of what the contracts require of an operator (a list of steps that changes one region).
+// The tests in generated_test.go use it.
 //
-// Correct balancers may differ in how they weigh loads. So the model doesn't predict an operator.
-// It lists what an operator must not do (see forbid), and counts only a clear difference between
-// loads.
+// Correct balancers may weigh loads differently, so the model doesn't predict an operator. Instead,
+// it lists what an operator must not do (see forbid) and considers only clear differences in load.
 
 package stage3cb_test
 
@@ -19,18 +18,19 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Every balancer must notice if two loads, or two numbers of leaders, differ by more than the
-// factor in the constant clearly.
+// clearly is a threshold: every balancer must notice when two loads, or two leader counts, differ
+// by more than this factor.
 const clearly = 1.1
 
-// silentMillis is the time without a heartbeat after which a store doesn't count as responding.
+// silentMillis is how long a store can go without a heartbeat before it counts as unresponsive.
 const silentMillis = 20_000
 
-// The given code puts off a leadership transfer while this many are under way to the same store, or
-// from the same store (B6 in package balance).
+// The given code postpones a leadership transfer while this many are in progress to the same store
+// or from the same store, respectively (B6 in package balance).
 const maxTransfersTo, maxTransfersFrom = 32, 64
 
-// model is a cluster under test, and what its stores will be when the running operators are done.
+// model is a cluster under test, along with the state its stores will be in once the running
+// operators finish.
 type model struct {
 	harness
 	opts   balance.Options
@@ -41,15 +41,15 @@ type model struct {
 // store is what the model knows about a store.
 type store struct {
 	id              uint64
-	location        []string // its values of Options.LocationLabels: the zone, then the rack
+	location        []string // its values for Options.LocationLabels: zone, then rack
 	bytes, capacity float64
 	leaders         int
-	adding          int  // counts the replicas that are on their way to the store
+	adding          int  // the number of replicas being added to the store
 	responds        bool // its last heartbeat is less than silentMillis old
-	lost            bool // it is drained, or has been silent for Options.DownAfter
-	accepts         bool // it can receive replicas: it is up, responds and is not busy
+	lost            bool // it is drained or has been silent for Options.DownAfter
+	accepts         bool // it can receive replicas: it is up, responsive and not busy
 
-	transfersTo, transfersFrom int // the operators whose next step is a leadership transfer
+	transfersTo, transfersFrom int // operators whose next step is a leadership transfer
 }
 
 func (s *store) load() float64 { return s.bytes / s.capacity }
@@ -90,8 +90,8 @@ func describe(r cluster.RegionInfo) string {
 		r.ApproximateSize>>20, strings.Join(peers, ", "), when(r.Term == 0, ", in term 0"))
 }
 
-// cost is the number of bytes that a replica adds to the load of its store: the region's size plus
-// 1 MiB. The balancer adds that MiB so that empty regions count too.
+// cost is the number of bytes a replica adds to its store's load: the region's size plus 1 MiB. The
+// balancer adds the extra MiB so that empty regions count too.
 func cost(r cluster.RegionInfo) float64 { return float64(r.ApproximateSize + 1<<20) }
 
 // survey rebuilds m.stores from the scheduler's view.
@@ -100,7 +100,7 @@ func (m *model) survey() {
 	for _, info := range m.View.Stores() {
 		silence := m.Now - info.LastMillis
 		isUp := info.Store.State == cluster.Up
-		extraBytes := int64(info.Load.Replicas) << 20 // 1 MiB for each replica, as in cost
+		extraBytes := int64(info.Load.Replicas) << 20 // 1 MiB per replica, as in cost
 		s := &store{
 			id:       info.Store.ID,
 			capacity: float64(info.Stats.Capacity),
@@ -142,8 +142,8 @@ func (m *model) plan(o balance.Operator) {
 	}
 }
 
-// patrol runs a patrol and checks its operators. If the argument thorough is true, it also checks
-// the regions that get no operator.
+// patrol runs a patrol and checks its operators. If thorough is true, it also checks the regions
+// that have no operator.
 func (m *model) patrol(thorough bool) {
 	started := m.Balancer.Patrol(m.View, m.Now)
 	if len(started) == 0 && !thorough {
@@ -151,7 +151,7 @@ func (m *model) patrol(thorough bool) {
 	}
 
 	// Account for the older operators first. Then check each new operator against the state that
-	// the operators before it will leave.
+	// the preceding operators will leave behind.
 	m.survey()
 	running := m.Balancer.Operators()
 	for _, o := range running {
@@ -170,7 +170,7 @@ func (m *model) patrol(thorough bool) {
 
 	for _, s := range m.stores {
 		if s.adding >= m.opts.AddLimit {
-			return // a region may wait for a store that is at its limit
+			return // a region may be waiting for a store that is at its limit
 		}
 	}
 	for _, r := range m.Regions() {
@@ -181,7 +181,7 @@ func (m *model) patrol(thorough bool) {
 	}
 }
 
-// mayWaitForTransfers reports whether the given code may have put off a transfer of this region.
+// mayWaitForTransfers reports whether the given code may have postponed a transfer for this region.
 func (m *model) mayWaitForTransfers(r cluster.RegionInfo) bool {
 	for _, s := range m.placement(r.Region.ID).canLead {
 		if s.transfersTo >= maxTransfersTo || m.stores[r.Leader.StoreID].transfersFrom >= maxTransfersFrom {
@@ -200,11 +200,11 @@ type placement struct {
 	learners []*store       // have a learner
 	canLead  []*store       // have a voter that could become the leader
 	targets  []*store       // could receive a new replica now
-	missing  bool           // the region lacks a replica
-	got      []balance.Step // the steps of the operator that is being checked
+	missing  bool           // the region is missing a replica
+	got      []balance.Step // the steps of the operator being checked
 }
 
-// placement groups the stores for the region with this id.
+// placement groups the stores for the region with the given id.
 func (m *model) placement(id uint64) *placement {
 	r, _ := m.View.RegionByID(id)
 	p := &placement{model: m, r: r, leader: m.stores[r.Leader.StoreID]}
@@ -229,15 +229,15 @@ func (m *model) placement(id uint64) *placement {
 	}
 
 	wanted := min(possible, m.opts.Replicas)
-	if wanted%2 == 0 { // an even number of replicas tolerates no more failures than one less
+	if wanted%2 == 0 { // an even number of replicas tolerates no more failures than one replica fewer
 		wanted--
 	}
 	p.missing = len(p.peers) < wanted
 	return p
 }
 
-// forbid fails the test if the argument broken is true. The argument want describes the correct
-// behaviour, not the broken one. It is a format with one %d for each of the stores.
+// forbid fails the test if broken is true. want describes the correct behaviour, not the broken
+// one. It is a format string with one %d per store.
 func (p *placement) forbid(rule explain.Rule, broken bool, want string, stores ...*store) {
 	if !broken {
 		return
@@ -257,11 +257,11 @@ func (p *placement) forbid(rule explain.Rule, broken bool, want string, stores .
 	p.require(rule, false, fmt.Sprintf(want, ids...), "%s", got)
 }
 
-// crowding measures how close the region's replicas are to the store s. Each replica in the same
-// zone adds 100, and 1 more if it is also in the same rack. Replicas on lost stores don't count,
-// nor does the replica on the store in the argument ignored.
+// crowding measures how close the region's replicas are to store s. Each replica in the same zone
+// adds 100, plus 1 if it is also in the same rack. Replicas on lost stores don't count, nor does
+// the replica on the store passed as ignored.
 func (p *placement) crowding(s, ignored *store) (n int) {
-	weights := []int{100, 1} // for the same zone, and for the same rack
+	weights := []int{100, 1} // same zone, same rack
 	for _, other := range p.peers {
 		if other == ignored || other.lost {
 			continue
@@ -276,10 +276,10 @@ func (p *placement) crowding(s, ignored *store) (n int) {
 	return n
 }
 
-// move is what the move of a replica would achieve.
+// move describes what moving a replica would achieve.
 type move struct {
 	from, to *store
-	apart    int     // by how much the move lowers the replica's crowding; negative if it raises it
+	apart    int     // how much the move reduces the replica's crowding; negative if it increases it
 	ratio    float64 // the source's load divided by the target's load, after the move
 }
 
@@ -294,9 +294,9 @@ func (p *placement) move(from, to *store) move {
 	}
 }
 
-// useful reports whether a move improves the placement: it leaves a lost store, separates the
-// replicas, or evens out the loads. It evens out the loads if the source is still the fuller store
-// afterwards: v.ratio exceeds the argument ratio.
+// useful reports whether a move improves the placement: it takes a replica off a lost store,
+// separates the replicas, or evens out the loads. A move evens out the loads if the source is still
+// the fuller store afterwards, meaning that v.ratio exceeds ratio.
 func (v move) useful(ratio float64) bool {
 	evensLoads := v.apart == 0 && v.from.responds && v.ratio > ratio
 	return v.from.lost || v.apart > 0 || evensLoads
@@ -317,14 +317,14 @@ func (p *placement) usefulMoves() (moves []move) {
 // checkOperator checks the steps of an operator that has just started for the region.
 func (p *placement) checkOperator(steps []balance.Step) {
 	p.got = steps
-	// Find out which stores the operator concerns.
-	var storeOf [balance.Merge + 1]*store // the store of each kind of step, or nil
+	// Find out which stores the operator involves.
+	var storeOf [balance.Merge + 1]*store // the store for each kind of step, or nil
 	for i, step := range steps {
 		outOfOrder := i > 0 && step.Kind <= steps[i-1].Kind
 		p.forbid(safe, outOfOrder, "steps in this order: add, promote, transfer, remove")
 		storeOf[step.Kind] = p.stores[step.Store]
 	}
-	to := storeOf[balance.Promote]          // gets a voter
+	to := storeOf[balance.Promote]          // gains a voter
 	next := storeOf[balance.TransferLeader] // becomes the leader
 	from := storeOf[balance.Remove]         // loses its replica
 	p.forbid(safe, p.r.Term == 0 || !p.leader.responds, "no operator, because no leader could execute it")
@@ -335,7 +335,7 @@ func (p *placement) checkOperator(steps []balance.Step) {
 		return
 	}
 
-	// Each single step must be possible and sensible.
+	// Each individual step must be possible and sensible.
 	if to != nil {
 		p.forbid(limited, to.adding >= p.opts.AddLimit, "no more replicas for store %d", to)
 		p.forbid(complete, !slices.Contains(p.targets, to),
@@ -355,7 +355,7 @@ func (p *placement) checkOperator(steps []balance.Step) {
 			"store %d leads next: it leads fewer regions", s)
 	}
 	if to != nil && from != nil && p.isDead(from) && slices.ContainsFunc(p.peers, isLost) {
-		return // the given code gives the target of a lost replica to a dead one
+		return // the given code uses a lost replica's target to replace a dead replica instead
 	}
 	repairs := to != nil && (from == nil || from.lost)
 	p.forbid(settled, p.paused && !repairs, "only a missing or lost replica is replaced while a region isn't settled")
@@ -373,15 +373,15 @@ func (p *placement) checkOperator(steps []balance.Step) {
 	case to != nil || from != nil:
 		p.forbid(complete, to == nil || from == nil, "the replica count is unchanged")
 		p.checkMove(p.move(from, to))
-	default: // only a transfer of leadership
+	default: // only a leadership transfer
 		p.forbid(rests, p.leader.leaders-1 < next.leaders+1,
 			"no transfer that leaves the new store leading more regions than the old one")
 	}
 }
 
-// checkLearner checks the operator of a region that has a learner. The operator must either promote
-// the learner (the argument to is the learner's store), or remove it (the argument from is that
-// store).
+// checkLearner checks the operator for a region that has a learner. The operator must either
+// promote the learner (in which case to is the learner's store) or remove it (in which case from
+// is).
 func (p *placement) checkLearner(from, to, next *store) {
 	const want = "a learner is promoted, or removed if its store is lost"
 	s := cmp.Or(to, from)
@@ -389,19 +389,20 @@ func (p *placement) checkLearner(from, to, next *store) {
 	p.forbid(complete, to != nil && from != nil, want)
 	p.forbid(complete, next != nil, want)
 
-	// A learner on a store that is silent but not lost may be promoted or removed.
+	// A learner on a store that is silent but not lost may be either promoted or removed.
 	removed := s == from
 	p.forbid(complete, s.lost && !removed, want)
 	p.forbid(complete, !s.lost && s.responds && removed, want)
 }
 
-// works reports whether the replica on a store responds, and is neither down nor pending.
+// works reports whether the replica on a store is responsive and neither down nor pending.
 func (p *placement) works(s *store) bool {
 	peer, _ := p.r.Region.PeerOn(s.id)
 	return s.responds && !slices.Contains(p.r.Down, peer.ID) && !slices.Contains(p.r.Pending, peer.ID)
 }
 
-// isDead reports whether both the scheduler and the region's leader miss the replica on a store.
+// isDead reports whether both the scheduler and the region's leader have lost contact with the
+// replica on a store.
 func (p *placement) isDead(s *store) bool {
 	peer, _ := p.r.Region.PeerOn(s.id)
 	return !s.responds && slices.Contains(p.r.Down, peer.ID)
@@ -409,9 +410,9 @@ func (p *placement) isDead(s *store) bool {
 
 func isLost(s *store) bool { return s.lost }
 
-// checkRemoval checks that the argument from is the best store to lose an extra replica. A replica
-// that doesn't work comes first, then a lost store, then the store with the highest crowding, and
-// then the fullest store. The leader's replica is no alternative while no other replica can lead.
+// checkRemoval checks that from is the best store to remove an extra replica from. A replica that
+// isn't working comes first, then a lost store, then the store with the highest crowding, and then
+// the fullest store. The leader's replica is not a candidate if no other replica can lead.
 func (p *placement) checkRemoval(from *store) {
 	if !p.works(from) {
 		return
@@ -433,8 +434,8 @@ func (p *placement) checkRemoval(from *store) {
 	}
 }
 
-// checkTarget checks that the argument to is the best store for a missing replica: the store with
-// the lowest crowding, and among such stores the emptiest.
+// checkTarget checks that to is the best store for a missing replica: the one with the lowest
+// crowding and, in case of a tie, the emptiest.
 func (p *placement) checkTarget(to *store) {
 	for _, s := range p.targets {
 		savedCrowding := p.crowding(to, nil) - p.crowding(s, nil)
@@ -445,21 +446,21 @@ func (p *placement) checkTarget(to *store) {
 	}
 }
 
-// checkMove checks that the balancer's move (the argument got) is useful, and that no other move is
-// clearly better. A move away from a lost store comes first, then the move that separates the
-// replicas most, and then the move between the most different loads.
+// checkMove checks that got, the balancer's move, is useful and that no other move is clearly
+// better. A move off a lost store comes first, then the move that best separates the replicas, and
+// then the move with the largest difference in load.
 func (p *placement) checkMove(got move) {
 	p.forbid(apart, !got.useful(1) && got.apart < 0, "no move that brings replicas closer together")
 	p.forbid(rests, !got.useful(1), "a balancing move is from a store that is responsive and remains the fuller one")
 	for _, other := range p.usefulMoves() {
 		p.forbid(complete, other.from.lost && !got.from.lost,
 			"the replica on lost store %d moves first", other.from)
-		// Any of the replicas on lost stores may move first. Then only its target is judged.
+		// Any replica on a lost store may move first. In that case, only its target is judged.
 		if other.from == got.from || !other.from.lost && !got.from.lost {
 			p.forbid(apart, other.apart > got.apart,
 				"a move from store %d to store %d: it separates the replicas better", other.from, other.to)
-			// Each move has a difference between its source's and its target's load. The variable
-			// gain is the other move's difference minus the difference of the balancer's move.
+			// gain compares the load gap between source and target for the two moves: it is the gap
+			// for the other move minus the gap for the balancer's move.
 			gain := other.from.load() - other.to.load() - got.from.load() + got.to.load()
 			clearGain := (clearly - 1) * max(other.from.load(), got.to.load())
 			p.forbid(even, other.apart == got.apart && gain > clearGain,
@@ -468,8 +469,8 @@ func (p *placement) checkMove(got move) {
 	}
 }
 
-// checkNoNeed checks that a region without an operator needs none. The argument atRest says that no
-// operator runs. Only then do uneven loads count, because a running operator changes the loads.
+// checkNoNeed checks that a region without an operator doesn't need one. atRest means that no
+// operator is running. Uneven loads count only then, because a running operator changes the loads.
 func (p *placement) checkNoNeed(atRest bool) {
 	if p.r.Term == 0 || !p.leader.responds {
 		return
@@ -485,7 +486,7 @@ func (p *placement) checkNoNeed(atRest bool) {
 		p.forbid(complete, v.from.lost, "the replica on lost store %d moves", v.from)
 	}
 	if slices.ContainsFunc(p.peers, p.isDead) {
-		return // the given code puts off the other moves
+		return // the given code postpones the other moves
 	}
 	for _, v := range moves {
 		p.forbid(apart, !p.paused && v.apart > 0,

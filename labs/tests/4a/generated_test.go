@@ -1,8 +1,8 @@
-// Tests with generated keys and histories. They compare each result with a model: for each key, a
-// plain list of its write records.
+// Tests with generated keys and histories. They compare each result with a model: a plain list of
+// write records for each key.
 //
 // A few of the generated cases are "large". explain.Grows and Case.Scale increase a count in a
-// large case, and add 0 in any other case. An alternative that explain.Pick lists several times is
+// large case and add 0 otherwise. Passing an alternative to explain.Pick several times makes it
 // more likely.
 
 package stage4a_test
@@ -24,9 +24,9 @@ import (
 	"tinykv/labs/tests/spy"
 )
 
-// pieces are the parts of generated keys. The encoding cuts a key into groups of eight bytes, each
-// followed by a marker from 0xf7 to 0xff. The pieces make keys that end at any place of a group,
-// and that contain such markers and the padding 0x00.
+// pieces are the building blocks of generated keys. The encoding splits a key into eight-byte
+// groups, each followed by a marker from 0xf7 to 0xff. The pieces produce keys that end at any
+// position in a group and that contain these markers and the padding byte 0x00.
 var pieces = []string{
 	"a",
 	"\x00",
@@ -39,8 +39,8 @@ var pieces = []string{
 	strings.Repeat("long", 64),
 }
 
-// The test checks the encoding of a series of similar keys, and the order of each key and the one
-// before it.
+// The test checks the encoding of a series of similar keys, and how each key sorts relative to the
+// previous one.
 func TestGeneratedKeys(t *testing.T) {
 	explain.Generate(t, "4a", 300, func(c *explain.Case) {
 		h := &explain.History{T: c}
@@ -61,8 +61,8 @@ func TestGeneratedKeys(t *testing.T) {
 	})
 }
 
-// checkEncoding encodes a key and decodes it again. Then it damages the encoding, which Decode must
-// refuse unless the result is another valid encoding.
+// checkEncoding encodes a key and decodes it again. Then it corrupts the encoding, which Decode
+// must reject unless the result is another valid encoding.
 func checkEncoding(c *explain.Case, h *explain.History, key string) {
 	h.Logf("Encode(%s)", explain.Bytes([]byte(key)))
 	input := explain.Input(key)
@@ -74,11 +74,11 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 	h.Check(len(encoded) == 9*groups && int(encoded[len(encoded)-1]) == lastMarker,
 		"nine bytes per group, and a final marker that counts the padding", "%x", encoded)
 
-	// Other bytes follow the encoding. Neither function may change its input or share memory with
-	// it.
+	// The encoding is followed by other bytes. Neither function may modify its input or share
+	// memory with it.
 	rest := explain.Pick(c, "", "\x00", "\xff", "12345678\xff", "\x00\x00\x00\x00\x00\x00\x00\x00\xf7")
 	stored := string(encoded) + rest
-	clear(encoded) // the caller may do that
+	clear(encoded) // the caller may do this
 	h.Rule = copies
 	unchanged()
 
@@ -111,8 +111,8 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 		explain.Mismatch(err, memcomparable.ErrInvalid))
 }
 
-// checkOrder checks that the stored keys of two versions sort by key, and then newest first. It
-// also checks that KeyOf removes the timestamp again.
+// checkOrder checks that the stored keys of two versions sort by key and then newest first. It also
+// checks that KeyOf strips the timestamp.
 func checkOrder(h *explain.History, a string, aTS uint64, b string, bTS uint64) {
 	h.Logf("NewKey(%q).At(%d); NewKey(%q).At(%d)", a, aTS, b, bTS)
 	key := inputKey(a)
@@ -131,7 +131,7 @@ func checkOrder(h *explain.History, a string, aTS uint64, b string, bTS uint64) 
 	back, ok := mvcc.KeyOf(engine.Write, first)
 	h.Check(ok && bytes.Equal(back, key), fmt.Sprintf("KeyOf returns %x", key), "%x, %v", back, ok)
 
-	// Cut the stored key to 0 to 11 bytes. A timestamp has 8 bytes.
+	// Truncate the stored key to between 0 and 11 bytes. A timestamp is 8 bytes long.
 	n := len(a) % 12
 	h.Logf("KeyOf(the first %d bytes of the first one)", n)
 	_, ok = mvcc.KeyOf(engine.Write, first[:n])
@@ -140,14 +140,14 @@ func checkOrder(h *explain.History, a string, aTS uint64, b string, bTS uint64) 
 	h.Check(ok == longerThanTimestamp, "true if and only if that is longer than a timestamp", "%v", ok)
 }
 
-// inputKey returns an encoded key inside a larger buffer, so that History.Unchanged notices code
+// inputKey returns an encoded key inside a larger buffer, so that History.Unchanged can detect code
 // that appends to the key.
 func inputKey(user string) mvcc.Key {
 	encoded := mvcc.NewKey([]byte(user))
 	return mvcc.Key(explain.Input(string(encoded)))
 }
 
-// record is a write record of the model.
+// record is a write record in the model.
 type record struct {
 	mvcc.Version
 	value   []byte // the value of a put
@@ -162,12 +162,12 @@ func (r record) age() uint64 { return r.CommitTS - r.StartTS }
 
 func (r record) hasLastChange() bool { return r.LastChange.Records > 0 }
 
-// allowsSkip reports whether a reader can go from this record straight to the last change: the
-// newest put or delete below the record, to which the field LastChange points.
+// allowsSkip reports whether a reader can jump from this record straight to the last change: the
+// newest put or delete below the record, which LastChange points to.
 func (r record) allowsSkip() bool { return r.hasLastChange() && r.LastChange.CommitTS < r.CommitTS }
 
-// drawTimestamp draws a timestamp that is at most 1 away from a record, or from an extreme value.
-// The argument first is the timestamp at which the history begins.
+// drawTimestamp draws a timestamp within 1 of a record's timestamp or an extreme value. first is
+// the timestamp at which the history begins.
 func drawTimestamp(c *explain.Case, records []record, first uint64) uint64 {
 	near := []uint64{first, math.MaxUint64 - 1, 1}
 	for _, r := range records {
@@ -180,9 +180,9 @@ func drawTimestamp(c *explain.Case, records []record, first uint64) uint64 {
 	return explain.Pick(c, ts, ts, ts-1, ts+1)
 }
 
-// The test stores random write records for three keys, and then compares random reads with the
-// model. Transactions overlap in time, and their timestamps are next to each other. The reads share
-// one reader, in any order.
+// The test stores random write records for three keys and then checks random reads against the
+// model. Transactions overlap in time, and their timestamps are close together. The reads share one
+// reader and run in any order.
 func TestGeneratedHistories(t *testing.T) {
 	explain.Generate(t, "4a", 400, func(c *explain.Case) {
 		h := newHarness(c, asOf)
@@ -193,7 +193,7 @@ func TestGeneratedHistories(t *testing.T) {
 			keys = []string{long + "a", long + "b", long}
 		}
 
-		// The variable first is the timestamp at which the history begins. Some choices make its
+		// first is the timestamp at which the history begins. Some choices make the history's
 		// timestamps cross 2^8, 2^32 or 2^63.
 		first := explain.Pick[uint64](c, 10, 1, 250, 1<<32-9, 1<<63-9)
 		model := map[string][]record{} // the newest first
@@ -202,8 +202,8 @@ func TestGeneratedHistories(t *testing.T) {
 			model[key] = h.addRecords(c, key, model[key], first)
 		}
 
-		// Each read must also leave the value of the previous read unchanged.
-		var kept, want []byte // the value that the previous read has returned, and a copy of it
+		// Each read must also leave the value returned by the previous read unchanged.
+		var kept, want []byte // the value returned by the previous read, and a copy of it
 		for range c.Steps(30) {
 			key := explain.Pick(c, keys[0], keys[0], keys[1], keys[2])
 			ts := drawTimestamp(c, model[key], first)
@@ -212,7 +212,7 @@ func TestGeneratedHistories(t *testing.T) {
 			h.Rule = copies
 			h.Check(bytes.Equal(kept, want), "the value from the previous read is still "+explain.Bytes(want), "%s",
 				explain.Bytes(kept))
-			clear(kept) // the caller may do that
+			clear(kept) // the caller may do this
 			kept, want = value, slices.Clone(value)
 		}
 
@@ -232,18 +232,18 @@ func TestGeneratedHistories(t *testing.T) {
 	})
 }
 
-// addRecords stores a record above the existing records of the key, or a run of similar records.
-// The argument records is the model of the key, newest first, and addRecords returns the new model.
-// Except in a run of rollbacks, the last record of a run gets the lowest unused start timestamp, so
-// many records lie between its start and its commit.
+// addRecords stores a record, or a run of similar records, above the key's existing records. It
+// takes the key's model in records, newest first, and returns the new model. Except in a run of
+// rollbacks, the last record in a run gets the lowest unused start timestamp, so many records lie
+// between its start and its commit.
 func (h *harness) addRecords(c *explain.Case, key string, records []record, first uint64) []record {
-	// Draw what all records of the run have in common.
+	// Draw the properties shared by all records in the run.
 	kind := explain.Pick(c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindLock, mvcc.KindLock,
 		mvcc.KindRollback)
 	gap := explain.Pick[uint64](c, 1, 1, 2, 5) // from one commit timestamp to the next
 	age := explain.Pick[uint64](c, 1, 2, 4, 9) // from a start timestamp to its commit timestamp
 	hint := c.IntN(8)                          // selects the LastChange of a lock or a rollback
-	size := explain.Pick(c, 1, 0, 300)         // a short, an empty or a long value
+	size := explain.Pick(c, 1, 0, 300)         // a short, empty or long value
 	overlapped := c.OneIn(5)
 	damaged := c.OneIn(40)
 	count := 1
@@ -286,7 +286,7 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 			r.LastChange = lastChangeFor(hint, records, invalidTS)
 		}
 
-		// Store the record. The report shows the first record of a run, and one line for the rest.
+		// Store the record. The report shows the first record in a run and one line for the rest.
 		h.write(key, r.CommitTS, r.Write)
 		if damaged {
 			h.Logf("that record is corrupt")
@@ -301,7 +301,7 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 	return records
 }
 
-// skipUsedStarts raises r.StartTS until no transaction with that start timestamp has ended in
+// skipUsedStarts increments r.StartTS until no transaction with that start timestamp has ended in
 // records, because a transaction ends only once. It keeps r.CommitTS above r.StartTS.
 func (r *record) skipUsedStarts(records []record) {
 	for slices.ContainsFunc(records, func(o record) bool { return o.ended(r.StartTS) }) {
@@ -310,8 +310,8 @@ func (r *record) skipUsedStarts(records []record) {
 	}
 }
 
-// lastChangeFor returns the LastChange for a new lock or rollback above records. The hints 0 to 2
-// give none, 3 to 6 give the right one, and 7 gives one that points to invalidTS.
+// lastChangeFor returns the LastChange for a new lock or rollback above records. Hints 0 to 2 yield
+// none, 3 to 6 yield the correct one, and 7 yields one that points to invalidTS.
 func lastChangeFor(hint int, records []record, invalidTS uint64) (last mvcc.LastChange) {
 	switch {
 	case hint < 3:
@@ -326,15 +326,14 @@ func lastChangeFor(hint int, records []record, invalidTS uint64) (last mvcc.Last
 	return last
 }
 
-// ended reports whether the record tells how the transaction with this start timestamp has ended.
+// ended reports whether the record shows how the transaction with this start timestamp ended.
 func (r record) ended(startTS uint64) bool {
 	return r.StartTS == startTS || r.OverlappedRollback && r.CommitTS == startTS
 }
 
-// checkRead calls one method of the reader, and compares the result with the model. The argument
-// call names the method, the argument user is the key, and the argument records is the model of
-// that key. Sometimes it lets the disk fail during the call. It returns the value if the method is
-// Get.
+// checkRead calls the reader method named by call and compares the result with the model. user is
+// the key, and records is that key's model. checkRead sometimes makes the disk fail during the
+// call. It returns the value if the method is Get.
 func (h *harness) checkRead(c *explain.Case, call, user string, records []record, ts uint64) (value []byte) {
 	key := inputKey(user)
 	reader := h.read()
@@ -374,7 +373,7 @@ func (h *harness) checkRead(c *explain.Case, call, user string, records []record
 	return value
 }
 
-// checkComparison checks the result of a read, its error and its cost.
+// checkComparison checks a read's result, error and cost.
 func (h *harness) checkComparison(read comparison, records []record) {
 	want := read.want
 	got := read.got
@@ -393,19 +392,19 @@ func (h *harness) checkComparison(read comparison, records []record) {
 	default:
 		h.Check(err == nil && got == want, want, "%s, %s", got, explain.Error(err))
 		h.Rule = cheap
-		// The reader may take two moves for each needed record, and four more.
+		// The reader may make two moves per needed record, plus four.
 		h.requireMoves(2*len(read.needed) + 4)
 	}
 }
 
-// comparison is what the model and the reader say about one read.
+// comparison holds the model's and the reader's results for one read.
 type comparison struct {
 	want, got string
 	err       error    // the reader's error
 	needed    []record // the records that no algorithm can skip
 }
 
-// search returns the newest record at or below ts that matches, and the records that a reader must
+// search returns the newest matching record at or below ts, and the records that a reader must
 // visit to find it.
 func search(records []record, ts uint64, matches func(record) bool) (answer record, found bool, needed []record) {
 	needed = slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.CommitTS > ts })
@@ -423,13 +422,13 @@ func search(records []record, ts uint64, matches func(record) bool) (answer reco
 	return answer, found, needed
 }
 
-// compareGet calls Reader.Get. It returns the value, and the comparison with the model.
+// compareGet calls Reader.Get. It returns the value and the comparison with the model.
 func compareGet(reader *mvcc.Reader, key mvcc.Key, records []record, ts uint64) ([]byte, comparison) {
 	r, _, needed := search(records, ts, record.changes)
 	value, found, err := reader.Get(key, ts)
 	want := describe(r.value, r.value != nil, nil)
 	got := describe(value, found, nil)
-	if want == got && !bytes.Equal(value, r.value) { // describe shortens long values
+	if want == got && !bytes.Equal(value, r.value) { // describe truncates long values
 		got = fmt.Sprintf("the value %q", value)
 	}
 	return value, comparison{want: want, got: got, err: err, needed: needed}
@@ -438,8 +437,8 @@ func compareGet(reader *mvcc.Reader, key mvcc.Key, records []record, ts uint64) 
 // versionRead is Reader.Newest or Reader.Change.
 type versionRead func(mvcc.Key, uint64) (mvcc.Version, bool, error)
 
-// compareVersion calls the function read, and compares the result with the newest record at or
-// below ts that the function matches accepts.
+// compareVersion calls read and compares the result with the newest record at or below ts that
+// satisfies matches.
 func compareVersion(read versionRead, key mvcc.Key, records []record, ts uint64, matches func(record) bool) comparison {
 	text := func(v mvcc.Version, found bool) string {
 		if !found {
@@ -452,7 +451,7 @@ func compareVersion(read versionRead, key mvcc.Key, records []record, ts uint64,
 	return comparison{want: text(r.Version, exists), got: text(v, found), err: err, needed: needed}
 }
 
-// compareLastChange calls Reader.LastChange, and compares the result with the newest put or delete
+// compareLastChange calls Reader.LastChange and compares the result with the newest put or delete
 // at or below ts.
 func compareLastChange(reader *mvcc.Reader, key mvcc.Key, records []record, ts uint64) comparison {
 	r, _, needed := search(records, ts, record.changes)
@@ -461,9 +460,9 @@ func compareLastChange(reader *mvcc.Reader, key mvcc.Key, records []record, ts u
 	want := fmt.Sprintf(text, r.CommitTS, true)
 	got := fmt.Sprintf(text, last.CommitTS, last.Records > 0)
 
-	// A LastChange that is not below its own record is invalid. The reader may return it as it is.
-	// A later read that follows it lands at or above that record, and searches down to the same
-	// version from there.
+	// A LastChange that is not below its own record is invalid. The reader may return it unchanged.
+	// A later read that follows it lands at or above that record and searches down from there to
+	// the same version.
 	passedOn := slices.ContainsFunc(needed, func(r record) bool {
 		return r.LastChange.CommitTS == last.CommitTS && last.CommitTS >= r.CommitTS
 	})
@@ -471,8 +470,8 @@ func compareLastChange(reader *mvcc.Reader, key mvcc.Key, records []record, ts u
 		want = got
 	}
 
-	// The reader may stop at the first record that has a LastChange. So it need not notice damage
-	// in the records below.
+	// The reader may stop at the first record that has a LastChange, so it doesn't have to detect
+	// corruption in the records below.
 	if at := slices.IndexFunc(needed, record.hasLastChange); at >= 0 {
 		for i := at + 1; i < len(needed); i++ {
 			needed[i].damaged = false
@@ -481,8 +480,8 @@ func compareLastChange(reader *mvcc.Reader, key mvcc.Key, records []record, ts u
 	return comparison{want: want, got: got, err: err, needed: needed}
 }
 
-// compareOutcome calls Reader.Outcome, and compares the result with the model. The needed records
-// are the ones that a search visits on its way upwards from the start timestamp.
+// compareOutcome calls Reader.Outcome and compares the result with the model. The needed records
+// are those visited by a search upwards from the start timestamp.
 func compareOutcome(reader *mvcc.Reader, key mvcc.Key, records []record, startTS uint64) comparison {
 	needed := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.CommitTS < startTS })
 	slices.Reverse(needed)

@@ -1,8 +1,7 @@
-// Package stage4a_test grades exercise 4a: many versions of each key in an engine.
+// Package stage4a_test grades exercise 4a: multiple versions of each key in an engine.
 //
-// The tests store records as transactions do, and read them through package mvcc. The snapshot
-// counts the moves of its iterators, fails on request, and reuses its memory as early as the
-// contract allows.
+// The tests store records the way transactions do and read them through package mvcc. The snapshot
+// counts iterator moves, fails on demand, and reuses its memory as early as the contract allows.
 package stage4a_test
 
 import (
@@ -19,7 +18,7 @@ import (
 	"tinykv/labs/tests/spy"
 )
 
-// The rules of the handout 4a.
+// The rules from handout 4a.
 var (
 	sorted = explain.Rule{ID: "INV-4a.1",
 		Says: "encoded keys sort in the same order as the original keys, even with a suffix"}
@@ -48,8 +47,8 @@ var (
 type harness struct {
 	explain.History
 	engine engine.Engine
-	disk   *spy.Snapshot // the snapshot of the reader; nil before the first read
-	reader *mvcc.Reader  // reads everything that was stored before the first read
+	disk   *spy.Snapshot // the reader's snapshot; nil before the first read
+	reader *mvcc.Reader  // sees everything stored before the first read
 }
 
 func newHarness(t testing.TB, rule explain.Rule) *harness {
@@ -61,8 +60,8 @@ func newHarness(t testing.TB, rule explain.Rule) *harness {
 	return &harness{History: explain.History{T: t, Rule: rule}, engine: e}
 }
 
-// store writes a batch that the function add fills. It closes the reader, so that the next call of
-// h.read returns a new reader that sees the batch.
+// store writes a batch filled in by add. It closes the reader so that the next call to h.read
+// returns a new reader that sees the batch.
 func (h *harness) store(add func(*engine.Batch)) {
 	h.T.Helper()
 	batch := new(engine.Batch)
@@ -88,25 +87,25 @@ func (h *harness) write(key string, commitTS uint64, w mvcc.Write) {
 	h.store(func(b *engine.Batch) { mvcc.PutWrite(b, mvcc.NewKey([]byte(key)), commitTS, w) })
 }
 
-// put stores the write record of a committed put with a short value.
+// put stores the write record for a committed put with a short value.
 func (h *harness) put(key string, startTS, commitTS uint64, value string) {
 	h.T.Helper()
 	h.write(key, commitTS, mvcc.Write{Kind: mvcc.KindPut, StartTS: startTS, ShortValue: []byte(value)})
 }
 
-// remove stores the write record of a committed delete.
+// remove stores the write record for a committed delete.
 func (h *harness) remove(key string, startTS, commitTS uint64) {
 	h.T.Helper()
 	h.write(key, commitTS, mvcc.Write{Kind: mvcc.KindDelete, StartTS: startTS})
 }
 
-// rollback stores the write record of a rollback, which is at the start timestamp.
+// rollback stores the write record for a rollback, at the start timestamp.
 func (h *harness) rollback(key string, startTS uint64) {
 	h.T.Helper()
 	h.write(key, startTS, mvcc.Write{Kind: mvcc.KindRollback, StartTS: startTS})
 }
 
-// read returns a reader of everything that is stored.
+// read returns a reader that sees everything stored so far.
 func (h *harness) read() *mvcc.Reader {
 	h.T.Helper()
 	if h.reader == nil {
@@ -127,7 +126,7 @@ func (h *harness) close() {
 	}
 }
 
-// requireValue checks what a key has at a timestamp. A nil value means that it has none.
+// requireValue checks a key's value at a timestamp. A nil want means that the key has no value.
 func (h *harness) requireValue(key string, ts uint64, want []byte) {
 	h.T.Helper()
 	value, found, err := h.read().Get(mvcc.NewKey([]byte(key)), ts)
@@ -148,7 +147,7 @@ func describe(value []byte, found bool, err error) string {
 	return fmt.Sprintf("the value %s, found %v", explain.Bytes(value), found)
 }
 
-// name returns a key as it is if it has only letters, and quoted otherwise.
+// name returns a key unchanged if it consists only of lowercase letters, and quoted otherwise.
 func name(key string) string {
 	if key == "" || strings.Trim(key, "abcdefghijklmnopqrstuvwxyz") != "" {
 		return strconv.Quote(key)

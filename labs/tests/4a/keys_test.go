@@ -1,8 +1,8 @@
-// Keys: their encoding, and the place of each version.
+// Keys: how they are encoded, and where each version is stored.
 //
-// The encoding (package memcomparable) cuts a key into groups of eight bytes, and pads the last
-// group with zeros. A marker follows each group: 0xff minus the number of padding bytes. A version
-// is stored under the encoded key and a timestamp of eight bytes.
+// The encoding (package memcomparable) splits a key into eight-byte groups and pads the last group
+// with zeros. Each group is followed by a marker: 0xff minus the number of padding bytes. A version
+// is stored under the encoded key plus an eight-byte timestamp.
 
 package stage4a_test
 
@@ -22,8 +22,8 @@ import (
 	"tinykv/kv/txn/mvcc/memcomparable"
 )
 
-// testKeys are in ascending order. Some keys are prefixes of others, some contain the padding and
-// the markers of the encoding, and some fill whole groups.
+// testKeys are in ascending order. Some keys are prefixes of others, some contain the encoding's
+// padding and marker bytes, and some fill whole groups.
 var testKeys = []string{
 	"",
 	"\x00",
@@ -158,7 +158,7 @@ func TestVersionsOfAKeyAreTogetherNewestFirst(t *testing.T) {
 		}
 	}
 
-	// Shuffle the versions, and sort them by their stored keys.
+	// Shuffle the versions, then sort them by their stored keys.
 	got := slices.Clone(want)
 	rng := rand.New(rand.NewPCG(1, 0))
 	rng.Shuffle(len(got), func(i, j int) { got[i], got[j] = got[j], got[i] })
@@ -175,7 +175,7 @@ func TestVersionsOfAKeyAreTogetherNewestFirst(t *testing.T) {
 	}
 }
 
-// WalkVersions splits a stored key into the user's key and the timestamp.
+// WalkVersions splits a stored key into the user key and the timestamp.
 func TestStoredKeyIsDividedAgain(t *testing.T) {
 	for _, key := range []string{"a", "abcdefgh", "\xff"} {
 		for _, ts := range []uint64{0, 1, 1 << 63, math.MaxUint64} {
@@ -200,7 +200,7 @@ func TestStoredKeyWithoutATimestampIsCorrupt(t *testing.T) {
 	for _, stored := range []string{"a", "1234567", "12345678"} {
 		h := newHarness(t, reported)
 		h.Logf("put write %q: too short for a key and a timestamp", stored)
-		// The value is the record of a put that started at 1.
+		// The value is the record for a put that started at 1.
 		h.store(func(b *engine.Batch) { b.Put(engine.Write, []byte(stored), []byte("P\x01")) })
 		h.Logf("WalkVersions")
 		h.read() // opens h.disk

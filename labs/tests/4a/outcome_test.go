@@ -1,7 +1,7 @@
-// How transactions have ended on a key, and where its last change (the newest put or delete) is.
+// How transactions ended on a key, and where to find its last change (the newest put or delete).
 //
 // h.put("a", 10, 12, "v") stores a put that started at 10 and committed at 12. h.write takes the
-// commit timestamp. Reader.Outcome looks a transaction up by its start timestamp.
+// commit timestamp. Reader.Outcome looks up a transaction by its start timestamp.
 
 package stage4a_test
 
@@ -14,8 +14,8 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// requireOutcome checks how a transaction has ended on a key. wantTS is the commit timestamp, or 0
-// if the transaction has not committed.
+// requireOutcome checks how a transaction ended on a key. wantTS is the commit timestamp, or 0 if
+// the transaction has not committed.
 func (h *harness) requireOutcome(key string, startTS uint64, want mvcc.Outcome, wantTS uint64) {
 	h.T.Helper()
 	names := []string{"Unknown", "Committed", "RolledBack"}
@@ -53,8 +53,7 @@ func TestOutcomeConcernsOneKey(t *testing.T) {
 	h.requireOutcome("a", 20, mvcc.Unknown, 0)
 }
 
-// The commit timestamp of one transaction equals the start timestamp of another transaction, which
-// was rolled back.
+// One transaction's commit timestamp equals the start timestamp of another, which was rolled back.
 func TestRollbackSharesARecordWithACommit(t *testing.T) {
 	h := newHarness(t, ended)
 	h.write("a", 20, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte("v"), OverlappedRollback: true})
@@ -80,8 +79,8 @@ func TestOutcomeIsFoundNearTheStart(t *testing.T) {
 	h.requireMoves(4)
 }
 
-// requireLastChange checks the commit timestamp of the last put or delete at or below ts. The value
-// 0 in the argument want means that there is none.
+// requireLastChange checks the commit timestamp of the last put or delete at or below ts. A want of
+// 0 means that there is none.
 func (h *harness) requireLastChange(key string, ts, want uint64) {
 	h.T.Helper()
 	h.Logf("LastChange(%s, %d)", key, ts)
@@ -111,8 +110,8 @@ func TestLastChangeIsFound(t *testing.T) {
 	h.requireLastChange("c", 40, 0)
 }
 
-// The newest rollback already says where the last change is, so the reader needn't visit the other
-// rollbacks.
+// The newest rollback already points to the last change, so the reader doesn't need to visit the
+// other rollbacks.
 func TestLastChangeCostsNoSteps(t *testing.T) {
 	h := newHarness(t, cheap)
 	h.put("a", 10, 12, "old")

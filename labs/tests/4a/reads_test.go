@@ -118,8 +118,8 @@ func (h *harness) requireVersion(want string) func(mvcc.Version, bool, error) {
 	}
 }
 
-// A read passes a lock record at timestamp 0. Code that continues at 0 minus 1 would wrap around to
-// the highest timestamp, and find the put at 12.
+// A read skips a lock record at timestamp 0. Code that continues at 0 minus 1 would wrap around to
+// the highest timestamp and find the put at 12.
 func TestFirstTimestampHasNothingBelow(t *testing.T) {
 	h := newHarness(t, invisible)
 	h.write("a", 0, mvcc.Write{Kind: mvcc.KindLock})
@@ -127,7 +127,7 @@ func TestFirstTimestampHasNothingBelow(t *testing.T) {
 	h.requireValue("a", 5, nil)
 }
 
-// requireMoves checks how many moves of iterators a read takes.
+// requireMoves checks how many iterator moves a read takes.
 func (h *harness) requireMoves(most int) {
 	h.T.Helper()
 	h.Check(h.disk.Moves <= most, fmt.Sprintf("at most %d iterator moves", most), "%d", h.disk.Moves)
@@ -147,8 +147,8 @@ func TestNewerVersionsCostNoSteps(t *testing.T) {
 	h.requireMoves(4)
 }
 
-// Each rollback record has a LastChange, which points to the newest put or delete below it. So a
-// read skips all 1,000 rollbacks.
+// Each rollback record has a LastChange that points to the newest put or delete below it, so a read
+// skips all 1,000 rollbacks.
 func TestRollbacksCostNoSteps(t *testing.T) {
 	h := newHarness(t, cheap)
 	h.put("a", 10, 12, "old")
@@ -171,9 +171,9 @@ func TestRollbacksCostNoSteps(t *testing.T) {
 	h.requireMoves(4)
 }
 
-// The LastChange of the record at 20 points to that record itself, or above it. A client that
-// breaks the protocol may store such a record. The read must not loop, and must return the right
-// value.
+// The LastChange in the record at 20 points to the record itself or above it. A client that
+// violates the protocol may store such a record. The read must return the right value and must not
+// loop.
 func TestLastChangeAboveItsRecordIsIgnored(t *testing.T) {
 	for _, wrong := range []uint64{20, 25, math.MaxUint64} {
 		h := newHarness(t, cheap)
@@ -187,8 +187,8 @@ func TestLastChangeAboveItsRecordIsIgnored(t *testing.T) {
 	}
 }
 
-// calls holds one read of the key "a" for each of five methods of the reader. Each function reports
-// whether it has found something.
+// calls holds a read of key "a" for each of five reader methods. Each function reports whether it
+// found anything.
 var calls = map[string]func(*mvcc.Reader, mvcc.Key) (bool, error){
 	"Get(a, 40)": func(r *mvcc.Reader, a mvcc.Key) (bool, error) {
 		_, found, err := r.Get(a, 40)
@@ -213,7 +213,7 @@ var calls = map[string]func(*mvcc.Reader, mvcc.Key) (bool, error){
 }
 
 func TestDamagedRecordsAreReported(t *testing.T) {
-	// A record begins with its kind, one byte, and then has the start timestamp.
+	// A record begins with one byte for its kind, followed by the start timestamp.
 	for name, record := range explain.InOrder(map[string]string{
 		"is empty":                "",
 		"has kind X":              "X\x0a",
@@ -241,7 +241,7 @@ func TestMissingValueIsReported(t *testing.T) {
 	h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s", describe(value, found, err))
 }
 
-// TestErrorsOfTheStorageAreReported lets the disk fail at each read that a call makes.
+// TestErrorsOfTheStorageAreReported fails each of a call's disk reads in turn.
 func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	for what, call := range calls {
 		for failAt := 1; ; failAt++ {

@@ -3,10 +3,10 @@
 // The scripts use the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
 // transaction that started at 10, and "commit 10 15 a" commits it at 15. The mutation -a deletes a,
 // =a only locks it, +a=1 inserts it, and !a checks that it doesn't exist. "records a" lists the
-// lock and the write records of a, newest first: 15:put@10 is a put that started at 10 and
-// committed at 15. "long-values" counts the values that are too long for a lock or a write record,
-// and are stored separately; the word "long" stands for such a value. "lock 20 25 a" takes a
-// pessimistic lock for transaction 20, with the for-update timestamp 25.
+// lock and write records for a, newest first: 15:put@10 is a put that started at 10 and committed
+// at 15. "long-values" counts the values that are stored separately because they are too long for a
+// lock or a write record; the word "long" stands for such a value. "lock 20 25 a" takes a
+// pessimistic lock for transaction 20, with for-update timestamp 25.
 
 package stage4b_test
 
@@ -43,8 +43,8 @@ func TestEachKindOfChangeIsCommitted(t *testing.T) {
 		records b                      -> 25:lock@20 15:put@10`)
 }
 
-// A value of up to 255 bytes is stored in the lock, and later in the write record. So a reader
-// finds it without a second read.
+// A value of up to 255 bytes is stored in the lock and later in the write record, so a reader finds
+// it without a second read.
 func TestShortValueIsInTheLock(t *testing.T) {
 	script.Play(t, visible, `
 		prewrite 10 a=255-bytes        -> ok
@@ -75,8 +75,8 @@ func TestCommitNeedsTheLock(t *testing.T) {
 		records b                      -> locked:put@30`)
 }
 
-// A commit timestamp must be above the start timestamp, and at most txn.MaxTimestamp, which is
-// 9223372036854775807.
+// A commit timestamp must be above the start timestamp and at most txn.MaxTimestamp, which
+// is 9223372036854775807.
 func TestCommitTimestampIsAboveTheStart(t *testing.T) {
 	script.Play(t, reported, `
 		prewrite 10 a=1                -> ok
@@ -95,8 +95,8 @@ func TestCommitTimestampIsAboveTheStart(t *testing.T) {
 		get 50 z                       -> 1`)
 }
 
-// A client has locked a key pessimistically, and commits without a prewrite of that key. The commit
-// leaves a write record of the kind lock, which changes no value.
+// A client locks a key pessimistically and commits without prewriting it. The commit leaves a write
+// record of kind lock, which doesn't change the value.
 func TestPessimisticLockIsCommittedAsALock(t *testing.T) {
 	script.Play(t, visible, `
 		prewrite 10 a=1                -> ok
@@ -161,8 +161,8 @@ func TestNewerVersionIsAConflict(t *testing.T) {
 		prewrite 26 a=2                -> ok`)
 }
 
-// A transaction sees a version that was committed exactly at its start timestamp, so that version
-// is no conflict.
+// A transaction sees a version committed exactly at its start timestamp, so that version is not a
+// conflict.
 func TestVersionAtTheStartIsNoConflict(t *testing.T) {
 	script.Play(t, conflicts, `
 		prewrite 10 a=1                -> ok

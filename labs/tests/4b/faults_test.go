@@ -25,7 +25,7 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 	}
 	defer snap.Close()
 
-	// Each of these functions runs one command and returns its error. 100 is the commit timestamp.
+	// Each of these functions runs one command and returns its error. The commit timestamp is 100.
 	put := func(key string, startTS uint64) error {
 		_, batch, err := txn.Prewrite(snap, txn.PrewriteRequest{
 			Mutations: []txn.Mutation{{Op: txn.OpPut, Key: []byte(key)}}, Primary: []byte("a"), StartTS: startTS})
@@ -57,8 +57,8 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 	}
 }
 
-// get reads a key and returns the error of the read. If a failed read also reports a value, get
-// returns a different error.
+// get reads a key and returns the read's error. If a failed read also reports a value, get returns
+// a different error.
 func get(snap engine.Snapshot, key []byte) error {
 	_, found, err := txn.Get(snap, key, txn.Read{TS: 50})
 	if err != nil && found {
@@ -67,7 +67,7 @@ func get(snap engine.Snapshot, key []byte) error {
 	return err
 }
 
-// noBatch returns err. If a failed command also has a batch, it returns a different error.
+// noBatch returns err, or a different error if a failed command also returned a batch.
 func noBatch(batch *engine.Batch, err error) error {
 	if err != nil && batch != nil {
 		return fmt.Errorf("a batch, along with error %v", err)
@@ -75,7 +75,7 @@ func noBatch(batch *engine.Batch, err error) error {
 	return err
 }
 
-// TestErrorsOfTheStorageAreReported fails each read of a command in turn.
+// TestErrorsOfTheStorageAreReported fails each of a command's reads in turn.
 func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	// Transaction 10 has committed a and b, and transaction 20 has locked a and d.
 	s := scripttest.New(t)
@@ -87,8 +87,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 		}
 	}
 
-	// The helpers prewrite and commit each return a function that runs the command on a snapshot.
-	// 100 is the commit timestamp.
+	// The prewrite and commit helpers each return a function that runs the command on a snapshot.
+	// The commit timestamp is 100.
 	a, b := []byte("a"), []byte("b")
 	prewrite := func(startTS uint64, op txn.Op, key []byte) func(engine.Snapshot) error {
 		return func(snap engine.Snapshot) error {
@@ -138,8 +138,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	}
 }
 
-// TestTransactionsUnderFaults runs clients that die, on a network that loses, repeats and delays
-// commands.
+// TestTransactionsUnderFaults runs clients that crash, on a network that drops, duplicates and
+// delays commands.
 func TestTransactionsUnderFaults(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
 		Seeds:     60,

@@ -1,4 +1,4 @@
-// Generated commands, and all orders of two transactions.
+// Generated commands, and all interleavings of two transactions.
 
 package stage4b_test
 
@@ -11,7 +11,7 @@ import (
 	"tinykv/labs/tests/txnmodel"
 )
 
-// Package txnmodel runs random commands, and compares each result with a model of the contracts.
+// Package txnmodel runs random commands and compares each result with a model of the contracts.
 func TestGeneratedCommands(t *testing.T) {
 	explain.Generate(t, "4b", 400, func(c *explain.Case) {
 		txnmodel.Run(c, txnmodel.Rules{Get: waits, Prewrite: conflicts, Commit: visible, Reported: reported,
@@ -19,8 +19,7 @@ func TestGeneratedCommands(t *testing.T) {
 	})
 }
 
-// Package smallworld tries all orders in which two transactions can run, and checks snapshot
-// isolation.
+// Package smallworld tries all interleavings of two transactions and checks snapshot isolation.
 func TestSmallWorlds(t *testing.T) {
 	smallworld.Check(t, "4b", smallworld.Rules{LostUpdate: conflicts, Other: isolated}, percolatorworld.Worlds()...)
 }

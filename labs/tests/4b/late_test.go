@@ -2,7 +2,7 @@
 //
 // The scripts use the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
 // transaction that started at 10, and "commit 10 15 a" commits it at 15. The mutation !a only
-// checks that a doesn't exist. "records a" lists the lock and the write records of a, newest first:
+// checks that a doesn't exist. "records a" lists the lock and write records for a, newest first:
 // 15:put@10 is a put that started at 10 and committed at 15.
 
 package stage4b_test
@@ -92,9 +92,9 @@ func TestCommitArrivesTwice(t *testing.T) {
 		records a                      -> 25:put@20 15:put@10`)
 }
 
-// The commit timestamp of an async commit is not from the scheduler, so it can equal the start
-// timestamp of another transaction. Here that transaction is rolled back first, and the commit
-// record at 11 must keep the rollback.
+// An async commit's commit timestamp doesn't come from the scheduler, so it can equal another
+// transaction's start timestamp. Here that transaction is rolled back first, and the commit record
+// at 11 must preserve the rollback.
 func TestAsyncCommitKeepsARollback(t *testing.T) {
 	script.Play(t, stays, `
 		prewrite 10 a=1 --async        -> ok, commits at 11

@@ -1,9 +1,9 @@
-// Reads, and the locks that they meet.
+// Reads, and the locks they encounter.
 //
 // The scripts use the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
 // transaction that started at 10, and "commit 10 15 a" commits it at 15. The mutation -a deletes a,
-// and =a only locks it. "get 20 a" reads at timestamp 20, and its options set fields of txn.Read.
-// KeyIsLocked(10) names the lock's start timestamp.
+// and =a only locks it. "get 20 a" reads at timestamp 20, and its options set fields in txn.Read.
+// KeyIsLocked(10) shows the lock's start timestamp.
 
 package stage4b_test
 
@@ -19,7 +19,7 @@ import (
 	"tinykv/labs/tests/script"
 )
 
-// The test stores the version itself, so that it needs no other function of the stage.
+// The test stores the version directly, so it doesn't depend on any other function in the stage.
 func TestReadWithoutLocks(t *testing.T) {
 	h := explain.History{T: t, Rule: visible}
 	s := scripttest.New(t)
@@ -90,8 +90,8 @@ func TestReaderMayIgnoreLocks(t *testing.T) {
 		get 20 a                       -> KeyIsLocked(10)`)
 }
 
-// With --committed=10, the reader knows that transaction 10 has committed in time for its read. So
-// the reader takes the value from the lock.
+// With --committed=10, the reader knows that transaction 10 committed in time for its read, so it
+// takes the value from the lock.
 func TestCommittedLockIsRead(t *testing.T) {
 	script.Play(t, visible, `
 		prewrite 10 a=1 b=2 c=long     -> ok
@@ -100,9 +100,9 @@ func TestCommittedLockIsRead(t *testing.T) {
 		get 20 b --committed=9         -> KeyIsLocked(10)`)
 }
 
-// A read of the latest version isn't bound to a timestamp. If it finds the lock of the primary, the
-// transaction has not committed yet, so the read may return the old value. The lock of another key
-// proves nothing: the primary may be committed already.
+// A read of the latest version isn't tied to a timestamp. If it finds a lock on the primary, the
+// transaction has not committed yet, so the read may return the old value. A lock on any other key
+// proves nothing: the primary may already be committed.
 func TestLatestReadPassesThePrimary(t *testing.T) {
 	script.Play(t, passes, `
 		prewrite 10 a=1 b=2            -> ok
@@ -110,8 +110,8 @@ func TestLatestReadPassesThePrimary(t *testing.T) {
 		get latest b                   -> KeyIsLocked(10)`)
 }
 
-// An async commit is committed as soon as all keys are locked. So the lock of the primary may
-// belong to a committed transaction.
+// With async commit, a transaction is committed as soon as all keys are locked, so the primary's
+// lock may belong to a committed transaction.
 func TestLatestReadWaitsForAnAsyncCommit(t *testing.T) {
 	script.Play(t, waits, `
 		prewrite 10 a=1 --async        -> ok, commits at 11

@@ -1,8 +1,8 @@
 // Package stage4b_test grades exercise 4b: transactions that commit in two phases, and reads that
-// meet their locks.
+// encounter their locks.
 //
 // Most tests are scripts in the notation of package kv/txn/scripttest. Each command that writes is
-// sent twice, and the repetition must change nothing.
+// sent twice, and the duplicate must not change anything.
 package stage4b_test
 
 import (
@@ -10,7 +10,7 @@ import (
 	"tinykv/labs/tests/script"
 )
 
-// The rules of the handout 4b.
+// The rules from handout 4b.
 var (
 	waits = explain.Rule{ID: "INV-4b.1",
 		Says: "a read doesn't return a result while a transaction may still commit the key at or below the read's " +

@@ -17,7 +17,7 @@ import (
 	"tinykv/labs/tests/spy"
 )
 
-// TestErrorsOfTheStorageAreReported fails each read of a command in turn.
+// TestErrorsOfTheStorageAreReported fails each of a command's reads in turn.
 func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	// Transaction 10 has committed a, b and c, and transaction 20 has locked a and b.
 	s := scripttest.New(t)
@@ -32,7 +32,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	b := []byte("b")
 	c := []byte("c")
 
-	// The helpers rollback and status each return a function that runs the command on a snapshot.
+	// The rollback and status helpers each return a function that runs the command on a snapshot.
 	rollback := func(key []byte, startTS uint64) func(engine.Snapshot) error {
 		return func(snap engine.Snapshot) error {
 			batch, err := txn.Rollback(snap, [][]byte{key}, startTS)
@@ -47,7 +47,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 		}
 	}
 
-	// The map that Resolve gets has the commit timestamp of each transaction, or 0 for a rollback.
+	// The map passed to Resolve holds each transaction's commit timestamp, or 0 for a rollback.
 	for what, call := range explain.InOrder(map[string]func(engine.Snapshot) error{
 		"Scan": func(snap engine.Snapshot) error {
 			pairs, err := txn.Scan(snap, txn.ScanOptions{Limit: 10}, txn.Read{TS: 50})
@@ -122,7 +122,7 @@ func TestDamagedKeyIsReported(t *testing.T) {
 	h.Check(got == "ErrCorrupt", "ErrCorrupt", "%s", got)
 }
 
-// noBatch returns err. If a failed command also has a batch, it returns a different error.
+// noBatch returns err, or a different error if a failed command also returned a batch.
 func noBatch(batch *engine.Batch, err error) error {
 	if err != nil && batch != nil {
 		return fmt.Errorf("a batch, along with error %v", err)
@@ -130,8 +130,8 @@ func noBatch(batch *engine.Batch, err error) error {
 	return err
 }
 
-// TestTransactionsUnderFaults runs clients that die, on a network that loses, repeats and delays
-// commands.
+// TestTransactionsUnderFaults runs clients that crash, on a network that drops, duplicates and
+// delays commands.
 func TestTransactionsUnderFaults(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
 		Seeds:     60,

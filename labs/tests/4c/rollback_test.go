@@ -1,9 +1,9 @@
-// Rollbacks, and ending the transactions of others.
+// Rollbacks, and ending other clients' transactions.
 //
 // The scripts use the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
 // transaction that started at 10, and "commit 10 15 a" commits it at 15. The mutation -a deletes a,
-// and =a only locks it. "resolve 10 15" commits all locks of transaction 10 at 15, and "resolve 10
-// 0" rolls them back. "records a" lists the lock and the write records of a, newest first:
+// and =a only locks it. "resolve 10 15" commits all of transaction 10's locks at 15, and "resolve
+// 10 0" rolls them back. "records a" lists the lock and write records for a, newest first:
 // 15:put@10 is a put that started at 10 and committed at 15.
 
 package stage4c_test
@@ -89,9 +89,9 @@ func TestReadersPassRollbacks(t *testing.T) {
 		scan 40 --reverse              -> b=1 a=1`)
 }
 
-// The field LastChange of a rollback record points to the newest put or delete below it. For the
-// key "a" that is the put at 15. The key "b" has no put or delete, which its record says with
-// CommitTS 0.
+// A rollback record's LastChange field points to the newest put or delete below it. For key "a",
+// that is the put at 15. Key "b" has no put or delete, which its record indicates with a CommitTS
+// of 0.
 func TestRollbackSaysWhereTheLastChangeIs(t *testing.T) {
 	h := explain.History{T: t, Rule: quick}
 	s := scripttest.New(t)
@@ -116,8 +116,8 @@ func TestRollbackSaysWhereTheLastChangeIs(t *testing.T) {
 	}
 }
 
-// The lock is from the physical time 10 seconds, and lives for one second. The output prints that
-// timestamp as 10s+0.
+// The lock is taken at a physical time of 10 seconds and lives for one second. The output shows
+// that timestamp as 10s+0.
 func TestCleanupWaitsForTheTimeToLive(t *testing.T) {
 	script.Play(t, alive, `
 		prewrite 10s a=1               -> ok
@@ -171,9 +171,9 @@ func TestResolveLeavesOthersAlone(t *testing.T) {
 		scan 40                        -> a=1`)
 }
 
-// The client has seen a lock of transaction 10. When its request arrives, another transaction has
-// locked the key. The last argument of txn.Resolve, ended, has the commit timestamp of each
-// transaction, or 0 for a rollback.
+// The client saw a lock held by transaction 10. By the time its request arrives, another
+// transaction has locked the key. The last argument to txn.Resolve, ended, holds each transaction's
+// commit timestamp, or 0 for a rollback.
 func TestResolveSkipsAKeyWithAnotherLock(t *testing.T) {
 	h := explain.History{T: t, Rule: others}
 	s := scripttest.New(t)

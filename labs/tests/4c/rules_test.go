@@ -1,13 +1,13 @@
-// Package stage4c_test grades exercise 4c: scans, and how other clients resolve the transactions of
-// dead clients.
+// Package stage4c_test grades exercise 4c: scans, and how clients resolve transactions left behind
+// by dead clients.
 //
 // Most tests are scripts in the notation of package kv/txn/scripttest. Each command that writes is
-// sent twice, and the repetition must change nothing.
+// sent twice, and the duplicate must not change anything.
 package stage4c_test
 
 import "tinykv/internal/explain"
 
-// The rules of the handout 4c.
+// The rules from handout 4c.
 var (
 	likeGet = explain.Rule{ID: "INV-4c.1",
 		Says: "a scan returns the same pairs as reading each key individually, in scan order, and at most " +

@@ -1,9 +1,8 @@
-// Scans: which pairs they return, and what they do at a lock.
+// Scans: which pairs they return, and how they handle locks.
 //
 // The scripts use the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
 // transaction that started at 10, and "commit 10 15 a" commits it at 15. The mutation -a deletes a,
-// and =a only locks it. "scan 20" reads all keys at timestamp 20, and with --keys it returns no
-// values.
+// and =a only locks it. "scan 20" reads all keys at timestamp 20; with --keys, it omits the values.
 
 package stage4c_test
 

@@ -2,10 +2,10 @@
 //
 // The scripts use the notation of package kv/txn/scripttest. "prewrite 10 a=1" belongs to the
 // transaction that started at 10, and "commit 10 15 a" commits it at 15. "status 10 a" calls
-// txn.CheckStatus for that transaction, with the primary a. The options set fields of
+// txn.CheckStatus for that transaction, with a as the primary. The options set fields in
 // txn.StatusRequest: --now is CurrentTS, --caller is CallerStartTS, and --rollback is
-// RollbackIfNotExist. The timestamp 10s has the physical time 10 seconds, and 10s+1 is the
-// timestamp after it. A lock lives for one second.
+// RollbackIfNotExist. The timestamp 10s has a physical time of 10 seconds, and 10s+1 is the next
+// timestamp. A lock lives for one second.
 
 package stage4c_test
 
@@ -58,7 +58,7 @@ func TestTransactionWithoutATrace(t *testing.T) {
 }
 
 // A reader at 30 raises the lock's MinCommitTS to 31. The transaction can then commit only above
-// the read, so the reader needn't wait for it.
+// the read's timestamp, so the reader doesn't have to wait for it.
 func TestReaderPushesTheCommit(t *testing.T) {
 	script.Play(t, pushed, `
 		prewrite 10 a=1 b=1 --min-commit=11 -> ok
@@ -71,8 +71,8 @@ func TestReaderPushesTheCommit(t *testing.T) {
 		status 50 c --caller=60        -> locked, min-commit 61 MinCommitTSPushed`)
 }
 
-// A lock without a MinCommitTS comes from a client that doesn't know the field, and so wouldn't
-// respect a minimum. So a reader sets no MinCommitTS in such a lock.
+// A lock without a MinCommitTS comes from a client that doesn't know about the field and wouldn't
+// respect a minimum, so a reader doesn't set MinCommitTS on such a lock.
 func TestCommitWithoutAMinimumIsNotPushed(t *testing.T) {
 	script.Play(t, pushed, `
 		prewrite 10 a=1                -> ok
@@ -80,8 +80,8 @@ func TestCommitWithoutAMinimumIsNotPushed(t *testing.T) {
 		commit 10 15 a                 -> ok`)
 }
 
-// A client that checks the lock in order to write sends no CallerStartTS, so MinCommitTS stays as
-// it is.
+// A client that checks the lock because it wants to write doesn't send a CallerStartTS, so
+// MinCommitTS is unchanged.
 func TestWriterPushesNothing(t *testing.T) {
 	script.Play(t, pushed, `
 		prewrite 10 a=1 --min-commit=11 -> ok

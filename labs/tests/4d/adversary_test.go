@@ -1,12 +1,12 @@
-// The adversary: a fake cluster that draws each answer at random. It tracks what it has told the
-// client, and checks each call of the client against what the contracts allow at that point. The
+// The adversary: a fake cluster that draws each response at random. It tracks what it has told the
+// client and checks each of the client's calls against what the contracts allow at that point. The
 // tests that use it are in generated_test.go.
 //
 // A few of the generated cases are "large": they have many keys or many attempts (see size). An
-// attempt is one read or prewrite of the keys that are left. A fast commit is an async commit or a
-// commit in one phase: its prewrite alone commits the transaction. So a request that got no answer
-// matters, because a late copy may still arrive. checkWait is the client's method that decides
-// whether a commit may wait for the locks that it has met.
+// attempt is one read or prewrite of the remaining keys. A fast commit is an async commit or a
+// one-phase commit: its prewrite alone commits the transaction. An unanswered request therefore
+// matters, because a delayed copy may still arrive. checkWait is the client method that decides
+// whether a commit may wait for the locks it has encountered.
 
 package stage4d_test
 
@@ -26,30 +26,30 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// generatedKeys are in three regions: keys with the same first letter are in the same one.
+// generatedKeys span three regions: keys with the same first letter are in the same region.
 var generatedKeys = []string{"a", "aa", "b", "c"}
 
 // errMayNotWait stands for the WriteConflictError that the client's own checkWait returns.
 var errMayNotWait error = &txn.WriteConflictError{}
 
-// wantGivingUp is what a failure expects of a commit that may not wait.
+// wantGivingUp is the expectation reported in a failure message for a commit that must not wait.
 const wantGivingUp = "the WriteConflictError from checkWait, and no further calls: waiting for these locks could " +
 	"deadlock"
 
-// size says what is large in a case. It is zero in a small one.
+// size specifies what is large about a case. It is zero in a small case.
 type size struct {
-	keys     int // more keys, in up to 20 more regions, and as many transactions that lock them
-	attempts int // how many attempts meet a lock, and how many commits come too early
+	keys     int // extra keys, in up to 20 extra regions, and as many transactions that lock them
+	attempts int // how many attempts encounter a lock, and how many commits are too early
 }
 
-// sizes are the sizes of the large cases, which take turns.
+// sizes are the sizes of the large cases, used in rotation.
 var sizes = []size{
 	{keys: 20}, {attempts: 20}, {keys: 70}, {attempts: 70}, {keys: 270}, {keys: 20}, {attempts: 20},
 	{keys: 70}, {attempts: 270}, {keys: 20}, {keys: 1100},
 }
 
-// moreKeys returns the additional keys of a large case, in their order. A key is the letter of its
-// region and two digits, such as "d07".
+// moreKeys returns the extra keys for a large case, in sorted order. A key is its region's letter
+// followed by two digits, such as "d07".
 func (a *adversary) moreKeys() (keys []string) {
 	for i := range a.size.keys {
 		region := 'd' + i*20/a.size.keys
@@ -59,7 +59,7 @@ func (a *adversary) moreKeys() (keys []string) {
 	return keys
 }
 
-// seldom reports true once in n times. It is rarer in a large case, which would otherwise end
+// seldom returns true one time in n, and less often in a large case, which would otherwise end
 // early.
 func (a *adversary) seldom(n int) bool { return a.c.OneIn(n * (1 + a.size.keys + a.size.attempts)) }
 
@@ -70,16 +70,16 @@ type adversary struct {
 	c    *explain.Case
 	size size
 
-	now, startTS uint64   // the last allocated timestamp, and the client's start timestamp
-	fresh        uint64   // a timestamp that was allocated after the last answer of a store, or 0
-	mayFail      bool     // false while the test prepares the transaction
-	failure      error    // the error that the client must return, without another call
-	left         []string // keys that are not yet read or prewritten
+	now, startTS uint64   // the last allocated timestamp and the client's start timestamp
+	fresh        uint64   // a timestamp allocated since the last response from a store, or 0
+	mayFail      bool     // false while the test is setting up the transaction
+	failure      error    // the error the client must return without making another call
+	left         []string // keys not yet read or prewritten
 	attempt      int      // the number of the last read or prewrite
 
-	// The locks that the last attempt has met.
+	// The locks encountered by the last attempt.
 	met      []*met
-	resolved uint64 // the timestamp that the client took to check their status, or 0
+	resolved uint64 // the timestamp the client fetched to check their status, or 0
 	waited   bool   // the client has waited since that attempt
 
 	// The state of a read.
@@ -88,23 +88,23 @@ type adversary struct {
 	passed []uint64          // transactions that will commit later
 
 	// The state of a commit.
-	keys          []string // all keys, the primary first
+	keys          []string // all keys, primary first
 	locked        []string // the keys that may be locked
 	async         bool     // a fast commit is still possible
-	onePhase      bool     // the first prewrite must ask for a commit in one phase too
-	unanswered    bool     // a prewrite got no answer, and may still arrive
-	mustFence     bool     // checkWait must now call CheckSecondaryLocks, to stop a late copy of the prewrite
+	onePhase      bool     // the first prewrite must also request a one-phase commit
+	unanswered    bool     // a prewrite got no response and may still arrive
+	mustFence     bool     // checkWait must now call CheckSecondaryLocks to stop a delayed copy of the prewrite
 	firstTS       uint64   // the first timestamp of a fast commit
-	minCommitTS   uint64   // the lowest commit timestamp that the answers so far allow
+	minCommitTS   uint64   // the lowest commit timestamp allowed by the responses so far
 	commitTS      uint64   // 0 until the transaction is committed
 	allPrewritten bool
-	primaryFailed bool   // CommitPrimary has returned an error that ends the commit
-	tooEarly      int    // how many commits of the primary got CommitTSExpiredError
+	primaryFailed bool   // CommitPrimary returned an error that ends the commit
+	tooEarly      int    // how many times committing the primary returned CommitTSExpiredError
 	outcome       string // after Commit: "committed", "rolled back" or "undetermined"
 }
 
-// newAdversary returns an adversary whose first timestamp is 10, or 10000 in a large case. That
-// leaves lower timestamps for older transactions, whose locks the client meets.
+// newAdversary returns an adversary whose first timestamp is 10, or 10000 in a large case. This
+// leaves lower timestamps for the older transactions whose locks the client encounters.
 func newAdversary(c *explain.Case) *adversary {
 	a := &adversary{History: explain.History{T: c, Rule: reported}, c: c, now: 9, attempt: -1}
 	a.size = explain.Grows(c, sizes...)
@@ -128,7 +128,7 @@ func (a *adversary) require(rule explain.Rule, ok bool, want string) {
 	a.Check(ok, want, "the last line above")
 }
 
-// call logs a call, and checks that the client should go on at all.
+// call logs a call and checks that the client is allowed to continue at all.
 func (a *adversary) call(format string, args ...any) {
 	a.Logf(format, args...)
 	if a.mustFence && !strings.HasPrefix(format, "checkWait") {
@@ -142,8 +142,8 @@ func (a *adversary) call(format string, args ...any) {
 	}
 }
 
-// fail draws whether a call fails, which happens once in oneIn times. The error is errCluster or
-// one of errs. fail returns it wrapped, as a real cluster may.
+// fail decides at random whether a call fails, which happens one time in oneIn. The error is
+// errCluster or one of errs. fail wraps it, as a real cluster might.
 func (a *adversary) fail(oneIn int, errs ...error) error {
 	if !a.mayFail || !a.seldom(oneIn) {
 		return nil
@@ -153,7 +153,7 @@ func (a *adversary) fail(oneIn int, errs ...error) error {
 	return fmt.Errorf("store 1: %w", a.failure)
 }
 
-// checkError checks the error that the client has returned.
+// checkError checks the error returned by the client.
 func (a *adversary) checkError(err error) {
 	a.Rule = reported
 	switch {
@@ -176,8 +176,8 @@ func (a *adversary) checkError(err error) {
 	}
 }
 
-// Now jumps by an hour when the client meets locks. So it takes them for expired, and checkWait
-// lets it resolve a pessimistic one.
+// Now jumps forward an hour when the client encounters locks, so the client considers them expired
+// and checkWait lets it resolve a pessimistic one.
 func (a *adversary) Now() time.Time {
 	if len(a.met) > 0 {
 		return time.Time{}.Add(time.Hour)
@@ -185,7 +185,7 @@ func (a *adversary) Now() time.Time {
 	return time.Time{}
 }
 
-// Timestamp allocates a timestamp. After the client has met locks, it may take only one.
+// Timestamp allocates a timestamp. After encountering locks, the client may fetch only one.
 func (a *adversary) Timestamp(context.Context) (uint64, error) {
 	a.now++
 	a.call("timestamp %d", a.now)
@@ -214,7 +214,7 @@ func list(keys []string) string {
 	return strings.Trim(fmt.Sprintf("%.3s", keys), "[]")
 }
 
-// sameSet reports whether two lists have the same elements, in any order and number.
+// sameSet reports whether two lists have the same elements, ignoring order and duplicates.
 func sameSet[T cmp.Ordered](a, b []T) bool { return slices.Equal(sortedSet(a), sortedSet(b)) }
 
 // sortedSet returns the distinct elements of a list in ascending order.
@@ -223,25 +223,25 @@ func sortedSet[T cmp.Ordered](list []T) []T {
 	return slices.Compact(sorted)
 }
 
-// met records the locks of one kind that the client has met for one transaction, and what the
-// client has done about them.
+// met records the locks of one kind that the client has encountered for one transaction, and what
+// the client has done about them.
 type met struct {
 	startTS  uint64
 	kind     mvcc.Kind
 	keys     []string
 	checked  bool   // the client has asked for the transaction's status
-	blocks   bool   // the transaction is alive, and the client can't pass it
-	toEnd    bool   // the transaction has ended, and the locks are still there
-	commitTS uint64 // with toEnd: the transaction's commit timestamp, or 0 for a rollback
+	blocks   bool   // the transaction is alive, and the client can't bypass it
+	toEnd    bool   // the transaction has ended, but its locks remain
+	commitTS uint64 // if toEnd is set, the transaction's commit timestamp, or 0 for a rollback
 }
 
-// blocked reports whether the last attempt has met a transaction that the client must wait for.
+// blocked reports whether the last attempt encountered a transaction that the client must wait for.
 func (a *adversary) blocked() bool {
 	return slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks })
 }
 
-// nextAttempt checks that a read or a prewrite comes at the right time, and has the right keys.
-// Then it forgets the previous attempt.
+// nextAttempt checks that a read or prewrite comes at the right time and has the right keys. Then
+// it forgets the previous attempt.
 func (a *adversary) nextAttempt(keys []string) {
 	a.checkResolved()
 	a.require(patient, a.waited || !a.blocked(), "a wait before the next attempt")
@@ -253,8 +253,8 @@ func (a *adversary) nextAttempt(keys []string) {
 	a.waited = false
 }
 
-// checkResolved checks that the client has asked for the status of each transaction that it has
-// met, and has removed the locks of the transactions that have ended.
+// checkResolved checks that the client has asked for the status of every transaction it encountered
+// and has removed the locks of those that have ended.
 func (a *adversary) checkResolved() {
 	for _, m := range a.met {
 		if !m.checked || m.toEnd {
@@ -265,10 +265,10 @@ func (a *adversary) checkResolved() {
 	}
 }
 
-// lock draws a lock of another transaction on a key, and adds it to a.met. In a small case the
-// transaction's start timestamp is drawn from the argument starts. The result is nil if that
-// transaction is in a.passed, so that the client's read ignores its locks. The second byte of the
-// lock's primary is the lock's kind, so that CheckStatus can tell which lock a request is about.
+// lock draws another transaction's lock on a key and adds it to a.met. In a small case, the
+// transaction's start timestamp is drawn from starts. The result is nil if that transaction is in
+// a.passed, which means that the client's read ignores its locks. The second byte of the lock's
+// primary holds the lock's kind, so that CheckStatus can tell which lock a request refers to.
 func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	start := explain.Pick(a.c, starts...)
 	if a.c.Large() { // few transactions with many locks each, or many with few
@@ -283,7 +283,8 @@ func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	}
 
 	kind := explain.Pick(a.c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindPessimistic)
-	// A pessimistic lock blocks no read, and would end a large commit after its first attempts.
+	// A pessimistic lock never blocks a read, and it would end a large commit after the first few
+	// attempts.
 	isRead := a.readTS > 0
 	retriesLargeCommit := a.c.Large() && a.attempt > 0
 	if kind == mvcc.KindPessimistic && (isRead || retriesLargeCommit) {
@@ -303,7 +304,7 @@ func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	}
 }
 
-// CheckStatus checks the request, and draws the state of the other transaction.
+// CheckStatus checks the request and draws the other transaction's state.
 func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.Status, error) {
 	a.call("check transaction %d for a read at %d, now %d", req.StartTS, req.CallerStartTS, req.CurrentTS)
 	at := slices.IndexFunc(a.met, func(m *met) bool {
@@ -319,8 +320,8 @@ func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.S
 		return txn.Status{}, err
 	}
 
-	// With these answers the transaction is still running. Only a read can push that transaction:
-	// make it commit above the read's timestamp.
+	// These responses mean that the transaction is still running. Only a read can push it, that is,
+	// force it to commit above the read's timestamp.
 	answer := explain.Pick(a.c, "rolled back", "committed", "committed late", "expired", "alive", "unknown", "pushed")
 	switch {
 	case answer == "unknown":
@@ -340,7 +341,8 @@ func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.S
 		return txn.Status{Lock: &mvcc.Lock{StartTS: m.startTS, TTL: 3000}}, nil
 	}
 
-	// With all other answers the transaction has ended, and the client must remove its locks.
+	// All other responses mean that the transaction has ended, and the client must remove its
+	// locks.
 	var status txn.Status
 	switch answer {
 	case "committed":
@@ -356,19 +358,20 @@ func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.S
 	return status, nil
 }
 
-// Resolve checks that the client commits or rolls back prewritten locks as CheckStatus has said.
+// Resolve checks that the client commits or rolls back prewritten locks according to what
+// CheckStatus reported.
 func (a *adversary) Resolve(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
 	a.call("end transaction %d on %s at %d", startTS, list(names(keys)), commitTS)
 	return a.end(keys, startTS, func(m *met) bool { return m.kind != mvcc.KindPessimistic && m.commitTS == commitTS })
 }
 
-// UnlockKeys checks that the client removes pessimistic locks of a transaction that has ended.
+// UnlockKeys checks that the client removes pessimistic locks left by a transaction that has ended.
 func (a *adversary) UnlockKeys(_ context.Context, keys [][]byte, startTS, _ uint64) error {
 	a.call("unlock %s for transaction %d", list(names(keys)), startTS)
 	return a.end(keys, startTS, func(m *met) bool { return m.kind == mvcc.KindPessimistic })
 }
 
-// end checks that keys are exactly the keys of one entry of a.met, whose transaction has ended.
+// end checks that keys are exactly the keys of one entry in a.met whose transaction has ended.
 // fitsCall reports whether the client's call is the right one for an entry.
 func (a *adversary) end(keys [][]byte, startTS uint64, fitsCall func(*met) bool) error {
 	at := slices.IndexFunc(a.met, func(m *met) bool {
@@ -379,8 +382,8 @@ func (a *adversary) end(keys [][]byte, startTS uint64, fitsCall func(*met) bool)
 	return a.fail(20)
 }
 
-// Wait checks that the client has a reason to wait: either a live transaction blocks it, or the
-// timestamps have not reached its lowest commit timestamp yet.
+// Wait checks that the client has a reason to wait: either a live transaction is blocking it, or
+// timestamps have not yet reached its minimum commit timestamp.
 func (a *adversary) Wait(_ context.Context, attempt int) error {
 	a.call("wait, attempt %d", attempt)
 	if len(a.met) == 0 {
@@ -395,8 +398,8 @@ func (a *adversary) Wait(_ context.Context, attempt int) error {
 	return a.fail(4)
 }
 
-// BatchGet checks a read, and draws an answer for each key. The pairs come in random order, and
-// one of them may have an error.
+// BatchGet checks a read and draws a response for each key. The pairs are returned in random order,
+// and one of them may carry an error.
 func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, _ error) {
 	a.call("get %s at %d, past the locks of %d", list(names(keys)), read.TS, read.Resolved)
 	a.nextAttempt(names(keys))
@@ -411,7 +414,8 @@ func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (p
 	for _, key := range sortedSet(names(keys)) {
 		pair := txn.Pair{Key: []byte(key)}
 		answer := explain.Pick(a.c, "no value", "value", "empty value", "lock", "lock", "lock")
-		// A large case overrides the answer, so that the client meets many locks or retries often.
+		// A large case overrides the response so that the client encounters many locks or retries
+		// often.
 		firstOfLargeRead := a.attempt == 0 && a.size.keys > 0
 		mustRetry := a.attempt < a.size.attempts
 		if mustRetry || (firstOfLargeRead && answer != "no value") {
@@ -454,7 +458,7 @@ func (a *adversary) LockKeys(_ context.Context, req txn.LockRequest) ([]txn.Lock
 	return make([]txn.LockedKey, len(req.Keys)), nil
 }
 
-// Prewrite checks a prewrite, and draws an answer for each region of its keys.
+// Prewrite checks a prewrite and draws a response for each region that its keys are in.
 func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result percolator.Prewritten, err error) {
 	byRegion := map[byte][]txn.Mutation{}
 	var keys []string
@@ -478,7 +482,7 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 		slices.Reverse(regions)
 	}
 	for _, region := range regions {
-		if err == nil { // only one region fails; the others still get their parts
+		if err == nil { // only one region fails; the others still receive their parts
 			conflict := &txn.WriteConflictError{
 				StartTS: a.startTS, Key: []byte{region}, ConflictStartTS: 98, ConflictCommitTS: 99,
 			}
@@ -491,8 +495,9 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 		result.Parts = append(result.Parts, a.prewritePart(req, byRegion[region]))
 	}
 
-	// Note what the client must do next. If it may not wait for a lock, it must return a conflict.
-	// Before that, a fast commit with an unanswered request must call CheckSecondaryLocks.
+	// Record what the client must do next. If it isn't allowed to wait for a lock, it must return a
+	// conflict. Before that, a fast commit with an unanswered request must call
+	// CheckSecondaryLocks.
 	a.fresh = 0
 	a.allPrewritten = err == nil && len(a.left) == 0
 	a.mustFence = false
@@ -544,17 +549,17 @@ func (a *adversary) CheckSecondaryLocks(_ context.Context, keys [][]byte, _ uint
 	return txn.SecondaryStatus{}, nil
 }
 
-// prewritePart draws one region's answer to a prewrite. The region meets locks of other
-// transactions, commits in one phase, agrees to an async commit, or prewrites for two phases.
+// prewritePart draws one region's response to a prewrite. The region encounters other transactions'
+// locks, commits in one phase, agrees to an async commit, or prewrites for a two-phase commit.
 func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutation) percolator.Part {
 	part := percolator.Part{Mutations: mutations}
 	var keys []string
 	for _, m := range mutations {
 		keys = append(keys, string(m.Key))
-		// The first attempt of a large commit meets locks in every second region.
+		// The first attempt of a large commit encounters locks in every second region.
 		crowded := a.attempt == 0 && a.size.keys > 0 && m.Key[0]%2 == 0
 		if a.seldom(3) || a.attempt < a.size.attempts || crowded {
-			// The transactions 7 and 8 are older than the client's, and 50 is younger.
+			// Transactions 7 and 8 are older than the client's, and 50 is younger.
 			part.Locked = append(part.Locked, a.lock(string(m.Key), 7, 8, 7, 50))
 		}
 	}
@@ -583,8 +588,8 @@ func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutati
 	return part
 }
 
-// CommitPrimary checks the commit of the primary, and draws the answer: the commit timestamp is too
-// early, the call fails, or the keys in the primary's region are committed.
+// CommitPrimary checks the request to commit the primary and draws the response: the commit
+// timestamp is too early, the call fails, or the keys in the primary's region are committed.
 func (a *adversary) CommitPrimary(_ context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, _ error) {
 	a.call("commit the primary: %s at %d", list(names(keys)), commitTS)
 	rightKeys := sameSet(names(keys), a.keys) && string(keys[0]) == a.keys[0]
@@ -617,7 +622,7 @@ func (a *adversary) CommitPrimary(_ context.Context, keys [][]byte, startTS, com
 	return rest, nil
 }
 
-// checkOutcome checks the results of the client's Commit against what the adversary has answered.
+// checkOutcome checks the results of the client's Commit against the adversary's responses.
 func (a *adversary) checkOutcome(commitTS uint64, err error) {
 	if err == nil {
 		if a.commitTS == 0 && a.async && len(a.left) == 0 {
@@ -628,9 +633,8 @@ func (a *adversary) checkOutcome(commitTS uint64, err error) {
 		return
 	}
 
-	// The outcome is unknown in two cases. An unanswered prewrite of a fast commit may still
-	// arrive, unless a conflict rules that out. Or the commit of the primary has failed without a
-	// refusal.
+	// The outcome is unknown in two cases: a fast commit's unanswered prewrite may still arrive
+	// (unless a conflict rules that out), or committing the primary failed without being rejected.
 	conflicted := errors.As(a.failure, new(*txn.WriteConflictError))
 	mayArrive := a.async && a.unanswered && !a.allPrewritten && !conflicted
 	commitIsLost := a.primaryFailed && !isRefusal(a.failure)
@@ -643,7 +647,8 @@ func (a *adversary) checkOutcome(commitTS uint64, err error) {
 	}
 }
 
-// Commit checks the commit of the keys that are still locked after the transaction has committed.
+// Commit checks the request to commit the keys that are still locked after the transaction has
+// committed.
 func (a *adversary) Commit(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
 	a.call("commit %s at %d", list(names(keys)), commitTS)
 	a.require(primaryFirst, a.outcome == "committed" && startTS == a.startTS && commitTS == a.commitTS,
@@ -654,7 +659,7 @@ func (a *adversary) Commit(_ context.Context, keys [][]byte, startTS, commitTS u
 	return a.release(keys)
 }
 
-// Rollback checks that the client rolls back only after its Commit has failed for certain.
+// Rollback checks that the client rolls back only after its Commit has definitely failed.
 func (a *adversary) Rollback(_ context.Context, keys [][]byte, startTS uint64) error {
 	a.call("roll back %s", list(names(keys)))
 	a.require(honest, a.outcome == "rolled back" && startTS == a.startTS,

@@ -1,7 +1,7 @@
-// The commit: which requests in which order, and what the client may conclude.
+// Committing: which requests the client sends, in what order, and what it may conclude.
 //
-// The tests run on a recorder (see recorder_test.go), and compare the client's calls line by line.
-// Keys with the same first letter are in the same region, and timestamps count from 1. r.write
+// The tests run against a recorder (see recorder_test.go) and compare the client's calls line by
+// line. Keys with the same first letter are in the same region, and timestamps start at 1. r.write
 // commits a transaction and then calls Finish, so the lines after "Commit returns" come from
 // Finish.
 
@@ -18,7 +18,7 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// requireNoError checks that a commit has succeeded.
+// requireNoError checks that a commit succeeded.
 func (r *recorder) requireNoError(err error) {
 	r.t.Helper()
 	r.require(err == nil, "Commit succeeds", "%s", explain.Error(err))
@@ -57,8 +57,8 @@ func TestOnePhaseCommitLeavesNothingToDo(t *testing.T) {
 		Commit returns`)
 }
 
-// One of the two stores refuses the async commit: it returns no MinCommitTS. The client falls back
-// to two phases.
+// One of the two stores refuses the async commit by returning no MinCommitTS. The client falls back
+// to two-phase commit.
 func TestStoreCanDemandTwoPhases(t *testing.T) {
 	for part := range 2 {
 		r := newRecorder(t, fast)
@@ -97,8 +97,7 @@ func TestAsyncCommitTakesTheGreatestTimestampOfTheStores(t *testing.T) {
 	}
 }
 
-// A reader with the timestamp 2 has read past the lock of the primary, so the transaction must
-// commit above 2.
+// A reader at timestamp 2 has read past the primary's lock, so the transaction must commit above 2.
 func TestCommitTakesALaterTimestampAfterAReader(t *testing.T) {
 	r := newRecorder(t, later)
 	r.commitPrimary = func(commitTS uint64) error {
@@ -118,9 +117,9 @@ func TestCommitTakesALaterTimestampAfterAReader(t *testing.T) {
 		Commit returns`)
 }
 
-// Another client has read b at 3, although the scheduler has allocated only the timestamps up to 2.
-// So the lock of b can't be committed below 4. The store of a refuses the async commit, so the
-// client needs a commit timestamp, and waits until it gets 4. Then the primary demands at least 6,
+// Another client has read b at 3, although the scheduler has only allocated timestamps up to 2, so
+// the lock on b can't be committed below 4. The store holding a refuses the async commit, so the
+// client needs a commit timestamp and waits until it gets 4. Then the primary requires at least 6,
 // and the client waits again.
 func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
 	r := newRecorder(t, later)
@@ -153,7 +152,7 @@ func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
 		commit b at 6`)
 }
 
-// The prewrite locks "a", and meets a conflict on "b". So "a" must be rolled back.
+// The prewrite locks "a" but hits a conflict on "b", so "a" must be rolled back.
 func TestConflictRollsBackTheKeysThatAreLocked(t *testing.T) {
 	r := newRecorder(t, cleansUp)
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
@@ -163,7 +162,7 @@ func TestConflictRollsBackTheKeysThatAreLocked(t *testing.T) {
 	err := r.write(percolator.TwoPhase, "a", "b")
 	r.require(errors.As(err, new(*txn.WriteConflictError)), "WriteConflictError", "%s",
 		explain.Mismatch(err, errConflict))
-	if last := len(r.calls) - 1; r.calls[last] == "roll back b" { // needless, but harmless
+	if last := len(r.calls) - 1; r.calls[last] == "roll back b" { // unnecessary but harmless
 		r.calls = r.calls[:last]
 	}
 	r.requireCalls(`
@@ -206,7 +205,7 @@ func TestRefusedCommitIsRolledBack(t *testing.T) {
 		roll back b`)
 }
 
-// The rollback of the primary fails, so the client must not roll back b.
+// Rolling back the primary fails, so the client must not roll back b.
 func TestNothingIsRolledBackUnlessThePrimaryIs(t *testing.T) {
 	r := newRecorder(t, cleansUp)
 	r.commitPrimary = func(uint64) error { return errNoLock }
@@ -221,8 +220,7 @@ func TestNothingIsRolledBackUnlessThePrimaryIs(t *testing.T) {
 		roll back a`)
 }
 
-// requireUndetermined checks that the outcome is unknown, and that the client leaves the keys
-// alone.
+// requireUndetermined checks that the outcome is unknown and that the client leaves the keys alone.
 func (r *recorder) requireUndetermined(err error) {
 	r.t.Helper()
 	r.require(errors.Is(err, percolator.ErrUndetermined), "ErrUndetermined", "%s",
@@ -232,8 +230,8 @@ func (r *recorder) requireUndetermined(err error) {
 }
 
 func TestLostCommitOfThePrimaryIsUndetermined(t *testing.T) {
-	// A cluster repeats a request that got no answer. The first request may have committed the
-	// primary, and the repetition may then fail with any of these errors.
+	// A cluster retries a request that got no response. The first attempt may have committed the
+	// primary, and the retry may then fail with any of these errors.
 	for _, err := range []error{errCluster, context.DeadlineExceeded, errTooOld, percolator.ErrUndetermined} {
 		r := newRecorder(t, honest)
 		r.commitPrimary = func(uint64) error { return err }
@@ -255,8 +253,8 @@ func TestLostPrewriteOfAFastCommitIsUndetermined(t *testing.T) {
 	}
 }
 
-// The client has not sent anything that could still commit the transaction. In the second case the
-// prewrite of a got no response, but that of b was never sent. Commit itself notices that.
+// The client has not sent anything that could still commit the transaction. In the second case, the
+// prewrite for a got no response, but the one for b was never sent. Commit detects this itself.
 func TestFailedPrewriteIsNotUndetermined(t *testing.T) {
 	for _, result := range []percolator.Prewritten{{}, {Unanswered: true, UnansweredKeys: [][]byte{[]byte("a")}}} {
 		r := newRecorder(t, honest)
@@ -282,8 +280,8 @@ func TestCommitWithoutATimestampIsRolledBack(t *testing.T) {
 		roll back b`)
 }
 
-// The first attempt of the prewrite got no answer, and the retry met a write conflict. If the first
-// attempt had locked that key, the retry would have succeeded, and a late copy meets the same
+// The first prewrite attempt got no response, and the retry hit a write conflict. If the first
+// attempt had locked that key, the retry would have succeeded, and a delayed copy will hit the same
 // conflict. So the transaction can't commit.
 func TestRefusedPrewriteIsNotUndetermined(t *testing.T) {
 	r := newRecorder(t, honest)
@@ -321,8 +319,8 @@ func TestPrewriteResolvesLocksAndTriesTheRestAgain(t *testing.T) {
 		commit b at 12`)
 }
 
-// The client's transaction starts at 1, and meets a lock of the live transaction 7. Waiting for a
-// younger transaction could cause a deadlock, so Commit must fail.
+// The client's transaction starts at 1 and encounters a lock held by live transaction 7. Waiting
+// for a younger transaction could cause a deadlock, so Commit must fail.
 func TestCommitDoesNotWaitForAYoungerTransaction(t *testing.T) {
 	r := newRecorder(t, patient)
 	younger := lockOf(7, "b", mvcc.KindPut)

@@ -1,4 +1,4 @@
-// Clusters that don't answer, and clusters under faults.
+// Unresponsive clusters, and clusters under fault injection.
 
 package stage4d_test
 
@@ -41,9 +41,9 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 		for failAt := firstCall; ; failAt++ {
 			r := newRecorder(t, reported)
 			r.failAt = failAt
-			r.now = 9 // the transactions of the locks are older
+			r.now = 9 // the locks belong to older transactions
 
-			// The client meets two locks, so that it also checks, resolves and waits. The first
+			// The client encounters two locks, so it also has to check, resolve and wait. The first
 			// check finds a live transaction, and all later checks find a committed one.
 			r.locks = []*txn.KeyIsLockedError{lockOf(7, "a", mvcc.KindPut), lockOf(8, "b", mvcc.KindPut)}
 			r.status = func(check int) (txn.Status, error) {
@@ -64,8 +64,8 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 	}
 }
 
-// TestTransactionsOnOneStore runs clients that die, on a network that loses, repeats and delays
-// messages.
+// TestTransactionsOnOneStore runs clients that crash, on a network that drops, duplicates and
+// delays messages.
 func TestTransactionsOnOneStore(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
 		Seeds:     60,

@@ -1,7 +1,7 @@
-// Generated answers of a cluster, and all orders of two transactions.
+// Generated cluster responses, and all interleavings of two transactions.
 //
-// The type adversary (see adversary_test.go) draws the answers and checks each call of the client.
-// The tests set its fields to say which keys the client has to read or commit.
+// The adversary type (see adversary_test.go) generates the responses and checks every call the
+// client makes. The tests set its fields to specify which keys the client has to read or commit.
 
 package stage4d_test
 
@@ -18,20 +18,19 @@ import (
 	"tinykv/labs/tests/smallworld/percolatorworld"
 )
 
-// Package smallworld tries all orders in which two transactions can run, and checks snapshot
-// isolation.
+// Package smallworld tries all interleavings of two transactions and checks snapshot isolation.
 func TestSmallWorlds(t *testing.T) {
 	smallworld.Check(t, "4d", smallworld.Rules{Acknowledged: honest, Other: isolated}, percolatorworld.Worlds()...)
 }
 
-// A transaction writes a few keys, and then reads twice. It must ask the cluster only for the keys
-// that it has not written.
+// A transaction writes a few keys and then reads twice. It must ask the cluster only for keys it
+// has not written.
 func TestGeneratedReads(t *testing.T) {
 	explain.Generate(t, "4d", 1500, func(c *explain.Case) {
 		a := newAdversary(c)
 		core := a.begin()
 
-		own := map[string]*string{} // the transaction's own writes; nil stands for a delete
+		own := map[string]*string{} // the transaction's own writes; nil means a delete
 		for range c.Steps(c.IntN(3)) {
 			key := explain.Pick(c, generatedKeys...)
 			value := explain.Pick(c, "own", "")
@@ -54,8 +53,8 @@ func TestGeneratedReads(t *testing.T) {
 			a.readTS = core.TS
 			a.attempt = -1
 
-			// Draw the keys. a.left gets the keys for the cluster, and a.values gets the own
-			// writes.
+			// Pick the keys. Those to fetch from the cluster go in a.left, and the transaction's
+			// own writes go in a.values.
 			var keys [][]byte
 			for range c.IntN(5) {
 				key := explain.Pick(c, generatedKeys...)
@@ -86,14 +85,14 @@ func TestGeneratedReads(t *testing.T) {
 	})
 }
 
-// A transaction writes random keys, and commits in a random mode. Finish must then release all its
+// A transaction writes random keys and commits in a random mode. Finish must then release all its
 // locks, unless the outcome is unknown.
 func TestGeneratedCommits(t *testing.T) {
 	explain.Generate(t, "4d", 3000, func(c *explain.Case) {
 		a := newAdversary(c)
 		core := a.begin()
 
-		// Draw the mode and the keys, and tell the adversary which fast commits are possible.
+		// Pick the mode and the keys, and tell the adversary which fast commits are possible.
 		mode := explain.Pick(c, percolator.TwoPhase, percolator.AsyncCommit, percolator.OnePhase)
 		a.keys = slices.Clone(generatedKeys[:1+c.IntN(len(generatedKeys))])
 		a.async = mode != percolator.TwoPhase
@@ -136,7 +135,7 @@ func TestGeneratedCommits(t *testing.T) {
 		a.Logf("Finish returns")
 		a.require(cleansUp, len(a.locked) == 0 || a.outcome == "undetermined", "Finish releases "+list(a.locked))
 
-		// The transaction has ended, so a read fails without a call of the cluster.
+		// The transaction has ended, so a read fails without calling the cluster.
 		a.failure = percolator.ErrEnded
 		a.Logf("BatchGet(a)")
 		_, err = core.BatchGet(c.Context(), [][]byte{[]byte("a")})

@@ -1,9 +1,9 @@
-// Reads, and the locks of others.
+// Reads, and other transactions' locks.
 //
-// The tests run on a recorder (see recorder_test.go), and compare the client's calls line by line.
-// lockOf(7, "b", kind) is a lock on b of the transaction that started at 7, whose primary is p. The
-// first read meets r.locks, and r.status answers each check of a transaction. The empty txn.Status
-// means "rolled back".
+// The tests run against a recorder (see recorder_test.go) and compare the client's calls line by
+// line. lockOf(7, "b", kind) is a lock on b held by the transaction that started at 7, whose
+// primary is p. The first read encounters r.locks, and r.status answers each transaction status
+// check. An empty txn.Status means "rolled back".
 
 package stage4d_test
 
@@ -18,7 +18,7 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// read reads the keys at timestamp 20, and checks the values.
+// read reads the keys at timestamp 20 and checks the values.
 func (r *recorder) read(want map[string]string, keys ...string) {
 	r.t.Helper()
 	passed := bytesOf(keys)
@@ -164,7 +164,7 @@ func TestReaderWaitsForALiveTransaction(t *testing.T) {
 		get b at 20, past the locks of []`)
 }
 
-// The prewrite of the other transaction's primary may still be on its way.
+// The prewrite for the other transaction's primary may still be in flight.
 func TestReaderWaitsForAPrimaryThatIsNotThereYet(t *testing.T) {
 	r := newRecorder(t, patient)
 	r.locks = []*txn.KeyIsLockedError{lockOf(7, "b", mvcc.KindPut)}
@@ -179,8 +179,8 @@ func TestReaderWaitsForAPrimaryThatIsNotThereYet(t *testing.T) {
 		get b at 20, past the locks of []`)
 }
 
-// Transaction 7 is alive, and transaction 8 has committed and left a lock. The client resolves the
-// lock of transaction 8 before it waits for transaction 7.
+// Transaction 7 is alive, and transaction 8 has committed but left a lock behind. The client
+// resolves transaction 8's lock before waiting for transaction 7.
 func TestDeadTransactionIsEndedBeforeTheWait(t *testing.T) {
 	r := newRecorder(t, patient)
 	r.locks = []*txn.KeyIsLockedError{lockOf(7, "a", mvcc.KindPut), lockOf(8, "b", mvcc.KindPut)}

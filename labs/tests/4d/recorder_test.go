@@ -1,7 +1,7 @@
-// Package stage4d_test grades exercise 4d: the client of a transaction.
+// Package stage4d_test grades exercise 4d: the transaction client.
 //
-// Most tests replace the cluster by a recorder, and compare what the client asks for, line by line.
-// The tests in faults_test.go also run many clients on simulated stores.
+// Most tests replace the cluster with a recorder and compare the client's requests line by line.
+// The tests in faults_test.go also run many clients against simulated stores.
 package stage4d_test
 
 import (
@@ -21,7 +21,7 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// The rules of the handout 4d.
+// The rules from handout 4d.
 var (
 	primaryFirst = explain.Rule{ID: "INV-4d.1",
 		Says: "the primary is committed after all keys are locked and before any other key is committed"}
@@ -52,7 +52,7 @@ var (
 
 var errCluster = errors.New("the test cluster isn't responding")
 
-// Errors of the stores for a transaction that begins at 1, and writes the keys a and b.
+// Store errors for a transaction that starts at 1 and writes keys a and b.
 var (
 	errConflict = &txn.WriteConflictError{
 		StartTS: 1, Key: []byte("b"), Primary: []byte("a"), ConflictStartTS: 7, ConflictCommitTS: 8,
@@ -62,44 +62,44 @@ var (
 	errTooOld   = &txn.TooOldError{StartTS: 1, SafePoint: 9}
 )
 
-// expiredAt returns the error of that transaction's primary for a commit below its minimum.
+// expiredAt returns the error for committing that transaction's primary below its minimum.
 func expiredAt(commitTS, minCommitTS uint64) error {
 	return &txn.CommitTSExpiredError{StartTS: 1, Key: []byte("a"), CommitTS: commitTS, MinCommitTS: minCommitTS}
 }
 
-// recorder is a fake cluster that records each call as a line of text. Every call succeeds, unless
-// a test sets a field to get another result. Keys with the same first letter are in the same
+// recorder is a fake cluster that records each call as a line of text. Every call succeeds unless a
+// test sets a field to get a different result. Keys with the same first letter are in the same
 // region.
 type recorder struct {
 	percolator.Cluster // nil: no test needs its other methods
 	t                  *testing.T
 	rule               explain.Rule
 	calls              []string
-	answers            map[int]string // by position in calls: what went wrong, for the report
-	now                uint64         // the last timestamp
-	failAt             int            // the number of the call that fails; 0: none
+	answers            map[int]string // by index in calls: what went wrong, for the report
+	now                uint64         // the latest timestamp
+	failAt             int            // the number of the call that fails; 0 means none
 
 	values  map[string]string // what reads return
-	damaged string            // a key whose read fails
-	// The function prewritten answers each prewrite. If it is nil, prewriteAll does.
+	damaged string            // reading this key fails
+	// prewritten answers each prewrite. If it is nil, prewriteAll is used.
 	prewritten func(txn.PrewriteRequest) (percolator.Prewritten, error)
 	// commitPrimary answers each commit of the primary. If it is nil, the commit succeeds.
 	commitPrimary func(commitTS uint64) error
 
 	// What the client learns about another transaction.
-	locks       []*txn.KeyIsLockedError             // the first read or prewrite meets these locks
-	status      func(check int) (txn.Status, error) // answers CheckStatus; check counts the calls from 1
-	secondaries txn.SecondaryStatus                 // the answer of CheckSecondaryLocks
-	checks      int                                 // counts the calls of CheckStatus
+	locks       []*txn.KeyIsLockedError             // the first read or prewrite hits these locks
+	status      func(check int) (txn.Status, error) // answers CheckStatus; check numbers the calls from 1
+	secondaries txn.SecondaryStatus                 // the result of CheckSecondaryLocks
+	checks      int                                 // counts calls to CheckStatus
 }
 
-// What the steps of a report say about a lost response.
+// How a report's steps describe a lost response.
 const (
 	lostPrewrite = "a response was lost: the request may have locked its keys, or may still arrive"
 	lostCommit   = "a response was lost: the primary may be committed"
 )
 
-// isRefusal reports whether an error of CommitPrimary proves that the primary is not committed.
+// isRefusal reports whether an error from CommitPrimary proves that the primary is not committed.
 func isRefusal(err error) bool {
 	return errors.As(err, new(*txn.TxnLockNotFoundError)) || errors.As(err, new(*txn.CommitTSExpiredError))
 }
@@ -123,7 +123,8 @@ func (r *recorder) steps() string {
 // maxCalls is far more than any test with a recorder needs.
 const maxCalls = 10_000
 
-// record records a call and returns its error. Its panics let the report name the caller's line.
+// record records a call and returns its error. It uses panics so that the report can show the
+// caller's line.
 func (r *recorder) record(format string, args ...any) error {
 	if !bytes.Contains(debug.Stack(), []byte("testing.tRunner(")) {
 		panic("goroutines are not allowed in this stage: call the cluster directly; it sends requests concurrently")
@@ -169,12 +170,12 @@ func (r *recorder) Prewrite(_ context.Context, req txn.PrewriteRequest) (result 
 	return result, err
 }
 
-// prewriteAll returns the result of a prewrite that has locked all keys, or committed them in one
-// phase. A region with a lock in r.locks reports that lock instead. The call clears r.locks, so a
-// retry succeeds.
+// prewriteAll returns the result of a prewrite that locked all keys or committed them in one phase.
+// A region with a lock in r.locks reports that lock instead. The call clears r.locks, so a retry
+// succeeds.
 func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewritten) {
 	left := req.Mutations
-	for len(left) > 0 { // each round takes the mutations of one region
+	for len(left) > 0 { // each iteration handles one region's mutations
 		letter := left[0].Key[0] // keys with the same first letter are in the same region
 		var part percolator.Part
 		var rest []txn.Mutation
@@ -196,8 +197,8 @@ func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewr
 		case percolator.PrewritePart(req, part.Mutations).OnePC:
 			part.OnePCCommitTS = req.MinCommitTS
 		case req.AsyncCommit:
-			// The store has served a read at the newest timestamp. So a client gets the same answer
-			// if it asks for that timestamp, or for the next one as TiKV's client does.
+			// The store has served a read at the latest timestamp, so a client gets the same result
+			// whether it asks for that timestamp or, like TiKV's client, for the next one.
 			part.MinCommitTS = max(req.MinCommitTS, r.now+1)
 		}
 		result.Parts = append(result.Parts, part)
@@ -207,7 +208,7 @@ func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewr
 	return result
 }
 
-// CommitPrimary commits the leading keys that are in the primary's region, and returns the rest.
+// CommitPrimary commits the leading keys that are in the primary's region and returns the rest.
 func (r *recorder) CommitPrimary(_ context.Context, keys [][]byte, _, commitTS uint64) (rest [][]byte, err error) {
 	n := 0 // counts the keys in the primary's region
 	for n < len(keys) && keys[n][0] == keys[0][0] {
@@ -283,7 +284,7 @@ func (r *recorder) Resolve(_ context.Context, keys [][]byte, startTS, commitTS u
 
 func join(keys [][]byte) string { return string(bytes.Join(keys, []byte(" "))) }
 
-// joinSet is join for a call in which the order of the keys and repeated keys make no difference.
+// joinSet is like join, for calls where key order and duplicates don't matter.
 func joinSet(keys [][]byte) string { return strings.Join(sortedSet(names(keys)), " ") }
 
 // begin starts a transaction.
@@ -296,8 +297,8 @@ func (r *recorder) begin() *percolator.Transaction {
 	return core
 }
 
-// write runs a transaction that writes keys, and returns the error of its commit. After the commit
-// it records the line "Commit returns", and calls Finish.
+// write runs a transaction that writes keys, and returns the error from Commit. After calling
+// Commit, it records the line "Commit returns" and calls Finish.
 func (r *recorder) write(mode percolator.Mode, keys ...string) error {
 	r.t.Helper()
 	core := r.begin()
@@ -312,7 +313,7 @@ func (r *recorder) write(mode percolator.Mode, keys ...string) error {
 	return err
 }
 
-// requireCalls ends the test unless the recorded calls are exactly these lines. It ignores their
+// requireCalls stops the test unless the recorded calls match these lines exactly, ignoring
 // indentation.
 func (r *recorder) requireCalls(lines string) {
 	r.t.Helper()
@@ -330,7 +331,7 @@ func (r *recorder) require(ok bool, want, format string, args ...any) {
 	}
 }
 
-// lockOf returns the lock of a transaction on a key. Its primary is p.
+// lockOf returns a transaction's lock on a key. Its primary is p.
 func lockOf(startTS uint64, key string, kind mvcc.Kind) *txn.KeyIsLockedError {
 	return &txn.KeyIsLockedError{
 		Key:  []byte(key),
@@ -338,7 +339,7 @@ func lockOf(startTS uint64, key string, kind mvcc.Kind) *txn.KeyIsLockedError {
 	}
 }
 
-// always returns the same status for each check.
+// always returns the same status for every check.
 func always(status txn.Status) func(int) (txn.Status, error) {
 	return func(int) (txn.Status, error) { return status, nil }
 }

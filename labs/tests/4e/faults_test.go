@@ -1,4 +1,4 @@
-// Errors of the storage.
+// Storage errors.
 
 package stage4e_test
 
@@ -13,15 +13,15 @@ import (
 	"tinykv/labs/tests/spy"
 )
 
-// TestErrorsOfTheStorageAreReported fails each read of a command in turn.
+// TestErrorsOfTheStorageAreReported fails each of a command's reads in turn.
 func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	s := scripttest.New(t)
 	s.Do("prewrite 20 a=long")
 	s.Do("commit 20 25 a")
 	a := []byte("a")
 
-	// The names are in the notation of package scripttest. Transaction 10 locks or unlocks a, with
-	// the for-update timestamp 30.
+	// The names use the notation of package scripttest. Transaction 10 locks or unlocks a with
+	// for-update timestamp 30.
 	for what, command := range explain.InOrder(map[string]func(engine.Snapshot) (*engine.Batch, error){
 		"lock 10 30 a --values": func(snap engine.Snapshot) (*engine.Batch, error) {
 			_, batch, err := txn.LockKeys(snap, txn.LockRequest{

@@ -1,8 +1,8 @@
-// Generated commands and calls of a queue, each compared with a model of its contract.
+// Generated commands and queue calls, each checked against a model of its contract.
 //
 // A few of the generated cases are "large". explain.Grows and Case.Scale enlarge only those cases.
-// When a lock is released, the queue wakes one request and reserves the key for it. The notation of
-// the queue's commands is in harness_test.go.
+// When a lock is released, the queue wakes one request and reserves the key for it. See
+// harness_test.go for the queue command notation.
 
 package stage4e_test
 
@@ -17,21 +17,21 @@ import (
 	"tinykv/labs/tests/txnmodel"
 )
 
-// Package txnmodel runs random commands, and compares each result with a model of the contracts.
+// Package txnmodel runs random commands and compares each result with a model of the contracts.
 func TestGeneratedCommands(t *testing.T) {
 	explain.Generate(t, "4e", 400, func(c *explain.Case) {
 		txnmodel.Run(c, txnmodel.Rules{Lock: newest, Unlock: released, Reported: reported})
 	})
 }
 
-// model is a simple version of lockwait.Queue, which keeps all requests in one list.
+// model is a simple version of lockwait.Queue that keeps all requests in one list.
 type model struct {
-	requests []lockwait.Wait   // in the order of their IDs
-	holder   map[string]uint64 // by key: the transaction that has its lock or its reservation
-	woken    map[string]uint64 // by key: the ID of the request for which it is reserved, or 0
+	requests []lockwait.Wait   // in ID order
+	holder   map[string]uint64 // by key: the transaction holding its lock or reservation
+	woken    map[string]uint64 // by key: the ID of the request it is reserved for, or 0
 }
 
-// waits returns the requests that wait for another transaction.
+// waits returns the requests waiting for another transaction.
 func (m *model) waits() (waits []lockwait.Wait) {
 	for _, w := range m.requests {
 		w.LockedBy = m.holder[string(w.Key)]
@@ -42,16 +42,16 @@ func (m *model) waits() (waits []lockwait.Wait) {
 	return waits
 }
 
-// cycles returns all deadlocks that a new request would close. The argument path is a chain of
-// waits: path[0] is the new request, and path[i].LockedBy equals path[i+1].StartTS. cycles extends
-// the path in all possible ways. Each cycle ends with the new request, as in a DeadlockError.
+// cycles returns all deadlocks that a new request would create. path is a chain of waits: path[0]
+// is the new request, and path[i].LockedBy equals path[i+1].StartTS. cycles extends the path in
+// every possible way. Each cycle ends with the new request, as in a DeadlockError.
 func (m *model) cycles(path ...lockwait.Wait) (all [][]lockwait.Wait) {
 	next := path[len(path)-1].LockedBy
 	if next == path[0].StartTS {
 		return [][]lockwait.Wait{slices.Concat(path[1:], path[:1])}
 	}
 	if slices.ContainsFunc(path, func(w lockwait.Wait) bool { return w.StartTS == next }) {
-		return nil // the path has run into a cycle of other transactions
+		return nil // the path has reached a cycle among other transactions
 	}
 	for _, w := range m.waits() {
 		if w.StartTS == next {
@@ -61,8 +61,8 @@ func (m *model) cycles(path ...lockwait.Wait) (all [][]lockwait.Wait) {
 	return all
 }
 
-// add adds the request w, unless it closes a cycle. It returns the correct results of the command:
-// if w closes several cycles, the queue may report any of them. format returns the text of a cycle.
+// add adds request w unless it closes a cycle. It returns the command's valid results: if w closes
+// several cycles, the queue may report any of them. format renders a cycle as text.
 func (m *model) add(w lockwait.Wait, format func([]lockwait.Wait) string) (results []string) {
 	if key := string(w.Key); w.LockedBy != m.holder[key] { // the key has a new holder
 		m.holder[key], m.woken[key] = w.LockedBy, 0
@@ -77,7 +77,7 @@ func (m *model) add(w lockwait.Wait, format func([]lockwait.Wait) string) (resul
 	return []string{"ok"}
 }
 
-// release reserves a key for its request of the lowest rank, and returns the result of Released.
+// release reserves a key for its lowest-ranked request and returns the result of Released.
 func (m *model) release(key string) string {
 	m.woken[key] = 0
 	lowest := uint64(math.MaxUint64)
@@ -90,7 +90,7 @@ func (m *model) release(key string) string {
 	return wakeText(m.woken[key], m.woken[key] > 0)
 }
 
-// remove removes the request with this id, which is for key, and returns the result of Remove.
+// remove removes the request for key with the given id and returns the result of Remove.
 func (m *model) remove(id uint64, key string) string {
 	m.requests = slices.DeleteFunc(m.requests, func(w lockwait.Wait) bool { return w.ID == id })
 	if id > 0 && m.woken[key] == id { // a woken request passes its key on
@@ -99,8 +99,8 @@ func (m *model) remove(id uint64, key string) string {
 	return wakeText(0, false)
 }
 
-// addLargeQueue gives a large case many requests to start with. It adds nothing in a small case.
-// add(ts, key, holder) lets the transaction ts wait for holder on key.
+// addLargeQueue adds many initial requests to a large case. It adds nothing to a small case.
+// add(ts, key, holder) makes transaction ts wait for holder on key.
 func addLargeQueue(c *explain.Case, add func(ts uint64, key string, holder uint64)) {
 	shape := explain.Grows(c, "a chain", "one key", "one transaction", "a chain")
 	n := uint64(c.Scale(0, 270))
@@ -121,14 +121,14 @@ func addLargeQueue(c *explain.Case, add func(ts uint64, key string, holder uint6
 			add(100+i, key, 20)
 		}
 	}
-	// The random commands would rarely close the long cycle before they make a shorter one.
+	// Random commands would rarely close the long cycle before creating a shorter one.
 	if n > 0 {
 		add(20, "last", 10)
 	}
 }
 
-// The test sends random commands to a queue and to the model. After each command it compares the
-// result, the waits and the reservations.
+// The test sends random commands to a queue and to the model. After each command, it compares their
+// results, waits and reservations.
 func TestGeneratedQueues(t *testing.T) {
 	explain.Generate(t, "4e", 1000, func(c *explain.Case) {
 		h := newHarness(c, cycles)
@@ -137,10 +137,10 @@ func TestGeneratedQueues(t *testing.T) {
 		keys = keys[:2+c.IntN(3)]
 		transactions := []uint64{10, 20, 30, 40, 50}
 		transactions = transactions[:3+c.IntN(3)]
-		withoutLocks := explain.Pick[uint64](c, 0, 10, 20) // this transaction asks for its first lock
+		withoutLocks := explain.Pick[uint64](c, 0, 10, 20) // this transaction is requesting its first lock
 		var lastID uint64
 
-		// add lets the transaction ts wait for holder on key, in the model and in the queue.
+		// add makes transaction ts wait for holder on key, in both the model and the queue.
 		add := func(ts uint64, key string, holder uint64) {
 			lastID++
 			w := lockwait.Wait{
@@ -197,8 +197,8 @@ func TestGeneratedQueues(t *testing.T) {
 	})
 }
 
-// compareState compares the queue's waits, and its reservation of each key, with the model. The
-// report keeps these checks only if one of them fails.
+// compareState compares the queue's waits and each key's reservation with the model. The report
+// includes these checks only if one of them fails.
 func (h *harness) compareState(m *model, keys []string) {
 	steps := h.Steps()
 	h.Rule = follows

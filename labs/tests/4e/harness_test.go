@@ -1,6 +1,6 @@
-// The harness that runs scripts on a lockwait.Queue. A transaction is named by its start timestamp.
-// When a lock is released, the queue wakes one request, and reserves the key for that request's
-// transaction. The commands are:
+// The harness that runs scripts against a lockwait.Queue. A transaction is identified by its start
+// timestamp. When a lock is released, the queue wakes one request and reserves the key for that
+// request's transaction. The commands are:
 //
 //	add 1 20 a 10    request 1, of transaction 20, waits for the key a, which transaction 10 has
 //	locked a 30      transaction 30 has locked a
@@ -9,7 +9,7 @@
 //	reserved a       for which transaction is the key a reserved? 0 means none
 //	waits            which requests wait? "20>10:a" says that transaction 20 waits for 10 on the key a
 //
-// The word "first" at the end of an add says that the transaction holds no lock yet.
+// The word "first" at the end of an add means that the transaction doesn't hold any locks yet.
 
 package stage4e_test
 
@@ -30,7 +30,7 @@ import (
 type harness struct {
 	explain.History
 	queue *lockwait.Queue
-	added map[uint64]lockwait.Wait // every request that was passed to Add, by ID
+	added map[uint64]lockwait.Wait // every request passed to Add, by ID
 }
 
 func newHarness(t testing.TB, rule explain.Rule) *harness {
@@ -41,8 +41,8 @@ func newHarness(t testing.TB, rule explain.Rule) *harness {
 	}
 }
 
-// play runs a script on an empty queue. Each line is a command, with its result after "->" if it
-// has one.
+// play runs a script against an empty queue. Each line is a command, followed by "->" and its
+// result if it has one.
 func play(t *testing.T, rule explain.Rule, script string) {
 	t.Helper()
 	h := newHarness(t, rule)
@@ -55,7 +55,7 @@ func play(t *testing.T, rule explain.Rule, script string) {
 	}
 }
 
-// expect runs a command, checks that its result is one of wants, and returns it.
+// expect runs a command, checks that its result is one of wants, and returns the result.
 func (h *harness) expect(command string, wants ...string) string {
 	h.T.Helper()
 	h.Logf("%s", command)
@@ -64,7 +64,7 @@ func (h *harness) expect(command string, wants ...string) string {
 	return got
 }
 
-// do runs the command that consists of these words, and returns its result as text.
+// do runs the command given by words and returns its result as text.
 func (h *harness) do(words []string) string {
 	number := func(i int) uint64 {
 		n, _ := strconv.ParseUint(words[i], 10, 64)

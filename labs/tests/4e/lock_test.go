@@ -1,8 +1,8 @@
-// Pessimistic locks. "lock 10 25 a" is a request of the transaction that began at 10, with the
-// for-update timestamp 25. In a prewrite, "a?=1" says that the transaction has locked a.
+// Pessimistic locks. "lock 10 25 a" is a request from the transaction that started at 10, with
+// for-update timestamp 25. In a prewrite, "a?=1" means that the transaction has locked a.
 //
-// The scripts use the notation of package kv/txn/scripttest. For each key, the command lock answers
-// "exists" or "none", or with --values the value. In a prewrite, --expect is the for-update
+// The scripts use the notation of package kv/txn/scripttest. For each key, the lock command returns
+// "exists" or "none", or the value if --values is set. In a prewrite, --expect is the for-update
 // timestamp that the lock must have.
 
 package stage4e_test
@@ -54,8 +54,8 @@ func TestNewerVersionNeedsANewTimestamp(t *testing.T) {
 		lock 10 25 a --values          -> 1`)
 }
 
-// With --force, a newer version is no error. The request locks the key at that version's commit
-// timestamp, 25, and returns this timestamp and the value.
+// With --force, a newer version is not an error. The request locks the key at that version's commit
+// timestamp, 25, and returns that timestamp and the value.
 func TestForcedLockTakesTheNewerVersion(t *testing.T) {
 	script.Play(t, newest, `
 		prewrite 20 a=1                -> ok
@@ -64,8 +64,8 @@ func TestForcedLockTakesTheNewerVersion(t *testing.T) {
 		prewrite 10 a?=2 --for-update=25 --expect=25 -> ok`)
 }
 
-// Transaction 10 has locked a at 30, so it can commit the key. An optimistic transaction that began
-// at 10 would conflict with the version at 25.
+// Transaction 10 has locked a at 30, so it can commit the key. An optimistic transaction that
+// started at 10 would conflict with the version at 25.
 func TestLockedKeyIsCommitted(t *testing.T) {
 	script.Play(t, exclusive, `
 		prewrite 20 a=1                -> ok
@@ -89,7 +89,7 @@ func TestLaterRequestRenewsTheLock(t *testing.T) {
 }
 
 // A reader raises the lock's MinCommitTS, and a heartbeat raises its time to live from 1 to 5
-// seconds. A later lock request must lower neither.
+// seconds. A later lock request must not lower either.
 func TestRenewalKeepsWhatOthersHaveRaised(t *testing.T) {
 	script.Play(t, ended, `
 		lock 10 10 a --min-commit=11   -> none

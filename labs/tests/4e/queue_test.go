@@ -1,8 +1,8 @@
-// The queue, and deadlocks.
+// The queue and deadlocks.
 //
-// "add 1 30 a 10" adds request 1, in which transaction 30 waits for transaction 10 on the key a.
-// "30>10:a" is the same wait in a result, and "wakes 2" names a request. A transaction is named by
-// its start timestamp, so a lower number is older. harness_test.go lists all commands.
+// "add 1 30 a 10" adds request 1, in which transaction 30 waits for transaction 10 on key a. In a
+// result, the same wait appears as "30>10:a", and "wakes 2" refers to a request. A transaction is
+// identified by its start timestamp, so lower means older. harness_test.go lists all commands.
 
 package stage4e_test
 
@@ -22,7 +22,7 @@ func TestOldestTransactionIsWoken(t *testing.T) {
 		released b      -> wakes 4`)
 }
 
-// Transaction 20 is older, but it holds no lock for which others could be waiting.
+// Transaction 20 is older, but it holds no locks that others could be waiting for.
 func TestTransactionWithLocksGoesFirst(t *testing.T) {
 	play(t, byRank, `
 		add 1 20 a 10 first
@@ -150,9 +150,9 @@ func TestDeadlockWithTheNextHolder(t *testing.T) {
 		add 4 10 b 30`)
 }
 
-// A new holder can close a cycle without a new request: after "locked a 30", the transactions 20
-// and 30 wait for each other. Such a cycle lasts until one of its requests times out. The search
-// for request 3 runs into that cycle, and must still end.
+// A new holder can close a cycle without a new request: after "locked a 30", transactions 20 and 30
+// wait for each other. Such a cycle lasts until one of its requests times out. The search for
+// request 3 reaches that cycle and must still terminate.
 func TestSearchEndsInACycleOfOthers(t *testing.T) {
 	play(t, cycles, `
 		add 1 20 a 10
@@ -162,12 +162,12 @@ func TestSearchEndsInACycleOfOthers(t *testing.T) {
 		released b      -> wakes 2`)
 }
 
-// Each transaction waits for the next one on two keys, so there are 2^60 ways from the first to the
-// last. A search that tries every way would never end.
+// Each transaction waits for the next one on two keys, so there are 2^60 paths from the first to
+// the last. A search that tried every path would never finish.
 func TestSearchVisitsEachTransactionOnce(t *testing.T) {
 	h := newHarness(t, cycles)
 	for ts := 60; ts > 0; ts-- {
-		// The requests 2*ts and 2*ts+1 wait for transaction ts+1, on the keys a<ts> and b<ts>.
+		// Requests 2*ts and 2*ts+1 wait for transaction ts+1 on keys a<ts> and b<ts>.
 		h.expect(fmt.Sprintf("add %d %d a%d %d", 2*ts, ts, ts, ts+1), "ok")
 		h.expect(fmt.Sprintf("add %d %d b%d %d", 2*ts+1, ts, ts, ts+1), "ok")
 	}

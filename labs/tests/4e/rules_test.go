@@ -1,13 +1,13 @@
-// Package stage4e_test grades exercise 4e: pessimistic locks, the queue in which requests wait for
+// Package stage4e_test grades exercise 4e: pessimistic locks, the queue where requests wait for
 // them, and deadlocks.
 //
-// Most tests are scripts in the protocol's own words. Package scripttest has the commands on keys,
-// and harness_test.go has the commands on a queue.
+// Most tests are scripts written in the protocol's own terms. Package scripttest defines the
+// commands on keys, and harness_test.go defines the queue commands.
 package stage4e_test
 
 import "tinykv/internal/explain"
 
-// The rules of the handout 4e.
+// The rules from handout 4e.
 var (
 	exclusive = explain.Rule{ID: "INV-4e.1",
 		Says: "a key has only one lock, and the transaction that holds it can commit the key"}

@@ -1,4 +1,4 @@
-// Whole transactions, with the locks and the queue together.
+// Complete transactions that use the locks and the queue together.
 
 package stage4e_test
 
@@ -26,13 +26,13 @@ type counters struct {
 	counts map[string]int // the committed increments, by key
 }
 
-// increment is a transaction that locks some counters one after the other, and then adds 1 to each.
+// increment is a transaction that locks some counters one at a time and then adds 1 to each.
 type increment struct {
 	lockwait.Request
-	wants       []string       // the keys that it still has to lock, in order
-	mutations   []txn.Mutation // one for each key that it has locked
+	wants       []string       // the keys it still has to lock, in order
+	mutations   []txn.Mutation // one per key it has locked
 	forUpdateTS uint64
-	asleep      bool // it waits in the queue until Request.Wake is called
+	asleep      bool // waiting in the queue until Request.Wake is called
 }
 
 func (x *increment) keys() (keys [][]byte) {
@@ -42,7 +42,7 @@ func (x *increment) keys() (keys [][]byte) {
 	return keys
 }
 
-// execute runs a command of a transaction, and writes its batch.
+// execute runs a transaction's command and writes its batch.
 func (s *counters) execute(x *increment, command func(engine.Snapshot) (*engine.Batch, error)) error {
 	snap, err := s.engine.Snapshot()
 	s.Must("a snapshot", err)
@@ -55,9 +55,9 @@ func (s *counters) execute(x *increment, command func(engine.Snapshot) (*engine.
 	return err
 }
 
-// lock sends the request for the transaction's next key. The transaction then has the lock, waits
-// in the queue, or has a new for-update timestamp for another try. lock reports whether the request
-// has met a deadlock, so that the transaction must roll back. The argument force sets
+// lock sends the request for the transaction's next key. Afterwards, the transaction holds the
+// lock, is waiting in the queue, or has a new for-update timestamp to retry with. lock reports
+// whether the request hit a deadlock, in which case the transaction must roll back. force sets
 // LockRequest.Force.
 func (s *counters) lock(x *increment, force bool) (deadlock bool) {
 	key := []byte(x.wants[0])
@@ -119,8 +119,8 @@ func (s *counters) lock(x *increment, force bool) (deadlock bool) {
 	return false
 }
 
-// commit prewrites and commits the transaction's increments. Both must succeed, because the
-// transaction has its locks.
+// commit prewrites and commits the transaction's increments. Both steps must succeed because the
+// transaction holds its locks.
 func (s *counters) commit(x *increment) {
 	s.now++
 	s.Logf("%d commits at %d", x.StartTS, s.now)
@@ -139,7 +139,7 @@ func (s *counters) commit(x *increment) {
 	}
 }
 
-// rollBack takes the transaction out of the queue, and releases its locks.
+// rollBack removes the transaction from the queue and releases its locks.
 func (s *counters) rollBack(x *increment) {
 	s.Logf("%d releases its locks", x.StartTS)
 	s.table.Leave(&x.Request)
@@ -149,9 +149,9 @@ func (s *counters) rollBack(x *increment) {
 	s.Must("UnlockKeys", err)
 }
 
-// Six transactions lock random counters in random orders, and take turns at random. All of them
-// must end. No wait has a timeout here, so a deadlock that isn't found, or a released lock that
-// wakes no request, stops transactions for good.
+// Six transactions lock random counters in random order, taking turns at random. All of them must
+// finish. Waits never time out here, so an undetected deadlock, or a released lock that doesn't
+// wake any request, blocks transactions forever.
 func TestGeneratedTransactionsEnd(t *testing.T) {
 	explain.Generate(t, "4e", 300, func(c *explain.Case) {
 		s := &counters{
@@ -186,7 +186,7 @@ func TestGeneratedTransactionsEnd(t *testing.T) {
 	})
 }
 
-// step lets a transaction send its next request, and reports whether the transaction has ended.
+// step makes a transaction send its next request and reports whether the transaction has ended.
 func (s *counters) step(c *explain.Case, x *increment, force bool) (ended bool) {
 	if len(x.wants) == 0 {
 		s.commit(x)
@@ -203,8 +203,8 @@ func (s *counters) step(c *explain.Case, x *increment, force bool) (ended bool) 
 	return deadlock
 }
 
-// TestTransactionsUnderFaults runs clients that die, on a network that loses, repeats and delays
-// commands.
+// TestTransactionsUnderFaults runs clients that crash, on a network that drops, duplicates and
+// delays commands.
 func TestTransactionsUnderFaults(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
 		Seeds:     60,

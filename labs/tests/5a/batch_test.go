@@ -1,7 +1,7 @@
 // What a node must preserve when it batches, that is, combines several messages into one. A node
 // that doesn't batch passes these tests too.
 //
-// The tests build messages with these functions of package raftharness:
+// The tests build messages with these functions from package raftharness:
 //
 //	app(from, term, prevIndex, prevTerm, commit, entries...)
 //	ack(from, term, index)
@@ -48,8 +48,8 @@ func follower(t *testing.T, rule explain.Rule) (*raftharness.Cluster, *raftharne
 	return c, n
 }
 
-// appendFromStart returns an append of node 1, as the leader of a term, with entries from index 1
-// on. It commits nothing.
+// appendFromStart returns an append from node 1, as leader of the given term, with entries starting
+// at index 1. It commits nothing.
 func appendFromStart(term uint64, list ...raft.Entry) raft.Message {
 	const from, prevIndex, prevTerm, commit = 1, 0, 0, 0
 	return app(from, term, prevIndex, prevTerm, commit, list...)
@@ -114,7 +114,7 @@ func TestForwardedProposalsKeepTheirType(t *testing.T) {
 	c.Check(leader.ProgressOf(4).IsLearner, "node 4 is a learner", "it isn't")
 }
 
-// The leader changes between two proposals of the same Ready. Only the second one goes to the new
+// The leader changes between two proposals in the same Ready. Only the second one goes to the new
 // leader, node 3.
 func TestProposalGoesToCurrentLeader(t *testing.T) {
 	c, n := follower(t, forwards)
@@ -124,7 +124,7 @@ func TestProposalGoesToCurrentLeader(t *testing.T) {
 	checkForwarded(c, n.Drain(), 3, "b")
 }
 
-// Node 3 knows no leader.
+// Node 3 has no known leader.
 func TestProposalThatCannotBeForwardedIsDropped(t *testing.T) {
 	c := raftharness.New(t, forwards)
 	n := c.StartEmpty(3, raftharness.VotersUpTo(3))
@@ -136,7 +136,7 @@ func TestProposalThatCannotBeForwardedIsDropped(t *testing.T) {
 	c.Check(len(ms) == 0, "no message", "%s", format(ms))
 }
 
-// A follower gets several appends before its next Ready, in any order. It must acknowledge the
+// A follower receives several appends, in any order, before its next Ready. It must acknowledge the
 // highest index, 3, and the highest round, 30.
 func TestAckHasHighestIndexAndRound(t *testing.T) {
 	const term, highestIndex, highestRound = 1, 3, 30
@@ -169,8 +169,8 @@ func TestAckWaitsForTheWrite(t *testing.T) {
 	c.Check(len(rd.Immediate()) == 0, "no immediate messages", "%s", format(rd.Immediate()))
 }
 
-// An acknowledgement must not replace the response to a heartbeat, or the rejection of an append.
-// The append after index 7 is rejected, because the follower's log is empty.
+// An acknowledgement must not replace a heartbeat response or an append rejection. The append after
+// index 7 is rejected because the follower's log is empty.
 func TestAckReplacesNoOtherResponse(t *testing.T) {
 	for _, first := range []raft.Message{heartbeat(1, 1, 0), app(1, 1, 7, 1, 0)} {
 		c, n := follower(t, acks)
@@ -181,8 +181,8 @@ func TestAckReplacesNoOtherResponse(t *testing.T) {
 	}
 }
 
-// Node 1 sends two entries in term 1. Then it is elected again in term 3, with another log of one
-// entry. The acknowledgement of term 3 must not take over index 2 from term 1.
+// Node 1 sends two entries in term 1. It is then re-elected in term 3 with a different, one-entry
+// log. The acknowledgement for term 3 must not inherit index 2 from term 1.
 func TestAcksOfTwoTermsStayApart(t *testing.T) {
 	c, n := follower(t, acks)
 	inTerm1 := appendFromStart(1, entries(0, 1, 1)...)
@@ -192,8 +192,8 @@ func TestAcksOfTwoTermsStayApart(t *testing.T) {
 	checkAcked(c, responses, term, index, round)
 }
 
-// Followers learn at once that a configuration change is committed, even if a command is committed
-// together with it.
+// Followers learn immediately that a configuration change is committed, even if a command is
+// committed along with it.
 func TestCommittedConfChangeIsBroadcast(t *testing.T) {
 	for commandsAfter := range 2 {
 		c, leader := elected(t, commits, raft.Config{})

@@ -1,4 +1,4 @@
-// The budgets of batching and pipelining. Each test measures one cost and fails if it exceeds Max.
+// Budgets for batching and pipelining. Each test measures one cost and fails if it exceeds Max.
 // Reference is the cost of the reference solution, and no solution can get below Limit. The helpers
 // are in batch_test.go and window_test.go.
 
@@ -15,9 +15,10 @@ import (
 	"tinykv/raft"
 )
 
-// One proposal needs an append and an acknowledgement for each of the two followers, and no further
-// message with the commit index. Only a committed configuration change justifies such a message.
-// The test commits one first, to check that the leader then stops sending them.
+// One proposal needs an append and an acknowledgement for each of the two followers, but no extra
+// message to carry the commit index. Only a committed configuration change justifies such a
+// message. The test commits one first, to check that the leader stops sending these messages
+// afterwards.
 func TestBudgetOfOneProposal(t *testing.T) {
 	c, leader := elected(t, noDelay, raft.Config{})
 	leader.MustChange(raftharness.AddLearner(4))
@@ -34,8 +35,8 @@ func TestBudgetOfOneProposal(t *testing.T) {
 		Advice:    "The next append or heartbeat can carry the commit index: see maybeBroadcastCommit.",
 	}.Count(t, len(c.Sent))
 
-	// Node 2 acknowledges the command "b", but not the configuration change after it. So only "b"
-	// is committed, and the leader must not broadcast its commit index.
+	// Node 2 acknowledges command "b" but not the configuration change after it, so only "b" is
+	// committed, and the leader must not broadcast its commit index.
 	c.Rule = commits
 	leader.MustPropose("b")
 	leader.MustChange(raftharness.AddLearner(5))
@@ -61,7 +62,7 @@ func TestBudgetOfForwardedProposals(t *testing.T) {
 	}.Count(t, len(c.Sent))
 }
 
-// A follower gets 16 appends of one entry each before its next Ready.
+// A follower receives 16 single-entry appends before its next Ready.
 func TestBudgetOfAcks(t *testing.T) {
 	c, n := follower(t, acks)
 	const leaderID, term, commit = 1, 1, 0
@@ -101,8 +102,8 @@ func TestBudgetOfSyncs(t *testing.T) {
 	}.Count(t, syncs()-before)
 }
 
-// The window limits the unacknowledged appends to a follower, in number and in bytes. The leader
-// must fill the window, whichever of the two limits it reaches first.
+// The window limits the unacknowledged appends to a follower, both by count and by bytes. The
+// leader must fill the window, whichever limit it reaches first.
 func TestBudgetOfWindow(t *testing.T) {
 	budget.Budget{
 		What:      "steps with room and unsent entries",

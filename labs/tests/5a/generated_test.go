@@ -1,5 +1,5 @@
-// A test that runs generated scripts. After each call of a node, package raftharness compares
-// everything that the node exposes with a model of the contracts.
+// A test that runs generated scripts. After each call to a node, package raftharness compares
+// everything the node exposes with a model of the contracts.
 
 package stage5a_test
 
@@ -10,7 +10,7 @@ import (
 	h "tinykv/labs/tests/raftharness"
 )
 
-// Batches and windows among lost, late and repeated messages.
+// Batches and windows with lost, delayed and duplicated messages.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "5a", Extra: 1,

@@ -1,12 +1,12 @@
 // Package stage5a_test grades exercise 5a: batching and pipelining.
 //
-// rules_test.go holds the rules of the handout, and budget_test.go the tests that the slow version
+// rules_test.go holds the handout's rules, and budget_test.go holds the tests that the slow version
 // fails.
 package stage5a_test
 
 import "tinykv/internal/explain"
 
-// The rules of the handout 5a.
+// The rules from handout 5a.
 var (
 	noDelay = explain.Rule{ID: "INV-5a.1",
 		Says: "A batch contains whatever has arrived since the last Ready. No proposal waits for a tick or for more " +

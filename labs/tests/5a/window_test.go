@@ -1,5 +1,5 @@
-// The window: the limit on the appends to a follower that are in flight, which means not yet
-// acknowledged. A leader that never has more than one append in flight passes these tests too.
+// The window: the limit on in-flight (not yet acknowledged) appends to a follower. A leader that
+// never has more than one append in flight passes these tests too.
 
 package stage5a_test
 
@@ -15,7 +15,8 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// entryOverhead is the number of bytes that limits count for each entry, in addition to its data.
+// entryOverhead is the number of bytes each entry counts toward the limits, in addition to its
+// data.
 const entryOverhead = 16
 
 // A window has two limits. A test sets one of them to one of these constants, which it never
@@ -26,10 +27,10 @@ const (
 )
 
 // driveWindow runs a leader whose window holds at most maxCount appends and maxBytes bytes. It
-// proposes entries of 100 to 300 bytes, while node 2 acknowledges some of them: whole appends,
-// parts of appends, and what it has acknowledged before. The appends in flight must stay within the
-// limits. driveWindow returns the number of steps that left an entry unsent although the window had
-// room.
+// proposes entries of 100 to 300 bytes while node 2 acknowledges some of them: whole appends, parts
+// of appends, and entries it has already acknowledged. The in-flight appends must stay within the
+// limits. driveWindow returns the number of steps that left an entry unsent even though the window
+// had room.
 func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 	t.Helper()
 	c, leader := elected(t, window, raft.Config{
@@ -38,8 +39,7 @@ func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 		MaxMessageBytes:     300,
 	})
 
-	// The variable flying is the test's own list of the appends to node 2 that are not acknowledged
-	// yet.
+	// flying is the test's own list of unacknowledged appends to node 2.
 	var flying []raft.Message
 	lastIndexOf := func(m raft.Message) uint64 { return m.Index + uint64(len(m.Entries)) }
 	bytesInFlight := func() (sum uint64) {
@@ -55,7 +55,7 @@ func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	acked, sent := leader.LastIndex(), leader.LastIndex()
 	for step := range 300 {
-		// Acknowledgements become rarer, so the window grows after it has been in use.
+		// Acknowledgements become less frequent, so the window grows after it is already in use.
 		proposes := rnd.IntN(2+step/20) > 0
 		if proposes {
 			entryBytes := 100 * (1 + rnd.IntN(3))
@@ -96,11 +96,11 @@ func TestWindowLimitsBytes(t *testing.T) { driveWindow(t, manyAppends, 1500) }
 
 func TestEntryLargerThanWindowIsSent(t *testing.T) { driveWindow(t, manyAppends, 1) }
 
-// A program that allocates room for maxCount appends panics here.
+// A solution that allocates space for maxCount appends panics here.
 func TestWindowGrowsOnDemand(t *testing.T) { driveWindow(t, math.MaxInt, manyBytes) }
 
-// All appends of a full window are lost, so no acknowledgement can free the window. The response to
-// a heartbeat must do it.
+// All appends in a full window are lost, so no acknowledgement can free the window. A heartbeat
+// response must do so instead.
 func TestLostWindowIsSentAgain(t *testing.T) {
 	c, leader := elected(t, recovers, raft.Config{MaxInflightMessages: 3})
 	c.Isolate(2, 3)

@@ -1,6 +1,6 @@
-// The budgets of the parallel leader append. Each test measures one cost and fails if it exceeds
-// Max. Reference is the cost of the reference solution, and no solution can get below Limit. The
-// helpers are in parallel_test.go.
+// Budgets for parallel leader append. Each test measures one cost and fails if it exceeds Max.
+// Reference is the cost of the reference solution, and no solution can get below Limit. The helpers
+// are in parallel_test.go.
 
 package stage5b_test
 
@@ -15,15 +15,16 @@ import (
 
 const sendEarly = "Messages that promise nothing can be sent during the log write: see send, Immediate and Deferred."
 
-// The test counts the deferred messages in one Ready of a leader and one Ready of a follower. A
-// deferred message waits until the Ready is written to the disk. Only one of the messages has to:
-// the leader's response to the vote request that mixedReady delivers.
+// The test counts the deferred messages in one Ready from a leader and one from a follower. A
+// deferred message waits until the Ready is written to disk. Only one message has to wait: the
+// leader's response to the vote request that mixedReady delivers.
 func TestBudgetOfDeferredMessages(t *testing.T) {
 	_, n := leader(t, once)
 	n.Tick()
 	leading := mixedReady(n)
 
-	// Node 2 leads term 2. Once that term is durable, node 1 forwards a read and a proposal.
+	// Node 2 is the leader in term 2. Once that term is durable, node 1 forwards a read and a
+	// proposal.
 	n.MustStep(raftharness.Heartbeat(2, 2, 0))
 	stepDown := beginWrite(n)
 	endWrite(n, leading)
@@ -40,8 +41,8 @@ func TestBudgetOfDeferredMessages(t *testing.T) {
 }
 
 func TestBudgetOfSyncsInARow(t *testing.T) {
-	// The network is so fast that only syncs count. A sync takes 1 ms, so the latency in
-	// milliseconds is the number of syncs in a row.
+	// The network is so fast that only syncs matter. A sync takes 1 ms, so the latency in
+	// milliseconds is the number of sequential syncs.
 	m := budget.Measure(t, budget.Workload(sim.OpPut, 1, time.Microsecond))
 	budget.Budget{
 		What:      "syncs that a put waits for",
@@ -66,7 +67,7 @@ func TestBudgetOfLatency(t *testing.T) {
 }
 
 // Node 3 is down, so every quorum needs the leader. The leader's disk is always one write behind,
-// and only the entry of that write may stay uncommitted.
+// and only the entry in that write may remain uncommitted.
 func TestBudgetOfOverlappingWrites(t *testing.T) {
 	_, n := leader(t, commits)
 	pending := propose(n, 1)
@@ -85,8 +86,8 @@ func TestBudgetOfOverlappingWrites(t *testing.T) {
 	}.Count(t, int(n.LastIndex()-n.Commit()))
 }
 
-// A new leader replaces the end of a node's log while that node is writing it to the disk. The
-// entries that stay must be applied as soon as their write ends.
+// A new leader replaces the tail of a node's log while the node is writing it to disk. The
+// surviving entries must be applied as soon as their write completes.
 func TestBudgetOfReplacedEntries(t *testing.T) {
 	applied := replaceWhileWriting(t)
 	// The log is durable up to entry 4 after the first write, and up to entry 7 after the second.

@@ -1,7 +1,7 @@
-// Which messages may be sent before the write of a Ready to the disk ends, and what counts as
-// durable. A node that sends nothing until the write has ended passes these tests too.
+// Which messages may be sent before a Ready's disk write completes, and what counts as durable. A
+// node that sends nothing until the write has completed passes these tests too.
 //
-// The tests build messages with these functions of package raftharness:
+// The tests build messages with these functions from package raftharness:
 //
 //	app(from, term, prevIndex, prevTerm, commit, entries...)
 //	ack(from, term, index)
@@ -26,14 +26,14 @@ var (
 	find, format      = raftharness.Find, raftharness.FormatMessages
 )
 
-// start returns node 1 with an empty log. The test decides when its writes end.
+// start returns node 1 with an empty log. The test decides when its writes complete.
 func start(t *testing.T, rule explain.Rule, conf raft.ConfState) (*raftharness.Cluster, *raftharness.Node) {
 	t.Helper()
 	c := raftharness.New(t, rule, raftharness.With(raft.Config{AsyncStorage: true}))
 	return c, c.StartEmpty(1, conf)
 }
 
-// beginWrite takes a Ready, whose write stays pending.
+// beginWrite takes a Ready and leaves its write pending.
 func beginWrite(n *raftharness.Node) raft.Ready {
 	n.Cluster.T.Helper()
 	rd := n.TakeReady()
@@ -41,7 +41,7 @@ func beginWrite(n *raftharness.Node) raft.Ready {
 	return rd
 }
 
-// endWrite makes the write of a Ready durable.
+// endWrite makes a Ready's write durable.
 func endWrite(n *raftharness.Node, rd raft.Ready) {
 	n.Cluster.T.Helper()
 	n.WriteReady(rd)
@@ -60,7 +60,7 @@ func leader(t *testing.T, rule explain.Rule) (*raftharness.Cluster, *raftharness
 	return c, n
 }
 
-// propose lets the leader append the given number of entries, and begins their write.
+// propose makes the leader append count entries and begins writing them.
 func propose(leader *raftharness.Node, count int) raft.Ready {
 	leader.Cluster.T.Helper()
 	for range count {
@@ -69,8 +69,8 @@ func propose(leader *raftharness.Node, count int) raft.Ready {
 	return beginWrite(leader)
 }
 
-// mixedReady returns a Ready of the leader n with both kinds of messages: two appends, which may
-// leave at once, and the response to a vote request, which must wait for the write.
+// mixedReady returns a Ready from leader n with both kinds of messages: two appends, which may be
+// sent immediately, and a vote response, which must wait for the write.
 func mixedReady(n *raftharness.Node) raft.Ready {
 	n.Cluster.T.Helper()
 	n.MustStep(raft.Message{Type: raft.MsgVote, From: 3, Term: 1, Force: true})
@@ -84,7 +84,7 @@ func TestEachMessageIsImmediateOrDeferred(t *testing.T) {
 	c.Check(len(find(both, raft.MsgApp)) == 2 && len(both) == 3, "two appends and one response", "%s", format(both))
 }
 
-// Appending to the result of Immediate must not overwrite the other messages of the Ready.
+// Appending to the result of Immediate must not overwrite the Ready's other messages.
 func TestCallerMayAppendToImmediate(t *testing.T) {
 	c, n := leader(t, once)
 	rd := mixedReady(n)
@@ -99,7 +99,7 @@ func TestMessagesHaveSenderAndTerm(t *testing.T) {
 	ms := propose(n, 1).Messages
 	c.Check(len(ms) > 0 && ms[0].From == 1 && ms[0].Term == 1, "an append from node 1 in term 1", "%s", format(ms))
 
-	// Node 2 leads term 2, so node 1 forwards the next proposal.
+	// Node 2 is the leader in term 2, so node 1 forwards the next proposal.
 	n.MustStep(raftharness.Heartbeat(2, 2, 0))
 	ms = find(propose(n, 1).Messages, raft.MsgProp)
 	c.Check(len(ms) == 1 && ms[0].From == 1 && ms[0].Term == 0,
@@ -118,8 +118,9 @@ func TestVotesAndAcksAreDeferred(t *testing.T) {
 	}
 }
 
-// A single voter wins before its term is durable. After a crash it could lead the same term again,
-// with other entries. So its appends to the learner must wait for the write of the term.
+// A single voter wins before its term is durable. After a crash, it could become leader in the same
+// term again with different entries, so its appends to the learner must wait until the term is
+// written.
 func TestAppendsWaitForDurableTerm(t *testing.T) {
 	c, n := start(t, promises, raft.ConfState{Voters: []uint64{1}, Learners: []uint64{2}})
 	n.Must("Campaign()", n.Campaign())
@@ -127,7 +128,7 @@ func TestAppendsWaitForDurableTerm(t *testing.T) {
 	c.Check(len(rd.Immediate()) == 0, "no immediate messages", "%s", format(rd.Immediate()))
 }
 
-// The leader writes the entries 2 and 3 separately, and only the first write ends.
+// The leader writes entries 2 and 3 separately, and only the first write completes.
 func TestLeaderCountsOnlyDurableEntries(t *testing.T) {
 	c, n := leader(t, counts)
 	first := propose(n, 1)
@@ -173,20 +174,20 @@ func TestWriteEndsAfterLeaderIsRemoved(t *testing.T) {
 	c.Check(n.Commit() == 1, "entry 2 isn't committed: it needs nodes 2 and 3", "%s", n.Describe())
 }
 
-// replaceWhileWriting lets a leader begin three writes: of the entries 2-4, 5-9 and 10-11. The next
-// leader replaces the entries from 8 on, and commits the log up to 9. Then the writes end one by
-// one. The result is the last applied index after each of them.
+// replaceWhileWriting makes a leader begin three writes, for entries 2-4, 5-9 and 10-11. The next
+// leader replaces the entries from 8 onward and commits the log up to 9. Then the writes complete
+// one by one. It returns the last applied index after each write.
 func replaceWhileWriting(t *testing.T) (applied []uint64) {
 	t.Helper()
 	c, n := leader(t, replaced)
 	writes := []raft.Ready{propose(n, 3), propose(n, 5), propose(n, 2)}
 	const nextLeader, nextTerm, prevIndex, prevTerm, commit = 2, 2, 7, 1, 9
-	replacements := entries(prevIndex, nextTerm, nextTerm) // the entries 8 and 9
+	replacements := entries(prevIndex, nextTerm, nextTerm) // entries 8 and 9
 	n.MustStep(app(nextLeader, nextTerm, prevIndex, prevTerm, commit, replacements...))
 	writes = append(writes, beginWrite(n))
 
-	// The second and third write make the log durable only up to entry 7, because their later
-	// entries were replaced. The fourth write has the new entries 8 and 9.
+	// The second and third writes make the log durable only up to entry 7, because their later
+	// entries were replaced. The fourth write contains the new entries 8 and 9.
 	lastApplied := uint64(1)
 	for i, durable := range []uint64{4, 7, 7, 9} {
 		endWrite(n, writes[i])

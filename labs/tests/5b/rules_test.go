@@ -1,12 +1,12 @@
 // Package stage5b_test grades exercise 5b: parallel leader append.
 //
-// rules_test.go holds the rules of the handout, and budget_test.go the tests that the slow version
+// rules_test.go holds the handout's rules, and budget_test.go holds the tests that the slow version
 // fails.
 package stage5b_test
 
 import "tinykv/internal/explain"
 
-// The rules of the handout 5b.
+// The rules from handout 5b.
 var (
 	once = explain.Rule{ID: "INV-5b.1",
 		Says: "Each message is sent once, as immediate or as deferred, with its sender and the term that its " +

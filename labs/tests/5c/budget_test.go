@@ -1,6 +1,6 @@
-// The budgets of batched reads and follower reads. Each test measures one cost and fails if it
-// exceeds Max. Reference is the cost of the reference solution, and no solution can get below
-// Limit. The helpers are in index_test.go and follower_test.go.
+// Budgets for batched reads and follower reads. Each test measures one cost and fails if it exceeds
+// Max. Reference is the cost of the reference solution, and no solution can get below Limit. The
+// helpers are in index_test.go and follower_test.go.
 
 package stage5c_test
 
@@ -15,8 +15,8 @@ import (
 	"tinykv/raft"
 )
 
-// messagesOfReads returns the number of messages that are sent for 64 reads at one node. The
-// argument id is the node: 1 is the leader, and 2 a follower.
+// messagesOfReads returns the number of messages sent for 64 reads on one node. id selects the
+// node: 1 is the leader and 2 is a follower.
 func messagesOfReads(t *testing.T, id uint64, mode raft.ReadMode) int {
 	t.Helper()
 	c, _ := elected(t, oneAnswer, raftharness.With(raft.Config{ReadMode: mode}))
@@ -24,7 +24,7 @@ func messagesOfReads(t *testing.T, id uint64, mode raft.ReadMode) int {
 	c.Run()
 	messages := len(c.Sent)
 	checkAnswered(c.Node(id), 64)
-	// No read may get a second answer later.
+	// A read must not get a second answer later.
 	c.Tick(2)
 	checkAnswered(c.Node(id), 64)
 	return messages
@@ -61,16 +61,16 @@ func TestBudgetOfForwardedReads(t *testing.T) {
 	}.Count(t, messagesOfReads(t, 2, raft.ReadQuorum))
 }
 
-// A follower can serve its read only when it has applied the read index, so it must learn the
-// commit index together with the answer, from an append or a heartbeat. A heartbeat that begins a
-// round for the read would also carry the commit index, so the test loses that one.
+// A follower can serve its read only once it has applied up to the read index, so it must learn the
+// commit index along with the answer, from an append or a heartbeat. A heartbeat that starts a
+// round for the read would also carry the commit index, so the test drops that heartbeat.
 func TestBudgetOfCommitIndex(t *testing.T) {
 	c, leader := elected(t, oneAnswer, raftharness.With(raft.Config{ReadMode: raft.ReadLease}))
 	for range 8 {
 		leader.MustPropose("a")
 	}
 	c.Run()
-	var round uint64 // the newest that the leader has sent
+	var round uint64 // the latest round the leader has sent
 	for _, m := range c.Sent {
 		if m.From == leader.ID {
 			round = max(round, m.Context)
@@ -95,7 +95,7 @@ func TestBudgetOfCommitIndex(t *testing.T) {
 	}.Count(t, int(leader.Commit()-c.Node(2).Commit()))
 }
 
-// A follower and a learner each get two reads, twice. They must serve all eight.
+// A follower and a learner each receive two reads, twice. They must serve all eight.
 func TestBudgetOfRefusedReads(t *testing.T) {
 	c, leader, learner := stores(t, fresh)
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 3)))

@@ -1,4 +1,5 @@
-// Follower reads in a store. A follower that sends every client to the leader passes these tests.
+// Follower reads in a store. A follower that redirects every client to the leader passes these
+// tests.
 
 package stage5c_test
 
@@ -16,7 +17,7 @@ import (
 	"tinykv/raft"
 )
 
-// stores starts three stores with leases, and returns the cluster, its leader, and the follower on
+// stores starts three stores with leases and returns the cluster, its leader, and the follower on
 // store 3. The limits are low: a Ready has only one entry to apply, two reads may be pending, and a
 // follower that misses more than 20 entries needs a snapshot.
 func stores(t *testing.T, rule explain.Rule) (c *storetest.Cluster, leader, follower *storetest.Store) {
@@ -37,7 +38,7 @@ func redirected(r *storetest.Request) bool {
 	return ok
 }
 
-// checkFails checks that a read has failed with an E, or was redirected.
+// checkFails checks that a read failed with an E or was redirected.
 func checkFails[E error](c *storetest.Cluster, r *storetest.Request) {
 	c.T.Helper()
 	c.Run()
@@ -54,7 +55,7 @@ func pendingRead(s *storetest.Store) *storetest.Request {
 	return read
 }
 
-// The follower has missed a write, and gets a read index before it gets the entry. The read must
+// The follower has missed a write and receives a read index before the entry arrives. The read must
 // wait for the entry.
 func TestFollowerReadSeesAcknowledgedWrite(t *testing.T) {
 	c, leader, follower := stores(t, fresh)
@@ -101,8 +102,8 @@ func TestReadFailsWithoutLeader(t *testing.T) {
 	checkFails[*region.NotLeaderError](c, follower.ReplicaRead("k"))
 }
 
-// A pending read must fail when the term changes. Here a second read arrives in the same turn of
-// the store's loop as the new leader's first message. That second read must not keep the first one
+// A pending read must fail when the term changes. Here, a second read arrives in the same turn of
+// the store's loop as the new leader's first message. The second read must not keep the first one
 // pending.
 func TestReadFailsInNewTerm(t *testing.T) {
 	c, _, follower := stores(t, ends)
@@ -114,7 +115,7 @@ func TestReadFailsInNewTerm(t *testing.T) {
 	checkFails[*region.NotLeaderError](c, read)
 }
 
-// The follower falls behind while a read is pending. The read fails when the follower gets a
+// The follower falls behind while a read is pending. The read fails when the follower receives a
 // snapshot.
 func TestReadFailsAtSnapshot(t *testing.T) {
 	c, leader, follower := stores(t, ends)
@@ -144,9 +145,9 @@ func putThree(c *storetest.Cluster, leader *storetest.Store, check func()) {
 	c.MustSucceed(leader.Put("k", "1"), leader.Put("k", "2"), leader.Put("k", "3"))
 }
 
-// Once followers serve reads, a follower may apply and show an entry before the leader has applied
-// it. A later lease read at the leader would then return an older value. So the leader must publish
-// no lease while it has sent a commit index above its applied index.
+// Once followers serve reads, a follower may apply and expose an entry before the leader has
+// applied it. A later lease read on the leader would then return an older value. So the leader must
+// not publish a lease while a commit index it has sent is above its applied index.
 func TestLeaseIsNeverBehindFollower(t *testing.T) {
 	c, leader, follower := stores(t, lease)
 	read := follower.ReplicaRead("k")
@@ -166,7 +167,7 @@ func TestLeaseIsNeverBehindFollower(t *testing.T) {
 }
 
 // The leader gives up its lease, as in the previous test, only in a term with follower reads. A
-// follower read of an earlier term doesn't count. The two transfers make store 1 the leader of a
+// follower read from an earlier term doesn't count. The two transfers make store 1 the leader in a
 // new term.
 func TestLeaseStaysWithoutFollowerReads(t *testing.T) {
 	c, leader, follower := stores(t, lease)

@@ -1,6 +1,6 @@
-// Tests that run generated scripts, and compare the results with a model. Package raftharness
-// checks each call of a Raft node, and package storemodel checks each effect of a store. An event
-// that a script lists several times is more likely.
+// Tests that run generated scripts and compare the results with a model. Package raftharness checks
+// each call to a Raft node, and package storemodel checks each of a store's effects. Listing an
+// event several times in a script makes it more likely.
 
 package stage5c_test
 
@@ -12,7 +12,7 @@ import (
 	m "tinykv/labs/tests/storemodel"
 )
 
-// Read indexes on all nodes, among late responses, restarts and new leaders.
+// Read indexes on all nodes, with delayed responses, restarts and new leaders.
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "5c", Extra: 1, Leases: true,
@@ -21,7 +21,7 @@ func TestGeneratedCalls(t *testing.T) {
 	}.Run(t)
 }
 
-// Reads on all replicas, while leaders change and entries wait to be applied.
+// Reads on all replicas while leaders change and entries are waiting to be applied.
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "5c",

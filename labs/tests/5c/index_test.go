@@ -1,8 +1,8 @@
-// Read indexes in package raft. A node that confirms each read alone passes these tests too.
+// Read indexes in package raft. A node that confirms each read separately passes these tests too.
 //
-// A round is the exchange of heartbeats with which a leader confirms that it still leads. A batch
-// is the reads that a follower forwards in one MsgReadIndex. ask(n, 1, 3) requests the reads 1 to 3
-// at a node, and checkAnswered(n, 3) checks that exactly these reads have their answers.
+// A round is the heartbeat exchange a leader uses to confirm that it is still the leader. A batch
+// is the set of reads a follower forwards in one MsgReadIndex. ask(n, 1, 3) requests reads 1 to 3
+// on a node, and checkAnswered(n, 3) checks that exactly those reads have been answered.
 
 package stage5c_test
 
@@ -49,7 +49,7 @@ func checkAnswered(n *raftharness.Node, last uint64) {
 	n.Cluster.Check(slices.Equal(got, want), fmt.Sprintf("node %d has answered reads %v", n.ID, want), "%v", got)
 }
 
-// checkIndex checks the index of all ReadStates of a node.
+// checkIndex checks the index in all of a node's ReadStates.
 func checkIndex(n *raftharness.Node, index uint64) {
 	n.Cluster.T.Helper()
 	for _, r := range n.Reads {
@@ -101,7 +101,7 @@ func TestReadsWaitForEntryOfOwnTerm(t *testing.T) {
 }
 
 // Read 2 arrives after the heartbeats for read 1 were sent. Their responses don't prove that the
-// node still led when read 2 arrived, so they answer only read 1.
+// node was still the leader when read 2 arrived, so they answer only read 1.
 func TestReadJoinsNoRoundInFlight(t *testing.T) {
 	c, leader := elected(t, later)
 	ask(leader, 1, 1)
@@ -133,8 +133,8 @@ func TestSingleVoterNeedsNoRound(t *testing.T) {
 	checkIndex(leader, leader.Commit())
 }
 
-// A follower gets read 2 after it has forwarded read 1. The leader's response to that first batch
-// answers only read 1, however often it arrives.
+// A follower receives read 2 after forwarding read 1. The leader's response to that first batch
+// answers only read 1, no matter how many times it arrives.
 func TestReadJoinsNoBatchInFlight(t *testing.T) {
 	c, _ := elected(t, later)
 	n := c.Node(2)
@@ -157,15 +157,15 @@ func TestReadJoinsNoBatchInFlight(t *testing.T) {
 	n.Receive(late)
 	checkAnswered(n, 1)
 
-	// Read 2 gets its answer when the network works again.
+	// Read 2 is answered once the network recovers.
 	c.Rule = oneAnswer
 	c.Heal()
 	c.Tick(4)
 	checkAnswered(n, 2)
 }
 
-// Node 3 is removed while the leader is confirming a read that node 3 has forwarded. The leader
-// must still answer a read of its own.
+// Node 3 is removed while the leader is confirming a read that node 3 forwarded. The leader must
+// still answer a read of its own.
 func TestFollowerLeavesBeforeItsAnswer(t *testing.T) {
 	c, leader := elected(t, oneAnswer)
 	ask(c.Node(3), 1, 1)

@@ -1,12 +1,12 @@
 // Package stage5c_test grades exercise 5c: batched read index and follower reads.
 //
-// rules_test.go holds the rules of the handout, and budget_test.go the tests that the slow version
+// rules_test.go holds the handout's rules, and budget_test.go holds the tests that the slow version
 // fails.
 package stage5c_test
 
 import "tinykv/internal/explain"
 
-// The rules of the handout 5c.
+// The rules from handout 5c.
 var (
 	oneAnswer = explain.Rule{ID: "INV-5c.1",
 		Says: "Each read gets one read index. If no message is lost, this doesn't require a tick"}

@@ -1,8 +1,8 @@
-// The budgets of asynchronous apply. Each test measures one cost and fails if it exceeds Max.
+// Budgets for asynchronous apply. Each test measures one cost and fails if it exceeds Max.
 // Reference is the cost of the reference solution, and no solution can get below Limit. A budget
-// without these fields allows the cost 0.
+// without these fields allows a cost of 0.
 //
-// "The loop" is the store's own goroutine, which writes with the effect store.WriteData. A job
+// "The loop" is the store's own goroutine, which writes using the store.WriteData effect. A job
 // (store.Apply) writes in the background. The helpers are in rules_test.go.
 
 package stage5d_test
@@ -22,7 +22,7 @@ import (
 
 const useJobs = "A job can write while the loop continues: see countForTask, StartApply and startApply."
 
-// countBatches counts the batches that the loop of a store writes from now on, and its jobs.
+// countBatches counts the batches written from now on by a store's loop and by its jobs.
 func countBatches(s *storetest.Store) (inLoop, inJobs *int) {
 	inLoop, inJobs = new(int), new(int)
 	s.Cluster.Before = func(at *storetest.Store, e store.Effect) {
@@ -45,7 +45,7 @@ func TestBudgetOfOnePut(t *testing.T) {
 	budget.Budget{What: "batches in the loop for one put", Advice: useJobs}.Count(t, *inLoop)
 }
 
-// Only the loop can apply the CompactLog entries. Jobs must still write all puts between them.
+// Only the loop can apply CompactLog entries. Jobs must still write all the puts between them.
 func TestBudgetOfMixedEntries(t *testing.T) {
 	c, s := newFollower(t, ordered, 1)
 	puts := 0
@@ -67,8 +67,8 @@ func TestBudgetOfMixedEntries(t *testing.T) {
 	}.Count(t, puts)
 }
 
-// The first put starts a job, which the test holds. The other eleven puts, of three regions, must
-// share the next job.
+// The first put starts a job, which the test holds back. The other eleven puts, across three
+// regions, must share the next job.
 func TestBudgetOfBatches(t *testing.T) {
 	_, s := newFollower(t, ordered, 3)
 	inLoop, inJobs := countBatches(s)
@@ -88,8 +88,8 @@ func TestBudgetOfBatches(t *testing.T) {
 	}.Count(t, *inLoop+*inJobs)
 }
 
-// In one turn of its loop, the leader learns that a put is committed, and appends the next put. It
-// must start to apply the first put before it syncs the second.
+// In a single turn of its loop, the leader learns that a put is committed and appends the next put.
+// It must start applying the first put before it syncs the second.
 func TestBudgetOfSyncsBeforeApply(t *testing.T) {
 	c, s := newLeader(t, ordered, 1)
 	c.Network = storetest.HoldTypes(raft.MsgAppResp)

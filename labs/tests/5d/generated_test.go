@@ -11,7 +11,7 @@ import (
 	m "tinykv/labs/tests/storemodel"
 )
 
-// Jobs that end late, while regions split, merge, move and get snapshots.
+// Jobs that finish late while regions split, merge, move and receive snapshots.
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "5d",

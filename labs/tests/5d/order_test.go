@@ -1,8 +1,8 @@
 // The order of entries, and what waits for a job.
 //
 // A job applies committed entries in the background, and a task is one region's part of a job. The
-// test holds the jobs of the store s until finishJobs. The number that newLeader and newFollower
-// get is the number of regions. The helpers are in rules_test.go.
+// test holds back the jobs on store s until finishJobs is called. The number passed to newLeader
+// and newFollower is the region count. The helpers are in rules_test.go.
 
 package stage5d_test
 
@@ -41,10 +41,10 @@ func TestFollowerReadWaitsForJob(t *testing.T) {
 	c.Check(read.Values[0] == "1", "the read returns the acknowledged value 1", "%q", read.Values[0])
 }
 
-// The test has three puts, in the variables "stale", "fresh" and "other". The put "stale" follows
-// the split in the log with the old epoch, so it must fail. The put "fresh" has the new epoch and
-// must succeed, although it is in the same task. The put "other", to region 2, keeps a job running
-// meanwhile, so that the first two wait together.
+// The test has three puts, in the variables "stale", "fresh" and "other". The "stale" put follows
+// the split in the log but has the old epoch, so it must fail. The "fresh" put has the new epoch
+// and must succeed, even though it is in the same task. Meanwhile, the "other" put, to region 2,
+// keeps a job running so that the first two wait together.
 func TestEachProposerGetsItsOwnResult(t *testing.T) {
 	c, s := newLeader(t, reported, 2)
 	other := s.Put("b", "0")
@@ -68,8 +68,8 @@ func TestDeposedLeaderAnswersAfterJob(t *testing.T) {
 	c.MustSucceed(request)
 }
 
-// After a restart, raft doesn't campaign while a committed entry may be a membership change that is
-// not applied. So a campaign shows that the store has told raft the applied index.
+// After a restart, raft doesn't campaign while a committed entry might be an unapplied membership
+// change. A campaign therefore shows that the store has reported the applied index to raft.
 func TestRaftLearnsAppliedIndex(t *testing.T) {
 	c, s := newFollower(t, reported, 1)
 	commit(s, 1, put("a", "1"), put("a", "2"))
@@ -101,9 +101,9 @@ func TestSplitWaitsForEarlierWrites(t *testing.T) {
 	c.MustSucceed(request, split)
 }
 
-// The store's own loop applies the CompactLog entry, and a job applies the put after it. The job is
-// as fast as it can be: it ends before the loop carries out its next effect. The loop's older
-// applied position must not overwrite the job's.
+// The store's own loop applies the CompactLog entry, and a job applies the put that follows. The
+// job is as fast as possible: it finishes before the loop carries out its next effect. The loop's
+// older applied position must not overwrite the job's.
 func TestJobDoesNotOvertakeLoop(t *testing.T) {
 	c, s := newFollower(t, ordered, 1)
 	c.After = func(*storetest.Store, store.Effect) {

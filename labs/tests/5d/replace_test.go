@@ -1,10 +1,10 @@
 // Snapshots, merges and removals that replace a region's data while a job is applying entries. The
 // job must not write afterwards.
 //
-// The test plays the leaders, in term 7, and holds the jobs of store 2 until finishJobs. The value
-// of a put says where its entry is. The first committed put starts a job, and writes "running".
-// Later puts wait for the next job, and write "queued". The keys "a", "b" and "c" belong to the
-// regions 1, 2 and 3. The helpers are in rules_test.go.
+// The test acts as the leaders, in term 7, and holds back the jobs on store 2 until finishJobs is
+// called. A put's value indicates where its entry is. The first committed put starts a job and
+// writes "running". Later puts wait for the next job and write "queued". Keys "a", "b" and "c"
+// belong to regions 1, 2 and 3. The helpers are in rules_test.go.
 
 package stage5d_test
 
@@ -22,8 +22,7 @@ import (
 	"tinykv/kv/sim/simstore"
 )
 
-// receiveSnapshot gives a follower a snapshot of region 1, in which the key "a" has the given
-// value.
+// receiveSnapshot gives a follower a snapshot of region 1 in which key "a" has the given value.
 func receiveSnapshot(s *storetest.Store, index uint64, value string) {
 	s.Cluster.T.Helper()
 	s.ReceiveSnapshot(s.Cluster.SnapshotHeader(1, s.ID, raftlog.Position{Index: index, Term: 7}),
@@ -31,7 +30,8 @@ func receiveSnapshot(s *storetest.Store, index uint64, value string) {
 	s.Cluster.Run()
 }
 
-// headerOf returns the header of a snapshot of any region, at index 20, for a follower.
+// headerOf returns the header for a snapshot of the given region at index 20, addressed to a
+// follower.
 func headerOf(s *storetest.Store, regionID uint64) snapshot.Header {
 	h := s.Cluster.SnapshotHeader(1, s.ID, raftlog.Position{Index: 20, Term: 7})
 	h.RegionID = regionID
@@ -69,7 +69,7 @@ func TestSnapshotsWaitForJob(t *testing.T) {
 	finishJobs(s)
 	mustHold(s, "a=later b=snapshot")
 
-	// The store must let any number of snapshots wait. The snapshot of region 1, whose job is
+	// The store must allow any number of snapshots to wait. The snapshot of region 1, whose job is
 	// running, arrives last.
 	const regions = 70
 	_, s = newFollower(t, exclusive, regions)
@@ -122,14 +122,14 @@ func TestRemovedPeersLeaveNoData(t *testing.T) {
 	c.Check(s.Get("a") == storetest.NoValue && s.Get("b") == storetest.NoValue, "store 2 has no pairs", "%s", s.Pairs())
 }
 
-// takeOver returns the command by which region 1 takes over region 2, whose PrepareMerge has the
+// takeOver returns the command that makes region 1 take over region 2, whose PrepareMerge is at the
 // given index.
 func takeOver(index uint64) command.CommitMerge {
 	return command.CommitMerge{Epoch: first, Source: 2, Index: index, Term: 7}
 }
 
-// The source's put, at index 6, is still in a job when the target gets the CommitMerge and a later
-// put of the same key. The later put must win.
+// The source's put, at index 6, is still in a job when the target receives the CommitMerge and a
+// later put to the same key. The later put must win.
 func TestMergeWaitsForJobOfSource(t *testing.T) {
 	c, s := newFollower(t, ordered, 2)
 	commit(s, 2, put("b", "source"))
@@ -143,7 +143,7 @@ func TestMergeWaitsForJobOfSource(t *testing.T) {
 	mustHaveApplied(s, 1)
 }
 
-// The source has an entry after its PrepareMerge, which is at index 6. No job may write the
+// The source has an entry after its PrepareMerge, which is at index 6. A job must not write the
 // source's applied position after the merge has deleted it.
 func TestMergedSourceLeavesNoAppliedPosition(t *testing.T) {
 	c, s := newFollower(t, exclusive, 2)

@@ -20,7 +20,7 @@ import (
 	"tinykv/raft"
 )
 
-// The rules of the handout 5d.
+// The rules from handout 5d.
 var (
 	written = explain.Rule{ID: "INV-5d.1",
 		Says: "an entry counts as applied only once it is in the data engine"}
@@ -35,7 +35,7 @@ var (
 			"single store"}
 )
 
-// first is the epoch with which all regions start.
+// first is the initial epoch of every region.
 var first = region.Epoch{ConfVer: 1, Version: 1}
 
 // newCluster returns a cluster with asynchronous apply. Region 2 starts at key "b", region 3 at
@@ -56,7 +56,7 @@ func newCluster(t *testing.T, rule explain.Rule, regions int, changes ...func(*s
 	return c
 }
 
-// newLeader returns store 1, which leads all regions. Its jobs wait for the test.
+// newLeader returns store 1, which leads all regions. Its jobs wait for the test to run them.
 func newLeader(
 	t *testing.T, rule explain.Rule, regions int, changes ...func(*store.Config),
 ) (*storetest.Cluster, *storetest.Store) {
@@ -67,8 +67,8 @@ func newLeader(
 	return c, s
 }
 
-// newFollower returns store 2 of a cluster without leaders. The test plays the leaders: see commit.
-// The store's jobs wait for the test.
+// newFollower returns store 2 in a cluster with no leaders. The test acts as the leaders: see
+// commit. The store's jobs wait for the test to run them.
 func newFollower(t *testing.T, rule explain.Rule, regions int) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c := newCluster(t, rule, regions)
@@ -79,10 +79,10 @@ func newFollower(t *testing.T, rule explain.Rule, regions int) (*storetest.Clust
 	return c, s
 }
 
-// jobs returns the running apply jobs of a store.
+// jobs returns a store's running apply jobs.
 func jobs(s *storetest.Store) []*storetest.Job { return storetest.Jobs[store.Apply](s) }
 
-// finishJob lets the running job end, and reports whether there was one.
+// finishJob runs the current job to completion and reports whether there was one.
 func finishJob(s *storetest.Store) bool {
 	s.Cluster.T.Helper()
 	s.Cluster.Run()
@@ -94,7 +94,7 @@ func finishJob(s *storetest.Store) bool {
 	return true
 }
 
-// finishJobs lets jobs end until the store starts no more.
+// finishJobs runs jobs to completion until the store starts no more.
 func finishJobs(s *storetest.Store) {
 	s.Cluster.T.Helper()
 	for n := 0; finishJob(s); n++ {
@@ -102,8 +102,8 @@ func finishJobs(s *storetest.Store) {
 	}
 }
 
-// commit appends commands to a follower's log of a region, in term 7, and commits them. The first
-// entry of a log has index 6.
+// commit appends commands to a region's log on a follower, in term 7, and commits them. Each log
+// starts at index 6.
 func commit(s *storetest.Store, regionID uint64, commands ...command.Command) {
 	c := s.Cluster
 	last := s.LogState(regionID).Last
@@ -137,18 +137,18 @@ func put(key, value string) command.Write {
 	return command.Write{Epoch: first, Batch: storetest.PutBatch(key, value)}
 }
 
-// compact is a command that only the store's loop applies, and no job. It compacts the log up to
-// 5/5, where the log already starts. So it changes nothing but the applied position.
+// compact is a command that is applied only by the store's loop, never by a job. It compacts the
+// log up to 5/5, where the log already starts, so it changes only the applied position.
 var compact = command.CompactLog{Index: 5, Term: 5}
 
-// mustHold ends the test unless a store has exactly these pairs.
+// mustHold fails the test unless the store has exactly the given key-value pairs.
 func mustHold(s *storetest.Store, want string) {
 	s.Cluster.T.Helper()
 	s.Cluster.Check(s.Pairs() == "default: "+want, fmt.Sprintf("store %d has the pairs %s", s.ID, want), "%q",
 		s.Pairs())
 }
 
-// mustHaveApplied ends the test unless the data and the view of a region are at the end of its log.
+// mustHaveApplied ends the test unless a region's data and view have reached the end of its log.
 func mustHaveApplied(s *storetest.Store, regionID uint64) {
 	s.Cluster.T.Helper()
 	last := s.LogState(regionID).Last

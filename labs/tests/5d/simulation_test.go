@@ -1,4 +1,4 @@
-// Simulated clusters whose stores crash while jobs run.
+// Simulated clusters whose stores crash while jobs are running.
 
 package stage5d_test
 

@@ -1,6 +1,6 @@
-// The budgets of hibernation. Each test measures one cost and fails if it exceeds Max. Reference is
+// The hibernation budgets. Each test measures one cost and fails if it exceeds Max. Reference is
 // the cost of the reference solution, and no solution can get below Limit. The helpers are in
-// hibernate_test.go: the number that the functions elected and idle get is the number of regions.
+// hibernate_test.go; the number passed to elected and idle is the number of regions.
 
 package stage5e_test
 
@@ -13,8 +13,7 @@ import (
 	"tinykv/raft"
 )
 
-// The test counts the ticks that the leader's peer gets after its last request, until it
-// hibernates.
+// The test counts the ticks that the leader receives between its last request and hibernation.
 func TestBudgetOfIdleLeader(t *testing.T) {
 	c, leader := elected(t, onlyIdle, 1)
 	c.Tick(heartbeatTicks)
@@ -47,7 +46,7 @@ func heartbeatsOf(s *storetest.Store) (n int) {
 	return n
 }
 
-// Each heartbeat of a store counts as two messages, because the given code responds to it.
+// Each store heartbeat counts as two messages because the provided code responds to it.
 func TestBudgetOfIdleMessages(t *testing.T) {
 	c, leader := idle(t, failover, 20)
 	c.Tick(40)
@@ -62,7 +61,7 @@ func TestBudgetOfIdleMessages(t *testing.T) {
 	c.Check(sent == 20, "20 heartbeats: one to each of two stores, every fourth tick", "%d", sent)
 }
 
-// One of 20 regions gets writes all the time. Only its three peers may be awake.
+// One of 20 regions is written to continuously. Only its three peers may be awake.
 func TestBudgetOfOneBusyRegion(t *testing.T) {
 	c, leader := idle(t, wakes, 20)
 	for range 4 * electionTicks {
@@ -82,8 +81,8 @@ func TestBudgetOfOneBusyRegion(t *testing.T) {
 		"%d", heartbeatsOf(leader))
 }
 
-// Store 1 is isolated, so the three regions wake up and elect other leaders. Then they must
-// hibernate again.
+// Store 1 is isolated, so the three regions wake up and elect new leaders. They must then hibernate
+// again.
 func TestBudgetOfSecondHibernation(t *testing.T) {
 	c, leader := idle(t, wakes, 3)
 	c.Isolate(leader)
@@ -115,8 +114,8 @@ func TestBudgetOfHarmlessMessages(t *testing.T) {
 	}.Count(t, awake(c.Stores...))
 }
 
-// Store 3 leads region 4, and store 1 leads the other regions. Store 2 learns that store 3 has
-// restarted, and must wake only its peer of region 4.
+// Store 3 leads region 4, and store 1 leads the other regions. When store 2 learns that store 3 has
+// restarted, store 2 must wake only its peer in region 4.
 func TestBudgetOfOneRestart(t *testing.T) {
 	c, leader := elected(t, failover, 4)
 	c.MustSucceed(leader.TransferLeader(c.Store(3), 4))
@@ -131,8 +130,8 @@ func TestBudgetOfOneRestart(t *testing.T) {
 	}.Count(t, awake(c.Store(2)))
 }
 
-// The loop of store 2 stands still for three election timeouts, and store 3 hears nothing for just
-// under one election timeout. Neither store may conclude that store 1 has failed.
+// Store 2's loop stalls for three election timeouts, and store 3 hears nothing for just under one
+// election timeout. Neither store may conclude that store 1 has failed.
 func TestBudgetOfShortSilence(t *testing.T) {
 	c, leader := idle(t, failover, 3)
 	c.Tick(storeHeartbeatTicks, leader)

@@ -11,7 +11,7 @@ import (
 	m "tinykv/labs/tests/storemodel"
 )
 
-// Regions on different stores that hibernate and wake up.
+// Regions on different stores hibernate and wake up.
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "5e",

@@ -1,7 +1,7 @@
-// When a region must stay awake. A program that never hibernates passes these tests.
+// Cases in which a region must stay awake. A solution that never hibernates passes these tests.
 //
-// A hibernating peer gets no ticks. A leader begins the hibernation with a "last append": an empty
-// append that carries its store's incarnation, the number that the store has chosen at its start.
+// A hibernating peer receives no ticks. A leader starts hibernation with a "last append": an empty
+// append that carries its store's incarnation, the number the store chose at startup.
 
 package stage5e_test
 
@@ -25,13 +25,13 @@ const (
 	storeHeartbeatTicks = 2 * heartbeatTicks
 )
 
-// Incarnations for messages that the tests make up.
+// Incarnations for messages that the tests construct.
 const (
 	someIncarnation  = 7  // any number but 0, which means no incarnation
-	otherIncarnation = 99 // differs from a store's real incarnation, and so shows a restart
+	otherIncarnation = 99 // differs from a store's real incarnation, so it signals a restart
 )
 
-// elected returns three stores, and store 1, which leads all regions.
+// elected returns a three-store cluster and store 1, which leads all regions.
 func elected(
 	t *testing.T, rule explain.Rule, regions int, changes ...func(*store.Config),
 ) (*storetest.Cluster, *storetest.Store) {
@@ -46,7 +46,7 @@ func elected(
 	return c, c.Elect(1)
 }
 
-// idle calls the function elected, and then ticks long enough for all regions to hibernate.
+// idle calls elected and then ticks long enough for all regions to hibernate.
 func idle(
 	t *testing.T, rule explain.Rule, regions int, changes ...func(*store.Config),
 ) (*storetest.Cluster, *storetest.Store) {
@@ -57,7 +57,7 @@ func idle(
 	return c, leader
 }
 
-// awake returns the number of peers that get ticks.
+// awake returns the number of peers that receive ticks.
 func awake(stores ...*storetest.Store) (n int) {
 	for _, s := range stores {
 		n += s.Core.Stats().AwakePeers
@@ -65,8 +65,8 @@ func awake(stores ...*storetest.Store) (n int) {
 	return n
 }
 
-// checkAwake checks that all peers of a store are awake, now and after each of the next ticks. With
-// 0 ticks it checks only now. The argument why is the reason that the failure message gives.
+// checkAwake checks that all peers on a store are awake, now and after each of the given number of
+// ticks. If ticks is 0, it checks only once. The failure message gives why as the reason.
 func checkAwake(s *storetest.Store, ticks int, why string) {
 	c := s.Cluster
 	c.T.Helper()
@@ -81,15 +81,15 @@ func checkAwake(s *storetest.Store, ticks int, why string) {
 	}
 }
 
-// deliver hands a message to its store, which handles it but doesn't run a turn of its loop, so it
-// sends nothing yet.
+// deliver passes a message to its store. The store handles it but doesn't run a turn of its loop,
+// so it sends nothing yet.
 func deliver(c *storetest.Cluster, m replica.Message) {
 	c.Logf("store %d receives %s, incarnation %d", m.To.StoreID, storetest.FormatMessage(&m), m.Incarnation)
 	c.Deliver(m)
 	c.Store(m.To.StoreID).HandleInbox()
 }
 
-// lastAppend returns the message with which store 1 would tell store 2 to hibernate.
+// lastAppend returns the message that store 1 would send to tell store 2 to hibernate.
 func lastAppend(c *storetest.Cluster, incarnation uint64) replica.Message {
 	at := c.Store(1).Applied()
 	m := storetest.Message(1, 2, raft.Message{
@@ -103,7 +103,7 @@ func lastAppend(c *storetest.Cluster, incarnation uint64) replica.Message {
 	return m
 }
 
-// dropTo returns a network that loses the messages of some types to a store.
+// dropTo returns a network that drops messages of the given types sent to a store.
 func dropTo(storeID uint64, types ...raft.MessageType) func(*replica.Message) storetest.Delivery {
 	return func(m *replica.Message) storetest.Delivery {
 		if m.To.StoreID == storeID && slices.Contains(types, m.Raft.Type) {
@@ -133,7 +133,7 @@ func TestRegionWithoutLeaderStaysAwake(t *testing.T) {
 	checkAwake(c.Store(2), 2*hibernateTicks, "it has no leader")
 }
 
-// The peer has long been idle as a follower, but its first entry as the leader counts as activity.
+// The peer has long been idle as a follower, but its first entry as leader counts as activity.
 func TestNewLeaderStaysAwake(t *testing.T) {
 	c, leader := elected(t, onlyIdle, 1)
 	for range 3 {
@@ -141,7 +141,7 @@ func TestNewLeaderStaysAwake(t *testing.T) {
 		c.Tick(hibernateTicks - 1)
 	}
 
-	// Store 3 acknowledges the new leader's first entry late, without a tick in between.
+	// Store 3 acknowledges the new leader's first entry late, but before the next tick.
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.From.StoreID == 3 && m.Raft.Type == raft.MsgAppResp {
 			return storetest.Hold
@@ -179,32 +179,33 @@ func TestLeaderWaitsForLaggingLearner(t *testing.T) {
 	leader.MustPut("k", "v")
 	checkAwake(leader, 3*hibernateTicks, "store 3 is missing an entry")
 
-	// A voter that lags counts too, even before the leader reports it as pending.
+	// A lagging voter counts too, even before the leader reports it as pending.
 	c, leader = elected(t, members, 1, func(cfg *store.Config) { cfg.HibernateTicks = 3 })
 	c.Network = dropTo(3, raft.MsgApp)
 	leader.MustPut("k", "v")
 	checkAwake(leader, electionTicks, "store 3 is missing an entry")
 }
 
-// Store 3 misses more than 20 entries, so it catches up by a snapshot. The leader must not
-// hibernate while its view still lists that peer as pending (lacking entries).
+// Store 3 misses more than 20 entries, so it catches up from a snapshot. The leader must not
+// hibernate while its view still lists that peer as pending (missing entries).
 func TestMemberIsNoLongerPendingAfterSnapshot(t *testing.T) {
 	c, leader := catchUp(t, 20, hibernateTicks)
 	c.Check(len(leader.View().Pending) == 0, "no pending peer in the leader's view: store 3 has caught up", "%v",
 		leader.View().Pending)
 }
 
-// The leader keeps its log for store 3, which then catches up by entries. The leader must compact
-// the log before it hibernates.
+// The leader retains its log for store 3, which then catches up from the log. The leader must
+// compact the log before it hibernates.
 func TestLongLogIsCompactedFirst(t *testing.T) {
-	c, leader := catchUp(t, 1000, 3) // so soon that store 3 is never reported as pending
+	c, leader := catchUp(t, 1000, 3) // short enough that store 3 is never reported as pending
 	log := leader.LogState()
 	c.Check(log.Last.Index-log.Truncated.Index <= 10, "at most 10 entries in the log (CompactEntries)", "%d",
 		log.Last.Index-log.Truncated.Index)
 }
 
-// catchUp lets store 3 miss 30 entries, and receive them when the region has long been idle. maxLag
-// is Limits.MaxLagEntries: below 30, store 3 needs a snapshot. idleTicks is HibernateTicks.
+// catchUp makes store 3 miss 30 entries and receive them after the region has been idle for a long
+// time. maxLag is Limits.MaxLagEntries; if it is below 30, store 3 needs a snapshot. idleTicks is
+// HibernateTicks.
 func catchUp(t *testing.T, maxLag uint64, idleTicks int) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c, leader := elected(t, unfinished, 1, func(cfg *store.Config) {

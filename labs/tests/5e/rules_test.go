@@ -1,12 +1,12 @@
 // Package stage5e_test grades exercise 5e: hibernation.
 //
-// rules_test.go holds the rules of the handout, and budget_test.go the tests that the slow version
+// rules_test.go holds the handout's rules, and budget_test.go holds the tests that the slow version
 // fails.
 package stage5e_test
 
 import "tinykv/internal/explain"
 
-// The rules of the handout 5e.
+// The rules from handout 5e.
 var (
 	onlyIdle = explain.Rule{ID: "INV-5e.1",
 		Says: "Only a leader initiates hibernation, after HibernateTicks without a request or a new entry"}

@@ -1,13 +1,12 @@
-// What wakes a region, and what it knows of the time that has passed. A program that never
+// What wakes a region, and what the region knows about elapsed time. A solution that never
 // hibernates passes these tests.
 //
 // The functions elected and idle (see hibernate_test.go) start a cluster with the given number of
-// regions, all led by store 1. When idle returns, the regions hibernate. checkAwake(s, 0, why)
-// checks that all peers of a store are awake now.
+// regions, all led by store 1. When idle returns, the regions are hibernating. checkAwake(s, 0,
+// why) checks that all peers on a store are currently awake.
 //
-// An incarnation is the number that a store chooses at its start. A "last append" is the message
-// with which a leader begins a hibernation. It carries the incarnation, as does a heartbeat between
-// stores.
+// An incarnation is the number a store chooses at startup. A "last append" is the message a leader
+// sends to start hibernation. It carries the incarnation, as does a heartbeat between stores.
 
 package stage5e_test
 
@@ -22,7 +21,7 @@ import (
 	"tinykv/raft"
 )
 
-// storeHeartbeat returns a heartbeat of one store for another.
+// storeHeartbeat returns a heartbeat from one store to another.
 func storeHeartbeat(from, to, incarnation uint64) replica.Message {
 	return replica.Message{
 		Kind:        replica.KindStoreHeartbeat,
@@ -46,7 +45,7 @@ func TestPutWakesRegion(t *testing.T) {
 
 func TestMessagesWakePeer(t *testing.T) {
 	for _, tt := range []struct {
-		to uint64       // the receiving store: 1 leads, and 2 follows
+		to uint64       // the receiving store: 1 leads, 2 follows
 		m  raft.Message // from store 3; the test adds the leader's term to its Term
 	}{
 		{1, raft.Message{Type: raft.MsgPreVote, Term: 1}},
@@ -67,8 +66,8 @@ func TestMessagesWakePeer(t *testing.T) {
 	checkAwake(leader, 0, "a member is still in an earlier term")
 }
 
-// A read wakes a leader that has just begun to hibernate. Its lease must end at the same time as
-// before. The network loses all messages, so nothing can renew the lease.
+// A read wakes a leader that has just started hibernating. Its lease expiry time must not change.
+// The network drops all messages, so nothing can renew the lease.
 func TestWakingDoesNotMoveLease(t *testing.T) {
 	c, leader := elected(t, clock, 1)
 	c.Tick(hibernateTicks + 2)
@@ -84,8 +83,8 @@ func TestWakingDoesNotMoveLease(t *testing.T) {
 	}
 }
 
-// A request wakes a follower that has hibernated for several election timeouts. Its election
-// timeout must count from the last heartbeat of the leader's store.
+// A request wakes a follower that has been hibernating for several election timeouts. Its election
+// timeout must be measured from the last heartbeat sent by the leader's store.
 func TestWokenFollowerDoesNotCampaignAtOnce(t *testing.T) {
 	c, _ := idle(t, clock, 1)
 	c.Tick(3 * electionTicks)
@@ -112,12 +111,12 @@ func TestSilentStoreWakesItsFollowers(t *testing.T) {
 	c.Check(requests > 0, "a campaign within two election timeouts of the crash, as without hibernation", "none")
 	c.WaitForLeader().MustPut("k", "v")
 
-	// Two stores fall silent in the same tick, and each leads a region.
+	// Two stores, each leading a region, go silent in the same tick.
 	c, leader = elected(t, failover, 2)
 	other := c.Store(2)
 	c.MustSucceed(leader.TransferLeader(other, 2))
 	c.Tick(3 * hibernateTicks)
-	c.Tick(storeHeartbeatTicks, leader, other) // both send a heartbeat, while no time passes on store 3
+	c.Tick(storeHeartbeatTicks, leader, other) // both send a heartbeat while no time passes on store 3
 	leader.Crash(storetest.LoseUnsynced)
 	other.Crash(storetest.LoseUnsynced)
 	c.Tick(electionTicks)
@@ -130,8 +129,8 @@ func TestRestartedStoreWakesItsFollowers(t *testing.T) {
 	checkAwake(c.Store(2), 0, "store 1 has a different incarnation")
 }
 
-// Store 2 gets a last append of region 1 with a new incarnation of store 1. That is its first sign
-// that store 1 has restarted, so its other two peers must wake up.
+// Store 2 receives a last append for region 1 that carries a new incarnation of store 1. This is
+// the first sign it sees of store 1's restart, so its other two peers must wake up.
 func TestLastAppendRevealsRestart(t *testing.T) {
 	c, _ := idle(t, failover, 3)
 	deliver(c, lastAppend(c, otherIncarnation))
@@ -147,7 +146,7 @@ func TestLeaseEndsDuringHibernation(t *testing.T) {
 		}
 		return storetest.Deliver // the stores still respond, so nothing wakes the leader
 	}
-	c.Store(2).Read("k") // wakes a follower, which then misses its leader
+	c.Store(2).Read("k") // wakes a follower, which then can't reach its leader
 	c.Tick(6 * electionTicks)
 	c.WaitForLeader().MustPut("k", "new")
 	read := old.Read("k")

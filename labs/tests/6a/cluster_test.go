@@ -1,9 +1,9 @@
-// A simulated group, and the steps from which all tests are made. No step assumes a certain timeout
-// or a certain message.
+// A simulated group and the steps that all tests are built from. No step assumes a particular
+// timeout or message.
 //
-// The host of each node is in host_test.go, and the story that a failure prints is in
-// story_test.go. Time passes and messages arrive only when a step says so. The type group is a list
-// of nodes: all nodes of the Raft group, or the part of them that takes part in a step.
+// Each node's host is in host_test.go, and the story printed on failure is in story_test.go. Time
+// passes and messages arrive only when a step says so. The group type is a list of nodes: either
+// the whole Raft group or the subset that takes part in a step.
 
 package stage6a_test
 
@@ -25,29 +25,29 @@ type message struct {
 	data     string
 }
 
-// cost returns the work of delivering the message, in units of a short message.
+// cost returns the cost of delivering the message, where a short message costs one unit.
 func (m message) cost() int { return 1 + len(m.data)/512 }
 
-// cluster is a group of nodes with its network, and what the tests have seen it do.
+// cluster is a group of nodes, their network, and what the tests have seen them do.
 type cluster struct {
 	t      *explain.Case
 	seed   uint64
-	hosts  group       // hosts[i] runs the node with the id i+1
+	hosts  group       // hosts[i] runs the node with id i+1
 	flying []message   // the messages in flight
-	sent   [][]message // by receiver, each distinct message that was ever sent; nil if no test needs them
-	copies int         // counts bytes: see countCopies
+	sent   [][]message // every distinct message ever sent, by receiver; nil if no test needs them
+	copies int         // a byte count: see countCopies
 
-	leaders   map[uint64]int // by term: the id of the node that has won it
-	accepted  []string       // the commands that a leader has accepted
+	leaders   map[uint64]int // the id of the node that won each term
+	accepted  []string       // the commands accepted by a leader
 	committed []string       // the commands that some node has applied, in order
-	padding   string         // is appended to each snapshot, to make it large
+	padding   string         // appended to each snapshot to make it large
 
 	trace   []event                    // everything that has happened, for the report
-	isProbe bool                       // the cluster is a copy on which the method probe tries a crash
-	probed  map[[sha256.Size]byte]bool // the fingerprints of the probes that have passed
+	isProbe bool                       // the cluster is a copy that probe uses to simulate a crash
+	probed  map[[sha256.Size]byte]bool // fingerprints of the probes that have passed
 }
 
-// run runs a test with n seeds, and shrinks a failure.
+// run runs a test with n seeds and shrinks any failure.
 func run(t *testing.T, n int, test func(t *explain.Case)) {
 	t.Helper()
 	explain.Generate(t, "6a", max(1, explain.Cases(n)), test)
@@ -75,8 +75,8 @@ func newSeededCluster(t *explain.Case, size int, seed uint64) *cluster {
 	return c
 }
 
-// nodes returns the nodes with these ids, in this order. Many steps treat the first node of a group
-// as the candidate or the leader.
+// nodes returns the nodes with the given ids, in that order. Many steps treat the first node in a
+// group as the candidate or leader.
 func (c *cluster) nodes(ids ...int) (g group) {
 	for _, id := range ids {
 		g = append(g, c.hosts[id-1])
@@ -106,14 +106,14 @@ func (c *cluster) deliver(m message) {
 }
 
 // take empties the network. It returns the messages whose sender and receiver are both in one of
-// the given groups. All other messages are lost.
+// the given groups, and drops all others.
 func (c *cluster) take(groups ...group) []message {
 	all := c.flying
 	c.flying = nil
 	return slices.DeleteFunc(all, func(m message) bool { return !c.withinAGroup(m, groups) })
 }
 
-// withinAGroup reports whether one of the groups has both the sender and the receiver of a message.
+// withinAGroup reports whether any of the groups contains both the sender and the receiver of m.
 func (c *cluster) withinAGroup(m message, groups []group) bool {
 	for _, g := range groups {
 		if slices.Contains(g, c.hosts[m.from-1]) && slices.Contains(g, c.hosts[m.to-1]) {
@@ -123,8 +123,8 @@ func (c *cluster) withinAGroup(m message, groups []group) bool {
 	return false
 }
 
-// pass lets ticks pass for the groups. Before each tick, the messages within each group arrive. All
-// other messages are lost, and nodes outside the groups get no ticks.
+// pass runs the groups for the given number of ticks. Before each tick, it delivers the messages
+// within each group. All other messages are dropped, and nodes outside the groups don't tick.
 func (c *cluster) pass(ticks int, groups ...group) {
 	for range ticks {
 		c.t.Spend(1)
@@ -139,8 +139,8 @@ func (c *cluster) pass(ticks int, groups ...group) {
 	}
 }
 
-// round delivers the messages within a group, and loses all others. A receiver that sends nothing
-// in response gets a tick, because a design may send its messages only at ticks.
+// round delivers the messages within a group and drops all others. A receiver that sends nothing in
+// response gets a tick, because some designs send messages only on ticks.
 func (c *cluster) round(g group) {
 	messages := c.take(g)
 	for _, m := range messages {
@@ -154,13 +154,12 @@ func (c *cluster) round(g group) {
 	}
 }
 
-// sends reports whether a message of the node is in flight.
+// sends reports whether a message from the node is in flight.
 func (c *cluster) sends(h *host) bool {
 	return slices.ContainsFunc(c.flying, func(m message) bool { return m.from == h.id })
 }
 
-// timeout lets time pass for one node until it sends something: a heartbeat, or a request for
-// votes.
+// timeout ticks one node until it sends something: a heartbeat or a vote request.
 func (c *cluster) timeout(h *host) {
 	before := len(c.flying)
 	for range raft.MaxElectionTicks + 1 {
@@ -171,7 +170,7 @@ func (c *cluster) timeout(h *host) {
 	}
 }
 
-// exchange runs one round in a group. If no message is in flight there, it first lets time pass for
+// exchange runs one round in a group. If no message is in flight within the group, it first ticks
 // the group's first node until that node sends something.
 func (c *cluster) exchange(g group) {
 	c.flying = c.take(g)
@@ -189,17 +188,17 @@ func (c *cluster) replicate(g group, rounds int) {
 	}
 }
 
-// elect tries to make the first node of a group the leader, with the votes of the others. When
-// elect returns, the new leader's first messages are still in flight.
+// elect tries to make the first node in a group the leader, using the others' votes. When elect
+// returns, the new leader's first messages are still in flight.
 func (c *cluster) elect(g group) bool {
 	c.say("node %d campaigns but reaches only %v", g[0].id, g[1:])
 	c.campaign(g, func() bool { return g[0].leader })
 	return g[0].leader
 }
 
-// mustElect calls elect, and fails the test if the first node doesn't win. The caller passes a
-// majority in which no log is ahead of that node's log, so the node can win. Without this check,
-// nodes that do nothing would pass a scenario, because they break no rule of safety.
+// mustElect calls elect and fails the test if the first node doesn't win. The caller passes a
+// majority in which no log is ahead of that node's, so the node can win. Without this check, nodes
+// that do nothing would pass a scenario because they break no safety rule.
 func (c *cluster) mustElect(g group) {
 	if !c.elect(g) {
 		c.fail(progress, fmt.Sprintf("node %d wins an election", g[0].id), "it is not the leader, "+
@@ -207,8 +206,8 @@ func (c *cluster) mustElect(g group) {
 	}
 }
 
-// stand makes the first node of a group a candidate in a new term, but lets no request for a vote
-// arrive. The requests stay in c.sent, so a test can deliver them later.
+// stand makes the first node in a group a candidate in a new term but doesn't deliver its vote
+// requests. They stay in c.sent, so a test can deliver them later.
 func (c *cluster) stand(g group) {
 	c.say("node %d becomes a candidate, but its requests are delayed", g[0].id)
 	term := g[0].term
@@ -219,16 +218,16 @@ func (c *cluster) stand(g group) {
 	c.flying = nil
 }
 
-// campaign lets the first node of a group time out and talk to the others, until the function done
-// reports true. It gives up after five attempts.
+// campaign makes the first node in a group time out and talk to the others until done returns true.
+// It gives up after five attempts.
 func (c *cluster) campaign(g group, done func() bool) {
 	const attempts, maxRounds = 5, 12
 	for attempt := range attempts {
 		if done() {
 			return
 		}
-		// Voters may refuse as long as they believe in a leader (dissertation §4.2.3). So after
-		// three failed attempts, time passes for them too.
+		// Voters may refuse as long as they believe there is a leader (dissertation §4.2.3), so
+		// after three failed attempts, time passes for them too.
 		if attempt == 3 {
 			for _, voter := range g[1:] {
 				c.forgetLeader(voter)
@@ -246,8 +245,7 @@ func (c *cluster) campaign(g group, done func() bool) {
 	}
 }
 
-// forgetLeader lets a node time out. A node that leads gets more timeouts, so that it can step
-// down.
+// forgetLeader makes a node time out. A leader gets additional timeouts so that it can step down.
 func (c *cluster) forgetLeader(h *host) {
 	for range raft.MaxElectionTicks {
 		c.timeout(h)
@@ -257,7 +255,7 @@ func (c *cluster) forgetLeader(h *host) {
 	}
 }
 
-// propose calls Propose on a node, with the given number of new commands.
+// propose calls Propose on a node with the given number of new commands.
 func (c *cluster) propose(h *host, commands int) {
 	if commands > 0 {
 		c.say("a client calls Propose on node %d", h.id)
@@ -267,7 +265,7 @@ func (c *cluster) propose(h *host, commands int) {
 	}
 }
 
-// stream gives a leader many commands, while messages pass between it and the others of a group.
+// stream proposes many commands to a leader while it exchanges messages with the rest of a group.
 // One tick passes after every fourth command.
 func (c *cluster) stream(leader *host, g group, commands int) {
 	if commands > 0 {
@@ -288,16 +286,16 @@ func (c *cluster) restart(g ...*host) {
 	}
 }
 
-// agree gives a group a healthy network, until all of its nodes have applied a new command. It
+// agree runs a group on a healthy network until all of its nodes have applied a new command. It
 // returns the leader.
 func (c *cluster) agree(g group) *host {
 	c.say("the network is healthy for %v, and each new leader gets a command", g)
 	return c.await(g, len(g))
 }
 
-// await lets time pass until nodes of a group have applied a new command, and returns the leader.
-// The argument enough says how many nodes must have applied it. It proposes a new command to each
-// new leader, because an earlier command may be lost.
+// await advances time until enough nodes in a group have applied a new command, and returns the
+// leader. The enough argument is the required number of nodes. await proposes a new command to each
+// new leader because an earlier command may be lost.
 func (c *cluster) await(g group, enough int) *host {
 	var command string
 	var term uint64
@@ -317,9 +315,10 @@ func (c *cluster) await(g group, enough int) *host {
 	return g.leader()
 }
 
-// settle gives a group a healthy network and no further command, until all of its nodes have
-// applied what its leader has accepted. A new command would hide a leader that never repeats a lost
-// message. It ends early if the leader is deposed, because the next one may drop those commands.
+// settle runs a group on a healthy network, with no new commands, until all of its nodes have
+// applied what its leader has accepted. A new command would mask a leader that never resends a lost
+// message. settle returns early if the leader is deposed, because the next leader may drop those
+// commands.
 func (c *cluster) settle(g group) {
 	leader := g.leader()
 	if leader == nil || leader.newest == "" {
@@ -334,11 +333,11 @@ func (c *cluster) settle(g group) {
 	})
 }
 
-// passUntil lets time pass for a group until the function done reports true. If that takes too
-// long, it fails the test. The argument want describes the goal.
+// passUntil advances time for a group until done returns true, and fails the test if that takes too
+// long. want describes the goal.
 func (c *cluster) passUntil(g group, want string, done func() bool) {
-	// Time for twenty elections, and for a follower that finds its place in the log and catches up
-	// one entry at a time.
+	// Enough time for twenty elections, and for a follower to find its place in the log and catch
+	// up one entry at a time.
 	limit := 20*raft.MaxElectionTicks + 50*len(c.accepted)
 	var watch livelock
 	for ticks := 0; !done(); ticks++ {
@@ -354,7 +353,7 @@ func (c *cluster) passUntil(g group, want string, done func() bool) {
 	}
 }
 
-// countApplied returns how many nodes of a group have applied a command.
+// countApplied returns the number of nodes in a group that have applied a command.
 func (c *cluster) countApplied(g group, command string) (n int) {
 	at := slices.Index(c.committed, command)
 	if at < 0 {
@@ -368,7 +367,7 @@ func (c *cluster) countApplied(g group, command string) (n int) {
 	return n
 }
 
-// fork returns a copy of the cluster in which all nodes have crashed, and all messages are lost.
+// fork returns a copy of the cluster in which all nodes have crashed and all messages are lost.
 func (c *cluster) fork() *cluster {
 	f := &cluster{
 		t:         c.t,
@@ -386,8 +385,8 @@ func (c *cluster) fork() *cluster {
 	return f
 }
 
-// fingerprint returns a hash of the disks of a group and of the given facts. The tests use it to
-// recognize a state that they have already seen.
+// fingerprint returns a hash of a group's disks and the given facts. The tests use it to recognize
+// states they have already seen.
 func (g group) fingerprint(facts ...any) [sha256.Size]byte {
 	text := fmt.Append(nil, facts...)
 	for _, h := range g {
@@ -397,10 +396,10 @@ func (g group) fingerprint(facts ...any) [sha256.Size]byte {
 	return sha256.Sum256(text)
 }
 
-// probe checks that a majority can continue alone, and has all committed commands. It works on a
-// copy of the cluster, in which all nodes have crashed. So a command that was committed too early
-// fails the test at once, even if the real run never crashes the nodes that have it. The first node
-// of the majority campaigns first.
+// probe checks that a majority can continue on its own and has all committed commands. It works on
+// a copy of the cluster in which all nodes have crashed. A command that was committed too early
+// therefore fails the test immediately, even if the real run never crashes the nodes that have it.
+// The first node in the majority campaigns first.
 func (c *cluster) probe(majority group) {
 	id := majority.fingerprint(len(c.committed), strings.Join(c.committed, " "))
 	if len(c.committed) == 0 || c.probed[id] {
@@ -422,15 +421,15 @@ func (c *cluster) probe(majority group) {
 	c.probed[id] = true
 }
 
-// probeWeakest probes the majority that seems to know least: the nodes that have applied the fewest
-// commands, and among equals the nodes with the least data on disk.
+// probeWeakest probes the majority that seems to know the least: the nodes that have applied the
+// fewest commands, with ties going to those with the least data on disk.
 func (c *cluster) probeWeakest() {
 	g := slices.Clone(c.hosts)
 	slices.SortStableFunc(g, func(a, b *host) int { return cmp.Or(a.applied-b.applied, len(a.disk)-len(b.disk)) })
 	c.probe(g[:len(g)/2+1])
 }
 
-// probeAll probes each smallest majority. The node with the least data on disk campaigns first.
+// probeAll probes every minimal majority. The node with the least data on disk campaigns first.
 func (c *cluster) probeAll() {
 	for bits := range 1 << len(c.hosts) {
 		g := c.hosts.subset(bits)
@@ -441,7 +440,7 @@ func (c *cluster) probeAll() {
 	}
 }
 
-// subset returns the nodes whose bit is set. Bit 0 stands for the first node.
+// subset returns the nodes whose bits are set. Bit 0 corresponds to the first node.
 func (g group) subset(bits int) (some group) {
 	for i, h := range g {
 		if bits>>i&1 == 1 {
@@ -451,7 +450,7 @@ func (g group) subset(bits int) (some group) {
 	return some
 }
 
-// repeat delivers messages that were sent earlier, whether or not they have arrived before.
+// repeat delivers previously sent messages, whether or not they have already been delivered.
 func (c *cluster) repeat(messages []message) {
 	for i, m := range messages {
 		if len(messages) <= 2 {

@@ -1,5 +1,5 @@
-// Generated runs: random faults, random elections, and a search of all short histories of three
-// nodes. The steps are in cluster_test.go. An alternative that explain.Pick lists several times is
+// Generated runs: random faults, random elections, and a search of all short three-node histories.
+// The steps are in cluster_test.go. Passing an alternative to explain.Pick several times makes it
 // more likely.
 
 package stage6a_test
@@ -13,7 +13,7 @@ import (
 	"tinykv/labs/textbook/raft"
 )
 
-// The values of the argument compacts of simulate and search.
+// Values for the compacts argument to simulate and search.
 const (
 	withSnapshots    = true
 	withoutSnapshots = false
@@ -27,10 +27,10 @@ func TestGeneratedFaultsWithSnapshots(t *testing.T) {
 	run(t, 600, func(t *explain.Case) { simulate(t, explain.Pick(t, 3, 3, 3, 5), withSnapshots) })
 }
 
-// simulate runs 24 random steps on a group of the given size, and then checks that the group
-// recovers. If the argument compacts is true, nodes also take snapshots. The steps are large, such
-// as a whole election, because ten such steps reach states that need thousands of single messages.
-// Messages that a step doesn't deliver are lost, or arrive in a later step.
+// simulate runs 24 random steps on a group of the given size and then checks that the group
+// recovers. If compacts is true, nodes also take snapshots. The steps are large (a whole election,
+// for example) because ten such steps reach states that would take thousands of individual
+// messages. Messages that a step doesn't deliver are either lost or delivered in a later step.
 func simulate(t *explain.Case, size int, compacts bool) {
 	c := newCluster(t, size)
 	for range t.Steps(24) {
@@ -41,7 +41,7 @@ func simulate(t *explain.Case, size int, compacts bool) {
 		c.probeWeakest()
 	}
 
-	// Cancel the crashes that arm has planned.
+	// Cancel the crashes scheduled by arm.
 	for _, h := range c.hosts {
 		h.fuse = 0
 	}
@@ -65,23 +65,22 @@ const (
 	stepDisturb
 )
 
-// stepKinds repeats a kind to make it more likely.
+// stepKinds lists some kinds more than once to make them more likely.
 var stepKinds = []stepKind{
 	stepReplicate, stepProposeAndReplicate, stepProposeAndReplicate, stepProposeAndReplicate, stepPropose,
 	stepRestartLeader, stepElect, stepElect, stepTimeout, stepRepeat, stepRepeat, stepRepeat, stepRestart, stepArm,
 	stepPartition, stepDisturb,
 }
 
-// needsLeader reports whether a leader takes the step. Those kinds come first in the list of
+// needsLeader reports whether the step is taken by a leader. Those kinds come first in the list of
 // constants.
 func (k stepKind) needsLeader() bool { return k <= stepRestartLeader }
 
-// takeStep draws a step and takes it. It returns the node that the step is about.
+// takeStep draws a step and runs it. It returns the node that the step targets.
 func (c *cluster) takeStep() *host {
-	// After a failure, the framework shrinks the case: it replays it with smaller random choices.
-	// Each step draws the same number of choices, so a change to one step doesn't shift the choices
-	// of later steps. Each kind of step derives its parameters from the variables amount and
-	// variant.
+	// After a failure, the framework shrinks the case by replaying it with smaller random choices.
+	// Each step draws the same number of choices, so changing one step doesn't shift the choices of
+	// later steps. Each kind of step derives its parameters from amount and variant.
 	size := len(c.hosts)
 	kind := explain.Pick(c.t, stepKinds...)
 	h := explain.Pick(c.t, c.hosts...)
@@ -100,7 +99,7 @@ func (c *cluster) takeStep() *host {
 		kind = stepTimeout
 	}
 	commands := 1 + amount%3
-	if len(c.accepted) < 40 { // the log stays short, because a probe follows each step
+	if len(c.accepted) < 40 { // keep the log short because a probe follows each step
 		commands = c.t.Scale(commands, 20)
 	}
 	ticks := 1 + amount/2
@@ -116,7 +115,7 @@ func (c *cluster) takeStep() *host {
 			break
 		}
 		c.replicate(g, 1+variant/2)
-		// In one of five cases a follower restarts. It must have saved what it has acknowledged.
+		// One time in five, a follower restarts. It must have saved everything it acknowledged.
 		if amount >= 48 {
 			c.restart(g[1])
 		}
@@ -131,8 +130,8 @@ func (c *cluster) takeStep() *host {
 		}
 		switch {
 		case h.leader:
-		// It needs no election.
-		case variant < 10: // five of six cases
+		// It doesn't need an election.
+		case variant < 10: // five times out of six
 			c.elect(g)
 		default:
 			c.stand(g)
@@ -158,8 +157,8 @@ func (c *cluster) takeStep() *host {
 	return h
 }
 
-// leaderFrom returns the first leader, starting at h and wrapping around, or nil. It may be a
-// deposed leader.
+// leaderFrom returns the first leader, starting at h and wrapping around, or nil. That leader may
+// have been deposed.
 func (c *cluster) leaderFrom(h *host) *host {
 	for _, other := range slices.Concat(c.hosts[h.id-1:], c.hosts) {
 		if other.leader {
@@ -169,9 +168,9 @@ func (c *cluster) leaderFrom(h *host) *host {
 	return nil
 }
 
-// Nodes 1 and 3 are candidates at the same time. Node 3 then does nothing while the others go on,
-// and its requests for votes arrive at the end. A node that has forgotten its vote then elects a
-// second leader for the term. Random faults would need much luck to find such a bug, above all with
+// Nodes 1 and 3 are candidates at the same time. Node 3 then does nothing while the others
+// continue, and its vote requests arrive at the end. A node that has forgotten its vote then elects
+// a second leader for the term. Random faults would be unlikely to find such a bug, especially with
 // pre-vote.
 func TestGeneratedElections(t *testing.T) {
 	run(t, 1500, func(t *explain.Case) {
@@ -186,29 +185,29 @@ func TestGeneratedElections(t *testing.T) {
 		if !t.OneIn(4) {
 			c.stand(c.nodes(1, 2))
 		}
-		if t.OneIn(2) && c.hosts[1].leader { // node 2 learns of the new term without a vote
+		if t.OneIn(2) && c.hosts[1].leader { // node 2 learns of the new term without voting
 			c.replicate(c.nodes(2, 1), 2)
 		}
 
-		// Nodes 1 and 2 go on.
+		// Nodes 1 and 2 continue.
 		for range t.Steps(6) {
 			c.takeStepWithoutNode3()
 		}
 
-		// The requests of node 3 arrive.
+		// Node 3's requests arrive.
 		c.resend(c.hosts[2], c.hosts[0])
 		c.resend(c.hosts[2], c.hosts[1])
 		if c.hosts[2].leader && len(c.committed) > 0 {
 			c.agree(c.hosts)
 		}
-		if len(c.leaders) == 0 { // nodes that never lead have shown nothing
+		if len(c.leaders) == 0 { // a run with no leader proves nothing
 			c.awaitLeader(c.hosts)
 		}
 	})
 }
 
-// takeStepWithoutNode3 draws one of 8 kinds of steps for the nodes 1 and 2, and takes it. The kinds
-// 5 and 6 need g[0] to be the leader. If it isn't, they only let messages pass, like kind 7.
+// takeStepWithoutNode3 draws one of 8 kinds of step for nodes 1 and 2 and runs it. Kinds 5 and 6
+// require g[0] to be the leader. If it isn't, they only exchange messages, like kind 7.
 func (c *cluster) takeStepWithoutNode3() {
 	kind := c.t.IntN(8)
 	first := c.t.IntN(2)
@@ -234,7 +233,7 @@ func (c *cluster) takeStepWithoutNode3() {
 	}
 }
 
-// resend delivers all that one node has ever sent to another, and the replies.
+// resend delivers everything one node has ever sent to another, and the replies.
 func (c *cluster) resend(from, to *host) {
 	c.say("all messages that node %d has sent to node %d arrive, and so do the replies", from.id, to.id)
 	c.flying = slices.DeleteFunc(slices.Clone(c.sent[to.id]), func(m message) bool { return m.from != from.id })
@@ -242,7 +241,7 @@ func (c *cluster) resend(from, to *host) {
 	c.round(group{from, to})
 }
 
-// arm lets a node crash within a call, before its nth Save from now. It does nothing if n is 0.
+// arm makes a node crash during a call, before its nth Save from now. It does nothing if n is 0.
 func (c *cluster) arm(h *host, n int) {
 	h.fuse = n
 	if n > 0 {
@@ -251,9 +250,9 @@ func (c *cluster) arm(h *host, n int) {
 	}
 }
 
-// repeatSome delivers a part of the messages that were ever sent to a node, forwards or backwards.
-// The argument position selects the first of them. The argument kind, from 0 to 11, selects the
-// direction and whether 1, 3 or 30 messages arrive.
+// repeatSome delivers some of the messages ever sent to a node, in order or in reverse. position
+// selects the first one. kind, from 0 to 11, selects the direction and whether 1, 3 or 30 messages
+// are delivered.
 func (c *cluster) repeatSome(h *host, position, kind int) {
 	old := slices.Clone(c.sent[h.id])
 	if kind%2 == 1 {
@@ -267,8 +266,8 @@ func (c *cluster) repeatSome(h *host, position, kind int) {
 	}
 }
 
-// disturb loses one of the messages in flight, and reverses the order of the others. It also
-// repeats the second newest message that was ever sent to the receiver of the lost one.
+// disturb drops one of the messages in flight and reverses the order of the rest. It also resends
+// the second most recent message sent to the dropped message's receiver.
 func (c *cluster) disturb(choice int) {
 	if len(c.flying) == 0 {
 		return
@@ -286,14 +285,14 @@ func TestSmallWorlds(t *testing.T) { search(t, 4, withoutSnapshots) }
 
 func TestSmallWorldsWithSnapshots(t *testing.T) { search(t, 3, withSnapshots) }
 
-// search tries all histories of three nodes with the given number of leaders in a row, breadth
-// first. Each leader is elected by one other node, gets a command or none, and exchanges any number
-// of messages with its voter. Then all nodes crash. So a state is just the three disks, and the
-// search needs no knowledge of a node's types. Three leaders, and a check that each majority can
-// continue (probeAll), are enough for figure 8 of the Raft paper.
+// search explores, breadth first, all three-node histories with the given number of successive
+// leaders. Each leader is elected by one other node, receives at most one command, and exchanges
+// any number of messages with its voter. Then all nodes crash. A state is therefore just the three
+// disks, and the search doesn't need to know a node's types. Three leaders, plus a check that every
+// majority can continue (probeAll), are enough for figure 8 of the Raft paper.
 func search(t *testing.T, leaders int, compacts bool) {
 	maxStates := explain.Cases(500) // another design may have far more states than the reference
-	var states, continued int       // count the states that were found, and the states that were expanded
+	var states, continued int       // the number of states found, and the number expanded
 	run(t, 1, func(t *explain.Case) {
 		s := &searcher{compacts: compacts, seen: map[[sha256.Size]byte]bool{}}
 		const size, seed = 3, 1
@@ -306,8 +305,8 @@ func search(t *testing.T, leaders int, compacts bool) {
 		}
 		states = len(s.seen)
 		if s.commits == 0 {
-			// Without a commit the search has shown nothing. So try a healthy network: a design
-			// that is only slow passes, and a design that can't commit fails with an explanation.
+			// Without a commit, the search proves nothing, so try a healthy network. A design that
+			// is merely slow passes, and one that can't commit fails with an explanation.
 			c := newSeededCluster(t, size, seed)
 			c.agree(c.hosts)
 		}
@@ -315,18 +314,18 @@ func search(t *testing.T, leaders int, compacts bool) {
 	t.Logf("%d states, of which %d were expanded", states, continued)
 }
 
-// searcher has the states that a search has found.
+// searcher holds the states that a search has found.
 type searcher struct {
 	compacts bool
 	seen     map[[sha256.Size]byte]bool
-	next     []*cluster // the new states of the next level
-	commits  int        // counts the states in which a node has applied a command
+	next     []*cluster // the new states for the next level
+	commits  int        // number of states in which a node has applied a command
 }
 
-// expand returns the new states that one more leader can reach from the states of a level.
+// expand returns the new states that one more leader can reach from the states in level.
 func (s *searcher) expand(level []*cluster, depth int) []*cluster {
 	pairs := []struct{ leader, voter int }{{1, 2}, {1, 3}, {2, 1}, {2, 3}, {3, 1}, {3, 2}}
-	if depth == 0 { // at first all nodes are alike
+	if depth == 0 { // initially, all nodes are equivalent
 		pairs = pairs[:1]
 	}
 	s.next = nil
@@ -339,8 +338,8 @@ func (s *searcher) expand(level []*cluster, depth int) []*cluster {
 	return s.next
 }
 
-// lead elects a leader in a copy of a state, gives it commands, and visits the state after each
-// round of messages.
+// lead elects a leader in a copy of a state, proposes commands to it, and visits the state after
+// each round of messages.
 func (s *searcher) lead(from *cluster, leader, voter, commands int) {
 	const maxRounds = 8
 	c := from.fork()
@@ -354,7 +353,7 @@ func (s *searcher) lead(from *cluster, leader, voter, commands int) {
 	}
 	c.propose(g[0], commands)
 
-	// Round 0 passes no messages: it visits the state right after the proposals.
+	// Round 0 delivers no messages; it visits the state right after the proposals.
 	for round := 0; round <= maxRounds; round++ {
 		if round == 1 {
 			c.say("%v exchange messages", g)

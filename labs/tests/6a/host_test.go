@@ -1,4 +1,4 @@
-// The host of one node: its disk and its state machine, and the rules that each call must keep.
+// A node's host: its disk, its state machine, and the rules that every call must obey.
 
 package stage6a_test
 
@@ -14,23 +14,23 @@ import (
 	"tinykv/labs/textbook/raft"
 )
 
-// host implements raft.Host. Its state machine is just the number of applied commands. That is
-// enough, because all nodes apply the same commands in the same order.
+// host implements raft.Host. Its state machine is just the number of applied commands, which is
+// enough because all nodes apply the same commands in the same order.
 type host struct {
 	c        *cluster
 	id       int
-	node     raft.Node // nil: it is down
-	starts   uint64    // counts the starts
-	restores int       // counts the calls of Restore
-	disk     string    // the state of the last Save
+	node     raft.Node // nil if the node is down
+	starts   uint64    // the number of starts
+	restores int       // the number of Restore calls
+	disk     string    // the state from the last Save
 	applied  int       // the number of applied commands
 
-	term   uint64 // term and leader are the results of the last Status
+	term   uint64 // term and leader come from the last Status call
 	leader bool
-	newest string // the last command that the node has accepted since it became the leader, or ""
+	newest string // the last command the node accepted since becoming leader, or ""
 
-	fuse    int  // 1: the node crashes before its next Save; 2: before the second; and so on. 0 or less: never
-	crashed bool // it has crashed within the current call, so the host ignores the rest of that call
+	fuse    int  // 1 means crash before the next Save, 2 before the second, and so on; 0 or less means never
+	crashed bool // the node crashed during the current call, so the host ignores the rest of that call
 }
 
 // start starts or restarts the node from its disk, with an empty state machine.
@@ -40,20 +40,20 @@ func (h *host) start() {
 	h.leader = false
 	h.crashed = false
 	h.fuse = 0
-	// Each start of each node gets its own random numbers.
+	// A node gets its own random number stream each time it starts.
 	random := rand.New(rand.NewPCG(h.c.seed, h.starts<<8|uint64(h.id)))
 	h.call(func() {
 		h.node = raft.New(raft.Config{ID: h.id, Size: len(h.c.hosts), Saved: []byte(h.disk), Rand: random, Host: h})
 	})
 }
 
-// call runs a method of the node. If the node has crashed within the method, call restarts it.
-// Otherwise call checks that the node's term has no other leader.
+// call runs one of the node's methods. If the node crashed during the method, call restarts it.
+// Otherwise it checks that the node's term has no other leader.
 func (h *host) call(method func()) {
 	c := h.c
 	returned := false
 	defer func() {
-		if !returned { // the report of a panic needs the story too, and the name of its file
+		if !returned { // a panic report also needs the story and the name of its file
 			c.t.Logf("%s\n(%s)", c.report(), c.whereDetailsAre())
 		}
 	}()
@@ -63,8 +63,8 @@ func (h *host) call(method func()) {
 	term, leader := h.node.Status()
 	returned = true
 
-	// Sort the new messages by receiver. So a run is repeatable even if the node iterates over a
-	// map of its peers.
+	// Sort the new messages by receiver so that a run is reproducible even if the node iterates
+	// over a map of its peers.
 	slices.SortStableFunc(c.flying[before:], func(a, b message) int { return cmp.Compare(a.to, b.to) })
 	if h.crashed {
 		h.start()
@@ -84,7 +84,7 @@ func (h *host) call(method func()) {
 	h.term, h.leader = term, leader
 }
 
-// Save stores the state on the disk, unless the countdown in h.fuse makes the node crash first.
+// Save writes the state to disk, unless the countdown in h.fuse makes the node crash first.
 func (h *host) Save(state []byte) {
 	h.fuse--
 	if h.fuse == 0 {
@@ -97,7 +97,7 @@ func (h *host) Save(state []byte) {
 	}
 }
 
-// maxFlying is far more messages than a correct group has in flight.
+// maxFlying is far more than the number of messages a correct group has in flight.
 const maxFlying = 5000
 
 // Send puts a message in flight.
@@ -120,8 +120,8 @@ func (h *host) Send(to int, data []byte) {
 	}
 }
 
-// Apply checks that the command is the next one in the order that all nodes share, c.committed. The
-// first node that reaches a position defines the command there.
+// Apply checks that the command is the next one in c.committed, the order shared by all nodes. The
+// first node to reach a position determines the command there.
 func (h *host) Apply(command string) {
 	c := h.c
 	if h.crashed {
@@ -151,10 +151,10 @@ func (h *host) Apply(command string) {
 	h.applied++
 }
 
-// A snapshot is snapshotPrefix, the number of applied commands, and cluster.padding.
+// A snapshot consists of snapshotPrefix, the number of applied commands, and cluster.padding.
 const snapshotPrefix = "the state after command number "
 
-// Restore checks that the snapshot comes from compact, and doesn't take the state machine back.
+// Restore checks that the snapshot came from compact and doesn't roll the state machine back.
 func (h *host) Restore(snapshot string) {
 	c := h.c
 	if h.crashed {
@@ -184,8 +184,8 @@ func (h *host) compact() {
 	}
 }
 
-// propose proposes a new command that ends with the suffix, and returns the command. A node that is
-// no leader gets the command "refused", and must refuse it.
+// propose proposes a new command that ends with suffix, and returns it. A node that isn't a leader
+// is given the command "refused" and must refuse it.
 func (h *host) propose(suffix string) string {
 	c := h.c
 	wasLeader := h.leader

@@ -12,15 +12,15 @@ import (
 	"tinykv/labs/textbook/raft"
 )
 
-// livelock notices that a group only repeats itself. A correct group may be slow, but then its
-// messages differ: they name other terms or other entries.
+// livelock detects that a group is only repeating itself. A correct group may be slow, but then its
+// messages vary: they refer to different terms or entries.
 type livelock struct {
 	seen        map[message]bool
 	ticks, cost int // since the last new message
 }
 
-// stuck takes the messages of the next tick, and reports whether there has been no new message for
-// a long time, or in a flood of messages.
+// stuck takes the next tick's messages and reports whether no new message has appeared for a long
+// time or during a flood of messages.
 func (l *livelock) stuck(messages []message) bool {
 	if l.seen == nil {
 		l.seen = map[message]bool{}
@@ -37,13 +37,13 @@ func (l *livelock) stuck(messages []message) bool {
 	return l.ticks > 20*raft.MaxElectionTicks || l.ticks > raft.MaxElectionTicks && l.cost > maxCost
 }
 
-// countCopies takes the messages of one tick, and counts the bytes of the long ones that are equal
-// to another. A correct node sends a few such copies, for example a snapshot for each command. A
-// node whose messages multiply would fill the time limit with them.
+// countCopies takes one tick's messages and counts the bytes in long messages that are duplicates.
+// A correct node sends a few such copies, for example one snapshot per command. A node whose
+// messages multiply would use up the time limit on them.
 func (c *cluster) countCopies(messages []message) {
 	const (
 		longBytes = 1 << 10
-		maxBytes  = 16 << 20 // the reference has less than 1 MiB
+		maxBytes  = 16 << 20 // the reference stays below 1 MiB
 	)
 	seen := map[message]bool{}
 	for _, m := range messages {
@@ -64,8 +64,8 @@ func (c *cluster) countCopies(messages []message) {
 // number matches a number in a message, as text or as an escaped byte.
 var number = regexp.MustCompile(`\d+|\\x..|\\.`)
 
-// repeating returns a note with the messages that keep arriving at the end of the run, or "".
-// Messages that differ only in their numbers count as one, and the note has the last of them.
+// repeating returns a note listing the messages that keep arriving at the end of the run, or "".
+// Messages that differ only in their numbers count as one, and the note shows the last of them.
 func (c *cluster) repeating() string {
 	const recent, shown = 200, 8 // messages
 	last := c.lastMessages(recent)
@@ -93,7 +93,7 @@ func (c *cluster) repeating() string {
 		len(last), strings.Join(lines, "\n"))
 }
 
-// lastMessages returns up to n messages that have arrived in the last step, the newest first.
+// lastMessages returns up to n messages that arrived during the last step, newest first.
 func (c *cluster) lastMessages(n int) (last []event) {
 	for _, e := range slices.Backward(c.trace) {
 		if e.node == 0 || len(last) == n {

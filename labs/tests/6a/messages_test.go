@@ -1,6 +1,6 @@
-// Randomized runs whose step is one message. The large steps of generated_test.go reach far, but
-// they deliver a node's messages in bursts. Some mistakes need one message to overtake another at
-// the right moment, and which moment that is depends on the design.
+// Randomized runs in which each step is one message. The large steps in generated_test.go reach
+// deep states, but they deliver a node's messages in bursts. Some bugs appear only if one message
+// overtakes another at the right moment, and that moment depends on the design.
 
 package stage6a_test
 
@@ -11,8 +11,8 @@ import (
 	"tinykv/internal/explain"
 )
 
-// One leader stays, and no node crashes. Messages wait in flight, and arrive one at a time in any
-// order. Nodes compact soon after they apply.
+// The leader doesn't change, and no node crashes. Messages stay in flight and arrive one at a time,
+// in any order. Nodes compact soon after applying.
 func TestGeneratedSingleMessages(t *testing.T) {
 	run(t, 1000, func(t *explain.Case) {
 		c := newCluster(t, 3)
@@ -41,8 +41,8 @@ func TestGeneratedSingleMessages(t *testing.T) {
 	})
 }
 
-// Long runs of single messages, among elections, restarts, losses and copies. Then all nodes, or a
-// bare majority, must make progress without a restart.
+// Long runs of single messages, mixed with elections, restarts, losses and duplicates. Then all
+// nodes, or a bare majority, must make progress without a restart.
 func TestGeneratedMessagesAmongElections(t *testing.T) {
 	run(t, 500, func(t *explain.Case) {
 		c := newCluster(t, explain.Pick(t, 3, 3, 3, 5))
@@ -65,17 +65,17 @@ func TestGeneratedMessagesAmongElections(t *testing.T) {
 	})
 }
 
-// takeSmallStep draws one of 100 kinds of steps, and takes it. A kind that isn't possible now
-// stands for the next one that is. Each step draws the same number of choices: see takeStep.
+// takeSmallStep draws one of 100 kinds of step and runs it. If that kind isn't currently possible,
+// it uses the next one that is. Each step draws the same number of choices: see takeStep.
 func (c *cluster) takeSmallStep() {
 	kind := c.t.IntN(100)
 	h := explain.Pick(c.t, c.hosts...)
-	position := c.t.IntN(1000) // selects a message, or the voters
+	position := c.t.IntN(1000) // selects a message or the voters
 	compacts := c.t.OneIn(3)
 	leader := c.leaderFrom(h)
 	flying := len(c.flying)
 	switch {
-	case kind < 35 && flying > 0: // one of the newest messages, so that the others get old
+	case kind < 35 && flying > 0: // one of the newest messages, so that the others are delayed
 		c.deliverOne(flying-1-position%min(3, flying), compacts)
 	case kind < 60 && flying > 0:
 		c.deliverOne(position%flying, compacts)
@@ -94,7 +94,7 @@ func (c *cluster) takeSmallStep() {
 		}
 		c.say("time passes for node %d until it sends something", h.id)
 		c.timeout(h)
-	case kind < 98 && !h.leader: // a whole election, while the older messages stay in flight
+	case kind < 98 && !h.leader: // a whole election while the older messages stay in flight
 		older := c.flying
 		others := c.hosts.without(h)
 		first := position % len(others)
@@ -106,8 +106,8 @@ func (c *cluster) takeSmallStep() {
 	}
 }
 
-// proposeAndSend gives a leader a command, and waits until the leader sends something. A design may
-// keep new entries until its next heartbeat.
+// proposeAndSend proposes a command to a leader and waits until it sends something. Some designs
+// hold new entries until the next heartbeat.
 func (c *cluster) proposeAndSend(leader *host) {
 	before := len(c.flying)
 	c.propose(leader, 1)
@@ -116,8 +116,8 @@ func (c *cluster) proposeAndSend(leader *host) {
 	}
 }
 
-// deliverOne delivers the message in flight at a position. If the argument compacts is true and the
-// receiver applies a command, it then compacts its log.
+// deliverOne delivers the in-flight message at the given position. If compacts is true and the
+// receiver applies a command, the receiver then compacts its log.
 func (c *cluster) deliverOne(position int, compacts bool) {
 	m := c.flying[position]
 	c.flying = slices.Delete(c.flying, position, position+1)
@@ -127,9 +127,9 @@ func (c *cluster) deliverOne(position int, compacts bool) {
 	c.say("node %d receives from node %d: %.120s", m.to, m.from, explain.Text(m.data))
 	c.deliver(m)
 	if len(c.flying) == inFlight && h.applied == before.applied {
-		h.tick() // a design may act only at ticks
+		h.tick() // some designs act only on ticks
 	}
-	// The next message could bring dropped entries back, so look for their loss now.
+	// The next message could bring dropped entries back, so check for lost entries now.
 	if h.restores > before.restores || len(h.disk) < len(before.disk) {
 		c.probeAll()
 	}

@@ -1,12 +1,12 @@
 // Package stage6a_test grades exercise 6a: Raft from an empty package.
 //
-// The tests know nothing of a node's messages, log or disk. They decide when it ticks, which
-// messages arrive and when it crashes, and they watch what it applies.
+// The tests know nothing about a node's messages, log or disk. They decide when it ticks, which
+// messages arrive and when it crashes, and they observe what it applies.
 package stage6a_test
 
 import "tinykv/internal/explain"
 
-// The rules of the handout 6a.
+// The rules from handout 6a.
 var (
 	oneLeader = explain.Rule{ID: "INV-6a.1",
 		Says: "a term has at most one leader, and only a leader accepts commands"}

@@ -1,9 +1,8 @@
-// One scenario for each part of the algorithm. The hosts check the rules about safety in every
-// call.
+// One scenario for each part of the algorithm. The hosts check the safety rules on every call.
 //
 // The steps, such as agree, elect and probe, are in cluster_test.go. run(t, n, ...) runs a scenario
-// with n seeds. A few cases are "large", and only there does explain.Grows return one of its
-// arguments; otherwise it returns the zero value.
+// with n seeds. A few cases are "large". In those, explain.Grows returns one of its arguments; in
+// all others it returns the zero value.
 
 package stage6a_test
 
@@ -17,7 +16,7 @@ import (
 	"tinykv/labs/textbook/raft"
 )
 
-// awaitLeader lets time pass until a group has a leader. Unlike agree, it needs no replication.
+// awaitLeader advances time until a group has a leader. Unlike agree, it doesn't need replication.
 func (c *cluster) awaitLeader(g group) *host {
 	const limit = 20 * raft.MaxElectionTicks
 	c.say("the network is healthy for %v", g)
@@ -31,7 +30,7 @@ func (c *cluster) awaitLeader(g group) *host {
 	return g.leader()
 }
 
-// requireLeader fails the test unless a node still leads a term.
+// requireLeader fails the test unless the node is still the leader in the given term.
 func (c *cluster) requireLeader(leader *host, term uint64) {
 	if !leader.leader || leader.term != term {
 		c.fail(stable, fmt.Sprintf("node %d still leads term %d", leader.id, term), "it is in term %d", leader.term)
@@ -49,7 +48,7 @@ func TestLeaderStaysInAHealthyNetwork(t *testing.T) {
 	run(t, 10, func(t *explain.Case) {
 		c := newCluster(t, 3)
 		c.awaitLeader(c.hosts)
-		c.pass(4*raft.MaxElectionTicks, c.hosts) // another election may have been under way
+		c.pass(4*raft.MaxElectionTicks, c.hosts) // another election may have been in progress
 		leader := c.awaitLeader(c.hosts)
 		term := leader.term
 		c.pass(6*raft.MaxElectionTicks, c.hosts)
@@ -89,7 +88,7 @@ func TestMinorityElectsNoLeader(t *testing.T) {
 				}
 			}
 		}
-		c.awaitLeader(c.hosts) // a group that never elects a leader has shown nothing
+		c.awaitLeader(c.hosts) // a group that never elects a leader proves nothing
 	})
 }
 
@@ -105,7 +104,7 @@ func TestVoteSurvivesARestart(t *testing.T) {
 				c.flying = nil
 			}
 		}
-		crash := t.IntN(4) // node 1 or 2 crashes before its first, second or third Save; 0: no crash
+		crash := t.IntN(4) // node 1 or 2 crashes before its first, second or third Save; 0 means no crash
 		c.arm(c.hosts[t.IntN(2)], crash)
 		if crash > 0 {
 			c.elect(c.nodes(1, 2))
@@ -130,7 +129,7 @@ func TestAllNodesApplyTheCommands(t *testing.T) {
 			}
 		}
 		term := leader.term
-		accepted := slices.Clone(c.accepted[len(c.accepted)-3:]) // one command for each suffix
+		accepted := slices.Clone(c.accepted[len(c.accepted)-3:]) // one command per suffix
 		leaderNow := c.agree(c.hosts)
 		if leaderNow.term != term {
 			return // a new leader may drop them
@@ -156,18 +155,18 @@ func TestFollowerCatchesUp(t *testing.T) {
 	})
 }
 
-// logs counts the entries that an old and a new leader have in common, that only the old leader
-// has, and that only the new leader has.
+// logs counts the entries that an old and a new leader share, those that only the old leader has,
+// and those that only the new leader has.
 type logs struct{ common, old, new int }
 
-// An isolated leader appends entries that are never committed. The next leaders must replace them.
+// An isolated leader appends entries that are never committed. Later leaders must replace them.
 func TestEntriesOfADeposedLeaderAreReplaced(t *testing.T) {
 	run(t, 30, func(t *explain.Case) {
 		c := newCluster(t, 3)
-		// Large cases have long logs. After a rejection, some leaders go back by a whole term, and
-		// so send entries that the follower already has. If one message can't hold them all, that
-		// message ends before the first entry that differs. The follower then still has its wrong
-		// entries, and must not take them for committed.
+		// Large cases have long logs. After a rejection, some leaders back up by a whole term and
+		// so send entries that the follower already has. If these don't all fit in one message, the
+		// message ends before the first conflicting entry. The follower then still has its wrong
+		// entries and must not treat them as committed.
 		more := explain.Grows(t, logs{common: 1100, old: 4, new: 4}, logs{common: 20, old: 270, new: 270})
 		old := c.agree(c.hosts)
 		if more.common > 0 {
@@ -175,12 +174,12 @@ func TestEntriesOfADeposedLeaderAreReplaced(t *testing.T) {
 			old = c.agree(c.hosts)
 		}
 
-		// The entries of the old leader reach no other node.
+		// The old leader's entries don't reach any other node.
 		c.propose(old, 1+t.IntN(8)+more.old)
 		leader := c.agree(c.hosts.without(old))
 		c.stream(leader, c.hosts.without(old), more.new)
 		c.propose(leader, t.IntN(8))
-		if more.common > 0 { // the old leader must meet a leader that knows nothing about it
+		if more.common > 0 { // the old leader must encounter a leader that knows nothing about it
 			c.agree(c.hosts.without(old))
 			c.restart(c.hosts...)
 			c.agree(c.hosts.without(old))
@@ -194,8 +193,8 @@ func TestEntriesOfADeposedLeaderAreReplaced(t *testing.T) {
 	})
 }
 
-// Node 1 has a long log of an old term. What the new leader sends for its command is lost once, and
-// no further command comes. So the leader must send it again by itself.
+// Node 1 has a long log from an old term. The new leader's messages for its command are lost once,
+// and no more commands follow, so the leader must resend them on its own.
 func TestLostAppendIsSentAgain(t *testing.T) {
 	run(t, 10, func(t *explain.Case) {
 		c := newCluster(t, 3)
@@ -209,7 +208,7 @@ func TestLostAppendIsSentAgain(t *testing.T) {
 		c.say("the messages in flight are lost")
 		c.flying = nil
 		c.settle(c.nodes(2, 1))
-		c.requireLeader(leader, term) // otherwise settle has shown nothing
+		c.requireLeader(leader, term) // otherwise settle proves nothing
 	})
 }
 
@@ -224,13 +223,13 @@ func TestCommandsSurviveARestartOfAllNodes(t *testing.T) {
 	})
 }
 
-// The paper's figure 8, with three nodes. Node 1 appends a backlog of commands and crashes. Node 3
-// appends one command in a later term and crashes. Node 1 leads again and replicates its backlog to
-// node 2. It must not commit these old entries before an entry of its own term, because node 3
-// could still be elected and replace them.
+// Figure 8 of the paper, with three nodes. Node 1 appends a backlog of commands and crashes. Node 3
+// appends one command in a later term and crashes. Node 1 becomes leader again and replicates its
+// backlog to node 2. It must not commit these old entries before an entry from its own term,
+// because node 3 could still be elected and replace them.
 //
-// A design that appends a no-op in each term would send that entry together with a short backlog,
-// and so hide the mistake. With the long backlog, a limit on the size of a message makes the first
+// A design that appends a no-op in each term would send that entry along with a short backlog,
+// which would hide the bug. With the long backlog, a message size limit means that the first
 // messages contain only old entries.
 func TestFigure8(t *testing.T) {
 	run(t, 1, func(t *explain.Case) {
@@ -252,13 +251,13 @@ func TestFigure8(t *testing.T) {
 				c.exchange(c.nodes(1, 2))
 			}
 			c.probe(c.nodes(3, 2))
-			c.agree(c.hosts) // a group that never commits has shown nothing
+			c.agree(c.hosts) // a group that never commits proves nothing
 		}
 	})
 }
 
-// Node 1 leads twice. The acknowledgements from its first term say nothing about the logs in its
-// second term, so they must not count towards a commit.
+// Node 1 is the leader twice. The acknowledgements from its first term say nothing about the logs
+// in its second term, so they must not count towards a commit.
 func TestLeaderOfAnEarlierTermLeadsAgain(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
 		c := newCluster(t, 5)
@@ -268,13 +267,14 @@ func TestLeaderOfAnEarlierTermLeadsAgain(t *testing.T) {
 		c.propose(first, 6)
 		c.replicate(c.nodes(1, 2), 16)
 
-		// Node 3 leads, and replaces these entries on node 1.
+		// Node 3 becomes leader and replaces these entries on node 1.
 		c.elect(c.nodes(3, 4, 5))
 		c.propose(c.hosts[2], 1)
 		c.replicate(c.nodes(3, 1, 4, 5), 12)
 
-		// Node 1 leads again. Its new commands reach only node 4, which is no majority. Six of them
-		// make its log so long that the old acknowledgements look possible.
+		// Node 1 becomes leader again. Its new commands reach only node 4, which is not enough for
+		// a majority. Six of them make its log long enough for the old acknowledgements to look
+		// plausible.
 		old := slices.Clone(c.sent[1])
 		c.elect(c.nodes(1, 4, 5))
 		c.propose(first, explain.Pick(t, 1, 6))
@@ -283,12 +283,12 @@ func TestLeaderOfAnEarlierTermLeadsAgain(t *testing.T) {
 		}
 		c.replicate(c.nodes(1, 4), 8)
 		c.probeAll()
-		c.agree(c.hosts) // a group that never commits has shown nothing
+		c.agree(c.hosts) // a group that never commits proves nothing
 	})
 }
 
-// Two nodes get all their old messages again, newest first. Whenever such a message changes a disk,
-// every majority must still have all committed commands.
+// Two nodes receive all their old messages again, newest first. Whenever such a message changes a
+// disk, every majority must still have all committed commands.
 func TestOldMessagesDoNoHarm(t *testing.T) {
 	run(t, 15, func(t *explain.Case) {
 		c := newCluster(t, 3)
@@ -364,8 +364,8 @@ func TestNodeRestartsFromItsSnapshot(t *testing.T) {
 	})
 }
 
-// The first leader is cut off, perhaps with uncommitted entries. The other nodes go on and compact
-// their logs, so it needs a snapshot. It may restart right after it has applied something.
+// The first leader is cut off, possibly with uncommitted entries. The other nodes continue and
+// compact their logs, so it needs a snapshot. It may restart right after applying something.
 func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
 		c := newCluster(t, 3)
@@ -396,7 +396,7 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 }
 
 // The appends to a follower are delayed. The leader compacts those entries and sends a snapshot,
-// which is delayed even longer. The appends arrive first, so the snapshot is out of date when it
+// which is delayed even longer. The appends arrive first, so the snapshot is stale by the time it
 // arrives.
 func TestLateSnapshotDoesNoHarm(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
@@ -405,8 +405,8 @@ func TestLateSnapshotDoesNoHarm(t *testing.T) {
 		behind := c.hosts.without(leader)[0]
 		rest := c.hosts.without(behind)
 
-		// Collect the messages that the follower misses. The slice entries[first:] has the messages
-		// from before the compaction, and the variable late has the ones from after it.
+		// Collect the messages that the follower misses: entries[first:] holds those sent before
+		// the compaction, and late holds those sent after it.
 		first := len(c.sent[behind.id])
 		c.agree(rest)
 		entries := slices.Clone(c.sent[behind.id])
@@ -417,7 +417,7 @@ func TestLateSnapshotDoesNoHarm(t *testing.T) {
 		c.flying = nil
 		c.repeat(entries[first:])
 		behind.tick()
-		c.round(group{leader, behind}) // the leader has the replies before it sends the snapshot again
+		c.round(group{leader, behind}) // the leader receives the replies before it resends the snapshot
 		c.agree(group{leader, behind})
 		c.propose(leader, 1)
 		c.replicate(group{leader, behind}, 1+t.IntN(4))
@@ -428,8 +428,9 @@ func TestLateSnapshotDoesNoHarm(t *testing.T) {
 	})
 }
 
-// A follower stores an entry, but its replies are lost, and the leader compacts that entry. So the
-// follower gets a snapshot of entries that it has already, and may even have applied.
+// A follower stores an entry, but its replies are lost, and the leader compacts that entry. The
+// follower therefore receives a snapshot covering entries that it already has and may even have
+// applied.
 func TestSnapshotAfterALostAcknowledgement(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
 		c := newCluster(t, 3)
@@ -452,8 +453,8 @@ func TestSnapshotAfterALostAcknowledgement(t *testing.T) {
 	})
 }
 
-// A snapshot is delayed. Meanwhile its receiver acknowledges a later entry, and the leader counts
-// that copy for a commit. The receiver doesn't know of the commit when the snapshot arrives.
+// A snapshot is delayed. Meanwhile, its receiver acknowledges a later entry, and the leader counts
+// that copy towards a commit. The receiver doesn't know about the commit when the snapshot arrives.
 func TestSnapshotAfterALaterAcknowledgement(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
 		c := newCluster(t, 3)
@@ -461,7 +462,7 @@ func TestSnapshotAfterALaterAcknowledgement(t *testing.T) {
 		c.pass(6, c.hosts)
 		followers := c.hosts.without(leader)
 		slow, fast := group{leader, followers[0]}, group{leader, followers[1]}
-		// roundTrip delivers messages and their replies, and loses all that follows.
+		// roundTrip delivers messages and their replies, and drops everything that follows.
 		roundTrip := func(g group, messages []message) {
 			c.flying = messages
 			c.round(g)
@@ -493,12 +494,13 @@ func TestSnapshotAfterALaterAcknowledgement(t *testing.T) {
 	})
 }
 
-// delaySnapshot lets messages pass between a leader and a follower that lacks applied commands,
-// until the leader sends a snapshot. It returns that message, which hasn't arrived. The tests can't
-// read a message, so a copy of the follower gets each one first, and shows whether it restores.
+// delaySnapshot passes messages between a leader and a follower that is missing applied commands,
+// stopping when the leader sends a snapshot. It returns that message undelivered. The tests can't
+// parse messages, so each one goes first to a copy of the follower to see whether it triggers a
+// restore.
 //
-// A leader may still have the entries in memory. Then the follower catches up, and the result is
-// empty. A leader that does neither fails the test.
+// A leader may still have the entries in memory, in which case the follower catches up and the
+// result is empty. A leader that does neither fails the test.
 func (c *cluster) delaySnapshot(leader, follower *host) []message {
 	c.say("%v exchange messages until the leader sends a snapshot, which is delayed", group{leader, follower})
 	twin := c.fork().hosts[follower.id-1]
@@ -514,7 +516,7 @@ func (c *cluster) delaySnapshot(leader, follower *host) []message {
 			if m.to == twin.id {
 				twin.c.accepted, twin.c.committed = slices.Clip(c.accepted), slices.Clip(c.committed)
 				twin.c.deliver(m)
-				twin.tick() // a design may act only at ticks
+				twin.tick() // some designs act only on ticks
 				twin.c.flying = nil
 			}
 			if twin.restores > restores {
@@ -535,8 +537,8 @@ func (c *cluster) delaySnapshot(leader, follower *host) []message {
 	return nil
 }
 
-// The new leader has restarted after its compaction, so it has no old entry in memory either. Its
-// snapshot ends inside the old leader's uncommitted entries, at each possible place.
+// The new leader has restarted since compacting, so it has no old entries in memory either. Its
+// snapshot ends within the old leader's uncommitted entries, at each possible position.
 func TestSnapshotInsideAnOldLog(t *testing.T) {
 	run(t, 30, func(t *explain.Case) {
 		c := newCluster(t, 3)

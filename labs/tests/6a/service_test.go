@@ -1,4 +1,4 @@
-// The service on three real processes, which are copies of this test's program.
+// The service, running on three real processes that are copies of the test binary.
 
 package stage6a_test
 
@@ -28,15 +28,15 @@ import (
 // serverEnv is the environment variable that turns a copy of this program into a server.
 const serverEnv = "TINYKV_6A_SERVER"
 
-// init runs the server, if this process is a copy that processes.start has started. The arguments
-// are the server's id, its directory, and the addresses of all servers. This can't be in TestMain,
-// because the grader has its own TestMain.
+// init runs the server if this process is a copy started by processes.start. The arguments are the
+// server's id, its directory, and the addresses of all servers. This can't go in TestMain because
+// the grader has its own TestMain.
 func init() {
 	if os.Getenv(serverEnv) == "" {
 		return
 	}
-	// Exit when the test's process ends, which closes the pipe on descriptor 3.
-	// launcher.ExitWithParent does the same with the standard input.
+	// Exit when the test process exits, which closes the pipe on descriptor 3.
+	// launcher.ExitWithParent does the same with standard input.
 	go func() {
 		_, _ = io.Copy(io.Discard, os.NewFile(3, "the test"))
 		os.Exit(1)
@@ -46,14 +46,14 @@ func init() {
 	log.Fatal(service.Serve(id, addrs, dir))
 }
 
-// access is a get or a put of the only key. The value of a get is its output.
+// access is a get or a put on the only key. For a get, value is the result.
 type access struct {
 	put   bool
 	value string
 }
 
 // register is the specification for the linearizability checker. The state is the key's value. A
-// put is always possible, and a get must return the state.
+// put is always allowed, and a get must return the state.
 var register = porcupine.Model{
 	Init: func() any { return "" },
 	Step: func(state, input, _ any) (bool, any) {
@@ -62,7 +62,7 @@ var register = porcupine.Model{
 	},
 }
 
-// processes are the three servers, and the history of the operations that clients have run on them.
+// processes holds the three servers and the history of operations that clients have run on them.
 type processes struct {
 	explain.History
 	t       *testing.T
@@ -70,17 +70,17 @@ type processes struct {
 	client  service.Client
 	servers [3]*launcher.Process
 
-	clock      atomic.Int64 // a logical clock, which orders the calls and returns
+	clock      atomic.Int64 // a logical clock that orders calls and returns
 	mu         sync.Mutex   // guards operations
 	operations []porcupine.Operation
 }
 
-// start starts or restarts the servers with these ids.
+// start starts or restarts the servers with the given ids.
 func (p *processes) start(ids ...int) {
 	self, err := os.Executable()
 	require.NoError(p.t, err)
-	// The grader's part of the program reads its standard input to the end, so the launcher's pipe
-	// moves to descriptor 3.
+	// The grader's part of the program reads standard input until EOF, so move the launcher's pipe
+	// to descriptor 3.
 	program := launcher.Program{
 		Command: []string{"/bin/sh", "-c", `exec "$0" "$@" 3<&0 </dev/null`, self},
 		Env:     []string{serverEnv + "=1"},
@@ -104,8 +104,8 @@ func (p *processes) kill(ids ...int) {
 	}
 }
 
-// work lets three clients each run eight operations on the key, gets and puts in turn. Each client
-// begins with a get, because a put would hide that the previous put was lost.
+// work runs three clients, each performing eight operations on the key, alternating gets and puts.
+// Each client starts with a get because a put would hide the loss of the previous put.
 func (p *processes) work() {
 	p.Logf("three clients get and put one key")
 	ctx, cancel := context.WithTimeout(p.t.Context(), 45*time.Second)
@@ -130,8 +130,8 @@ func (p *processes) work() {
 	}
 }
 
-// access runs one put or get, and records it for the checker. A put writes the clock's value at its
-// call, so each value is unique.
+// access runs one put or get and records it for the checker. A put writes the clock's value at the
+// time of the call, so each value is unique.
 func (p *processes) access(ctx context.Context, put bool) {
 	call := p.clock.Add(1)
 	value := fmt.Sprint(call)
@@ -145,7 +145,7 @@ func (p *processes) access(ctx context.Context, put bool) {
 	if err != nil {
 		operation.Return = math.MaxInt64 // it may take effect at any later time
 	}
-	if put || err == nil { // a failed get says nothing
+	if put || err == nil { // a failed get tells us nothing
 		p.mu.Lock()
 		p.operations = append(p.operations, operation)
 		p.mu.Unlock()
@@ -163,7 +163,7 @@ func (p *processes) leader() int {
 }
 
 func TestServiceOnThreeProcesses(t *testing.T) {
-	run(t, 1, func(t *explain.Case) { // a simulation explains a simple mistake better
+	run(t, 1, func(t *explain.Case) { // a simulation explains a simple bug more clearly
 		c := newCluster(t, 3)
 		c.agree(c.hosts)
 	})
@@ -183,13 +183,13 @@ func TestServiceOnThreeProcesses(t *testing.T) {
 	p.kill(first)
 	p.work()
 
-	// Restart it, and kill the next server.
+	// Restart it and kill the next server.
 	p.start(first)
 	second := first%3 + 1
-	p.kill(second) // now the restarted server must catch up, from a snapshot
+	p.kill(second) // now the restarted server must catch up from a snapshot
 	p.work()
 
-	// Kill the two running servers, and restart all three.
+	// Kill the two running servers and restart all three.
 	third := second%3 + 1
 	p.kill(first, third)
 	p.start(1, 2, 3)

@@ -1,4 +1,4 @@
-// What a failure prints: the story in sentences, and a file with every message.
+// Failure output: the story, told in sentences, and a file containing every message.
 
 package stage6a_test
 
@@ -13,14 +13,14 @@ import (
 	"tinykv/internal/tracedir"
 )
 
-// event is an entry of the trace. It is a sentence with which the test describes a step, a message
-// that a node receives, or something that a node does.
+// event is an entry in the trace: a sentence describing a test step, a message that a node
+// receives, or something that a node does.
 type event struct {
-	node  int    // 0: text is a sentence
+	node  int    // 0 means text is a sentence
 	verb  string // what the node does, such as "applies"
 	from  int    // the sender of a message that the node receives
 	text  string
-	noted bool // the event appears in the story, and not only in the file
+	noted bool // the event appears in the story, not just in the file
 }
 
 func (e event) String() string {
@@ -33,7 +33,7 @@ func (e event) String() string {
 	return strings.TrimSpace(fmt.Sprintf("node %d %s %s", e.node, e.verb, explain.Text(e.text)))
 }
 
-// say begins a step of the story.
+// say begins a new step in the story.
 func (c *cluster) say(format string, args ...any) { c.note(event{text: fmt.Sprintf(format, args...)}) }
 
 // note records an event that appears in the story.
@@ -42,8 +42,8 @@ func (c *cluster) note(e event) {
 	c.trace = append(c.trace, e)
 }
 
-// writeFile writes the events to the file. Of a very long step it keeps the beginning and the end.
-// It ignores errors, because the story is useful without the file.
+// writeFile writes the events to the file, keeping only the beginning and end of a very long step.
+// It ignores errors because the story is useful even without the file.
 func (c *cluster) writeFile() {
 	const kept = 200 // events at each end of a step
 	var all strings.Builder
@@ -70,11 +70,11 @@ func (c *cluster) writeFile() {
 	_ = os.WriteFile(c.file(), []byte(all.String()), 0o644)
 }
 
-// report returns the story: one line for each sentence of the test, and below it one line with what
+// report returns the story: one line per sentence from the test, followed by a line showing what
 // the nodes did in that step. The file is written only if the test reports this failure.
 func (c *cluster) report() string {
 	c.t.Reported = c.writeFile
-	var lines, effects []string // effects are the actions of the nodes since the last sentence
+	var lines, effects []string // effects holds the nodes' actions since the last sentence
 	flush := func() {
 		if len(effects) > 0 {
 			lines = append(lines, "  → "+strings.Join(shorten(effects), "; "))
@@ -104,7 +104,7 @@ func (c *cluster) report() string {
 	return strings.Join(lines, "\n")
 }
 
-// shorten replaces the middle of a list of more than five items by "…".
+// shorten replaces the middle of a list of more than five items with "…".
 func shorten(list []string) []string {
 	if n := len(list); n > 5 {
 		return []string{list[0], list[1], "…", list[n-2], list[n-1]}
@@ -112,17 +112,17 @@ func shorten(list []string) []string {
 	return list
 }
 
-// file returns the path of the file with all events. The grader keeps the files of failed runs that
-// are in this directory.
+// file returns the path of the file containing all events. The grader keeps the files that failed
+// runs leave in this directory.
 func (c *cluster) file() string {
 	return tracedir.Path("6a-" + c.t.Name() + ".txt")
 }
 
-// whereDetailsAre returns the sentence with which a failure names the file.
+// whereDetailsAre returns the sentence that points to the file in a failure message.
 func (c *cluster) whereDetailsAre() string { return "the messages and Saves are in " + c.file() }
 
-// fail ends the test, because a rule is broken. The argument want says what should hold, and the
-// arguments format and args say what holds instead.
+// fail ends the test because a rule is broken. want describes what was expected, and format and
+// args describe what happened instead.
 func (c *cluster) fail(rule explain.Rule, want, format string, args ...any) {
 	repeats := ""
 	if rule == progress || rule == stable {

@@ -1,7 +1,7 @@
-// Two stores, and clients that a test can stop before each request.
+// Two stores, and clients that a test can pause before each request.
 //
-// The variable c is the cluster, and k is a client, which runs one transaction. The story is the
-// list of steps that a failed test prints.
+// Throughout, c is the cluster and k is a client, which runs one transaction. The story is the list
+// of steps that a failed test prints.
 
 package stage6b_test
 
@@ -22,14 +22,13 @@ import (
 )
 
 const (
-	// hour is one hour, in the unit of timestamps. A timestamp is milliseconds shifted left by 18
-	// bits.
+	// hour is one hour in timestamp units. A timestamp is milliseconds shifted left by 18 bits.
 	hour = 3_600_000 << 18
-	// A transaction may call its cluster fewer than maxCalls times, plus callsPerKey times for each
-	// key that it reads or writes. No correct transaction of these tests needs more.
+	// A transaction must make fewer than maxCalls calls to its cluster, plus callsPerKey per key it
+	// reads or writes. No correct transaction in these tests needs more.
 	maxCalls    = 300
 	callsPerKey = 10
-	// maxWaits is how often a client's Wait succeeds. After that it returns errTooManyWaits.
+	// maxWaits is how many times a client's Wait succeeds. After that, it returns errTooManyWaits.
 	maxWaits = 3
 )
 
@@ -38,30 +37,30 @@ var (
 	errTooManyWaits = errors.New("the client has waited long enough")
 )
 
-// run runs a test with n seeds, and shrinks a failure.
+// run runs a test with n seeds and shrinks any failure.
 func run(t *testing.T, n int, test func(c *cluster)) {
 	t.Helper()
 	explain.Generate(t, "6b", max(1, explain.Cases(n)), func(t *explain.Case) { test(newCluster(t)) })
 }
 
-// cluster is two stores and a clock for timestamps.
+// cluster consists of two stores and a timestamp clock.
 type cluster struct {
 	explain.History
 	t       *explain.Case
-	stores  [2]engine.Engine // the first byte of a key selects its store: even or odd
-	clock   uint64           // the last timestamp
-	sent    []request        // every request of every client, lost ones included
-	clients int              // counts the transactions that have begun
-	// wrap lets a test change the snapshots that Execute gets.
+	stores  [2]engine.Engine // the parity of a key's first byte selects its store
+	clock   uint64           // the latest timestamp
+	sent    []request        // every request from every client, including lost ones
+	clients int              // the number of transactions started
+	// wrap lets a test modify the snapshots passed to Execute.
 	wrap func(engine.Snapshot) engine.Snapshot
 }
 
-// request is what a client has passed to Send. The field client is the name of its transaction.
+// request is what a client passed to Send. The client field is the name of its transaction.
 type request struct{ client, key, data string }
 
 func newCluster(t *explain.Case) *cluster {
-	// The clock starts at 5 or at 250. So the timestamps soon need another decimal digit, or
-	// another byte. That tests whether a design keeps versions in order.
+	// The clock starts at 5 or 250, so timestamps soon need another decimal digit or another byte.
+	// This tests whether a design keeps versions in order.
 	c := &cluster{History: explain.History{T: t, Rule: progress}, t: t, clock: explain.Pick[uint64](t, 5, 250)}
 	for i := range c.stores {
 		var err error
@@ -71,7 +70,7 @@ func newCluster(t *explain.Case) *cluster {
 	return c
 }
 
-// require ends the test unless ok, and cites the rule.
+// require fails the test, citing the rule, unless ok is true.
 func (c *cluster) require(rule explain.Rule, ok bool, want, format string, args ...any) {
 	if !ok {
 		c.Rule = rule
@@ -79,7 +78,7 @@ func (c *cluster) require(rule explain.Rule, ok bool, want, format string, args 
 	}
 }
 
-// execute runs a request on the store of its key.
+// execute runs a request on the store that holds its key.
 func (c *cluster) execute(r request) ([]byte, error) {
 	c.t.Spend(1)
 	store := c.stores[r.key[0]%2]
@@ -120,7 +119,7 @@ const (
 	twice // the client gets the second reply
 )
 
-// faultEndings end the line about a request in the story.
+// faultEndings are the suffixes for a request's line in the story.
 var faultEndings = map[fault]string{
 	requestLost: "the request is lost",
 	replyLost:   ", but the reply is lost",
@@ -134,19 +133,19 @@ type client struct {
 	startTS uint64
 	txn     percolator.Transaction
 
-	quiet      bool   // the story leaves its requests out
+	quiet      bool   // omit its requests from the story
 	fault      fault  // what happens to the next request
-	outage     int    // how many more requests for the same key have the same fault
-	faultyKey  string // the key of the current outage, or ""
-	calls      int    // counts its calls of Timestamp, Wait and Send
-	keys       int    // the number of its reads and writes
+	outage     int    // how many more requests for the same key suffer the same fault
+	faultyKey  string // the key affected by the current outage, or ""
+	calls      int    // the number of calls to Timestamp, Wait and Send
+	keys       int    // the number of reads and writes
 	wantsTime  bool   // it has called Timestamp
 	waits      int
 	unanswered bool   // some request got no reply
-	pause      func() // is called before each request and timestamp (see background); may be nil
+	pause      func() // called before each request and timestamp (see background); may be nil
 }
 
-// begin begins a transaction at a new timestamp.
+// begin starts a transaction at a new timestamp.
 func (c *cluster) begin() *client {
 	c.clock++
 	return c.beginAt(c.clock)
@@ -160,7 +159,7 @@ func (c *cluster) beginAt(ts uint64) *client {
 	return k
 }
 
-// count counts a call, and ends the test if the transaction seems to loop forever.
+// count records a call and fails the test if the transaction appears to loop forever.
 func (k *client) count() {
 	k.calls++
 	k.c.require(progress, k.calls < maxCalls+callsPerKey*k.keys, k.name+" terminates", "it keeps running")
@@ -213,8 +212,8 @@ func (k *client) Send(key string, data []byte) (reply []byte, err error) {
 	return reply, nil
 }
 
-// nextFault returns what happens to a request for a key. A fault may last for several requests
-// (k.outage). It then hits only requests for the same key as the first one.
+// nextFault returns what happens to a request for key. A fault may last for several requests
+// (k.outage), in which case it only affects those with the same key as the first.
 func (k *client) nextFault(key string) fault {
 	otherKey := k.faultyKey != "" && k.faultyKey != key
 	if k.fault == none || otherKey {
@@ -230,14 +229,14 @@ func (k *client) nextFault(key string) fault {
 	return f
 }
 
-// background runs the function work as a coroutine, which pauses before each request and each
-// timestamp. It returns at the first pause. Each call of the returned function step continues to
-// the next pause, and reports whether the coroutine is still unfinished. A test lets the client die
-// by not calling step again.
+// background runs work as a coroutine that pauses before each request and each timestamp. It
+// returns at the first pause. Each call to the returned step function runs to the next pause and
+// reports whether the coroutine is still unfinished. A test kills the client by not calling step
+// again.
 func (k *client) background(work func()) (step func() bool) {
 	type death struct{}
-	// At the end of the test, the function stop makes yield return false. A panic then unwinds the
-	// coroutine, and the deferred function recovers from it.
+	// At the end of the test, stop makes yield return false. A panic then unwinds the coroutine,
+	// and the deferred function recovers from it.
 	next, stop := iter.Pull(func(yield func(bool) bool) {
 		dead := false
 		defer func() {
@@ -250,7 +249,7 @@ func (k *client) background(work func()) (step func() bool) {
 				dead = !yield(true)
 			}
 			if dead {
-				panic(death{}) // ends work, wherever it is
+				panic(death{}) // aborts work, wherever it is
 			}
 		}
 		work()
@@ -265,14 +264,14 @@ func (k *client) background(work func()) (step func() bool) {
 	}
 }
 
-// absent stands for no value.
+// absent represents a missing value.
 const absent = "(none)"
 
-// pairs are values by key.
+// pairs maps keys to values.
 type pairs map[string]string
 
-// write calls Set for keys and values, which alternate: write("a", "1", "b", "2"). If a value is
-// the constant absent, it calls Delete.
+// write calls Set with alternating keys and values: write("a", "1", "b", "2"). If a value is the
+// constant absent, it calls Delete instead.
 func (k *client) write(words ...string) *client {
 	var calls []string
 	for pair := range slices.Chunk(words, 2) {
@@ -289,7 +288,7 @@ func (k *client) write(words ...string) *client {
 	return k
 }
 
-// get calls Get, and returns the constant absent for a key without a value.
+// get calls Get. It returns the constant absent if the key has no value.
 func (k *client) get(key string) (string, error) {
 	k.keys++
 	value, found, err := k.txn.Get(key)
@@ -314,14 +313,14 @@ func quote(value string) string {
 	return fmt.Sprintf("%q", value)
 }
 
-// read calls k.get, and ends the test if that fails.
+// read calls k.get and fails the test on error.
 func (k *client) read(key string) string {
 	value, err := k.get(key)
 	k.c.require(progress, err == nil, "Get succeeds: no live transaction holds a lock", "%s", explain.Error(err))
 	return value
 }
 
-// expect reads keys, which alternate with the values that they must have.
+// expect reads and checks keys, given as alternating keys and expected values.
 func (k *client) expect(rule explain.Rule, words ...string) {
 	for pair := range slices.Chunk(words, 2) {
 		got := k.read(pair[0])
@@ -329,8 +328,8 @@ func (k *client) expect(rule explain.Rule, words ...string) {
 	}
 }
 
-// commit calls Commit. It ends the test if the outcome is undetermined although every request got a
-// reply.
+// commit calls Commit. It fails the test if the outcome is undetermined even though every request
+// got a reply.
 func (k *client) commit() (uint64, error) {
 	ts, err := k.txn.Commit()
 	if err != nil {
@@ -351,16 +350,16 @@ func (k *client) mustCommit() uint64 {
 	return ts
 }
 
-// load commits keys and values, as in write, and leaves the requests out of the story.
+// load commits keys and values, given as for write, and omits the requests from the story.
 func (c *cluster) load(words ...string) {
 	k := c.begin()
 	k.quiet = true
 	k.write(words...).mustCommit()
 }
 
-// crowd runs n transactions on a key, and summarizes them in one line of the story. If the argument
-// commit is true, they commit the values 1 to n. Otherwise each one dies before it has a commit
-// timestamp, and a reader rolls it back.
+// crowd runs n transactions on a key and summarizes them in one line of the story. If commit is
+// true, they commit the values 1 to n. Otherwise, each one dies before it has a commit timestamp,
+// and a reader rolls it back.
 func (c *cluster) crowd(key string, n int, commit bool) {
 	fate := "die and are rolled back"
 	if commit {
@@ -378,8 +377,8 @@ func (c *cluster) crowd(key string, n int, commit bool) {
 	}
 }
 
-// dieAndRollBack runs a transaction that writes the key and dies before it has a commit timestamp.
-// Then its locks expire, and a reader rolls it back.
+// dieAndRollBack runs a transaction that writes key and dies before it has a commit timestamp. Its
+// locks then expire, and a reader rolls it back.
 func (c *cluster) dieAndRollBack(key string) {
 	k := c.begin().write(key, "never")
 	step := k.background(func() { _, _ = k.commit() })

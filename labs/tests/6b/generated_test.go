@@ -1,7 +1,7 @@
-// Generated runs: random transactions, and all orders of two transactions.
+// Generated runs: random transactions, and all interleavings of two transactions.
 //
-// The cluster and its clients are in cluster_test.go. A few of the generated cases are "large".
-// explain.Grows and Case.Scale enlarge only those cases.
+// The cluster and its clients are in cluster_test.go. A few of the generated cases are "large";
+// explain.Grows and Case.Scale enlarge only those.
 
 package stage6b_test
 
@@ -22,7 +22,8 @@ import (
 	"tinykv/labs/textbook/percolator"
 )
 
-// awkwardKeys are on one store, and look like each other with a separator or a timestamp appended.
+// awkwardKeys are all on one store and look like one another with a separator or timestamp
+// appended.
 var awkwardKeys = []string{
 	"a",
 	"a\x00",
@@ -39,8 +40,8 @@ var awkwardKeys = []string{
 	"aÿ",
 }
 
-// Up to three transactions are open at a time, and make random calls. Each call runs to its end
-// before the next one begins, so a map is an exact model.
+// Up to three transactions are open at a time, making random calls. Each call completes before the
+// next one begins, so a map is an exact model.
 func TestGeneratedCalls(t *testing.T) {
 	run(t, 600, func(c *cluster) {
 		m := newModel(c)
@@ -78,7 +79,7 @@ func TestGeneratedCalls(t *testing.T) {
 			}
 		}
 
-		// A last transaction must see the newest value of every key.
+		// A final transaction must see the newest value of every key.
 		last := c.begin()
 		steps := c.Steps()
 		for _, key := range slices.Concat(m.keys, m.more) {
@@ -101,15 +102,15 @@ func (k *open) set(key, value string) {
 	k.written[key] = true
 }
 
-// model is what the stores of a cluster must contain.
+// model is what the cluster's stores must contain.
 type model struct {
 	c           *cluster
-	grows       string // what is large in this case: "keys", "versions", "bytes", or "" for nothing
+	grows       string // what is large in this case: "keys", "versions", "bytes", or "" if nothing is
 	keys        []string
 	more        []string // keys that only large transactions write
 	newest      pairs
-	committedAt map[string]uint64 // by key: the clock after its last commit
-	triedAt     map[string]uint64 // by key: the clock after the last attempt to commit it
+	committedAt map[string]uint64 // per key, the clock after its last commit
+	triedAt     map[string]uint64 // per key, the clock after the last attempt to commit it
 }
 
 func newModel(c *cluster) *model {
@@ -130,7 +131,7 @@ func newModel(c *cluster) *model {
 func (m *model) addVersions(key string) {
 	c := m.c
 	n := c.t.Scale(1, 70)
-	if m.committedAt[key] > 0 { // a design may leave the locks of a commit for a reader to resolve
+	if m.committedAt[key] > 0 { // a design may leave a commit's locks for a reader to resolve
 		c.begin().expect(snapshot, key, m.newest[key])
 	}
 	const allCommit = true
@@ -140,7 +141,7 @@ func (m *model) addVersions(key string) {
 	m.triedAt[key] = c.clock
 }
 
-// writeMoreKeys lets a transaction write many new keys on both stores, in one line of the story.
+// writeMoreKeys makes a transaction write many new keys on both stores, logged as one story line.
 func (m *model) writeMoreKeys(k *open) {
 	c := m.c
 	steps := c.Steps()
@@ -156,8 +157,8 @@ func (m *model) writeMoreKeys(k *open) {
 }
 
 // commit commits a transaction. The commit must fail if another transaction has committed one of
-// the written keys since this one started. It may also fail if another transaction has tried to
-// commit one of those keys, without success.
+// the written keys since this one started. It may also fail if another transaction has tried and
+// failed to commit one of those keys.
 func (m *model) commit(k *open) {
 	c := m.c
 	_, err := k.commit()
@@ -178,12 +179,12 @@ func (m *model) commit(k *open) {
 // history records what transactions have read and written.
 type history struct {
 	records []*isolation.Transaction
-	now     int64 // a logical clock for the begin and the end of transactions
+	now     int64 // a logical clock for transaction start and end times
 }
 
-// transact runs a transaction that reads some of the keys a, b and c, writes some, and commits. The
-// arguments reads and writes are sets of keys: bit 0 stands for a, bit 1 for b, and bit 2 for c.
-// The record's outcome stays isolation.Unknown if the client dies or can't tell.
+// transact runs a transaction that reads some of the keys a, b and c, writes some, and commits.
+// reads and writes are key sets: bit 0 stands for a, bit 1 for b, and bit 2 for c. The recorded
+// outcome remains isolation.Unknown if the client dies or can't determine it.
 func (h *history) transact(k *client, reads, writes int) {
 	h.now++
 	record := &isolation.Transaction{Name: k.name, Begin: h.now}
@@ -219,7 +220,7 @@ func (h *history) transact(k *client, reads, writes int) {
 	record.End = h.now
 }
 
-// keysOf returns the keys whose bit is set.
+// keysOf returns the keys whose bits are set.
 func keysOf(bits int) (keys []string) {
 	for i, key := range []string{"a", "b", "c"} {
 		if bits>>i&1 == 1 {
@@ -229,8 +230,8 @@ func keysOf(bits int) (keys []string) {
 	return keys
 }
 
-// ruleOfAnomaly has the rule that an anomaly of package isolation breaks. The other anomalies are
-// cycles that can have any cause.
+// ruleOfAnomaly maps an anomaly from package isolation to the rule it breaks. The other anomalies
+// are cycles, which can have any cause.
 var ruleOfAnomaly = map[string]explain.Rule{
 	"unknown value":     snapshot,
 	"unrepeatable read": snapshot,
@@ -243,17 +244,17 @@ var ruleOfAnomaly = map[string]explain.Rule{
 	"lost write":        truthful,
 }
 
-// Three clients run at a time. Requests are lost or late, clients die, and locks expire. Package
-// isolation then checks what the transactions have read and written.
+// Three clients run concurrently. Requests are lost or delayed, clients die, and locks expire.
+// Package isolation then checks what the transactions read and wrote.
 func TestGeneratedHistories(t *testing.T) {
-	faultOfKind := map[int]fault{9: twice, 10: replyLost, 11: requestLost} // the other kinds have none
+	faultOfKind := map[int]fault{9: twice, 10: replyLost, 11: requestLost} // other kinds have no fault
 	run(t, 1500, func(c *cluster) {
 		var h history
 		var clients [3]*client
 		var steps [3]func() bool
 
-		// Each step draws one of 16 kinds. Kind 15 lets the locks expire, 13 and 14 repeat a recent
-		// request, and 12 kills a client. All other kinds let a client take a few steps.
+		// Each step draws one of 16 kinds. Kind 15 expires the locks, 13 and 14 repeat a recent
+		// request, and 12 kills a client. All other kinds advance a client by a few steps.
 		for range c.t.Steps(25) {
 			slot := c.t.IntN(len(clients))
 			kind := c.t.IntN(16)
@@ -285,7 +286,7 @@ func TestGeneratedHistories(t *testing.T) {
 			}
 		}
 
-		// A last transaction reads all keys.
+		// A final transaction reads all keys.
 		c.expire()
 		last := c.begin()
 		const allKeys, noKeys = 0b111, 0
@@ -304,8 +305,8 @@ func TestGeneratedHistories(t *testing.T) {
 	})
 }
 
-// Package smallworld tries all orders in which two transactions can run. In a Program, each letter
-// is a key.
+// Package smallworld tries all interleavings of two transactions. In a Program, each letter is a
+// key.
 func TestSmallWorlds(t *testing.T) {
 	type clients = [2]smallworld.Program
 	writer := smallworld.Program{Writes: "ab"}
@@ -385,7 +386,7 @@ type network struct {
 	calls int
 }
 
-// Send passes a request to the search of package smallworld, which decides when it is executed.
+// Send hands a request to package smallworld's search, which decides when to execute it.
 func (n *network) Send(key string, data []byte) ([]byte, error) {
 	n.calls++
 	if n.calls > maxCalls {
@@ -407,7 +408,7 @@ func (n *network) Send(key string, data []byte) ([]byte, error) {
 			Writes:  true,
 			Execute: execute,
 		})
-		// After ErrRetry the loop repeats the request, so that a store gets two copies even if the
+		// On ErrRetry, the loop resends the request so that a store receives two copies even if the
 		// student's client never retries.
 		if !errors.Is(err, smallworld.ErrRetry) {
 			return []byte(reply.ID), err

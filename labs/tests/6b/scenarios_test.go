@@ -1,8 +1,8 @@
-// One scenario for each part of the protocol. A scenario with a fault tries the fault at each
-// request of a commit, however many requests a design has.
+// One scenario for each part of the protocol. A scenario with a fault injects it at each request of
+// a commit in turn, however many requests a design uses.
 //
 // The cluster and its clients are in cluster_test.go. The helpers write, load and expect take
-// alternating keys and values. The constant absent stands for a delete or a missing key.
+// alternating keys and values. The constant absent represents a delete or a missing key.
 
 package stage6b_test
 
@@ -64,13 +64,13 @@ func TestFirstCommitterWins(t *testing.T) {
 		c.require(conflicts, err != nil, "Commit fails", "no error")
 		c.begin().expect(truthful, "a", want["a"], "b", want["b"], "c", want["c"])
 
-		// The failed transaction must leave nothing that blocks the next writer.
+		// The failed transaction must not leave anything that blocks the next writer.
 		c.load("a", "new", "b", "new", "c", "new")
 	})
 }
 
-// transfer is a transaction that changes three keys, and whose commit the test runs step by step.
-// Below, "the transfer" is this transaction.
+// transfer is a transaction that changes three keys and whose commit the test runs step by step.
+// Below, "the transfer" means this transaction.
 type transfer struct {
 	*client
 	step     func() bool // runs the commit up to its next request or timestamp; see client.background
@@ -79,21 +79,21 @@ type transfer struct {
 	err      error
 }
 
-// The data before and after the transfer of atEachStep, as alternating keys and values.
+// The data before and after the transfer in atEachStep, as alternating keys and values.
 var (
 	before = []string{"a", "old", "b", "old", "c", "old"}
 	after  = []string{"a", "new", "b", absent, "c", ""}
 )
 
-// transferKey returns key number i of the transfer: a, b or c.
+// transferKey returns the transfer's i-th key: a, b or c.
 func transferKey(i int) string { return before[2*i] }
 
-// atEachStep runs a test for each point within a commit of three keys, and for each variant from 0
-// to n-1. Each run gets a new cluster with the data in the variable "before". It also gets a
-// transfer w, which writes the data in the variable "after" and is stopped at that point.
+// atEachStep runs a test for each point in a three-key commit and each variant from 0 to n-1. Each
+// run gets a new cluster loaded with the "before" data. It also gets a transfer w, which writes the
+// "after" data and is paused at that point.
 func atEachStep(t *testing.T, n int, test func(c *cluster, w *transfer, variant int)) {
 	t.Helper()
-	ended := false // the commit has ended within this number of steps
+	ended := false // the commit finished within this many steps
 	for steps := 0; !ended; steps++ {
 		for variant := range n {
 			run(t, 1, func(c *cluster) {
@@ -114,15 +114,15 @@ func atEachStep(t *testing.T, n int, test func(c *cluster, w *transfer, variant 
 	}
 }
 
-// finish runs the commit to its end.
+// finish runs the commit to completion.
 func (w *transfer) finish() {
 	for w.step() {
 	}
 }
 
-// outcome reads the three keys of the transfer, beginning with transferKey(first). It checks that
-// the values are all from before or all from after the transfer, and reports whether they are from
-// after it.
+// outcome reads the transfer's three keys, starting with transferKey(first). It checks that the
+// values are either all from before the transfer or all from after it, and reports whether they are
+// from after it.
 func (c *cluster) outcome(k *client, first int) (committed bool) {
 	for i := range 3 {
 		at := 2 * ((first + i) % 3) // keys and values alternate
@@ -140,11 +140,11 @@ func (c *cluster) outcome(k *client, first int) (committed bool) {
 	return committed
 }
 
-// checkAnswer compares what the client of a transfer was told with what has happened.
+// checkAnswer compares what a transfer's client was told with what actually happened.
 func (c *cluster) checkAnswer(w *transfer, committed bool) {
 	switch {
 	case !w.done || errors.Is(w.err, percolator.ErrUndetermined):
-		// The client was told nothing, so either outcome is right.
+		// The client was told nothing, so either outcome is valid.
 	case w.err == nil:
 		c.require(truthful, committed, w.name+" is committed, as it was told", "the old values")
 		c.beginAt(w.commitTS).expect(atomic, after...)
@@ -154,8 +154,8 @@ func (c *cluster) checkAnswer(w *transfer, committed bool) {
 	}
 }
 
-// A reader meets the transfer before its locks have expired. The transfer must still commit, and a
-// value that the reader got must stay the value of its snapshot.
+// A reader encounters the transfer before its locks expire. The transfer must still commit, and any
+// value the reader saw must remain the value in its snapshot.
 func TestReaderDoesNotEndALiveTransaction(t *testing.T) {
 	atEachStep(t, 3, func(c *cluster, w *transfer, key int) {
 		c.clock += percolator.LockTTL - 1000
@@ -172,15 +172,15 @@ func TestReaderDoesNotEndALiveTransaction(t *testing.T) {
 	})
 }
 
-// Another writer of one key commits while the transfer is stopped. At most one of two overlapping
-// writers may commit.
+// Another transaction commits a write to one key while the transfer is paused. At most one of two
+// overlapping writers may commit.
 func TestWriterDoesNotEndALiveTransaction(t *testing.T) {
-	// Just before it gets its commit timestamp, the transfer has all of its locks. So at some step
-	// the other writer must fail, while the transfer still commits. The array lost records for each
-	// variant whether that has happened.
+	// Just before it gets its commit timestamp, the transfer holds all of its locks, so at some
+	// step the other writer must fail while the transfer still commits. lost records, per variant,
+	// whether that has happened.
 	var lost [6]bool
 	atEachStep(t, len(lost), func(c *cluster, w *transfer, variant int) {
-		// The variants cover each key, with an older and with a younger writer.
+		// The variants cover each key with both an older and a younger writer.
 		startTS := w.startTS - 1
 		if variant >= 3 {
 			c.clock++
@@ -229,12 +229,12 @@ func TestWriterFinishesForADeadClient(t *testing.T) {
 	})
 }
 
-// The transfer's locks expire, and a reader may roll it back. Then the transfer goes on. Its client
-// must get the true outcome, and the reader's snapshot must not change.
+// The transfer's locks expire, and a reader may roll it back. The transfer then resumes. Its client
+// must learn the true outcome, and the reader's snapshot must not change.
 func TestSlowClientLearnsOfItsRollback(t *testing.T) {
 	atEachStep(t, 6, func(c *cluster, w *transfer, variant int) {
 		c.expire()
-		// The variants cover each key, without and with a repetition of the requests.
+		// The variants cover each key, with and without repeated requests.
 		reader := c.begin()
 		key := transferKey(variant % 3)
 		got := reader.read(key)
@@ -255,7 +255,7 @@ func TestSlowClientLearnsOfItsRollback(t *testing.T) {
 // The transfer's next request or its reply is lost. Whatever Commit then returns must be true.
 func TestCommitWithoutAReply(t *testing.T) {
 	atEachStep(t, 8, func(c *cluster, w *transfer, variant int) {
-		// Each bit of the variant is one choice.
+		// Each bit of the variant encodes one choice.
 		losesReply := variant&1 != 0
 		arrivesLate := variant&2 != 0
 		lasts := variant&4 != 0
@@ -263,7 +263,7 @@ func TestCommitWithoutAReply(t *testing.T) {
 		if losesReply {
 			w.fault = replyLost
 		}
-		if lasts { // the fault also hits a client that tries again
+		if lasts { // the fault also affects a client that retries
 			w.outage = 20
 		}
 		firstLost := len(c.sent)
@@ -285,8 +285,8 @@ func TestRequestArrivesTwice(t *testing.T) {
 	})
 }
 
-// The transfer's client dies, and later transactions overwrite its keys. All old requests then
-// arrive again and again, and must change neither the new values nor an old snapshot.
+// The transfer's client dies, and later transactions overwrite its keys. All the old requests then
+// arrive repeatedly and must not change the new values or an old snapshot.
 func TestLateRequestsChangeNothing(t *testing.T) {
 	atEachStep(t, 1, func(c *cluster, w *transfer, _ int) {
 		c.Logf("%s's client dies", w.name)
@@ -313,14 +313,14 @@ func TestLateRequestsChangeNothing(t *testing.T) {
 	run(t, 20, outliveCrowd)
 }
 
-// outliveCrowd checks that a store remembers how a transaction has ended, however many later
+// outliveCrowd checks that a store remembers a transaction's outcome, no matter how many later
 // transactions (the crowd) use its keys. For each step of a commit, it starts one transaction and
-// stops it at that step. The stopped transactions all write the keys "a" and "c", one of which is
-// the primary in most designs. Each also writes a key of its own, which sorts between the two.
+// pauses it at that step. The paused transactions all write keys "a" and "c", one of which is the
+// primary in most designs. Each also writes a key of its own, which sorts between the two.
 func outliveCrowd(c *cluster) {
 	n := c.t.IntN(3)             // the size of the crowd
-	commit := c.t.OneIn(2)       // whether the crowd commits, or is rolled back
-	resolvesLate := c.t.OneIn(2) // whether the own keys are read only after the crowd
+	commit := c.t.OneIn(2)       // whether the crowd commits or is rolled back
+	resolvesLate := c.t.OneIn(2) // whether each transaction's own key is read only after the crowd
 	if c.t.Large() {
 		n = 270
 		commit = explain.Grows(c.t, false, true)
@@ -330,8 +330,8 @@ func outliveCrowd(c *cluster) {
 	type stopped struct {
 		*transfer
 		own    string  // the key that only this transaction writes
-		reader *client // began after this transaction had stopped
-		seen   string  // the value of a in the snapshot of reader
+		reader *client // started after this transaction was paused
+		seen   string  // the value of a in reader's snapshot
 	}
 	var all []stopped
 	begin := func() stopped {
@@ -342,8 +342,8 @@ func outliveCrowd(c *cluster) {
 		w.step = w.background(func() { w.commitTS, w.err = w.commit() })
 		return stopped{transfer: w, own: own}
 	}
-	// resolve reads w.own. The reader must see the write of w there if and only if it has seen the
-	// write of w to the key "a".
+	// resolve reads w.own. The reader must see w's write there if and only if it saw w's write to
+	// key "a".
 	resolve := func(w stopped) {
 		got := w.reader.read(w.own)
 		wroteOwnKey := got == w.name
@@ -352,7 +352,7 @@ func outliveCrowd(c *cluster) {
 			"%s, and a is %s", quote(got), quote(w.seen))
 	}
 
-	// A first transaction runs to its end, to count the steps of a commit.
+	// Run one transaction to completion first, to count the steps in a commit.
 	steps := 0
 	first := begin()
 	for first.step() {
@@ -362,8 +362,8 @@ func outliveCrowd(c *cluster) {
 	c.begin().read("a")
 	c.begin().read("c")
 
-	// Stop one transaction after each number of steps. The transactions that get far enough to
-	// commit come first, so they conflict with none of the others.
+	// Pause one transaction at each step count. Those that get far enough to commit go first, so
+	// they don't conflict with any of the others.
 	for ; steps > 0; steps-- {
 		w := begin()
 		for range steps {
@@ -384,7 +384,7 @@ func outliveCrowd(c *cluster) {
 	c.crowd("a", n, commit)
 	c.crowd("c", n, commit)
 
-	// Each stopped transaction goes on. Its result must be true, and old snapshots must stay.
+	// Resume each paused transaction. Its result must be true, and old snapshots must not change.
 	for _, w := range all {
 		if resolvesLate {
 			resolve(w)
@@ -408,13 +408,13 @@ func outliveCrowd(c *cluster) {
 	}
 }
 
-// failing is a snapshot of which one call fails.
+// failing is a snapshot on which one call fails.
 type failing struct {
 	engine.Snapshot
 	calls *int // how many more calls succeed before one fails
 }
 
-// fails counts a call, and reports whether it is the one that fails.
+// fails counts a call and reports whether it is the one that fails.
 func (f failing) fails() bool {
 	*f.calls--
 	return *f.calls == -1
@@ -435,8 +435,8 @@ func (f failing) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterato
 	return &failingIterator{Iterator: it, snapshot: f}, err
 }
 
-// failingIterator is an iterator of a failing snapshot. Each move counts as a call, and after the
-// failure the iterator stays invalid.
+// failingIterator is an iterator over a failing snapshot. Each move counts as a call, and the
+// iterator stays invalid after the failure.
 type failingIterator struct {
 	engine.Iterator
 	snapshot failing
@@ -474,18 +474,18 @@ func (it *failingIterator) Value() []byte {
 	return it.Iterator.Value()
 }
 
-// The test executes each request of a commit and a read again, and lets each of its reads of the
-// engine fail in turn.
+// The test re-executes every request from a commit and a read, making each of the request's engine
+// reads fail in turn.
 func TestErrorsOfTheEngineAreReturned(t *testing.T) {
 	run(t, 1, func(c *cluster) {
 		c.load(before...)
 		c.begin().expect(snapshot, "a", "old")
 		for _, r := range c.sent {
 			for n := 0; ; n++ {
-				left := n // the reads that still succeed; negative once a read has failed
+				left := n // reads left before the failure; negative once a read has failed
 				c.wrap = func(s engine.Snapshot) engine.Snapshot { return failing{s, &left} }
 				_, err := c.execute(r)
-				if left >= 0 { // the request has ended before the read that fails
+				if left >= 0 { // the request completed before the failing read
 					break
 				}
 				if err == nil {

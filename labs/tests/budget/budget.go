@@ -1,5 +1,5 @@
-// Package budget compares the costs of an optimization with its budgets. Costs are counts or
-// virtual time, so they are equal on every machine.
+// Package budget checks an optimization's costs against its budgets. Costs are counts or virtual
+// time, so they are the same on every machine.
 package budget
 
 import (
@@ -8,16 +8,16 @@ import (
 	"testing"
 )
 
-// Budget bounds a cost. Less is better.
+// Budget bounds a cost. Lower is better.
 type Budget struct {
-	What      string  // the cost with its unit, in at most 36 characters: "messages of one put"
+	What      string  // the cost and its unit, in at most 36 characters: "messages of one put"
 	Max       float64 // the highest cost that earns the points
-	Reference float64 // the cost of the reference solution; make proof checks this number
-	Limit     float64 // no implementation can do better; the handout says why
+	Reference float64 // the reference solution's cost; make proof checks this number
+	Limit     float64 // no implementation can do better; the handout explains why
 	Advice    string  // how to lower the cost
 }
 
-// Check prints a cost for the board of the grader, and ends the test if it exceeds the budget.
+// Check prints a cost for the grader's board and fails the test if the cost is over budget.
 func (b Budget) Check(t testing.TB, cost float64) {
 	t.Helper()
 	cost = round(cost)
@@ -28,7 +28,7 @@ func (b Budget) Check(t testing.TB, cost float64) {
 	}
 }
 
-// Count is Check for a whole number.
+// Count is like Check but takes an integer.
 func (b Budget) Count(t testing.TB, cost int) {
 	t.Helper()
 	b.Check(t, float64(cost))

@@ -10,9 +10,9 @@ import (
 	"tinykv/raft"
 )
 
-// Workload returns a workload of ten operations for each client, in one region and without leases.
-// A sync takes 1 ms, and other work takes no time. Before each operation a client waits for up to a
-// round trip, so that the clients don't all call at the same instant.
+// Workload returns a workload of ten operations per client, in one region and without leases. A
+// sync takes 1 ms, and other work takes no time. Before each operation, a client waits up to one
+// round trip so that the clients don't all call at the same instant.
 func Workload(op sim.Operation, clients int, roundTrip time.Duration) sim.Workload {
 	return sim.Workload{
 		Costs:      sim.Costs{RoundTrip: roundTrip, Sync: time.Millisecond},
@@ -23,7 +23,7 @@ func Workload(op sim.Operation, clients int, roundTrip time.Duration) sim.Worklo
 		Think:      roundTrip,
 		Raft:       raft.Config{HeartbeatTicks: 2},
 
-		// Messages arrive one by one, so only the student's code can batch them.
+		// Messages arrive one at a time, so only the student's code can batch them.
 		OneMessagePerFrame: true,
 	}
 }
@@ -31,7 +31,8 @@ func Workload(op sim.Operation, clients int, roundTrip time.Duration) sim.Worklo
 // Result is the result of a workload.
 type Result struct{ sim.Measurement }
 
-// Measure runs a workload. It ends the test if the cluster breaks an invariant of package sim.
+// Measure runs a workload. It fails the test if the cluster violates one of package sim's
+// invariants.
 func Measure(t testing.TB, w sim.Workload) Result {
 	t.Helper()
 	m, err := sim.Measure(w)
@@ -42,7 +43,7 @@ func Measure(t testing.TB, w sim.Workload) Result {
 	return Result{m}
 }
 
-// Millis returns a percentile of the latencies in milliseconds: 50 is the median.
+// Millis returns a latency percentile in milliseconds; 50 is the median.
 func (r Result) Millis(percentile int) float64 {
 	rank := (len(r.Latencies) - 1) * percentile / 100 // the latencies are sorted
 	return float64(r.Latencies[rank]) / float64(time.Millisecond)

@@ -1,5 +1,6 @@
-// Package logtest drives a raft log on a disk in memory, without a store. The graded tests of
-// stages 2ba and 2cb share it. A position is written index/term: 8/7 is entry 8 of term 7.
+// Package logtest drives a raft log on an in-memory disk, without a store. It is shared by the
+// graded tests for stages 2ba and 2cb. Positions are written index/term: 8/7 is entry 8 from
+// term 7.
 //
 //	l := logtest.New(t, rule, 1<<20)          // regions 1 and 2, with empty logs after 5/5
 //	l.Append(1, 6, 6, 6, 7)                   // region 1, from index 6, with the terms 6, 6, 7: 6/6, 7/6, 8/7
@@ -31,14 +32,14 @@ type Log struct {
 	cacheBytes uint64
 }
 
-// Start is the position after which the logs of both regions start.
+// Start is the position after which both regions' logs start.
 var Start = raftlog.Position{Index: 5, Term: 5}
 
 // At returns the position of an entry.
 func At(index, term uint64) raftlog.Position { return raftlog.Position{Index: index, Term: term} }
 
-// EntryBytes is the size of an entry from Entries, as byte limits count it: 7 bytes of data and 16
-// of overhead.
+// EntryBytes is the size of an entry from Entries, as counted by byte limits: 7 bytes of data and
+// 16 of overhead.
 const EntryBytes = 7 + 16
 
 // New opens a log on an empty disk and creates regions 1 and 2.
@@ -64,7 +65,7 @@ func (l *Log) open() {
 	l.Must("opening the log", err)
 }
 
-// Reopen simulates a crash of the process, and opens the log again. keep says which unsynced writes
+// Reopen simulates a process crash and reopens the log. keep determines which unsynced writes
 // survive.
 func (l *Log) Reopen(keep storetest.Keep) {
 	l.T.Helper()
@@ -73,7 +74,7 @@ func (l *Log) Reopen(keep storetest.Keep) {
 	l.open()
 }
 
-// Write lets fill build a batch, and writes that batch.
+// Write calls fill to build a batch, then writes it.
 func (l *Log) Write(d engine.Durability, fill func(b *raftlog.Batch)) {
 	l.T.Helper()
 	var b raftlog.Batch
@@ -81,7 +82,7 @@ func (l *Log) Write(d engine.Durability, fill func(b *raftlog.Batch)) {
 	l.Must("writing the batch", l.Log.Write(&b, d))
 }
 
-// Append appends Entries(first, terms...) to a region, synced, and returns them.
+// Append appends Entries(first, terms...) to a region in a synced write and returns them.
 func (l *Log) Append(region, first uint64, terms ...uint64) []raft.Entry {
 	l.T.Helper()
 	list := Entries(first, terms...)
@@ -90,16 +91,16 @@ func (l *Log) Append(region, first uint64, terms ...uint64) []raft.Entry {
 	return list
 }
 
-// Compact truncates the log of a region, synced.
+// Compact truncates a region's log in a synced write.
 func (l *Log) Compact(region uint64, upTo raftlog.Position) {
 	l.T.Helper()
 	l.Logf("Compact(region %d, %s)", region, storetest.FormatPosition(upTo))
 	l.Write(engine.Synced, func(b *raftlog.Batch) { b.Compact(region, upTo) })
 }
 
-// CheckLog checks that a region's log starts after the position truncated, and has exactly the
-// entries want. It reads them together, one by one, and with Term. The log must refuse earlier and
-// later entries with the right error.
+// CheckLog checks that a region's log starts after position truncated and contains exactly the
+// entries in want. It reads them all at once, one by one, and with Term. The log must reject reads
+// of earlier and later entries with the right error.
 func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.Entry) {
 	l.T.Helper()
 	last := truncated
@@ -116,7 +117,7 @@ func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.En
 		"after %s up to %s", storetest.FormatPosition(state.Truncated), storetest.FormatPosition(state.Last))
 	l.CheckTerm(region, truncated.Index, truncated.Term)
 
-	// Compacted entries are refused. Try the last eight, or all of them if there are fewer.
+	// Reads of compacted entries are rejected. Try the last eight, or all if there are fewer.
 	lowest := truncated.Index - min(truncated.Index, 8)
 	for index := truncated.Index; index > lowest; index-- {
 		l.checkRefused(region, index, index+1, raft.ErrCompacted)
@@ -127,10 +128,10 @@ func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.En
 		}
 	}
 
-	// The entry after the last one is refused.
+	// Reading past the last entry is rejected.
 	l.checkRefused(region, last.Index+1, last.Index+2, raft.ErrUnavailable)
 
-	// The log returns its entries together, and one by one even with a limit of 0 bytes.
+	// The log returns its entries all at once, and one by one even with a 0-byte limit.
 	if len(want) == 0 {
 		return
 	}
@@ -141,7 +142,7 @@ func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.En
 	}
 }
 
-// checkRefused checks that Entries(lo, hi) returns an error and no entry.
+// checkRefused checks that Entries(lo, hi) returns an error and no entries.
 func (l *Log) checkRefused(region, lo, hi uint64, want error) {
 	l.T.Helper()
 	got, err := l.Log.Entries(region, lo, hi, math.MaxUint64)
@@ -168,7 +169,7 @@ func (l *Log) CheckTerm(region, index, want uint64) {
 		"%d, %s", got, explain.Error(err))
 }
 
-// FormatLimit shows a limit in bytes.
+// FormatLimit formats a byte limit.
 func FormatLimit(maxBytes uint64) string {
 	if maxBytes == math.MaxUint64 {
 		return "no limit"
@@ -176,8 +177,8 @@ func FormatLimit(maxBytes uint64) string {
 	return fmt.Sprintf("%d bytes", maxBytes)
 }
 
-// Entries returns one entry for each term, from an index on. Their data is their name: "007/006"
-// for 7/6.
+// Entries returns one entry per term, starting at index first. Each entry's data is its name:
+// "007/006" for 7/6.
 func Entries(first uint64, terms ...uint64) []raft.Entry {
 	list := make([]raft.Entry, len(terms))
 	for i, term := range terms {

@@ -1,4 +1,4 @@
-// The test cluster: the rule under test, the steps of the test, and the report of a failure.
+// The test cluster: the rule under test, the test's steps, and the failure report.
 
 package raftharness
 
@@ -16,31 +16,31 @@ import (
 // Cluster is the state of one test: its nodes, the network between them, and its steps.
 type Cluster struct {
 	T     testing.TB
-	Rule  explain.Rule // the rule that a failure reports
-	Steps []string     // the steps of the test, for the report
-	Note  string       // ends the report, for example a replay command; may be empty
+	Rule  explain.Rule // the rule cited on failure
+	Steps []string     // the test's steps, for the report
+	Note  string       // appended to the report, e.g. a replay command; may be empty
 
 	// Durability is the stage's rule about what counts as durable, if it has one. A node breaks it
-	// if it asks Storage for an entry that isn't written.
+	// by asking Storage for an entry that hasn't been written.
 	Durability explain.Rule
 
 	Nodes []*Node                   // a restarted node replaces its predecessor
 	Sent  []raft.Message            // all delivered messages
-	Drop  func(m raft.Message) bool // the network loses these messages; may be nil
+	Drop  func(m raft.Message) bool // selects the messages the network drops; may be nil
 
-	// The checks of a stage may set hooks: BeforeWrite is called before a Ready is written,
-	// AfterWrite between the write and sending its messages, and AtApply after an entry is applied.
+	// A stage's checks may set hooks: BeforeWrite is called before a Ready is written, AfterWrite
+	// after the write but before its messages are sent, and AtApply after an entry is applied.
 	BeforeWrite func(n *Node, rd raft.Ready)
 	AfterWrite  func(n *Node, rd raft.Ready)
 	AtApply     func(n *Node, e raft.Entry)
 
 	options     []Option
-	isolated    []uint64 // the ids of the nodes that Isolate has cut off
+	isolated    []uint64 // the ids of the nodes cut off by Isolate
 	showNodes   bool     // a failure also shows the state of all nodes (Describe)
-	loggedTicks int      // the number of ticks in the last step that logTick has written
+	loggedTicks int      // the tick count in the last step logTick wrote
 }
 
-// New returns an empty cluster. The options apply to every node that it starts.
+// New returns an empty cluster. The options apply to every node it starts.
 func New(t testing.TB, rule explain.Rule, options ...Option) *Cluster {
 	return &Cluster{T: t, Rule: rule, options: options}
 }
@@ -50,7 +50,7 @@ func (c *Cluster) Logf(format string, args ...any) {
 	c.Steps = append(c.Steps, fmt.Sprintf(format, args...))
 }
 
-// request matches the steps that the test itself causes. All other steps follow from these.
+// request matches the steps that the test itself initiates. All other steps result from these.
 // Examples:
 //
 //	node 1: TransferLeader(3)
@@ -58,8 +58,8 @@ func (c *Cluster) Logf(format string, args ...any) {
 //	nodes [1 3] are isolated
 var request = regexp.MustCompile(`^node \d+: \w+\(|^node \d+ crashes|^nodes .* isolated`)
 
-// LastSteps returns the last steps, one for each line. If it leaves out earlier steps, it begins
-// with the test's last three requests.
+// LastSteps returns the most recent steps, one per line. If earlier steps are omitted, the result
+// begins with the test's last three requests.
 func (c *Cluster) LastSteps() string {
 	const shownSteps, shownRequests = 20, 3
 	n := len(c.Steps)
@@ -73,7 +73,7 @@ func (c *Cluster) LastSteps() string {
 }
 
 // logTick adds a tick to the report. Consecutive ticks share one line, such as "node 1: 3 ticks".
-// The argument who is the prefix of that line, and may be empty.
+// who is the line's prefix and may be empty.
 func (c *Cluster) logTick(who string) {
 	line := func() string {
 		if c.loggedTicks == 1 {
@@ -92,7 +92,7 @@ func (c *Cluster) logTick(who string) {
 	c.Logf("%s", line())
 }
 
-// Broken fails the test, because the last step had a wrong result. Notes may suggest a cause.
+// Broken fails the test because the last step produced the wrong result. Notes may suggest a cause.
 func (c *Cluster) Broken(want, got string, notes ...string) {
 	c.T.Helper()
 	if c.showNodes {
@@ -114,7 +114,7 @@ func (c *Cluster) Brokenf(want, format string, args ...any) {
 	c.Broken(want, fmt.Sprintf(format, args...))
 }
 
-// Check calls Brokenf unless ok.
+// Check calls Brokenf if ok is false.
 func (c *Cluster) Check(ok bool, want, format string, args ...any) {
 	c.T.Helper()
 	if !ok {
@@ -131,7 +131,7 @@ func (c *Cluster) Describe() string {
 	return strings.Join(lines, "\n")
 }
 
-// Node returns a node by its id, or nil.
+// Node returns the node with the given id, or nil.
 func (c *Cluster) Node(id uint64) *Node {
 	if i := slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.ID == id }); i >= 0 {
 		return c.Nodes[i]
@@ -139,7 +139,7 @@ func (c *Cluster) Node(id uint64) *Node {
 	return nil
 }
 
-// Panics returns what f panics with, or nil.
+// Panics returns the value f panics with, or nil.
 func Panics(f func()) (value any) {
 	defer func() { value = recover() }()
 	f()

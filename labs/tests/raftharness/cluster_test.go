@@ -22,7 +22,7 @@ func TestReportShowsLastRequestsAndSteps(t *testing.T) {
 	}
 	lines := strings.Split(c.LastSteps(), "\n")
 
-	// The report has the request, a heading, and the last 20 steps.
+	// The report contains the request, a heading, and the last 20 steps.
 	correct := len(lines) == 1+1+20 &&
 		lines[0] == "node 1: TransferLeader(3)" &&
 		lines[1] == "(the last 20 of 30 steps:)" &&
@@ -46,7 +46,7 @@ func TestTicksAreCombined(t *testing.T) {
 func TestIsolatedNodesReceiveNothing(t *testing.T) {
 	c := Bootstrap(t, rule, VotersUpTo(3))
 	c.Elect(1)
-	// receives lets one tick pass, and reports whether the node gets a heartbeat.
+	// receives runs one tick and reports whether the node receives a heartbeat.
 	receives := func(id uint64) bool {
 		c.Sent = nil
 		c.Tick(1)

@@ -1,6 +1,6 @@
-// Package raftharness is the test harness for the graded tests of package raft. It runs real nodes
-// on disks in memory, connected by a network that delivers immediately unless a test cuts links. It
-// records the steps of the test, and shows them when a rule of a handout is broken.
+// Package raftharness is the harness for package raft's graded tests. It runs real nodes on
+// in-memory disks, connected by a network that delivers messages immediately unless a test cuts
+// links. It records the test's steps and prints them when a handout rule is broken.
 //
 //	test ── Receive, TickN, MustPropose ──► Node: RawNode on a Disk ── Drain, TakeReady ──► messages, Readies
 //	test ── Run, Tick, Elect, Isolate ────► Cluster: all nodes and the network between them ──► Sent
@@ -8,10 +8,11 @@
 //
 // Invariants:
 //
-//  1. Tests use only the API of raft.RawNode and its messages. The harness follows the rules of
-//     package raft for its caller.
-//  2. Runs are deterministic: a node's id is the seed of its randomness.
-//  3. A failure uses the protocol's notation, and ends with the steps that led to it.
+//  1. Tests use only the raft.RawNode API and its messages. The harness follows package raft's
+//     rules for callers.
+//  2. Runs are deterministic: each node uses its id as its random seed.
+//  3. A failure report uses the protocol's notation and ends with the steps that led to the
+//     failure.
 //
 // Example:
 //
@@ -22,7 +23,7 @@
 //		c.Broken("a response to node 2", raftharness.FormatMessages(ms))
 //	}
 //
-// [Script.Run] is the property-based test of a stage: short random scripts, in which every call of
-// a node is compared with a model of the contracts. One script in twenty is large (large.go). Long
-// runs with random faults and delays belong to package rafttest.
+// [Script.Run] is a stage's property-based test: it runs short random scripts and checks every call
+// to a node against a model of the contracts. One script in twenty is large (large.go). Long runs
+// with random faults and delays belong in package rafttest.
 package raftharness

@@ -1,6 +1,6 @@
-// The events of generated scripts. An event is one step: it draws its arguments, describes itself
-// with sayf, and acts on the world (script.go). A value that is repeated in a call of explain.Pick
-// is more likely. A stage chooses among the exported events in Script.Events.
+// Events for generated scripts. An event is one step: it draws its arguments, describes itself with
+// sayf, and acts on the world (script.go). Repeating a value in a call to explain.Pick makes it
+// more likely. A stage lists the exported events it wants in Script.Events.
 
 package raftharness
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// anyNode draws a node. During the event called lag (large.go), it usually draws the lagging node.
+// anyNode draws a node. During the lag event (large.go), it usually draws the lagging node.
 func (w *world) anyNode() *member {
 	if w.lagging != nil && !w.OneIn(3) {
 		return w.lagging
@@ -21,7 +21,7 @@ func (w *world) anyNode() *member {
 	return explain.Pick(w.Case, w.members...)
 }
 
-// mostlyLeader draws the node that gets a request: usually the leader, and otherwise any node.
+// mostlyLeader draws the node to receive a request: usually the leader, otherwise any node.
 func (w *world) mostlyLeader() *member {
 	m := w.anyNode()
 	keepDrawn := w.OneIn(4)
@@ -39,8 +39,8 @@ func propose(w *world) {
 	m.proposeMany(n, size)
 }
 
-// proposeMany proposes n entries, or many more in a large case. The data of each entry is a unique
-// number, padded with zeros to size bytes.
+// proposeMany proposes n entries, or many more in a large case. Each entry's data is a unique
+// number, zero-padded to size bytes.
 func (m *member) proposeMany(n, size int) {
 	m.burst(fmt.Sprintf("node %d: Propose", m.id), n, func() {
 		m.serial++
@@ -49,7 +49,7 @@ func (m *member) proposeMany(n, size int) {
 }
 
 // tick ticks one node or all nodes. With ReadLease it always ticks all nodes, because a lease is
-// safe only if the clocks run at the same speed.
+// safe only if the clocks run at the same rate.
 func tick(w *world) {
 	nodes := w.members
 	who := "all nodes"
@@ -75,13 +75,13 @@ func campaign(w *world) {
 	m := w.anyNode()
 	w.sayf("node %d: Campaign()", m.id)
 	m.campaign()
-	if w.grows == longTimeouts { // so the node's term can get far ahead of the other nodes' terms
+	if w.grows == longTimeouts { // so the node's term can get far ahead of the others'
 		w.burst("and again", w.Scale(0, 270), m.campaign)
 	}
 }
 
-// cut breaks the network. It does one of four things: it isolates only one node, adds a node to the
-// isolated ones, isolates only the node that mostlyLeader draws, or loses all messages of one type.
+// cut disrupts the network in one of four ways: it isolates just one node, adds a node to the
+// isolated set, isolates just the node drawn by mostlyLeader, or drops all messages of one type.
 func cut(w *world) {
 	m := w.anyNode()
 	switch w.IntN(4) {
@@ -118,10 +118,10 @@ func heal(w *world) {
 	}
 }
 
-// late delivers an earlier message, whether or not it has arrived before. It draws the type first
-// and then a message of that type, so that a rare type is as likely as a frequent one.
+// late delivers an earlier message, whether or not it was already delivered. It draws the type
+// first and then a message of that type, so that rare types are as likely as common ones.
 func late(w *world) {
-	var newest [raft.MsgReadIndexResp + 1][]*raft.Message // by type, the newest message first
+	var newest [raft.MsgReadIndexResp + 1][]*raft.Message // by type, newest first
 	for i := len(w.sent) - 1; i >= 0; i-- {
 		newest[w.sent[i].Type] = append(newest[w.sent[i].Type], &w.sent[i])
 	}
@@ -137,7 +137,7 @@ func late(w *world) {
 	w.members[msg.To-1].receive(msg)
 }
 
-// restart restarts a node, which may lose all that it has not synced.
+// restart restarts a node, which may lose everything it hasn't synced.
 func restart(w *world) {
 	m := w.anyNode()
 	if w.OneIn(2) {
@@ -150,17 +150,17 @@ func restart(w *world) {
 	m.start()
 }
 
-// SlowDisk does one of these things: it delays a node's writes, or the applying of its committed
-// entries; it lets the oldest write of each node end; it reports old progress of writing and
-// applying to a node again; or it makes a node's reads of entries fail.
+// SlowDisk does one of the following: delays a node's writes or the application of its committed
+// entries; completes each node's oldest write; repeats old write and apply progress reports to a
+// node; or makes a node's entry reads fail.
 func SlowDisk(w *world) {
 	m := w.mostlyLeader()
 	switch w.IntN(7) {
-	case 0, 1: // the writes begin or cease to wait
+	case 0, 1: // stall or resume writes
 		m = explain.Pick(w.Case, m, w.anyNode())
 		m.slowDisk = !m.slowDisk
 		w.sayf("node %d: writes stalled: %v", m.id, m.slowDisk)
-	case 2: // the committed entries begin or cease to wait
+	case 2: // stall or resume applying committed entries
 		m = explain.Pick(w.Case, m, w.anyNode())
 		m.slowApply = !m.slowApply
 		w.sayf("node %d: applying stalled: %v", m.id, m.slowApply)
@@ -173,7 +173,7 @@ func SlowDisk(w *world) {
 	case 5:
 		w.sayf("node %d repeats old reports", m.id)
 		if w.cfg.AsyncStorage {
-			lastDurable := int(m.number) - len(m.writes) // the number of a Ready
+			lastDurable := int(m.number) - len(m.writes) // a Ready number
 			m.reportPersisted(uint64(w.IntN(1 + lastDurable)))
 			m.reportApplied(uint64(w.IntN(1 + int(m.reported))))
 		}
@@ -194,7 +194,7 @@ func Unreachable(w *world) {
 	m.do(nil, call, follow)
 }
 
-// Compact compacts the logs, or makes a node's snapshot unavailable for a while.
+// Compact compacts the logs or makes a node's snapshot temporarily unavailable.
 func Compact(w *world) {
 	m := w.mostlyLeader()
 	if w.OneIn(6) {
@@ -225,7 +225,7 @@ func Compact(w *world) {
 }
 
 // createSnapshot stores the application's state as a snapshot. It also checks that CreateSnapshot
-// copies the configuration: it passes lists of its own, clears them after the call, and reads the
+// copies the configuration: it passes in its own slices, clears them after the call, and reads the
 // snapshot back.
 func (m *member) createSnapshot() error {
 	conf := m.appliedConf
@@ -246,8 +246,9 @@ func (m *member) createSnapshot() error {
 	return nil
 }
 
-// Snapshot gives a node a snapshot of its leader's state, whether or not the node needs one. So a
-// snapshot can also reach a node that has its entries, but doesn't know that they are committed.
+// Snapshot gives a node a snapshot of its leader's state, whether or not the node needs one. This
+// way, a snapshot can also reach a node that has the entries it covers but doesn't know they are
+// committed.
 func Snapshot(w *world) {
 	from := w.leader()
 	to := w.anyNode()
@@ -281,7 +282,7 @@ func Transfer(w *world) {
 	m.do(nil, func() { err = m.node.TransferLeader(to) }, func() { m.transferRequested(to, err) })
 }
 
-// Reconfigure proposes a configuration change, which may be impossible.
+// Reconfigure proposes a configuration change, which may be invalid.
 func Reconfigure(w *world) {
 	m := w.mostlyLeader()
 	var cc raft.ConfChange

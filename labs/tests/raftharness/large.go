@@ -1,5 +1,5 @@
-// Large cases, and the events that only they have. Sizes such as 70, 130, 270 and 1100 just exceed
-// the powers of two that code might have as a built-in limit.
+// Large cases and the events unique to them. Sizes such as 70, 130, 270 and 1100 are just above the
+// powers of two that code might use as built-in limits.
 
 package raftharness
 
@@ -10,7 +10,7 @@ import (
 	"tinykv/raft"
 )
 
-// growth says what is large in a case. It is 0 in a small one.
+// growth specifies what is large in a case. It is 0 in a small case.
 type growth int
 
 const (
@@ -20,21 +20,20 @@ const (
 	longTimeouts                   // an election timeout of 70 to 130 ticks
 )
 
-// largeSteps is the length of a large script, whose steps do much more than the steps of a small
-// one.
+// largeSteps is the length of a large script, whose steps do much more than those of a small one.
 const largeSteps = 14
 
-// withLargeEvents returns the events of a large case. It adds so many copies of two events, diverge
-// and lag, that they are about half of the result. Both combine a burst of requests with a fault.
-// There are few large cases, so independent events would seldom produce that combination.
+// withLargeEvents returns the events for a large case. It adds enough copies of two events, diverge
+// and lag, to make up about half of the result. Both combine a burst of requests with a fault.
+// Large cases are rare, so independent events would seldom produce that combination.
 func withLargeEvents(events []Event) []Event {
 	return slices.Concat(events, slices.Repeat([]Event{diverge, lag, lag}, len(events)/3))
 }
 
-// burst calls the function request n times, or many more times in a large case. The argument what
-// describes the request in the report.
+// burst calls request n times, or many more times in a large case. The what argument describes the
+// request in the report.
 func (w *world) burst(what string, n int, request func()) {
-	// The longest burst gets shorter as the requests add up, so that the case stays fast.
+	// The maximum burst size shrinks as requests accumulate, to keep the case fast.
 	switch w.grows {
 	case longLog:
 		n += explain.Pick(w.Case, 0, 70, 130, 270, 1100/(1+int(w.serial)/1000))
@@ -52,8 +51,8 @@ func (w *world) burst(what string, n int, request func()) {
 }
 
 // diverge makes the logs diverge. It isolates the leader, which appends entries that no other node
-// gets. The other nodes elect a new leader, which appends different entries. Then the old leader is
-// connected again. With AsyncStorage, the old leader's writes usually wait until then.
+// receives. The other nodes elect a new leader, which appends different entries. The old leader is
+// then reconnected. With AsyncStorage, its writes usually stall until then.
 func diverge(w *world) {
 	old := w.mostlyLeader()
 	slow := w.cfg.AsyncStorage && !w.OneIn(3)
@@ -72,8 +71,8 @@ func diverge(w *world) {
 	w.reconnect(old)
 }
 
-// electOtherThan ticks all nodes until a node other than old leads. It gives up after four election
-// timeouts.
+// electOtherThan ticks all nodes until a node other than old is leader. It gives up after four
+// election timeouts.
 func (w *world) electOtherThan(old *member) {
 	w.sayf("ticks until a new leader is elected")
 	for range 4 * w.cfg.ElectionTicks {
@@ -84,16 +83,16 @@ func (w *world) electOtherThan(old *member) {
 	}
 }
 
-// restartLeader restarts the leader, and waits until a node other than old leads. If old is nil,
-// any node may lead.
+// restartLeader restarts the leader and waits until a node other than old is leader. If old is nil,
+// any leader is accepted.
 func (w *world) restartLeader(leader, old *member) {
 	w.sayf("node %d restarts", leader.id)
 	leader.start()
 	w.electOtherThan(old)
 }
 
-// lag lets requests pile up because a node is cut off or slow, or because responses are lost. It
-// runs some of the stage's own events meanwhile, and then ends the fault.
+// lag makes requests pile up because a node is cut off or slow, or because responses are lost.
+// Meanwhile, it runs some of the stage's own events. It then clears the fault.
 func lag(w *world) {
 	m := w.anyNode()
 	w.healLinks()
@@ -110,7 +109,7 @@ func lag(w *world) {
 	}
 	w.lagging = m
 
-	// Let the requests pile up, between some of the stage's own events.
+	// Let requests pile up, with some of the stage's own events before and after.
 	ownEvent := func() {
 		event := explain.Pick(w.Case, w.script.Events...)
 		event(w)
@@ -129,7 +128,7 @@ func lag(w *world) {
 	ownEvent()
 	ownEvent()
 
-	// End the fault. With long timeouts, let one timeout pass first.
+	// Clear the fault. With long timeouts, wait for one timeout first.
 	w.lagging = nil
 	if w.grows == longTimeouts {
 		w.sayf("all nodes: %d ticks", w.cfg.ElectionTicks)
@@ -140,7 +139,7 @@ func lag(w *world) {
 	w.reconnect(m)
 }
 
-// reconnect repairs the network, and lets the waiting writes of a node end in portions.
+// reconnect repairs the network and completes a node's pending writes in chunks.
 func (w *world) reconnect(m *member) {
 	portion := explain.Pick(w.Case, 1, 1, 20, 1000)
 	if w.OneIn(2) {

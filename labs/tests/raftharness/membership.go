@@ -23,10 +23,10 @@ func Remove(id uint64) raft.ConfChangeSingle {
 	return raft.ConfChangeSingle{Type: raft.ConfChangeRemoveNode, NodeID: id}
 }
 
-// Change returns a configuration change with these steps.
+// Change returns a configuration change with the given steps.
 func Change(steps ...raft.ConfChangeSingle) raft.ConfChange { return raft.ConfChange{Changes: steps} }
 
-// MustChange proposes a configuration change, and fails the test if the node rejects it.
+// MustChange proposes a configuration change and fails the test if the node rejects it.
 func (n *Node) MustChange(steps ...raft.ConfChangeSingle) {
 	n.Cluster.T.Helper()
 	n.Must(fmt.Sprintf("ProposeConfChange(%v)", steps), n.ProposeConfChange(Change(steps...)))

@@ -11,10 +11,10 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// Voters returns a configuration with these voters.
+// Voters returns a configuration with the given voters.
 func Voters(ids ...uint64) raft.ConfState { return raft.ConfState{Voters: ids} }
 
-// VotersUpTo returns a configuration with the voters 1 to n.
+// VotersUpTo returns a configuration with voters 1 to n.
 func VotersUpTo(n int) raft.ConfState {
 	var conf raft.ConfState
 	for id := range uint64(n) {
@@ -23,8 +23,8 @@ func VotersUpTo(n int) raft.ConfState {
 	return conf
 }
 
-// LogOf returns a disk whose log has entries of the given terms from index 1 on, with a matching
-// hard state.
+// LogOf returns a disk whose log has entries with the given terms, starting at index 1, and a
+// matching hard state.
 func LogOf(conf raft.ConfState, terms ...uint64) *raft.MemoryStorage {
 	disk := raft.NewMemoryStorage()
 	disk.SetConfState(conf)
@@ -37,8 +37,8 @@ func LogOf(conf raft.ConfState, terms ...uint64) *raft.MemoryStorage {
 	return disk
 }
 
-// Entries returns one entry for each of the terms. The first entry has the index after+1. The
-// data of an entry is its index and term as text, such as "7/2".
+// Entries returns one entry per term, starting at index after+1. Each entry's data is its index and
+// term as text, such as "7/2".
 func Entries(after uint64, terms ...uint64) []raft.Entry {
 	var list []raft.Entry
 	for i, term := range terms {
@@ -48,7 +48,7 @@ func Entries(after uint64, terms ...uint64) []raft.Entry {
 	return list
 }
 
-// App returns an append of a leader. index and logTerm name the entry before ents.
+// App returns an append from a leader. index and logTerm identify the entry before ents.
 func App(from, term, index, logTerm, commit uint64, ents ...raft.Entry) raft.Message {
 	return raft.Message{Type: raft.MsgApp, From: from, Term: term, Index: index, LogTerm: logTerm, Commit: commit,
 		Entries: ents}
@@ -59,15 +59,15 @@ func Ack(from, term, index uint64) raft.Message {
 	return raft.Message{Type: raft.MsgAppResp, From: from, Term: term, Index: index}
 }
 
-// Reject returns the rejection of an append. The argument index names the entry before the append's
-// entries, which the follower lacks. The argument hint is the last index at which the logs may
-// match, and hintTerm is the term of the follower's entry there.
+// Reject returns a rejection of an append. index identifies the entry before the append's entries,
+// which the follower is missing. hint is the last index at which the logs may match, and hintTerm
+// is the term of the follower's entry at that index.
 func Reject(from, term, index, hint, hintTerm uint64) raft.Message {
 	return raft.Message{Type: raft.MsgAppResp, From: from, Term: term, Reject: true, Index: index, Hint: hint,
 		LogTerm: hintTerm}
 }
 
-// Heartbeat returns a heartbeat of a leader.
+// Heartbeat returns a heartbeat from a leader.
 func Heartbeat(from, term, commit uint64) raft.Message {
 	return raft.Message{Type: raft.MsgHeartbeat, From: from, Term: term, Commit: commit}
 }
@@ -77,7 +77,8 @@ func VoteResp(from, term uint64, granted bool) raft.Message {
 	return raft.Message{Type: raft.MsgVoteResp, From: from, Term: term, Reject: !granted}
 }
 
-// Find returns the messages of a type, to any node or to the given ones.
+// Find returns the messages of type t addressed to the given nodes, or to any node if none are
+// given.
 func Find(ms []raft.Message, t raft.MessageType, to ...uint64) []raft.Message {
 	var out []raft.Message
 	for _, m := range ms {
@@ -88,7 +89,7 @@ func Find(ms []raft.Message, t raft.MessageType, to ...uint64) []raft.Message {
 	return out
 }
 
-// FormatMessages returns the messages in the protocol's notation, one for each line.
+// FormatMessages returns the messages in the protocol's notation, one per line.
 func FormatMessages(ms []raft.Message) string {
 	if len(ms) == 0 {
 		return "no message"
@@ -100,7 +101,7 @@ func FormatMessages(ms []raft.Message) string {
 	return strings.Join(all, "\n")
 }
 
-// FormatHardState returns a hard state in words.
+// FormatHardState returns a hard state as text.
 func FormatHardState(h raft.HardState) string {
 	return fmt.Sprintf("term %d, vote %d, commit %d", h.Term, h.Vote, h.Commit)
 }
@@ -127,7 +128,7 @@ func FormatEntries(list []raft.Entry) string {
 	return "[" + strings.Join(parts, ", ") + "]"
 }
 
-// formatMessage is like rafttest.FormatMessage, but shows each Context, because the tests check it.
+// formatMessage is like rafttest.FormatMessage but shows each Context, because the tests check it.
 func formatMessage(m *raft.Message) string {
 	text := rafttest.FormatMessage(m)
 	switch {

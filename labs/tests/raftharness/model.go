@@ -1,11 +1,11 @@
-// The model of a node's inputs: what each call must do to its state, and which messages it must or
-// may cause.
+// The model of a node's inputs: how each call must change its state, and which messages it must or
+// may trigger.
 //
-// The type member (script.go) holds a real node and its model. Each call of the node goes through
-// member.do. A function that "follows" a call updates the model as the contracts demand for that
+// The member type (script.go) holds a real node and its model. Every call to the node goes through
+// member.do. A function that "follows" a call updates the model as the contracts require for that
 // call. Where a contract leaves a choice, the model adopts the node's choice.
 //
-// A check names the rules of the handouts that demand it: "2aa.6" stands for INV-2aa.6.
+// Each check names the handout rules that require it: "2aa.6" stands for INV-2aa.6.
 
 package raftharness
 
@@ -19,30 +19,30 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// model is what the contracts say about a node since its start.
+// model is what the contracts say about a node since it started.
 type model struct {
 	before, now raft.Status // the node's real status before and after the last call
 	startID     uint64      // identifies this start of the node: world.serial at that time
 
 	term, vote, commit uint64
-	log                []raft.Entry // by index, with the entries that snapshots cover
+	log                []raft.Entry // by index, including entries covered by snapshots
 	conf               config
-	expected           []expected // messages of the next Ready
+	expected           []expected // messages expected in the next Ready
 
 	cause        cause // why the node may campaign in this call
 	ticks        int   // since the start
-	noVoteBefore int   // up to this tick the node assumes that a leader is alive
+	noVoteBefore int   // until this tick, the node assumes that a leader is alive
 
 	// The model can't see the election timer, so it keeps an upper and a lower bound. The node may
-	// campaign once the upper one has reached the shortest election timeout. It must campaign
-	// before the lower one reaches the longest.
-	waited  int // upper bound: ticks since the election timer was certainly restarted
-	overdue int // lower bound: ticks since the election timer may have been restarted
+	// campaign once the upper bound has reached the shortest election timeout. It must campaign
+	// before the lower bound reaches the longest.
+	waited  int // upper bound: ticks since the election timer was definitely reset
+	overdue int // lower bound: ticks since the election timer may have been reset
 
-	wasVoter bool   // the node has been a voter since its start, or was no member at its start
+	wasVoter bool   // the node has been a voter since it started, or wasn't a member when it started
 	calledIn uint64 // the term of the last TimeoutNow
-	yes, no  set    // the nodes that have granted or rejected its campaigns in this term and role
-	counted  set    // the grants that the current campaign has certainly counted
+	yes, no  set    // the nodes that have voted for or against it in this term and role
+	counted  set    // the grants that the current campaign has definitely counted
 
 	reading // see model_reads.go
 	leadership
@@ -59,22 +59,22 @@ type leadership struct {
 	timeoutNow    uint64         // the transferee, while it has the whole log
 	revoked       bool           // a TimeoutNow was due in this term, so the leader has no lease
 	roundAt       map[uint64]int // the tick at which each heartbeat round was sent
-	leaseUntil    [maxNodes]int  // by node id: the tick up to which that member has granted a lease
+	leaseUntil    [maxNodes]int  // by node id: the tick until which that member has granted a lease
 	rounds
 }
 
-// expected is a message that the next Ready must have. If the field rules equals the constant
-// optional, the Ready may have the message, but need not.
+// expected is a message that the next Ready must contain. If the rules field equals the constant
+// optional, the Ready may omit the message.
 type expected struct {
 	raft.Message
 	rules string
-	upTo  uint64 // an acknowledgement may have any index from Index up to this one
+	upTo  uint64 // an acknowledgement may carry any index from Index up to this one
 
-	// A rejection may name this entry as its hint, too.
+	// A rejection may also use this entry as its hint.
 	otherHint raft.Entry
 }
 
-// cause is the reason that a node has to campaign.
+// cause is a node's reason for campaigning.
 type cause uint8
 
 const (
@@ -86,15 +86,15 @@ const (
 func (m *member) leads() bool  { return m.now.SoftState.State == raft.StateLeader }
 func (m *member) last() uint64 { return uint64(len(m.log) - 1) }
 
-// quorumWithSelf reports whether the node and the members for which a condition holds are a quorum.
+// quorumWithSelf reports whether the node and the members that satisfy a condition form a quorum.
 func (m *member) quorumWithSelf(holds func(id uint64) bool) bool {
 	return m.conf.quorum(setWhere(holds) | setOf(m.id))
 }
 
-// optional stands for the rules of a message that the node may send, but need not.
+// optional is the rules value for a message that the node may send but doesn't have to.
 const optional = ""
 
-// expect adds a message that the next Ready must have because of these rules.
+// expect adds a message that the given rules require in the next Ready.
 func (m *member) expect(rules string, msg raft.Message) {
 	msg.From = m.id
 	if msg.Term == 0 {
@@ -103,10 +103,9 @@ func (m *member) expect(rules string, msg raft.Message) {
 	m.expected = append(m.expected, expected{Message: msg, rules: rules, upTo: msg.Index})
 }
 
-// do makes one call of the node, and checks its effect. The argument call calls the node. The
-// argument follow updates the model. Then do compares the node's status with the model. The
-// argument line describes the call in the report of a failure. It is nil if the call needs no
-// line of its own.
+// do makes one call to the node and checks its effect. It runs call to call the node and follow to
+// update the model, then compares the node's status with the model. line describes the call in a
+// failure report; it is nil if the call doesn't need a line of its own.
 func (m *member) do(line func() string, call, follow func()) {
 	if line != nil {
 		m.details = append(m.details, line)
@@ -149,11 +148,11 @@ func (m *member) started() {
 		},
 	}
 
-	// A single voter wins before its term is durable, but sends nothing until then. If a restart
-	// erases the term, it may get another leader.
+	// A sole voter wins before its term is durable, but sends nothing until it is. If a restart
+	// erases the term, another node may become leader in that term.
 	maps.DeleteFunc(m.leaders, func(term, leader uint64) bool { return leader == m.id && term > hard.Term })
 
-	m.wasVoter = !m.conf.members().has(m.id) // the node may have been removed before its restart
+	m.wasVoter = !m.conf.members().has(m.id) // the node may have been removed before it restarted
 	if m.cfg.ReadMode == raft.ReadLease && hard.Term > 0 {
 		m.noVoteBefore = m.cfg.ElectionTicks
 	}
@@ -164,15 +163,15 @@ func (m *member) started() {
 	})
 }
 
-// nothing is an argument of do, if there is no call to make or nothing to update.
+// nothing is passed to do when there is no call to make or nothing to update.
 func nothing() {}
 
-// mayCampaign reports what the contracts say about a campaign now. If the first result is true, the
-// node is allowed to campaign. If the second is true as well, the node must not refuse to campaign.
+// mayCampaign reports what the contracts say about campaigning now. If the first result is true,
+// the node is allowed to campaign. If the second is also true, it must not refuse to.
 func (m *member) mayCampaign() (may, can bool) {
 	unapplied := m.log[min(m.reported, m.commit)+1 : m.commit+1]
 	mustApplyFirst := slices.ContainsFunc(unapplied, isChange) || m.snapshot != nil
-	mayBeNeeded := m.wasVoter && m.last() > m.commit // other nodes may lack a removed voter's last entries
+	mayBeNeeded := m.wasVoter && m.last() > m.commit // others may be missing a removed voter's last entries
 	may = !mustApplyFirst && (m.conf.isVoter(m.id) || mayBeNeeded)
 	can = may && m.conf.isVoter(m.id) && m.reported == m.commit
 	return may, can
@@ -196,7 +195,7 @@ func (m *member) ticked() {
 		m.transferee = raft.None
 	}
 	if m.before.SoftState.State == raft.StatePreCandidate {
-		m.counted = 0 // the node may have begun a new pre-vote, which its status doesn't show
+		m.counted = 0 // the node may have started a new pre-vote, which its status doesn't show
 	}
 	if m.waited >= m.cfg.ElectionTicks {
 		m.cause = timeout
@@ -210,7 +209,7 @@ func (m *member) ticked() {
 		m.overdue = 0
 	}
 
-	// Only a node that led before the tick has a progress for each member.
+	// Only a node that was leader before the tick tracks each member's progress.
 	for _, p := range m.before.Progress {
 		if m.leads() && p.ID != m.id {
 			m.expect("2ab.12", raft.Message{Type: raft.MsgHeartbeat, To: p.ID})
@@ -221,8 +220,7 @@ func (m *member) ticked() {
 	}
 }
 
-// campaign calls Campaign. The node must obey if it can campaign and knows of no leader that is
-// alive.
+// campaign calls Campaign. The node must obey if it can campaign and doesn't know of a live leader.
 func (m *member) campaign() {
 	m.do(nil, func() { _ = m.node.Campaign() }, func() {
 		m.cause = timeout
@@ -235,10 +233,10 @@ func (m *member) campaign() {
 	})
 }
 
-// receive passes a message to the node's Step.
+// receive passes a message to the node's Step method.
 func (m *member) receive(msg raft.Message) {
-	// Deliver forwarded proposals one by one, so that the error of Step tells for each entry
-	// whether the leader has appended it.
+	// Deliver forwarded proposals one at a time, so that the error from Step shows whether the
+	// leader appended each entry.
 	if msg.Type == raft.MsgProp && len(msg.Entries) > 1 {
 		for i := range msg.Entries {
 			m.receive(raft.Message{Type: msg.Type, From: msg.From, To: msg.To, Entries: msg.Entries[i : i+1]})
@@ -246,8 +244,8 @@ func (m *member) receive(msg raft.Message) {
 		return
 	}
 
-	// RawNode.ApplyConfChange demands that the caller applies the configuration changes of earlier
-	// Readies before it steps a snapshot.
+	// RawNode.ApplyConfChange requires the caller to apply the configuration changes from earlier
+	// Readies before stepping a snapshot.
 	if msg.Type == raft.MsgSnap && slices.ContainsFunc(m.toApply, isChange) {
 		m.write(len(m.writes))
 		m.apply()
@@ -264,17 +262,17 @@ func (m *member) receive(msg raft.Message) {
 	m.do(line, func() { err = m.node.Step(msg) }, func() { m.received(&msg, err) })
 }
 
-// received follows a call of Step that has returned err.
+// received follows a call to Step that returned err.
 func (m *member) received(msg *raft.Message, err error) {
 	switch {
 	case errors.Is(err, raft.ErrUnknownPeer), errors.Is(err, raft.ErrNoLeader):
-		// The node has refused the message, so nothing changes.
+		// The node refused the message, so nothing changes.
 	case msg.Type == raft.MsgProp:
 		m.proposed(msg.Entries[0], err)
 	case msg.Type == raft.MsgTransferLeader:
 		m.transferRequested(msg.Context, err)
 	case msg.Type == raft.MsgAppResp && msg.Index > m.last() && errors.Is(err, raft.ErrBadMessage):
-		// The response is about entries that this node has sent, and then lost in a crash.
+		// The response refers to entries that this node sent and then lost in a crash.
 	case msg.Type == raft.MsgPreVoteResp && msg.Term == 0:
 		// A node that is still in term 0 has rejected a pre-vote. Step refuses a response without a
 		// term, so the message counts as lost.
@@ -285,10 +283,10 @@ func (m *member) received(msg *raft.Message, err error) {
 	}
 }
 
-// learnCommit follows raft/election_commit.go, which the student doesn't write. A message of an
-// election names a committed entry by its index (Commit) and its term (Hint), and the node may
-// commit that entry too. If the node has done so, learnCommit also raises the commit index in
-// m.before, so that the other checks don't count this as an effect of the message.
+// learnCommit follows raft/election_commit.go, which the student doesn't write. An election message
+// identifies a committed entry by its index (Commit) and term (Hint), and the node may commit that
+// entry too. If it has, learnCommit also advances the commit index in m.before, so that the other
+// checks don't count this as an effect of the message.
 func (m *member) learnCommit(msg *raft.Message) {
 	ofElection := slices.Contains([]raft.MessageType{
 		raft.MsgVote, raft.MsgVoteResp, raft.MsgPreVote, raft.MsgPreVoteResp,
@@ -310,7 +308,8 @@ func (m *member) stepped(msg *raft.Message) {
 	leaderAlive := role == raft.StateLeader || m.ticks < m.noVoteBefore
 	sameRole := m.now.SoftState == m.before.SoftState
 	noEffect := sameRole && m.now.HardState == m.before.HardState
-	// A granted pre-vote has the term that this node would like to begin, so it raises no term.
+	// A granted pre-vote carries the term this node wants to start, so it doesn't raise the node's
+	// term.
 	grantsPreVote := msg.Type == raft.MsgPreVoteResp && !msg.Reject
 	switch {
 	case msg.Term < m.term:
@@ -321,7 +320,7 @@ func (m *member) stepped(msg *raft.Message) {
 		if m.isUpToDate(msg) && msg.Term > m.term && !leaderAlive {
 			rules := "2aa.13"
 			if role == raft.StatePreCandidate {
-				rules = optional // its own campaign may have priority
+				rules = optional // its own campaign may take priority
 			}
 			m.expect(rules, raft.Message{Type: raft.MsgPreVoteResp, To: msg.From, Term: msg.Term})
 		}
@@ -337,7 +336,7 @@ func (m *member) stepped(msg *raft.Message) {
 		follows := m.now.SoftState.State == raft.StateFollower
 		if msg.Type == raft.MsgTimeoutNow {
 			lead = msg.From
-			follows = true // it may campaign at once
+			follows = true // it may campaign immediately
 		}
 		m.check(m.now.HardState.Term >= m.term && follows, "2aa.1", "a follower in term %d", m.term)
 	case grantsPreVote && m.now.HardState.Vote != m.id: // a node that has won the pre-vote votes for itself
@@ -381,15 +380,15 @@ func (m *member) isUpToDate(request *raft.Message) bool {
 	return request.LogTerm > lastTerm || (request.LogTerm == lastTerm && request.Index >= m.last())
 }
 
-// voteRequested follows a MsgVote of the node's term. lead is the leader that the node knows in
-// that term.
+// voteRequested follows a MsgVote in the node's term. lead is the leader the node knows of in that
+// term.
 func (m *member) voteRequested(msg *raft.Message, lead uint64) {
 	upToDate := m.isUpToDate(msg)
 	rules := "2aa.3"
 	if upToDate && m.vote != raft.None {
 		rules = "2aa.2"
 	}
-	// In a term that has a leader, a vote decides nothing. So the node may give it or not.
+	// In a term that has a leader, a vote decides nothing, so the node is free to grant it or not.
 	willing := lead == raft.None || m.now.HardState.Vote == msg.From
 	votesAgain := m.vote == msg.From
 	votesFirstTime := m.vote == raft.None && willing
@@ -403,8 +402,8 @@ func (m *member) voteRequested(msg *raft.Message, lead uint64) {
 	m.expect(rules, raft.Message{Type: raft.MsgVoteResp, To: msg.From, Reject: !grant})
 }
 
-// voteReceived follows the response to a request for a vote or a pre-vote. role is the node's role
-// when the response arrives.
+// voteReceived follows the response to a vote or pre-vote request. role is the node's role when the
+// response arrives.
 func (m *member) voteReceived(msg *raft.Message, role raft.StateType) {
 	asked := role == raft.StateCandidate
 	if msg.Type == raft.MsgPreVoteResp {
@@ -420,15 +419,15 @@ func (m *member) voteReceived(msg *raft.Message, role raft.StateType) {
 		return
 	}
 	m.yes |= from
-	m.counted |= from &^ m.no // after a rejection, the node may ignore a grant of the same voter
+	m.counted |= from &^ m.no // after a rejection, the node may ignore a grant from the same voter
 }
 
-// holds reports whether the node's log has an entry.
+// holds reports whether the node's log contains the given entry.
 func (m *member) holds(index, term uint64) bool {
 	return index <= m.last() && m.log[index].Term == term
 }
 
-// followLeader follows an append, a heartbeat or a snapshot of the term's leader.
+// followLeader follows an append, a heartbeat or a snapshot from the term's leader.
 func (m *member) followLeader(msg *raft.Message) {
 	response := raft.Message{Type: raft.MsgAppResp, To: msg.From, Index: m.commit, Context: msg.Context}
 	switch msg.Type {
@@ -447,8 +446,8 @@ func (m *member) followLeader(msg *raft.Message) {
 	}
 }
 
-// followSnapshot follows a snapshot. It replaces the log only if it ends after the commit index,
-// and the log lacks its last entry.
+// followSnapshot follows a snapshot. The snapshot replaces the log only if its last entry is past
+// the commit index and isn't in the log.
 func (m *member) followSnapshot(snapshot *raft.Snapshot) {
 	meta := snapshot.Metadata
 	if meta.Index > m.commit && !m.holds(meta.Index, meta.Term) {
@@ -461,16 +460,17 @@ func (m *member) followSnapshot(snapshot *raft.Snapshot) {
 		"commit %d and a log ending at %d", m.commit, m.last())
 }
 
-// followAppend follows an append, and completes the response that it expects.
+// followAppend follows an append and fills in the expected response.
 func (m *member) followAppend(msg *raft.Message, response raft.Message) {
 	const ackRules = "2ab.3 5a.3"
 	end := msg.Index + uint64(len(msg.Entries))
 	sameLog := m.now.LastIndex == m.last() && m.now.LastTerm == m.log[m.last()].Term
 	switch {
 	case msg.Index < m.commit && sameLog && m.now.HardState.Commit == m.commit:
-		// The append begins before the commit index, and the node has changed nothing. It has taken
-		// the shortcut that the contract of handleAppend allows, or the append has nothing new. So
-		// the node may acknowledge its commit index, or the end of the append if it has that entry.
+		// The append starts before the commit index, and the node hasn't changed anything. Either
+		// it took the shortcut that handleAppend's contract allows, or the append contains nothing
+		// new. The node may therefore acknowledge its commit index, or the end of the append if it
+		// has that entry.
 		upTo := m.commit
 		if end > m.commit && m.holds(end, msg.Entries[len(msg.Entries)-1].Term) {
 			upTo = end
@@ -479,8 +479,8 @@ func (m *member) followAppend(msg *raft.Message, response raft.Message) {
 		m.expect(ackRules, response)
 		m.expected[len(m.expected)-1].upTo = upTo
 	case !m.holds(msg.Index, msg.LogTerm):
-		// The node rejects the append. Its hint may leave out the entry at msg.Index, which is
-		// known to differ, or leave that to the leader.
+		// The node rejects the append. The entry at msg.Index is known to differ, so the node may
+		// exclude it from the hint or leave that to the leader.
 		hint := m.lastPossibleMatch(msg.Index-1, msg.LogTerm)
 		response.Reject = true
 		response.Index = msg.Index
@@ -489,7 +489,7 @@ func (m *member) followAppend(msg *raft.Message, response raft.Message) {
 		m.expect("2ab.1", response)
 		m.expected[len(m.expected)-1].otherHint = m.lastPossibleMatch(msg.Index, msg.LogTerm)
 	default:
-		// The node accepts the append, and replaces its log from the first conflict on.
+		// The node accepts the append and overwrites its log from the first conflict onward.
 		for _, e := range msg.Entries {
 			if !m.holds(e.Index, e.Term) {
 				m.log = append(m.log[:e.Index], e)
@@ -502,7 +502,7 @@ func (m *member) followAppend(msg *raft.Message, response raft.Message) {
 	}
 }
 
-// lastPossibleMatch returns the node's last entry that has at most this index and this term.
+// lastPossibleMatch returns the node's last entry whose index and term don't exceed the given ones.
 func (m *member) lastPossibleMatch(index, term uint64) raft.Entry {
 	index = min(index, m.last())
 	for m.log[index].Term > term {
@@ -511,8 +511,8 @@ func (m *member) lastPossibleMatch(index, term uint64) raft.Entry {
 	return m.log[index]
 }
 
-// obeyCall checks that a follower which has received TimeoutNow in this term campaigns as soon as
-// it can.
+// obeyCall checks that a follower that has received TimeoutNow in this term campaigns as soon as it
+// can.
 func (m *member) obeyCall(role raft.StateType) {
 	gotTimeoutNow := m.calledIn != 0 && m.calledIn == m.term
 	isVotingFollower := role == raft.StateFollower && m.conf.isVoter(m.id)
@@ -525,7 +525,7 @@ func (m *member) obeyCall(role raft.StateType) {
 		"a campaign in term %d: its leader has sent TimeoutNow", m.term+1)
 }
 
-// progressIn returns the progress of a member in a status, or the zero value if there is none.
+// progressIn returns a member's progress from a status, or the zero value if there is none.
 func progressIn(s *raft.Status, id uint64) raft.ProgressStatus {
 	if i := slices.IndexFunc(s.Progress, func(p raft.ProgressStatus) bool { return p.ID == id }); i >= 0 {
 		return s.Progress[i]
@@ -535,15 +535,15 @@ func progressIn(s *raft.Status, id uint64) raft.ProgressStatus {
 
 // responded follows a member's response to its leader.
 func (m *member) responded(msg *raft.Message) {
-	// The Context of a response is the heartbeat round that it answers.
+	// A response's Context is the heartbeat round it responds to.
 	if sentAt, ok := m.roundAt[msg.Context]; ok {
-		leaseTicks := m.cfg.ElectionTicks * 8 / 10 // the default of Config.LeaseTicks
+		leaseTicks := m.cfg.ElectionTicks * 8 / 10 // the default for Config.LeaseTicks
 		m.leaseUntil[msg.From] = max(m.leaseUntil[msg.From], sentAt+leaseTicks)
 	}
 	m.acked[msg.From] = max(m.acked[msg.From], msg.Context)
 	m.probing &^= setOf(msg.From)
 
-	// Compute the member's new progress from its old one, and compare.
+	// Compute the member's new progress from its old progress, then compare.
 	before := progressIn(&m.before, msg.From)
 	want := before
 	got := progressIn(&m.now, msg.From)
@@ -566,7 +566,7 @@ func (m *member) responded(msg *raft.Message) {
 		// No such append is in flight, so the leader may ignore the rejection.
 	case !isStaleRejection(msg, want):
 		want = m.rejected(msg, want)
-		if want.Match < got.Next && got.Next < want.Next { // the leader may step back further
+		if want.Match < got.Next && got.Next < want.Next { // the leader may lower Next further
 			want.Next = got.Next
 		}
 	}
@@ -587,8 +587,8 @@ func (m *member) acknowledged(msg *raft.Message, p raft.ProgressStatus) raft.Pro
 	return p
 }
 
-// isStaleRejection reports whether the leader must ignore a rejection from a member with the
-// progress p.
+// isStaleRejection reports whether the leader must ignore a rejection from a member with progress
+// p.
 func isStaleRejection(msg *raft.Message, p raft.ProgressStatus) bool {
 	if msg.Index <= p.Match {
 		return true
@@ -597,8 +597,8 @@ func isStaleRejection(msg *raft.Message, p raft.ProgressStatus) bool {
 	return p.State != raft.ProgressReplicate && !answersProbe
 }
 
-// rejected returns a member's progress after its rejection. Next is the highest value that the
-// contract allows. Only a stage with the rule 2ab.7 must use the hint.
+// rejected returns a member's progress after its rejection. Next is the highest value the contract
+// allows. Using the hint is required only in a stage with rule 2ab.7.
 func (m *member) rejected(msg *raft.Message, p raft.ProgressStatus) raft.ProgressStatus {
 	p.State = raft.ProgressProbe
 	p.Next = msg.Index
@@ -613,7 +613,7 @@ func (m *member) rejected(msg *raft.Message, p raft.ProgressStatus) raft.Progres
 	return p
 }
 
-// reportSnapshot calls ReportSnapshot, and checks the progress of the snapshot's receiver.
+// reportSnapshot calls ReportSnapshot and checks the progress of the snapshot's recipient.
 func (m *member) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 	line := func() string {
 		return fmt.Sprintf("node %d: ReportSnapshot(%d), arrived: %v", m.id, to, status == raft.SnapshotFinish)
@@ -627,7 +627,7 @@ func (m *member) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 			m.probing |= setOf(to)
 			if status == raft.SnapshotFinish {
 				want.Next = want.Snapshot + 1
-			} else if want.Match < got.Next && got.Next < want.Next { // the leader may step back
+			} else if want.Match < got.Next && got.Next < want.Next { // the leader may lower Next
 				want.Next = got.Next
 			}
 		}
@@ -647,16 +647,17 @@ func (m *member) propose(e raft.Entry) {
 	m.do(nil, call, func() { m.proposed(e, err) })
 }
 
-// proposed follows a proposal that has returned err.
+// proposed follows a proposal that returned err.
 func (m *member) proposed(e raft.Entry, err error) {
 	returns := func(want error, rules string) {
 		m.check(errors.Is(err, want), rules, "the proposal returns %v, not %v", want, err)
 	}
-	// The entries of the leader's term count towards MaxUncommittedBytes until a Ready returns them
+	// Entries from the leader's term count towards MaxUncommittedBytes until a Ready returns them
 	// as committed.
 	firstHeld := max(m.termStart, m.applying+1)
 	held := size(m.log[min(firstHeld, m.last()+1):])
-	// A new leader may assume that a change is pending until it has applied the earlier terms.
+	// A new leader may assume a change is pending until it has applied the entries from earlier
+	// terms.
 	assumesPending := m.reported+1 < m.termStart && errors.Is(err, raft.ErrConfChangePending)
 	cc, _ := raft.DecodeConfChange(e.Data)
 	_, possible := m.conf.after(cc)
@@ -680,7 +681,8 @@ func (m *member) proposed(e raft.Entry, err error) {
 	}
 }
 
-// changePending reports whether the log has a configuration change that isn't reported as applied.
+// changePending reports whether the log contains a configuration change not yet reported as
+// applied.
 func (m *member) changePending() bool { return slices.ContainsFunc(m.log[m.reported+1:], isChange) }
 
 // push appends an entry to a leader's log.
@@ -691,7 +693,7 @@ func (m *member) push(e raft.Entry) {
 	m.appended = true
 }
 
-// transferRequested follows a request to transfer leadership, which has returned err.
+// transferRequested follows a leadership transfer request that returned err.
 func (m *member) transferRequested(to uint64, err error) {
 	var want error
 	switch lead := m.before.SoftState.Lead; {
@@ -708,12 +710,12 @@ func (m *member) transferRequested(to uint64, err error) {
 		m.transferTicks = 0
 	}
 	if m.transferee == to {
-		m.probing &^= setOf(to) // the leader may take its probe for lost, and send another
+		m.probing &^= setOf(to) // the leader may assume its probe was lost and send another
 	}
 	m.check(errors.Is(err, want), "3aa.6", "the transfer returns %v, not %v", want, err)
 }
 
-// applyChange calls ApplyConfChange for a committed entry, and switches the model to the new
+// applyChange calls ApplyConfChange for a committed entry and switches the model to the new
 // configuration.
 func (m *member) applyChange(e raft.Entry) {
 	cc, _ := raft.DecodeConfChange(e.Data)
@@ -731,7 +733,7 @@ func (m *member) applyChange(e raft.Entry) {
 		m.probing &^= removed
 		m.conf = next
 		m.changed = true
-		m.leaseUntil = [maxNodes]int{} // the lease ends: its grants were a quorum of the old configuration
+		m.leaseUntil = [maxNodes]int{} // the lease ends: it was granted by a quorum of the old configuration
 		if !next.isVoter(m.transferee) {
 			m.transferee = raft.None
 		}

@@ -1,5 +1,5 @@
-// The comparison of a node's status with the model, after each call. m.before and m.now are the
-// real status around the call. Fields such as m.term and m.commit belong to the model (model.go).
+// Comparing a node's status with the model after each call. m.before and m.now are the real status
+// before and after the call. Fields such as m.term and m.commit belong to the model (model.go).
 
 package raftharness
 
@@ -7,8 +7,8 @@ import (
 	"tinykv/raft"
 )
 
-// compareRole checks term, vote and role. If the node has begun a campaign or won an election,
-// compareRole checks that the node had a reason, and then updates the model.
+// compareRole checks the term, vote and role. If the node has started a campaign or won an
+// election, compareRole checks that it had a reason to, then updates the model.
 func (m *member) compareRole() {
 	was := m.before.SoftState.State
 	role := m.now.SoftState.State
@@ -34,7 +34,7 @@ func (m *member) compareRole() {
 	}
 	newLeader := m.before.SoftState.Lead != m.now.SoftState.Lead
 	if was != role || newTerm || newLeader {
-		m.overdue = 0 // the node may have restarted its election timer
+		m.overdue = 0 // the node may have reset its election timer
 	}
 	switch {
 	case role == raft.StateLeader && was != role:
@@ -65,7 +65,7 @@ func (m *member) checkCampaign(forVotes bool) {
 	m.check(!forVotes || maySkipPreVote, "2aa.8", "a pre-vote first")
 }
 
-// followCampaign expects a request for a vote, or for a pre-vote, to each other voter.
+// followCampaign expects a vote or pre-vote request to be sent to each of the other voters.
 func (m *member) followCampaign(forVotes bool) {
 	request := raft.Message{
 		Type:    raft.MsgPreVote,
@@ -87,7 +87,7 @@ func (m *member) followCampaign(forVotes bool) {
 	}
 }
 
-// followElection checks that a new leader has won, and begins its term.
+// followElection checks that a new leader has won the election, then starts its term.
 func (m *member) followElection() {
 	votes := m.yes | setOf(m.id)
 	m.check(m.vote == m.id && m.conf.quorum(votes), "2aa.4 3ab.6", "not a leader: it only has votes from %v", votes)
@@ -99,28 +99,28 @@ func (m *member) followElection() {
 		roundAt:   map[uint64]int{},
 		rounds:    rounds{arrived: map[batch]uint64{}},
 	}
-	m.push(raft.Entry{}) // the empty entry with which a term begins
+	m.push(raft.Entry{}) // the empty entry that starts a term
 }
 
-// checkUndecided checks that a node which still campaigns has neither won nor lost.
+// checkUndecided checks that a node that is still campaigning has neither won nor lost.
 func (m *member) checkUndecided(role raft.StateType) {
 	votes := m.counted | setOf(m.id)
 	m.check(!m.conf.quorum(votes), "2aa.13 3ab.8", "it has won: it has votes from %v", votes)
 	opponents := m.no &^ m.yes
-	mayWin := m.conf.quorum(^opponents) // suppose that all other nodes grant their votes
+	mayWin := m.conf.quorum(^opponents) // assume all other nodes grant their votes
 	m.check(role != raft.StateCandidate || mayWin, "2aa.10", "it has lost: %v have rejected it", m.no)
 	m.check(m.now.SoftState.Lead == raft.None, "2aa.7", "a candidate has no known leader")
 }
 
-// compareLeader checks a leader's progress, its transfer and its lease, and finds the commit index
-// that it must have.
+// compareLeader checks a leader's progress, transfer and lease, and computes the commit index it
+// must have.
 func (m *member) compareLeader() {
-	// A leader serves all its waiting reads itself, so no batch of forwarded reads is in flight.
+	// A leader serves all its pending reads itself, so no batch of forwarded reads is in flight.
 	m.ledUpTo = m.serial
 	m.inFlight = 0
 	m.compareProgress()
 
-	// The commit index rises to the highest index of this term that a quorum has (§5.4.2).
+	// The commit index advances to the highest index from this term that a quorum has (§5.4.2).
 	for _, index := range m.match {
 		hasIndex := func(id uint64) bool { return m.match[id] >= index }
 		isNewInTerm := index > m.commit && index >= m.termStart
@@ -133,12 +133,12 @@ func (m *member) compareLeader() {
 	m.compareLease()
 }
 
-// compareProgress checks that the leader has the right progress for each member, itself included.
+// compareProgress checks that the leader has the right progress for each member, including itself.
 func (m *member) compareProgress() {
 	if own := progressIn(&m.now, m.id); own.ID != raft.None {
 		m.match[m.id] = own.Match
-		// Unless the stage has the rule 2ac.7, the leader may count its own entries late while
-		// some of its log isn't durable.
+		// Unless the stage has rule 2ac.7, the leader may delay counting its own entries while part
+		// of its log isn't durable.
 		mayLag := m.durable != m.last() && !m.has("2ac.7")
 		m.check(own.Match == m.durable || (mayLag && own.Match < m.durable), "2ab.5 2ac.7 5b.3",
 			"it counts its own entries up to %d, not %d", m.durable, own.Match)
@@ -154,10 +154,10 @@ func (m *member) compareProgress() {
 	m.check(listed == m.conf.members(), "3ab.10", "progress for the members, not for %v", listed)
 }
 
-// compareTransfer checks the leader's transferee, and expects a TimeoutNow as soon as the
-// transferee has the whole log.
+// compareTransfer checks the leader's transferee and expects a TimeoutNow as soon as the transferee
+// has the whole log.
 func (m *member) compareTransfer() {
-	// A leader that is no longer a voter chooses a successor by itself.
+	// A leader that is no longer a voter chooses a successor on its own.
 	to := m.now.Transferee
 	beganUnasked := m.transferee == raft.None && to != raft.None
 	if !m.conf.isVoter(m.id) && beganUnasked {
@@ -174,15 +174,15 @@ func (m *member) compareTransfer() {
 	}
 	rules := "3aa.1"
 	if m.timeoutNow == m.transferee {
-		rules = optional // it has sent one before
+		rules = optional // it has already sent one
 	}
 	m.expect(rules, raft.Message{Type: raft.MsgTimeoutNow, To: m.transferee})
 	m.timeoutNow = m.transferee
 	m.revoked = true
 }
 
-// compareLease checks that a leader claims a lease only while a quorum grants it. A leader that is
-// a quorum by itself needs no grant.
+// compareLease checks that a leader claims a lease only while a quorum grants it. A leader that
+// forms a quorum by itself doesn't need a grant.
 func (m *member) compareLease() {
 	if !m.node.InLease() || m.conf.quorum(setOf(m.id)) {
 		return

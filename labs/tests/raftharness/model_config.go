@@ -9,10 +9,10 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// maxNodes is above all node ids of generated cases.
+// maxNodes is greater than any node id in a generated case.
 const maxNodes = 12
 
-// set is a set of node ids. Bit i says whether node i is in the set.
+// set is a set of node ids. Bit i indicates whether node i is in the set.
 type set uint16
 
 func setOf(ids ...uint64) (s set) {
@@ -22,7 +22,7 @@ func setOf(ids ...uint64) (s set) {
 	return s
 }
 
-// setWhere returns the ids for which a condition holds.
+// setWhere returns the ids that satisfy a condition.
 func setWhere(holds func(id uint64) bool) (s set) {
 	for id := range uint64(maxNodes) {
 		if holds(id) {
@@ -47,8 +47,8 @@ func (s set) ids() (ids []uint64) {
 // String lists the ids.
 func (s set) String() string { return rafttest.FormatConf(raft.ConfState{Voters: s.ids()}) }
 
-// config is a raft.ConfState with sets in place of lists, so that == can compare two
-// configurations.
+// config is a raft.ConfState with sets instead of lists, so that configurations can be compared
+// with ==.
 type config struct {
 	voters, outgoing, learners, learnersNext set
 	autoLeave                                bool
@@ -80,8 +80,8 @@ func (c config) String() string {
 func (c config) members() set           { return c.voters | c.outgoing | c.learners }
 func (c config) isVoter(id uint64) bool { return (c.voters | c.outgoing).has(id) }
 
-// quorum reports whether s has a majority of the voters, and of the outgoing voters if there are
-// any.
+// quorum reports whether s contains a majority of the voters, and of the outgoing voters if there
+// are any.
 func (c config) quorum(s set) bool {
 	return s.isMajorityOf(c.voters) && (c.outgoing == 0 || s.isMajorityOf(c.outgoing))
 }
@@ -108,7 +108,7 @@ func (c config) after(cc raft.ConfChange) (config, bool) {
 	changedVoters := c.voters ^ next.voters // added or removed
 	joint := cc.Transition != raft.ConfChangeAuto || changedVoters.count() > 1
 	if joint {
-		// An old voter that is demoted keeps its vote until the joint configuration ends.
+		// A demoted voter keeps its vote until the joint configuration ends.
 		next = config{
 			voters:       next.voters,
 			outgoing:     c.voters,

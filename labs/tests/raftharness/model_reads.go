@@ -1,8 +1,8 @@
 // The model of reads: which request a response answers, and when an answer is due.
 //
 // A leader confirms reads with a numbered heartbeat round. A follower forwards its reads to the
-// leader in numbered batches. Message.Context carries the number of the round or of the batch. The
-// id of a read comes from world.serial, so a later read has a higher id.
+// leader in numbered batches. Message.Context carries the round or batch number. Read ids come from
+// world.serial, so a later read has a higher id.
 
 package raftharness
 
@@ -12,25 +12,25 @@ import (
 	"tinykv/raft"
 )
 
-// pendingRead is a read without an answer.
+// pendingRead is an unanswered read.
 type pendingRead struct {
 	id        uint64
-	committed uint64 // the commit index of the cluster when the read began
+	committed uint64 // the cluster's commit index when the read began
 
-	// If the read began on a leader, these are the leader's term and its newest round at that time,
-	// and the answer needs a later round. If the read began on another node, both are 0.
+	// If the read began on a leader, these are the leader's term and latest round at that time, and
+	// the answer requires a later round. If it began on any other node, both are 0.
 	term, after uint64
-	// A term and a round that compareReads notes. While the node leads in that term, it must answer
-	// the read as soon as a quorum has responded to that round.
+	// A term and a round recorded by compareReads. While the node is leader in that term, it must
+	// answer the read as soon as a quorum has responded to that round.
 	dueTerm, due uint64
 }
 
-// reading is what a node has asked and learned about reads since its start.
+// reading is what a node has requested and learned about reads since it started.
 type reading struct {
 	reads     []pendingRead     // oldest first
-	ledUpTo   uint64            // world.serial when the node last led: reads up to this id need no batch
-	sentAfter map[uint64]uint64 // for each batch, the newest read that began before the batch left
-	inFlight  uint64            // the number of the last batch, until its response arrives; or 0
+	ledUpTo   uint64            // world.serial when the node was last leader: reads up to this id need no batch
+	sentAfter map[uint64]uint64 // for each batch, the latest read that began before the batch was sent
+	inFlight  uint64            // the last batch's number until its response arrives; otherwise 0
 	responses []readResponse    // the responses that have arrived since the last Ready
 	answerDue bool              // one of these responses is for the batch in flight
 }
@@ -38,18 +38,18 @@ type reading struct {
 // readResponse is the leader's response to a batch: the reads with an id <= upTo may use index.
 type readResponse struct{ upTo, index uint64 }
 
-// rounds is what a leader has sent and heard in its term.
+// rounds is what a leader has sent and received in its term.
 type rounds struct {
-	lastRound  uint64           // the newest round in a Ready
-	acked      [maxNodes]uint64 // the newest round in any response of each member
-	heartbeats [maxNodes]uint64 // the newest round in a response to a heartbeat
+	lastRound  uint64           // the latest round in a Ready
+	acked      [maxNodes]uint64 // the latest round in any response from each member
+	heartbeats [maxNodes]uint64 // the latest round in a heartbeat response
 	arrived    map[batch]uint64 // lastRound when each batch first arrived
 }
 
-// batch identifies a batch of forwarded reads by its sender and its number.
+// batch identifies a batch of forwarded reads by sender and number.
 type batch struct{ from, number uint64 }
 
-// read calls ReadIndex with a new id, and records the read unless the node refuses it.
+// read calls ReadIndex with a new id and records the read unless the node refuses it.
 func (m *member) read() {
 	m.serial++
 	var err error
@@ -74,7 +74,8 @@ func (m *member) batchArrives(msg *raft.Message) {
 	}
 }
 
-// batchAnswered follows a MsgReadIndexResp. A response from before a restart answers nothing.
+// batchAnswered follows a MsgReadIndexResp. A response from before a restart doesn't answer any
+// reads.
 func (m *member) batchAnswered(msg *raft.Message) {
 	upTo, known := m.sentAfter[msg.Context]
 	if !known {
@@ -88,8 +89,8 @@ func (m *member) batchAnswered(msg *raft.Message) {
 	}
 }
 
-// confirmed reports whether a quorum has responded to a later round than the given one. With a
-// lease, or right after a configuration change, the model doesn't demand that.
+// confirmed reports whether a quorum has responded to a round later than the given one. The model
+// doesn't require this with a lease or right after a configuration change.
 func (m *member) confirmed(after uint64) bool {
 	if m.changed || m.cfg.ReadMode == raft.ReadLease {
 		return true
@@ -116,7 +117,7 @@ func (m *member) compareReadMessage(msg *raft.Message) {
 	}
 }
 
-// compareReads checks the answers in a Ready, and that it has all answers that are due.
+// compareReads checks the answers in a Ready, and that none that are due are missing.
 func (m *member) compareReads(answers []raft.ReadState) {
 	for _, a := range answers {
 		i := slices.IndexFunc(m.reads, func(r pendingRead) bool { return r.id == a.RequestID })
@@ -140,11 +141,11 @@ func (m *member) compareReads(answers []raft.ReadState) {
 	m.checkWaitingReads()
 }
 
-// checkWaitingReads checks that a leader keeps no read waiting that it could answer.
+// checkWaitingReads checks that a leader doesn't delay a read it could answer.
 //
-// A leader serves reads once it has committed an entry of its term. At the first Ready after that,
-// the model notes the newest round for each waiting read. When a quorum has responded to that
-// round, the read must not wait any longer.
+// A leader serves reads once it has committed an entry from its own term. At the first Ready after
+// that, the model records the latest round for each waiting read. Once a quorum has responded to
+// that round, the read must not wait any longer.
 func (m *member) checkWaitingReads() {
 	if !m.leads() || m.commit < m.termStart {
 		return

@@ -1,6 +1,6 @@
-// The model of a node's output: what each Ready must hold, and what the caller's reports change.
-// The reports are the calls of Advance, Persisted and Applied. model.go explains member.do and the
-// ids of rules.
+// The model of a node's output: what each Ready must contain, and what the caller's reports change.
+// The reports are the calls to Advance, Persisted and Applied. model.go explains member.do and rule
+// ids.
 
 package raftharness
 
@@ -15,38 +15,38 @@ import (
 	"tinykv/raft"
 )
 
-// output is what the Readies of a node have returned, and what its caller has reported.
+// output is what a node's Readies have returned and what its caller has reported.
 type output struct {
 	number uint64         // the number of the last Ready
-	hard   raft.HardState // the hard state at the last Ready
-	soft   raft.SoftState // the soft state at the last Ready
+	hard   raft.HardState // the hard state as of the last Ready
+	soft   raft.SoftState // the soft state as of the last Ready
 
-	returned         uint64 // Readies have returned the entries up to this index to be written
-	durable          uint64 // the caller has reported the entries up to this index as durable
-	applying         uint64 // Readies have returned the entries up to this index to be applied
-	reported         uint64 // the caller has reported the entries up to this index as applied
+	returned         uint64 // Readies have returned entries up to this index for writing
+	durable          uint64 // the caller has reported entries up to this index as durable
+	applying         uint64 // Readies have returned entries up to this index for applying
+	reported         uint64 // the caller has reported entries up to this index as applied
 	durableTerm      uint64
-	snapshot         *raft.Snapshot // received, and not durable
+	snapshot         *raft.Snapshot // received but not yet durable
 	snapshotReturned bool           // a Ready has returned that snapshot
 
 	writes    []write        // oldest first
 	toApply   []raft.Entry   // committed entries that the application has yet to apply
-	forwarded []raft.Message // the proposals to forward in the next Ready, one in each message
-	appended  bool           // the leader's log has grown since the last Ready, so it may have built appends already
+	forwarded []raft.Message // the proposals to forward in the next Ready, one per message
+	appended  bool           // the leader's log has grown since the last Ready, so it may have already built appends
 	changed   bool           // the configuration has changed since the last Ready
-	unchecked bool           // the node has got input since the last Ready
+	unchecked bool           // the node has had input since the last Ready
 	paused    bool           // the caller has called PauseApply(true)
 }
 
-// write is a Ready that isn't durable yet. The other fields say what will be durable with it: the
-// log up to an index, a term, and perhaps a snapshot.
+// write is a Ready that isn't durable yet. The other fields say what becomes durable with it: the
+// log up to an index, a term, and possibly a snapshot.
 type write struct {
 	raft.Ready
 	last, term uint64
 	snapshot   *raft.Snapshot
 }
 
-// replaced records that the entries from index on are new.
+// replaced records that the entries from index onward are new.
 func (o *output) replaced(index uint64) {
 	o.returned = min(o.returned, index-1)
 	o.durable = min(o.durable, index-1)
@@ -70,9 +70,9 @@ func (m *member) pause(paused bool) {
 	m.do(nil, func() { m.node.PauseApply(paused) }, func() { m.paused = paused })
 }
 
-// ready calls Ready. On a flaky disk, the first read of entries fails in the first attempt, the
-// second read in the second attempt, and so on until Ready succeeds. So each of Ready's reads fails
-// once.
+// ready calls Ready. On a flaky disk, the first read of entries fails on the first attempt, the
+// second read on the second attempt, and so on until Ready succeeds. As a result, each of Ready's
+// reads fails once.
 func (m *member) ready() (raft.Ready, error) {
 	if !m.flaky {
 		return m.node.Ready()
@@ -88,9 +88,8 @@ func (m *member) ready() (raft.Ready, error) {
 	}
 }
 
-// takeReady takes the next Ready and sends its immediate messages. It reports whether it has taken
-// a Ready. After an input it takes a Ready even if HasReady is false, in order to check that this
-// Ready is empty.
+// takeReady takes the next Ready and sends its immediate messages. It reports whether it took a
+// Ready. After an input, it takes one even if HasReady is false, to check that the Ready is empty.
 func (m *member) takeReady() bool {
 	has := m.node.HasReady()
 	if !m.cfg.AsyncStorage && len(m.writes) > 0 {
@@ -111,16 +110,16 @@ func (m *member) takeReady() bool {
 		m.compareMessages(&rd)
 	})
 	if !has {
-		m.details = m.details[:len(m.details)-1] // a failure doesn't show an empty Ready
+		m.details = m.details[:len(m.details)-1] // omit an empty Ready from failure reports
 	}
 
 	// checkReadies will notice if the Ready changes later.
 	m.readies = append(m.readies, handedOut{by: m, rd: rd, sum: fingerprint(&rd)})
-	// The contracts let a caller append to these slices, which must overwrite nothing.
+	// The contracts allow a caller to append to these slices; doing so must not overwrite anything.
 	_ = append(rd.Entries, raft.Entry{})
 	_ = append(rd.Immediate(), raft.Message{})
 
-	// Do what a caller does first. The write and the committed entries wait for member.work.
+	// Do what a caller would do first. The write and the committed entries are left to member.work.
 	m.send(rd.Immediate())
 	m.toApply = append(m.toApply, rd.CommittedEntries...)
 	m.writes = append(m.writes, write{Ready: rd, last: m.returned, term: m.term, snapshot: m.snapshot})
@@ -129,14 +128,14 @@ func (m *member) takeReady() bool {
 	}
 	if !has && len(m.writes) == 1 {
 		shown := len(m.details)
-		m.write(1) // an empty Ready writes nothing, so it ends at once even on a slow disk
+		m.write(1) // an empty Ready writes nothing, so it completes immediately, even on a slow disk
 		m.details = m.details[:shown]
 	}
 	m.unchecked = has
 	return true
 }
 
-// compareReady checks all of a Ready but its messages. The argument has is what HasReady returned
+// compareReady checks everything in a Ready except its messages. has is what HasReady returned
 // before the Ready.
 func (m *member) compareReady(rd *raft.Ready, has bool) {
 	m.number++
@@ -145,8 +144,8 @@ func (m *member) compareReady(rd *raft.Ready, has bool) {
 	listed := len(rd.Entries) + len(rd.CommittedEntries) + len(rd.ReadStates) + len(rd.Messages)
 	hasContent := hasState || listed > 0
 
-	// HasReady must predict whether the Ready has content. But if a member needs a snapshot, only
-	// Ready finds out whether that snapshot is available.
+	// HasReady must predict whether the Ready has content. However, if a member needs a snapshot,
+	// only Ready finds out whether that snapshot is available.
 	first, _ := m.FirstIndex()
 	needsSnapshot := func(p raft.ProgressStatus) bool { return p.Next < first }
 	mayBeEmpty := slices.ContainsFunc(m.before.Progress, needsSnapshot)
@@ -155,7 +154,7 @@ func (m *member) compareReady(rd *raft.Ready, has bool) {
 	m.compareCommitted(rd.CommittedEntries)
 }
 
-// compareWrite checks the states, the snapshot and the entries of a Ready.
+// compareWrite checks a Ready's states, snapshot and entries.
 func (m *member) compareWrite(rd *raft.Ready) {
 	hard := m.now.HardState
 	hardOK := rd.HardState.IsEmpty()
@@ -199,7 +198,7 @@ func (m *member) compareCommitted(got []raft.Entry) {
 	}
 	due := m.log[m.applying+1 : limit+1]
 	n := len(got)
-	// Unless the stage has the rule 2ac.6, a node may wait until its whole log is durable.
+	// Unless the stage has rule 2ac.6, a node may wait until its whole log is durable.
 	mayWait := m.cfg.AsyncStorage && m.durable < m.last() && !m.has("2ac.6")
 	isPrefix := n <= len(due) && slices.EqualFunc(got, due[:n], sameEntry)
 	progresses := n > 0 || len(due) == 0 || mayWait
@@ -208,8 +207,8 @@ func (m *member) compareCommitted(got []raft.Entry) {
 	m.applying += uint64(n)
 }
 
-// compareMessages checks that a Ready has the expected messages, and that the node has a reason for
-// each vote, acknowledgement or other message that promises something about its disk.
+// compareMessages checks that a Ready contains the expected messages, and that the node has a
+// reason for each vote, acknowledgement or other message that makes a promise about its disk.
 func (m *member) compareMessages(rd *raft.Ready) {
 	immediate := len(rd.Immediate())
 	m.check(immediate+len(rd.Deferred()) == len(rd.Messages), "5b.1", "each message is immediate or deferred")
@@ -220,7 +219,7 @@ func (m *member) compareMessages(rd *raft.Ready) {
 		m.compareMessage(&rd.Messages[i], deferred)
 	}
 
-	// No message that is due may be missing.
+	// Every message that is due must be present.
 	m.check(len(m.forwarded) == 0, "2ac.2 5a.2", "it forwards each proposal")
 	for _, e := range m.expected {
 		const exact = false // a later acknowledgement is as good as the expected one
@@ -235,13 +234,13 @@ func (m *member) compareMessages(rd *raft.Ready) {
 	}
 	m.compareReads(rd.ReadStates)
 
-	// Begin to collect for the next Ready.
+	// Start collecting for the next Ready.
 	m.expected = m.expected[:0]
 	m.appended = false
 	m.changed = false
 }
 
-// compareMessage checks that the node has a reason for one message of a Ready.
+// compareMessage checks that the node has a reason to send the given message from a Ready.
 func (m *member) compareMessage(msg *raft.Message, deferred bool) {
 	toOther := msg.To != m.id && 1 <= msg.To && msg.To <= uint64(len(m.members))
 	m.check(msg.From == m.id && toOther, "5b.1", "%v has a sender and a receiver", (*message)(msg))
@@ -263,8 +262,8 @@ func (m *member) compareMessage(msg *raft.Message, deferred bool) {
 	}
 }
 
-// promiseRules returns the rules for a message that promises something about its sender's disk. For
-// any other message it returns "".
+// promiseRules returns the rules for a message that makes a promise about its sender's disk, and ""
+// for any other message.
 func promiseRules(msg *raft.Message) string {
 	switch msg.Type {
 	case raft.MsgVote:
@@ -287,8 +286,8 @@ func (m *member) expects(msg *raft.Message) bool {
 	return slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, exact) })
 }
 
-// checkExpected fails unless the model expects msg. The failure shows the message that was due in
-// its place, and cites the rule about the field that differs.
+// checkExpected fails unless the model expects msg. The failure shows the message that was due
+// instead and cites the rule for the field that differs.
 func (m *member) checkExpected(msg *raft.Message, rules string) {
 	if m.expects(msg) {
 		return
@@ -317,7 +316,7 @@ func (m *member) checkExpected(msg *raft.Message, rules string) {
 }
 
 // covers reports whether msg is the expected message. If exact is false, an acknowledgement of a
-// higher index or a later round counts too, because a node may merge consecutive acknowledgements.
+// higher index or a later round also counts, because a node may merge consecutive acknowledgements.
 func (e *expected) covers(msg *raft.Message, exact bool) bool {
 	sameTerm := msg.Term == e.Term || msg.Type == raft.MsgTransferLeader
 	if msg.Type != e.Type || msg.To != e.To || msg.Reject != e.Reject || !sameTerm {
@@ -344,8 +343,8 @@ func (e *expected) covers(msg *raft.Message, exact bool) bool {
 // the Ready.
 func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Message) {
 	first, _ := m.FirstIndex()
-	next := p.Next // the index at which the next append must begin
-	sent := false  // the Ready has an append for the member
+	next := p.Next // the index at which the next append must start
+	sent := false  // the Ready contains an append for the member
 	for i := range messages {
 		msg := &messages[i]
 		replicates := msg.Type == raft.MsgHeartbeat || msg.Type == raft.MsgApp || msg.Type == raft.MsgSnap
@@ -354,8 +353,8 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 		}
 		m.noteRound(msg.Context)
 		m.checkContent(msg, p)
-		// If the log has grown, the leader may have built appends before this Ready. Then p is not
-		// the progress from which it has built them, so the remaining checks don't apply.
+		// If the log has grown, the leader may have built appends before this Ready. In that case p
+		// is not the progress they were built from, so the remaining checks don't apply.
 		if msg.Type == raft.MsgHeartbeat || m.appended {
 			continue
 		}
@@ -383,7 +382,7 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 		if p.State == raft.ProgressReplicate {
 			next = end + 1 // the leader doesn't wait for the response
 		} else {
-			m.probing |= setOf(p.ID) // the append is a probe, so the leader must wait now
+			m.probing |= setOf(p.ID) // the append is a probe, so the leader must now wait
 		}
 	}
 
@@ -394,10 +393,10 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 	m.check(sent || !due, "2ab.12 5a.6", "an append for node %d", p.ID)
 }
 
-// isAppendDue reports whether the Ready must have an append for the member with the progress p: the
-// member lacks entries, and its window has room. first is the first index of the leader's log.
+// isAppendDue reports whether the Ready must contain an append for the member with progress p: the
+// member is missing entries and its window has room. first is the first index in the leader's log.
 func (m *member) isAppendDue(p raft.ProgressStatus, first uint64) bool {
-	// Stage 5a, which has the rule 5a.6, also accepts a slow version that waits for each
+	// Stage 5a, which has rule 5a.6, also accepts a slow version that waits for each
 	// acknowledgement.
 	pipelines := p.Inflight < m.cfg.MaxInflightMessages && !m.has("5a.6")
 	hasRoom := p.State == raft.ProgressReplicate && (p.Inflight == 0 || pipelines)
@@ -405,7 +404,7 @@ func (m *member) isAppendDue(p raft.ProgressStatus, first uint64) bool {
 	return hasRoom && !m.appended && logHasNext
 }
 
-// noteRound records that the leader has sent a message of a round.
+// noteRound records that the leader has sent a message in the given round.
 func (m *member) noteRound(round uint64) {
 	if _, known := m.roundAt[round]; !known {
 		m.roundAt[round] = m.ticks
@@ -413,8 +412,8 @@ func (m *member) noteRound(round uint64) {
 	m.lastRound = max(m.lastRound, round)
 }
 
-// checkContent checks that a heartbeat or an append agrees with the leader's log and commit index.
-// p is the progress of its receiver.
+// checkContent checks that a heartbeat or an append is consistent with the leader's log and commit
+// index. p is the recipient's progress.
 func (m *member) checkContent(msg *raft.Message, p raft.ProgressStatus) {
 	switch msg.Type {
 	case raft.MsgHeartbeat:
@@ -430,8 +429,8 @@ func (m *member) checkContent(msg *raft.Message, p raft.ProgressStatus) {
 	}
 }
 
-// advance calls Advance without AsyncStorage, where it reports the last Ready as durable and
-// applied.
+// advance calls Advance when AsyncStorage is off. In that mode, Advance reports the last Ready as
+// durable and applied.
 func (m *member) advance() {
 	line := func() string { return fmt.Sprintf("node %d: Advance", m.id) }
 	m.do(line, m.node.Advance, func() {
@@ -439,7 +438,8 @@ func (m *member) advance() {
 		if m.snapshot == nil {
 			m.appliedTo(m.applying)
 		} else if m.now.Applied == m.applied {
-			// A newer snapshot is pending. The node may count the Ready's entries, or wait for it.
+			// A newer snapshot is pending. The node may count the Ready's entries or wait for the
+			// snapshot.
 			m.appliedTo(m.applied)
 		}
 	})
@@ -455,7 +455,7 @@ func (m *member) reportApplied(index uint64) {
 	m.do(line, func() { m.node.Applied(index) }, func() { m.appliedTo(index) })
 }
 
-// persisted follows a report that the Readies up to a number are durable.
+// persisted follows a report that the Readies up to the given number are durable.
 func (m *member) persisted(number uint64) {
 	for len(m.writes) > 0 && m.writes[0].Number <= number {
 		w := &m.writes[0]
@@ -469,8 +469,8 @@ func (m *member) persisted(number uint64) {
 	}
 }
 
-// appliedTo follows a report of the applied index. The report resumes work that has waited for a
-// configuration change: a campaign, or leaving a joint configuration.
+// appliedTo follows a report of the applied index. The report resumes work that was waiting for a
+// configuration change: campaigning or leaving a joint configuration.
 func (m *member) appliedTo(index uint64) {
 	m.reported = max(m.reported, index)
 	m.obeyCall(m.before.SoftState.State)
@@ -478,7 +478,7 @@ func (m *member) appliedTo(index uint64) {
 	if !mayLeaveJoint {
 		return
 	}
-	// The leader must propose to leave once it has applied an entry of its term, and may do so
+	// The leader must propose leaving once it has applied an entry from its own term, and may do so
 	// earlier.
 	hasProposed := m.now.LastIndex > m.last()
 	if m.reported >= m.termStart || hasProposed {
@@ -486,14 +486,14 @@ func (m *member) appliedTo(index uint64) {
 	}
 }
 
-// handedOut is a Ready, and its fingerprint when it was returned.
+// handedOut is a Ready and its fingerprint at the time it was returned.
 type handedOut struct {
 	by  *member
 	rd  raft.Ready
 	sum uint64
 }
 
-// checkReadies checks that no node has changed these Readies since it returned them.
+// checkReadies checks that no node has modified these Readies since returning them.
 func (w *world) checkReadies(list []handedOut) {
 	for i := range list {
 		if h := &list[i]; fingerprint(&h.rd) != h.sum {
@@ -503,7 +503,7 @@ func (w *world) checkReadies(list []handedOut) {
 	}
 }
 
-// fingerprint returns a hash of what the slices of a Ready hold.
+// fingerprint returns a hash of the contents of a Ready's slices.
 func fingerprint(rd *raft.Ready) uint64 {
 	sum := mixEntries(simkit.EmptyHash, rd.Entries)
 	sum = mixEntries(sum, rd.CommittedEntries)
@@ -537,7 +537,7 @@ func sameSnapshot(a, b *raft.Snapshot) bool {
 		configOf(a.Metadata.ConfState) == configOf(b.Metadata.ConfState)
 }
 
-// size returns the size of entries as the limits of raft.Config count it.
+// size returns the size of entries as counted by the limits in raft.Config.
 func size(entries []raft.Entry) (sum uint64) {
 	for _, e := range entries {
 		const overhead = 16 // entryOverheadBytes in package raft
@@ -546,8 +546,8 @@ func size(entries []raft.Entry) (sum uint64) {
 	return sum
 }
 
-// These types give the arguments of a check a String method. So an argument is formatted only if
-// the check fails.
+// These types give a check's arguments a String method, so that they are formatted only if the
+// check fails.
 type (
 	message   raft.Message
 	entryList []raft.Entry

@@ -1,4 +1,4 @@
-// The network. It delivers immediately and in order, unless a test cuts links.
+// The network. It delivers messages immediately and in order, unless a test cuts links.
 
 package raftharness
 
@@ -20,22 +20,23 @@ func (c *Cluster) StartAll(conf raft.ConfState, options ...Option) *Cluster {
 	return c
 }
 
-// Bootstrap returns a cluster whose nodes start with the configuration in a snapshot, as a program
-// creates a new group. They apply configuration changes. A failure shows the state of all nodes.
+// Bootstrap returns a cluster whose nodes start with the configuration in a snapshot, as when a
+// program creates a new group. The nodes apply configuration changes. A failure shows the state of
+// all nodes.
 func Bootstrap(t *testing.T, rule explain.Rule, conf raft.ConfState, options ...Option) *Cluster {
 	t.Helper()
 	c := New(t, rule, options...)
 	c.showNodes = true
 	c.AtApply = (*Node).ApplyChange
-	var cfg raft.Config // only to find out which ReadMode the options set
+	var cfg raft.Config // used only to find out which ReadMode the options set
 	for _, o := range options {
 		o(&cfg)
 	}
 	for _, id := range members(conf) {
 		if cfg.ReadMode == raft.ReadLease {
-			// A bootstrapped disk is in term 1. With leases, the node would take its start for a
-			// restart, and would refuse all votes during its first election timeout. So it
-			// starts in term 0, with an empty log.
+			// A bootstrapped disk is in term 1. With leases, the node would mistake its start for a
+			// restart and refuse all votes during its first election timeout, so it starts in term
+			// 0 with an empty log instead.
 			c.StartEmpty(id, conf)
 			continue
 		}
@@ -67,7 +68,7 @@ func (n *Node) ApplyChange(e raft.Entry) {
 	n.Must(fmt.Sprintf("applies the change %v at index %d", cc.Changes, e.Index), err)
 }
 
-// Run delivers the given messages, and then all others until no node has any.
+// Run delivers the given messages, then all others, until no node has any left.
 func (c *Cluster) Run(ms ...raft.Message) {
 	c.T.Helper()
 	for range 10 * MaxReadies {
@@ -84,7 +85,7 @@ func (c *Cluster) Run(ms ...raft.Message) {
 		fmt.Sprintf("%d rounds of messages; the last steps repeat", 10*MaxReadies))
 }
 
-// Deliver delivers messages to their receivers.
+// Deliver delivers messages to their recipients.
 func (c *Cluster) Deliver(ms []raft.Message) {
 	for _, m := range ms {
 		to := c.Node(m.To)
@@ -102,7 +103,7 @@ func (c *Cluster) Deliver(ms []raft.Message) {
 	}
 }
 
-// SentOf returns the delivered messages of a type.
+// SentOf returns the delivered messages of the given type.
 func (c *Cluster) SentOf(t raft.MessageType) []raft.Message { return Find(c.Sent, t) }
 
 // Tick ticks all nodes, or the given ones, and delivers all messages after each tick.
@@ -120,7 +121,7 @@ func (c *Cluster) Tick(ticks int, ids ...uint64) {
 }
 
 // Elect makes a node the leader. Elections belong to an earlier stage, so the report shows this as
-// one step.
+// a single step.
 func (c *Cluster) Elect(id uint64) *Node {
 	c.T.Helper()
 	n := c.Node(id)
@@ -143,13 +144,13 @@ func (c *Cluster) Leaders() []*Node {
 	})
 }
 
-// Isolate cuts all links to and from the given nodes, and heals all others.
+// Isolate cuts all links to and from the given nodes and heals all other links.
 func (c *Cluster) Isolate(ids ...uint64) {
 	c.Logf("nodes %v are isolated", ids)
 	c.isolated = ids
 }
 
-// Heal ends Isolate and Drop.
+// Heal undoes Isolate and Drop.
 func (c *Cluster) Heal() {
 	c.Logf("all links are up")
 	c.isolated = nil

@@ -13,8 +13,8 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// Node is a node with its disk and its application. Its methods do what a correct caller of package
-// raft does.
+// Node is a node with its disk and application. Its methods do what a correct caller of package
+// raft would do.
 type Node struct {
 	*raft.RawNode
 	Cluster *Cluster
@@ -29,7 +29,7 @@ type Node struct {
 	options []Option
 }
 
-// Option changes the configuration of a node.
+// Option modifies a node's configuration.
 type Option func(*raft.Config)
 
 // With returns an option that replaces the configuration, except for ID, Storage and Rand.
@@ -42,7 +42,7 @@ func With(cfg raft.Config) Option {
 	}
 }
 
-// Start starts or restarts a node on a disk.
+// Start starts or restarts a node on the given disk.
 func (c *Cluster) Start(id uint64, disk *raft.MemoryStorage, options ...Option) *Node {
 	c.T.Helper()
 	n := &Node{Cluster: c, ID: id, Disk: disk, options: options}
@@ -74,7 +74,7 @@ func (c *Cluster) StartEmpty(id uint64, conf raft.ConfState, options ...Option) 
 	return c.Start(id, LogOf(conf), options...)
 }
 
-// StartOutdated starts node 1 with a log of these terms, and with a configuration that lacks
+// StartOutdated starts node 1 with the given log terms and a configuration that doesn't include
 // node 2.
 func (c *Cluster) StartOutdated(logTerms ...uint64) *Node {
 	c.T.Helper()
@@ -82,7 +82,8 @@ func (c *Cluster) StartOutdated(logTerms ...uint64) *Node {
 	return c.Start(1, LogOf(Voters(1, 3, 4), logTerms...))
 }
 
-// StartUnlisted starts node 1 with a log of these terms, and a configuration that lacks node 1.
+// StartUnlisted starts node 1 with the given log terms and a configuration that doesn't include
+// node 1.
 func (c *Cluster) StartUnlisted(logTerms ...uint64) *Node {
 	c.T.Helper()
 	c.Logf("node 1 hasn't applied its own addition yet, so it only knows of voters 2 3 4")
@@ -102,7 +103,7 @@ func (n *Node) Role() raft.StateType { return n.Status().SoftState.State }
 // Commit returns the node's commit index.
 func (n *Node) Commit() uint64 { return n.Status().HardState.Commit }
 
-// ProgressOf returns the leader's progress of a member.
+// ProgressOf returns a member's progress as tracked by the leader.
 func (n *Node) ProgressOf(id uint64) raft.ProgressStatus {
 	for _, p := range n.Status().Progress {
 		if p.ID == id {
@@ -123,7 +124,7 @@ func (n *Node) Payloads() []string {
 	return out
 }
 
-// Describe returns the node's state in words.
+// Describe returns a description of the node's state.
 func (n *Node) Describe() string {
 	s := n.Status()
 	var b strings.Builder
@@ -137,7 +138,7 @@ func (n *Node) Describe() string {
 	return b.String()
 }
 
-// MustBe fails the test unless the node has this role in this term.
+// MustBe fails the test unless the node has the given role and term.
 func (n *Node) MustBe(role raft.StateType, term uint64) {
 	n.Cluster.T.Helper()
 	if n.Role() != role || n.Term() != term {
@@ -145,7 +146,7 @@ func (n *Node) MustBe(role raft.StateType, term uint64) {
 	}
 }
 
-// Must records a call, and fails the test if it returned an error.
+// Must records a call and fails the test if the call returned an error.
 func (n *Node) Must(did string, err error) {
 	n.Cluster.T.Helper()
 	n.Cluster.Logf("node %d: %s", n.ID, did)
@@ -154,7 +155,7 @@ func (n *Node) Must(did string, err error) {
 	}
 }
 
-// MustPropose proposes a command, and fails the test if the node rejects it.
+// MustPropose proposes a command and fails the test if the node rejects it.
 func (n *Node) MustPropose(data string) {
 	n.Cluster.T.Helper()
 	n.Must(fmt.Sprintf("Propose(%s)", explain.Bytes([]byte(data))), n.Propose([]byte(data)))
@@ -167,7 +168,7 @@ func (n *Node) MustCampaign() []raft.Message {
 	return n.Drain()
 }
 
-// TickN ticks this node alone and returns its messages.
+// TickN ticks only this node and returns its messages.
 func (n *Node) TickN(ticks int) []raft.Message {
 	n.Cluster.T.Helper()
 	var out []raft.Message
@@ -179,8 +180,8 @@ func (n *Node) TickN(ticks int) []raft.Message {
 	return out
 }
 
-// Receive delivers messages to this node, whatever their field To says. The node may reject them.
-// Receive then processes all Readies, and returns the messages that the node sends.
+// Receive delivers messages to this node, regardless of their To field. The node may reject them.
+// Receive then processes all Readies and returns the messages the node sends.
 func (n *Node) Receive(ms ...raft.Message) []raft.Message {
 	n.Cluster.T.Helper()
 	for _, m := range ms {
@@ -200,7 +201,7 @@ func (n *Node) receive(m raft.Message) error {
 	return err
 }
 
-// MustStep delivers a message that the node must accept. Unlike Receive, it takes no Ready.
+// MustStep delivers a message that the node must accept. Unlike Receive, it doesn't take a Ready.
 func (n *Node) MustStep(m raft.Message) {
 	n.Cluster.T.Helper()
 	if err := n.receive(m); err != nil {
@@ -208,8 +209,8 @@ func (n *Node) MustStep(m raft.Message) {
 	}
 }
 
-// WinElection makes the node the leader with the votes of the given nodes. It returns n. The empty
-// entry of the term isn't acknowledged yet.
+// WinElection makes the node the leader with votes from the given nodes and returns n. The term's
+// empty entry hasn't been acknowledged yet.
 func (n *Node) WinElection(others ...uint64) *Node {
 	n.Cluster.T.Helper()
 	n.Must("Campaign()", n.Campaign())

@@ -11,8 +11,8 @@ import (
 	"tinykv/raft"
 )
 
-// group is one real node among voters that the test plays by sending their responses. So there may
-// be hundreds of voters, with any ids.
+// group is one real node among voters that the test simulates by sending their responses. This
+// allows hundreds of voters, with arbitrary ids.
 type group struct {
 	*explain.Case
 	rules  []explain.Rule
@@ -21,13 +21,13 @@ type group struct {
 	others []uint64 // the other voters
 	disk   *raft.MemoryStorage
 	node   *raft.RawNode
-	story  string // what the test has done, for the report of a failure
+	story  string // what the test has done, for the failure report
 }
 
 // checkQuorums checks that a node wins, loses and commits exactly when a quorum has responded.
 func (s Script) checkQuorums(c *explain.Case) {
-	// A small group has 2 to 5 voters. The ids may be far apart, which catches code that keeps them
-	// in a bit set or in 32 bits.
+	// A small group has 2 to 5 voters. The ids may be far apart, which catches code that stores
+	// them in a bit set or in 32 bits.
 	size := explain.Grows(c, 270, 70, 18, 9) + 2 + c.IntN(4)
 	distance := explain.Pick[uint64](c, 1, 64, 1<<32)
 	g := &group{Case: c, rules: s.Rules, disk: raft.NewMemoryStorage()}
@@ -43,7 +43,7 @@ func (s Script) checkQuorums(c *explain.Case) {
 	}
 	g.others = slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return id == g.id })
 
-	// Start the node, and let it campaign.
+	// Start the node and make it campaign.
 	g.disk.SetConfState(g.conf)
 	var err error
 	g.node, err = raft.NewRawNode(raft.Config{ID: g.id, Storage: g.disk, ElectionTicks: 10,
@@ -59,15 +59,15 @@ func (s Script) checkQuorums(c *explain.Case) {
 	}
 }
 
-// check fails the case unless ok. The argument rules has the ids of the rules that demand the
-// check, from all stages.
+// check fails the case unless ok is true. rules lists the ids of the rules, from all stages, that
+// require the check.
 func (g *group) check(ok bool, rules, want string, got any) {
 	if !ok {
 		explain.Cite(g.Case, g.rules, rules, g.story, want, fmt.Sprint(got))
 	}
 }
 
-// note adds the error of a call to the story, because it explains the failure of a later check.
+// note adds a call's error to the story, because it explains why a later check fails.
 func (g *group) note(call string, err error) {
 	if err != nil {
 		g.story += fmt.Sprintf("\n%s returns an error: %v", call, err)
@@ -90,7 +90,8 @@ func (g *group) quorum(holds func(id uint64) bool) bool {
 	return true
 }
 
-// checkBroadcast handles all Readies. Each other voter must get a message of this type.
+// checkBroadcast handles all Readies. Each of the other voters must be sent a message of the given
+// type.
 func (g *group) checkBroadcast(t raft.MessageType, rules string) {
 	got := map[uint64]bool{}
 	for i := 0; i < MaxReadies && g.node.HasReady(); i++ {
@@ -109,9 +110,9 @@ func (g *group) checkBroadcast(t raft.MessageType, rules string) {
 	}
 }
 
-// respond delivers a response from each other voter in turn, beginning with a random voter. The
-// function response builds each message. The function next is called after each voter. If it
-// returns false, no further voter responds.
+// respond delivers a response from each of the other voters in turn, starting with a random one. It
+// calls response to build each message, and next after each voter. If next returns false, no more
+// voters respond.
 func (g *group) respond(response func(from uint64) raft.Message, next func() bool) {
 	story := g.story
 	first := g.IntN(len(g.others))
@@ -121,7 +122,7 @@ func (g *group) respond(response func(from uint64) raft.Message, next func() boo
 		msg.To = g.id
 		msg.Term = 1
 		g.story = fmt.Sprintf("%s\n%d voters respond, the last one with %s", story, i+1, formatMessage(&msg))
-		for range 1 + i%2 { // every second response arrives twice
+		for range 1 + i%2 { // every other response arrives twice
 			err := g.node.Step(msg)
 			g.check(err == nil, "", "Step accepts the message", err)
 		}
@@ -131,11 +132,11 @@ func (g *group) respond(response func(from uint64) raft.Message, next func() boo
 	}
 }
 
-// elect lets the other voters grant or reject their votes, and checks the node's role after each
-// response. It reports whether the node wins.
+// elect makes the other voters grant or refuse their votes, and checks the node's role after each
+// response. It reports whether the node won.
 func (g *group) elect() (won bool) {
 	granted := map[uint64]bool{g.id: true}
-	rejectOneIn := explain.Pick(g.Case, 1000, 1000, 4, 1) // hardly any voter rejects, or a quarter, or all
+	rejectOneIn := explain.Pick(g.Case, 1000, 1000, 4, 1) // almost none, a quarter or all of the voters reject
 	if g.Large() {
 		rejectOneIn = explain.Grows(g.Case, 4, 4, 4, 4, 1)
 	}
@@ -161,11 +162,11 @@ func (g *group) elect() (won bool) {
 	return want == raft.StateLeader
 }
 
-// replicate checks the commit index of a new leader after each acknowledgement.
+// replicate checks a new leader's commit index after each acknowledgement.
 func (g *group) replicate() {
 	const last = 3
 	g.story += "\nit appends entries 1 to 3 and ticks"
-	for range last - 1 { // entry 1 is the empty entry of the new term
+	for range last - 1 { // entry 1 is the new term's empty entry
 		g.note("Propose", g.node.Propose([]byte("x")))
 	}
 	g.checkBroadcast(raft.MsgApp, "2ab.12")

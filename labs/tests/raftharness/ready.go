@@ -1,4 +1,4 @@
-// Processing a Ready in the order that package raft demands: write, apply, send, Advance.
+// Processing a Ready in the order that package raft requires: write, apply, send, Advance.
 
 package raftharness
 
@@ -12,7 +12,8 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// MaxReadies limits the Readies after one input, so that a node that is never idle fails a test.
+// MaxReadies limits the number of Readies after one input, so that a node that is never idle fails
+// the test.
 const MaxReadies = 1000
 
 // mustReady returns the next Ready.
@@ -20,7 +21,7 @@ func (n *Node) mustReady() raft.Ready {
 	n.Cluster.T.Helper()
 	rd, err := n.Ready()
 	if c := n.Cluster; errors.Is(err, raft.ErrUnavailable) && c.Durability.ID != "" {
-		last, _ := n.Disk.LastIndex() // a MemoryStorage has no errors
+		last, _ := n.Disk.LastIndex() // a MemoryStorage never fails
 		c.Durability.Broken(c.T, c.LastSteps(),
 			fmt.Sprintf("node %d reads only written entries from Storage, which ends at %d", n.ID, last),
 			"Ready treats a later entry as durable and returns the "+explain.Error(err))
@@ -39,7 +40,7 @@ func (n *Node) TakeReady() raft.Ready {
 	return rd
 }
 
-// WriteReady stores the Snapshot, Entries and HardState of a Ready.
+// WriteReady stores a Ready's Snapshot, Entries and HardState.
 func (n *Node) WriteReady(rd raft.Ready) {
 	n.Cluster.T.Helper()
 	if n.Cluster.BeforeWrite != nil {
@@ -66,7 +67,7 @@ func (n *Node) WriteReady(rd raft.Ready) {
 	}
 }
 
-// ApplyReady applies the committed entries of a Ready, and collects its read states.
+// ApplyReady applies a Ready's committed entries and collects its read states.
 func (n *Node) ApplyReady(rd raft.Ready) {
 	n.Cluster.T.Helper()
 	for _, e := range rd.CommittedEntries {
@@ -86,7 +87,7 @@ func (n *Node) finishReady(rd raft.Ready) {
 	n.Advance()
 }
 
-// FinishReady writes and applies a Ready, and calls Advance.
+// FinishReady writes and applies a Ready, then calls Advance.
 func (n *Node) FinishReady(rd raft.Ready) {
 	n.Cluster.T.Helper()
 	n.finishReady(rd)
@@ -117,7 +118,7 @@ func (n *Node) Readies(yield func(raft.Ready) bool) {
 	n.each(n.HandleReady, yield)
 }
 
-// Drain processes all Readies, and returns their messages after adding them to the report.
+// Drain processes all Readies, adds their messages to the report, and returns the messages.
 func (n *Node) Drain() []raft.Message {
 	n.Cluster.T.Helper()
 	out := n.drain()
@@ -145,8 +146,8 @@ func (n *Node) drain() []raft.Message {
 	return out
 }
 
-// each calls handle while the node has a Ready, and passes each result to yield. It stops if yield
-// returns false, and fails the test if the Readies never end.
+// each calls handle as long as the node has a Ready and passes each result to yield. It stops if
+// yield returns false, and fails the test if the Readies never end.
 func (n *Node) each(handle func() raft.Ready, yield func(raft.Ready) bool) {
 	n.Cluster.T.Helper()
 	var last raft.Ready
@@ -163,7 +164,7 @@ func (n *Node) each(handle func() raft.Ready, yield func(raft.Ready) bool) {
 	}
 }
 
-// describeReady returns a Ready with a line for each message.
+// describeReady formats a Ready with one line per message.
 func describeReady(rd *raft.Ready) string {
 	lines := []string{rafttest.FormatReady(rd)}
 	for i := range rd.Messages {

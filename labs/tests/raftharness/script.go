@@ -1,5 +1,5 @@
-// Generated scripts: the program that drives the nodes. events.go has the steps of a script, and
-// model.go says what each call must do.
+// Generated scripts: the program that drives the nodes. events.go defines the steps of a script,
+// and model.go says what each call must do.
 
 package raftharness
 
@@ -16,17 +16,17 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// Script says what the generated test of a stage is about.
+// Script describes what a stage's generated test covers.
 type Script struct {
 	Stage string
-	// Rules are the rules of the stage. A failure cites the one that its check names, if any.
+	// Rules are the stage's rules. A failure cites the one named by the failed check, if any.
 	Rules []explain.Rule
-	// Events are added to ticks, campaigns, proposals, restarts and faults of the network. Repeat
-	// one to make it more likely.
+	// Events occur in addition to ticks, campaigns, proposals, restarts and network faults. Repeat
+	// an event to make it more likely.
 	Events []Event
-	// Extra is the number of nodes that begin outside the configuration.
+	// Extra is the number of nodes that start outside the configuration.
 	Extra int
-	// Leases lets half of the cases use ReadLease.
+	// Leases makes half of the cases use ReadLease.
 	Leases bool
 }
 
@@ -36,13 +36,13 @@ type Event func(*world)
 const (
 	electionTicks = 5 // in a small case
 
-	// untilIdle, as a number of rounds of messages, means "until the nodes are idle". It is also
-	// the limit for these rounds. A large case gets a higher limit: see world.run.
+	// untilIdle, as a number of message rounds, means "until the nodes are idle". It is also the
+	// limit on those rounds. A large case has a higher limit: see world.run.
 	untilIdle = 200
 )
 
-// Run runs generated scripts on a few nodes, and compares each call of a node with a model of the
-// contracts. After the script all faults end, and the cluster must make progress.
+// Run runs generated scripts on a few nodes and compares each call to a node with a model of the
+// contracts. After the script, all faults are cleared and the cluster must make progress.
 func (s Script) Run(t *testing.T) {
 	t.Helper()
 	events := slices.Concat([]Event{
@@ -65,7 +65,7 @@ func (s Script) Run(t *testing.T) {
 				w.story[len(w.story)-1] += fmt.Sprintf("; message rounds that follow: %d", rounds)
 			}
 			w.run(rounds)
-			w.checkReadies(w.readies[max(0, len(w.readies)-20):]) // the newest 20; all are checked at the end
+			w.checkReadies(w.readies[max(0, len(w.readies)-20):]) // the latest 20; all are checked at the end
 		}
 		w.recover()
 		w.checkReadies(w.readies)
@@ -80,38 +80,38 @@ type world struct {
 	cfg     raft.Config
 	members []*member
 	grows   growth
-	lagging *member // the node that most events concern, or nil
+	lagging *member // the node that most events target, or nil
 
-	queue, sent, lost []raft.Message // the messages in transit, all messages so far, and the lost ones
+	queue, sent, lost []raft.Message // the messages in flight, all messages so far, and the lost ones
 	isolated          set
-	muted             raft.MessageType // the network loses this type
-	serial            uint64           // a counter that gives proposals, reads and starts their numbers
+	muted             raft.MessageType // the network drops messages of this type
+	serial            uint64           // a counter that numbers proposals, reads and starts
 
 	committed []raft.Entry      // by index: the entries that any node has committed
 	leaders   map[uint64]uint64 // the id of each term's leader
 	readies   []handedOut       // all Readies so far
 
-	story   []string        // one line for each step
-	details []func() string // the calls of the last step
+	story   []string        // one line per step
+	details []func() string // the calls made in the last step
 }
 
-// member is a node with its disk and its application. It is also the node's Storage.
+// member is a node with its disk and application. It is also the node's Storage.
 type member struct {
 	*world
 	*raft.MemoryStorage
 	id   uint64
 	node *raft.RawNode
 
-	syncedHard          raft.HardState    // the hard state at the last sync
+	syncedHard          raft.HardState    // the hard state as of the last sync
 	applied             uint64            // the application's state: the index of the last applied entry
 	appliedConf         raft.ConfState    // the configuration at that index
 	batches             map[uint64]uint64 // for each batch of forwarded reads: model.startID when it was sent
-	slowDisk, slowApply bool              // the writes wait; the committed entries wait
+	slowDisk, slowApply bool              // writes are delayed; applying committed entries is delayed
 	flaky               bool              // reads fail during Ready: see member.ready
 	busy                bool              // Snapshot is unavailable
-	failingRead         int               // if above 0, the number of the call of Entries that fails
+	failingRead         int               // if above 0, the number of the Entries call that fails
 
-	model // begins anew with each start
+	model // reset on each start
 }
 
 var errRead = errors.New("the disk can't be read")
@@ -122,7 +122,7 @@ func (m *member) InitialState() (raft.HardState, raft.ConfState, error) {
 	return hard, m.appliedConf, err
 }
 
-// Entries implements raft.Storage. It counts failingRead down, and fails when that reaches 0.
+// Entries implements raft.Storage. It decrements failingRead and fails when that reaches 0.
 func (m *member) Entries(lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	m.failingRead--
 	if m.failingRead == 0 {
@@ -160,7 +160,7 @@ func newWorld(c *explain.Case, s Script) *world {
 	return w
 }
 
-// drawConfig draws the configuration of all nodes. It returns the unusual fields as text.
+// drawConfig draws the configuration for all nodes. It returns the unusual fields as text.
 func (w *world) drawConfig() (options string) {
 	w.cfg = raft.Config{
 		ElectionTicks:       electionTicks,
@@ -177,7 +177,7 @@ func (w *world) drawConfig() (options string) {
 		w.cfg.ElectionTicks = explain.Pick(w.Case, 70, 110, 130)
 		options = fmt.Sprint(", ElectionTicks ", w.cfg.ElectionTicks)
 	}
-	// option draws whether an option is set, with a chance of one in oneIn. If the last argument is
+	// option decides whether to set an option, with a one in oneIn chance. If the last argument is
 	// false, the option is never set.
 	option := func(name string, oneIn int, possible bool) bool {
 		set := w.OneIn(oneIn) && possible
@@ -212,10 +212,10 @@ func (w *world) drawConfig() (options string) {
 	return options
 }
 
-// startMembers starts the members of a configuration, and the extra nodes.
+// startMembers starts a configuration's members and the extra nodes.
 func (w *world) startMembers(conf raft.ConfState) {
 	founders := uint64(len(members(conf)))
-	bootstrap := w.script.Extra > 0 // nodes that join learn the configuration from a snapshot
+	bootstrap := w.script.Extra > 0 // joining nodes learn the configuration from a snapshot
 	if bootstrap {
 		w.committed = append(w.committed, raft.Entry{Index: 1, Term: 1}) // Bootstrap's snapshot covers it
 	}
@@ -237,7 +237,7 @@ func (w *world) startMembers(conf raft.ConfState) {
 	}
 }
 
-// electFirstLeader ticks all nodes and lets node 1 campaign, until there is a leader. It gives up
+// electFirstLeader ticks all nodes and makes node 1 campaign until there is a leader. It gives up
 // after four election timeouts.
 func (w *world) electFirstLeader() {
 	w.sayf("ticks until a leader is elected")
@@ -253,7 +253,7 @@ func (w *world) electFirstLeader() {
 	}
 }
 
-// healLinks ends the faults of the network.
+// healLinks clears the network faults.
 func (w *world) healLinks() {
 	w.isolated = 0
 	w.muted = 0
@@ -265,7 +265,7 @@ func (w *world) sayf(format string, args ...any) {
 	w.Logf("%s", w.story[len(w.story)-1])
 }
 
-// leader returns the leader of the highest term, or nil.
+// leader returns the leader with the highest term, or nil.
 func (w *world) leader() (newest *member) {
 	for _, m := range w.members {
 		if m.leads() && (newest == nil || m.term > newest.term) {
@@ -275,13 +275,13 @@ func (w *world) leader() (newest *member) {
 	return newest
 }
 
-// run lets each node handle a Ready and delivers the messages, for some rounds or until nothing
-// happens.
+// run lets each node handle a Ready and delivers the messages, for the given number of rounds or
+// until nothing happens.
 func (w *world) run(rounds int) {
 	limit := rounds
 	isLargeCase := w.grows != 0
 	if rounds == untilIdle && isLargeCase {
-		limit += 5 * int(w.serial) // five more rounds for each request so far
+		limit += 5 * int(w.serial) // five more rounds per request so far
 	}
 	for range limit {
 		busy := false
@@ -297,11 +297,11 @@ func (w *world) run(rounds int) {
 			w.deliver(msg)
 		}
 	}
-	// The nodes are still busy. That is a failure only if they were to run until they are idle.
+	// The nodes are still busy. That is a failure only if they were supposed to run until idle.
 	w.members[0].check(rounds < untilIdle, "", "the nodes become idle without further input")
 }
 
-// deliver delivers or loses a message. The sender of a snapshot learns whether it has arrived.
+// deliver delivers or drops a message. The sender of a snapshot is told whether it arrived.
 func (w *world) deliver(msg raft.Message) {
 	w.Spend(1)
 	status := raft.SnapshotFinish
@@ -321,8 +321,8 @@ func (w *world) send(list []raft.Message) {
 	w.sent = append(w.sent, list...)
 }
 
-// work does what a correct caller does next, unless the disk is slow. It reports whether there was
-// anything to do.
+// work does what a correct caller would do next, unless the disk is slow. It reports whether there
+// was anything to do.
 func (m *member) work() bool {
 	busy := m.takeReady()
 	if !m.slowDisk && len(m.writes) > 0 {
@@ -337,7 +337,7 @@ func (m *member) work() bool {
 	return busy
 }
 
-// write ends the oldest n writes.
+// write completes the n oldest writes.
 func (m *member) write(n int) {
 	if n == 0 {
 		return
@@ -364,7 +364,7 @@ func (m *member) write(n int) {
 	m.advance()
 }
 
-// loadSnapshot replaces the application's state by the snapshot in Storage.
+// loadSnapshot replaces the application's state with the snapshot in Storage.
 func (m *member) loadSnapshot() {
 	snap, _ := m.MemoryStorage.Snapshot()
 	m.applied = snap.Metadata.Index
@@ -399,8 +399,8 @@ func (m *member) start() {
 	m.started()
 }
 
-// recover ends all faults. The cluster must elect a leader and bring all members up to date. Then
-// it serves a proposal and reads without a tick.
+// recover clears all faults. The cluster must elect a leader and bring all members up to date. It
+// must then serve a proposal and reads without a tick.
 func (w *world) recover() {
 	w.details = nil
 	w.sayf("all faults end, and all nodes tick")
@@ -441,9 +441,9 @@ func (w *world) recover() {
 	}
 }
 
-// readAfterRestart restarts a follower and lets it forward a read. While that request is in flight,
-// the follower gets all responses to its earlier requests again. It must not take any of them for
-// the answer.
+// readAfterRestart restarts a follower and makes it forward a read. While that request is in
+// flight, the follower receives all the responses to its earlier requests again. It must not
+// mistake any of them for the answer.
 func (w *world) readAfterRestart(m *member) {
 	w.details = nil
 	w.sayf("node %d restarts; 1 tick; ReadIndex; all earlier responses to its reads arrive again", m.id)
@@ -460,7 +460,7 @@ func (w *world) readAfterRestart(m *member) {
 	m.check(len(m.reads) == 0, "5c.1", "a read index without a tick")
 }
 
-// upToDate reports whether the cluster has a settled leader, and no member lacks anything.
+// upToDate reports whether the cluster has a stable leader and no member is missing anything.
 func (w *world) upToDate() bool {
 	leader := w.leader()
 	if leader == nil {
@@ -481,15 +481,15 @@ func (w *world) upToDate() bool {
 	return true
 }
 
-// has reports whether the stage under test has the rule with this id, such as "2ab.7". Some checks
-// apply only in the stage that has their rule.
+// has reports whether the stage under test has the rule with the given id, such as "2ab.7". Some
+// checks apply only in the stage that has their rule.
 func (w *world) has(id string) bool {
 	return slices.ContainsFunc(w.script.Rules, func(r explain.Rule) bool { return r.ID[len("INV-"):] == id })
 }
 
-// check fails the test unless ok. rules lists the rules of all stages that demand the check, such
-// as "2aa.1 2ac.9". want and args say what should hold. The failure shows the state of all nodes as
-// what holds instead.
+// check fails the test unless ok is true. rules lists the rules, from all stages, that require the
+// check, such as "2aa.1 2ac.9". want and args say what should hold. The failure shows the state of
+// all nodes as the actual result.
 func (m *member) check(ok bool, rules, want string, args ...any) {
 	if ok {
 		return

@@ -1,11 +1,11 @@
-// Package script runs the scripts of graded tests: commands of transactions, each with its expected
+// Package script runs the scripts in graded tests: transaction commands, each with its expected
 // result.
 //
 //	prewrite 10 a=1      -> ok
 //	get 20 a             -> KeyIsLocked(10)
 //
 // Package scripttest defines the commands. A failure shows the lines up to the first one with an
-// unexpected result, and names a page that draws them.
+// unexpected result, and points to a page that visualizes them.
 package script
 
 import (
@@ -23,18 +23,18 @@ import (
 	"tinykv/labs/scene/keys"
 )
 
-// Idempotent is a rule of all commands. A script repeats each command to check it.
+// Idempotent is a rule for all commands. A script checks it by repeating each command.
 var Idempotent = explain.Rule{ID: "INV-4b.7",
 	Says: "a command that arrives twice changes nothing the second time"}
 
-// Play runs a script on an empty store. It skips empty lines, and lines that begin with #.
+// Play runs a script on an empty store. It skips blank lines and lines that start with #.
 func Play(t *testing.T, rule explain.Rule, script string) {
 	t.Helper()
 	h := explain.History{T: t, Rule: rule}
 	s := scripttest.New(t)
-	done := "" // the commands so far, as a script of package scene
-	// This loop ranges over a slice, not over strings.SplitSeq. t.Helper doesn't cover the body of
-	// a loop over an iterator, so a failure would name this file instead of the test.
+	done := "" // the commands so far, as a script for package scene
+	// This loop ranges over a slice, not over strings.SplitSeq, because t.Helper doesn't cover the
+	// body of a loop over an iterator: a failure would point to this file instead of the test.
 	for _, line := range strings.Split(script, "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
@@ -56,8 +56,8 @@ func Play(t *testing.T, rule explain.Rule, script string) {
 	}
 }
 
-// draw plays the commands again, and writes an HTML page that shows them step by step and opens at
-// the last one. It returns the note that names the page, or no note if it can't write the page.
+// draw replays the commands and writes an HTML page that shows them step by step, opening at the
+// last one. It returns a note pointing to the page, or no note if it can't write the page.
 func draw(t *testing.T, commands, failure string) (notes []string) {
 	script, _ := scene.Parse(commands) // Play has written each line as a valid command
 	player := keys.New(t)
@@ -71,7 +71,7 @@ func draw(t *testing.T, commands, failure string) (notes []string) {
 		First:  last,
 	})
 	file := tracedir.Path(strings.ReplaceAll(t.Name(), "/", "-") + ".html")
-	// The failure is useful without the page, so errors are not reported.
+	// The failure is useful even without the page, so errors are not reported.
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return nil
 	}

@@ -1,6 +1,6 @@
-// The check of one state against the invariants, which doc.go lists. In the check, a third client
-// reads a copy of the regions after all locks have expired. What it reads at each timestamp is the
-// history, and the history must agree with what the two clients were told.
+// Checking one state against the invariants listed in doc.go. A third client reads a copy of the
+// regions after all locks have expired. What it reads at each timestamp forms the history, which
+// must agree with what the two clients were told.
 
 package smallworld
 
@@ -12,24 +12,24 @@ import (
 	"tinykv/internal/explain"
 )
 
-// A run may let one hour pass, so that locks expire. The two clients get timestamps just above
-// firstTS before that, and just above the constant hour after it. All of them are below lastTS. The
-// third client gets timestamps from endTS on.
+// A run may advance the clock by one hour so that locks expire. The two clients get timestamps just
+// above firstTS before the jump and just above the constant hour after it. All of these are below
+// lastTS. The third client's timestamps start at endTS.
 const (
 	firstTS = 9
-	ticks   = 64 // more than the number of timestamps that the clients get
+	ticks   = 64 // more than the number of timestamps the clients get
 	lastTS  = hour + ticks
 	endTS   = 2 * hour
 )
 
-// The third client reads at ticks, which number the timestamps without the gap of an hour.
+// The third client reads at ticks, which number the timestamps without the one-hour gap.
 const (
 	firstTick = firstTS
 	lastTick  = 2 * ticks
 )
 
-// tickTS returns the timestamp of a tick. The first ticks stand for the timestamps before the hour
-// passes, and the others for the timestamps after it.
+// tickTS returns the timestamp for a tick. The first ticks map to the timestamps before the hour
+// passes, and the rest to those after it.
 func tickTS(tick int) uint64 {
 	if tick >= ticks {
 		return uint64(hour + tick - ticks)
@@ -39,18 +39,17 @@ func tickTS(tick int) uint64 {
 
 // history is what the third client reads.
 type history struct {
-	versions [len(allKeys)][]version // the versions of each key, the oldest first
+	versions [len(allKeys)][]version // each key's versions, oldest first
 	err      error
 }
 
-// version says that a key has a value from a timestamp on.
+// version records that a key has a value from a given timestamp onwards.
 type version struct {
 	ts    uint64
 	value string
 }
 
-// valueAt returns the value of a key at a timestamp, or "" if it has none. key is a position in
-// allKeys.
+// valueAt returns a key's value at a timestamp, or "" if it has none. key is an index into allKeys.
 func (h history) valueAt(key int, ts uint64) (value string) {
 	for _, v := range h.versions[key] {
 		if v.ts <= ts {
@@ -60,7 +59,7 @@ func (h history) valueAt(key int, ts uint64) (value string) {
 	return value
 }
 
-// commitOf returns the timestamp at which a client has written a key, or 0.
+// commitOf returns the timestamp at which a client wrote a key, or 0.
 func (h history) commitOf(client, key int) uint64 {
 	for _, v := range h.versions[key] {
 		if v.value == names[client] { // a client writes its name as the value
@@ -80,10 +79,10 @@ func (h history) String() string {
 	return "later reads find " + cmp.Or(strings.Join(parts, ", "), "only the old values")
 }
 
-// values has one value for each key.
+// values holds one value per key.
 type values [len(allKeys)]string
 
-// valuesOf returns the values of a map in the order of allKeys.
+// valuesOf returns a map's values in the order of allKeys.
 func valuesOf(byKey map[string]string) (v values) {
 	for i := range v {
 		v[i] = byKey[allKeys[i:i+1]]
@@ -91,7 +90,7 @@ func valuesOf(byKey map[string]string) (v values) {
 	return v
 }
 
-// keyIndex returns the position of a key in allKeys.
+// keyIndex returns the index of a key in allKeys.
 func keyIndex(letter byte) int { return strings.IndexByte(allKeys, letter) }
 
 // reader is the third client.
@@ -100,7 +99,7 @@ type reader struct {
 	history history
 }
 
-// read reads all keys at the timestamp of a tick.
+// read reads all keys at a tick's timestamp.
 func (r *reader) read(tick int) values {
 	r.network.calls = 0
 	got, err := r.network.Protocol.Read(r.network, tickTS(tick), strings.Split(allKeys, ""))
@@ -108,9 +107,9 @@ func (r *reader) read(tick int) values {
 	return valuesOf(got)
 }
 
-// bisect adds the versions between two ticks to the history, by binary search. The last two
-// arguments are the values of the keys at these two ticks. If the values are equal, bisect assumes
-// that no version lies between: a value never comes back after it was replaced.
+// bisect finds the versions between two ticks by binary search and adds them to the history. The
+// last two arguments are the keys' values at those ticks. If they are equal, bisect assumes that
+// there is no version in between, because a replaced value never comes back.
 func (r *reader) bisect(from, to int, first, last values) {
 	middle := (from + to) / 2
 	if first != last && middle > from {
@@ -126,8 +125,8 @@ func (r *reader) bisect(from, to int, first, last values) {
 	}
 }
 
-// historyOf lets the third client read the regions, and returns what it finds. s.histories caches
-// the results.
+// historyOf has the third client read the regions and returns what it finds. Results are cached in
+// s.histories.
 func (s *search) historyOf(all [regions]*region) history {
 	if h, known := s.histories[all]; known {
 		return h
@@ -163,7 +162,7 @@ type violation struct {
 	want, got string
 }
 
-// violates returns a violation whose evidence is the history.
+// violates returns a violation with the history as its evidence.
 func (h history) violates(rule explain.Rule, format string, args ...any) *violation {
 	return &violation{rule, fmt.Sprintf(format, args...), h.String()}
 }
@@ -175,7 +174,7 @@ func (s *search) check(st *state) *violation {
 		const want = "the third client can read, because all locks have expired"
 		return &violation{s.rules.Ends, want, explain.Error(h.err)}
 	}
-	a := h.versions[0][0].value // the oldest value of the key a
+	a := h.versions[0][0].value // the oldest value of key a
 	b := h.versions[1][0].value
 	if a != "old" || b != "old" {
 		got := fmt.Sprintf("a=%s b=%s", a, b)
@@ -192,7 +191,7 @@ func (s *search) check(st *state) *violation {
 	return s.checkWrites(st, h)
 }
 
-// commitTS returns the timestamp at which a client has written its first key, or 0.
+// commitTS returns the timestamp at which a client wrote its first key, or 0.
 func (s *search) commitTS(h history, client int) uint64 {
 	writes := s.Clients[client].Writes
 	if writes == "" {
@@ -235,7 +234,7 @@ func (s *search) checkClient(st *state, h history, client int) *violation {
 	return nil
 }
 
-// checkWrites checks the writes of both clients together.
+// checkWrites checks both clients' writes together.
 func (s *search) checkWrites(st *state, h history) *violation {
 	for key, versions := range h.versions {
 		for _, v := range versions[1:] {
@@ -244,7 +243,7 @@ func (s *search) checkWrites(st *state, h history) *violation {
 			}
 		}
 	}
-	// Two committed transactions overlap if each one has committed after the other one began.
+	// Two committed transactions overlap if each committed after the other began.
 	overlap := s.commitTS(h, 0) > st.clients[1].knows.startTS && s.commitTS(h, 1) > st.clients[0].knows.startTS
 	if overlap && strings.ContainsAny(s.Clients[0].Writes, s.Clients[1].Writes) {
 		return h.violates(s.rules.LostUpdate,

@@ -1,5 +1,5 @@
-// The states of regions and of clients. Each state remembers which state follows it after each
-// request or input. The code under test runs only when the search needs a new transition.
+// Region and client states. Each state remembers its successor for each request or input, so the
+// code under test runs only when the search needs a new transition.
 
 package smallworld
 
@@ -17,21 +17,21 @@ import (
 	"tinykv/kv/engine/mem"
 )
 
-// region is a state of a region.
+// region is one state of a region.
 type region struct {
-	pairs    *engine.Batch // a batch that puts all pairs of the region
+	pairs    *engine.Batch // a batch that puts all the region's pairs
 	snapshot engine.Snapshot
 	effects  map[string]effect // by Request.ID
 }
 
-// effect is what a request does in one state of a region.
+// effect is what a request does in a given region state.
 type effect struct {
 	reply Reply
 	next  *region
 }
 
-// regionWith returns the state of a region that has written the batches. States with equal pairs
-// share one pointer.
+// regionWith returns the state of a region after the batches are written. States with the same
+// pairs share one pointer.
 func (s *search) regionWith(batches ...*engine.Batch) *region {
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
 	s.Must("opening an engine", err)
@@ -42,7 +42,7 @@ func (s *search) regionWith(batches ...*engine.Batch) *region {
 	r.snapshot, err = e.Snapshot()
 	s.Must("a snapshot", err)
 
-	// Copy all pairs, and encode them in id, which is equal for equal pairs.
+	// Copy all pairs and encode them in id, so that equal pairs give equal ids.
 	var id []byte
 	for _, cf := range engine.CFs {
 		it, err := r.snapshot.Iterator(cf, engine.IterOptions{})
@@ -59,7 +59,7 @@ func (s *search) regionWith(batches ...*engine.Batch) *region {
 	return s.regions[string(id)]
 }
 
-// execute executes a request on its region, and stores the region's next state in the array all.
+// execute runs a request on its region and stores the region's next state in the array all.
 func (s *search) execute(all *[regions]*region, request Request) Reply {
 	r := all[request.Region]
 	e, known := r.effects[request.ID]
@@ -76,22 +76,22 @@ func (s *search) execute(all *[regions]*region, request Request) Reply {
 	return e.reply
 }
 
-// client is a state of a client: its inputs so far, and what it does next.
+// client is one state of a client: its inputs so far and what it does next.
 type client struct {
 	program int // an index into World.Clients
 	inputs  []input
 	knows   *knowledge
 	done    bool
-	request *Request           // the request that the client sends next; nil if it wants a timestamp
-	next    map[string]*client // the following states, by the id of the input
+	request *Request           // the request the client sends next; nil if it wants a timestamp
+	next    map[string]*client // the successor states, by input id
 }
 
-// input is a timestamp, a reply, or an error of the network.
+// input is a timestamp, a reply or a network error.
 type input struct {
 	ts    uint64
 	reply Reply
 	err   error
-	to    *Request // the request that the input answers; nil for a timestamp
+	to    *Request // the request this input responds to; nil for a timestamp
 }
 
 // knowledge is what a client's program has learned from the results of Begin, Read and Commit.
@@ -99,23 +99,23 @@ type knowledge struct {
 	startTS, commitTS uint64
 	hasRead           bool
 	read              values
-	failure           string // the error of a commit that has failed for sure
+	failure           string // the error from a commit that definitely failed
 	undetermined      bool
 }
 
-// replay is the Network of a client whose program runs again from the start. It answers the calls
-// with the client's recorded inputs, and stops the program at the first call that has no input yet.
+// replay is the Network for a client whose program is rerun from the start. It responds to calls
+// with the client's recorded inputs and stops the program at the first call that has no input yet.
 type replay struct {
 	*client
 	t     testing.TB
-	at    int // the number of inputs that the client has got again
-	waits int // how often it may still wait
+	at    int // the number of inputs replayed so far
+	waits int // how many more times it may wait
 }
 
-// forTimestamp stands for a call of Timestamp where requests are compared.
+// forTimestamp represents a Timestamp call when requests are compared.
 var forTimestamp = &Request{Text: "a timestamp"}
 
-// newCall is the panic that ends a replay.
+// newCall is the panic value that ends a replay.
 type newCall struct{}
 
 // input returns the next input. If there is none, it records the request and ends the replay.
@@ -124,7 +124,7 @@ func (r *replay) input(request *Request) input {
 		r.request = request
 		panic(newCall{})
 	}
-	// A reply to another request would lead to a counterexample that can't happen.
+	// Replaying the reply to a different request would produce an impossible counterexample.
 	if was, is := cmp.Or(r.inputs[r.at].to, forTimestamp), cmp.Or(request, forTimestamp); was.ID != is.ID {
 		r.t.Fatalf("The code is not deterministic: the same replies gave two different requests.\n%s\n"+
 			"first:  %s\nsecond: %s", simkit.Nondeterminism, was.Text, is.Text)
@@ -148,7 +148,7 @@ func (r *replay) Wait() error {
 	return nil
 }
 
-// advance returns the state of a client after an input. Equal inputs must have the same id.
+// advance returns a client's state after an input. Equal inputs must have the same id.
 func (s *search) advance(c *client, id string, in input) *client {
 	if c.next[id] == nil {
 		in.to = c.request
@@ -157,8 +157,8 @@ func (s *search) advance(c *client, id string, in input) *client {
 	return c.next[id]
 }
 
-// newClient returns the state of a client that has got these inputs. Equal knowledge has one
-// pointer, so that states can be compared.
+// newClient returns the state of a client that has received these inputs. Equal knowledge values
+// share one pointer so that states can be compared.
 func (s *search) newClient(program int, inputs []input) *client {
 	c := &client{program: program, inputs: inputs, next: map[string]*client{}}
 	var k knowledge
@@ -177,7 +177,7 @@ func (s *search) newClient(program int, inputs []input) *client {
 	return s.finished[c.knows]
 }
 
-// runAgain runs a client's program on its inputs, and reports whether the program has ended.
+// runAgain runs a client's program on its inputs and reports whether the program finished.
 func (s *search) runAgain(c *client, k *knowledge) (ended bool) {
 	defer func() {
 		if p := recover(); p != nil && p != any(newCall{}) {
@@ -189,10 +189,11 @@ func (s *search) runAgain(c *client, k *knowledge) (ended bool) {
 	return true
 }
 
-// names are the clients' names, and the values that they write.
+// names holds the clients' names, which are also the values they write.
 var names = [clients]string{"T1", "T2"}
 
-// runProgram runs a transaction that writes the given value, and records in k what it is told.
+// runProgram runs a transaction that writes the given value. It records in k what the transaction
+// is told.
 func (s *search) runProgram(n Network, p Program, value string, k *knowledge) {
 	t, startTS, err := s.Protocol.Begin(n)
 	k.startTS = startTS
@@ -223,14 +224,14 @@ func (s *search) runProgram(n Network, p Program, value string, k *knowledge) {
 	t.Finish()
 }
 
-// alone is the Network of a client that runs while no other one does: the transaction that writes
-// the first values, or the third client.
+// alone is the Network for a client that runs on its own: either the transaction that writes the
+// initial values or the third client.
 type alone struct {
 	*search
 	regions [regions]*region
 	clock   uint64
 	calls   int      // counts towards maxCalls
-	trace   []string // the requests that write, as text; nil if no report needs them
+	trace   []string // the write requests, as text; nil if no report needs them
 }
 
 func (a *alone) Timestamp() uint64 {

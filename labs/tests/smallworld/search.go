@@ -1,4 +1,4 @@
-// The search, and its report.
+// The search and its report.
 
 package smallworld
 
@@ -14,71 +14,71 @@ import (
 )
 
 const (
-	// hour is a difference of timestamps. A timestamp has its milliseconds above the lowest 18
+	// hour is a difference between timestamps. A timestamp stores milliseconds above its lowest 18
 	// bits.
 	hour = 3_600_000 << 18
-	// maxStates limits the search of one world. Reaching the limit is no failure, because a correct
-	// design may have far more states than the reference has.
+	// maxStates limits the search of one world. Reaching the limit is not a failure, because a
+	// correct design may have far more states than the reference.
 	maxStates = 200_000
 	// maxCalls is more than any client needs for two keys.
 	maxCalls = 100
 )
 
-// state is a state of a world.
+// state is one state of a world.
 type state struct {
 	clients  [clients]*client
 	regions  [regions]*region
-	clock    uint64 // the last timestamp
+	clock    uint64 // the latest timestamp
 	timedOut bool
-	late     *Request // a request that has timed out, and has not yet arrived
-	// after[i] says that the other client's commit was acknowledged when client i began.
+	late     *Request // a request that timed out and hasn't arrived yet
+	// after[i] is true if the other client's commit had been acknowledged when client i began.
 	after [clients]bool
 }
 
 // step leads from one state to another.
 type step struct {
 	kind   stepKind
-	client int8 // 0 or 1; arrive and expire don't use it
+	client int8 // 0 or 1; unused by arrive and expire
 }
 
 type stepKind int8
 
 const (
-	proceed stepKind = iota // a client gets its timestamp, or the reply to its request
-	retry                   // a client's request times out, and the client sends it again
+	proceed stepKind = iota // a client receives its timestamp or the reply to its request
+	retry                   // a client's request times out, and the client resends it
 	giveUp                  // a client's request times out, and the client gives up
-	arrive                  // the request that has timed out arrives late
+	arrive                  // the timed-out request arrives late
 	expire                  // an hour passes
 )
 
-// allSteps are the steps that the search tries in each state.
+// allSteps lists the steps the search tries in each state.
 var allSteps = []step{
 	{proceed, 0}, {proceed, 1}, {arrive, 0}, {expire, 0}, {giveUp, 0}, {giveUp, 1}, {retry, 0}, {retry, 1},
 }
 
-// search is the search of one world. Its maps give equal values a single pointer, so that == can
-// compare two states, or they cache results.
+// search is the search of one world. Its maps either cache results or give equal values a single
+// pointer so that states can be compared with ==.
 type search struct {
 	explain.History
 	World
 	rules     Rules
 	start     state
 	regions   map[string]*region  // by their encoded pairs
-	requests  map[string]*Request // the requests that have timed out, by ID
+	requests  map[string]*Request // the timed-out requests, by ID
 	knowledge map[knowledge]*knowledge
-	finished  map[*knowledge]*client       // the state of a client that has ended with this knowledge
+	finished  map[*knowledge]*client       // the state of a client that finished with this knowledge
 	histories map[[regions]*region]history // the results of historyOf
 }
 
-// Rules has the rule that a failure cites for each invariant of the package.
+// Rules holds the rule that a failure cites for each of the package's invariants.
 type Rules struct {
 	Ends, Atomic, Acknowledged, LostUpdate, Snapshot explain.Rule
-	// Other stands in for each of these that the stage doesn't set.
+	// Other is used for any of these that the stage doesn't set.
 	Other explain.Rule
 }
 
-// Check searches the worlds, and fails the test with the shortest run that breaks an invariant in
-// the first such world.
+// Check searches the worlds. At the first one that violates an invariant, it fails the test with
+// the shortest run that does so.
 func Check(t testing.TB, stage string, rules Rules, worlds ...World) {
 	t.Helper()
 	var sizes []int
@@ -112,7 +112,7 @@ func Check(t testing.TB, stage string, rules Rules, worlds ...World) {
 	t.Logf("states per world: %v", sizes)
 }
 
-// prepare writes the first values.
+// prepare writes the initial values.
 func (s *search) prepare() {
 	s.T.Helper()
 	n := &alone{search: s, regions: [regions]*region{s.regionWith(), s.regionWith()}}
@@ -126,15 +126,15 @@ func (s *search) prepare() {
 	}
 }
 
-// run returns the number of states, and the first failure with the steps that lead to it.
+// run returns the number of states and the first failure, with the steps leading to it.
 func (s *search) run() (states int, path []step, broken *violation) {
 	type node struct {
 		state
-		parent int // the position of the previous state in the queue
+		parent int // the previous state's index in the queue
 		step       // the step from that state to this one
 	}
 	queue := []node{{state: s.start}}
-	pathTo := func(i int) (steps []step) { // from the start to the state at position i
+	pathTo := func(i int) (steps []step) { // from the start to the state at index i
 		for at := i; at > 0; at = queue[at].parent {
 			steps = append(steps, queue[at].step)
 		}
@@ -142,7 +142,7 @@ func (s *search) run() (states int, path []step, broken *violation) {
 		return steps
 	}
 
-	// Search breadth first, so the path to a failure is as short as possible.
+	// Search breadth-first so that the path to a failure is as short as possible.
 	seen := map[state]bool{s.start: true}
 	for i := 0; i < len(queue) && i < maxStates; i++ {
 		if broken = s.check(&queue[i].state); broken != nil {
@@ -161,7 +161,7 @@ func (s *search) run() (states int, path []step, broken *violation) {
 	return len(queue), path, broken
 }
 
-// take changes st by a step, and reports whether the step is possible. If it isn't, the caller must
+// take applies a step to st and reports whether the step is possible. If it isn't, the caller must
 // discard st.
 func (s *search) take(st *state, step step) bool {
 	switch step.kind {
@@ -184,7 +184,7 @@ func (s *search) take(st *state, step step) bool {
 	}
 }
 
-// proceed gives a client its timestamp or its reply, and reports whether the client wants one.
+// proceed gives a client its timestamp or reply and reports whether the client wanted one.
 func (s *search) proceed(st *state, client int8) bool {
 	c := st.clients[client]
 	if c.done {
@@ -203,7 +203,7 @@ func (s *search) proceed(st *state, client int8) bool {
 	return true
 }
 
-// timeOut ends a client's request with an error, and reports whether the world allows that.
+// timeOut fails a client's request with an error and reports whether the world allows that.
 func (s *search) timeOut(st *state, client int8, err error) bool {
 	c := st.clients[client]
 	timeoutLeft := s.Timeout && !st.timedOut
@@ -220,7 +220,7 @@ func (s *search) timeOut(st *state, client int8, err error) bool {
 	return true
 }
 
-// narrate logs the steps of a run, and what the third client does afterwards.
+// narrate logs the steps of a run and what the third client does afterwards.
 func (s *search) narrate(path []step) {
 	st := s.start
 	for _, step := range path {
@@ -229,7 +229,7 @@ func (s *search) narrate(path []step) {
 		c := before.clients[step.client]
 		s.take(&st, step)
 
-		// Log the step. To get the text of a reply, execute the request again on the earlier state.
+		// Log the step. To get the reply's text, execute the request again on the previous state.
 		switch {
 		case step.kind == expire:
 			s.Logf("an hour passes, so all locks expire")
@@ -243,7 +243,7 @@ func (s *search) narrate(path []step) {
 			s.Logf("%s: %s -> no reply in time", who, c.request.Text)
 		}
 
-		// Log what the client has learned from the step.
+		// Log what the client learned from the step.
 		was := c.knows
 		is := st.clients[step.client].knows
 		switch {
@@ -256,7 +256,7 @@ func (s *search) narrate(path []step) {
 		}
 	}
 
-	// Log the first requests with which the third client resolves the remaining locks.
+	// Log the first requests that the third client sends to resolve the remaining locks.
 	n := &alone{search: s, regions: st.regions, clock: endTS, trace: []string{}}
 	_, _ = s.Protocol.Read(n, lastTS, strings.Split(allKeys, ""))
 	if len(n.trace) > 0 {
@@ -265,7 +265,7 @@ func (s *search) narrate(path []step) {
 	}
 }
 
-// TS returns a timestamp as text: 12, or 1h+12.
+// TS formats a timestamp, for example as 12 or 1h+12.
 func TS(ts uint64) string {
 	if ts >= hour && ts < 3*hour {
 		return fmt.Sprintf("%dh+%d", ts/hour, ts%hour)

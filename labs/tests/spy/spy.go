@@ -1,7 +1,7 @@
-// Package spy observes the readers of an engine's snapshot. Graded tests use it.
+// Package spy observes the readers of an engine snapshot. It is used by graded tests.
 //
-// It counts reads, fails on request, and overwrites the memory of iterators as early as the
-// contract of package engine allows.
+// It counts reads, injects failures on request, and overwrites iterator memory as early as package
+// engine's contract allows.
 package spy
 
 import (
@@ -11,26 +11,26 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Errors of the reads.
+// Errors returned by reads.
 var (
 	ErrDisk    = errors.New("the test's disk has failed")
 	ErrEndless = errors.New("the test stopped a read after 100,000 moves")
 )
 
-// Snapshot wraps a snapshot of an engine. A test sets FailAt and Once, and reads the other exported
-// fields afterwards.
+// Snapshot wraps an engine snapshot. A test sets FailAt and Once and later reads the other exported
+// fields.
 type Snapshot struct {
 	engine.Snapshot
-	Moves int // counts the calls of First, Last, Next, Prev, SeekGE and SeekLT on its iterators
-	// FailAt is the number of the read at which the disk fails, or 0 for none. A read is a move, a
-	// Get, or the opening of an iterator.
+	Moves int // counts calls to First, Last, Next, Prev, SeekGE and SeekLT on its iterators
+	// FailAt is the number of the read at which the disk fails; 0 means never. Each move, Get and
+	// iterator creation counts as a read.
 	FailAt int
-	Once   bool // the disk works again after that read
+	Once   bool // the disk recovers after that read
 	Failed bool // that read has happened
-	Open   int  // iterators that were not closed
+	Open   int  // the number of unclosed iterators
 
 	reads int
-	err   error // the error of all further reads
+	err   error // the error for all later reads
 }
 
 // read counts a read and returns its error.
@@ -71,8 +71,8 @@ type iterator struct {
 	closed     bool
 }
 
-// move counts a move, and calls step unless the iterator has failed. It copies the new key and
-// value, so that spoil can overwrite them without damage to the engine.
+// move counts a move and calls step unless the iterator has failed. It copies the new key and value
+// so that spoil can overwrite them without corrupting the engine.
 func (i *iterator) move(step func() bool) bool {
 	i.spoil()
 	if i.err == nil {
@@ -90,7 +90,7 @@ func (i *iterator) move(step func() bool) bool {
 	return true
 }
 
-// spoil overwrites the memory that Key and Value have returned.
+// spoil overwrites the memory returned by Key and Value.
 func (i *iterator) spoil() {
 	for _, p := range [][]byte{i.key, i.value} {
 		for at := range p {

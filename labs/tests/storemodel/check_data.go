@@ -1,7 +1,7 @@
-// Checks of the data engine. The model executes each entry when the first store applies it. Every
-// store must then have the same records and pairs as the model has at the store's applied position.
+// Data engine checks. The model executes each entry when the first store applies it. Every store
+// must then have the same records and pairs as the model at that store's applied position.
 //
-// A string such as "3bb.9" lists the rules of the handouts that demand a check: see report.go.
+// A string such as "3bb.9" lists the handout rules that require a check; see report.go.
 
 package storemodel
 
@@ -21,8 +21,8 @@ import (
 	"tinykv/raft"
 )
 
-// checkDataWrite checks the data after the effect WriteData. If that write has created the
-// record of a new peer without a snapshot, the cause must be a split.
+// checkDataWrite checks the data after a WriteData effect. If the write created a record for a new
+// peer without a snapshot, the cause must be a split.
 func (n *node) checkDataWrite() {
 	before := n.records
 	n.checkData()
@@ -32,7 +32,7 @@ func (n *node) checkDataWrite() {
 		if !isNewPeer || n.installing(h.ID) != nil {
 			continue
 		}
-		parentPeer := n.records[h.Parent.ID].Peer // this store's peer of the region that was split
+		parentPeer := n.records[h.Parent.ID].Peer // this store's peer in the region that was split
 		n.check(slices.Contains(h.Parent.Peers, parentPeer), "3bb.9",
 			"peer %v was removed before the split, so it doesn't create region %d", parentPeer, h.ID)
 		n.check(n.durableLogs[h.ID].Last.Index > 0, "3bb.10",
@@ -41,8 +41,8 @@ func (n *node) checkDataWrite() {
 }
 
 // checkData compares the data engine with the model. Each region must be as it was after the entry
-// that its applied position names, and there must be no other keys. The exception is the range of a
-// snapshot that the store has yet to install: those keys may have any values.
+// at its applied position, and there must be no other keys. The exception is the range of a
+// snapshot that the store has yet to install, where keys may have any value.
 func (n *node) checkData() {
 	snap, err := n.Data.Uncounted()
 	n.Must("taking a snapshot of the data", err)
@@ -58,9 +58,9 @@ func (n *node) checkData() {
 		n.learn(h, n.records[id].applied)
 	}
 
-	// Check each record, and collect what the pairs must be.
-	var states []*regionmodel.State // the model's state for each region of the store
-	var undefined []region.Range    // the ranges whose keys may have any values
+	// Check each record and collect the expected pairs.
+	var states []*regionmodel.State // the model's state for each region on the store
+	var undefined []region.Range    // the ranges whose keys may have any value
 	for _, header := range installs {
 		undefined = append(undefined, header.Region.Range)
 	}
@@ -82,7 +82,7 @@ func (n *node) checkData() {
 	n.checkPairs(snap, states, undefined)
 }
 
-// readRecords reads the records of all regions, and returns their ids.
+// readRecords reads all region records and returns their ids.
 func (n *node) readRecords(snap engine.Snapshot) []uint64 {
 	ids, err := replica.RecordedRegions(snap)
 	n.Must("listing the records", err)
@@ -97,8 +97,8 @@ func (n *node) readRecords(snap engine.Snapshot) []uint64 {
 	return ids
 }
 
-// installing returns the header of the snapshot that the store has accepted for a region and has
-// yet to install. It returns nil if there is no such snapshot.
+// installing returns the header of the snapshot that the store has accepted for a region but not
+// yet installed, or nil if there is none.
 func (n *node) installing(id uint64) *snapshot.Header {
 	log := n.logs[id]
 	r := n.records[id]
@@ -108,7 +108,7 @@ func (n *node) installing(id uint64) *snapshot.Header {
 	header, err := snapshot.DecodeHeader(log.Install.Header)
 	n.Must("decoding the recorded snapshot", err)
 	if r.Tombstone && r.Peer.ID >= header.To.ID {
-		return nil // the snapshot was for a peer that has been destroyed since
+		return nil // the snapshot was for a peer that has since been destroyed
 	}
 	return &header
 }
@@ -129,8 +129,8 @@ func (n *node) acceptedSnapshots() (headers []*snapshot.Header) {
 	return headers
 }
 
-// checkNotOverwritten checks that no accepted snapshot overlaps the region in the state s, unless
-// that region was merged into the snapshot's region.
+// checkNotOverwritten checks that no accepted snapshot overlaps the region in state s, unless that
+// region was merged into the snapshot's region.
 func (n *node) checkNotOverwritten(s *regionmodel.State, installs []*snapshot.Header) {
 	for _, header := range installs {
 		if header.Region.Range.Overlaps(s.Range) && !slices.Contains(header.Region.Merged, s.ID) {
@@ -141,8 +141,8 @@ func (n *node) checkNotOverwritten(s *regionmodel.State, installs []*snapshot.He
 	}
 }
 
-// checkTombstone checks that the peer of a tombstone has left its region, and has left no applied
-// position behind.
+// checkTombstone checks that a tombstone's peer has left its region and that no applied position
+// remains.
 func (n *node) checkTombstone(id uint64) {
 	r := n.records[id]
 	n.check(!n.model.Region(id).HasMember(r.Peer), "3ba.12 3bb.9",
@@ -157,8 +157,8 @@ func (n *node) checkNotDestroyed(id uint64, p region.Peer) {
 	}
 }
 
-// checkRecord compares the record of a live peer with its earlier one and with the model. It
-// returns the state that the peer's pairs must have, or nil if they may be anything.
+// checkRecord compares a live peer's record with its previous record and with the model. It returns
+// the state that the peer's pairs must match, or nil if they may be anything.
 func (n *node) checkRecord(id uint64, old record) *regionmodel.State {
 	if n.installing(id) != nil {
 		return nil
@@ -170,10 +170,10 @@ func (n *node) checkRecord(id uint64, old record) *regionmodel.State {
 		n.failInvariant("apply-order", "2bb.9 2cc.11 5d.2", "region %d's applied position never decreases", id)
 	}
 	if !slices.Contains(s.Peers, r.Peer) && len(s.Merged) > len(r.Region.Merged) {
-		return nil // a removed peer applies no merge
+		return nil // a removed peer doesn't apply a merge
 	}
 	rules := "2cc.10 3ba.2 3bb.2 3bc.5 5d.2"
-	if s.IsRegion(&r.Region) && !s.HasConf(&r.ConfState) { // the keys are right, but not the roles
+	if s.IsRegion(&r.Region) && !s.HasConf(&r.ConfState) { // the keys are right, but the roles are not
 		rules = "2cc.10 3ba.2 3bb.9 3bc.5 5d.2"
 	}
 	n.require(n.model.Region(id).CheckRecord(r.applied, &r.Record), rules)
@@ -198,8 +198,8 @@ func (n *node) findOwners(states []*regionmodel.State, undefined []region.Range)
 	}
 }
 
-// checkPairs checks that the store has the pairs of these states, and no others. The keys in the
-// undefined ranges may be anything.
+// checkPairs checks that the store has exactly the pairs in these states. Keys in the undefined
+// ranges may have any value.
 func (n *node) checkPairs(snap engine.Snapshot, states []*regionmodel.State, undefined []region.Range) {
 	pairs, err := regionmodel.ReadPairs(snap, families[:]...)
 	n.Must("reading the pairs", err)
@@ -215,8 +215,8 @@ func (n *node) checkPairs(snap engine.Snapshot, states []*regionmodel.State, und
 	}
 }
 
-// requirePairs ends the case unless the pairs in the range of a state are those of that state. If
-// its entry is a write of another epoch, the check of that epoch is the likely mistake.
+// requirePairs fails the case unless the pairs in a state's range match that state. If the state's
+// entry is a write from another epoch, the mistake is probably in the epoch check.
 func (n *node) requirePairs(s *regionmodel.State, pairs regionmodel.Pairs, undefined []region.Range) {
 	violation := s.CheckPairs(pairs, undefined...)
 	rules := "2bb.9 2cc.4 3ba.9 3bb.2 3bc.5 5d.2"
@@ -238,7 +238,7 @@ func (n *node) stateAt(id, index uint64) *regionmodel.State {
 	return s
 }
 
-// hasApplied reports whether the data engine has an entry, or had it until the region left the
+// hasApplied reports whether the data engine has an entry or had it until the region left the
 // store.
 func (n *node) hasApplied(id, index uint64) bool {
 	return n.records[id].applied >= index || n.records[id].Tombstone
@@ -265,7 +265,7 @@ func (n *node) learn(h *regionmodel.History, applied uint64) {
 	}
 }
 
-// rulesOfEntry returns the rules that say when an entry of this kind may be proposed.
+// rulesOfEntry returns the rules that govern when this kind of entry may be proposed.
 func rulesOfEntry(e *raft.Entry) string {
 	if e.Type == raft.EntryConfChange {
 		return "3ba.1"
@@ -300,9 +300,9 @@ func (n *node) checkProposal(before, after *regionmodel.State) {
 	}
 }
 
-// checkWasRequested checks that a write which has taken effect belongs to a client's request.
+// checkWasRequested checks that a write that has taken effect came from a client request.
 func (n *node) checkWasRequested(c *command.Write, after *regionmodel.State) {
-	var w *write // the request, which its first known value identifies
+	var w *write // the request, identified by its first known value
 	for op := range c.Batch.Ops() {
 		w = cmp.Or(w, n.writes[string(op.Value)])
 	}
@@ -310,11 +310,11 @@ func (n *node) checkWasRequested(c *command.Write, after *regionmodel.State) {
 		n.fail("2bb.5", "every entry is a client write, but %s isn't", storetest.FormatEntry(&after.Entry))
 	}
 	if w.outcome.Applied != nil {
-		return // the event Repeat has put it into the log again
+		return // the Repeat event appended it to the log again
 	}
 	n.require(w.outcome.RecordEffect(w.Name, after), "2bb.4 2bb.6")
 
-	// A request with the term 0 or the zero epoch accepts any term or epoch.
+	// A request with term 0 accepts any term, and one with the zero epoch any epoch.
 	inTerm := w.term == 0 || w.term == after.Entry.Term
 	atEpoch := w.epoch == region.Epoch{} || w.epoch == c.Epoch
 	n.check(inTerm && atEpoch, "2bb.1", "%s is proposed only in the term and epoch it specifies", w.Name)

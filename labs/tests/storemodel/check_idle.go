@@ -1,5 +1,5 @@
-// Checks of a store that has no input left: it must have left nothing undone. A turn is one round
-// of the store's loop, and a view is the state of a peer that the store has published.
+// Checks for a store with no input left, which must have left nothing undone. A turn is one
+// iteration of the store's loop, and a view is a peer's state as published by the store.
 
 package storemodel
 
@@ -16,13 +16,13 @@ import (
 // applied its committed entries.
 func (n *node) checkIdle() {
 	// A Stream is a job that sends a region's snapshot to another store. Each one holds an engine
-	// snapshot of the data, and may hold an iterator.
+	// snapshot of the data and may hold an iterator.
 	streams := running[store.Stream](n)
 	otherOpen := n.Data.OpenIterators + n.LogEngine.OpenIterators + n.LogEngine.OpenSnapshots
 	n.checkInvariant("snapshots-closed", n.Data.OpenSnapshots == streams && otherOpen <= streams, "2cc.2",
 		"only streams keep an engine snapshot or an iterator open")
 	if running[store.Apply](n) > 0 || running[store.SyncLog](n) > 0 {
-		return // answers, files and entries may still wait for these jobs
+		return // answers, files and entries may still be waiting for these jobs
 	}
 	for _, r := range n.pending() {
 		if r.node == n {
@@ -35,7 +35,7 @@ func (n *node) checkIdle() {
 	}
 }
 
-// checkMayWait checks that the answer to a waiting request is not known yet.
+// checkMayWait checks that the answer to a pending request is not yet known.
 func (n *node) checkMayWait(r *request) {
 	v := n.Views[r.regionID]
 	r.waitsIn = cmp.Or(r.waitsIn, v.Term) // only the first check sets it
@@ -57,9 +57,9 @@ func (n *node) checkMayWait(r *request) {
 	}
 }
 
-// checkSnapshotFiles checks that the store discards the snapshot files that it doesn't install.
-// Such a file may stay until its peer's next turn, but not beyond the next tick. A hibernating peer
-// gets no turn from a tick, so the check doesn't apply with hibernation.
+// checkSnapshotFiles checks that the store discards snapshot files it doesn't install. Such a file
+// may remain until its peer's next turn, but not beyond the next tick. A tick doesn't give a
+// hibernating peer a turn, so the check is skipped if hibernation is on.
 func (n *node) checkSnapshotFiles() {
 	if n.Clock() > n.filesAt { // a tick has passed since the last check
 		n.oldFiles = n.files
@@ -76,8 +76,8 @@ func (n *node) checkSnapshotFiles() {
 	}
 }
 
-// checkAllApplied checks that a peer has applied its committed entries, and that its view shows
-// them. Only a CommitMerge may stay unapplied, because it waits for the source region of the merge.
+// checkAllApplied checks that a peer has applied its committed entries and that its view reflects
+// them. Only a CommitMerge may remain unapplied, because it waits for the merge's source region.
 func (n *node) checkAllApplied(id uint64) {
 	r, exists := n.records[id]
 	if !exists || r.Tombstone || n.logs[id].Install != nil {

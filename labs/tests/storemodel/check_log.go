@@ -1,5 +1,5 @@
-// Checks of messages and of the raft logs. A message can promise a term, a vote or entries. The
-// sender's log must hold these durably before the message leaves, and must keep them afterwards.
+// Checks on messages and raft logs. A message can promise a term, a vote or entries. These must be
+// durable in the sender's log before the message is sent, and the log must keep them afterwards.
 
 package storemodel
 
@@ -17,14 +17,14 @@ import (
 	"tinykv/raft"
 )
 
-// promise is what a peer has told others in its last term.
+// promise is what a peer has told others in its latest term.
 type promise struct {
 	regionmodel.Promise
 	peer  region.Peer
-	round uint64 // the newest heartbeat round that it has begun or confirmed
+	round uint64 // the latest heartbeat round it has started or confirmed
 }
 
-// checkMessage checks a message that is about to leave.
+// checkMessage checks a message that is about to be sent.
 func (n *node) checkMessage(m *replica.Message) {
 	if m.Kind != replica.KindRaft {
 		return
@@ -40,7 +40,7 @@ func (n *node) checkMessage(m *replica.Message) {
 		return // the message promises nothing
 	}
 
-	// A destroyed peer may still send what it has promised before its log was removed.
+	// A destroyed peer may still send what it promised before its log was removed.
 	log, hasLog := n.durableLogs[m.RegionID]
 	isDestroyed := m.From.ID <= n.gone[m.RegionID]
 	if hasLog || !isDestroyed {
@@ -52,20 +52,20 @@ func (n *node) checkMessage(m *replica.Message) {
 	n.recordPromise(m, made)
 	n.recordChangesSent(m)
 	n.checkLeaseEnded(h, m)
-	if m.Incarnation != 0 { // only a leader's last append before hibernation has it
+	if m.Incarnation != 0 { // set only in a leader's last append before hibernation
 		n.checkHibernation(h, m.Raft.Term)
 	}
 }
 
-// recordPromise adds the promise of a message to what its sender has promised before. A new peer or
-// a new term begins a new record.
+// recordPromise adds a message's promise to the sender's earlier promises. A new peer or a new term
+// starts a new record.
 func (n *node) recordPromise(m *replica.Message, made regionmodel.Promise) {
 	p := n.promised[m.RegionID]
 	if p.peer != m.From || p.Term < made.Term {
 		p = promise{Promise: made, peer: m.From}
 	}
 	if p.Term != made.Term {
-		return // the message is of an earlier term
+		return // the message is from an earlier term
 	}
 	p.Vote = max(p.Vote, made.Vote)
 	p.Acked = max(p.Acked, made.Acked)
@@ -93,13 +93,14 @@ func (n *node) recordChangesSent(m *replica.Message) {
 	}
 }
 
-// checkLeaseEnded checks that the sender of m has no lease if m may let another leader write to the
-// region's keys. The sender's view, which is its published state, shows the lease.
+// checkLeaseEnded checks that the sender of m holds no lease if m might allow another leader to
+// write to the region's keys. The lease appears in the sender's view (its published state).
 func (n *node) checkLeaseEnded(h *regionmodel.History, m *replica.Message) {
 	v := n.Views[m.RegionID]
-	// A TimeoutNow must end the lease only if the region has more than two voters. With two voters,
-	// the target can't win without this peer's vote. Also, a membership change in the same round of
-	// the store's loop may make this peer the only voter, and a single voter may keep a lease.
+	// A TimeoutNow has to end the lease only if the region has more than two voters. With two
+	// voters, the target can't win without this peer's vote. Also, a membership change in the same
+	// iteration of the store's loop may make this peer the only voter, and a sole voter may keep
+	// its lease.
 	transfers := m.Raft.Type == raft.MsgTimeoutNow && len(h.Last().Conf.Voters) > 2
 	mustEnd := transfers || m.Raft.Term > v.Term || n.mayLoseKeys(&v)
 	if mustEnd && v.LeaseUntil > n.Clock() {
@@ -114,8 +115,9 @@ func (n *node) mayLoseKeys(v *replica.View) bool {
 	return sent.Term == v.Term && sent.Index > v.Applied.Index
 }
 
-// checkHibernation checks a leader that sends its last append before it hibernates. The leader must
-// have no work left, and its followers must have its whole log, except a minority that is down.
+// checkHibernation checks a leader that is sending its last append before hibernating. The leader
+// must have no work left, and its followers, except for a minority that is down, must have its
+// entire log.
 func (n *node) checkHibernation(h *regionmodel.History, term uint64) {
 	applied := max(n.records[h.ID].applied, replica.InitialPosition.Index)
 	s := h.At(applied)
@@ -130,7 +132,7 @@ func (n *node) checkHibernation(h *regionmodel.History, term uint64) {
 	}
 }
 
-// readLogs reads the state of all logs, which must keep what the members have promised.
+// readLogs reads the state of all logs, which must preserve what the members have promised.
 func (n *node) readLogs() {
 	ids, err := n.Log.Regions()
 	n.Must("listing the logs", err)
@@ -150,7 +152,7 @@ func (n *node) readLogs() {
 	}
 }
 
-// checkLogWrite checks what a write has changed in the logs, and whether it had to be synced.
+// checkLogWrite checks what a write changed in the logs and whether it had to be synced.
 func (n *node) checkLogWrite(synced bool) {
 	before := n.logs
 	n.readLogs()
@@ -159,7 +161,7 @@ func (n *node) checkLogWrite(synced bool) {
 		old, log := before[id], n.logs[id]
 		mustSync = mustSync || needsSync(&old, &log)
 		maySync = maySync || n.allowsSync(&old, &log)
-		// The start of a log also moves when the log is created, and when it accepts a snapshot.
+		// The start of a log also moves when the log is created or accepts a snapshot.
 		existed := old.Last.Index > 0
 		isCompacted := log.Truncated != old.Truncated && existed && !acceptsSnapshot(&old, &log)
 		if isCompacted {
@@ -185,29 +187,29 @@ func (n *node) checkLogWrite(synced bool) {
 	}
 }
 
-// acceptsSnapshot reports whether a write has recorded a new snapshot in a log.
+// acceptsSnapshot reports whether a write recorded a new snapshot in a log.
 func acceptsSnapshot(old, log *raftlog.State) bool {
 	return log.Install != nil && (old.Install == nil || old.Install.File != log.Install.File)
 }
 
-// needsSync reports whether the change of a log must be synced.
+// needsSync reports whether a change to a log must be synced.
 func needsSync(old, log *raftlog.State) bool {
 	newTermOrVote := log.Hard.Term != old.Hard.Term || log.Hard.Vote != old.Hard.Vote
 	return newTermOrVote || log.Last != old.Last || acceptsSnapshot(old, log)
 }
 
-// allowsSync reports whether the change of a log may be synced although it promises nothing.
+// allowsSync reports whether a change to a log may be synced even though it promises nothing.
 func (n *node) allowsSync(old, log *raftlog.State) bool {
 	newOwner := log.Last.Index == 0 // the log of a peer that has no data yet
 	installed := old.Install != nil && log.Install == nil
-	// The store's given code, which the student doesn't write, syncs a commit index that may cover
-	// a membership change. After a restart, any entry may be a change, as far as the store can
-	// tell.
+	// The store's provided code, which the student doesn't write, syncs a commit index that may
+	// cover a membership change. After a restart, any entry could be such a change as far as the
+	// store can tell.
 	mayCommitChange := log.Hard.Commit > old.Hard.Commit && (n.starts > 1 || n.changesMembers)
 	return newOwner || installed || mayCommitChange
 }
 
-// checkCompaction checks a write that has moved the start of a region's log. The log may drop only
+// checkCompaction checks a write that moved the start of a region's log. The log may drop only
 // entries whose effects are durable in the data engine.
 func (n *node) checkCompaction(id uint64, from, to raftlog.Position) {
 	durable := n.durableRecords[id].applied
@@ -216,7 +218,7 @@ func (n *node) checkCompaction(id uint64, from, to raftlog.Position) {
 	n.check(n.stateAt(id, to.Index).Entry.Term == to.Term, "2cb.1", "the log knows the term of its last deleted entry")
 }
 
-// checkLogOnDisk compares what each log returns, from its cache and from its disk, with the
+// checkLogOnDisk compares what each log returns, both from its cache and from disk, with the
 // committed entries.
 func (n *node) checkLogOnDisk() {
 	for _, h := range n.model.All {

@@ -1,5 +1,5 @@
-// Checks of views, and of the reads that rely on them. A view is the copy of a peer's state that
-// the store publishes for code outside its loop.
+// Checks on views and the reads that rely on them. A view is the copy of a peer's state that the
+// store publishes for code outside its loop.
 
 package storemodel
 
@@ -13,13 +13,12 @@ import (
 	"tinykv/raft"
 )
 
-// destroyed reports whether a view is the last one of its peer: the view that says that the peer is
-// destroyed.
+// destroyed reports whether a view is its peer's last: the one that marks the peer as destroyed.
 func destroyed(v *replica.View) bool { return v.Removed && v.Term == 0 && v.Applied.Index == 0 }
 
-// checkUnchanged tests the method View.Unchanged on a new view and the view that it replaces. The
-// method must report true if and only if the epoch, the number of installations and the term are
-// the same, and the new view has a lease.
+// checkUnchanged tests View.Unchanged on a new view and the view it replaces. The method must
+// return true if and only if the epoch, the number of installations and the term are the same and
+// the new view has a lease.
 func (n *node) checkUnchanged(v *replica.View) {
 	old := n.Views[v.Region.ID]
 	if !n.has("2bc.11") || len(old.Region.Peers) == 0 || v.Removed {
@@ -30,7 +29,7 @@ func (n *node) checkUnchanged(v *replica.View) {
 	n.check(old.Unchanged(v) == same, "2bc.11", "Unchanged is %v from epoch %v and %d installations to epoch %v and %d",
 		same, old.Region.Epoch, old.Installs, v.Region.Epoch, v.Installs)
 
-	// A store rarely changes only one of these fields, so the test also does that itself.
+	// A store rarely changes just one of these fields, so the test also does so itself.
 	installed, splitAndMerged := *v, *v
 	installed.Installs++
 	splitAndMerged.Region.Epoch.Version += 2
@@ -63,10 +62,10 @@ func (n *node) checkView(v *replica.View) {
 	}
 }
 
-// checkLastView checks the view of a peer that is destroyed.
+// checkLastView checks the view of a destroyed peer.
 func (n *node) checkLastView(h *regionmodel.History, v *replica.View) {
 	if len(v.Region.Peers) == 0 && h.IsMerged() {
-		return // a peer of a merged region that never had data may be dropped without a tombstone
+		return // if its region was merged, a peer that never had data may be dropped without a tombstone
 	}
 	r := n.records[h.ID]
 	n.check(r.Tombstone && r.Peer == v.Peer, "3ba.9 3bc.7", "a tombstone for peer %v of region %d", v.Peer, h.ID)
@@ -74,7 +73,7 @@ func (n *node) checkLastView(h *regionmodel.History, v *replica.View) {
 }
 
 // checkMayHaveLease checks a view that has a lease. Its peer must be a leader that has applied an
-// entry of its own term, and that has sent no split or PrepareMerge which it has yet to apply.
+// entry from its own term and has applied every split or PrepareMerge it has sent.
 func (n *node) checkMayHaveLease(v *replica.View) {
 	id := v.Region.ID
 	serves := v.Leads() && v.Applied.Term == v.Term && !v.Installing && !v.Removed
@@ -90,7 +89,7 @@ func (n *node) checkViewShowsData(v *replica.View) {
 	n.checkInvariant("published-applied", applied, "2ba.5 2bc.10 5d.1",
 		"the view of region %d shows only entries that are in the data engine", id)
 
-	// The view of a member shows the region. The view of any other peer says that it was removed.
+	// A member's view shows the region. Any other peer's view says that the peer was removed.
 	correct := v.Removed
 	if slices.Contains(s.Peers, v.Peer) {
 		correct = s.IsRegion(&v.Region) && slices.Equal(s.Conf.Learners, v.Learners)
@@ -98,12 +97,12 @@ func (n *node) checkViewShowsData(v *replica.View) {
 	n.check(correct, "2bc.10 3ba.2 3bb.2", "the view shows %v, and whether the peer was removed", s)
 }
 
-// versions has one version for each key in world.keys. The version of a key is the number of writes
-// to that key that a state includes.
+// versions holds one version per key in world.keys. A key's version is the number of writes to it
+// that a state includes.
 type versions []int
 
-// recordVersions records in w.writesTo which keys a write has changed. b is the batch of the write,
-// and s is the state after it.
+// recordVersions records in w.writesTo which keys a write changed. b is the write's batch, and s is
+// the state after it.
 func (w *world) recordVersions(b *engine.Batch, s *regionmodel.State) {
 	for op := range b.Ops() {
 		from, to := w.keysIn(regionmodel.KeysOf(&op))
@@ -128,9 +127,9 @@ func (w *world) see(s *regionmodel.State) {
 	}
 }
 
-// checkRead checks a read of a range of keys, from the data engine as it is now. The argument seen
-// has the versions that clients had seen when the read began, and the read must find no older
-// version. The argument name describes the read in a failure.
+// checkRead checks a read of a key range from the data engine in its current state. seen holds the
+// versions that clients had seen when the read began, and the read must not find an older one. name
+// describes the read in failure messages.
 func (n *node) checkRead(name, rules string, within region.Range, seen versions) {
 	from, to := n.keysIn(within)
 	for k := from; k < to; k++ {
@@ -143,7 +142,7 @@ func (n *node) checkRead(name, rules string, within region.Range, seen versions)
 	}
 }
 
-// checkLeases simulates a read on every peer whose view has a valid lease, and checks that read.
+// checkLeases simulates and checks a read on every peer whose view has a valid lease.
 func (w *world) checkLeases() {
 	if w.cfg.Raft.ReadMode != raft.ReadLease {
 		return

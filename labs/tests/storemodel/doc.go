@@ -1,6 +1,5 @@
-// Package storemodel is the property-based test of the store's stages. It runs short random scripts
-// on a cluster of package storetest, and compares every effect with the model of package
-// regionmodel.
+// Package storemodel is the property-based test for the store's stages. It runs short random
+// scripts on a storetest cluster and compares every effect with the model in package regionmodel.
 //
 //	script.go, world.go        a case: draw the options, and run the events
 //	events_*.go                the events: requests, faults, and what comes late or again
@@ -10,14 +9,14 @@
 //
 // Invariants:
 //
-//  1. The model learns the committed entries from the logs of the stores. It computes their effect
-//     by itself.
-//  2. Every injected message, snapshot or entry is one that Raft permits the sender, however
-//     unlikely it is.
-//  3. A check names the rules of the handouts that demand it: "2ba.2" stands for INV-2ba.2. All
-//     checks run in all stages, except for checks that the slow version of an optimization fails.
-//  4. If package kv/sim makes the same check, a failure also has the name of that invariant.
+//  1. The model learns the committed entries from the stores' logs but computes their effect
+//     itself.
+//  2. Every injected message, snapshot or entry, however unlikely, is one that Raft allows the
+//     sender to produce.
+//  3. Each check names the handout rules that require it: "2ba.2" stands for INV-2ba.2. All checks
+//     run in all stages, except those that the slow version of an optimization would fail.
+//  4. If package kv/sim makes the same check, a failure also includes that invariant's name.
 //
-// The package doesn't check latencies or limits in bytes, which need a clock or megabytes of data.
-// Package kv/sim has the long runs.
+// The package doesn't check latencies or byte limits, which would need a clock or megabytes of
+// data. The long runs are in package kv/sim.
 package storemodel

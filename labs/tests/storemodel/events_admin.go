@@ -1,6 +1,6 @@
-// The events of operators: transfers, membership changes, splits and merges. In an event, "the
-// region" is w.region, and "a store" is usually w.victim (world.go). A turn is one round of a
-// store's loop.
+// Operator events: transfers, membership changes, splits and merges. In an event, "the region" is
+// w.region, and "a store" is usually w.victim (world.go). A turn is one iteration of a store's
+// loop.
 
 package storemodel
 
@@ -19,13 +19,13 @@ import (
 	"tinykv/raft"
 )
 
-// Transfer moves the region's leadership.
+// Transfer transfers the region's leadership.
 func Transfer(w *world) {
 	n := w.asked(w.region)
 	n.transfer(w.region, explain.Pick(w.c, w.region.Last().Peers...))
 }
 
-// transfer asks the store to move the leadership of the region h to a peer.
+// transfer asks the store to transfer leadership of region h to a peer.
 func (n *node) transfer(h *regionmodel.History, to region.Peer) {
 	rc := n.context(h)
 	q := question{name: fmt.Sprintf("transfer region %d to store %d", rc.RegionID, to.StoreID), context: rc}
@@ -34,14 +34,14 @@ func (n *node) transfer(h *regionmodel.History, to region.Peer) {
 	})
 }
 
-// newPeer returns a peer with an id above all earlier ones. The last decimal digit of the id is the
-// store's id, so that peerWithID can find the store.
+// newPeer returns a peer whose id is higher than all earlier ones. The id's last decimal digit is
+// the store id, so that peerWithID can find the store.
 func (w *world) newPeer(storeID uint64) region.Peer {
 	w.serial++
 	return region.Peer{ID: 10*w.serial + storeID, StoreID: storeID}
 }
 
-// peerWithID returns the peer with an id.
+// peerWithID returns the peer with the given id.
 func peerWithID(id uint64) region.Peer { return region.Peer{ID: id, StoreID: id % 10} }
 
 // ChangePeer adds, removes, promotes or demotes a peer. The change may be impossible.
@@ -59,7 +59,7 @@ func (w *world) changePeer(h *regionmodel.History) {
 	switch variant := w.c.IntN(10); {
 	case variant == 9: // the id may belong to a peer on another store
 		peer = region.Peer{ID: s.Peers[0].ID, StoreID: storeID}
-	case variant == 8: // the store may have a peer already
+	case variant == 8: // the store may already have a peer
 		peer = w.newPeer(storeID)
 	case !member:
 		peer = w.newPeer(storeID)
@@ -71,7 +71,7 @@ func (w *world) changePeer(h *regionmodel.History) {
 	n.changePeer(h, kind, peer)
 }
 
-// replaceVoter asks the store to move the vote of a voter to a learner.
+// replaceVoter asks the store to move a voter's vote to a learner.
 func (n *node) replaceVoter(h *regionmodel.History, voter, learner region.Peer) {
 	n.changesMembers = true
 	rc := n.context(h)
@@ -81,8 +81,8 @@ func (n *node) replaceVoter(h *regionmodel.History, voter, learner region.Peer) 
 	})
 }
 
-// changePeer asks the store for one change of a region's members, and registers the check of the
-// answer.
+// changePeer asks the store for a single membership change in a region and registers a check for
+// the answer.
 func (n *node) changePeer(h *regionmodel.History, kind raft.ConfChangeType, peer region.Peer) *request {
 	n.changesMembers = true
 	rc := n.context(h)
@@ -90,8 +90,8 @@ func (n *node) changePeer(h *regionmodel.History, kind raft.ConfChangeType, peer
 	if !n.mayChange(h, kind, peer) {
 		q.impossible = refuseWith("3ba.1", raft.ErrBadConfChange)
 	} else if peer != peerWithID(peer.ID) {
-		// The id belongs to a peer on another store. This store doesn't know that peer yet, and
-		// could accept the change. So use a new id.
+		// The id belongs to a peer on another store. This store doesn't know about that peer yet
+		// and might accept the change, so use a new id.
 		peer = n.newPeer(peer.StoreID)
 	}
 	q.name = fmt.Sprintf("%v peer %v of region %d", kind, peer, h.ID)
@@ -109,7 +109,7 @@ func (n *node) changePeer(h *regionmodel.History, kind raft.ConfChangeType, peer
 	return r
 }
 
-// mayChange reports whether a change is possible in the region as the store knows it.
+// mayChange reports whether a change is possible, given what the store knows about the region.
 func (n *node) mayChange(h *regionmodel.History, kind raft.ConfChangeType, peer region.Peer) bool {
 	peers := n.known(h).Peers
 	if peer.StoreID == n.ID {
@@ -128,8 +128,8 @@ func ReplacePeer(w *world) {
 	w.replacePeer(w.region, waits...)
 }
 
-// replacePeer is ReplacePeer for a given region. Afterwards some ticks pass: their number is drawn
-// from waits.
+// replacePeer is ReplacePeer for a given region. It then lets a number of ticks pass, drawn from
+// waits.
 func (w *world) replacePeer(h *regionmodel.History, waits ...int) {
 	n := w.leader(h)
 	if n == nil || n == w.victim {
@@ -147,8 +147,8 @@ func (w *world) replacePeer(h *regionmodel.History, waits ...int) {
 	w.tick(ticks)
 }
 
-// Drain removes the peers of all regions from a store, one after the other, so that their
-// destructions overlap.
+// Drain removes every region's peer from a store, one after another, so that the peers' destruction
+// overlaps in time.
 func Drain(w *world) {
 	if w.c.OneIn(2) {
 		Slow(w)
@@ -163,9 +163,9 @@ func Drain(w *world) {
 	Idle(w)
 }
 
-// Overtake lets a split overtake the first snapshot of a new peer. So the new regions reach the
-// peer's store before that store applies the split: they get peers without data, which may vote, be
-// replaced, or restart.
+// Overtake makes a split overtake a new peer's first snapshot. The new regions therefore reach the
+// peer's store before it applies the split, and they get peers without data, which may vote, be
+// replaced or restart.
 func Overtake(w *world) {
 	h := w.region
 	n := w.victim
@@ -173,7 +173,7 @@ func Overtake(w *world) {
 		return
 	}
 
-	// The store gets a new peer, but no snapshot for it.
+	// The store gets a new peer but no snapshot for it.
 	const waitTicks = 3 // after a peer is replaced
 	w.leader(h).put(h)
 	isolated := link{store: n.ID, delivery: storetest.Drop}
@@ -209,7 +209,7 @@ func Overtake(w *world) {
 		w.run(untilIdle)
 	}
 
-	// The snapshot from before the split arrives, and then the split itself.
+	// The snapshot from before the split arrives, followed by the split itself.
 	w.cut(isolated)
 	w.snapshot(h, beforeSplit)
 	w.run(untilIdle)
@@ -217,7 +217,7 @@ func Overtake(w *world) {
 	w.add("; then only 1 turn")
 	w.run(1) // the next turn applies the split
 
-	// The requests for votes in the new regions arrive again, just before that turn.
+	// The vote requests for the new regions arrive again just before that turn.
 	for _, m := range w.Sent {
 		forNewRegion := slices.Contains(w.model.All[oldRegions:], w.model.Region(m.RegionID))
 		if m.Raft.Type == raft.MsgVote && m.To.StoreID == n.ID && forNewRegion {
@@ -234,7 +234,7 @@ func Split(w *world) { w.split(w.region) }
 func (w *world) split(h *regionmodel.History) {
 	candidates := w.splitKeys(h)
 	if w.c.OneIn(8) || len(candidates) == 0 {
-		candidates = w.keys[1:] // they may be outside the region
+		candidates = w.keys[1:] // these may be outside the region
 	}
 	at := []string{explain.Pick(w.c, candidates...)}
 	second := explain.Pick(w.c, candidates...)
@@ -242,7 +242,7 @@ func (w *world) split(h *regionmodel.History) {
 		at = append(at, second)
 	}
 
-	// A case with many keys may split at 18 keys at once, as long as it has few regions.
+	// A case with many keys may split at 18 keys in one request, as long as it has few regions.
 	maySplitAtMany := w.size.keys > 0 && len(w.model.All) < 10
 	if maySplitAtMany && w.c.OneIn(2) {
 		at = candidates[max(0, len(candidates)-18):]
@@ -250,7 +250,7 @@ func (w *world) split(h *regionmodel.History) {
 	w.asked(h).split(h, at)
 }
 
-// split asks the store to split a region at some keys, and registers the check of the answer.
+// split asks the store to split a region at the given keys and registers a check for the answer.
 func (n *node) split(h *regionmodel.History, at []string) *request {
 	var regions []command.NewRegion
 	var impossible *refusal
@@ -284,7 +284,7 @@ func (n *node) split(h *regionmodel.History, at []string) *request {
 }
 
 // Merge merges the region (the source) into another region (the target). Other requests for the
-// source or the target may arrive in the same turn, and make the merge fail.
+// source or the target may arrive in the same turn and make the merge fail.
 func Merge(w *world) {
 	h, targets := w.drawSource()
 	if w.c.OneIn(8) || len(targets) == 0 {
@@ -294,7 +294,7 @@ func Merge(w *world) {
 	target := explain.Pick(w.c, targets...)
 	n.merge(h, target)
 
-	// Disturb the source, and then the target. The draws 0 and 1 do nothing.
+	// Disturb the source and then the target. Drawing 0 or 1 does nothing.
 	switch w.c.IntN(4) {
 	case 2:
 		n.put(h)
@@ -309,8 +309,8 @@ func Merge(w *world) {
 	}
 }
 
-// MissPrepareMerge begins a merge whose target the store w.victim leads. That store misses the
-// source's PrepareMerge, and so many entries behind it that a leader would compact its log.
+// MissPrepareMerge starts a merge whose target is led by the store w.victim. That store misses the
+// source's PrepareMerge and enough later entries that a leader would compact its log.
 func MissPrepareMerge(w *world) {
 	h, targets := w.drawSource()
 	if len(targets) == 0 {
@@ -329,8 +329,8 @@ func MissPrepareMerge(w *world) {
 	}
 }
 
-// drawSource draws the source of a merge. It also returns the regions into which the source can
-// merge: its left neighbour, or none.
+// drawSource draws the source of a merge. It also returns the regions the source can merge into:
+// its left neighbour, or none.
 func (w *world) drawSource() (source *regionmodel.History, targets []*regionmodel.History) {
 	source = w.region
 	if len(source.Last().Range.Start) == 0 { // the first region has no left neighbour, so draw again
@@ -342,7 +342,7 @@ func (w *world) drawSource() (source *regionmodel.History, targets []*regionmode
 	return source, targets
 }
 
-// merge asks the store to merge the region h into target, and registers the check of the answer.
+// merge asks the store to merge region h into target and registers a check for the answer.
 func (n *node) merge(h, target *regionmodel.History) {
 	rc := n.context(h)
 	q := question{name: fmt.Sprintf("merge region %d into %d", h.ID, target.ID), context: rc}

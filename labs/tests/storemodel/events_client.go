@@ -1,4 +1,4 @@
-// The events of clients: writes, reads and cancellations.
+// Client events: writes, reads and cancellations.
 
 package storemodel
 
@@ -16,8 +16,8 @@ import (
 	"tinykv/raft"
 )
 
-// write is a client's request to write. The first value in its batch is unique, so the checks can
-// find the request of a log entry (world.writes).
+// write is a client's write request. The first value in its batch is unique, so the checks can
+// match a log entry to its request (world.writes).
 type write struct {
 	*request
 	term    uint64       // the only term in which the write may be proposed; 0 allows any
@@ -25,8 +25,8 @@ type write struct {
 	outcome regionmodel.Outcome
 }
 
-// Write writes to the region, several times. A write may name another epoch, peer or term, or have
-// a key of another region.
+// Write writes to the region one or more times. A write may specify a different epoch, peer or
+// term, or contain a key from another region.
 func Write(w *world) {
 	h := w.region
 	n := w.asked(h)
@@ -37,7 +37,7 @@ func Write(w *world) {
 		note = ", at any epoch"
 	}
 
-	// Most writes name no term. The others name the current term, or the first election's term.
+	// Most writes specify no term. The rest specify the current term or that of the first election.
 	term := explain.Pick(w.c, 0, 0, 0, 0, n.View(rc.RegionID).Term, storetest.FirstTerm+1)
 	times := explain.Pick(w.c, 1, 1, 2, 4)
 	w.repeat(times, func() {
@@ -46,13 +46,13 @@ func Write(w *world) {
 	})
 }
 
-// put writes a new value into a region.
+// put writes a new value to a region.
 func (n *node) put(h *regionmodel.History) *request {
 	const anyTerm = 0
 	return n.write(n.context(h), anyTerm, n.batchFor(h))
 }
 
-// write requests to write a batch. Unless term is 0, the write is for that term only.
+// write asks the store to write a batch. Unless term is 0, the write is valid only in that term.
 func (n *node) write(rc store.RequestContext, term uint64, b *engine.Batch) *request {
 	w := &write{term: term, epoch: rc.Epoch}
 	q := question{name: fmt.Sprintf("write %.120s to region %d", storetest.FormatBatch(b), rc.RegionID), context: rc}
@@ -81,8 +81,8 @@ func (n *node) write(rc store.RequestContext, term uint64, b *engine.Batch) *req
 	return w.request
 }
 
-// checkAnswer checks the answer to a write. After a refusal, the write must never take effect.
-// After a success, the store that answers must have applied the write.
+// checkAnswer checks the answer to a write. If it is a refusal, the write must never take effect.
+// If it is a success, the answering store must have applied the write.
 func (w *write) checkAnswer(a *replica.Answer) {
 	n := w.node
 	if a.Err != nil {
@@ -103,7 +103,7 @@ func (w *write) checkAnswer(a *replica.Answer) {
 	n.see(s)
 }
 
-// Read reads the region, usually on its leader.
+// Read reads from the region, usually on its leader.
 func Read(w *world) {
 	n := w.asked(w.region)
 	rc, note := n.oddContext(w.region)
@@ -113,7 +113,7 @@ func Read(w *world) {
 	})
 }
 
-// ReplicaRead reads the region on any store.
+// ReplicaRead reads from the region on any store.
 func ReplicaRead(w *world) {
 	n := explain.Pick(w.c, w.victim, explain.Pick(w.c, w.nodes...))
 	rc, note := n.oddContext(w.region)
@@ -123,10 +123,10 @@ func ReplicaRead(w *world) {
 	})
 }
 
-// read reads a region, if the store leads it.
+// read reads from a region if the store is its leader.
 func (n *node) read(h *regionmodel.History) *request { return n.readWith(n.context(h), onLeaderOnly) }
 
-// The values of readWith's argument anyReplica.
+// Values for the anyReplica argument to readWith.
 const (
 	onLeaderOnly = false
 	onAnyReplica = true
@@ -150,7 +150,7 @@ func (n *node) readWith(rc store.RequestContext, anyReplica bool) *request {
 			return
 		}
 
-		// The read covers the keys that the region has at the epoch of the request.
+		// The read covers the keys in the region at the request's epoch.
 		i := slices.IndexFunc(h.States, func(s *regionmodel.State) bool { return s.Epoch == rc.Epoch })
 		n.check(i >= 0, "2bc.6 5c.5", "%s fails: the region never had epoch %v", r.Name, rc.Epoch)
 		n.checkRead(r.Name, "2bc.1 2cc.9 3bb.7 3bc.2 5c.4 5d.1", h.States[i].Range, seenAtArrival)
@@ -162,9 +162,9 @@ func (n *node) readWith(rc store.RequestContext, anyReplica bool) *request {
 	return r
 }
 
-// confirmedAfter reports whether another store has confirmed a later heartbeat round than
-// old.round. It always reports true for a region that has ever had a single voter, because such a
-// region may have needed no confirmation.
+// confirmedAfter reports whether another store has confirmed a heartbeat round later than
+// old.round. It always returns true for a region that has ever had a single voter, because such a
+// region may not have needed confirmation.
 func (n *node) confirmedAfter(h *regionmodel.History, old promise) bool {
 	for _, other := range n.nodes {
 		p := other.promised[h.ID]
@@ -176,9 +176,9 @@ func (n *node) confirmedAfter(h *regionmodel.History, old promise) bool {
 	return slices.ContainsFunc(h.States, func(s *regionmodel.State) bool { return len(s.Conf.Voters) == 1 })
 }
 
-// Cancel cancels the oldest or the newest request that has no answer. It may first send a new read
-// or write and run one turn, so that the messages of that request are under way. In that case it
-// may send another such request right after the cancellation.
+// Cancel cancels the oldest or newest unanswered request. It may first send a new read or write and
+// run one turn, so that the new request's messages are in flight. In that case, it may send another
+// such request right after the cancellation.
 func Cancel(w *world) {
 	ask := explain.Pick(w.c, nil, Read, Write)
 	asksAgain := false

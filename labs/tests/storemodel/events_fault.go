@@ -1,4 +1,4 @@
-// The events of time and of faults.
+// Time and fault events.
 
 package storemodel
 
@@ -20,20 +20,20 @@ func tick(w *world) {
 	w.tick(ticks)
 }
 
-// Idle lets so much time pass that regions hibernate, or removed peers are destroyed.
+// Idle lets enough time pass for regions to hibernate or for removed peers to be destroyed.
 func Idle(w *world) {
 	ticks := cmp.Or(2*w.cfg.HibernateTicks, 4*electionTicks+2)
 	w.sayf("%d ticks", ticks)
 	w.tick(ticks)
 }
 
-// cut loses or delays messages from and to one store.
+// cut drops or delays messages to and from one store.
 func cut(w *world) {
 	l := link{
 		store:    explain.Pick(w.c, w.victim, w.victim, w.asked(w.region)).ID,
 		delivery: explain.Pick(w.c, storetest.Drop, storetest.Hold),
 	}
-	switch w.c.IntN(4) { // with 0 or 1, the fault affects all messages of the store
+	switch w.c.IntN(4) { // on 0 or 1, the fault affects all the store's messages
 	case 2:
 		l.region = w.region.ID
 	case 3:
@@ -43,7 +43,7 @@ func cut(w *world) {
 	w.cut(l)
 }
 
-// cut makes l the only fault of the network.
+// cut makes l the only network fault.
 func (w *world) cut(l link) {
 	what := "all messages"
 	switch {
@@ -60,7 +60,7 @@ func (w *world) cut(l link) {
 	w.cuts = []link{l}
 }
 
-// heal ends all faults. A store that is down starts before the next step.
+// heal clears all faults. A store that is down restarts before the next step.
 func heal(w *world) {
 	w.sayf("the network and all stores recover")
 	w.cuts = nil
@@ -70,10 +70,10 @@ func heal(w *world) {
 	}
 }
 
-// late delivers an earlier message again. It draws the type first and then a message of that type,
-// so that a rare type is as likely as a frequent one.
+// late redelivers an earlier message. It draws a type first and then a message of that type, so
+// that rare types are as likely as common ones.
 func late(w *world) {
-	var byType [raft.MsgReadIndexResp + 1][]*replica.Message // each list has the newest first
+	var byType [raft.MsgReadIndexResp + 1][]*replica.Message // each list is ordered newest first
 	for i := len(w.Sent) - 1; i >= 0; i-- {
 		m := &w.Sent[i]
 		byType[m.Raft.Type] = append(byType[m.Raft.Type], m)
@@ -83,7 +83,7 @@ func late(w *world) {
 		return
 	}
 	list := explain.Pick(w.c, lists...)
-	maxAge := w.c.IntN(len(list)) // two draws prefer the newer messages
+	maxAge := w.c.IntN(len(list)) // drawing twice favours newer messages
 	w.deliverAgain(list[w.c.IntN(maxAge+1)])
 }
 
@@ -92,8 +92,8 @@ func (w *world) deliverAgain(m *replica.Message) {
 	w.Deliver(*m)
 }
 
-// FirstMessages delivers old messages to the store w.victim again: for each peer that the store has
-// ever had, the first message that can create that peer.
+// FirstMessages redelivers old messages to the store w.victim. For each peer the store has ever
+// had, it delivers the first message that can create that peer.
 func FirstMessages(w *world) {
 	var peers []uint64
 	for _, m := range w.Sent {
@@ -132,8 +132,8 @@ func crash(w *world) {
 	}
 }
 
-// Slow makes one kind of a store's background jobs wait, lets the waiting jobs take one step, or
-// stops the store's loop.
+// Slow stalls one kind of background job on a store, advances the waiting jobs by one step, or
+// pauses the store's loop.
 func Slow(w *world) {
 	n := explain.Pick(w.c, w.victim, w.victim, w.asked(w.region))
 	kinds := []string{"SyncData", "Install", "Install", "Stream"} // a repeated kind is more likely

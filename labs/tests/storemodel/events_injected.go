@@ -1,5 +1,5 @@
-// Events that give a store what no request can cause: snapshots, entries and reports that come late
-// or again. Raft permits each of them to its sender.
+// Events that inject what no request can cause: late or duplicate snapshots, entries and reports.
+// Raft allows the sender to send any of them.
 
 package storemodel
 
@@ -19,17 +19,16 @@ import (
 	"tinykv/raft"
 )
 
-// newestLeader returns the leader and the term of the region's last applied entry. The injected
-// messages name that leader as their sender. The result ok is false if that leader is unknown or is
-// on the store w.victim, which gets these messages, or if w.victim is down.
+// newestLeader returns the leader and term of the region's last applied entry. Injected messages
+// name that leader as their sender. ok is false if the leader is unknown or is on w.victim, the
+// store that receives these messages, or if w.victim is down.
 func (w *world) newestLeader(h *regionmodel.History) (leader region.Peer, term uint64, ok bool) {
 	term = h.Last().Entry.Term
 	leader, ok = h.Leader(term)
 	return leader, term, ok && leader.StoreID != w.victim.ID && w.victim.Running()
 }
 
-// Snapshot gives a store a snapshot that it hasn't asked for: of the region's newest state, or of
-// an earlier one.
+// Snapshot sends a store an unsolicited snapshot of the region's latest state or of an earlier one.
 func Snapshot(w *world) {
 	h := explain.Pick(w.c, w.region, explain.Pick(w.c, w.model.All...))
 	snapshots := 1 + min(20, w.size.requests) // more than one only in a large case
@@ -39,12 +38,11 @@ func Snapshot(w *world) {
 	})
 }
 
-// snapshot gives the store w.victim a snapshot of the state s, if that state has a peer on the
-// store.
+// snapshot sends w.victim a snapshot of state s, provided that s has a peer on that store.
 func (w *world) snapshot(h *regionmodel.History, s *regionmodel.State) {
 	from, term, ok := w.newestLeader(h)
 	to, member := s.PeerOn(w.victim.ID)
-	if !ok || !member || s.Merging != nil { // a region that is being merged sends no snapshot
+	if !ok || !member || s.Merging != nil { // a merging region doesn't send snapshots
 		return
 	}
 	w.sayf("store %d receives a snapshot at %d/%d of %v", to.StoreID, s.Entry.Index, s.Entry.Term, s)
@@ -67,7 +65,7 @@ func raftMessage(r *region.Region, from, to region.Peer, m raft.Message) replica
 	return replica.Message{RegionID: r.ID, From: from, To: to, Epoch: r.Epoch, Raft: m}
 }
 
-// appendAfter returns an append with the entries that follow a position.
+// appendAfter returns an append message with the entries that follow a position.
 func appendAfter(previous raftlog.Position, entries []raft.Entry, term, commit uint64) raft.Message {
 	return raft.Message{
 		Type:    raft.MsgApp,
@@ -79,14 +77,14 @@ func appendAfter(previous raftlog.Position, entries []raft.Entry, term, commit u
 	}
 }
 
-// CatchUp gives each peer of a store all committed entries in one append, even if one of the
-// entries removes that peer from its region.
+// CatchUp sends each peer on a store all committed entries in a single append, even if one of them
+// removes the peer from its region.
 func CatchUp(w *world) {
 	for _, h := range w.model.All {
 		v := w.victim.View(h.ID)
 		last := h.Last()
 		from, term, ok := w.newestLeader(h)
-		isBehind := v.Applied.Index != 0 && v.Applied.Index != last.Entry.Index // 0: the peer has no data
+		isBehind := v.Applied.Index != 0 && v.Applied.Index != last.Entry.Index // 0 means the peer has no data
 		if !ok || !isBehind {
 			continue
 		}
@@ -100,10 +98,10 @@ func CatchUp(w *world) {
 	}
 }
 
-// Repeat puts an applied command into the region's log again, where it is usually stale. No request
-// can do that. So Repeat writes the entry directly into the leader's log, restarts the leader, and
-// sends the entry to the followers in the leader's name. It is as if the leader had crashed right
-// after proposing the command.
+// Repeat appends an applied command to the region's log again, where it is usually stale. No
+// request can do that, so Repeat writes the entry directly to the leader's log, restarts the
+// leader, and sends the entry to the followers on the leader's behalf. It is as if the leader had
+// crashed right after proposing the command.
 func Repeat(w *world) {
 	h := w.region
 	candidates := w.drawRepeatable(h)
@@ -112,8 +110,8 @@ func Repeat(w *world) {
 		return
 	}
 	e := explain.Pick(w.c, candidates...)
-	// No leader appends a membership change before it has applied the previous one. A restart
-	// relies on that: it takes a second change in the log as proof that the first is committed.
+	// A leader never appends a membership change until it has applied the previous one. A restart
+	// relies on this: it treats a second change in the log as proof that the first is committed.
 	if e.Type == raft.EntryConfChange && n.hasUnappliedChange(h.ID) {
 		return
 	}
@@ -138,8 +136,8 @@ func Repeat(w *world) {
 	w.tick(2 * electionTicks)
 }
 
-// hasUnappliedChange reports whether a region's log has a membership change that the store has not
-// applied yet.
+// hasUnappliedChange reports whether a region's log contains a membership change that the store has
+// not yet applied.
 func (n *node) hasUnappliedChange(regionID uint64) bool {
 	applied := n.View(regionID).Applied.Index
 	return slices.ContainsFunc(n.Entries(regionID), func(e raft.Entry) bool {
@@ -147,8 +145,8 @@ func (n *node) hasUnappliedChange(regionID uint64) bool {
 	})
 }
 
-// drawRepeatable returns the entries of a region that have taken effect. It usually leaves out the
-// writes, which would outnumber the others.
+// drawRepeatable returns the region's entries that have taken effect. It usually omits writes,
+// which would outnumber the rest.
 func (w *world) drawRepeatable(h *regionmodel.History) []raft.Entry {
 	var all, admin []raft.Entry
 	for _, s := range h.States {
@@ -166,7 +164,7 @@ func (w *world) drawRepeatable(h *regionmodel.History) []raft.Entry {
 	return admin
 }
 
-// Report tells a store a state of the region, as the scheduler does. The state may be old.
+// Report sends a store one of the region's states, as the scheduler does. The state may be stale.
 func Report(w *world) {
 	s := explain.Pick(w.c, w.region.Last(), explain.Pick(w.c, w.region.States...))
 	w.sayf("the scheduler tells store %d: %v", w.victim.ID, s)

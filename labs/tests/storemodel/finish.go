@@ -1,4 +1,4 @@
-// The end of a case: after the faults, the stores must finish their work and serve again.
+// The end of a case: once the faults stop, the stores must finish their work and resume serving.
 
 package storemodel
 
@@ -14,15 +14,15 @@ import (
 	"tinykv/raft"
 )
 
-// progress has the ids of the handouts' rules which demand that the stores finish their work.
+// progress lists the ids of the handout rules that require the stores to finish their work.
 const progress = "2bb.7 2cb.4 2cc.3 3ba.12 3bc.9"
 
-// finish ends all faults. The stores must finish their work, and then serve requests without a
+// finish clears all faults. The stores must finish their work and then serve requests without a
 // tick.
 func (w *world) finish() {
 	w.ForgetSteps(0)
 	w.converge()
-	w.tickUntil("liveness", progress, w.refusesWrites) // writes to each region until none refuses, as in a transfer
+	w.tickUntil("liveness", progress, w.refusesWrites) // retries writes while any region refuses, as in a transfer
 	w.tickUntil("converge", progress, w.unfinished)    // until all stores have applied those writes
 
 	// Send requests that must succeed without a tick.
@@ -41,7 +41,7 @@ func (w *world) finish() {
 		n.checkLogOnDisk()
 	}
 
-	// Old messages must not bring a destroyed peer back.
+	// Old messages must not resurrect a destroyed peer.
 	w.ForgetSteps(0)
 	for _, n := range w.nodes {
 		w.victim = n
@@ -50,14 +50,13 @@ func (w *world) finish() {
 	w.run(untilIdle)
 }
 
-// converge ends all faults, and lets time pass until the stores have nothing left to do. Once in
-// each election timeout it plays the scheduler, whose reports help the stores to find their stale
-// peers.
+// converge clears all faults and advances time until the stores have nothing left to do. Once per
+// election timeout it acts as the scheduler, whose reports help the stores find their stale peers.
 func (w *world) converge() {
 	w.cuts = nil
 	for _, n := range w.nodes {
 		n.endFaults()
-		n.CrashAt(storetest.Crash{Effect: math.MaxInt}) // replaces a pending crash by one that never comes
+		n.CrashAt(storetest.Crash{Effect: math.MaxInt}) // replaces any pending crash with one that never happens
 		if !n.Running() {
 			n.start()
 		}
@@ -91,7 +90,7 @@ func (w *world) reportRegions() {
 	}
 }
 
-// holders returns the regions that have keys of a range, in the order of their keys.
+// holders returns the regions that overlap a range, in key order.
 func (w *world) holders(keys region.Range) (regions []region.Region) {
 	for _, h := range w.model.Live {
 		if h.Last().Range.Overlaps(keys) {
@@ -121,8 +120,8 @@ func (w *world) unfinished() (*node, string) {
 	return nil, ""
 }
 
-// unfinishedIn returns what the store still has to do for a region, or "". leader is the store that
-// leads the region.
+// unfinishedIn returns what the store still has to do for a region, or "" if nothing. leader is the
+// store that leads the region.
 func (n *node) unfinishedIn(h *regionmodel.History, leader *node) string {
 	s := h.Last()
 	log := n.logs[h.ID]
@@ -151,7 +150,7 @@ func (n *node) unfinishedIn(h *regionmodel.History, leader *node) string {
 	return ""
 }
 
-// refusesWrites writes to each region, and returns the first store that refuses. It is a goal for
+// refusesWrites writes to each region and returns the first store that refuses. It is a goal for
 // tickUntil.
 func (w *world) refusesWrites() (*node, string) {
 	for _, h := range w.live() {
@@ -166,13 +165,13 @@ func (w *world) refusesWrites() (*node, string) {
 	return nil, ""
 }
 
-// probeRegion gives a region one request of each kind that the stage is about.
+// probeRegion sends a region one request of each kind that the stage covers.
 func (w *world) probeRegion(h *regionmodel.History) {
 	n := w.leader(h)
 	s := h.Last()
 	w.succeeds("2bc.3", n.read(h))
 
-	// Choose a peer on another store than the leader's, if the region has one.
+	// Choose a peer that isn't on the leader's store, if the region has one.
 	other := s.Peers[0]
 	if other.StoreID == n.ID {
 		other = s.Peers[len(s.Peers)-1]
@@ -182,8 +181,8 @@ func (w *world) probeRegion(h *regionmodel.History) {
 		w.probe(follower.readWith(follower.context(h), onAnyReplica))
 	}
 	if w.has("3ba.4") && other.StoreID != n.ID {
-		// This change gives the peer the role that it already has. But applying it makes the store
-		// record the configuration that Raft really has, which the checks compare with the model.
+		// This change gives the peer the role it already has. But applying it makes the store
+		// record Raft's actual configuration, which the checks compare with the model.
 		role := raft.ConfChangeAddLearner
 		if slices.Contains(s.Conf.Voters, other.ID) {
 			role = raft.ConfChangeAddNode
@@ -197,9 +196,9 @@ func (w *world) probeRegion(h *regionmodel.History) {
 	}
 }
 
-// probe runs the stores until they are idle, and checks that the request r has its answer. There
-// are no faults, so the request must need no tick. A request that succeeds is left out of the
-// steps that a failure prints.
+// probe runs the stores until they are idle and checks that r has been answered. There are no
+// faults, so the request must not need a tick. A successful request is omitted from the steps
+// printed on failure.
 func (w *world) probe(r *request) *request {
 	w.run(untilIdle)
 	r.node.check(r.Answered(), "2ba.6 2bb.5 2bc.3 5c.1 5d.3 5e.5", "an answer to %s without a tick", r.Name)
@@ -209,7 +208,7 @@ func (w *world) probe(r *request) *request {
 	return r
 }
 
-// succeeds is like probe, but the answer must be a success.
+// succeeds is like probe, but the request must also succeed.
 func (w *world) succeeds(rules string, r *request) {
 	r.node.check(w.probe(r).OK(), rules, "success, but %v", r.Request)
 }

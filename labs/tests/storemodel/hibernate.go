@@ -1,5 +1,5 @@
 // The end of a case whose regions hibernate. A hibernating region sends no messages. Instead, the
-// store of its leader sends heartbeats to the stores of its followers, and these stores respond.
+// leader's store sends heartbeats to the followers' stores, which respond.
 
 package storemodel
 
@@ -16,12 +16,12 @@ import (
 	"tinykv/raft"
 )
 
-// storeHeartbeatTicks is the time between two heartbeats of a store: twice Raft's default.
+// storeHeartbeatTicks is the interval between store heartbeats: twice Raft's default.
 const storeHeartbeatTicks = 2
 
-// checkHibernating lets the regions hibernate, and then disturbs them in one of two ways. It cuts
-// the followers off from their leaders. Or it keeps one region busy, and then crashes the store of
-// that region's leader.
+// checkHibernating lets the regions hibernate and then disturbs them in one of two ways. Either it
+// cuts the followers off from their leaders, or it keeps one region busy and then crashes the store
+// that leads it.
 func (w *world) checkHibernating() {
 	if !w.awaitHibernation() {
 		return
@@ -36,33 +36,33 @@ func (w *world) checkHibernating() {
 	w.crashHibernating(n)
 }
 
-// recordResponse notes the arrival of m, if it shows that its sender hears this store.
+// recordResponse records the arrival of m if m shows that its sender can hear this store.
 func (n *node) recordResponse(m *replica.Message) {
 	if m.IsResponse() {
 		n.responses[m.From.StoreID] = n.Clock()
 	}
 }
 
-// mayBeDown reports whether another store may have been silent for long enough to count as down.
-// The tick of its last response can count too.
+// mayBeDown reports whether another store may have been silent long enough to be considered down.
+// The tick in which it last responded may count too.
 func (n *node) mayBeDown(storeID uint64) bool {
 	const limit = time.Duration(replica.DownElections*electionTicks-1) * storetest.TickInterval
 	return storeID != n.ID && n.Clock()-n.handledResponses[storeID] >= limit
 }
 
-// mayHibernateWithout reports whether a member's store may be down, and the region can do without
-// that member.
+// mayHibernateWithout reports whether a member's store may be down and the region doesn't need that
+// member.
 func (n *node) mayHibernateWithout(s *regionmodel.State, member region.Peer) bool {
 	isNeeded := len(s.Conf.Voters) <= 2 && slices.Contains(s.Conf.Voters, member.ID)
 	return n.mayBeDown(member.StoreID) && !isNeeded
 }
 
-// storePair is the sender and the receiver of a heartbeat of stores.
+// storePair is the sender and receiver of a store heartbeat.
 type storePair struct{ from, to uint64 }
 
-// listen lets a tick pass, and looks at the messages of that tick. The first result is the id of a
-// region that has sent a message, or 0 if there is none. The argument is the id of a region to
-// ignore, or 0. The second result lists the heartbeats of stores.
+// listen advances time by one tick and inspects the messages sent during it. except is the id of a
+// region to ignore, or 0. The first result is the id of a region that sent a message, or 0 if none
+// did. The second lists the store heartbeats.
 func (w *world) listen(except uint64) (talking uint64, heartbeats []storePair) {
 	sentBefore := len(w.Sent)
 	w.tick(1)
@@ -76,9 +76,9 @@ func (w *world) listen(except uint64) (talking uint64, heartbeats []storePair) {
 	return talking, heartbeats
 }
 
-// awaitHibernation lets time pass until all regions are silent, and then returns true. It gives up
-// after ten election timeouts. That is a failure, unless no region has ever tried to hibernate, as
-// in a store that lacks this optimization. Then the result is false.
+// awaitHibernation advances time until all regions are silent and then returns true. It gives up
+// after ten election timeouts. That is a failure unless no region has ever tried to hibernate, as
+// in a store without this optimization, in which case it returns false.
 func (w *world) awaitHibernation() bool {
 	w.sayf("time passes until all regions hibernate")
 	silentTicks := 0
@@ -89,7 +89,7 @@ func (w *world) awaitHibernation() bool {
 			silentTicks = 0
 		}
 		if ticks > 10*electionTicks {
-			// Only the messages of hibernation have an Incarnation.
+			// Only hibernation messages carry an Incarnation.
 			everHibernated := slices.ContainsFunc(w.Sent, func(m replica.Message) bool { return m.Incarnation != 0 })
 			w.victim.check(!everHibernated, "5e.1", "region %d hibernates", talking)
 			return false
@@ -98,8 +98,8 @@ func (w *world) awaitHibernation() bool {
 	return true
 }
 
-// keepBusy reads one region on its leader. The other regions must stay silent, and their stores
-// must send heartbeats for them.
+// keepBusy keeps reading from one region's leader. The other regions must stay silent, and their
+// stores must send heartbeats for them.
 func (w *world) keepBusy(leader *node, busy *regionmodel.History) {
 	w.sayf("region %d gets a read before each tick", busy.ID)
 	for range electionTicks/storeHeartbeatTicks + 1 {
@@ -130,7 +130,7 @@ func (n *node) checkHeartbeats(h *regionmodel.History, heartbeats []storePair) {
 	}
 }
 
-// crashHibernating crashes a store. Its regions must elect other leaders.
+// crashHibernating crashes a store. Its regions must elect new leaders.
 func (w *world) crashHibernating(n *node) {
 	w.sayf("store %d crashes and stays down", n.ID)
 	n.Crash(storetest.KeepAll)
@@ -152,10 +152,10 @@ type follower struct {
 	heard  int // the tick of its leader's last sign of life
 }
 
-// silenceLeaders cuts the followers of hibernating regions off from their leaders, and wakes
-// some of these followers. Each voter must campaign at most two election timeouts after its
-// leader's last sign of life. A heartbeat of the leader's store counts as a sign of life, but only
-// while the follower hibernates.
+// silenceLeaders cuts the followers in hibernating regions off from their leaders and wakes some of
+// those followers. Each voter must campaign within two election timeouts of its leader's last sign
+// of life. A heartbeat from the leader's store counts as a sign of life, but only while the
+// follower is hibernating.
 func (w *world) silenceLeaders() {
 	const ticks = 3 * electionTicks
 	heard := 0 // the tick of the last sign of life for a follower that is not woken
@@ -174,7 +174,7 @@ func (w *world) silenceLeaders() {
 		if now < electionTicks && w.c.OneIn(2) {
 			w.disturb(disturbed.region, disturbed.peer)
 			w.add(", after " + count(now, "tick"))
-			disturbed.heard = min(disturbed.heard, now) // awake, it ignores the heartbeats of stores
+			disturbed.heard = min(disturbed.heard, now) // once awake, it ignores store heartbeats
 			w.run(untilIdle)
 		}
 		w.tick(1)
@@ -196,7 +196,7 @@ func onlyStoreHeartbeats(m *replica.Message) storetest.Delivery {
 	return storetest.Drop
 }
 
-// followers returns all voters that don't lead, and sets the field heard of each to the argument.
+// followers returns all voters that aren't leaders, with their heard field set to heard.
 func (w *world) followers(heard int) (list []*follower) {
 	for _, h := range w.live() {
 		for _, p := range h.Last().Peers {
@@ -208,18 +208,18 @@ func (w *world) followers(heard int) (list []*follower) {
 	return list
 }
 
-// campaigns reports whether one of the messages is the follower's request for a pre-vote.
+// campaigns reports whether sent contains a pre-vote request from the follower.
 func (f *follower) campaigns(sent []replica.Message) bool {
 	return slices.ContainsFunc(sent, func(m replica.Message) bool {
 		return m.From == f.peer && m.Raft.Type == raft.MsgPreVote
 	})
 }
 
-// disturb wakes a follower with a request or a message that is no sign of life of its leader.
+// disturb wakes a follower with a request or message that is not a sign of life from its leader.
 func (w *world) disturb(h *regionmodel.History, to region.Peer) {
 	n := w.nodeOf(to)
 	s := h.Last()
-	const noMessage raft.MessageType = 0 // a client's read wakes the follower
+	const noMessage raft.MessageType = 0 // a client read wakes the follower
 	kind := explain.Pick(w.c, noMessage, raft.MsgPreVote, raft.MsgPreVoteResp, raft.MsgAppResp, raft.MsgHeartbeatResp)
 	if kind == noMessage {
 		n.read(h)

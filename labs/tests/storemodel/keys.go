@@ -1,4 +1,4 @@
-// The keys of a case, and the batches that write them.
+// The keys used in a case, and the batches that write them.
 
 package storemodel
 
@@ -14,14 +14,14 @@ import (
 )
 
 var (
-	// fewKeys are the keys of all writes and splits in a small case.
+	// fewKeys are the keys used by all writes and splits in a small case.
 	fewKeys = []string{"a", "a0", "b", "b0", "c", "d", "e"}
-	// families are the first and the last column family of clients.
+	// families are the first and last client column families.
 	families = [...]engine.CF{engine.Default, engine.ClientCFs[len(engine.ClientCFs)-1]}
 )
 
-// allKeys returns the sorted keys of the case. They include the start key of each region after the
-// first, so that each region has at least one key.
+// allKeys returns the case's keys in sorted order. They include the start key of every region but
+// the first, so that each region has at least one key.
 func (w *world) allKeys() []string {
 	all := slices.Clone(fewKeys)
 	for i := range w.size.keys {
@@ -44,7 +44,7 @@ func (w *world) keysIn(keys region.Range) (from, to int) {
 	return from, max(from, to)
 }
 
-// ownKeys returns the keys that a region has now.
+// ownKeys returns the keys that a region currently owns.
 func (w *world) ownKeys(h *regionmodel.History) []string {
 	from, to := w.keysIn(h.Last().Range)
 	return w.keys[from:to]
@@ -53,16 +53,15 @@ func (w *world) ownKeys(h *regionmodel.History) []string {
 // splitKeys returns the keys at which a region can be split: all its keys but the first.
 func (w *world) splitKeys(h *regionmodel.History) []string { return w.ownKeys(h)[1:] }
 
-// batchFor returns a batch that puts a new value into the region's last key.
+// batchFor returns a batch that writes a new value to the region's last key.
 func (w *world) batchFor(h *regionmodel.History) *engine.Batch {
 	w.serial++
 	own := w.ownKeys(h)
 	return storetest.PutBatch(own[len(own)-1], fmt.Sprint(w.serial))
 }
 
-// drawBatch returns a batch that puts a new value into one of the given keys, which belong to the
-// region h. In half of the cases the batch has one more operation, which may touch keys of other
-// regions.
+// drawBatch returns a batch that writes a new value to one of the given keys, which belong to
+// region h. Half the time, the batch has one more operation, which may touch keys in other regions.
 func (w *world) drawBatch(h *regionmodel.History, own []string) *engine.Batch {
 	w.serial++
 	value := fmt.Sprint(w.serial)
@@ -79,9 +78,9 @@ func (w *world) drawBatch(h *regionmodel.History, own []string) *engine.Batch {
 		b.Put(families[1], key, nil)
 	case 7:
 		b.Delete(cf, key)
-	case 8: // up to the end of the region, or of all keys
+	case 8: // to the end of the region or the key space
 		b.DeleteRange(cf, key, explain.Pick(w.c, h.Last().Range.End, nil))
-	case 9: // a key of any region
+	case 9: // a key in any region
 		b.Delete(cf, []byte(explain.Pick(w.c, w.keys...)))
 	}
 	return b

@@ -1,4 +1,4 @@
-// Large cases: their sizes, and the events that only they have. A turn is one round of a store's
+// Large cases: their sizes and the events specific to them. A turn is one iteration of a store's
 // loop.
 
 package storemodel
@@ -14,22 +14,21 @@ import (
 	"tinykv/raft"
 )
 
-// size says what is large in a case. It is zero in a small one.
+// size specifies what is large about a case. It is zero in a small case.
 type size struct {
 	requests int // how many requests arrive between two turns
-	turns    int // how many turns follow each other, each with one request
-	keys     int // how many more keys the first region has
-	regions  int // how many regions there are at the start
-	stores   int // the number of stores, or 0 to draw it; with one store, no message starts a turn
-	steps    int // the length of the script, if it must be shorter than largeSteps
+	turns    int // number of consecutive turns, each with one request
+	keys     int // number of extra keys in the first region
+	regions  int // initial number of regions
+	stores   int // number of stores, or 0 to draw it; with one store, messages never trigger a turn
+	steps    int // script length, if it must be shorter than largeSteps
 }
 
-// largeSteps is the length of a large script, whose steps do much more than small steps.
+// largeSteps is the length of a large script, whose steps do much more work than a small one's.
 const largeSteps = 14
 
-// sizes are the sizes that successive large cases get, in turn. The expensive sizes are rare.
-// Numbers such as 70, 270 and 1100 just exceed the powers of two that code might have as a built-in
-// limit.
+// sizes are the sizes that successive large cases cycle through. Expensive sizes are rare. Numbers
+// such as 70, 270 and 1100 just exceed the powers of two that code might use as hard-coded limits.
 var sizes = []size{
 	{requests: 270},
 	{regions: 20, steps: 10},
@@ -48,8 +47,8 @@ var sizes = []size{
 	{regions: 70, stores: 1, steps: 4},
 }
 
-// fill writes all keys of the first region. Then it adds a learner on the empty store, so that this
-// store receives all these keys in a snapshot.
+// fill writes every key in the first region. It then adds a learner on the empty store, so that the
+// store receives all those keys in a snapshot.
 func (w *world) fill() {
 	h := w.model.Region(1)
 	b := new(engine.Batch)
@@ -62,16 +61,16 @@ func (w *world) fill() {
 	n.write(n.context(h), anyTerm, b)
 	w.run(untilIdle)
 
-	w.ChunkBytes = 0 // a snapshot's chunks have the default size
+	w.ChunkBytes = 0 // use the default snapshot chunk size
 	emptyStore := uint64(len(w.nodes))
 	n.changePeer(h, raft.ConfChangeAddLearner, w.newPeer(emptyStore))
 	w.add("; 3 ticks")
 	w.tick(3)
 }
 
-// withLargeEvents returns the events of a large case. It adds so many copies of one event that they
-// are half of the result. That event is the function everywhere if the case has many regions, and
-// otherwise the function backlog.
+// withLargeEvents returns the events for a large case. It adds enough copies of one event to make
+// up half of the result. That event is the everywhere function if the case has many regions, and
+// the backlog function otherwise.
 func (w *world) withLargeEvents(events []Event) []Event {
 	own := Event(backlog)
 	if w.size.regions > 0 {
@@ -97,10 +96,10 @@ func (w *world) repeat(n int, request func()) {
 	})
 }
 
-// summarize runs n similar steps. The story, which a failure prints, has only the first ones.
+// summarize runs n similar steps. Only the first few appear in the story printed on failure.
 func (w *world) summarize(n int, step func(i int)) {
 	const shown = 4
-	end := 0 // the length of the story after the shown steps
+	end := 0 // story length after the steps that are shown
 	for i := range n {
 		step(i)
 		if i == shown-1 {
@@ -111,8 +110,8 @@ func (w *world) summarize(n int, step func(i int)) {
 	}
 }
 
-// backlog lets requests pile up behind a fault, and then ends the fault. There are few large cases,
-// so independent events would seldom combine a burst of requests with a fault.
+// backlog lets requests pile up behind a fault and then clears the fault. Large cases are rare, so
+// independent events would seldom combine a burst of requests with a fault.
 func backlog(w *world) {
 	heal(w)
 	w.focus()
@@ -152,7 +151,7 @@ func backlog(w *world) {
 	w.tick(1)
 }
 
-// blockProgress causes a fault that makes requests wait.
+// blockProgress injects a fault that makes requests wait.
 func (w *world) blockProgress(leader *node) {
 	switch fault := w.c.IntN(6); {
 	case w.cfg.AsyncApply && w.c.OneIn(2):
@@ -170,7 +169,7 @@ func (w *world) blockProgress(leader *node) {
 	}
 }
 
-// everywhere draws one event, and runs it for each region. The stores get no turn in between.
+// everywhere draws one event and runs it for each region. The stores take no turns in between.
 func everywhere(w *world) {
 	remove := func(w *world) {
 		if peer, member := w.region.Last().PeerOn(w.victim.ID); member {
@@ -185,15 +184,15 @@ func everywhere(w *world) {
 	})
 }
 
-// serveAll gives all regions a burst of writes, and then a burst of reads. In a
-// cluster without faults, all of them must succeed without a tick.
+// serveAll sends all regions a burst of writes and then a burst of reads. In a fault-free cluster,
+// they must all succeed without a tick.
 func (w *world) serveAll() {
 	w.serveMany((*node).put)
 	w.serveMany((*node).read)
 }
 
-// serveMany sends requests to the leaders of all regions, and checks that all succeed without a
-// tick. The function ask sends one request.
+// serveMany sends requests to every region's leader and checks that they all succeed without a
+// tick. ask sends one request.
 func (w *world) serveMany(ask func(*node, *regionmodel.History) *request) {
 	live := w.live()
 	perRegion := 1
@@ -205,7 +204,8 @@ func (w *world) serveMany(ask func(*node, *regionmodel.History) *request) {
 		h := live[i%len(live)]
 		n := w.leader(h)
 		requests = append(requests, ask(n, h))
-		// Only the store that was asked takes a turn, so its followers don't respond yet.
+		// Only the store that received the request takes a turn, so its followers don't respond
+		// yet.
 		if w.size.turns > 0 {
 			if hasEffects := n.Turn(); hasEffects {
 				n.FinishTurn()

@@ -1,6 +1,6 @@
-// A node is a store and what the test knows about it. An effect is something that the store's loop
-// asks for, such as a write or a message. The cluster calls node.before and node.after around each
-// effect, and these methods call the checks in check_*.go.
+// A node is a store plus what the test knows about it. An effect is an action that the store's loop
+// requests, such as a write or a message. The cluster calls node.before and node.after around each
+// effect, and they run the checks in check_*.go.
 
 package storemodel
 
@@ -20,34 +20,34 @@ import (
 	"tinykv/kv/sim/simstore"
 )
 
-// node is a store, and what the test knows about it. All maps are by region.
+// node is a store plus what the test knows about it. All maps are keyed by region.
 type node struct {
 	*world
 	*storetest.Store
 
-	starts int      // how often the store has started
-	down   bool     // the store has crashed, and must not restart yet
+	starts int      // how many times the store has started
+	down   bool     // the store has crashed and must not restart yet
 	paused bool     // the store's loop takes no turns
-	slow   []string // the kinds of jobs that wait
-	idle   bool     // the store has handled all its input, so its views show its current state
+	slow   []string // the kinds of jobs that are stalled
+	idle   bool     // the store has handled all its input, so its views are up to date
 
-	// What the disks hold now, what they hold durably, and what the running sync will make durable.
-	// A write replaces these maps and never changes them.
+	// What the disks hold now, what they hold durably, and what the sync in progress will make
+	// durable. A write replaces these maps and never modifies them.
 	logs, durableLogs, syncingLogs          map[uint64]raftlog.State
 	records, durableRecords, syncingRecords map[uint64]record
 
-	owners []*regionmodel.State // by position in world.keys: the state of the region that holds the key, or nil
+	owners []*regionmodel.State // indexed like world.keys: the state of the region holding the key, or nil
 
-	files    []string // the snapshot files that no job installs, at the time filesAt
-	oldFiles []string // the same, at the tick before
+	files    []string // the snapshot files that no job is installing, as of filesAt
+	oldFiles []string // the same, one tick earlier
 	filesAt  time.Duration
 
 	promised map[uint64]promise          // what the store's peer has promised in its messages
-	sent     map[uint64]raftlog.Position // the last split or PrepareMerge that the store has sent
+	sent     map[uint64]raftlog.Position // the last split or PrepareMerge the store sent
 	gone     map[uint64]uint64           // peers up to this id are destroyed
 
-	// By store id, the time of the last response that has arrived, and of the last one that this
-	// store has certainly handled.
+	// When the last response arrived, and when the last one that this store has definitely handled
+	// arrived. Both are keyed by store id.
 	responses, handledResponses map[uint64]time.Duration
 }
 
@@ -61,7 +61,7 @@ func newNode(w *world, s *storetest.Store) *node {
 	return &node{world: w, Store: s, promised: map[uint64]promise{}, sent: map[uint64]raftlog.Position{}}
 }
 
-// nodeOf returns the store of a peer.
+// nodeOf returns the store that hosts a peer.
 func (w *world) nodeOf(p region.Peer) *node { return w.nodes[p.StoreID-1] }
 
 func (n *node) start() {
@@ -95,16 +95,16 @@ func (n *node) checkStart() {
 	}
 }
 
-// endFaults lets the store's loop and jobs run again, and allows it to start.
+// endFaults resumes the store's loop and jobs and allows the store to start.
 func (n *node) endFaults() {
 	n.slow = nil
 	n.paused = false
 	n.down = false
-	n.idle = false // what a fault has held back may change the views
+	n.idle = false // work held back by a fault may change the views
 }
 
-// stepJobs lets each background job take a step, except for the jobs of the given kinds. It reports
-// whether any job has taken a step.
+// stepJobs advances each background job by one step, except for jobs of the given kinds. It reports
+// whether any job took a step.
 func (n *node) stepJobs(except []string) (busy bool) {
 	for _, j := range slices.Clone(n.Jobs) {
 		if except != nil && slices.Contains(except, simstore.Name(j.Effect)) {
@@ -117,8 +117,8 @@ func (n *node) stepJobs(except []string) (busy bool) {
 	return busy
 }
 
-// afterStep checks the disks after the step of a job. A sync counts only for what was written
-// before it began.
+// afterStep checks the disks after a job takes a step. A sync covers only what was written before
+// it began.
 func (n *node) afterStep(job store.Effect, ended bool) {
 	switch job.(type) {
 	case store.SyncLog:
@@ -140,7 +140,7 @@ func (n *node) afterStep(job store.Effect, ended bool) {
 	}
 }
 
-// running returns the number of a store's jobs of kind E.
+// running returns the number of jobs of kind E on a store.
 func running[E store.Effect](n *node) (count int) {
 	for _, j := range n.Jobs {
 		if simstore.Is[E](j.Effect) {
@@ -150,7 +150,7 @@ func running[E store.Effect](n *node) (count int) {
 	return count
 }
 
-// installations returns the effects of the installations that are running.
+// installations returns the effects for the installations in progress.
 func (n *node) installations() (list []store.Install) {
 	for _, j := range n.Jobs {
 		if install, ok := j.Effect.(store.Install); ok {
@@ -172,7 +172,7 @@ func (n *node) before(e store.Effect) {
 			n.checkUnchanged(&e.Views[i])
 		}
 	case store.WriteLog:
-		// n.Effects are the remaining effects of the turn, and e is the first of them.
+		// n.Effects holds the turn's remaining effects, starting with e.
 		writesAgain := slices.ContainsFunc(n.Effects[1:], simstore.Is[store.WriteLog])
 		n.check(!writesAgain, "2ba.4", "one log write per turn")
 	case store.SyncLog:
@@ -235,8 +235,8 @@ func (n *node) after(e store.Effect) {
 	}
 }
 
-// checkAnswer checks the answer to a request. If the store's view demanded a refusal when the
-// request was sent, and no tick has passed since, the answer must be that refusal.
+// checkAnswer checks the answer to a request. If the store's view required a refusal when the
+// request was sent, and there has been no tick since, the answer must be that refusal.
 func (n *node) checkAnswer(a *replica.Answer) {
 	r := n.requests[a.ID]
 	mustRefuse := r.refusal != nil && r.at == n.Clock()

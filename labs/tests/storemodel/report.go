@@ -1,5 +1,5 @@
-// The story of a case, and how a failure is reported. The story has one line for each step, and a
-// failure prints it.
+// The story of a case, and how failures are reported. The story has one line per step and is
+// printed on failure.
 
 package storemodel
 
@@ -21,7 +21,7 @@ func (w *world) sayf(format string, args ...any) {
 	w.c.Logf("%s", w.story[len(w.story)-1])
 }
 
-// add appends a text to the last step.
+// add appends text to the last step.
 func (w *world) add(text string) {
 	if text != "" {
 		w.story[len(w.story)-1] += text
@@ -29,7 +29,7 @@ func (w *world) add(text string) {
 	}
 }
 
-// count returns "1 tick" or "2 ticks".
+// count returns a string such as "1 tick" or "2 ticks".
 func count(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
@@ -37,7 +37,7 @@ func count(n int, noun string) string {
 	return fmt.Sprint(n, " ", noun)
 }
 
-// describeConfig lists the options that are on, each after a semicolon.
+// describeConfig lists the enabled options, each preceded by a semicolon.
 func describeConfig(cfg *store.Config) (text string) {
 	if cfg.Raft.ReadMode == raft.ReadLease {
 		text += "; leases"
@@ -59,56 +59,56 @@ func (w *world) has(id string) bool {
 	return slices.ContainsFunc(w.script.Rules, func(r explain.Rule) bool { return r.ID[len("INV-"):] == id })
 }
 
-// failf ends the case. The argument want says what should hold, and format and args say what holds
-// instead. The argument rules has the ids of the rules that demand the check, from all stages, such
-// as "2ba.4 2cb.10".
+// failf fails the case. want says what should hold, and format and args say what holds instead.
+// rules lists the ids of the rules, from all stages, that require the check, such as "2ba.4
+// 2cb.10".
 func (n *node) failf(rules, want, format string, args ...any) {
 	name := fmt.Sprint("store ", n.ID)
 	n.report(name, rules, name+": "+want, fmt.Sprintf(format, args...))
 }
 
-// fail is like failf, but prints the state of the store as what holds instead: only that of
-// the regions which want names, if it names any. Here want is a format, and args are its arguments.
+// fail is like failf, but prints the store's state as what holds instead. If want names any
+// regions, only their state is printed. Here want is a format string and args are its arguments.
 func (n *node) fail(rules, want string, args ...any) {
 	want = fmt.Sprintf(want, args...)
 	n.failf(rules, want, "%s", strings.ReplaceAll(n.Store.Describe(want), "; ", "\n    "))
 }
 
-// check calls fail unless ok.
+// check calls fail if ok is false.
 func (n *node) check(ok bool, rules, want string, args ...any) {
 	if !ok {
 		n.fail(rules, want, args...)
 	}
 }
 
-// named adds the name of an invariant to what must hold. The documentation of package kv/sim lists
-// the names.
+// named appends an invariant's name to want. The names are listed in the documentation for package
+// kv/sim.
 func named(invariant, want string) string { return want + " (invariant " + invariant + ")" }
 
-// failInvariant is fail for a check that the simulator makes, too.
+// failInvariant is like fail, for a check that the simulator also performs.
 func (n *node) failInvariant(invariant, rules, want string, args ...any) {
 	n.fail(rules, "%s", named(invariant, fmt.Sprintf(want, args...)))
 }
 
-// checkInvariant calls failInvariant unless ok.
+// checkInvariant calls failInvariant if ok is false.
 func (n *node) checkInvariant(invariant string, ok bool, rules, want string, args ...any) {
 	if !ok {
 		n.failInvariant(invariant, rules, want, args...)
 	}
 }
 
-// require ends the case if the model has found a violation.
+// require fails the case if the model has found a violation.
 func (n *node) require(v *regionmodel.Violation, rules string) {
 	if v != nil {
 		n.failf(rules, named(v.Invariant, v.Want), "%s", v.Got)
 	}
 }
 
-// report ends the case. The failure shows the story, and the last effects whose text contains the
-// first argument, such as "store 2". An effect is an action of a store, such as a write to disk.
+// report fails the case. It prints the story and the most recent effects whose text contains the
+// first argument, such as "store 2". An effect is an action taken by a store, such as a disk write.
 func (w *world) report(about, rules, want, got string) {
 	steps := slices.Clone(w.story)
-	if w.Cluster != nil { // it is nil while the cluster is being created
+	if w.Cluster != nil { // nil while the cluster is being created
 		withHeartbeats := strings.Contains(strings.ToLower(want+got), "heartbeat")
 		for _, effect := range w.lastEffects(about, withHeartbeats) {
 			steps = append(steps, "    "+effect)
@@ -117,8 +117,8 @@ func (w *world) report(about, rules, want, got string) {
 	explain.Cite(w.c, w.script.Rules, rules, strings.Join(steps, "\n"), want, got)
 }
 
-// lastEffects returns the last recorded effects whose text contains the first argument. It leaves
-// out heartbeats unless withHeartbeats is true.
+// lastEffects returns the most recently recorded effects whose text contains the first argument. It
+// omits heartbeats unless withHeartbeats is true.
 func (w *world) lastEffects(about string, withHeartbeats bool) (effects []string) {
 	const shown = 10
 	for _, step := range w.Recorded() {
@@ -130,9 +130,8 @@ func (w *world) lastEffects(about string, withHeartbeats bool) (effects []string
 	return effects[max(0, len(effects)-shown):]
 }
 
-// reporter implements storetest.Rule. It reports the failures that package storetest finds by
-// itself. They concern no particular store and cite no rule, so it passes two empty strings to
-// report.
+// reporter implements storetest.Rule. It reports the failures that package storetest detects on its
+// own. They aren't tied to a particular store or rule, so it passes two empty strings to report.
 type reporter struct{ *world }
 
 func (r reporter) Failed(_ testing.TB, _, want, got string, _ ...string) { r.report("", "", want, got) }

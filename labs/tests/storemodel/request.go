@@ -1,4 +1,4 @@
-// Requests, and the refusals that the contracts demand for them.
+// Requests, and the refusals that the contracts require for them.
 
 package storemodel
 
@@ -16,24 +16,24 @@ import (
 	"tinykv/kv/sim/regionmodel"
 )
 
-// request is a client's request, and the check of its answer.
+// request is a client request plus the check for its answer.
 type request struct {
 	*storetest.Request
 	node     *node
 	starts   int // node.starts when the request was sent, or -1 if the store was down
 	regionID uint64
-	refusal  *refusal                // the error that is due if the answer comes before the next tick; or nil
+	refusal  *refusal                // the error required if the answer arrives before the next tick, or nil
 	at       time.Duration           // the store's clock when the request was sent
 	answered func(a *replica.Answer) // checks the answer
 
 	write      *write // nil for other requests
-	leaderOnly bool   // it is a read that only a leader serves
+	leaderOnly bool   // a read that only a leader serves
 	cancelled  bool
-	waitsIn    uint64 // the peer's term when its store was first idle after the request
+	waitsIn    uint64 // the peer's term when its store first became idle after the request
 }
 
-// pending returns the requests that wait for an answer, oldest first. A request no longer waits
-// once its store has restarted.
+// pending returns the requests waiting for an answer, oldest first. A request stops waiting once
+// its store has restarted.
 func (w *world) pending() []*request {
 	w.open = slices.DeleteFunc(w.open, func(r *request) bool { return r.Answered() || r.starts != r.node.starts })
 	return slices.Clone(w.open)
@@ -44,25 +44,25 @@ func (r *request) cancel() {
 	r.node.Cancel(r.Request, r.regionID)
 }
 
-// refusal is the error that a contract demands.
+// refusal is an error that a contract requires.
 type refusal struct {
-	rules, name string // the rules that demand the error, and the error's name for a report
+	rules, name string // the rules that require the error, and its name in reports
 	matches     func(error) bool
 }
 
-// refuseAs demands an error of type E.
+// refuseAs requires an error of type E.
 func refuseAs[E error](rules string) *refusal {
 	return refuseAsIf(rules, func(E) bool { return true })
 }
 
-// refuseAsIf demands an error of type E that satisfies a condition.
+// refuseAsIf requires an error of type E that satisfies a condition.
 func refuseAsIf[E error](rules string, condition func(E) bool) *refusal {
 	var e E
 	matches := func(err error) bool { return errors.As(err, &e) && condition(e) }
 	return &refusal{rules: rules, name: fmt.Sprintf("%T", e), matches: matches}
 }
 
-// refuseWith demands a certain error.
+// refuseWith requires a specific error.
 func refuseWith(rules string, want error) *refusal {
 	matches := func(err error) bool { return errors.Is(err, want) }
 	return &refusal{rules: rules, name: want.Error(), matches: matches}
@@ -76,8 +76,8 @@ type question struct {
 	impossible *refusal // what even a leader must answer; nil if the request is possible
 }
 
-// request sends a request. The function event builds the store's event from the request's id. If
-// the store is idle, its view says which refusal is due.
+// request sends a request. event builds the store event from the request id. If the store is idle,
+// its view determines which refusal is required.
 func (n *node) request(q question, event func(id uint64) store.Event) *request {
 	r := &request{
 		Request:  n.Request(q.name, event),
@@ -100,15 +100,15 @@ func (n *node) request(q question, event func(id uint64) store.Event) *request {
 	return r
 }
 
-// dueRefusal returns the refusal that the store's view demands for a request, or nil.
+// dueRefusal returns the refusal that the store's view requires for a request, or nil.
 func (n *node) dueRefusal(q question) *refusal {
-	const wrongPeer = "2bb.1 2bc.6 5c.5" // the rules for a request that names a wrong peer or epoch
+	const wrongPeer = "2bb.1 2bc.6 5c.5" // the rules for a request that names the wrong peer or epoch
 	rc := q.context
 	v := n.View(rc.RegionID)
 	frozen := n.records[rc.RegionID].Merging != nil && !v.Installing
 	switch {
 	case v.Peer.ID == 0 || destroyed(&v):
-		return nil // the store has no peer of the region, and the model demands no particular error
+		return nil // the store has no peer for the region, and the model requires no specific error
 	case len(v.Region.Peers) == 0 || v.Removed:
 		return refuseAs[*region.NotFoundError](wrongPeer)
 	case frozen && v.Leads():
@@ -129,11 +129,11 @@ func (n *node) dueRefusal(q question) *refusal {
 	return q.impossible
 }
 
-// isUndetermined reports whether an error leaves it open whether the request takes effect.
+// isUndetermined reports whether err leaves it unknown whether the request will take effect.
 func isUndetermined(err error) bool { return errors.As(err, new(*region.UndeterminedError)) }
 
-// known returns the region as the store's view shows it. If the store has no data of the region,
-// known returns the model's newest state.
+// known returns the region as it appears in the store's view. If the store has no data for the
+// region, known returns the model's latest state.
 func (n *node) known(h *regionmodel.History) region.Region {
 	if r := n.View(h.ID).Region; len(r.Peers) > 0 {
 		return r
@@ -148,7 +148,7 @@ func (n *node) context(h *regionmodel.History) store.RequestContext {
 	return rc
 }
 
-// asked draws the store that gets a request, usually the leader.
+// asked draws the store to send a request to, usually the leader.
 func (w *world) asked(h *regionmodel.History) *node {
 	if n := w.leader(h); !w.c.OneIn(6) && n != nil {
 		return n
@@ -156,9 +156,9 @@ func (w *world) asked(h *regionmodel.History) *node {
 	return w.victim
 }
 
-// oddContext draws the context of a request. In one third of the cases the context may be wrong: it
-// names a random peer, an earlier epoch, or a future epoch. The second result describes that for
-// the story, and is empty for the usual context.
+// oddContext draws a request context. One third of the time, the context may be wrong: it names a
+// random peer, an earlier epoch, or a future epoch. The second result describes this for the story
+// and is empty for a normal context.
 func (n *node) oddContext(h *regionmodel.History) (store.RequestContext, string) {
 	rc := n.context(h)
 	switch n.c.IntN(12) {

@@ -1,4 +1,4 @@
-// Script: the generated test of a stage, and the steps of one case.
+// Script: a stage's generated test, and the steps of a single case.
 
 package storemodel
 
@@ -11,37 +11,37 @@ import (
 	"tinykv/kv/raftstore/store"
 )
 
-// Script says what the generated test of a stage is about.
+// Script describes what a stage's generated test covers.
 type Script struct {
 	Stage string
-	// Rules are the rules of the stage. A failure cites the one that its check names, if any.
+	// Rules are the stage's rules. A failure cites the one named by the failed check, if any.
 	Rules []explain.Rule
-	// Events are added to writes, ticks, crashes and faults of the network. Repeat one to make it
-	// more likely.
+	// Events are used in addition to writes, ticks, crashes and network faults. Repeat one to make
+	// it more likely.
 	Events []Event
-	// Config sets the options that the stage needs. The others are drawn. It may be nil.
+	// Config sets the options that the stage needs; the rest are drawn. It may be nil.
 	Config func(cfg *store.Config)
 }
 
-// Event is one step of a script. It draws its own arguments, concerns world.region and
-// world.victim, and makes sense in any state.
+// Event is one step of a script. It draws its own arguments, acts on world.region and world.victim,
+// and is valid in any state.
 type Event func(*world)
 
 const (
 	electionTicks  = 4
-	compactEntries = 3 // Limits.CompactEntries in the cases with short logs
+	compactEntries = 3 // Limits.CompactEntries in cases with short logs
 
-	// untilIdle, as a number of turns of each store, means "until the stores are idle". It is also
-	// the limit for these turns. A large case gets a higher limit: see world.run.
+	// untilIdle, used as a number of turns per store, means "until the stores are idle". It is also
+	// the maximum number of such turns. Large cases have a higher limit; see world.run.
 	untilIdle = 300
 )
 
 // Run runs generated scripts.
 func (s Script) Run(t *testing.T) {
 	t.Helper()
-	// After the first failure, all further cases are attempts to shrink that failure. Two things
-	// save time. If the first failure came before w.finish, the attempts skip w.finish. And only
-	// the attempts record the stores' effects for the report.
+	// After the first failure, all further cases are attempts to shrink it. Two things save time:
+	// the attempts skip w.finish if the first failure came before it, and only the attempts record
+	// the stores' effects for the report.
 	shrinking := false
 	needsFinish := true
 	explain.Generate(t, s.Stage, explain.Cases(267), func(c *explain.Case) {
@@ -64,7 +64,7 @@ func (s Script) Run(t *testing.T) {
 	})
 }
 
-// runSteps draws the events of a case, and gives the stores some turns after each.
+// runSteps draws a case's events and gives the stores some turns after each one.
 func (w *world) runSteps() {
 	events := slices.Concat([]Event{Write, Write, tick, tick, cut, heal, late, crash}, w.script.Events)
 	steps := 20

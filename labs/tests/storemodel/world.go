@@ -1,5 +1,5 @@
-// A world is the cluster of one case. This file creates it and runs its stores. A turn is one
-// round of a store's loop.
+// A world is the cluster for one case. This file creates it and runs its stores. A turn is one
+// iteration of a store's loop.
 
 package storemodel
 
@@ -25,41 +25,40 @@ type world struct {
 	script Script
 	cfg    store.Config
 	size   size
-	keys   []string // the keys of all writes and splits, ascending
+	keys   []string // the keys for all writes and splits, sorted
 	nodes  []*node
-	cuts   []link   // the current faults of the network
-	serial uint64   // a counter that gives values, starts, regions and peers their numbers
-	story  []string // one line for each step, for the report of a failure
+	cuts   []link   // the active network faults
+	serial uint64   // a counter for numbering values, store starts, regions and peers
+	story  []string // one line per step, for the failure report
 
 	changesMembers bool // a membership change has been requested
 
-	// Most events concern this store and this region. The two change only now and then (see
+	// Most events target this store and this region. They change only occasionally (see
 	// world.focus), so that several faults and requests hit the same place.
 	victim *node
 	region *regionmodel.History
 
 	model    *regionmodel.Model
-	writes   map[string]*write   // by the unique value that each write puts
+	writes   map[string]*write   // keyed by each write's unique value
 	requests map[uint64]*request // by id
-	open     []*request          // the requests that may still wait for an answer: see pending
+	open     []*request          // requests that may still be waiting for an answer; see pending
 	writesTo [][]int             // for each key, the numbers of its writes (regionmodel.State.LastWrite)
 	seen     versions            // the newest versions that clients have seen; no read may return older ones
 }
 
-// link is a fault of the network. It affects the messages from and to one store. If region is not
-// 0, it affects only the messages of that region. If kind is not 0, it affects only the messages of
-// that type.
+// link is a network fault. It affects messages to and from one store. If region is nonzero, it
+// affects only that region's messages. If kind is nonzero, it affects only messages of that type.
 type link struct {
 	store, region uint64
 	kind          raft.MessageType
 	delivery      storetest.Delivery
 }
 
-// newWorld draws a cluster, and elects its leaders. A quiet cluster records no effects.
+// newWorld draws a cluster and elects its leaders. A quiet cluster doesn't record effects.
 func newWorld(c *explain.Case, s Script, quiet bool) *world {
 	w := &world{c: c, script: s, writes: map[string]*write{}, requests: map[uint64]*request{}}
 	w.size = explain.Grows(c, sizes...)
-	w.serial = 10 + uint64(w.size.regions) // above the ids of the first regions
+	w.serial = 10 + uint64(w.size.regions) // above the initial region ids
 	w.drawConfig()
 	options := w.drawOptions()
 	options.Quiet = quiet
@@ -68,7 +67,7 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 
 	w.Cluster = storetest.New(c, options)
 	w.Network = w.deliver
-	w.ChunkBytes = explain.Pick(c, 0, 20) // the default size of a snapshot's chunks, or a tiny size
+	w.ChunkBytes = explain.Pick(c, 0, 20) // the default snapshot chunk size, or a tiny one
 	w.Before = func(s *storetest.Store, e store.Effect) { w.nodes[s.ID-1].before(e) }
 	w.After = func(s *storetest.Store, e store.Effect) { w.nodes[s.ID-1].after(e) }
 
@@ -112,7 +111,7 @@ func (w *world) drawConfig() {
 	}
 }
 
-// drawOptions draws the size of the cluster, which always has one more store that is empty.
+// drawOptions draws the size of the cluster, which always includes one extra, empty store.
 func (w *world) drawOptions() storetest.Options {
 	stores := explain.Pick(w.c, 3, 3, 3, 2, 1)
 	if w.c.Large() {
@@ -122,13 +121,13 @@ func (w *world) drawOptions() storetest.Options {
 		Stores:     stores,
 		Extra:      1,
 		Regions:    cmp.Or(w.size.regions, explain.Pick(w.c, 1, 2, 2, 3)),
-		CacheBytes: explain.Pick[uint64](w.c, 0, 1, 150), // the default, next to no cache, or a few entries
+		CacheBytes: explain.Pick[uint64](w.c, 0, 1, 150), // the default, almost no cache, or a few entries
 		Rule:       reporter{w},
 		Config:     w.configure,
 	}
 }
 
-// configure gives a store that starts the shared configuration, and new randomness.
+// configure gives a starting store the shared configuration and a new random source.
 func (w *world) configure(cfg *store.Config) {
 	w.serial++
 	cfg.Rand = rand.New(rand.NewPCG(w.serial, 1))
@@ -139,7 +138,7 @@ func (w *world) configure(cfg *store.Config) {
 	cfg.AsyncLogWrites = w.cfg.AsyncLogWrites
 }
 
-// focus restarts the stores that have crashed and needn't stay down. Then it may choose another
+// focus restarts any crashed stores that don't have to stay down. It may then choose a different
 // w.victim or w.region.
 func (w *world) focus() {
 	for _, n := range w.nodes {
@@ -158,7 +157,7 @@ func (w *world) focus() {
 	}
 }
 
-// live returns the regions that weren't merged into others, oldest first.
+// live returns the regions that haven't been merged into others, oldest first.
 func (w *world) live() (list []*regionmodel.History) {
 	for _, h := range w.model.All {
 		if !h.IsMerged() {
@@ -178,7 +177,7 @@ func (w *world) leader(h *regionmodel.History) (newest *node) {
 	return newest
 }
 
-// affects reports whether the fault concerns a message.
+// affects reports whether the fault applies to m.
 func (l link) affects(m *replica.Message) bool {
 	ofStore := m.From.StoreID == l.store || m.To.StoreID == l.store
 	ofRegion := l.region == 0 || l.region == m.RegionID
@@ -203,7 +202,7 @@ func (w *world) run(turns int) {
 		n.idle = false
 	}
 	limit := turns
-	if turns == untilIdle && w.c.Large() { // a store may take a turn for each pair or request
+	if turns == untilIdle && w.c.Large() { // a store may need one turn per pair or request
 		limit += 3 * (len(w.keys) + len(w.requests))
 	}
 	for range limit {
@@ -214,14 +213,15 @@ func (w *world) run(turns int) {
 			return
 		}
 	}
-	// The stores are still busy. That is a failure only if they were to run until they are idle.
+	// The stores are still busy. That is a failure only if they were supposed to run until idle.
 	if turns >= untilIdle {
 		w.victim.failf("2ba.6", named("rest", "the stores become idle without time passing"),
 			"they still have work after %d turns each: is the work of one turn repeated in the next?", limit)
 	}
 }
 
-// takeTurns gives each store one turn, and each job one step. It reports whether any had work.
+// takeTurns gives each store one turn and each job one step. It reports whether any of them had
+// work to do.
 func (w *world) takeTurns() (busy bool) {
 	for _, n := range w.nodes {
 		if !n.paused {
@@ -247,8 +247,8 @@ func (w *world) checkAllIdle() {
 	}
 }
 
-// tick lets time pass. All stores tick together, because leases need clocks that run at the same
-// speed.
+// tick advances time. All stores tick together because leases require clocks to run at the same
+// rate.
 func (w *world) tick(ticks int) {
 	for range ticks {
 		for _, n := range w.nodes {
@@ -258,12 +258,12 @@ func (w *world) tick(ticks int) {
 	}
 }
 
-// goal returns the first thing that is still missing, and the store that lacks it. The text is
-// empty if nothing is missing.
+// goal returns the first unmet condition and the store it applies to. The text is empty if all
+// conditions are met.
 type goal func() (*node, string)
 
-// tickUntil lets time pass until a goal is reached. After 50 election timeouts it fails the case,
-// with this invariant and these rules.
+// tickUntil advances time until a goal is reached. After 50 election timeouts it fails the case,
+// citing the given invariant and rules.
 func (w *world) tickUntil(invariant, rules string, missing goal) {
 	for ticks := 1; ; ticks++ {
 		w.tick(1)
@@ -277,8 +277,8 @@ func (w *world) tickUntil(invariant, rules string, missing goal) {
 	}
 }
 
-// stalledRules returns the ids of the rules about the work in which the store is stuck, each
-// followed by a blank. They tell more than the general rules about progress.
+// stalledRules returns the ids of the rules covering the work that the store is stuck on, each
+// followed by a space. They are more informative than the general progress rules.
 func (n *node) stalledRules() (rules string) {
 	for _, v := range n.Views {
 		if v.Installing {
@@ -291,7 +291,7 @@ func (n *node) stalledRules() (rules string) {
 	return rules
 }
 
-// lacksLeader is the goal that each region has a leader.
+// lacksLeader is a goal that is reached when every region has a leader.
 func (w *world) lacksLeader() (*node, string) {
 	for _, h := range w.live() {
 		if w.leader(h) == nil {

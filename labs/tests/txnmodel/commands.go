@@ -1,6 +1,6 @@
-// A generated case, and its commands that write. Each of the methods prewrite, lock, unlock,
-// commit, rollback, resolve and status draws the arguments of one command, and runs it. draw.go has
-// the helpers that draw, and contracts.go computes the expected results.
+// A generated case and its write commands. The methods prewrite, lock, unlock, commit, rollback,
+// resolve and status each draw the arguments for one command and run it. The drawing helpers are in
+// draw.go, and contracts.go computes the expected results.
 
 package txnmodel
 
@@ -18,9 +18,9 @@ import (
 	"tinykv/kv/txn/scripttest"
 )
 
-// A timestamp has its milliseconds above the lowest 18 bits. Most transactions start in the first
-// millisecond, and their locks have a TTL of about a second. Such a lock is alive at the timestamp
-// 999, and has expired at 2*second.
+// A timestamp stores milliseconds above its low 18 bits. Most transactions start in the first
+// millisecond, and their locks have a TTL of about a second. Such a lock is alive at timestamp 999
+// and has expired by 2*second.
 const (
 	millisecond = 1 << 18
 	second      = 1000 * millisecond
@@ -31,13 +31,14 @@ var keys = []string{"a", "b", "ab"}
 // Run runs one generated case on an empty store.
 func Run(c *explain.Case, rules Rules) {
 	s := newStore(c, rules)
-	// Cases differ in their mix (swarm testing, Groce et al. 2012). With a single key, that key
-	// gets a long history. With many async commits, the rare states of async commit occur.
+	// The mix varies from case to case (swarm testing, Groce et al. 2012). A case with a single key
+	// builds up a long history. One with many async commits reaches the rare async commit states.
 	s.names = keys[:explain.Pick(c, 1, 1, 2, 3)]
 	s.asyncOneIn = explain.Pick(c, 8, 2, 1)
 	s.fill()
 
-	// A stage gets further commands if it has rules for them. A repeated command is more likely.
+	// A stage gets additional commands if it has rules for them. Repeating a command makes it more
+	// likely.
 	commands := []func(){s.prewrite, s.prewrite, s.prewrite, s.commit, s.commit, s.rollback, s.lock}
 	if rules.Get.ID != "" {
 		commands = append(commands, s.get, s.get, s.get, s.prewrite, s.commit, s.rollback, s.invalid)
@@ -74,7 +75,7 @@ func (s *store) prewrite() {
 		}
 		req.Mutations = append(req.Mutations, m)
 	}
-	if s.c.OneIn(4) { // the primary is none of the keys of the request
+	if s.c.OneIn(4) { // the primary is not among the request's keys
 		req.Primary = explain.Input("p")
 		l.text += " --primary=p"
 	}
@@ -96,11 +97,10 @@ func (s *store) prewrite() {
 	s.run(s.rules.Prewrite, l.text, req, prewrite, func(got outcome) { s.checkPrewrite(got, req) })
 }
 
-// opSigns has the sign that precedes the key of a mutation in the text of a command. A put has
-// none.
+// opSigns holds the sign that precedes a mutation's key in the command text. A put has none.
 var opSigns = map[txn.Op]string{txn.OpDelete: "-", txn.OpLock: "=", txn.OpInsert: "+", txn.OpCheckNotExists: "!"}
 
-// mutation draws a mutation of a key, and adds it to the text of the command.
+// mutation draws a mutation for a key and adds it to the command text.
 func (l *line) mutation(key string, startTS uint64, pessimistic bool) txn.Mutation {
 	op := explain.Pick(l.Case,
 		txn.OpPut, txn.OpPut, txn.OpPut, txn.OpDelete, txn.OpLock, txn.OpInsert, txn.OpCheckNotExists)
@@ -114,8 +114,9 @@ func (l *line) mutation(key string, startTS uint64, pessimistic bool) txn.Mutati
 		return m
 	}
 
-	// The usual value names its transaction: transaction 20 writes "2". scripttest.Value expands
-	// the other names. 255 bytes is the longest value that fits into a lock (mvcc.MaxShortValue).
+	// The usual value identifies its transaction: transaction 20 writes "2". scripttest.Value
+	// expands the other names. The longest value that fits in a lock is 255 bytes
+	// (mvcc.MaxShortValue).
 	digit := fmt.Sprint(startTS / 10)
 	value := explain.Pick(l.Case, digit, "", "long", digit, "255-bytes", "256-bytes")
 	if !isBulk(key) && l.Large() && l.OneIn(4) {
@@ -139,7 +140,7 @@ func (s *store) invalid() {
 	case flaw == 0:
 		key = []byte{}
 		want = txn.ErrEmptyKey
-	case flaw == 1 || name == "get": // the bad timestamps below are only for writes
+	case flaw == 1 || name == "get": // the bad timestamps below apply only to writes
 		key = bytes.Repeat([]byte("k"), txn.MaxKeySize+1)
 		want = txn.ErrKeyTooLarge
 	default:
@@ -166,7 +167,7 @@ func (s *store) invalid() {
 func (s *store) lock() {
 	names := s.keys()
 	start := s.start(names[0])
-	// The alternatives lie before, at and after the start, and around the key's newest record.
+	// The alternatives fall before, at and after the start, and around the key's newest record.
 	forUpdateTS := explain.Pick(s.c, start, start+12, start+25, start-6, s.latest(names[0])+1, s.after(names[0], 1))
 	req := txn.LockRequest{Primary: explain.Input(names[0]), StartTS: start, ForUpdateTS: forUpdateTS}
 	l := s.line("lock %d %d", start, forUpdateTS)
@@ -199,7 +200,7 @@ func (s *store) lock() {
 func (s *store) unlock() {
 	names := s.someKeys()
 	start := s.start(names[0])
-	// Many locks have the for-update timestamp start+12. So 11 just misses them, and 12 reaches
+	// Many locks have a for-update timestamp of start+12, so 11 just misses them and 12 covers
 	// them.
 	forUpdateTS := start + explain.Pick[uint64](s.c, 99, 0, 11, 12)
 	s.runOnEachKey(s.rules.Unlock, names, keysCommand{
@@ -231,8 +232,8 @@ func (s *store) commit() {
 }
 
 // commitsBelowOlderRecord reports whether a commit would put a change between a record and its
-// LastChange, which invariant 4 of package mvcc excludes. No client does that: such a record is
-// older than the lock, and a two-phase commit takes its timestamp after the prewrite. The argument
+// LastChange, which invariant 4 of package mvcc rules out. No client does this, because such a
+// record is older than the lock and a two-phase commit takes its timestamp after the prewrite.
 // commits maps start timestamps to commit timestamps.
 func (s *store) commitsBelowOlderRecord(names []string, commits map[uint64]uint64) bool {
 	for _, name := range names {
@@ -243,7 +244,7 @@ func (s *store) commitsBelowOlderRecord(names []string, commits map[uint64]uint6
 		ts := commits[lock.StartTS]
 		for _, r := range s.now[name].Records {
 			isSkipped := r.LastChange.Records > 0 && r.LastChange.CommitTS < ts && ts < r.CommitTS
-			if isSkipped && !lock.AsyncCommit { // an async commit has the store's own lower bound
+			if isSkipped && !lock.AsyncCommit { // for async commit, the store sets its own lower bound
 				return true
 			}
 		}
@@ -279,17 +280,17 @@ func (s *store) resolve() {
 	})
 }
 
-// endedTransactions draws the outcomes of transactions on the keys, for txn.Resolve. The first
-// result maps a start timestamp to a commit timestamp, or to 0 for a rollback. The second result
-// lists these outcomes for the report.
+// endedTransactions draws outcomes for transactions on the keys, to pass to txn.Resolve. The first
+// result maps a start timestamp to a commit timestamp, or to 0 for a rollback. The second lists
+// these outcomes for the report.
 func (s *store) endedTransactions(names []string) (ended map[uint64]uint64, text string) {
 	ended = map[uint64]uint64{}
 	var pairs []string
 	for i, key := range names {
 		if isBulk(key) && i > 0 {
-			// Of the additional keys of a large case, only the first one draws an outcome. On the
-			// others, a transaction with an even start timestamp is rolled back, and a transaction
-			// with an odd one is committed.
+			// In a large case, an outcome is drawn only for the first additional key. On the
+			// others, a transaction is rolled back if its start timestamp is even and committed if
+			// it is odd.
 			lock := s.now[key].Lock
 			if lock == nil || s.now[names[0]].lockedBy(lock.StartTS) {
 				continue
@@ -330,12 +331,13 @@ func (s *store) status() {
 	s.run(s.rules.Status, l.text, req, command, check)
 }
 
-// keysCommand is a command that does the same to each of its keys, or nothing if it fails for one.
+// keysCommand is a command that does the same thing to each of its keys, or nothing if it fails on
+// any of them.
 type keysCommand struct {
 	text   string // its line, without the keys
-	input  any    // another argument that the command must not change, or nil
+	input  any    // another argument the command must not modify, or nil
 	run    func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error)
-	effect func(o outcome, key string) (keyState, error) // what the contract demands for one key
+	effect func(o outcome, key string) (keyState, error) // what the contract requires for one key
 }
 
 // runOnEachKey runs a command on some keys. It checks the outcome unless rule is the zero Rule.

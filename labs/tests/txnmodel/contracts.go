@@ -1,8 +1,8 @@
-// The model: what the contracts of package txn demand of each command. A method of outcome that has
-// the name of a command computes the expected result and the expected state of a key. It uses the
-// records before the command (o.before). It looks at the real records after the command (o.after)
-// only where a contract leaves a choice. An argument named start is the start timestamp of a
-// transaction, and identifies that transaction.
+// The model: what the contracts in package txn require of each command. Each outcome method named
+// after a command computes the expected result and the expected state of a key. It uses the records
+// from before the command (o.before), and looks at the actual records afterwards (o.after) only
+// where a contract allows a choice. An argument named start is a transaction's start timestamp,
+// which identifies the transaction.
 
 package txnmodel
 
@@ -17,12 +17,12 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// at returns the record at a timestamp, or a zero one.
+// at returns the record at ts, or a zero record.
 func (k keyState) at(ts uint64) mvcc.Write {
 	return k.newest(func(v mvcc.Version) bool { return v.CommitTS == ts }).Write
 }
 
-// newest returns the newest record that matches, or a zero one.
+// newest returns the newest matching record, or a zero record.
 func (k keyState) newest(matches func(mvcc.Version) bool) mvcc.Version {
 	if i := slices.IndexFunc(k.Records, matches); i >= 0 {
 		return k.Records[i]
@@ -32,14 +32,13 @@ func (k keyState) newest(matches func(mvcc.Version) bool) mvcc.Version {
 
 func anyVersion(mvcc.Version) bool { return true }
 
-// withoutValue returns the state without the long value of a transaction.
+// withoutValue returns the state with a transaction's long value removed.
 func (k keyState) withoutValue(start uint64) keyState {
 	k.Values = slices.DeleteFunc(slices.Clone(k.Values), func(v longValue) bool { return v.StartTS == start })
 	return k
 }
 
-// with returns a copy of the state that has the record w at a timestamp, in place of any record
-// there.
+// with returns a copy of the state with record w at ts, replacing any record already there.
 func (k keyState) with(ts uint64, w mvcc.Write) keyState {
 	k.Records = slices.DeleteFunc(slices.Clone(k.Records), func(v mvcc.Version) bool { return v.CommitTS == ts })
 	k.Records = append(k.Records, mvcc.Version{CommitTS: ts, Write: w})
@@ -49,9 +48,8 @@ func (k keyState) with(ts uint64, w mvcc.Write) keyState {
 
 func (k keyState) lockedBy(start uint64) bool { return k.Lock != nil && k.Lock.StartTS == start }
 
-// rolledBack reports whether the key records the rollback of a transaction. That is a rollback
-// record at its start timestamp, or a flag in another transaction's commit record at that
-// timestamp.
+// rolledBack reports whether the key records a transaction's rollback, either as a rollback record
+// at its start timestamp or as a flag in another transaction's commit record at that timestamp.
 func (k keyState) rolledBack(start uint64) bool {
 	return k.at(start).Kind == mvcc.KindRollback || k.at(start).OverlappedRollback
 }
@@ -64,7 +62,7 @@ func (k keyState) committedAt(start uint64) uint64 {
 	return k.newest(func(v mvcc.Version) bool { return v.StartTS == start }).CommitTS
 }
 
-// read returns the value of a key, which is nil if there is none, or a KeyIsLockedError.
+// read returns a key's value (nil if there is none) or a KeyIsLockedError.
 func (o outcome) read(key string, read txn.Read) (value []byte, locked error) {
 	l := o.before[key].Lock
 	switch {
@@ -72,7 +70,7 @@ func (o outcome) read(key string, read txn.Read) (value []byte, locked error) {
 		value, _, _ = o.reader.Get(mvcc.NewKey([]byte(key)), read.TS)
 	case !slices.Contains(read.Committed, l.StartTS):
 		locked = &txn.KeyIsLockedError{Key: []byte(key), Lock: *l}
-	// In the remaining cases the client knows that the lock is committed, and reads its value.
+	// In the remaining cases, the client knows that the lock is committed and reads its value.
 	case l.Kind == mvcc.KindPut && l.ShortValue == nil:
 		value, _ = o.reader.LongValue(mvcc.NewKey([]byte(key)), l.StartTS)
 	default:
@@ -81,7 +79,7 @@ func (o outcome) read(key string, read txn.Read) (value []byte, locked error) {
 	return value, locked
 }
 
-// matters reports whether a read must look at the lock of a key. l may be nil.
+// matters reports whether a read must consider a key's lock. l may be nil.
 func matters(l *mvcc.Lock, key string, read txn.Read) bool {
 	switch {
 	case l == nil || read.IgnoreLocks || slices.Contains(read.Resolved, l.StartTS):
@@ -91,13 +89,13 @@ func matters(l *mvcc.Lock, key string, read txn.Read) bool {
 	case max(l.StartTS, l.MinCommitTS) > read.TS:
 		return false
 	}
-	// While the primary key of a two-phase commit is locked, the transaction is not committed. So a
+	// While the primary key of a two-phase commit is locked, the transaction is not committed, so a
 	// read of the latest value may ignore that lock.
 	surelyUncommitted := !l.AsyncCommit && string(l.Primary) == key
 	return read.TS != txn.Latest || !surelyUncommitted
 }
 
-// scan returns the pairs that a scan must return. A locked key is a pair with an error.
+// scan returns the pairs that a scan must return. A locked key appears as a pair with an error.
 func (o outcome) scan(options txn.ScanOptions, read txn.Read) (pairs []txn.Pair) {
 	order := slices.Sorted(maps.Keys(o.before))
 	lower := string(options.Start)
@@ -121,8 +119,8 @@ func (o outcome) scan(options txn.ScanOptions, read txn.Read) (pairs []txn.Pair)
 	return pairs
 }
 
-// obstacle returns the error that keeps a prewrite from locking the key of m, or nil. It assumes
-// that the prewrite's transaction is not committed on that key.
+// obstacle returns the error that prevents a prewrite from locking m's key, or nil. It assumes that
+// the prewrite's transaction has not committed on that key.
 func (o outcome) obstacle(req txn.PrewriteRequest, m txn.Mutation) error {
 	k := o.before[string(m.Key)]
 	pessimistic := req.ForUpdateTS > 0
@@ -147,7 +145,7 @@ func (o outcome) obstacle(req txn.PrewriteRequest, m txn.Mutation) error {
 		}
 		return locked
 	case pessimistic && m.Check != txn.CheckConflict:
-		return nil // a pessimistic transaction looks for conflicts only on request
+		return nil // a pessimistic transaction checks for conflicts only on request
 	case newest.CommitTS > 0:
 		if pessimistic {
 			conflict.Reason = txn.LazyUniquenessCheck
@@ -161,9 +159,9 @@ func (o outcome) obstacle(req txn.PrewriteRequest, m txn.Mutation) error {
 
 // obstacles is what a prewrite finds on its keys.
 type obstacles struct {
-	commits []uint64 // the timestamps at which its own transaction is committed
+	commits []uint64 // the timestamps at which its own transaction committed
 	locked  []*txn.KeyIsLockedError
-	failure error // the first obstacle that is no lock
+	failure error // the first obstacle that isn't a lock
 }
 
 func (o outcome) obstacles(req txn.PrewriteRequest) (found obstacles) {
@@ -183,9 +181,9 @@ func (o outcome) obstacles(req txn.PrewriteRequest) (found obstacles) {
 	return found
 }
 
-// latePrewrite returns the expected result of a prewrite whose transaction is already committed.
-// commits has the commit timestamps on the keys of the request. They differ only if an incorrect
-// client has committed at several timestamps. Then the real result, got, may have any of them.
+// latePrewrite returns the expected result of a prewrite whose transaction has already committed.
+// commits holds the commit timestamps on the request's keys. They differ only if a buggy client
+// committed at several timestamps, in which case the actual result, got, may contain any of them.
 func latePrewrite(req txn.PrewriteRequest, commits []uint64, got txn.Prewritten) txn.Prewritten {
 	ts := got.OnePCCommitTS + got.MinCommitTS // a correct result sets at most one of them
 	if !slices.Contains(commits, ts) {
@@ -200,21 +198,21 @@ func latePrewrite(req txn.PrewriteRequest, commits []uint64, got txn.Prewritten)
 	return txn.Prewritten{}
 }
 
-// checkPrewrite compares the outcome of a prewrite with its contract.
+// checkPrewrite checks the outcome of a prewrite against its contract.
 func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 	result := got.result.(txn.Prewritten)
 	found := got.obstacles(req)
 	want := txn.Prewritten{Locked: found.locked}
 	failure := found.failure
 	committed := len(found.commits) > 0
-	// A failed read of the disk may have kept the command from seeing the commit.
+	// A failed disk read may have prevented the command from seeing the commit.
 	commitIsHidden := got.diskFailed && got.err != nil && failure != nil
 	if committed && !commitIsHidden {
 		want = latePrewrite(req, found.commits, result)
 		failure = nil
 	}
 
-	// Choose the rule that a failure cites. The default is s.rules.Prewrite.
+	// Choose the rule to cite on failure. The default is s.rules.Prewrite.
 	conflict, _ := errors.AsType[*txn.WriteConflictError](failure)
 	rolledBack := conflict != nil && conflict.Reason == txn.SelfRolledBack
 	switch {
@@ -235,8 +233,8 @@ func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 		return
 	}
 
-	// The prewrite succeeds. The student doesn't write the code that chooses the timestamps of
-	// async commit and one-phase commit, so the model takes them from the real result.
+	// The prewrite succeeds. The student doesn't write the code that chooses timestamps for async
+	// commit and one-phase commit, so the model takes them from the actual result.
 	want = txn.Prewritten{MinCommitTS: result.MinCommitTS, OnePCCommitTS: result.OnePCCommitTS}
 	after := maps.Clone(got.before)
 	for _, m := range req.Mutations {
@@ -245,7 +243,7 @@ func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 	s.expect(got, nil, want, after)
 }
 
-// prewrite returns the state of a key after a prewrite that has succeeded with this result.
+// prewrite returns a key's state after a prewrite that succeeded with the given result.
 func (o outcome) prewrite(req txn.PrewriteRequest, m txn.Mutation, result txn.Prewritten) keyState {
 	k := o.before[string(m.Key)]
 	prewritten := k.Lock != nil && k.Lock.Kind != mvcc.KindPessimistic
@@ -297,7 +295,7 @@ func (o outcome) prewrite(req txn.PrewriteRequest, m txn.Mutation, result txn.Pr
 	return k.with(result.OnePCCommitTS, w)
 }
 
-// commit returns the state of a key after a commit, or the error with which the commit must fail.
+// commit returns a key's state after a commit, or the error that the commit must return.
 func (o outcome) commit(key string, start, commitTS uint64) (keyState, error) {
 	k := o.before[key]
 	l := k.Lock
@@ -305,7 +303,7 @@ func (o outcome) commit(key string, start, commitTS uint64) (keyState, error) {
 	case commitTS <= start || commitTS > txn.MaxTimestamp:
 		return k, txn.ErrBadTimestamp
 	case !k.lockedBy(start) && k.committedAt(start) > 0:
-		return k, nil // the request is a repetition
+		return k, nil // a duplicate request
 	case !k.lockedBy(start):
 		return k, &txn.TxnLockNotFoundError{StartTS: start, Key: []byte(key)}
 	case commitTS < l.MinCommitTS:
@@ -327,8 +325,7 @@ func (o outcome) commit(key string, start, commitTS uint64) (keyState, error) {
 	return k.with(commitTS, w), nil
 }
 
-// rollback returns the state of a key after a rollback, or the error with which the rollback must
-// fail.
+// rollback returns a key's state after a rollback, or the error that the rollback must return.
 func (o outcome) rollback(key string, start uint64) (keyState, error) {
 	k := o.before[key]
 	own := k.lockedBy(start)
@@ -342,13 +339,13 @@ func (o outcome) rollback(key string, start uint64) (keyState, error) {
 		k.Lock = nil
 	}
 
-	// Record the rollback at the start timestamp. If the transaction had the lock, the contract
-	// allows a record without a LastChange, so the real record decides.
+	// Record the rollback at the start timestamp. If the transaction held the lock, the contract
+	// allows a record without a LastChange, so the model follows the actual record.
 	omitsLastChange := own && o.after[key].at(start).LastChange.Records == 0
 	w := k.at(start)
 	switch {
 	case k.rolledBack(start):
-		// The record stays as it is.
+		// The record is left unchanged.
 	case w.Kind != 0: // another transaction has committed at this timestamp
 		w.OverlappedRollback = true
 	case k.Lock != nil || omitsLastChange:
@@ -360,8 +357,8 @@ func (o outcome) rollback(key string, start uint64) (keyState, error) {
 	return k.with(start, w), nil
 }
 
-// resolve returns the state of a key after Resolve. The argument ended maps a start timestamp to a
-// commit timestamp, or to 0 for a rollback.
+// resolve returns a key's state after Resolve. ended maps a start timestamp to a commit timestamp,
+// or to 0 for a rollback.
 func (o outcome) resolve(key string, ended map[uint64]uint64) (keyState, error) {
 	k := o.before[key]
 	for start, commitTS := range ended {
@@ -371,7 +368,7 @@ func (o outcome) resolve(key string, ended map[uint64]uint64) (keyState, error) 
 		case commitTS == 0:
 			return o.rollback(key, start)
 		case k.Lock.Kind == mvcc.KindPessimistic && start < commitTS && commitTS <= txn.MaxTimestamp:
-			k.Lock = nil // the transaction has committed without a prewrite of this key
+			k.Lock = nil // the transaction committed without prewriting this key
 		default:
 			return o.commit(key, start, commitTS)
 		}
@@ -379,7 +376,7 @@ func (o outcome) resolve(key string, ended map[uint64]uint64) (keyState, error) 
 	return k, nil
 }
 
-// unlock returns the state of a key after UnlockKeys.
+// unlock returns a key's state after UnlockKeys.
 func (o outcome) unlock(key string, start, forUpdateTS uint64) keyState {
 	k := o.before[key]
 	if k.lockedBy(start) && k.Lock.Kind == mvcc.KindPessimistic && k.Lock.ForUpdateTS <= forUpdateTS {
@@ -388,7 +385,7 @@ func (o outcome) unlock(key string, start, forUpdateTS uint64) keyState {
 	return k
 }
 
-// status returns the expected result of CheckStatus, and the state of the primary key afterwards.
+// status returns the expected result of CheckStatus and the primary key's state afterwards.
 func (o outcome) status(req txn.StatusRequest) (txn.Status, keyState, error) {
 	key := string(req.Primary)
 	k := o.before[key]
@@ -422,8 +419,8 @@ func (o outcome) status(req txn.StatusRequest) (txn.Status, keyState, error) {
 	return txn.Status{Action: txn.MinCommitTSPushed, Lock: k.Lock}, k, nil
 }
 
-// statusWithoutLock is status for a transaction that has no lock on the key, or whose pessimistic
-// lock there names another primary.
+// statusWithoutLock implements status for a transaction that has no lock on the key, or whose
+// pessimistic lock on it names a different primary.
 func (o outcome) statusWithoutLock(req txn.StatusRequest) (txn.Status, keyState, error) {
 	key := string(req.Primary)
 	k := o.before[key]
@@ -439,9 +436,9 @@ func (o outcome) statusWithoutLock(req txn.StatusRequest) (txn.Status, keyState,
 	return txn.Status{Action: txn.LockNotExistRollback}, k, err
 }
 
-// pushed returns the lock l with a MinCommitTS above req.CallerStartTS. The contract allows a
-// range of values, so the model takes the real value if it is in that range. A value above the
-// range would keep the transaction waiting for its commit timestamp.
+// pushed returns l with a MinCommitTS above req.CallerStartTS. The contract allows a range of
+// values, so the model uses the actual value if it is in that range. A value above the range would
+// keep the transaction waiting for its commit timestamp.
 func (o outcome) pushed(l mvcc.Lock, req txn.StatusRequest) *mvcc.Lock {
 	lowest := req.CallerStartTS + 1
 	highest := max(req.CallerStartTS, req.CurrentTS) + 1
@@ -453,7 +450,7 @@ func (o outcome) pushed(l mvcc.Lock, req txn.StatusRequest) *mvcc.Lock {
 	return &l
 }
 
-// checkLock compares the outcome of LockKeys with its contract.
+// checkLock checks the outcome of LockKeys against its contract.
 func (s *store) checkLock(got outcome, req txn.LockRequest) {
 	var results []txn.LockedKey
 	var errs []error
@@ -467,12 +464,12 @@ func (s *store) checkLock(got outcome, req txn.LockRequest) {
 	s.expect(got, errs, results, after)
 }
 
-// lock returns the expected result of LockKeys for one key, and the state of that key afterwards.
+// lock returns the expected result of LockKeys for one key, and that key's state afterwards.
 func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKey, k keyState, err error) {
 	k = o.before[string(key.Key)]
 	held := k.Lock
 	newest := k.newest(anyVersion)
-	asOf := req.ForUpdateTS // the timestamp of the lock and of its read; req.Force may raise it
+	asOf := req.ForUpdateTS // the timestamp for the lock and its read; req.Force may raise it
 	conflict := &txn.WriteConflictError{
 		StartTS:          req.StartTS,
 		Key:              key.Key,
@@ -482,7 +479,7 @@ func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKe
 		ConflictCommitTS: newest.CommitTS,
 	}
 
-	// Look for other locks and for conflicts.
+	// Check for other locks and for conflicts.
 	switch {
 	case held != nil && held.StartTS != req.StartTS:
 		return result, k, &txn.KeyIsLockedError{Key: key.Key, Lock: *held}
@@ -502,7 +499,7 @@ func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKe
 		asOf = held.ForUpdateTS
 	}
 
-	// Read the value, and test the request's conditions on it.
+	// Read the value and check it against the request's conditions.
 	value, _ := o.read(string(key.Key), txn.Read{TS: asOf, IgnoreLocks: true})
 	result.Found = value != nil
 	if req.ReturnValues || result.ConflictTS > 0 {

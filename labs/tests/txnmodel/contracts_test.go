@@ -1,4 +1,4 @@
-// The model, in states that few seeds reach.
+// Tests of the model in states that few seeds reach.
 
 package txnmodel
 
@@ -11,7 +11,7 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// A reader can push a commit to 2*second, and the key's next transaction then starts that late.
+// A reader can push a commit to 2*second, and the key's next transaction then starts equally late.
 func TestTimeToLiveCountsFromTheStartTimestamp(t *testing.T) {
 	lock := &mvcc.Lock{Kind: mvcc.KindPut, Primary: []byte("a"), StartTS: 2*second + 10, TTL: 1000}
 	o := outcome{before: state{"a": {Lock: lock}}}
@@ -21,8 +21,9 @@ func TestTimeToLiveCountsFromTheStartTimestamp(t *testing.T) {
 	require.Equal(t, txn.Status{Lock: lock}, status)
 }
 
-// A pessimistic prewrite may pass a newer rollback record. Reads that follow the record's
-// LastChange would miss a commit below it, and reads that visit each record would not.
+// A pessimistic prewrite may succeed despite a newer rollback record. Reads that follow the
+// record's LastChange would miss a commit below it, whereas reads that visit every record would
+// not.
 func TestNoCommitIsGeneratedBelowARecordThatSkipsIt(t *testing.T) {
 	rollback := mvcc.Write{Kind: mvcc.KindRollback, StartTS: 20, LastChange: mvcc.LastChange{Records: 1}}
 	k := keyState{Lock: &mvcc.Lock{Kind: mvcc.KindPut, StartTS: 10}}

@@ -10,7 +10,7 @@ import (
 	"tinykv/kv/txn"
 )
 
-// keys draws one to three different keys. A large case may add many more.
+// keys draws one to three distinct keys. A large case may add many more.
 func (s *store) keys() []string {
 	left := slices.Clone(s.names)
 	var drawn []string
@@ -22,7 +22,7 @@ func (s *store) keys() []string {
 	return s.withBulk(drawn)
 }
 
-// someKeys draws keys for a command that ends a transaction. Now and then the first key occurs
+// someKeys draws keys for a command that ends a transaction. Occasionally the first key appears
 // twice.
 func (s *store) someKeys() []string {
 	names := s.keys()
@@ -32,8 +32,8 @@ func (s *store) someKeys() []string {
 	return names
 }
 
-// start draws the start timestamp of a transaction. The result often belongs to the lock or to a
-// record of the key, or is higher than all timestamps on the key.
+// start draws a transaction's start timestamp. The result often comes from the key's lock or one of
+// its records, or is higher than every timestamp on the key.
 func (s *store) start(key string) uint64 {
 	start := explain.Pick[uint64](s.c, 10, 20, 30, 40)
 	k := s.now[key]
@@ -58,20 +58,19 @@ func (s *store) latest(key string) (ts uint64) {
 }
 
 // after draws a commit timestamp for the transaction with the given start timestamp. The result is
-// often the timestamp of the key's newest record. Now and then it equals the start timestamp, which
+// often the timestamp of the key's newest record. Occasionally it equals the start timestamp, which
 // is invalid.
 func (s *store) after(key string, start uint64) uint64 {
 	records := s.now[key].Records
 	if s.c.OneIn(2) && len(records) > 0 && records[0].CommitTS > start {
 		return records[0].CommitTS
 	}
-	// Start timestamps are mostly multiples of ten. So 10 and 20 hit the start of another
-	// transaction.
+	// Start timestamps are mostly multiples of ten, so 10 and 20 hit another transaction's start.
 	return start + explain.Pick[uint64](s.c, 5, 10, 1, 5, 10, 11, 20, 15, 0)
 }
 
-// line is the text of a command, in the notation of package scripttest. Its methods draw an
-// option of the command, and add that option to the text.
+// line is the text of a command in package scripttest's notation. Its methods each draw a command
+// option and add it to the text.
 type line struct {
 	*explain.Case
 	text string
@@ -81,7 +80,7 @@ func (s *store) line(format string, args ...any) *line {
 	return &line{Case: s.c, text: fmt.Sprintf(format, args...)}
 }
 
-// flag draws an option that is set once in n times.
+// flag draws an option that is set one time in n.
 func (l *line) flag(name string, n int) bool {
 	set := l.OneIn(n)
 	if set {
@@ -90,7 +89,7 @@ func (l *line) flag(name string, n int) bool {
 	return set
 }
 
-// ts draws an option that is a timestamp. The value 0 means that the option is not set.
+// ts draws a timestamp option. 0 means the option is not set.
 func (l *line) ts(name string, alternatives ...uint64) uint64 {
 	ts := explain.Pick(l.Case, alternatives...)
 	if ts > 0 {
@@ -110,7 +109,7 @@ func tsText(ts uint64) string {
 	return fmt.Sprint(ts)
 }
 
-// inputs returns keys as arguments of a command.
+// inputs converts keys to command arguments.
 func inputs(keys []string) (list [][]byte) {
 	for _, key := range keys {
 		list = append(list, explain.Input(key))

@@ -13,24 +13,24 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// size says what a large case begins with: more keys, or records on each of the usual keys.
+// size says what a large case starts with: additional keys, or records on each of the usual keys.
 type size struct{ keys, records int }
 
-// sizes are the sizes that successive large cases get, in turn. The numbers just exceed the
-// powers of two that code might have as a built-in limit.
+// sizes are the sizes that successive large cases cycle through. The numbers just exceed the powers
+// of two that code might use as hard-coded limits.
 var sizes = []size{
 	{keys: 70}, {records: 70}, {keys: 270}, {records: 270}, {keys: 70}, {keys: 20}, {keys: 270},
 	{keys: 1100}, {records: 1100}, {keys: 70}, {records: 20},
 }
 
-// bulkPrefix begins the additional keys of a large case. They sort between a and ab. A command has
-// all of these keys or none, and does the same to each. If each key drew its own operation, some
-// key would nearly always make the command fail.
+// bulkPrefix is the prefix of a large case's additional keys, which sort between a and ab. A
+// command includes all of these keys or none, and treats them all alike. If each key drew its own
+// operation, some key would nearly always make the command fail.
 const bulkPrefix = "a-"
 
 func isBulk(key string) bool { return strings.HasPrefix(key, bulkPrefix) }
 
-// fill stores what a large case begins with.
+// fill stores the initial data for a large case.
 func (s *store) fill() {
 	size := explain.Grows(s.c, sizes...)
 	batch := &engine.Batch{}
@@ -45,8 +45,8 @@ func (s *store) fill() {
 	}
 }
 
-// fillKeys creates n additional keys. Either transaction 7 has put or deleted all of them, and has
-// committed at 8. Or each key is locked by a different transaction: 7, 8, 9 and so on.
+// fillKeys creates n additional keys. Either transaction 7 has put or deleted all of them and
+// committed at 8, or each key is locked by a different transaction: 7, 8, 9 and so on.
 func (s *store) fillKeys(batch *engine.Batch, n int) {
 	has := explain.Pick(s.c, "a value", "a value", "a delete", "a lock from its own transaction")
 	for i := range n {
@@ -69,9 +69,9 @@ func (s *store) fillKeys(batch *engine.Batch, n int) {
 	s.Logf("# each of the keys %s has %s", list(s.bulk), has)
 }
 
-// fillRecords gives each usual key n records, of the transactions 10, 20, 30 and so on. The first
-// record is a put. The others have one drawn kind, except that the second is a rollback if that
-// kind is KindLock.
+// fillRecords gives each of the usual keys n records, from transactions 10, 20, 30 and so on. The
+// first record is a put. The rest share one drawn kind, except that the second is a rollback if
+// that kind is KindLock.
 func (s *store) fillRecords(batch *engine.Batch, n int) {
 	kind := explain.Pick(s.c, mvcc.KindRollback, mvcc.KindPut, mvcc.KindLock)
 	for _, name := range s.names {
@@ -83,7 +83,7 @@ func (s *store) fillRecords(batch *engine.Batch, n int) {
 			} else if i == 1 {
 				w.Kind = mvcc.KindRollback
 			}
-			commitTS := w.StartTS // a rollback record lies at its start timestamp
+			commitTS := w.StartTS // a rollback record is stored at its start timestamp
 			if w.Kind != mvcc.KindRollback {
 				commitTS += 5
 			}
@@ -94,7 +94,7 @@ func (s *store) fillRecords(batch *engine.Batch, n int) {
 		list(s.names), 10*n, kind)
 }
 
-// withBulk may put the additional keys before the keys of a command, or in their place.
+// withBulk may prepend the additional keys to a command's keys, or use them instead.
 func (s *store) withBulk(names []string) []string {
 	if s.bulk == nil {
 		return names
@@ -102,9 +102,9 @@ func (s *store) withBulk(names []string) []string {
 	return explain.Pick(s.c, names, s.bulk, slices.Concat(s.bulk, names), slices.Concat(s.bulk, names))
 }
 
-// followsFirstKey reports whether a command treats its i-th key like its first one, because both
-// are additional keys. For the last additional key it also adds "… key" to l, so that the text
-// shows only the first and the last of these keys.
+// followsFirstKey reports whether a command treats its i-th key like its first because both are
+// additional keys. For the last additional key, it also appends "… key" to l, so that the text
+// shows only the first and last of these keys.
 func (s *store) followsFirstKey(l *line, i int, name string) bool {
 	if i == 0 || !isBulk(name) {
 		return false
@@ -115,7 +115,7 @@ func (s *store) followsFirstKey(l *line, i int, name string) bool {
 	return true
 }
 
-// list returns keys for a report. Of the additional keys it shows the first and the last.
+// list formats keys for a report. It shows only the first and last of the additional keys.
 func list(keys []string) string {
 	n := simkit.Count(keys, isBulk)
 	if n > 2 {

@@ -14,10 +14,10 @@ import (
 	"tinykv/kv/txn"
 )
 
-// read draws the options of a read. It also returns the text of the command, which begins with the
-// argument command, the timestamp and the keys.
+// read draws the options for a read. It also returns the command text, which begins with command,
+// the timestamp and the keys.
 func (s *store) read(command string, keys ...string) (txn.Read, *line) {
-	// The timestamp lies around the start or the commit of a transaction, or far above them.
+	// The timestamp is near a transaction's start or commit, or far above both.
 	near := s.start(explain.Pick(s.c, s.names...))
 	ts := explain.Pick(s.c, near+5, near, near+1, near-1, near+9, near+10,
 		999, 999, txn.Latest, txn.Latest, txn.MaxTimestamp)
@@ -25,16 +25,16 @@ func (s *store) read(command string, keys ...string) (txn.Read, *line) {
 	words := append([]string{command, tsText(read.TS)}, keys...)
 	l := s.line("%s", strings.Join(words, " "))
 
-	// In a large case, the read may ignore the locks of the first n additional keys.
+	// In a large case, the read may ignore the locks on the first n additional keys.
 	if n := s.c.Scale(0, len(s.bulk)); n > 0 {
-		const firstTS = 7 // fillKeys lets the transactions 7, 8, 9 and so on lock these keys
+		const firstTS = 7 // fillKeys makes transactions 7, 8, 9 and so on lock these keys
 		l.text += fmt.Sprintf(" --resolved=%d…%d", firstTS, firstTS+n-1)
 		for i := range uint64(n) {
 			read.Resolved = append(read.Resolved, firstTS+i)
 		}
 	}
 
-	// The read may know the outcomes of some more transactions.
+	// The read may know the outcomes of a few more transactions.
 	for range explain.Pick(s.c, 0, 0, 1, 2, 4) {
 		start := s.start(explain.Pick(s.c, s.names...))
 		switch {
@@ -83,7 +83,7 @@ func (s *store) scan() {
 	if s.bulk != nil && s.c.OneIn(2) {
 		options.Limit = uint32(len(s.bulk) - 1)
 	}
-	if options.Limit != 100 { // 100 is the default of package scripttest
+	if options.Limit != 100 { // 100 is the default in package scripttest
 		l.text += fmt.Sprint(" --limit=", options.Limit)
 	}
 	scan := txn.Scan
@@ -99,7 +99,7 @@ func (s *store) scan() {
 	s.run(s.rules.Scan, l.text, []any{options, read}, command, check)
 }
 
-// bound draws an option that is a bound of a scan. It may be empty.
+// bound draws a scan bound option, which may be empty.
 func (l *line) bound(name string) []byte {
 	key := explain.Pick(l.Case, "", "", "", "", "a", "aa", "ab", "b", "c")
 	if key != "" {
@@ -108,8 +108,8 @@ func (l *line) bound(name string) []byte {
 	return explain.Input(key)
 }
 
-// firstPairs does what txn.Scan does, but with a txn.Iterator. It counts the pairs itself, and
-// passes the limit 0 to the iterator, which must ignore the limit.
+// firstPairs is like txn.Scan but uses a txn.Iterator. It counts the pairs itself and passes a
+// limit of 0 to the iterator, which must ignore it.
 func firstPairs(snap engine.Snapshot, options txn.ScanOptions, read txn.Read) (pairs []txn.Pair, err error) {
 	limit := int(options.Limit)
 	options.Limit = 0

@@ -1,4 +1,4 @@
-// The store under test: running a command, and comparing what it has done.
+// The store under test: running a command and checking what it did.
 
 package txnmodel
 
@@ -22,33 +22,33 @@ import (
 	"tinykv/labs/tests/spy"
 )
 
-// Rules are the rules of a handout, by the command that breaks them. A command without a rule is
+// Rules holds a handout's rules, by the command that can violate them. A command without a rule is
 // not checked.
 type Rules struct {
 	Get, Prewrite, Commit, Scan, Rollback, Status, Resolve, Lock, Unlock explain.Rule
 
-	// In three situations a wrong prewrite breaks one of these rules, and not the rule Prewrite.
+	// In three situations, an incorrect prewrite violates one of these rules instead of Prewrite.
 	// Late: its transaction is already committed or rolled back. Insert: it inserts a key that has
-	// a value. AllOrNone: it returns no error, and none is due.
+	// a value. AllOrNone: it returns no error, and none is expected.
 	Late, Insert, AllOrNone explain.Rule
 
-	Reported explain.Rule // errors of the storage, and all that commands have in common
+	Reported explain.Rule // storage errors, and everything common to all commands
 }
 
-// keyState is all that is stored of a key.
+// keyState is everything stored for a key.
 type keyState struct {
 	Lock    *mvcc.Lock
 	Records []mvcc.Version // the newest first
 	Values  []longValue    // the newest first
 }
 
-// longValue is a value that is too long for a lock or a record, and so is stored separately.
+// longValue is a value that is too long for a lock or a record and is therefore stored separately.
 type longValue struct {
 	StartTS uint64
 	Value   []byte
 }
 
-// state is what is stored, by the user's key. Its slices and locks are immutable.
+// state is the stored data, indexed by user key. Its slices and locks are immutable.
 type state map[string]keyState
 
 // store is the state of a generated case.
@@ -60,18 +60,18 @@ type store struct {
 	snap   engine.Snapshot
 	now    state
 
-	names      []string // the keys of this case
+	names      []string // the keys used in this case
 	bulk       []string // see bulkPrefix
-	asyncOneIn int      // one prewrite in this many asks for async commit
+	asyncOneIn int      // one in this many prewrites requests async commit
 }
 
-// outcome is what a command has done.
+// outcome is what a command did.
 type outcome struct {
 	result        any
 	err           error
 	diskFailed    bool
 	before, after state
-	reader        *mvcc.Reader // reads the state before
+	reader        *mvcc.Reader // reads the prior state
 }
 
 func newStore(c *explain.Case, rules Rules) *store {
@@ -113,7 +113,7 @@ func (s *store) loadLongValues() {
 	s.Must("closing the iterator", it.Close())
 }
 
-// change changes the state of a key. It fails if the key is not well encoded.
+// change modifies a key's state. It fails if the key's encoding is invalid.
 func (st state) change(key mvcc.Key, f func(*keyState)) error {
 	user, err := key.User()
 	k := st[string(user)]
@@ -122,10 +122,9 @@ func (st state) change(key mvcc.Key, f func(*keyState)) error {
 	return err
 }
 
-// run runs a command and writes its batch. The argument line is the text of the command for the
-// report. The argument input holds the command's arguments, which the command must not modify. If
-// rule is not the zero Rule, one read of the disk may fail, and the function check gets the
-// outcome.
+// run runs a command and writes its batch. line is the command text for the report. input holds the
+// command's arguments, which the command must not modify. If rule is not the zero Rule, one disk
+// read may fail, and check is called with the outcome.
 func (s *store) run(
 	rule explain.Rule,
 	line string,
@@ -158,14 +157,14 @@ func (s *store) run(
 	}
 }
 
-// expect checks that a command has failed with one of errs. Elements of errs that are nil don't
-// count. If no error is left, the command must succeed, and the last two arguments are the expected
-// result and the expected state after the command.
+// expect checks that a command failed with one of errs, ignoring nil elements. If no errors remain,
+// the command must succeed, and the last two arguments are the expected result and the expected
+// state after the command.
 func (s *store) expect(got outcome, errs []error, result any, after state) {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if got.diskFailed {
-		// The command may return the disk's error. It may also return the usual answer, because
-		// another key may have decided that answer.
+		// The command may return the disk error. It may also return the usual answer, because
+		// another key may have determined it.
 		s.Rule = s.rules.Reported
 		if errors.Is(got.err, spy.ErrDisk) {
 			errs = []error{spy.ErrDisk}
@@ -183,8 +182,8 @@ func (s *store) expect(got outcome, errs []error, result any, after state) {
 		return
 	}
 
-	// The texts decide whether two values are equal, because they leave out what doesn't matter.
-	// DeepEqual only saves the work of building them.
+	// Values are compared by their text, which omits irrelevant details. DeepEqual only avoids the
+	// cost of building the text.
 	if got.err != nil || !reflect.DeepEqual(result, got.result) {
 		want := cmp.Or(text(result), "no error and an empty result")
 		s.Check(got.err == nil, want, "%s", errorText(got.err))
@@ -200,14 +199,14 @@ func (s *store) expect(got outcome, errs []error, result any, after state) {
 	}
 }
 
-// union returns the keys of both states. For a key that both have, it takes the value from b.
+// union returns the keys from both states. If a key is in both, the value from b is used.
 func union(a, b state) state {
 	both := maps.Clone(a)
 	maps.Copy(both, b)
 	return both
 }
 
-// lines returns one line for each record.
+// lines returns one line per record.
 func (k keyState) lines(key string) string {
 	lines := []string{"the key " + key + " has"}
 	if k.Lock != nil {
@@ -225,7 +224,7 @@ func (k keyState) lines(key string) string {
 	return strings.Join(lines, "\n  ")
 }
 
-// errorText formats an error. If err wraps an error that the contracts name, the text shows only
+// errorText formats an error. If err wraps an error named in the contracts, the text shows only
 // that error, with all its fields.
 func errorText(err error) string {
 	if err == nil {
@@ -245,8 +244,8 @@ func errorText(err error) string {
 	return explain.Error(err)
 }
 
-// text formats a value, and leaves out the fields that are zero. It also leaves out
-// LastChange.Records, which is only an estimate.
+// text formats a value, omitting zero fields. It also omits LastChange.Records, which is only an
+// estimate.
 func text(value any) string {
 	switch v := value.(type) {
 	case nil:

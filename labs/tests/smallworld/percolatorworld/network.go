@@ -1,4 +1,4 @@
-// The network of a small world. No two keys share a region, so each command is about one key.
+// The network of a small world. No two keys share a region, so each command involves one key.
 
 package percolatorworld
 
@@ -22,21 +22,21 @@ import (
 // network implements txncluster.Network.
 type network struct {
 	world smallworld.Network
-	// fast is true for async commit and one-phase commit, which need a region to remember the
-	// highest timestamp of a read. That multiplies the states, so two-phase commit does without it.
+	// fast is true for async commit and one-phase commit, which require a region to remember the
+	// highest read timestamp. That multiplies the number of states, so two-phase commit omits it.
 	fast bool
 }
 
-// NewCluster returns the cluster behind a network, for a client that commits in two phases.
+// NewCluster returns the cluster behind a network, for a client that uses two-phase commit.
 func NewCluster(n smallworld.Network) *txncluster.Cluster { return newCluster(network{world: n}) }
 
-// newCluster returns the cluster as a client of a small world sees it.
+// newCluster returns the cluster as seen by a client in a small world.
 func newCluster(n network) *txncluster.Cluster {
 	c := txncluster.New(n, [][]byte{[]byte("a"), []byte("b")})
 	c.FormatTS = smallworld.TS
 	c.AdjustPrewrite = func(part *txn.PrewriteRequest, _ bool) {
 		// Remove the limit on the commit timestamp. A world may let an hour pass so that locks
-		// expire, and with the limit a fast commit would then fall back to two phases.
+		// expire, and the limit would then make a fast commit fall back to two phases.
 		part.MaxCommitTS = 0
 	}
 	return c
@@ -57,8 +57,8 @@ type keyCommand struct {
 	key []byte
 }
 
-// Round implements txncluster.Network. It sends the commands one after the other. A read stops at
-// the first error. A write sends all its commands even after an error, because a real cluster sends
+// Round implements txncluster.Network. It sends the commands one at a time. A read stops at the
+// first error. A write sends all its commands even after an error, because a real cluster sends
 // them concurrently.
 func (n network) Round(_ int, keys [][]byte, build func([][]byte) *txncluster.Command) (replies []txncluster.Reply) {
 	var commands []keyCommand
@@ -68,7 +68,7 @@ func (n network) Round(_ int, keys [][]byte, build func([][]byte) *txncluster.Co
 		}
 	}
 	if commands[0].Name() == "prewrite" {
-		slices.Reverse(commands) // the primary goes last, which is the order that needs more care
+		slices.Reverse(commands) // the primary goes last, because that order needs more care
 	}
 	for _, cmd := range commands {
 		reply := n.send(cmd)
@@ -87,7 +87,7 @@ type response struct {
 	err    error
 }
 
-// send sends a command until it has a reply or the client's time is over.
+// send sends a command until it gets a reply or the client times out.
 func (n network) send(cmd keyCommand) txncluster.Reply {
 	request := smallworld.Request{
 		Region:  smallworld.RegionOf(string(cmd.key)),
@@ -114,11 +114,11 @@ func (n network) send(cmd keyCommand) txncluster.Reply {
 	}
 }
 
-// maxReadKey is where a region stores the highest timestamp that it has observed. A real store has
-// it in memory, but the search knows only a region's pairs.
+// maxReadKey is where a region stores the highest timestamp it has observed. A real store keeps
+// this in memory, but the search sees only a region's pairs.
 var maxReadKey = []byte("max read")
 
-// execute runs a command at its region.
+// execute runs a command on its region.
 func (n network) execute(snap engine.Snapshot, cmd *txncluster.Command) (smallworld.Reply, *engine.Batch) {
 	var before uint64
 	if stored, err := snap.Get(engine.Meta, maxReadKey); err == nil {
@@ -127,7 +127,7 @@ func (n network) execute(snap engine.Snapshot, cmd *txncluster.Command) (smallwo
 	maxReadTS := max(before, cmd.Access.Highest())
 	store := txncluster.Store{
 		Timestamps: &txn.Timestamps{},
-		// Allocate stands for the scheduler, whose clock has reached at least maxReadTS.
+		// Allocate stands in for the scheduler, whose clock has reached at least maxReadTS.
 		Allocate: func() (uint64, error) { return maxReadTS, nil },
 	}
 	store.Timestamps.Observe(txn.Reading(maxReadTS))
@@ -141,7 +141,7 @@ func (n network) execute(snap engine.Snapshot, cmd *txncluster.Command) (smallwo
 	return smallworld.Reply{Value: response{result, err}, Text: text, ID: text + explain.Dump(result)}, batch
 }
 
-// resultText returns a result in the notation of package scripttest.
+// resultText formats a result in the notation of package scripttest.
 func resultText(result any, err error) string {
 	if err != nil {
 		return scripttest.ErrorText(err)

@@ -1,5 +1,5 @@
-// Package percolatorworld has small worlds for the client in kv/client/percolator and the commands
-// in kv/txn.
+// Package percolatorworld provides small worlds for the client in kv/client/percolator and the
+// commands in kv/txn.
 package percolatorworld
 
 import (
@@ -11,7 +11,7 @@ import (
 	"tinykv/labs/tests/smallworld"
 )
 
-// Worlds returns the worlds, the simplest one first.
+// Worlds returns the worlds, simplest first.
 func Worlds() []smallworld.World {
 	type clients = [2]smallworld.Program
 	writer := smallworld.Program{Writes: "ab"}
@@ -78,7 +78,7 @@ func (p protocol) cluster(n smallworld.Network) percolator.Cluster {
 	return newCluster(network{world: n, fast: percolator.Mode(p) != percolator.TwoPhase})
 }
 
-// read calls batchGet, and converts the keys and the values between strings and bytes.
+// read calls batchGet, converting keys and values between strings and bytes.
 func read(
 	batchGet func(context.Context, [][]byte) (map[string][]byte, error), names []string,
 ) (map[string]string, error) {
@@ -119,6 +119,6 @@ func (t transaction) Commit(keys []string, value string) (uint64, error) {
 	return commitTS, err
 }
 
-// Finish implements smallworld.Transaction. An error doesn't matter: other clients resolve the
+// Finish implements smallworld.Transaction. It ignores errors, because other clients resolve the
 // remaining locks.
 func (t transaction) Finish() { _ = t.core.Finish(context.Background()) }
