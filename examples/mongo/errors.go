@@ -1,4 +1,4 @@
-// MongoDB's errors. Drivers act on their codes and labels.
+// MongoDB errors. Drivers act on their codes and labels.
 
 package main
 
@@ -11,7 +11,7 @@ import (
 	"tinykv/kv/client"
 )
 
-// code is the number by which MongoDB identifies an error.
+// code is a numeric MongoDB error code.
 type code int32
 
 const (
@@ -43,13 +43,13 @@ const (
 	duplicateKey        code = 11000
 )
 
-// Labels tell a driver what it may repeat.
+// Labels tell a driver what it may retry.
 const (
 	labelTransient = "TransientTransactionError"      // the whole transaction
 	labelUnknown   = "UnknownTransactionCommitResult" // only the commit
 )
 
-// commandError is an error in the form in which a driver receives it. label may be empty.
+// commandError is an error as a driver receives it. label may be empty.
 type commandError struct {
 	code    code
 	message string
@@ -66,15 +66,15 @@ func (e *commandError) withLabel(label string) *commandError {
 	return &commandError{e.code, e.message, label}
 }
 
-// translate returns MongoDB's error for an error of the front or of the TinyKV client.
+// translate converts an error from the front or the TinyKV client to a MongoDB error.
 func translate(err error) *commandError {
 	var known *commandError
 	switch {
 	case errors.As(err, &known):
 		return known
 	case errors.Is(err, client.ErrUndetermined):
-		// A driver repeats a commit whose error has labelUnknown, unless the code is
-		// maxTimeExpired. So use that code: a repeated commit would only get the same answer.
+		// A driver retries a commit whose error has labelUnknown, unless the code is
+		// maxTimeExpired. Use that code, because a retry would only get the same result.
 		return maxTimeExpired.errorf("read the data before retrying: %v", err).withLabel(labelUnknown)
 	case client.IsConflict(err):
 		return writeConflict.errorf("%v", err).withLabel(labelTransient)

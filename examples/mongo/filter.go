@@ -1,5 +1,5 @@
-// Filters. A filter is compiled before any document is read, so an operator that isn't implemented
-// is refused even if the collection is empty.
+// Filters. A filter is compiled before any document is read, so an unimplemented operator is
+// rejected even if the collection is empty.
 
 package main
 
@@ -25,20 +25,20 @@ func field(doc bson.D, name string) any {
 	return missing{}
 }
 
-// arrayIndex parses a part of a path as an array index, such as the "0" of "a.0". It reports false
-// unless the part is a non-negative number in its shortest form.
+// arrayIndex parses a path component, such as the "0" in "a.0", as an array index. It reports false
+// unless the component is a non-negative number in its shortest form.
 func arrayIndex(part string) (int, bool) {
 	i, err := strconv.Atoi(part)
 	return i, err == nil && i >= 0 && strconv.Itoa(i) == part
 }
 
-// indexed wraps an array that a path has reached by its index in another array, as "a.0" reaches
-// [1, 2] in {a: [[1, 2]]}. A condition tests such an array only as a whole. For any other array it
+// indexed wraps an array that a path reached by indexing into another array, as "a.0" reaches [1,
+// 2] in {a: [[1, 2]]}. A condition tests such an array only as a whole. For any other array, it
 // also tests each element.
 type indexed struct{ bson.A }
 
-// valuesAt returns the values at a path. There may be several or none, because a path goes through
-// all documents of an array: in {a: [{b: 1}, {b: 2}]} the path "a.b" has the values 1 and 2.
+// valuesAt returns the values at a path. There may be several or none, because a path descends into
+// every document in an array: in {a: [{b: 1}, {b: 2}]}, the path "a.b" has the values 1 and 2.
 func valuesAt(value any, path []string) (values []any) {
 	if len(path) == 0 {
 		return []any{value}
@@ -47,7 +47,7 @@ func valuesAt(value any, path []string) (values []any) {
 	case bson.D:
 		return valuesAt(field(v, path[0]), path[1:])
 	case bson.A:
-		// In an array, path[0] has two meanings, and both count. It names a field of each element
+		// In an array, path[0] has two meanings, and both apply. It names a field in each element
 		// that is a document. If it is a number, it also names the element at that index.
 		index, isIndex := arrayIndex(path[0])
 		for i, element := range v {
@@ -77,11 +77,11 @@ func valuesAt(value any, path []string) (values []any) {
 type filter struct {
 	matches    func(bson.D) bool
 	start, end string // every matching document has start <= sortKey(_id) < end
-	equalities bson.D // paths with the values that they must have; an upsert puts them into its document
+	equalities bson.D // paths and their required values; an upsert adds them to its document
 }
 
-// compileFilter compiles a filter such as {a: 1, $or: [...]}. A document matches if it passes the
-// test of every entry.
+// compileFilter compiles a filter such as {a: 1, $or: [...]}. A document matches if it passes every
+// entry's test.
 func compileFilter(spec bson.D) (filter, error) {
 	f := filter{end: afterAll}
 	var tests []func(bson.D) bool
@@ -124,8 +124,8 @@ func anyOf[T any](tests []func(T) bool) func(T) bool {
 
 func not[T any](test func(T) bool) func(T) bool { return func(v T) bool { return !test(v) } }
 
-// addLogical compiles an entry $and, $or or $nor, and returns its test. A clause that every
-// matching document must satisfy also narrows f's range of ids, and adds to f.equalities.
+// addLogical compiles an $and, $or or $nor entry and returns its test. A clause that every matching
+// document must satisfy also narrows f's id range and adds to f.equalities.
 func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 	clauses, _ := operand.(bson.A)
 	if op != "$and" && op != "$or" && op != "$nor" {
@@ -161,8 +161,8 @@ func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 	return not(anyOf(tests)), nil
 }
 
-// addField compiles an entry such as {"a.b": {$gt: 1}}, and returns its test. It may also narrow
-// f's range of ids, and add to f.equalities.
+// addField compiles an entry such as {"a.b": {$gt: 1}} and returns its test. It may also narrow f's
+// id range and add to f.equalities.
 func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 	operators := operatorsOf(operand)
 	test, err := compileOperators(operators)
@@ -170,12 +170,12 @@ func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 		return nil, err
 	}
 
-	// Some operators also narrow the range of ids, or give an upsert a value.
+	// Some operators also narrow the id range or supply a value for an upsert.
 	for _, op := range operators {
 		list, _ := op.Value.(bson.A)
 		takesList := op.Key == "$in" || op.Key == "$all"
 		if takesList && len(list) == 1 {
-			op = operatorsOf(list[0])[0] // a list of one value stands for that value
+			op = operatorsOf(list[0])[0] // a one-element list is equivalent to that element
 		}
 		if op.Key == "$eq" {
 			f.equalities = append(f.equalities, bson.E{Key: path, Value: op.Value})
@@ -184,7 +184,7 @@ func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 			f.start = max(f.start, sortKey(op.Value))
 		}
 		if path == "_id" && slices.Contains([]string{"$eq", "$lt", "$lte"}, op.Key) {
-			f.end = min(f.end, sortKey(op.Value)+"\x00") // end is exclusive, so take the next possible key
+			f.end = min(f.end, sortKey(op.Value)+"\x00") // end is exclusive, so use the next possible key
 		}
 	}
 	parts := strings.Split(path, ".")
@@ -197,8 +197,8 @@ func isOperators(value any) bool {
 	return len(doc) > 0 && strings.HasPrefix(doc[0].Key, "$")
 }
 
-// operatorsOf returns the operand of a field as a document of operators. A plain value v becomes
-// {$eq: v}, and a regular expression r becomes {$regex: r}.
+// operatorsOf returns a field's operand as a document of operators. A plain value v becomes {$eq:
+// v}, and a regular expression r becomes {$regex: r}.
 func operatorsOf(operand any) bson.D {
 	if _, isRegex := operand.(bson.Regex); isRegex {
 		return document("$regex", operand)
@@ -224,8 +224,8 @@ func compileOperators(operators bson.D) (condition, error) {
 	return allOf(tests), nil
 }
 
-// compileOperator compiles one operator. siblings are all operators on the same field: $regex takes
-// its flags from the sibling $options.
+// compileOperator compiles one operator. siblings holds all the operators on the same field,
+// because $regex takes its flags from its sibling $options.
 func compileOperator(op string, operand any, siblings bson.D) (condition, error) {
 	_, isRegex := operand.(bson.Regex)
 	isRange := op == "$gt" || op == "$gte" || op == "$lt" || op == "$lte"
@@ -248,18 +248,19 @@ func compileOperator(op string, operand any, siblings bson.D) (condition, error)
 	case op == "$regex":
 		return compileRegex(operand, field(siblings, "$options"))
 	case op == "$options" && field(siblings, "$regex") != missing{}:
-		return func([]any) bool { return true }, nil // the case above has used the options
+		return func([]any) bool { return true }, nil // already handled by the case above
 	}
 	return nil, badValue.errorf("unknown or unsupported operator, or an invalid operand: %s", op)
 }
 
-// exists returns the condition that a path has a value, or that it has none if want is false.
+// exists returns a condition that holds if a path has a value or, when want is false, if it has
+// none.
 func exists(want bool) condition {
 	isPresent := func(v any) bool { return v != missing{} }
 	return func(values []any) bool { return slices.ContainsFunc(values, isPresent) == want }
 }
 
-// hasSize returns the condition that one of the values is an array of n elements.
+// hasSize returns a condition that holds if any of the values is an array of n elements.
 func hasSize(n int64) condition {
 	fits := func(v any) bool {
 		array, isArray := unwrap(v).(bson.A)
@@ -292,9 +293,9 @@ func compileList(op string, operand any) (condition, error) {
 }
 
 // compileRegex compiles $regex. operand is a string or a bson.Regex, and options is the value of
-// $options. The pattern must be one of Go's regular expressions, which have neither look-around nor
-// back-references. The condition holds for a string that matches, and for a stored regular
-// expression that is equal to this one.
+// $options. The pattern must use Go's regular expression syntax, which has no lookaround or
+// backreferences. The condition holds for a matching string and for a stored regular expression
+// equal to this one.
 func compileRegex(operand, options any) (condition, error) {
 	pattern, valid := operand.(string)
 	flags, hasFlags := options.(string)
@@ -315,7 +316,7 @@ func compileRegex(operand, options any) (condition, error) {
 }
 
 // comparison returns the condition for $eq, $gt, $gte, $lt or $lte. It holds only for values of the
-// operand's type. NaN is equal to itself, and neither less nor greater than a number.
+// operand's type. NaN is equal to itself and is neither less than nor greater than any number.
 func comparison(op string, operand any) condition {
 	want, nan := sortKey(operand), sortKey(math.NaN())
 	return anyValue(func(v any) bool {
@@ -336,7 +337,7 @@ func comparison(op string, operand any) condition {
 	})
 }
 
-// anyValue returns the condition that test holds for one of the values, or for an element of a
+// anyValue returns a condition that holds if test accepts any of the values, or any element of a
 // value that is an array.
 func anyValue(test func(any) bool) condition {
 	return func(values []any) bool {
@@ -347,7 +348,7 @@ func anyValue(test func(any) bool) condition {
 	}
 }
 
-// unwrap returns the array inside an indexed, and any other value as it is.
+// unwrap returns the array inside an indexed, or any other value unchanged.
 func unwrap(value any) any {
 	if v, isIndexed := value.(indexed); isIndexed {
 		return v.A
@@ -355,10 +356,10 @@ func unwrap(value any) any {
 	return value
 }
 
-// isTrue reports whether MongoDB takes a value for true: all values but false, null and zero.
+// isTrue reports whether MongoDB treats a value as true: anything but false, null and zero.
 func isTrue(value any) bool { return value != false && value != nil && sortKey(value) != sortKey(0.0) }
 
-// wholeNumber returns a value as an int64, and whether it is a number without a fraction that fits.
+// wholeNumber converts a value to an int64 and reports whether it is a whole number that fits.
 func wholeNumber(value any) (int64, bool) {
 	switch v := value.(type) {
 	case int32:

@@ -1,4 +1,4 @@
-// How documents are stored. A collection is a range of keys, and exists while it has documents.
+// How documents are stored. A collection is a key range and exists as long as it has documents.
 //
 //	mongo/ database 0 collection 0 sortKey(_id)   →   the document in BSON
 //
@@ -22,12 +22,12 @@ const (
 	keyPrefix = "mongo/"
 	// afterAll is greater than the first byte of every sort key and, in UTF-8, of every name.
 	afterAll = "\xff"
-	// maxIDBytes bounds the sort key of an _id. A key of the cluster has at most 8 KiB, and must
-	// also hold the names of the database and the collection.
+	// maxIDBytes bounds the sort key of an _id. Keys in the cluster are limited to 8 KiB and must
+	// also hold the database and collection names.
 	maxIDBytes = 7 << 10
 )
 
-// The first bytes of sort keys, in MongoDB's order of types.
+// The first byte of a sort key, in MongoDB's type order.
 const (
 	rankNull = iota + 'a'
 	rankNumber
@@ -42,8 +42,8 @@ const (
 	rankRegex
 )
 
-// sortKey returns bytes that are ordered as MongoDB orders values. 1 and 1.0 have the same key. All
-// comparisons use it.
+// sortKey returns bytes that sort the way MongoDB sorts values. 1 and 1.0 have the same key. All
+// comparisons use sortKey.
 func sortKey(value any) string {
 	key := func(rank rune, parts ...string) string { return string(rank) + strings.Join(parts, "") }
 	switch v := value.(type) {
@@ -52,8 +52,8 @@ func sortKey(value any) string {
 	case int32:
 		return sortKey(int64(v))
 	case int64:
-		// A float can't hold every int64. So the key has the greatest float that is not above v,
-		// and then the difference.
+		// A float can't represent every int64, so the key is the largest float not greater than v,
+		// followed by the difference.
 		f := float64(v)
 		if f >= math.MaxInt64 || int64(f) > v {
 			f = math.Nextafter(f, math.Inf(-1))
@@ -66,12 +66,13 @@ func sortKey(value any) string {
 	case bson.D:
 		var parts []string
 		for _, e := range v {
-			// MongoDB compares two fields by their types, then their names, then their values.
+			// MongoDB compares two fields by type, then by name, then by value.
 			valueKey := sortKey(e.Value)
 			rank, content := valueKey[:1], valueKey[1:]
 			parts = append(parts, rank, terminated(e.Key), content)
 		}
-		// The final zero is below every rank, so a document sorts before one with further fields.
+		// The trailing zero is less than every rank, so a document sorts before one with extra
+		// fields.
 		return key(rankDocument, append(parts, "\x00")...)
 	case bson.A:
 		var parts []string
@@ -95,12 +96,12 @@ func sortKey(value any) string {
 	panic(fmt.Sprintf("checkDocument let a %T through", value))
 }
 
-// orderedInt returns 8 bytes that are ordered as the numbers are. It flips the sign bit, so that
-// negative numbers come first.
+// orderedInt returns 8 bytes that sort in numeric order. It flips the sign bit so that negative
+// numbers come first.
 func orderedInt(n int64) string { return string(binary.BigEndian.AppendUint64(nil, uint64(n)^1<<63)) }
 
-// orderedFloat returns 8 bytes that are ordered as the numbers are, with NaN first. It relies on
-// IEEE 754: the bits of a non-negative float, read as an integer, grow with the float.
+// orderedFloat returns 8 bytes that sort in numeric order, with NaN first. It relies on IEEE 754:
+// the bits of a non-negative float, read as an integer, increase with its value.
 func orderedFloat(f float64) string {
 	bits := int64(math.Float64bits(math.Abs(f)))
 	switch {
@@ -112,18 +113,18 @@ func orderedFloat(f float64) string {
 	return orderedInt(bits)
 }
 
-// terminated appends two zero bytes to s, so that s sorts before every longer string that begins
-// with it, whatever follows in the key. A zero byte within s becomes 0x00 0x01.
+// terminated appends two zero bytes to s so that it sorts before every longer string that begins
+// with s, regardless of what follows in the key. A zero byte within s becomes 0x00 0x01.
 func terminated(s string) string { return strings.ReplaceAll(s, "\x00", "\x00\x01") + "\x00\x00" }
 
-// collection is the prefix of its documents' keys.
+// collection is the key prefix of a collection's documents.
 type collection string
 
 func (c collection) key(id any) []byte { return []byte(string(c) + sortKey(id)) }
 
 // namespace returns "database.collection".
 func (c collection) namespace() string {
-	names := string(c[len(keyPrefix) : len(c)-1]) // without the final zero byte
+	names := string(c[len(keyPrefix) : len(c)-1]) // without the trailing zero byte
 	return strings.Replace(names, "\x00", ".", 1)
 }
 
@@ -148,21 +149,21 @@ func (c collection) encode(doc bson.D) (client.Pair, error) {
 	return client.Pair{Key: key, Value: value}, checkDocument(value, maxDepth)
 }
 
-// stored is a document with the size of its BSON.
+// stored is a document and its BSON size.
 type stored struct {
 	doc   bson.D
 	bytes int
 }
 
-// matching yields the documents that match a filter, in the order of their _id. It reads only the
-// filter's range of ids.
+// matching yields the documents that match a filter, in _id order. It reads only the filter's id
+// range.
 func (r *request) matching(c collection, f filter) iter.Seq2[stored, error] {
 	return func(yield func(stored, error) bool) {
 		if f.start >= f.end {
 			return
 		}
-		// A bound may be too long for a key of the cluster. Then scan a wider range: cut the start,
-		// and drop the end. The loop skips the additional documents.
+		// A bound may be too long to be a key in the cluster. If so, scan a wider range by
+		// truncating the start or dropping the end. The loop skips the extra documents.
 		start := f.start[:min(len(f.start), maxIDBytes)]
 		end := f.end
 		if len(end) > maxIDBytes {
@@ -171,7 +172,7 @@ func (r *request) matching(c collection, f filter) iter.Seq2[stored, error] {
 		keys := client.ScanOptions{Start: []byte(string(c) + start), End: []byte(string(c) + end)}
 		wanted := func(doc bson.D) bool { return sortKey(idOf(doc)) >= f.start && f.matches(doc) }
 		for pair, err := range r.txn.All(r.ctx, keys) {
-			// The caller gets every error, whether it comes from the scan or from decoding.
+			// Pass every error to the caller, whether it comes from the scan or from decoding.
 			var doc bson.D
 			if err == nil {
 				doc, _, err = cutDocument(pair.Value)
@@ -186,8 +187,8 @@ func (r *request) matching(c collection, f filter) iter.Seq2[stored, error] {
 	}
 }
 
-// names returns the names that follow a prefix in the keys: all databases, or the collections of
-// one database. It reads only the first key of each name.
+// names returns the names that follow prefix in the keys: either all databases or the collections
+// in one database. It reads only the first key for each name.
 func (r *request) names(prefix string) (names []string, _ error) {
 	keys := client.ScanOptions{Start: []byte(prefix), End: []byte(prefix + afterAll), KeyOnly: true}
 	for {
@@ -200,6 +201,6 @@ func (r *request) names(prefix string) (names []string, _ error) {
 		}
 		name, _, _ := strings.Cut(string(pairs[0].Key[len(prefix):]), "\x00")
 		names = append(names, name)
-		keys.Start = []byte(prefix + name + "\x01") // after all keys of this name
+		keys.Start = []byte(prefix + name + "\x01") // skip all keys with this name
 	}
 }

@@ -1,6 +1,6 @@
-// Mongo is a front, a server without data of its own. It speaks MongoDB's protocol and keeps the
-// documents in a TinyKV cluster. A command is one transaction, or part of the transaction of its
-// session. The guide has a page about it: doc/applications/mongo.md.
+// Mongo is a front, a server with no data of its own. It speaks the MongoDB protocol and stores the
+// documents in a TinyKV cluster. Each command is either one transaction or part of its session's
+// transaction. The guide covers it in doc/applications/mongo.md.
 //
 //	wire.go       bytes ──► command documents, replies ──► bytes
 //	server.go     the table of commands
@@ -13,15 +13,15 @@
 //
 // # Invariants
 //
-//  1. A field, operator or type that the front doesn't implement is refused. It is never ignored.
-//  2. A transaction is committed at most once, however often the driver asks.
-//  3. An error has the label TransientTransactionError only if the transaction has certainly had no
+//  1. A field, operator or type that the front doesn't implement is rejected, never ignored.
+//  2. A transaction is committed at most once, no matter how many times the driver asks.
+//  3. An error is labelled TransientTransactionError only if the transaction definitely had no
 //     effect.
 //
 // # What it leaves out
 //
-// Indexes beside _id, aggregation beyond counting, Decimal128, collations, change streams, snapshot
-// sessions, and authentication.
+// Indexes other than _id, aggregation beyond counting, Decimal128, collations, change streams,
+// snapshot sessions, and authentication.
 package main
 
 import (

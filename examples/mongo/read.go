@@ -1,4 +1,4 @@
-// Commands that read: find with its cursors, counts, and lists of names.
+// Read commands: find and its cursors, counts, and name listings.
 
 package main
 
@@ -23,17 +23,17 @@ const (
 
 // cursor is the state of a query that has more documents to return.
 //
-// A cursor with a sort reads all its documents at once. A cursor without a sort reads one batch at
-// a time, in the transaction of the find or getMore that asks for it. So, as in MongoDB, its
-// batches come from one snapshot only if these commands belong to the same transaction.
+// A sorted cursor reads all its documents up front. An unsorted cursor reads one batch at a time,
+// in the transaction of the find or getMore that requests it. So, as in MongoDB, its batches come
+// from a single snapshot only if those commands belong to the same transaction.
 type cursor struct {
-	owner       *client.Txn // the session's transaction that opened the cursor, or nil; getMore must have the same
+	owner       *client.Txn // the session transaction that opened the cursor, or nil; getMore must use the same one
 	collection  collection
-	filter      filter // its start moves on with each batch
+	filter      filter // its start advances with each batch
 	order       bson.D
 	project     func(bson.D) bson.D
-	skip, limit int64     // how many more documents to skip, and then to read; limit 0: nothing is left to read
-	ready       []stored  // read, but not yet returned
+	skip, limit int64     // documents left to skip, and then to read; a limit of 0 means nothing is left to read
+	ready       []stored  // read but not yet returned
 	used        time.Time // when it last returned a batch
 }
 
@@ -55,13 +55,13 @@ func find(r *request) (bson.D, error) {
 	if single {
 		c.limit = min(c.limit, size)
 	}
-	// The id 0 means "no cursor". An id up to 2^53 is exact even in a client that keeps it in a
-	// float.
+	// An id of 0 means "no cursor". Ids up to 2^53 are exact even if a client stores them as
+	// floats.
 	id := 1 + rand.Int64N(1<<53)
 	return r.nextBatch(c, id, "firstBatch", size)
 }
 
-// limit returns the command's field "limit". A missing field or 0 means no limit: math.MaxInt64.
+// limit returns the command's "limit" field. A missing field or 0 means no limit (math.MaxInt64).
 func (r *request) limit() int64 {
 	if n := r.count("limit", 0); n > 0 {
 		return n
@@ -100,8 +100,8 @@ func killCursors(r *request) (bson.D, error) {
 	return document("cursorsKilled", killed), r.err
 }
 
-// takeCursor removes a cursor from the server and returns it. It returns nil, and removes nothing,
-// if there is no such cursor or if the function allowed returns false for it.
+// takeCursor removes a cursor from the server and returns it. If there is no such cursor, or
+// allowed returns false for it, takeCursor removes nothing and returns nil.
 func (s *server) takeCursor(id int64, allowed func(*cursor) bool) *cursor {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,9 +113,9 @@ func (s *server) takeCursor(id int64, allowed func(*cursor) bool) *cursor {
 	return c
 }
 
-// nextBatch returns the reply with up to size documents. The argument name is the reply's field for
-// them, "firstBatch" or "nextBatch". If the cursor has more documents, the server keeps it under
-// id. Otherwise the reply has the cursor id 0.
+// nextBatch returns a reply with up to size documents. name is the reply field that holds them,
+// "firstBatch" or "nextBatch". If the cursor has more documents, the server keeps it under id.
+// Otherwise, the cursor id in the reply is 0.
 func (r *request) nextBatch(c *cursor, id int64, name string, size int64) (bson.D, error) {
 	if err := r.fill(c, size); err != nil {
 		return nil, err
@@ -149,8 +149,8 @@ func cursorReply(id int64, namespace, name string, batch bson.A) bson.D {
 	return document("cursor", document(name, batch, "id", id, "ns", namespace))
 }
 
-// fill reads documents into c.ready until len(c.ready) >= size, or until maxBatchBytes are read. If
-// the documents must be sorted, it reads all. When the query has no more documents to read, fill
+// fill reads documents into c.ready until len(c.ready) >= size or it has read maxBatchBytes. If the
+// documents must be sorted, it reads them all. When the query has no more documents to read, fill
 // sets c.limit to 0.
 func (r *request) fill(c *cursor, size int64) error {
 	if c.limit == 0 {
@@ -185,8 +185,8 @@ func (r *request) fill(c *cursor, size int64) error {
 	return nil
 }
 
-// order returns the paths in the command's field "sort", each with 1 or -1. It is empty for the
-// order in which documents are stored.
+// order returns the paths in the command's "sort" field, each with 1 or -1. An empty result means
+// the order in which documents are stored.
 func (r *request) order() (order bson.D) {
 	for _, e := range optional(r.arguments, "sort", bson.D{}) {
 		n, whole := wholeNumber(e.Value)
@@ -202,14 +202,14 @@ func (r *request) order() (order bson.D) {
 	return order
 }
 
-// isSpecial reports whether a part of a path is not a plain field name: it is empty, begins with $,
+// isSpecial reports whether a path component is not a plain field name: it is empty, begins with $,
 // or is an array index.
 func isSpecial(part string) bool {
 	_, isIndex := arrayIndex(part)
 	return part == "" || part[0] == '$' || isIndex
 }
 
-// sorted reads all documents of source, and yields them sorted by the paths of order.
+// sorted reads all documents from source and yields them sorted by the paths that order lists.
 func sorted(source iter.Seq2[stored, error], order bson.D) iter.Seq2[stored, error] {
 	return func(yield func(stored, error) bool) {
 		all, err := readKeyed(source, order)
@@ -226,13 +226,13 @@ func sorted(source iter.Seq2[stored, error], order bson.D) iter.Seq2[stored, err
 	}
 }
 
-// keyed is a document with its sort key for each path of an order.
+// keyed is a document with its sort key for each path in a sort order.
 type keyed struct {
 	stored
 	keys []string
 }
 
-// readKeyed reads all documents of a sort into memory.
+// readKeyed reads all the documents to be sorted into memory.
 func readKeyed(source iter.Seq2[stored, error], order bson.D) (all []keyed, _ error) {
 	bytes := 0
 	for found, err := range source {
@@ -253,7 +253,8 @@ func readKeyed(source iter.Seq2[stored, error], order bson.D) (all []keyed, _ er
 	return all, nil
 }
 
-// compareKeys compares the sort keys of two documents. The first path that differs decides.
+// compareKeys compares the sort keys of two documents. The first path that differs determines the
+// result.
 func compareKeys(a, b []string, order bson.D) int {
 	for i, path := range order {
 		if a[i] != b[i] {
@@ -264,9 +265,9 @@ func compareKeys(a, b []string, order bson.D) int {
 	return 0
 }
 
-// orderKeys returns a document's sort key for each path of order. If a path has several values
-// because it meets an array, the smallest counts in an ascending sort, and the greatest in a
-// descending sort.
+// orderKeys returns a document's sort key for each path that order lists. If a path has several
+// values because it encounters an array, an ascending sort uses the smallest and a descending sort
+// uses the largest.
 func orderKeys(doc bson.D, order bson.D) (result []string, _ error) {
 	arrays := 0
 	for _, e := range order {
@@ -286,7 +287,7 @@ func orderKeys(doc bson.D, order bson.D) (result []string, _ error) {
 	return result, nil
 }
 
-// leafKeys returns the sort keys at a path, at least one, and whether the path meets an array.
+// leafKeys returns the sort keys at a path (at least one) and whether the path encounters an array.
 func leafKeys(value any, path []string) (keys []string, inArray bool) {
 	array, isArray := value.(bson.A)
 	doc, _ := value.(bson.D)
@@ -301,8 +302,8 @@ func leafKeys(value any, path []string) (keys []string, inArray bool) {
 		return []string{sortKey(nil)}, true
 	}
 
-	// If the path ends at this array, each element gives a key. Otherwise the path continues in
-	// each element, and an element that is no document counts as an empty document.
+	// If the path ends at this array, each element contributes a key. Otherwise, the path continues
+	// into each element, and a non-document element is treated as an empty document.
 	for _, element := range array {
 		inner := []string{sortKey(element)}
 		if len(path) > 0 {
@@ -314,9 +315,8 @@ func leafKeys(value any, path []string) (keys []string, inArray bool) {
 	return keys, true
 }
 
-// projection compiles the projection that the command has under the given name, and returns the
-// function that applies it to a document. {a: 1} keeps only the fields a and _id. {a: 0} keeps all
-// fields except "a".
+// projection compiles the projection in the named command field and returns a function that applies
+// it to a document. {a: 1} keeps only the fields a and _id. {a: 0} keeps all fields except "a".
 func (r *request) projection(name string) func(bson.D) bson.D {
 	keep := map[string]bool{"_id": true}
 	var includes, excludes bool
@@ -344,7 +344,7 @@ func (r *request) projection(name string) func(bson.D) bson.D {
 			if kept, listed := keep[e.Key]; listed {
 				return !kept
 			}
-			return includes // a projection that includes fields removes all others
+			return includes // an inclusion projection removes all other fields
 		})
 	}
 }
@@ -354,8 +354,8 @@ func count(r *request) (bson.D, error) {
 	return document("n", n), err
 }
 
-// countMatches counts the documents that match the filter spec, and applies the command's fields
-// "skip" and "limit" to the count.
+// countMatches counts the documents that match the filter spec and applies the command's "skip" and
+// "limit" fields to the count.
 func (r *request) countMatches(c collection, spec bson.D) (n int, _ error) {
 	f := r.filter(spec)
 	skip := r.count("skip", 0)
@@ -382,8 +382,8 @@ func aggregate(r *request) (bson.D, error) {
 	stages := required[bson.A](r.arguments, "pipeline")
 	r.ignore("cursor")
 
-	// countMatches expects "skip" and "limit" as fields of the command, as in a "count" command. So
-	// add each stage to r.left, the fields of the command that have not been read yet.
+	// countMatches expects "skip" and "limit" to be command fields, as in a "count" command, so add
+	// each stage to r.left, which holds the command's unread fields.
 	for _, name := range []string{"match", "skip", "limit", "group"} {
 		if len(stages) == 0 {
 			break
@@ -412,12 +412,12 @@ func listCollections(r *request) (bson.D, error) {
 }
 
 func listDatabases(r *request) (bson.D, error) {
-	// The cluster doesn't know sizes by prefix.
+	// The cluster doesn't track sizes by prefix.
 	docs, err := r.listNames(keyPrefix, document("sizeOnDisk", int64(0), "empty", false))
 	return document("databases", docs), err
 }
 
-// listNames returns a document for each name that follows a prefix and passes the command's filter.
+// listNames returns a document for each name that follows prefix and matches the command's filter.
 func (r *request) listNames(prefix string, details bson.D) (bson.A, error) {
 	f := r.filter(optional(r.arguments, "filter", bson.D{}))
 	r.ignore(r.name, "nameOnly", "cursor", "authorizedCollections", "authorizedDatabases")

@@ -1,4 +1,4 @@
-// The table of commands, and how a command reads its arguments.
+// The command table, and how a command reads its arguments.
 
 package main
 
@@ -20,27 +20,27 @@ import (
 type server struct {
 	client *client.Client
 
-	mu       sync.Mutex          // guards all below, and the time of each session's last use
-	sessions map[string]*session // by the sort key of the id
-	cursors  map[int64]*cursor   // by id; a getMore takes its cursor out while it runs
+	mu       sync.Mutex          // guards the fields below and each session's last-use time
+	sessions map[string]*session // keyed by the id's sort key
+	cursors  map[int64]*cursor   // keyed by id; a getMore removes its cursor while it runs
 }
 
 func newServer(c *client.Client) *server {
 	return &server{client: c, sessions: map[string]*session{}, cursors: map[int64]*cursor{}}
 }
 
-// request is one attempt of a command. After a conflict the command runs again with a new request.
+// request is one attempt at a command. After a conflict, the command is retried with a new request.
 type request struct {
 	*arguments
 	server *server
 	ctx    context.Context
-	txn    *client.Txn // may be nil for one of localCommands
-	owner  *client.Txn // equals txn if that is the transaction of a session; otherwise nil
+	txn    *client.Txn // may be nil for localCommands
+	owner  *client.Txn // equals txn if txn is a session's transaction; otherwise nil
 	name   string      // the command's name, which is the key of its first field
 	db     string
 }
 
-// handler runs a command, and returns the fields of its reply without "ok".
+// handler runs a command and returns the fields of its reply, except "ok".
 type handler func(*request) (bson.D, error)
 
 // localCommands don't touch the data.
@@ -72,16 +72,16 @@ var dataCommands = map[string]handler{
 	"listDatabases":   listDatabases,
 }
 
-// generalFields may be part of any command. See checkGeneralFields.
+// generalFields may appear in any command. See checkGeneralFields.
 var generalFields = []string{
 	"$db", "lsid", "txnNumber", "autocommit", "startTransaction", "$clusterTime", "$readPreference", "readConcern",
 	"writeConcern", "maxTimeMS", "comment", "apiVersion", "apiStrict", "apiDeprecationErrors", "allowDiskUse",
 	"bypassDocumentValidation",
 }
 
-// checkGeneralFields returns an error if a general field is invalid, or asks for a guarantee that
-// the front doesn't give. The accepted guarantees need no further code, because they always hold: a
-// read sees all earlier commits, a transaction sees one snapshot, and a commit is on the disks of a
+// checkGeneralFields returns an error if a general field is invalid or asks for a guarantee that
+// the front doesn't provide. The accepted guarantees need no extra code because they always hold: a
+// read sees all earlier commits, a transaction sees a single snapshot, and a commit is on disk on a
 // majority.
 func checkGeneralFields(command bson.D) error {
 	args := newArguments(command)
@@ -108,7 +108,7 @@ func checkGeneralFields(command bson.D) error {
 	}
 
 	write := newArguments(optional(args, "writeConcern", bson.D{}))
-	write.ignore("j", "fsync", "wtimeout") // a write never waits for more than its commit
+	write.ignore("j", "fsync", "wtimeout") // a write never waits for anything beyond its commit
 	if w := write.take("w"); w != (missing{}) && w != "majority" {
 		copies, whole := wholeNumber(w)
 		zeroOrOne := copies == 0 || copies == 1
@@ -129,7 +129,7 @@ func (s *server) handle(ctx context.Context, command bson.D) bson.D {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	// run executes the command in txn. It may be called again after a conflict, and reply keeps the
+	// run executes the command in txn. It may be called again after a conflict; reply holds the
 	// result of the last call.
 	var reply bson.D
 	run := func(txn *client.Txn) (_ bson.D, err error) {
@@ -142,7 +142,7 @@ func (s *server) handle(ctx context.Context, command bson.D) bson.D {
 		err = errMalformed
 	case field(command, "txnNumber") != missing{}: // part of a session's transaction
 		err = s.inSession(ctx, command, run)
-	case dataCommands[command[0].Key] != nil: // a transaction of its own
+	case dataCommands[command[0].Key] != nil: // runs in its own transaction
 		err = s.client.Run(ctx, func(txn *client.Txn) error {
 			_, err := run(txn)
 			return err
@@ -156,8 +156,8 @@ func (s *server) handle(ctx context.Context, command bson.D) bson.D {
 	return append(reply, document("ok", 1.0)...)
 }
 
-// run checks the general fields of a command and calls its handler. txn may be nil if the command
-// is not one of dataCommands.
+// run checks a command's general fields and calls its handler. txn may be nil if the command is not
+// in dataCommands.
 func (s *server) run(ctx context.Context, txn *client.Txn, command bson.D) (bson.D, error) {
 	r := &request{arguments: newArguments(command), server: s, ctx: ctx, txn: txn, name: command[0].Key}
 	r.db = optional(r.arguments, "$db", "")
@@ -181,21 +181,21 @@ func (s *server) run(ctx context.Context, txn *client.Txn, command bson.D) (bson
 	return run(r)
 }
 
-// isName reports whether name is valid for a database or a collection. A zero byte would end the
-// name in a key.
+// isName reports whether name is a valid database or collection name. A zero byte would terminate
+// the name in a key.
 func isName(name string) bool {
 	return name != "" && len(name) < 256 && utf8.ValidString(name) && !strings.ContainsAny(name, "\x00$")
 }
 
 // hello tells a driver what kind of server this is. The front claims to be a single server, because
-// a member of a replica set would have to support retryable writes.
+// a replica set member would have to support retryable writes.
 func hello(*request) (bson.D, error) {
 	return document(
 		"helloOk", true,
 		"isWritablePrimary", true,
 		"ismaster", true,
 		"minWireVersion", 0,
-		"maxWireVersion", 21, // the protocol version of MongoDB 7.0
+		"maxWireVersion", 21, // MongoDB 7.0's protocol version
 		"maxBsonObjectSize", maxDocumentBytes,
 		"maxMessageSizeBytes", maxMessageBytes,
 		"maxWriteBatchSize", 100_000,
@@ -208,9 +208,9 @@ func buildInfo(*request) (bson.D, error) {
 	return document("version", "7.0.0", "versionArray", bson.A{7, 0, 0, 0}, "modules", bson.A{}), nil
 }
 
-// arguments holds the fields of a command or a statement that haven't been read yet. Reading a
-// field removes it, and the first invalid field sets err. So a handler reads all fields that it
-// knows, and then calls check once.
+// arguments holds the unread fields of a command or statement. Reading a field removes it, and the
+// first invalid field sets err, so a handler reads all the fields it knows about and then calls
+// check once.
 type arguments struct {
 	left bson.D
 	err  error
@@ -228,12 +228,12 @@ func (a *arguments) take(name string) any {
 	return value
 }
 
-// ignore removes fields without reading them, so that check doesn't refuse them.
+// ignore removes fields without reading them so that check doesn't reject them.
 func (a *arguments) ignore(names ...string) {
 	a.left = slices.DeleteFunc(a.left, func(e bson.E) bool { return slices.Contains(names, e.Key) })
 }
 
-// check returns the first error, or refuses a field that wasn't read.
+// check returns the first error, or rejects any unread field.
 func (a *arguments) check() error {
 	if len(a.left) > 0 {
 		a.fail(notImplemented.errorf("the field '%.100s' is unknown or not supported", a.left[0].Key))
@@ -249,8 +249,8 @@ func optional[T any](a *arguments, name string, fallback T) T {
 	return required[T](a, name)
 }
 
-// required takes a field of type T. If the field is missing or has another type, it records an
-// error.
+// required takes a field of type T. It records an error if the field is missing or has a different
+// type.
 func required[T any](a *arguments, name string) T {
 	value, valid := a.take(name).(T)
 	if !valid {
@@ -259,7 +259,7 @@ func required[T any](a *arguments, name string) T {
 	return value
 }
 
-// count returns a field that must be a whole number, and not negative.
+// count returns a field that must be a non-negative whole number.
 func (a *arguments) count(name string, fallback int64) int64 {
 	value := a.take(name)
 	if value == (missing{}) {
@@ -278,7 +278,7 @@ func (a *arguments) filter(spec bson.D) filter {
 	return f
 }
 
-// collection returns the collection that a field names.
+// collection returns the collection named by a field.
 func (r *request) collection(fieldName string) collection {
 	name := required[string](r.arguments, fieldName)
 	if !isName(name) {

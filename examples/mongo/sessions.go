@@ -1,4 +1,4 @@
-// Sessions. This is the lesson of the program: MongoDB's transactions map one to one onto ours.
+// Sessions. This is the program's main lesson: MongoDB's transactions map one-to-one onto ours.
 //
 //	a command with startTransaction      Begin
 //	other commands with its txnNumber    reads and writes of that Txn
@@ -18,22 +18,22 @@ import (
 	"tinykv/kv/client"
 )
 
-// Limits. The times are MongoDB's defaults.
+// Limits. The durations are MongoDB's defaults.
 const (
 	sessionTTL     = 30 * time.Minute // after its last use
 	cursorTTL      = 10 * time.Minute // after its last use
-	transactionTTL = time.Minute      // after its start
+	transactionTTL = time.Minute      // after it starts
 	maxSessions    = 100_000
 	maxCursors     = 1000
 )
 
-// session is the state of the last transaction that a driver has started under one session id.
+// session is the state of the last transaction a driver started under a given session id.
 type session struct {
 	used time.Time // the time of its last command; guarded by server.mu
 
-	mu        sync.Mutex  // held during a command
+	mu        sync.Mutex  // held while a command runs
 	number    int64       // the transaction's txnNumber; -1 before the first transaction
-	txn       *client.Txn // nil: it has ended
+	txn       *client.Txn // nil once it has ended
 	began     time.Time
 	committed bool  // Commit was called
 	result    error // the result of Commit
@@ -41,16 +41,16 @@ type session struct {
 
 var (
 	errAborted = noSuchTransaction.errorf("the transaction was aborted").withLabel(labelTransient)
-	// errForgotten answers the commit of an unknown transaction. This front may have committed that
-	// transaction and then restarted. So the error has no labelTransient, which would make the
-	// driver run the transaction again.
+	// errForgotten is returned for a commit of an unknown transaction. This front may have
+	// committed that transaction and then restarted, so the error omits labelTransient, which would
+	// make the driver rerun the transaction.
 	errForgotten = noSuchTransaction.errorf(
 		"the transaction is unknown to this front end; if this commit is a retry, its outcome is unknown")
 )
 
-// inSession runs a command that has a txnNumber in the transaction of its session, and starts that
-// transaction if the command says so. It handles a commit or an abort itself, and calls run for any
-// other command.
+// inSession runs a command that has a txnNumber in its session's transaction, starting the
+// transaction if the command asks for that. It handles commits and aborts itself and calls run for
+// any other command.
 func (s *server) inSession(ctx context.Context, command bson.D, run func(*client.Txn) (bson.D, error)) error {
 	args := newArguments(command)
 	id := required[bson.D](args, "lsid")
@@ -76,13 +76,13 @@ func (s *server) inSession(ctx context.Context, command bson.D, run func(*client
 	defer ses.mu.Unlock()
 	openBefore := ses.txn
 	defer func() {
-		if openBefore != nil && openBefore != ses.txn { // this command has ended that transaction
+		if openBefore != nil && openBefore != ses.txn { // this command ended that transaction
 			s.closeCursors(openBefore)
 		}
 	}()
 
-	// A driver numbers the transactions of a session in increasing order. A higher number without
-	// startTransaction belongs to a transaction whose start this front end doesn't know.
+	// A driver numbers a session's transactions in increasing order. A higher number without
+	// startTransaction belongs to a transaction whose start is unknown to this front.
 	switch {
 	case number < ses.number, number == ses.number && start:
 		return transactionTooOld.errorf("the session has already started transaction %d", ses.number)
@@ -102,7 +102,7 @@ func (s *server) inSession(ctx context.Context, command bson.D, run func(*client
 	return ses.run(ctx, name, run)
 }
 
-// run runs a command of the session's last transaction.
+// run runs a command in the session's last transaction.
 func (ses *session) run(ctx context.Context, name string, run func(*client.Txn) (bson.D, error)) error {
 	switch {
 	case ses.committed && name == "commitTransaction":
@@ -141,7 +141,7 @@ func (s *server) closeCursors(owner *client.Txn) {
 	maps.DeleteFunc(s.cursors, func(_ int64, c *cursor) bool { return c.owner == owner })
 }
 
-// session returns the session with this id, and creates it if there is none.
+// session returns the session with the given id, creating it if necessary.
 func (s *server) session(id string) (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,8 +157,8 @@ func (s *server) session(id string) (*session, error) {
 	return ses, nil
 }
 
-// endSessions forgets sessions. Their open transactions need no rollback, because a Txn keeps its
-// writes in the front's memory until it commits.
+// endSessions discards sessions. Their open transactions don't need a rollback, because a Txn
+// buffers its writes in the front's memory until it commits.
 func endSessions(r *request) (bson.D, error) {
 	r.server.mu.Lock()
 	defer r.server.mu.Unlock()
@@ -174,14 +174,14 @@ func (s *server) Sweep(context.Context) (more bool, _ error) {
 	return false, nil
 }
 
-// expire forgets the cursors and sessions, and aborts the transactions, whose lifetime is over.
+// expire discards expired cursors and sessions and aborts expired transactions.
 func (s *server) expire(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.cursors, func(_ int64, c *cursor) bool { return now.Sub(c.used) > cursorTTL })
 	maps.DeleteFunc(s.sessions, func(_ string, ses *session) bool { return now.Sub(ses.used) > sessionTTL })
 	for _, ses := range s.sessions {
-		if ses.mu.TryLock() { // a session that is running a command is left to the next sweep
+		if ses.mu.TryLock() { // a session that is running a command is left for the next sweep
 			if now.Sub(ses.began) > transactionTTL {
 				ses.abort()
 			}

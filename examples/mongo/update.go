@@ -1,4 +1,4 @@
-// Updates: a replacement for a document, or operators that change its fields.
+// Updates: either a replacement document or operators that change a document's fields.
 
 package main
 
@@ -53,9 +53,9 @@ func compileUpdate(spec bson.D) (update, error) {
 		}
 	}
 
-	// Sort the changes by path, because MongoDB adds new fields in the order of their names. The
-	// sort also puts a path such as "a" directly before the paths inside it, such as "a.b". So
-	// comparing neighbours finds every pair of changes that overlap.
+	// Sort the changes by path, because MongoDB adds new fields in name order. Sorting also puts a
+	// path such as "a" directly before the paths inside it, such as "a.b", so comparing neighbours
+	// finds every pair of overlapping changes.
 	slices.SortFunc(u.changes, func(a, b change) int { return slices.Compare(a.path, b.path) })
 	for i := 1; i < len(u.changes); i++ {
 		previous, path := u.changes[i-1].path, u.changes[i].path
@@ -82,7 +82,7 @@ func compileChange(op, path string, operand any) (change, error) {
 		return c, nil
 	}
 
-	// The operand of these two operators becomes the array of the elements to add.
+	// For these two operators, convert the operand to an array of elements to add.
 	if !isOperators(operand) {
 		c.operand = bson.A{operand}
 		return c, nil
@@ -96,9 +96,8 @@ func compileChange(op, path string, operand any) (change, error) {
 	return c, nil
 }
 
-// apply returns an updated copy of the document old. The argument inserts is true for an upsert
-// that found no document. Then the document old has only the fields that the filter requires, and
-// $setOnInsert applies.
+// apply returns an updated copy of old. inserts is true for an upsert that found no document. In
+// that case, old has only the fields that the filter requires, and $setOnInsert applies.
 func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 	id := field(old, "_id")
 	var value any = old
@@ -126,10 +125,9 @@ func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 	return withID(doc, missing{}), nil
 }
 
-// rewrites reports whether MongoDB writes doc, and counts it as modified, even though u changes
-// none of its bytes. The caller has checked that u changes none. MongoDB does so for a replacement
-// that isn't empty and doesn't begin with _id, for $inc on NaN, and for $unset of a null in an
-// array.
+// rewrites reports whether MongoDB writes doc and counts it as modified even though u doesn't
+// change any of its bytes, which the caller has already checked. MongoDB does so for a non-empty
+// replacement that doesn't begin with _id, for $inc on NaN, and for $unset of a null in an array.
 func (u update) rewrites(doc bson.D) bool {
 	if len(u.replacement) > 0 {
 		return u.replacement[0].Key != "_id"
@@ -143,8 +141,8 @@ func (u update) rewrites(doc bson.D) bool {
 	})
 }
 
-// withID returns a document with _id as its first field. The document keeps its own _id. If it has
-// none, it gets the argument id. If that is missing{}, it gets a new ObjectID.
+// withID returns a document with _id as its first field. The document keeps its own _id if it has
+// one. Otherwise, withID uses id, or a new ObjectID if id is missing{}.
 func withID(doc bson.D, id any) bson.D {
 	if own := field(doc, "_id"); own != (missing{}) {
 		id = own
@@ -155,8 +153,8 @@ func withID(doc bson.D, id any) bson.D {
 	return append(document("_id", id), others...)
 }
 
-// upsert returns the document to insert if no document matches f. It begins with an empty document,
-// sets the fields that f requires to have one value, and applies the update. A replacement takes
+// upsert returns the document to insert if no document matches f. It starts with an empty document,
+// sets the fields for which f requires a single value, and applies the update. A replacement takes
 // only the _id from f.
 func (u update) upsert(f filter) (bson.D, error) {
 	equalities := f.equalities
@@ -184,19 +182,19 @@ func (c change) apply(value any, path []string) (any, error) {
 		return c.newValue(value)
 	}
 	if value == (missing{}) && c.op != "$unset" {
-		value = bson.D{} // create the documents on the way to the target
+		value = bson.D{} // create the intermediate documents
 	}
 	if doc, isDoc := value.(bson.D); isDoc {
 		inner, err := c.apply(field(doc, path[0]), path[1:])
 		return withField(doc, path[0], inner), err
 	}
 
-	// The value is no document, so the path can only continue with an index into an array.
+	// The value isn't a document, so the path can only continue with an array index.
 	array, isArray := value.(bson.A)
 	index, isIndex := arrayIndex(path[0])
 	switch {
 	case c.op == "$unset" && (!isIndex || index >= len(array)):
-		return value, nil // there is nothing to remove
+		return value, nil // nothing to remove
 	case !isArray || !isIndex:
 		return nil, pathNotViable.errorf("can't create field %s in path %s", path[0], strings.Join(c.path, "."))
 	case index > max(len(array), maxPadding):
@@ -216,8 +214,8 @@ func (c change) apply(value any, path []string) (any, error) {
 	return array, err
 }
 
-// withField returns a copy of doc in which the field with this name has this value. A new field
-// comes last. The value missing{} removes the field.
+// withField returns a copy of doc with the named field set to value. A new field is added at the
+// end. A value of missing{} removes the field.
 func withField(doc bson.D, name string, value any) bson.D {
 	doc = append(bson.D{}, doc...)
 	i := slices.IndexFunc(doc, func(e bson.E) bool { return e.Key == name })
@@ -276,8 +274,8 @@ func (c change) newValue(old any) (any, error) {
 	return c.operand, nil
 }
 
-// add returns old plus the operand of $inc. The sum has the wider of the two types, in the order
-// int32, int64, float64. A sum of two int32 that doesn't fit becomes an int64.
+// add returns old plus the $inc operand. The sum has the wider of the two types, in the order
+// int32, int64, float64. If the sum of two int32 values overflows, it becomes an int64.
 func (c change) add(old any) (any, error) {
 	if old == (missing{}) {
 		return c.operand, nil
@@ -302,7 +300,7 @@ func (c change) add(old any) (any, error) {
 	case operandIsFloat:
 		return float64(oldInt) + operandFloat, nil
 	case cmp.Compare(sum, oldInt) != cmp.Compare(operandInt, 0):
-		// The sum has moved against the sign of the operand, so it has wrapped around.
+		// The sum moved in the opposite direction to the operand's sign, so it wrapped around.
 		return nil, badValue.errorf("$inc overflows at %s", strings.Join(c.path, "."))
 	case bothInt32 && fitsInt32:
 		return int32(sum), nil

@@ -4,12 +4,12 @@
 //	OP_MSG     flags, sections, optional checksum
 //	OP_QUERY   flags, collection, skip, limit, the command
 //
-// A section of an OP_MSG begins with one byte for its kind:
+// Each OP_MSG section begins with a byte that gives its kind:
 //
 //	kind 0     the command
 //	kind 1     length, name, documents. The documents become the command's array of that name.
 //
-// Drivers use OP_QUERY only for their first hello. The answer to it is an OP_REPLY.
+// Drivers use OP_QUERY only for their first hello. The response is an OP_REPLY.
 
 package main
 
@@ -30,12 +30,12 @@ const (
 	opMsg   = 2013
 
 	flagChecksum   = 1 << 0
-	flagMoreToCome = 1 << 1 // the client wants no reply
+	flagMoreToCome = 1 << 1 // the client doesn't want a reply
 
 	headerBytes      = 16
 	maxMessageBytes  = 48_000_000
-	maxDocumentBytes = 6_000_000 // it must fit into a value of the cluster
-	maxDepth         = 100       // the nesting of a stored document, as in MongoDB; a command may have twice as much
+	maxDocumentBytes = 6_000_000 // must fit in a value in the cluster
+	maxDepth         = 100       // nesting limit for stored documents, as in MongoDB; commands may nest twice as deep
 )
 
 var (
@@ -43,15 +43,15 @@ var (
 	errMalformed = invalidBSON.errorf("the message is malformed")
 )
 
-// ServeConn implements front.Server. It stops serving at an invalid header, because the start of
-// the next message is unknown then.
+// ServeConn implements front.Server. It stops at an invalid header, because it can no longer tell
+// where the next message starts.
 func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 	header := make([]byte, headerBytes)
 	for {
 		if _, err := io.ReadFull(conn, header); err != nil {
 			return
 		}
-		// The header has four numbers of 4 bytes each. Only a reply uses the third.
+		// The header consists of four 4-byte numbers. Only replies use the third.
 		messageLength := int32(little.Uint32(header))
 		length := int64(messageLength) - headerBytes // the length of the body
 		id := little.Uint32(header[4:])
@@ -62,8 +62,8 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 			return
 		}
 
-		// A message that is too large is read only far enough for parseMessage to refuse it. The
-		// rest is skipped.
+		// Read only enough of an oversized message for parseMessage to reject it, and skip the
+		// rest.
 		body, err := io.ReadAll(io.LimitReader(conn, min(length, maxMessageBytes+1)))
 		if err != nil {
 			return
@@ -88,7 +88,7 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// encodeReply returns the whole message that answers a request with this opcode and id.
+// encodeReply returns the complete reply message for a request with the given opcode and id.
 func encodeReply(opcode, requestID uint32, reply bson.D) []byte {
 	doc, err := bson.Marshal(reply)
 	if err != nil {
@@ -103,15 +103,15 @@ func encodeReply(opcode, requestID uint32, reply bson.D) []byte {
 	}
 	var header []byte
 	length := uint32(headerBytes + len(start) + len(doc))
-	const ownID = 0 // no message answers a reply
+	const ownID = 0 // nothing responds to a reply
 	for _, n := range []uint32{length, ownID, requestID, opcode} {
 		header = little.AppendUint32(header, n)
 	}
 	return slices.Concat(header, start, doc)
 }
 
-// parseMessage returns the command of a message. body is the message after its header, and must
-// have at least the 4 bytes of flags.
+// parseMessage returns the command in a message. body is everything after the header and must
+// contain at least the 4 flag bytes.
 func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
 	flags, rest := little.Uint32(body), body[4:]
 	switch {
@@ -122,14 +122,14 @@ func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
 		command, _, err = cutDocument(rest[min(8, len(rest)):])
 		return command, err
 	case flags&0xffff&^(flagChecksum|flagMoreToCome) != 0:
-		// A receiver must refuse a message with an unknown flag in the low 16 bits.
+		// A receiver must reject a message with an unknown flag in the low 16 bits.
 		return nil, errMalformed
 	case flags&flagChecksum != 0:
-		// Drop the 4 bytes of the checksum without verifying it: TCP has its own checksum.
+		// Drop the 4-byte checksum without verifying it, since TCP has its own.
 		rest = rest[:max(len(rest)-4, 0)]
 	}
 
-	// Read the sections: exactly one command, and any number of arrays.
+	// Read the sections: exactly one command and any number of arrays.
 	var arrays bson.D
 	for len(rest) > 0 && err == nil {
 		switch kind := rest[0]; {
@@ -149,9 +149,9 @@ func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
 	return append(command, arrays...), err
 }
 
-// cutSized splits b after its first part, a document or a section that begins with its own length.
+// cutSized splits b after its first part, a length-prefixed document or section.
 func cutSized(b []byte) (part, rest []byte, err error) {
-	const minBytes = 5 // the length and a final zero
+	const minBytes = 5 // the length and a trailing zero
 	if len(b) < minBytes {
 		return nil, nil, errMalformed
 	}
@@ -162,14 +162,14 @@ func cutSized(b []byte) (part, rest []byte, err error) {
 	return b[:size], b[size:], nil
 }
 
-// cutArray decodes the section of kind 1 at the start of b. It returns the section as a field of
-// the command, and the bytes after it.
+// cutArray decodes the kind 1 section at the start of b. It returns the section as a command field,
+// along with the remaining bytes.
 func cutArray(b []byte) (array bson.E, rest []byte, err error) {
 	section, rest, err := cutSized(b)
 	if err != nil {
 		return bson.E{}, nil, err
 	}
-	name, section, _ := bytes.Cut(section[4:], []byte{0}) // after the length, a zero byte ends the name
+	name, section, _ := bytes.Cut(section[4:], []byte{0}) // the zero-terminated name follows the length
 	docs := bson.A{}
 	for len(section) > 0 && err == nil {
 		var doc bson.D
@@ -179,7 +179,8 @@ func cutArray(b []byte) (array bson.E, rest []byte, err error) {
 	return bson.E{Key: string(name), Value: docs}, rest, err
 }
 
-// cutDocument checks and decodes the document at the start of b, and returns the bytes after it.
+// cutDocument checks and decodes the document at the start of b, and also returns the remaining
+// bytes.
 func cutDocument(b []byte) (doc bson.D, rest []byte, err error) {
 	raw, rest, err := cutSized(b)
 	if err != nil {
@@ -195,7 +196,8 @@ func cutDocument(b []byte) (doc bson.D, rest []byte, err error) {
 	return doc, rest, nil
 }
 
-// checkDocument refuses types that sortKey doesn't know, and nesting that would overflow the stack.
+// checkDocument rejects types that sortKey doesn't support and nesting that would overflow the
+// stack.
 func checkDocument(raw bson.Raw, depth int) error {
 	if depth == 0 {
 		return badValue.errorf("the document is nested too deeply")

@@ -1,5 +1,5 @@
-// Commands that write. A command is a list of statements. A statement that fails changes nothing,
-// and is reported in writeErrors.
+// Write commands. A command is a list of statements. A failed statement changes nothing and is
+// reported in writeErrors.
 
 package main
 
@@ -13,9 +13,9 @@ import (
 	"tinykv/kv/client"
 )
 
-// statements returns the documents in a field of the command, and the command's field "ordered". It
-// ends with r.check, which refuses all unread fields. So the caller must read its other fields
-// first.
+// statements returns the documents in the named command field, and the command's "ordered" field.
+// It finishes by calling r.check, which rejects all unread fields, so the caller must read its
+// other fields first.
 func (r *request) statements(name string) (docs []bson.D, ordered bool, _ error) {
 	for _, item := range required[bson.A](r.arguments, name) {
 		doc, isDoc := item.(bson.D)
@@ -27,9 +27,9 @@ func (r *request) statements(name string) (docs []bson.D, ordered bool, _ error)
 	return docs, optional(r.arguments, "ordered", true), r.check()
 }
 
-// runStatements calls run for n statements, and returns the field writeErrors if some have failed.
-// If ordered is true, it stops at the first failure. An error that is no commandError comes from
-// the cluster, and fails the whole command.
+// runStatements calls run for each of n statements and returns the writeErrors field if any fail.
+// If ordered is true, it stops at the first failure. An error other than a commandError comes from
+// the cluster and fails the whole command.
 func runStatements(n int, ordered bool, run func(i int) error) (bson.D, error) {
 	var failures bson.A
 	for i := range n {
@@ -76,8 +76,8 @@ func insert(r *request) (bson.D, error) {
 	return append(document("n", n), failures...), err
 }
 
-// takenIDs says for the key of each document whether the collection has that key already. If
-// another transaction inserts the same key meanwhile, one of the two transactions gets a conflict.
+// takenIDs reports, for each document's key, whether the collection already contains it. If another
+// transaction inserts the same key concurrently, one of the two fails with a conflict.
 func (r *request) takenIDs(c collection, docs ...bson.D) (map[string]bool, error) {
 	var keys [][]byte
 	for _, doc := range docs {
@@ -93,8 +93,8 @@ func (r *request) takenIDs(c collection, docs ...bson.D) (map[string]bool, error
 	return taken, err
 }
 
-// insert writes one document, unless its key is in taken, the result of takenIDs. It adds the key
-// to taken, so that a later document of the same command can't have the same _id.
+// insert writes one document unless its key is in taken, the result of takenIDs. It adds the key to
+// taken so that a later document in the same command can't have the same _id.
 func (r *request) insert(c collection, doc bson.D, taken map[string]bool) error {
 	pair, err := c.encode(doc)
 	switch {
@@ -108,11 +108,11 @@ func (r *request) insert(c collection, doc bson.D, taken map[string]bool) error 
 	return r.txn.Set(pair.Key, pair.Value)
 }
 
-// selectDocuments returns the documents that match f, at most limit of them. If the argument order
-// is nil, they are sorted by _id.
+// selectDocuments returns up to limit documents that match f. If order is nil, they are sorted by
+// _id.
 func (r *request) selectDocuments(c collection, f filter, order bson.D, limit int64) ([]stored, error) {
 	selected := &cursor{collection: c, filter: f, order: order, limit: limit}
-	for selected.limit > 0 { // one fill may stop at maxBatchBytes; the last one sets the limit to 0
+	for selected.limit > 0 { // a call to fill may stop at maxBatchBytes; the last call sets the limit to 0
 		if err := r.fill(selected, limit); err != nil {
 			return nil, err
 		}
@@ -120,7 +120,8 @@ func (r *request) selectDocuments(c collection, f filter, order bson.D, limit in
 	return selected.ready, nil
 }
 
-// oneOrAll returns the limit for a statement that affects either all matching documents or one.
+// oneOrAll returns the limit for a statement that affects either one matching document or all of
+// them.
 func oneOrAll(all bool) int64 {
 	if all {
 		return math.MaxInt64
@@ -131,7 +132,7 @@ func oneOrAll(all bool) int64 {
 // updated is the result of an update.
 type updated struct {
 	matched, modified int
-	last              bson.D // the last matched or the inserted document, as it is after the update
+	last              bson.D // the last matched document or the inserted one, after the update
 	inserted          bool
 }
 
@@ -150,7 +151,8 @@ func (r *request) update(c collection, docs []stored, f filter, u update, upsert
 		return updated{matched: 1, last: doc, inserted: true}, r.insert(c, doc, taken)
 	}
 
-	// Compute all new documents before the first write, so that an invalid update changes nothing.
+	// Compute all the new documents before the first write so that an invalid update changes
+	// nothing.
 	var changed []client.Pair
 	for _, old := range docs {
 		const inserts = false
@@ -183,7 +185,7 @@ func (a *arguments) update(name string) update {
 	return u
 }
 
-// updateCommand runs the command "update". Each statement has a filter q and an update u.
+// updateCommand runs the "update" command. Each statement has a filter q and an update u.
 func updateCommand(r *request) (bson.D, error) {
 	c := r.collection(r.name)
 	statements, ordered, err := r.statements("updates")
@@ -227,8 +229,8 @@ func updateCommand(r *request) (bson.D, error) {
 	return append(reply, failures...), err
 }
 
-// deleteCommand runs the command "delete". Each statement has a filter q and a limit: 1 deletes the
-// first matching document, and 0 deletes all.
+// deleteCommand runs the "delete" command. Each statement has a filter q and a limit: 1 deletes the
+// first matching document, and 0 deletes all of them.
 func deleteCommand(r *request) (bson.D, error) {
 	c := r.collection(r.name)
 	statements, ordered, err := r.statements("deletes")
@@ -239,7 +241,7 @@ func deleteCommand(r *request) (bson.D, error) {
 	failures, err := runStatements(len(statements), ordered, func(i int) error {
 		args := newArguments(statements[i])
 		f := args.filter(required[bson.D](args, "q"))
-		limit := args.count("limit", 2) // the fallback is invalid, so a missing limit is refused
+		limit := args.count("limit", 2) // the fallback is invalid, so a missing limit is rejected
 		if limit > 1 {
 			args.fail(failedToParse.errorf("the limit of a delete must be 0 or 1"))
 		}
@@ -265,8 +267,8 @@ func (r *request) delete(c collection, docs []stored) error {
 	return nil
 }
 
-// findAndModify updates or removes the first matching document. The reply's field "value" has that
-// document as it was before, or as it is afterwards if the command's field "new" is true.
+// findAndModify updates or removes the first matching document. The reply's "value" field holds the
+// document as it was before the change, or after it if the command's "new" field is true.
 func findAndModify(r *request) (bson.D, error) {
 	c := r.collection(r.name)
 	f := r.filter(optional(r.arguments, "query", bson.D{}))
@@ -307,14 +309,14 @@ func findAndModify(r *request) (bson.D, error) {
 	return document("lastErrorObject", outcome, "value", value), err
 }
 
-// create only checks its arguments: a collection begins with its first document.
+// create only checks its arguments, because a collection is created by its first document.
 func create(r *request) (bson.D, error) {
 	r.collection(r.name)
 	return nil, r.check()
 }
 
-// drop runs the commands "drop", for one collection, and "dropDatabase". It deletes the documents
-// in one transaction.
+// drop runs the "drop" (one collection) and "dropDatabase" commands. It deletes the documents in a
+// single transaction.
 func drop(r *request) (bson.D, error) {
 	prefix := keyPrefix + r.db + "\x00"
 	if r.name == "drop" {

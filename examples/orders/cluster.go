@@ -1,5 +1,5 @@
-// The design "cluster": all records in one replicated database. Placement, growth and failover are
-// the database's work.
+// The "cluster" design keeps all records in one replicated database, which handles placement,
+// growth and failover.
 
 package main
 
@@ -14,22 +14,22 @@ import (
 // Cluster implements Service.
 type Cluster struct {
 	DB     Database
-	Prefix string // begins each of its keys
+	Prefix string // prepended to each of its keys
 }
 
 func (c Cluster) run(ctx context.Context, f func(records) error) error {
 	return c.DB.Run(ctx, func(txn *client.Txn) error { return f(records{ctx, txn, c.Prefix}) })
 }
 
-// Create implements Service. The transaction that creates the order also writes a record that maps
-// the cart to the order's number. So after a commit with an unknown outcome Create can safely try
-// again: if the first attempt took effect, the second finds its order.
+// Create implements Service. The transaction that creates the order also writes a record mapping
+// the cart to the order number. Create can therefore safely retry after a commit with an unknown
+// outcome: if the first attempt took effect, the second finds its order.
 func (c Cluster) Create(ctx context.Context, cart Cart) (number string, err error) {
 	key := fmt.Sprintf("cart/%q/%s", cart.Merchant, cart.ID)
 	for range createAttempts {
 		err = c.run(ctx, func(r records) (err error) {
 			if err := r.get(key, &number); !errors.Is(err, ErrNotFound) {
-				return err // nil if the cart has an order already, whose number is now set
+				return err // nil if the cart already has an order, in which case number is now set
 			}
 			if number, err = r.create("", cart); err != nil { // the number needs no prefix here
 				return err

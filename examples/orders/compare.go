@@ -1,7 +1,8 @@
-// The comparison: both designs side by side, under one schedule of faults.
+// The comparison: both designs side by side, under the same fault schedule.
 //
-// The design "cluster" uses one replicated database. The design "units" uses several isolated
-// databases, the units. Its prober places a test order in each unit, to find out which ones work.
+// The "cluster" design uses one replicated database. The "units" design uses several isolated
+// databases, called units. Its prober places a test order in each unit to find out which ones are
+// working.
 
 package main
 
@@ -28,7 +29,7 @@ const (
 	coldMove    phase = "a unit moves to cold storage"
 )
 
-// schedule has the phase of each second.
+// schedule lists the phase for each second.
 var schedule = slices.Concat(
 	repeat(calm, 3), repeat(lostReplies, 3), repeat(calm, 1), repeat(hang, 6), repeat(calm, 3),
 	repeat(crash, 5), repeat(calm, 3),
@@ -37,11 +38,11 @@ var schedule = slices.Concat(
 
 func repeat(p phase, seconds int) []phase { return slices.Repeat([]phase{p}, seconds) }
 
-// faults is a function that injects the fault of a phase into the machines of a design. The caller
-// calls the returned function end when the phase is over.
+// faults is a function that injects a phase's fault into a design's machines. The caller calls the
+// returned end function when the phase is over.
 type faults func(ctx context.Context, p phase) (end func() error, err error)
 
-// noEnd is the end function of a phase that leaves nothing to undo.
+// noEnd is the end function for a phase that leaves nothing to undo.
 func noEnd() error { return nil }
 
 // design is one side of the comparison.
@@ -50,17 +51,18 @@ type design struct {
 	faults  faults
 }
 
-// comparison says how the load runs.
+// comparison configures how the load runs.
 type comparison struct {
 	rate    int           // buyers per second
 	timeout time.Duration // bounds one call
-	// With lockstep the run ignores the clock: a second of the schedule ends when all its calls
-	// have returned. Then the counts don't depend on the machine's speed.
+	// If lockstep is set, the run ignores the clock: each second of the schedule ends when all its
+	// calls have returned, so the counts don't depend on the machine's speed.
 	lockstep bool
 	progress io.Writer
 }
 
-// run runs the schedule on both designs at once. outcomes[0] is for units, outcomes[1] for cluster.
+// run runs the schedule on both designs concurrently. outcomes[0] is for units, outcomes[1] for
+// cluster.
 func (c comparison) run(ctx context.Context, units, cluster design) (outcomes [2]outcome, _ error) {
 	var errs [2]error
 	var both sync.WaitGroup
@@ -70,8 +72,8 @@ func (c comparison) run(ctx context.Context, units, cluster design) (outcomes [2
 	return outcomes, errors.Join(errs[:]...)
 }
 
-// runDesign opens the accounts, runs the load on one design through the whole schedule, and returns
-// the counts. It prints each new phase to progress.
+// runDesign opens the accounts, runs the load against one design for the whole schedule, and
+// returns the counts. It prints each new phase to progress.
 func (c comparison) runDesign(ctx context.Context, d design, progress io.Writer) (outcome, error) {
 	for account := range accountCount {
 		if err := persist(ctx, func() error { return d.service.Open(ctx, account, openingBalance) }); err != nil {
@@ -114,8 +116,7 @@ func (c comparison) runDesign(ctx context.Context, d design, progress io.Writer)
 	return finalOutcome(ctx, l)
 }
 
-// finalOutcome completes the transfers that are still on their way between units, and then computes
-// the outcome.
+// finalOutcome completes the transfers still in flight between units and then computes the outcome.
 func finalOutcome(ctx context.Context, l *load) (o outcome, err error) {
 	err = persist(ctx, func() (err error) {
 		if units, isUnits := l.service.(*Units); isUnits {
@@ -129,12 +130,12 @@ func finalOutcome(ctx context.Context, l *load) (o outcome, err error) {
 	return o, err
 }
 
-// runSecond starts the calls of one second, spread evenly over it, in the given WaitGroup. No call
-// waits for another, because real buyers arrive independently.
+// runSecond starts one second's calls in the given WaitGroup, spread evenly over that second. No
+// call waits for another, because real buyers arrive independently.
 func (c comparison) runSecond(ctx context.Context, l *load, second int, calls *sync.WaitGroup) {
 	if units, isUnits := l.service.(*Units); isUnits {
-		// Units have two background jobs each second. To cut the prober off, cancel its context:
-		// then all its probes fail.
+		// Units run two background jobs per second. To cut off the prober, cancel its context,
+		// which makes all its probes fail.
 		probes, cut := context.WithCancel(ctx)
 		if schedule[second] == proberCut {
 			cut()
@@ -143,7 +144,7 @@ func (c comparison) runSecond(ctx context.Context, l *load, second int, calls *s
 			defer cut()
 			units.Probe(probes)
 		})
-		calls.Go(func() { _ = units.Relay(ctx) }) // after an error, the next second tries again
+		calls.Go(func() { _ = units.Relay(ctx) }) // on error, it is retried in the next second
 	}
 
 	began := time.Now()
@@ -151,7 +152,7 @@ func (c comparison) runSecond(ctx context.Context, l *load, second int, calls *s
 		buyer := second*c.rate + i
 		lossy := schedule[second] == lostReplies
 		calls.Go(func() { l.step(ctx, buyer, lossy) })
-		if i == 0 { // one audit in each second
+		if i == 0 { // one audit per second
 			calls.Go(func() { l.audit(ctx, second) })
 		}
 		if !c.lockstep && ctx.Err() == nil {
@@ -164,8 +165,8 @@ func (c comparison) runSecond(ctx context.Context, l *load, second int, calls *s
 	}
 }
 
-// persist repeats f until it succeeds, for up to a minute. It is for the steps before and after the
-// load.
+// persist retries f for up to a minute until it succeeds. It is used for the steps before and after
+// the load.
 func persist(ctx context.Context, f func() error) error {
 	began := time.Now()
 	for {

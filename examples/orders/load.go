@@ -1,4 +1,4 @@
-// The load that both designs get, and what is counted.
+// The load applied to both designs, and what is counted.
 
 package main
 
@@ -19,26 +19,26 @@ const (
 	openingBalance = 10_000
 )
 
-// load calls a service as buyers, merchants and an auditor do.
+// load calls a service the way buyers, merchants and an auditor would.
 type load struct {
 	service Service
 	timeout time.Duration // bounds one call
 	rate    int           // buyers per second
 
 	mu      sync.Mutex     // guards the fields below
-	numbers map[int]string // the number of each buyer's order; buyers are numbered as they arrive
+	numbers map[int]string // each buyer's order number; buyers are numbered as they arrive
 	seconds []counts       // the failures in each second of the schedule
 }
 
-// counts are the calls that began in one second and failed.
+// counts tallies the failed calls that began in a given second.
 type counts struct{ creations, queries, payments, transfers, wrongSums int }
 
-// keepReply names the value false for the parameter "lose" of load.call.
+// keepReply is a name for false as the "lose" argument to load.call.
 const keepReply = false
 
-// call runs f, a call of the service, and reports whether it has succeeded. Otherwise it increments
+// call runs f, a call to the service, and reports whether it succeeded. On failure, it increments
 // *failures. If lose is true, the first transaction that f commits reports ErrUndetermined, as if
-// its reply were lost.
+// its reply had been lost.
 func (l *load) call(ctx context.Context, failures *int, lose bool, f func(context.Context) error) bool {
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
@@ -61,16 +61,16 @@ func (l *load) number(buyer int) (string, bool) {
 	return number, found
 }
 
-// cartOf returns a buyer's cart, which is the same at every checkout. The buyers are spread over
+// cartOf returns a buyer's cart, which is the same at every checkout. The buyers are spread across
 // seven merchants.
 func cartOf(buyer int) Cart {
 	return Cart{ID: fmt.Sprint(buyer), Merchant: fmt.Sprint("shop", buyer%7), Cents: int64(100 + buyer)}
 }
 
-// step makes the calls that go with the arrival of a buyer, all at once. The buyer creates an
-// order, the buyer of two seconds ago pays, and a merchant queries a still older order. With every
-// fifth buyer there is also a transfer. If lossy is true, the creation and the payment of every
-// fourth step lose a reply.
+// step concurrently makes the calls that accompany a buyer's arrival. The buyer creates an order,
+// the buyer from two seconds earlier pays, and a merchant queries an even older order. For every
+// fifth buyer, there is also a transfer. If lossy is true, the creation and the payment in every
+// fourth step each lose a reply.
 func (l *load) step(ctx context.Context, buyer int, lossy bool) {
 	failed := &l.seconds[buyer/l.rate]
 	random := rand.New(rand.NewPCG(1, uint64(buyer)))
@@ -114,7 +114,7 @@ func (l *load) create(ctx context.Context, failed *counts, buyer int, lose bool)
 	return number, ok
 }
 
-// pay pays an order. A buyer who sees an error goes back to the cart, and checks out once more.
+// pay pays for an order. A buyer who sees an error goes back to the cart and checks out once more.
 func (l *load) pay(ctx context.Context, failed *counts, buyer int, number string, lose bool) {
 	pay := func(ctx context.Context) error { return l.service.Change(ctx, number, Paid) }
 	if l.call(ctx, &failed.payments, lose, pay) {
@@ -126,7 +126,8 @@ func (l *load) pay(ctx context.Context, failed *counts, buyer int, number string
 	}
 }
 
-// audit adds up the balances while transfers run. An audit that can't be completed is not counted.
+// audit adds up the balances while transfers are running. An audit that can't complete is not
+// counted.
 func (l *load) audit(ctx context.Context, second int) {
 	l.call(ctx, &l.seconds[second].wrongSums, keepReply, func(ctx context.Context) error {
 		if cents, err := l.service.Sum(ctx); err == nil && cents != accountCount*openingBalance {
@@ -136,16 +137,16 @@ func (l *load) audit(ctx context.Context, second int) {
 	})
 }
 
-// outcome is the result of one design after the whole schedule.
+// outcome is the result for one design after the whole schedule.
 type outcome struct {
 	seconds        []counts
-	failed         counts // in all seconds
-	duplicates     int    // orders beyond the first order of a cart
-	doublePayments int    // paid orders beyond the first paid order of a cart
+	failed         counts // total over all seconds
+	duplicates     int    // orders beyond the first for a cart
+	doublePayments int    // paid orders beyond the first paid one for a cart
 	cents          int64  // the sum of all balances at the end
 }
 
-// outcome adds up the failures, and reads the final state of the service.
+// outcome adds up the failures and reads the service's final state.
 func (l *load) outcome(ctx context.Context) (outcome, error) {
 	o := outcome{seconds: l.seconds}
 	for _, c := range l.seconds {
@@ -181,12 +182,12 @@ func (l *load) outcome(ctx context.Context) (outcome, error) {
 	return o, err
 }
 
-// lostReplyKey marks the context of a call that must lose one reply. Its value is an *atomic.Bool,
-// which becomes true when the reply has been lost.
+// lostReplyKey marks the context of a call that must lose one reply. Its value is an *atomic.Bool
+// that is set to true once the reply has been lost.
 type lostReplyKey struct{}
 
 // lossyDatabase simulates lost replies. The first transaction that succeeds under a context with
-// lostReplyKey returns ErrUndetermined, although it has committed.
+// lostReplyKey returns ErrUndetermined even though it committed.
 type lossyDatabase struct{ Database }
 
 func (db lossyDatabase) Run(ctx context.Context, f func(*client.Txn) error) error {

@@ -1,5 +1,6 @@
-// The processes of the comparison, and the faults on them. Only this file uses more than the public
-// client: it starts and stops stores with package play, as the command "tinykv play" does.
+// The processes used in the comparison, and the faults injected into them. This is the only file
+// that uses more than the public client: it starts and stops stores with package play, as the
+// "tinykv play" command does.
 
 package main
 
@@ -16,13 +17,13 @@ import (
 	"tinykv/kv/tools/play"
 )
 
-// machineCount is the initial number of machines in each design: isolated databases in the design
-// "units", and stores in the design "cluster".
+// machineCount is the initial number of machines in each design: isolated databases in the "units"
+// design, and stores in the "cluster" design.
 const machineCount = 3
 
 // machines starts databases.
 type machines struct {
-	program, dir string // the path of the server tinykv, and the directory for its data
+	program, dir string // the path to the tinykv server, and its data directory
 	started      []database
 }
 
@@ -32,7 +33,7 @@ type database struct {
 	client        *client.Client
 }
 
-// start starts a cluster with this number of stores, or a standalone store if the number is 1.
+// start starts a cluster with the given number of stores, or a standalone store if stores is 1.
 func (m *machines) start(ctx context.Context, stores int) (db database, err error) {
 	dir, err := os.MkdirTemp(m.dir, "")
 	if err != nil {
@@ -62,8 +63,8 @@ func (m *machines) close() {
 	}
 }
 
-// disturb makes a store hang or kills it, if the phase says so. The returned function brings the
-// store back.
+// disturb pauses or kills a store if the phase calls for it. The returned function brings the store
+// back.
 func (db database) disturb(ctx context.Context, p phase, store uint64) (end func() error, _ error) {
 	switch p {
 	case hang:
@@ -76,15 +77,16 @@ func (db database) disturb(ctx context.Context, p phase, store uint64) (end func
 	return noEnd, nil
 }
 
-// unitsDesign returns the design "units" on five databases. The first three of dbs are the initial
-// units, the fourth is added in the phase growth, and the fifth is the cold storage for unit 1. The
-// argument disturb makes unit 1 hang or crash.
+// unitsDesign returns the "units" design, built on five databases. The first three in dbs are the
+// initial units, the fourth is added in the growth phase, and the fifth is the cold storage for
+// unit 1. The disturb function makes unit 1 hang or crash.
 func unitsDesign(dbs []Database, timeout time.Duration, disturb faults) design {
 	routes := &Routes{}
 	for _, db := range dbs[:machineCount] {
 		routes.Add(Route{DB: lossyDatabase{db}, Weight: 1})
 	}
-	// A creation may try several units, and all attempts must fit into the caller's timeout.
+	// Creating an order may try several units, and all attempts must fit within the caller's
+	// timeout.
 	units := NewUnits(routes, timeout/createAttempts)
 	const spare, cold = machineCount, machineCount + 1 // indexes into dbs
 	return design{units, func(ctx context.Context, p phase) (func() error, error) {
@@ -104,7 +106,7 @@ func unitsDesign(dbs []Database, timeout time.Duration, disturb faults) design {
 func (m *machines) startUnits(ctx context.Context, timeout time.Duration) (design, error) {
 	var dbs []Database
 	var first database
-	for i := range machineCount + 2 { // also the unit that is added later, and the cold storage
+	for i := range machineCount + 2 { // plus the unit added later and the cold storage
 		db, err := m.start(ctx, 1)
 		if err != nil {
 			return design{}, err
@@ -119,15 +121,15 @@ func (m *machines) startUnits(ctx context.Context, timeout time.Duration) (desig
 	}), nil
 }
 
-// clusterDesign returns the design "cluster". A hang or a crash hits the store whose loss hurts
-// most: the leader of the first region.
+// clusterDesign returns the "cluster" design. A hang or crash hits the store whose loss hurts most:
+// the leader of the first region.
 func clusterDesign(db database) design {
-	// The user's own cluster may have the records of earlier runs, so each run has its own prefix.
+	// The user's own cluster may hold records from earlier runs, so each run has its own prefix.
 	prefix := fmt.Sprintf("orders/run/%d/", time.Now().UnixMilli())
 	service := Cluster{DB: lossyDatabase{db.client}, Prefix: prefix}
 	return design{service, func(ctx context.Context, p phase) (func() error, error) {
 		switch {
-		case db.Cluster == nil: // the user makes the faults
+		case db.Cluster == nil: // the user injects the faults
 		case p == growth:
 			_, err := db.AddStore(ctx)
 			return noEnd, err

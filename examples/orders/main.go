@@ -1,5 +1,5 @@
-// Orders runs one order service in two designs under the same load and faults, and prints what each
-// got wrong. The guide has a page about it: doc/applications/orders.md.
+// Orders runs two designs of an order service under the same load and faults, and prints what each
+// got wrong. See doc/applications/orders.md in the guide.
 //
 //	service.go                  the service, and the records that both designs share
 //	cluster.go                  the design on one replicated database
@@ -10,16 +10,16 @@
 //
 // # Invariants
 //
-//  1. In both designs an order's number is unique, and if a payment races with a closing, only one
-//     wins.
-//  2. In both designs no money is lost or made. With units, as the isolated databases are called,
-//     the sum of the balances is right only while no transfer is on its way between two units.
-//  3. In the cluster a cart has at most one order. With units it may have several.
+//  1. In both designs, order numbers are unique, and if paying for an order races with closing it,
+//     only one wins.
+//  2. In both designs, no money is lost or created. With units (the isolated databases), the sum of
+//     the balances is correct only while no transfer is in flight between two units.
+//  3. In the cluster, a cart has at most one order. With units, it may have several.
 //
 // # What it leaves out
 //
-// These parts of the article's system: standby replicas of each unit, data centers, a copy of the
-// data for complex queries, and the storage of the route table, which lists the units.
+// The following parts of the article's system: standby replicas of each unit, data centers, a copy
+// of the data for complex queries, and storage for the route table, which lists the units.
 package main
 
 import (
@@ -36,7 +36,7 @@ import (
 	"tinykv/examples/internal/front"
 )
 
-// config has the flags.
+// config holds the flags.
 type config struct {
 	program, scheduler string
 	rate               int
@@ -73,9 +73,9 @@ func main() {
 	printReport(os.Stdout, cfg.rate, outcomes)
 }
 
-// run starts the machines, runs the comparison, and removes the machines with their data. It
-// returns the outcome of the units, then the outcome of the cluster. The result named none stays
-// empty, and is returned with an error.
+// run starts the machines, runs the comparison, and removes the machines and their data. It returns
+// the units' outcome followed by the cluster's. The named result none is the empty value returned
+// with an error.
 func run(ctx context.Context, cfg config, progress io.Writer) (none [2]outcome, _ error) {
 	dir, err := os.MkdirTemp("", "tinykv-orders-")
 	if err != nil {
@@ -86,7 +86,7 @@ func run(ctx context.Context, cfg config, progress io.Writer) (none [2]outcome, 
 	defer m.close()
 	fmt.Fprintln(progress, "starting the databases")
 
-	// The design "cluster" runs on a new cluster, or on the one that -scheduler names.
+	// The "cluster" design runs on a new cluster, or on the one given by -scheduler.
 	var db database
 	if cfg.scheduler == "" {
 		db, err = m.start(ctx, machineCount)

@@ -1,4 +1,4 @@
-// The table and the chart of the comparison.
+// The table and chart for the comparison.
 
 package main
 
@@ -10,12 +10,12 @@ import (
 	"strings"
 )
 
-// sources has the code of both designs, so that the report can compare their sizes.
+// sources holds the code of both designs so that the report can compare their sizes.
 //
 //go:embed service.go cluster.go units.go units_routes.go units_outbox.go units_cold.go
 var sources embed.FS
 
-// linesOfCode counts the lines of the files that match a pattern, without comments and empty lines.
+// linesOfCode counts the lines in the files matching pattern, excluding comments and blank lines.
 func linesOfCode(pattern string) (n int) {
 	names, _ := fs.Glob(sources, pattern)
 	for _, name := range names {
@@ -47,8 +47,8 @@ The lesson (doc/applications/orders.md):
   duplicates and wrong sums.
 `
 
-// printReport prints a table of totals, a chart of the failures in each second, and the lesson.
-// rate is the number of buyers per second.
+// printReport prints a table of totals, a chart of failures per second, and the lesson. rate is the
+// number of buyers per second.
 func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 	units, cluster := outcomes[0], outcomes[1]
 	row := func(name string, a, b any) { fmt.Fprintf(w, "%-36s %8v %8v\n", name, a, b) }
@@ -66,7 +66,7 @@ func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 	shared := linesOfCode("service.go")
 	row(fmt.Sprintf("lines of code, plus %d shared", shared), linesOfCode("units*.go"), linesOfCode("cluster.go"))
 
-	const width = 10 // the width of a bar at which all calls of a second fail
+	const width = 10 // a bar's width when every call in that second fails
 	bar := func(failed int) string {
 		n := min((failed*width+rate-1)/rate, width) // rounded up, so that a single failure shows
 		return strings.Repeat("█", n) + strings.Repeat("·", width-n)
@@ -84,7 +84,7 @@ func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 	}
 	fmt.Fprint(w, lesson)
 
-	// Warn if creations failed in the calm seconds at the start.
+	// Warn if any creations failed during the initial calm seconds.
 	for second := 0; schedule[second] == calm; second++ {
 		if units.seconds[second].creations+cluster.seconds[second].creations > 0 {
 			fmt.Fprintln(w,

@@ -1,5 +1,5 @@
-// The service, and what both designs share: the records, and the rules by which they change within
-// one database.
+// The service, and what both designs share: the records and the rules for changing them within one
+// database.
 
 package main
 
@@ -12,34 +12,35 @@ import (
 	"tinykv/kv/client"
 )
 
-// Service is an order system. After an error other than ErrNotFound, ErrState and ErrAmount, the
-// call may or may not have taken effect.
+// Service is an order system. If a call returns an error other than ErrNotFound, ErrState or
+// ErrAmount, it may or may not have taken effect.
 type Service interface {
-	// Create returns the number of an order for a cart.
+	// Create returns an order number for a cart.
 	Create(ctx context.Context, cart Cart) (number string, err error)
 	// Query returns an order.
 	Query(ctx context.Context, number string) (Order, error)
 	// Change pays, closes or refunds an order. It is idempotent.
 	Change(ctx context.Context, number string, to State) error
 
-	// Open opens an account with a balance, unless it exists.
+	// Open opens an account with the given balance, unless it already exists.
 	Open(ctx context.Context, account int, cents int64) error
 	// Transfer moves money. It is idempotent.
 	Transfer(ctx context.Context, t Transfer) error
 
-	// Orders and Sum are for audits: they return all orders, and the sum of all balances.
+	// Orders and Sum are for audits. They return all orders and the sum of all balances,
+	// respectively.
 	Orders(ctx context.Context) ([]Order, error)
 	Sum(ctx context.Context) (cents int64, err error)
 }
 
-// Errors after which nothing has changed.
+// These errors mean that nothing has changed.
 var (
 	ErrNotFound = errors.New("no such order or account")
 	ErrState    = errors.New("the order's state doesn't allow that")
 	ErrAmount   = errors.New("the amount isn't positive, or exceeds the balance")
 )
 
-// createAttempts is how often both designs try to create an order.
+// createAttempts is how many times each design tries to create an order.
 const createAttempts = 3
 
 // Cart is a purchase that a buyer wants to pay for. The merchant chooses its ID. A cart should get
@@ -67,7 +68,7 @@ const (
 	Refunded State = "refunded"
 )
 
-// stateBefore maps a state to the only state from which an order can reach it.
+// stateBefore maps each state to the only state an order can reach it from.
 var stateBefore = map[State]State{Paid: Created, Closed: Created, Refunded: Paid}
 
 // Transfer is a payment between two accounts.
@@ -77,12 +78,12 @@ type Transfer struct {
 	Cents    int64
 }
 
-// Database runs transactions. A client.Client is one.
+// Database runs transactions. client.Client implements it.
 type Database interface {
 	Run(ctx context.Context, f func(*client.Txn) error) error
 }
 
-// records are the pairs below a prefix, in one transaction. Their values are JSON.
+// records are the pairs under a prefix, as seen by one transaction. Their values are JSON.
 //
 //	order/NUMBER     the order
 //	payment/NUMBER   the cents that the buyer has paid
@@ -115,12 +116,12 @@ func (r records) put(key string, value any) error {
 	return r.txn.Set([]byte(r.prefix+key), data)
 }
 
-// below returns the range of the keys that have a prefix.
+// below returns the range of keys with the given prefix.
 func below(prefix string) client.ScanOptions {
 	return client.ScanOptions{Start: []byte(prefix), End: []byte(prefix + "\xff")}
 }
 
-// list returns all records of a kind, such as "order/".
+// list returns all records of one kind, such as "order/".
 func list[T any](r records, kind string) (values []T, _ error) {
 	for pair, err := range r.txn.All(r.ctx, below(r.prefix+kind)) {
 		var value T
@@ -135,8 +136,8 @@ func list[T any](r records, kind string) (values []T, _ error) {
 	return values, nil
 }
 
-// create writes a new order, and returns its number: numberPrefix followed by the transaction's
-// start timestamp. The number is unique, because a database never repeats a timestamp, even after a
+// create writes a new order and returns its number: numberPrefix followed by the transaction's
+// start timestamp. The number is unique because a database never reuses a timestamp, even after a
 // restart.
 func (r records) create(numberPrefix string, cart Cart) (number string, _ error) {
 	if cart.Cents <= 0 {
@@ -146,7 +147,7 @@ func (r records) create(numberPrefix string, cart Cart) (number string, _ error)
 	return number, r.put("order/"+number, Order{number, cart, Created})
 }
 
-// change changes an order and its payment together.
+// change updates an order and its payment together.
 func (r records) change(number string, to State) error {
 	var order Order
 	if err := r.get("order/"+number, &order); err != nil {
@@ -159,7 +160,7 @@ func (r records) change(number string, to State) error {
 		return fmt.Errorf("%w: order %s is %s and can't become %s", ErrState, number, order.State, to)
 	}
 	order.State = to
-	var paid int64 // 0 after a closing or a refund
+	var paid int64 // 0 once closed or refunded
 	if to == Paid {
 		paid = order.Cart.Cents
 	}
@@ -173,7 +174,7 @@ func accountKey(account int) string { return fmt.Sprint("account/", account) }
 
 func (r records) open(account int, cents int64) error {
 	if err := r.get(accountKey(account), new(int64)); !errors.Is(err, ErrNotFound) {
-		return err // nil if the account exists already
+		return err // nil if the account already exists
 	}
 	return r.put(accountKey(account), cents)
 }
@@ -187,13 +188,12 @@ func (r records) debit(t Transfer) error {
 
 func (r records) credit(t Transfer) error { return r.book("credit/"+t.ID, t.To, t.Cents) }
 
-// book adds cents, which may be negative, to an account's balance. It also writes a record that
-// marks the change as done, with the argument entry as its key. If that record exists already, book
-// does nothing.
+// book adds cents, which may be negative, to an account's balance. It also writes a record, with
+// entry as its key, to mark the change as done. If that record already exists, book does nothing.
 func (r records) book(entry string, account int, cents int64) error {
 	var balance int64
 	if err := r.get(entry, new(int64)); !errors.Is(err, ErrNotFound) {
-		return err // nil if the amount is booked already
+		return err // nil if the amount is already booked
 	}
 	if err := r.get(accountKey(account), &balance); err != nil {
 		return err

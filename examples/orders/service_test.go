@@ -102,7 +102,7 @@ func TestCountsOfTheComparison(t *testing.T) {
 		rate         = 8
 		lossySeconds = 3 // the length of the phase lostReplies in the schedule
 	)
-	f := newFixture(t, machineCount+2) // also the unit that is added later, and the cold storage
+	f := newFixture(t, machineCount+2) // plus the unit added later and the cold storage
 	cluster := testcluster.Start(t, machineCount)
 	var dbs []Database
 	for _, link := range f.links {

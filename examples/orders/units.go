@@ -1,6 +1,6 @@
-// The design "units". A unit is a database that knows nothing of the others. The unit of an order
-// is chosen when the order is created, and becomes part of the order's number. So a creation can
-// use any unit that works, but every later call for the order needs that one unit.
+// The "units" design. A unit is a database that knows nothing about the others. An order's unit is
+// chosen when the order is created and becomes part of the order number. An order can therefore be
+// created in any working unit, but every later call for it needs that same unit.
 
 package main
 
@@ -16,13 +16,13 @@ import (
 type Units struct {
 	routes  *Routes
 	timeout time.Duration // bounds a call to one unit
-	// Accounts live in the units 1 to accountUnits. Units that are added later get no accounts,
-	// because existing accounts would have to move.
+	// Accounts live in units 1 to accountUnits. Units added later get no accounts, because existing
+	// accounts would have to move.
 	accountUnits int
 
 	mu        sync.Mutex   // guards the fields below
-	condemned map[int]bool // units that have failed their last probe (a test order, see Probe)
-	credits   map[int]int  // by unit: the state of the weighted round robin in choose
+	condemned map[int]bool // units that failed their last probe (a test order; see Probe)
+	credits   map[int]int  // per-unit state of the weighted round robin in choose
 }
 
 // NewUnits returns the service. routes must have at least one unit.
@@ -36,11 +36,11 @@ func NewUnits(routes *Routes, timeout time.Duration) *Units {
 	}
 }
 
-// numberFormat begins an order's number: the version of the format, and the unit.
+// numberFormat is the prefix of an order number: the format version and the unit.
 const numberFormat = "1-%d-"
 
-// Create implements Service. After a failure it tries another unit. The failed attempt may have
-// taken effect, and then the cart has two orders.
+// Create implements Service. If an attempt fails, it tries another unit. The failed attempt may
+// have taken effect, in which case the cart has two orders.
 func (u *Units) Create(ctx context.Context, cart Cart) (number string, err error) {
 	err = fmt.Errorf("no unit accepts new orders for merchant %q", cart.Merchant) // returned if no attempt is made
 	tried := map[int]bool{}
@@ -66,7 +66,7 @@ func (u *Units) createIn(ctx context.Context, unit int, cart Cart) (number strin
 	return number, err
 }
 
-// unitOf returns the unit that an order's number names, or 0.
+// unitOf returns the unit encoded in an order number, or 0.
 func unitOf(number string) (unit int) {
 	_, _ = fmt.Sscanf(number, numberFormat, &unit)
 	return unit
@@ -83,8 +83,8 @@ func (u *Units) Change(ctx context.Context, number string, to State) error {
 	return u.write(ctx, unitOf(number), func(r records) error { return r.change(number, to) })
 }
 
-// inEachUnit calls f in one read transaction for each unit, also after a unit has failed. The
-// transactions run one after the other, so they don't see a common snapshot.
+// inEachUnit calls f in one read transaction per unit, continuing even if a unit fails. The
+// transactions run sequentially, so they don't share a snapshot.
 func (u *Units) inEachUnit(ctx context.Context, f func(records) error) error {
 	var errs []error
 	for i := range u.routes.Table().Units {
@@ -103,8 +103,8 @@ func (u *Units) Orders(ctx context.Context) (all []Order, err error) {
 	return all, err
 }
 
-// Sum implements Service. It can be wrong while transfers run: it may miss money that is on its way
-// between two units, or count that money twice.
+// Sum implements Service. It can be wrong while transfers are running: it may miss money in flight
+// between two units, or count it twice.
 func (u *Units) Sum(ctx context.Context) (total int64, err error) {
 	err = u.inEachUnit(ctx, func(r records) error {
 		cents, err := r.sum()

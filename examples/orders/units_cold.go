@@ -1,9 +1,9 @@
-// Transactions in a unit, and the move of a unit to cold storage.
+// Running transactions in a unit, and moving a unit to cold storage.
 //
-// During and after a move, a service with an old route table still writes to the old database, and
-// those writes would be lost. So the move first sets a fence key in the old database. Every
-// transaction reads that key, and fails if it is set. A transaction that writes also locks the key,
-// so it conflicts with a move that sets the key meanwhile.
+// During and after a move, a service with a stale route table still writes to the old database, and
+// those writes would be lost. To prevent this, the move first sets a fence key in the old database.
+// Every transaction reads that key and fails if it is set. A transaction that writes also locks the
+// key, so it conflicts with a move that sets the key concurrently.
 
 package main
 
@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// fenceKeys is how many copies of the fence key a unit has. With a single key, all writing
-	// transactions would conflict with each other. So each transaction uses only the copy that its
-	// start timestamp selects, and a move sets all copies.
+	// fenceKeys is the number of copies of the fence key per unit. With a single key, all write
+	// transactions would conflict with each other. Instead, each transaction uses only the copy
+	// selected by its start timestamp, and a move sets all copies.
 	fenceKeys = 251
-	// copyBatch is how many records a move writes in one transaction.
+	// copyBatch is the number of records a move writes per transaction.
 	copyBatch = 1000
 )
 
@@ -33,8 +33,8 @@ func fenceKey(unit int, n uint64) []byte {
 	return fmt.Appendf(nil, "orders/fence/%d/%d", unit, n%fenceKeys)
 }
 
-// read runs f in a transaction of a unit. It returns errMoved if the unit's fence is set. If f
-// changes records, use Units.write instead.
+// read runs f in a transaction on a unit. It returns errMoved if the unit's fence is set. If f
+// modifies records, use Units.write instead.
 func (u *Units) read(ctx context.Context, unit int, f func(records) error) error {
 	units := u.routes.Table().Units
 	if unit < 1 || unit > len(units) {
@@ -54,7 +54,7 @@ func (u *Units) read(ctx context.Context, unit int, f func(records) error) error
 	})
 }
 
-// write is like read, but also locks the fence key. So the transaction can't commit after the fence
+// write is like read but also locks the fence key, so the transaction can't commit after the fence
 // is set.
 func (u *Units) write(ctx context.Context, unit int, f func(records) error) error {
 	return u.read(ctx, unit, func(r records) error {
@@ -65,15 +65,15 @@ func (u *Units) write(ctx context.Context, unit int, f func(records) error) erro
 	})
 }
 
-// MoveToCold moves a unit's records to another database, which may hold other units, too. The
-// orders keep their numbers, and can't be reached during the copy. After an error, call it again.
+// MoveToCold moves a unit's records to another database, which may also hold other units. The
+// orders keep their numbers but are unavailable during the copy. If it fails, call it again.
 func (u *Units) MoveToCold(ctx context.Context, unit int, cold Database) error {
 	hot := u.routes.Table().Units[unit-1].DB
 	if hot == cold {
 		return nil
 	}
 
-	// Send no new orders to the unit, and set the fence. After that its records can't change.
+	// Stop sending new orders to the unit, and set the fence. After that, its records can't change.
 	u.routes.Edit(unit, func(r *Route) { r.Full = true })
 	var fence []client.Pair
 	for n := range uint64(fenceKeys) {
@@ -83,7 +83,7 @@ func (u *Units) MoveToCold(ctx context.Context, unit int, cold Database) error {
 		return err
 	}
 
-	// Copy the records, and then switch the route.
+	// Copy the records, then switch the route.
 	var pairs []client.Pair
 	err := hot.Run(ctx, func(txn *client.Txn) (err error) {
 		pairs, err = txn.Scan(ctx, below(unitPrefix(unit)), math.MaxInt)

@@ -4,8 +4,8 @@
 //	the receiver's unit   credit the account, unless that was done before
 //	the sender's unit     remove the transfer from the outbox
 //
-// The outbox is a unit's records below "outbox/". It lists the transfers that were debited, but may
-// not have been credited yet.
+// The outbox consists of a unit's records under "outbox/". It lists the transfers that have been
+// debited but may not have been credited yet.
 
 package main
 
@@ -22,10 +22,10 @@ func (u *Units) Open(ctx context.Context, account int, cents int64) error {
 	return u.write(ctx, u.home(account), func(r records) error { return r.open(account, cents) })
 }
 
-// Transfer implements Service. When it returns, the money may still be on its way.
+// Transfer implements Service. When it returns, the money may still be in flight.
 func (u *Units) Transfer(ctx context.Context, t Transfer) error {
-	// Check that the receiver exists. Otherwise the credit could fail after the debit, and the
-	// debit would have to be undone. Accounts are never closed, so the result stays true.
+	// Check that the receiver exists. Otherwise the credit could fail after the debit, which would
+	// then have to be undone. Accounts are never closed, so the check stays valid.
 	err := u.read(ctx, u.home(t.To), func(r records) error { return r.get(accountKey(t.To), new(int64)) })
 	if err != nil {
 		return err
@@ -39,11 +39,11 @@ func (u *Units) Transfer(ctx context.Context, t Transfer) error {
 	if err != nil {
 		return err
 	}
-	_ = u.deliver(ctx, t) // after an error the transfer stays in the outbox for Relay
+	_ = u.deliver(ctx, t) // on error, the transfer stays in the outbox for Relay
 	return nil
 }
 
-// deliver runs the second and third transaction of a transfer. It is idempotent.
+// deliver runs the second and third transactions of a transfer. It is idempotent.
 func (u *Units) deliver(ctx context.Context, t Transfer) error {
 	if err := u.write(ctx, u.home(t.To), func(r records) error { return r.credit(t) }); err != nil {
 		return err
@@ -53,8 +53,8 @@ func (u *Units) deliver(ctx context.Context, t Transfer) error {
 	})
 }
 
-// Relay delivers the transfers that crashes and failures have left in the outboxes. It must be
-// called periodically.
+// Relay delivers transfers left in the outboxes by crashes and failures. It must be called
+// periodically.
 func (u *Units) Relay(ctx context.Context) error {
 	var pending []Transfer
 	readErr := u.inEachUnit(ctx, func(r records) error {
@@ -62,7 +62,7 @@ func (u *Units) Relay(ctx context.Context) error {
 		pending = append(pending, transfers...)
 		return err
 	})
-	errs := []error{readErr} // a unit that is down doesn't delay the transfers of the others
+	errs := []error{readErr} // a unit that is down doesn't delay other units' transfers
 	for _, t := range pending {
 		errs = append(errs, u.deliver(ctx, t))
 	}

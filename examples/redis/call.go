@@ -1,11 +1,11 @@
 // What a command works with: its arguments, its keys, and their fields.
 //
 // Each Redis key has one meta pair in the cluster, stored under its meta key (see layout.go). A
-// command works on an object, which is the copy of a meta pair in memory.
+// command works on an object, which is an in-memory copy of a meta pair.
 
 package main
 
-// Redis's errors. Clients compare their texts.
+// Redis's errors. Clients match on their text.
 const (
 	errSyntax     = "ERR syntax error"
 	errWrongType  = "WRONGTYPE Operation against a key holding the wrong kind of value"
@@ -16,17 +16,17 @@ const (
 
 // call is one command in a transaction.
 //
-// A command refuses to run by calling refuse with an error text. The first refusal becomes the
-// reply, and all later writes of the call do nothing. So a handler doesn't have to return after
+// A command refuses to run by calling refuse with an error message. The first refusal becomes the
+// reply, and all later writes in the call are no-ops, so a handler doesn't have to return after
 // each check. It only has to make its checks in the same order as Redis, and before its first
 // write.
 type call struct {
 	t *transaction
 	*options
 	name string
-	args []string // without the name
+	args []string // excluding the name
 
-	objects map[string]*object // the keys that the command has looked up, by meta key
+	objects map[string]*object // the keys the command has looked up, by meta key
 	refusal string             // the text of the first refusal, or ""
 }
 
@@ -38,7 +38,7 @@ func (t *transaction) newCall(opts *options) *call {
 func (c *call) run(req request) reply {
 	c.name, c.args = req.name, req.args
 	if keys := req.keyArgs(); len(keys) > 1 {
-		// Read the meta pairs of all keys in advance, in one round trip.
+		// Prefetch the meta pairs for all keys in one round trip.
 		for i, key := range keys {
 			keys[i] = keysOf(c.db).key(key) // its meta key
 		}
@@ -52,7 +52,7 @@ func (c *call) run(req request) reply {
 	return answer
 }
 
-// save writes the meta pairs of the keys that the command has changed.
+// save writes the meta pairs of the keys the command has changed.
 func (c *call) save() {
 	for _, o := range c.objects {
 		if o.changed {
@@ -61,8 +61,8 @@ func (c *call) save() {
 	}
 }
 
-// refuse makes the error text the reply, unless there was an earlier refusal. Its empty result only
-// lets a handler write "return c.refuse(text)".
+// refuse sets the reply to the error text, unless there was an earlier refusal. It returns an empty
+// value only so that a handler can write "return c.refuse(text)".
 func (c *call) refuse(text string) reply {
 	if c.refusal == "" {
 		c.refusal = text
@@ -70,14 +70,14 @@ func (c *call) refuse(text string) reply {
 	return ""
 }
 
-// refuseIf refuses the command if a condition holds.
+// refuseIf refuses the command if condition is true.
 func (c *call) refuseIf(condition bool, text string) {
 	if condition {
 		c.refuse(text)
 	}
 }
 
-// lookup returns the object of a Redis key of any kind, also of a missing key. Within one call it
+// lookup returns the object for a Redis key of any kind, even a missing key. Within one call, it
 // returns the same object for the same key.
 func (c *call) lookup(key string) *object { return c.object(keysOf(c.db).key(key)) }
 
@@ -88,7 +88,7 @@ func (c *call) object(metaKey string) *object {
 	return c.objects[metaKey]
 }
 
-// lookupString is lookup for a key that must be a string or missing. It refuses a collection.
+// lookupString is like lookup, but the key must be a string or missing. It refuses a collection.
 func (c *call) lookupString(key string) *object {
 	o := c.lookup(key)
 	isCollection := o.count > 0
@@ -96,9 +96,9 @@ func (c *call) lookupString(key string) *object {
 	return o
 }
 
-// collection is lookup for a key that must be a collection of kind k, and refuses any other kind.
-// For a missing key it returns an empty collection with a new id. That collection is stored only if
-// the command adds an element.
+// collection is like lookup, but expects a collection of kind k and refuses any other kind. For a
+// missing key, it returns an empty collection with a new id, which is stored only if the command
+// adds an element.
 func (c *call) collection(key string, k kind) *object {
 	o := c.lookup(key)
 	switch {
@@ -112,7 +112,7 @@ func (c *call) collection(key string, k kind) *object {
 	return o
 }
 
-// replace gives a key another value, of any kind. The zero meta deletes it.
+// replace gives a key a new value of any kind. The zero meta deletes the key.
 func (c *call) replace(o *object, m meta) {
 	if c.refusal == "" && (o.exists() || m.kind != kindNone) {
 		c.t.discard(o.meta)
@@ -121,7 +121,7 @@ func (c *call) replace(o *object, m meta) {
 	}
 }
 
-// put writes an element of a collection.
+// put writes a collection element.
 func (c *call) put(o *object, key, value string) {
 	if c.refusal == "" {
 		o.changed = true
@@ -129,7 +129,7 @@ func (c *call) put(o *object, key, value string) {
 	}
 }
 
-// remove deletes an element of a collection.
+// remove deletes a collection element.
 func (c *call) remove(o *object, key string) {
 	if c.refusal == "" {
 		o.changed = true
@@ -138,7 +138,7 @@ func (c *call) remove(o *object, key string) {
 }
 
 // getFields reads the named fields of a hash, or members of a set or sorted set. It returns the
-// values by name, and leaves out the names that don't exist.
+// values by name, omitting names that don't exist.
 func (c *call) getFields(o *object, names ...string) map[string]string {
 	found := map[string]string{}
 	if o.count == 0 {
@@ -165,8 +165,8 @@ func (c *call) allFields(o *object) map[string]string {
 	return found
 }
 
-// setField writes a field or member, and counts it if it is new. The map known must come from a
-// call of getFields that asked for this name. setField adds the new value to that map.
+// setField writes a field or member and counts it if it is new. The known map must come from a
+// getFields call that requested this name. setField adds the new value to that map.
 func (c *call) setField(o *object, known map[string]string, name, value string) {
 	if _, found := known[name]; !found {
 		o.count++
@@ -175,7 +175,7 @@ func (c *call) setField(o *object, known map[string]string, name, value string) 
 	c.put(o, o.fields().key(name), value)
 }
 
-// removeField deletes a field or member that exists.
+// removeField deletes an existing field or member.
 func (c *call) removeField(o *object, name string) {
 	o.count--
 	c.remove(o, o.fields().key(name))
@@ -186,7 +186,7 @@ func length(k kind) handler {
 	return func(c *call) reply { return integer(c.collection(c.args[0], k).count) }
 }
 
-// hasField returns the handler of HEXISTS or SISMEMBER.
+// hasField returns the handler for HEXISTS or SISMEMBER.
 func hasField(k kind) handler {
 	return func(c *call) reply {
 		found := c.getFields(c.collection(c.args[0], k), c.args[1])
@@ -194,7 +194,7 @@ func hasField(k kind) handler {
 	}
 }
 
-// removeFields returns the handler of HDEL or SREM.
+// removeFields returns the handler for HDEL or SREM.
 func removeFields(k kind) handler {
 	return func(c *call) reply {
 		o := c.collection(c.args[0], k)

@@ -1,4 +1,4 @@
-// The table of commands.
+// The command table.
 
 package main
 
@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// handler runs a command, and returns its reply.
+// handler runs a command and returns its reply.
 type handler func(*call) reply
 
 // access says what a command does to the data.
@@ -20,34 +20,34 @@ const (
 	writes
 )
 
-// keyPositions says which arguments of a command are keys: args[i] for i = 0, step, 2*step, and so
-// on, while i < count. A command that writes takes the latches of these keys. Their meta pairs (see
-// layout.go) are read in one round trip.
+// keyPositions says which of a command's arguments are keys: args[i] for i = 0, step, 2*step, and
+// so on, while i < count. A write command acquires the latches for these keys. Their meta pairs
+// (see layout.go) are read in one round trip.
 type keyPositions struct{ count, step int }
 
 var (
 	noKeys   = keyPositions{0, 1}
 	oneKey   = keyPositions{1, 1}
 	twoKeys  = keyPositions{2, 1}
-	allKeys  = keyPositions{maxCommandBytes, 1} // no command can have more arguments than this count
+	allKeys  = keyPositions{maxCommandBytes, 1} // no command can have more arguments than this
 	keyPairs = keyPositions{maxCommandBytes, 2} // key, value, key, value, and so on
 )
 
-// command is a row of the table of commands.
+// command is a row in the command table.
 type command struct {
 	arity  int // the number of words, including the name; -n means at least n, as in Redis's documentation
 	access access
 	keys   keyPositions
-	run    handler // nil: session.handle runs it
+	run    handler // nil if session.handle runs it
 }
 
-// commands has all commands by their names in lower case. A row is {arity, access, keys, run}.
+// commands holds all commands, keyed by lowercase name. Each row is {arity, access, keys, run}.
 var commands = map[string]command{
 	"multi":   {1, noData, noKeys, nil},
 	"exec":    {1, noData, noKeys, nil},
 	"discard": {1, noData, noKeys, nil},
 	"watch":   {-2, noData, noKeys, nil},
-	"unwatch": {1, noData, noKeys, func(*call) reply { return ok }}, // runs only in a MULTI block, and does nothing
+	"unwatch": {1, noData, noKeys, func(*call) reply { return ok }}, // runs only in a MULTI block, as a no-op
 
 	"ping":     {-1, noData, noKeys, ping},
 	"echo":     {2, noData, noKeys, func(c *call) reply { return bulk(c.args[0]) }},
@@ -177,12 +177,11 @@ var commands = map[string]command{
 // request is a command with its arguments.
 type request struct {
 	command
-	name string // in lower case
+	name string // lowercase
 	args []string
 }
 
-// parseRequest looks a command up, and checks the number of its arguments. An error is the text of
-// the reply.
+// parseRequest looks up a command and checks its argument count. An error's text is the reply.
 func parseRequest(words []string) (request, error) {
 	name := strings.ToLower(words[0])
 	cmd, known := commands[name]
@@ -196,7 +195,7 @@ func parseRequest(words []string) (request, error) {
 	return req, nil
 }
 
-// accepts reports whether the command may have this number of words, including its name.
+// accepts reports whether the command allows the given number of words, including its name.
 func (c command) accepts(words int) bool {
 	if c.arity < 0 {
 		return words >= -c.arity
@@ -204,7 +203,7 @@ func (c command) accepts(words int) bool {
 	return words == c.arity
 }
 
-// errUnknownCommand quotes the start of the name and of the arguments, as Redis does.
+// errUnknownCommand quotes the start of both the name and the arguments, as Redis does.
 func errUnknownCommand(name string, args []string) string {
 	const limit = 128
 	quoted := ""

@@ -1,11 +1,11 @@
-// Hashes: one pair for each field.
+// Hashes: one pair per field.
 
 package main
 
 import "strconv"
 
-// hashFields returns the hash that the first argument names, and the values of the named fields
-// that it has.
+// hashFields returns the hash named by the first argument, and the values of the named fields that
+// exist in it.
 func (c *call) hashFields(names ...string) (*object, map[string]string) {
 	o := c.collection(c.args[0], kindHash)
 	return o, c.getFields(o, names...)
@@ -31,7 +31,7 @@ func hstrlen(c *call) reply {
 	return integer(len(found[c.args[1]]))
 }
 
-// hgetAll is HGETALL, HKEYS and HVALS.
+// hgetAll implements HGETALL, HKEYS and HVALS.
 func hgetAll(c *call) reply {
 	fields := c.allFields(c.collection(c.args[0], kindHash))
 	var items []string
@@ -49,9 +49,9 @@ func hgetAll(c *call) reply {
 	return bulks(items)
 }
 
-// hset is HSET and HMSET.
+// hset implements HSET and HMSET.
 func hset(c *call) reply {
-	// The arguments are the key, and then pairs of a field and its value.
+	// The arguments are the key followed by field-value pairs.
 	if len(c.args)%2 == 0 {
 		return c.refuse(errArity(c.name))
 	}
@@ -80,7 +80,7 @@ func hsetNX(c *call) reply {
 	return integer(1)
 }
 
-// updateNumber sets the field c.args[1] to update(old value), and returns the new value. A missing
+// updateNumber sets the field c.args[1] to update(old value) and returns the new value. A missing
 // field counts as "0".
 func (c *call) updateNumber(update func(old string) string) string {
 	o, known := c.hashFields(c.args[1])

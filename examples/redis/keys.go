@@ -32,7 +32,7 @@ func exists(c *call) reply {
 
 func typeOf(c *call) reply { return status(c.lookup(c.args[0]).kind.String()) }
 
-// rename is RENAME and RENAMENX. The elements stay where they are.
+// rename implements RENAME and RENAMENX. The elements stay where they are.
 func rename(c *call) reply {
 	from, to := c.lookup(c.args[0]), c.lookup(c.args[1])
 	c.refuseIf(!from.exists(), errNoSuchKey)
@@ -50,10 +50,10 @@ func rename(c *call) reply {
 	return ok
 }
 
-// timeFormat is one of the four ways in which commands give an expiry.
+// timeFormat is one of the four ways a command can specify an expiry.
 type timeFormat struct {
 	unitMillis int64 // the length of its unit, in milliseconds
-	relative   bool  // it counts from now, and not from 1970
+	relative   bool  // counts from now rather than from 1970
 }
 
 var (
@@ -63,7 +63,7 @@ var (
 	atMillis  = timeFormat{1, false}
 )
 
-// origin returns the time that 0 stands for.
+// origin returns the time that 0 represents.
 func (f timeFormat) origin(now int64) int64 {
 	if f.relative {
 		return now
@@ -71,8 +71,8 @@ func (f timeFormat) origin(now int64) int64 {
 	return 0
 }
 
-// time parses an argument in the format f, and returns it as Unix time in milliseconds. It refuses
-// the command if the parsed number n has n < lowest, or if the result would overflow.
+// time parses an argument in format f and returns it as Unix time in milliseconds. It refuses the
+// command if the parsed number is less than lowest, or if the result would overflow.
 func (c *call) time(text string, f timeFormat, lowest int64) int64 {
 	n := c.int(text)
 	origin := f.origin(c.t.now)
@@ -81,7 +81,7 @@ func (c *call) time(text string, f timeFormat, lowest int64) int64 {
 	return origin + n*f.unitMillis
 }
 
-// setExpiry gives an existing key an expiry, or deletes it if that time has come.
+// setExpiry sets an existing key's expiry, or deletes the key if that time has been reached.
 func (c *call) setExpiry(o *object, at int64) {
 	if at <= c.t.now {
 		c.replace(o, meta{})
@@ -91,7 +91,7 @@ func (c *call) setExpiry(o *object, at int64) {
 	}
 }
 
-// expire returns the handler of EXPIRE, PEXPIRE, EXPIREAT or PEXPIREAT.
+// expire returns the handler for EXPIRE, PEXPIRE, EXPIREAT or PEXPIREAT.
 func expire(f timeFormat) handler {
 	return func(c *call) reply {
 		has := map[string]bool{}
@@ -113,11 +113,11 @@ func expire(f timeFormat) handler {
 	}
 }
 
-// allowsExpiry reports whether the options of EXPIRE allow the new expiry, the argument at, to
-// replace the old one. NX requires that the key has no expiry, and XX that it has one. GT requires
-// at > old, and LT requires at < old.
+// allowsExpiry reports whether the EXPIRE options allow the new expiry, at, to replace the old one.
+// NX requires that the key have no expiry, and XX that it have one. GT requires at > old, and LT
+// requires at < old.
 func allowsExpiry(has map[string]bool, old, at int64) bool {
-	if old == 0 { // the key never expires, which is later than any time
+	if old == 0 { // no expiry, which counts as later than any time
 		return !has["xx"] && !has["gt"]
 	}
 	switch {
@@ -131,7 +131,7 @@ func allowsExpiry(has map[string]bool, old, at int64) bool {
 	return true
 }
 
-// ttl returns the handler of TTL, PTTL, EXPIRETIME or PEXPIRETIME.
+// ttl returns the handler for TTL, PTTL, EXPIRETIME or PEXPIRETIME.
 func ttl(f timeFormat) handler {
 	return func(c *call) reply {
 		switch o := c.lookup(c.args[0]); {

@@ -1,9 +1,9 @@
-// How Redis's keys are stored as pairs of the cluster. Each Redis key has one meta pair, which also
-// holds the value of a string. A collection (a hash, set, list or sorted set) has an id, and
-// further pairs for its elements. All keys of pairs begin with "redis/", and continue as below.
-// A single letter stands for itself. "hash" in a key is not Redis's type, but the number that
-// hashOf computes from the name after it. The pair's value is right of the arrow, and "nothing" is
-// the empty value.
+// How Redis keys are stored as pairs in the cluster. Each Redis key has one meta pair, which for a
+// string also holds the value. A collection (a hash, set, list or sorted set) has an id, and
+// additional pairs for its elements. Every pair's key begins with "redis/" and continues as shown
+// below. Single letters are literal. "hash" in a key is not the Redis type but the number that
+// hashOf computes from the name after it. The pair's value is to the right of the arrow, and
+// "nothing" means the empty value.
 //
 //	m db hash key          → kind, expiry, and a string, or the id, count and head of a collection
 //	e id f hash field      → the value of a hash's field; nothing for a set's member; the score of a sorted set's member
@@ -12,11 +12,11 @@
 //	g id                   → nothing: the elements of this collection are garbage
 //	x time meta-key        → nothing: the key expires then
 //
-// Elements belong to an id and not to a name. So DEL and RENAME take constant time: they change
+// Elements belong to an id rather than a name, so DEL and RENAME take constant time: they change
 // only meta pairs.
 //
-// Keys and fields are ordered by their hash, as in Redis. So the cursor of a scan is just the hash
-// at which the scan continues, and any front can continue it.
+// Keys and fields are ordered by their hash, as in Redis. A scan cursor is therefore just the hash
+// at which the scan resumes, and any front can resume it.
 
 package main
 
@@ -31,9 +31,10 @@ const (
 	elementPrefix = "redis/e"
 	garbagePrefix = "redis/g"
 	expiryPrefix  = "redis/x"
-	// keyspaceKey has no value, and stands for all keys that don't exist yet. A transaction that
-	// lists keys and then writes can't lock the keys that it didn't find, so it locks keyspaceKey.
-	// Then two such transactions conflict, and can't both miss the key that the other creates.
+	// keyspaceKey has no value and stands for all keys that don't exist yet. A transaction that
+	// lists keys and then writes can't lock the keys it didn't find, so it locks keyspaceKey
+	// instead. Two such transactions then conflict, so they can't both miss the key the other
+	// creates.
 	keyspaceKey = "redis/k"
 )
 
@@ -42,7 +43,7 @@ type kind byte
 
 const (
 	kindNone        kind = iota
-	kindPlaceholder      // a missing key that is watched
+	kindPlaceholder      // a missing key that is being watched
 	kindString
 	kindHash
 	kindSet
@@ -50,7 +51,7 @@ const (
 	kindSortedSet
 )
 
-// kindNames are the replies of TYPE.
+// kindNames are the replies to TYPE.
 var kindNames = [...]string{
 	kindNone:        "none",
 	kindPlaceholder: "none",
@@ -68,10 +69,10 @@ func (k kind) String() string {
 // meta is the value of a meta pair. The zero value is a missing key.
 type meta struct {
 	kind   kind
-	expiry int64  // Unix time in milliseconds; 0: never
-	count  int64  // the number of a collection's elements
+	expiry int64  // Unix time in milliseconds; 0 means never
+	count  int64  // number of elements in a collection
 	head   int64  // position of a list's first element
-	value  string // the string, or the id of the collection
+	value  string // the string, or the collection's id
 }
 
 // metaHeaderBytes is the size of an encoded meta without its value: one byte for the kind, and 8
@@ -101,36 +102,36 @@ func (t *transaction) decodeMeta(b []byte) meta {
 	}
 }
 
-// encodeInt returns 8 bytes that are ordered as the numbers are. It flips the sign bit, so that
-// negative numbers come first.
+// encodeInt encodes n as 8 bytes that sort in numeric order. It flips the sign bit so that negative
+// numbers come first.
 func encodeInt(n int64) string { return string(binary.BigEndian.AppendUint64(nil, uint64(n)^1<<63)) }
 func decodeInt(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ 1<<63) }
 
-// hashBits is the size of a hash. Some clients keep a scan's cursor in a float64, which holds only
-// 53 bits exactly.
+// hashBits is the size of a hash. Some clients keep a scan cursor in a float64, which can represent
+// only 53 bits exactly.
 const hashBits = 53
 
-// hashOf returns the hash of a name. Its lowest bit is always set, because the cursor 0 means that
-// a scan has ended.
+// hashOf returns the hash of a name. Its lowest bit is always set, because cursor 0 means that a
+// scan is complete.
 func hashOf(name string) int64 {
 	sum := sha256.Sum256([]byte(name))
 	return int64(binary.BigEndian.Uint64(sum[:])>>(64-hashBits)) | 1
 }
 
-// table is the prefix of pairs that are ordered by the hash of a name: the keys of a database, or
-// the fields of a collection.
+// table is the prefix for a group of pairs ordered by name hash: the keys in a database, or the
+// fields of a collection.
 type table string
 
 // keysOf returns the table of a database's meta pairs.
 func keysOf(db byte) table { return table(metaPrefix + string([]byte{db})) }
 
-// key returns the key of a name's pair: the prefix, the 8 bytes of the hash, and the name.
+// key returns the key of the pair for name: the prefix, the 8-byte hash, and the name.
 func (t table) key(name string) string { return string(t) + encodeInt(hashOf(name)) + name }
 
 // name is the inverse of key.
 func (t table) name(key []byte) string { return string(key[len(t)+8:]) }
 
-// from returns the span of the names whose hash is at least hash.
+// from returns the span of names whose hash is at least hash.
 func (t table) from(hash int64) span {
 	return span{string(t) + encodeInt(hash), withPrefix(string(t)).end}
 }
@@ -138,7 +139,7 @@ func (t table) from(hash int64) span {
 // fields returns the table of a collection's fields or members.
 func (m meta) fields() table { return table(elementPrefix + m.value + "f") }
 
-// position returns the key of a list's element with index i.
+// position returns the key of the list element at index i.
 func (m meta) position(i int64) string { return elementPrefix + m.value + "p" + encodeInt(m.head+i) }
 
 // scorePrefix returns the prefix of the pairs that order a sorted set by score.
@@ -147,8 +148,8 @@ func (m meta) scorePrefix() string { return elementPrefix + m.value + "s" }
 // expiryKey returns the key that tells the sweeper (sweep.go) when a Redis key expires.
 func expiryKey(at int64, metaKey string) string { return expiryPrefix + encodeInt(at) + metaKey }
 
-// newID returns an id that no other collection has. It consists of the transaction's start
-// timestamp, which never repeats, and a counter within the transaction.
+// newID returns a unique collection id. It consists of the transaction's start timestamp, which
+// never repeats, and a per-transaction counter.
 func (t *transaction) newID() string {
 	t.ids++
 	id := binary.BigEndian.AppendUint64(nil, t.txn.StartTS())
@@ -158,17 +159,17 @@ func (t *transaction) newID() string {
 
 func (t *transaction) isPast(expiry int64) bool { return expiry != 0 && expiry < t.now }
 
-// object is a Redis key while a command works on it.
+// object is a Redis key that a command is working on.
 type object struct {
 	meta    // as the command sees it: an expired key is missing
 	metaKey string
 	stored  meta // as it was before the command, even if it has expired
-	// changed means that the meta pair must be written. A change of an element sets it too, so that
+	// changed means that the meta pair must be written. Changing an element also sets it, so that
 	// any two transactions that change the key conflict (invariant 2 in main.go).
 	changed bool
 }
 
-// load returns the object of a meta key.
+// load returns the object for a meta key.
 func (t *transaction) load(metaKey string) *object {
 	t.readMetas(metaKey)
 	o := &object{metaKey: metaKey, stored: t.decodeMeta(t.metas[metaKey])}
@@ -178,8 +179,8 @@ func (t *transaction) load(metaKey string) *object {
 	return o
 }
 
-// store writes the meta pair of an object, and replaces its entry in the index of expiries. It
-// deletes the meta pair of a missing key or an empty collection.
+// store writes an object's meta pair and replaces its entry in the expiry index. For a missing key
+// or an empty collection, it deletes the meta pair.
 func (t *transaction) store(o *object) {
 	if t.isPast(o.stored.expiry) {
 		t.discard(o.stored)
@@ -200,7 +201,7 @@ func (t *transaction) store(o *object) {
 	t.set(o.metaKey, value)
 }
 
-// discard marks the elements of a collection as garbage, which the sweeper deletes later.
+// discard marks a collection's elements as garbage for the sweeper to delete later.
 func (t *transaction) discard(m meta) {
 	if m.count > 0 {
 		t.set(garbagePrefix+m.value, "")

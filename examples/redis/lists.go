@@ -1,6 +1,6 @@
-// Lists. The element with index i is stored at the position meta.head + i, and a push on the left
-// lowers meta.head. So both ends and any index take constant time, and only LINSERT and LREM
-// rewrite the list.
+// Lists. The element at index i is stored at position meta.head + i, and a push on the left
+// decrements meta.head. Accessing either end or any index therefore takes constant time, and only
+// LINSERT and LREM rewrite the list.
 
 package main
 
@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// side is an end of a list.
+// side is one end of a list.
 type side bool
 
 const (
@@ -17,13 +17,13 @@ const (
 	right side = true
 )
 
-// side parses the argument LEFT or RIGHT.
+// side parses a LEFT or RIGHT argument.
 func (c *call) side(text string) side {
 	c.refuseIf(!strings.EqualFold(text, "left") && !strings.EqualFold(text, "right"), errSyntax)
 	return side(strings.EqualFold(text, "right"))
 }
 
-// elements returns count elements from an index on.
+// elements returns count elements, starting at index first.
 func (c *call) elements(o *object, first, count int64) (values []string) {
 	for _, pair := range c.t.scan(span{o.position(first), o.position(first + count)}, ascending, count) {
 		values = append(values, string(pair.Value))
@@ -31,7 +31,7 @@ func (c *call) elements(o *object, first, count int64) (values []string) {
 	return values
 }
 
-// push adds values to one end of a list, one after the other.
+// push adds values to one end of a list, one at a time.
 func (c *call) push(o *object, s side, values ...string) {
 	for _, value := range values {
 		index := o.count
@@ -57,7 +57,7 @@ func (c *call) cut(o *object, s side, count int64) {
 	}
 }
 
-// pop removes up to count elements from one end, and returns them from the outside in.
+// pop removes up to count elements from one end and returns them, outermost first.
 func (c *call) pop(o *object, s side, count int64) (values []string) {
 	count = min(count, o.count)
 	if s == left {
@@ -70,14 +70,14 @@ func (c *call) pop(o *object, s side, count int64) (values []string) {
 	return values
 }
 
-// rewrite replaces the elements of a list, and keeps its expiry.
+// rewrite replaces a list's elements but keeps its expiry.
 func (c *call) rewrite(o *object, values []string) {
 	c.replace(o, meta{kind: kindList, value: c.t.newID(), expiry: o.expiry})
 	c.push(o, right, values...)
 }
 
-// push returns the handler of LPUSH and LPUSHX, or of RPUSH and RPUSHX. The commands that end in X
-// push only to a list that exists.
+// push returns the handler for LPUSH and LPUSHX, or for RPUSH and RPUSHX. The commands ending in X
+// push only to an existing list.
 func push(s side) handler {
 	return func(c *call) reply {
 		o := c.collection(c.args[0], kindList)
@@ -88,8 +88,8 @@ func push(s side) handler {
 	}
 }
 
-// pop returns the handler of LPOP or RPOP. With a count the reply is an array, and otherwise one
-// value.
+// pop returns the handler for LPOP or RPOP. The reply is an array if a count is given, and a single
+// value otherwise.
 func pop(s side) handler {
 	return func(c *call) reply {
 		c.refuseIf(len(c.args) > 2, errArity(c.name))
@@ -123,8 +123,8 @@ func lmove(c *call, from, to side) reply {
 	return c.firstOf(values)
 }
 
-// index parses an argument as an index from the head, and reports whether the list has that index.
-// A negative argument counts from the tail.
+// index parses an argument into an index from the head and reports whether it is in range. A
+// negative argument counts from the tail.
 func (c *call) index(o *object, text string) (int64, bool) {
 	i := c.int(text)
 	if i < 0 {
@@ -151,7 +151,7 @@ func lset(c *call) reply {
 	return ok
 }
 
-// listRange returns the list and the range that the arguments name.
+// listRange returns the list and range specified by the arguments.
 func (c *call) listRange() (o *object, first, count int64) {
 	start, stop := c.int(c.args[1]), c.int(c.args[2])
 	o = c.collection(c.args[0], kindList)
@@ -179,7 +179,7 @@ func linsert(c *call) reply {
 	values := c.elements(o, 0, o.count)
 	i := slices.Index(values, c.args[2])
 	if i < 0 {
-		return integer(-1) // Redis's reply if the list lacks the element to insert at
+		return integer(-1) // Redis's reply if the pivot element isn't in the list
 	}
 	if after {
 		i++
@@ -188,8 +188,8 @@ func linsert(c *call) reply {
 	return integer(o.count)
 }
 
-// lrem is LREM key n value. It removes up to |n| elements that equal value: from the head if n is
-// positive, and from the tail if n is negative. If n is 0, it removes all of them.
+// lrem implements LREM key n value. It removes up to |n| elements equal to value, from the head if
+// n is positive and from the tail if n is negative. If n is 0, it removes all of them.
 func lrem(c *call) reply {
 	n := c.int(c.args[1])
 	o := c.collection(c.args[0], kindList)

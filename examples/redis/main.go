@@ -1,6 +1,6 @@
-// Redis is a front, a server without data of its own. It speaks the protocol of Redis 7.0 and keeps
-// the data in a TinyKV cluster. Each command, and each MULTI block, is one transaction. The guide
-// has a page about it: doc/applications/redis.md.
+// Redis is a front: a server with no data of its own. It speaks the Redis 7.0 protocol and stores
+// the data in a TinyKV cluster. Each command or MULTI block is one transaction. See
+// doc/applications/redis.md in the guide.
 //
 //	protocol.go      bytes ──► commands, replies ──► bytes
 //	session.go       one connection: MULTI, WATCH
@@ -14,14 +14,13 @@
 //
 // # Invariants
 //
-//  1. A front has no data. Any number of fronts may serve one cluster.
-//  2. Each Redis key has one meta pair in the cluster, and every change of the key writes that
-//     pair. A transaction that writes also locks all meta pairs that it has read. So transactions
-//     are serializable, although the cluster gives only snapshot isolation.
-//  3. The time comes from the transaction's start timestamp, so all fronts agree on what has
-//     expired.
-//  4. A command that is answered with an error has changed nothing, unless the error is
-//     UNDETERMINED.
+//  1. A front holds no data. Any number of fronts may serve one cluster.
+//  2. Each Redis key has one meta pair in the cluster, and every change to the key writes that
+//     pair. A transaction that writes also locks every meta pair it has read. This makes
+//     transactions serializable, even though the cluster provides only snapshot isolation.
+//  3. The current time comes from the transaction's start timestamp, so all fronts agree on what
+//     has expired.
+//  4. A command that returns an error has changed nothing, unless the error is UNDETERMINED.
 //
 // # What it leaves out
 //

@@ -1,4 +1,4 @@
-// Numbers as Redis reads, adds and prints them.
+// Parsing, adding and formatting numbers as Redis does.
 
 package main
 
@@ -19,15 +19,15 @@ func parseInt(text string) (int64, bool) {
 	return n, true
 }
 
-// int returns an argument that must be an integer.
+// int parses an argument that must be an integer.
 func (c *call) int(text string) int64 {
 	n, valid := parseInt(text)
 	c.refuseIf(!valid, errNotInteger)
 	return n
 }
 
-// optionalCount returns the count that may follow the key of a command such as LPOP, and whether
-// the command has one. Without it n is 1.
+// optionalCount returns the count that may follow the key in a command such as LPOP, and whether
+// one was given. If not, n is 1.
 func (c *call) optionalCount() (n int64, given bool) {
 	if len(c.args) == 1 {
 		return 1, false
@@ -60,15 +60,15 @@ func indexRange(start, stop, length int64) (first, count int64) {
 	return start, stop - start + 1
 }
 
-// floatSyntax matches what C's strtod accepts, in lower case and except for NaN: "-inf", "1.5e3",
-// ".5" or "0x1.8p3". Group 1 has the digits of a decimal number before its exponent, and group 2
-// has the digits of a hexadecimal number.
+// floatSyntax matches the lowercase forms of what C's strtod accepts, except NaN: "-inf", "1.5e3",
+// ".5" or "0x1.8p3". Group 1 captures a decimal number's digits before the exponent, and group 2
+// captures a hexadecimal number's digits.
 var floatSyntax = regexp.MustCompile(
 	`^[+-]?(?:inf|infinity|(\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|0x([\da-f]+\.?[\da-f]*|\.[\da-f]+)(?:p[+-]?\d+)?)$`)
 
-// goFloat translates a float from C's syntax to Go's. The result named ordinary is true if the text
-// means neither zero nor infinity. If the caller then parses it as zero or infinity, the number was
-// out of range.
+// goFloat translates a float from C syntax to Go syntax. The result named ordinary is true if the
+// text denotes neither zero nor infinity. If such a text then parses as zero or infinity, the
+// number was out of range.
 func goFloat(text string) (translated string, ordinary, valid bool) {
 	text = strings.ToLower(text)
 	groups := floatSyntax.FindStringSubmatch(text)
@@ -84,7 +84,7 @@ func goFloat(text string) (translated string, ordinary, valid bool) {
 	return strings.TrimSuffix(text, "inity"), ordinary, true // "infinity" becomes "inf"
 }
 
-// score returns an argument that must be a score.
+// score parses an argument that must be a score.
 func (c *call) score(text string) float64 {
 	text, ordinary, valid := goFloat(text)
 	f, err := strconv.ParseFloat(text, 64)
@@ -93,7 +93,7 @@ func (c *call) score(text string) float64 {
 	return f
 }
 
-// formatScore prints a score as Redis does: with up to 17 significant digits, or as "inf" or
+// formatScore formats a score as Redis does: with up to 17 significant digits, or as "inf" or
 // "-inf".
 func formatScore(f float64) string {
 	if math.IsInf(f, 0) {
@@ -103,7 +103,7 @@ func formatScore(f float64) string {
 	return strconv.FormatFloat(f, 'g', 17, 64)
 }
 
-// formatScannedScore prints large integers without an exponent, as ZSCAN does for a small sorted
+// formatScannedScore formats large integers without an exponent, as ZSCAN does for a small sorted
 // set.
 func formatScannedScore(f float64) string {
 	if f == math.Trunc(f) && math.Abs(f) <= 1<<62 {
@@ -118,10 +118,10 @@ const (
 	longDoubleBits   = 64 // the size of the mantissa
 	longDoubleMaxExp = 16384
 	longDoubleMinExp = -16444
-	longDoubleBytes  = 5 << 10 // bounds the text of such a number
+	longDoubleBytes  = 5 << 10 // bounds the length of such a number's text
 )
 
-// longDouble returns a number for addFloats, or refuses the command with errText.
+// longDouble parses a number for addFloats, or refuses the command with errText.
 func (c *call) longDouble(text, errText string) *big.Float {
 	if len(text) < longDoubleBytes {
 		translated, ordinary, valid := goFloat(text)
@@ -139,12 +139,12 @@ func (c *call) longDouble(text, errText string) *big.Float {
 	return new(big.Float)
 }
 
-// isLongDouble reports whether f is finite, and has an exponent that a long double can hold.
+// isLongDouble reports whether f is finite and its exponent fits in a long double.
 func isLongDouble(f *big.Float) bool {
 	return !f.IsInf() && f.MantExp(nil) >= longDoubleMinExp && f.MantExp(nil) <= longDoubleMaxExp
 }
 
-// addFloats returns the text of a + b, with at most 17 decimals and without trailing zeros. It
+// addFloats returns a + b as text, with at most 17 decimal places and no trailing zeros. It
 // overwrites a.
 func (c *call) addFloats(a, b *big.Float) string {
 	const errNotFinite = "ERR increment would produce NaN or Infinity"

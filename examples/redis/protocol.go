@@ -1,9 +1,9 @@
-// RESP, Redis's protocol. Package redcon encodes replies and splits inline commands. Arrays are
-// read here, because redcon's reader has no limits, and panics on a length that overflows.
+// RESP, the Redis protocol. Package redcon encodes replies and splits inline commands. Arrays are
+// parsed here because redcon's reader has no limits and panics if a length overflows.
 //
-// A client sends a command as an array of bulk strings, each with its length before it. An inline
-// command is a plain line, as a person types it. The two columns below show the same command. Each
-// line ends with a carriage return and a line feed.
+// A client sends a command as an array of bulk strings, each prefixed with its length. An inline
+// command is a plain line, as a person would type it. The two columns below show the same command.
+// Each line ends with a carriage return and a line feed.
 //
 //	as an array   inline
 //
@@ -25,16 +25,16 @@ import (
 	"github.com/tidwall/redcon"
 )
 
-// Limits of a request.
+// Request limits.
 const (
 	maxLineBytes    = 64 << 10  // bounds an inline command, as in Redis
-	maxValueBytes   = 6_000_000 // bounds an argument or a string, so that its meta pair fits into the cluster
-	maxCommandBytes = 64 << 20  // bounds a command, and the commands of a MULTI block together
-	argumentBytes   = 64        // the overhead that each argument adds to the size of a command
-	maxBulkBytes    = 512 << 20 // beyond this a length is malformed, as in Redis
+	maxValueBytes   = 6_000_000 // bounds an argument or string so that its meta pair fits in the cluster
+	maxCommandBytes = 64 << 20  // bounds a command, and the total size of the commands in a MULTI block
+	argumentBytes   = 64        // the overhead each argument adds to a command's size
+	maxBulkBytes    = 512 << 20 // any greater length is malformed, as in Redis
 )
 
-// errTooLarge means that a command was skipped. The connection can go on.
+// errTooLarge means that a command was skipped. The connection is still usable.
 var errTooLarge = fmt.Errorf("ERR an argument exceeds %d bytes, or the command exceeds %d",
 	maxValueBytes, maxCommandBytes)
 
@@ -44,9 +44,8 @@ type protocolError string
 
 func (e protocolError) Error() string { return "ERR Protocol error: " + string(e) }
 
-// readCommand returns the words of the next command, which may be none. The size of r's buffer must
-// be maxLineBytes.
-// Errors: errTooLarge, protocolError, errors from r.
+// readCommand returns the words of the next command; there may be none. The size of r's buffer must
+// be maxLineBytes. Errors: errTooLarge, protocolError, errors from r.
 func readCommand(r *bufio.Reader) ([]string, error) {
 	line, err := readLine(r)
 	if err != nil {
@@ -60,8 +59,8 @@ func readCommand(r *bufio.Reader) ([]string, error) {
 		return nil, protocolError("invalid multibulk length")
 	}
 
-	// Once the command is too large, skip its remaining words, so that the next command can still
-	// be read.
+	// Once the command is too large, skip its remaining words so that the next command can still be
+	// read.
 	var words []string
 	size := int64(0)
 	tooLarge := false
@@ -93,7 +92,7 @@ func readCommand(r *bufio.Reader) ([]string, error) {
 	return words, nil
 }
 
-// readBulkLength reads the line before a bulk string, such as "$3", and returns the length in it.
+// readBulkLength reads the line before a bulk string, such as "$3", and returns the length.
 func readBulkLength(r *bufio.Reader) (int64, error) {
 	line, err := readLine(r)
 	if err != nil {
@@ -118,9 +117,9 @@ func readLine(r *bufio.Reader) (string, error) {
 	return strings.TrimSuffix(strings.TrimSuffix(string(line), "\n"), "\r"), err
 }
 
-// splitInline splits a command as people type it, with spaces and quotes.
+// splitInline splits a command as a person would type it, with spaces and quotes.
 func splitInline(line string) (words []string, _ error) {
-	// The leading space keeps redcon from taking the line for another of its formats.
+	// The leading space keeps redcon from mistaking the line for one of its other formats.
 	_, args, _, _, err := redcon.ReadNextCommand([]byte(" "+line+"\r\n"), nil)
 	if err != nil {
 		return nil, protocolError("unbalanced quotes in request")
@@ -164,8 +163,8 @@ func bulks(texts []string) reply {
 	return reply(b)
 }
 
-// protocol encodes the replies that differ between the versions of RESP. A connection begins with
-// RESP2, the zero value. RESP3 has types for null, doubles, maps and sets.
+// protocol encodes the replies that differ between RESP versions. A connection starts in RESP2, the
+// zero value. RESP3 has types for null, doubles, maps and sets.
 type protocol struct{ resp3 bool }
 
 func (p protocol) choose(resp2, resp3 reply) reply {
@@ -190,8 +189,8 @@ func (p protocol) double(f float64) reply {
 	return p.choose(bulk(text), reply(","+text+"\r\n"))
 }
 
-// verbatim returns text that a client shows as it is. In RESP3 that is a bulk string with the type
-// byte "=" instead of "$", and with the format "txt:" before the text.
+// verbatim returns text for a client to display as is. In RESP3, this is a bulk string with the
+// type byte "=" instead of "$" and the format "txt:" before the text.
 func (p protocol) verbatim(text string) reply {
 	return p.choose(bulk(text), "="+bulk("txt:" + text)[1:])
 }

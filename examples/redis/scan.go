@@ -1,4 +1,4 @@
-// Commands that go through many keys or fields: the SCAN family, KEYS, DBSIZE and FLUSHDB.
+// Commands that iterate over many keys or fields: the SCAN family, KEYS, DBSIZE and FLUSHDB.
 
 package main
 
@@ -12,9 +12,9 @@ import (
 	"tinykv/kv/client"
 )
 
-// existing takes the meta pairs that a scan has found, and returns the objects of the keys that
-// exist. It leaves out expired keys, and the placeholders that WATCH stores for missing keys. It
-// records the pairs and keyspaceKey as read, so the transaction locks them if it writes.
+// existing takes the meta pairs found by a scan and returns objects for the keys that exist. It
+// omits expired keys and the placeholders that WATCH stores for missing keys. It records the pairs
+// and keyspaceKey as read, so the transaction locks them if it writes.
 func (c *call) existing(pairs []client.Pair) (objects []*object) {
 	c.t.read = append(c.t.read, []byte(keyspaceKey))
 	for _, pair := range pairs {
@@ -27,7 +27,7 @@ func (c *call) existing(pairs []client.Pair) (objects []*object) {
 	return objects
 }
 
-// everyKey returns the keys whose meta pairs have a prefix.
+// everyKey returns the keys whose meta pairs have the given prefix.
 func (c *call) everyKey(prefix table) []*object {
 	return c.existing(c.t.scan(withPrefix(string(prefix)), ascending, math.MaxInt))
 }
@@ -45,7 +45,7 @@ func keys(c *call) reply {
 	return bulks(names)
 }
 
-// flush is FLUSHDB and FLUSHALL.
+// flush implements FLUSHDB and FLUSHALL.
 func flush(c *call) reply {
 	mode := strings.ToLower(strings.Join(c.args, " "))
 	if len(c.args) > 0 && mode != "sync" && mode != "async" {
@@ -61,15 +61,15 @@ func flush(c *call) reply {
 	return ok
 }
 
-// scanOptions are the arguments of a scan after its cursor.
+// scanOptions are the arguments that follow a scan's cursor.
 type scanOptions struct {
 	count   int64
 	pattern string
-	kind    *string // the argument of the option TYPE; nil: any type
+	kind    *string // the TYPE option's argument; nil means any type
 }
 
-// cursor parses the cursor of a scan, which is the hash at which the scan continues. Like Redis, it
-// accepts a sign and the empty string.
+// cursor parses a scan cursor, which is the hash at which the scan resumes. Like Redis, it accepts
+// a sign and the empty string.
 func (c *call) cursor(text string) int64 {
 	n, err := strconv.ParseUint(strings.TrimLeft(text, "+-"), 10, 64)
 	c.refuseIf(err != nil && text != "", "ERR invalid cursor")
@@ -96,9 +96,8 @@ func (c *call) scanOptions(args []string) scanOptions {
 	return opts
 }
 
-// page returns up to count pairs of a table whose names have a hash >= cursor. The second result is
-// the cursor for the following page: the hash of the first name that was not returned, or 0 if
-// there is none.
+// page returns up to count pairs from a table whose names have a hash >= cursor. The second result
+// is the cursor for the next page: the hash of the first name not returned, or 0 if there is none.
 func (c *call) page(names table, cursor, count int64) (pairs []client.Pair, next reply) {
 	count = min(max(count, 1), math.MaxInt32)
 	pairs = c.t.scan(names.from(cursor), ascending, count+1) // the extra pair begins the next page
@@ -124,7 +123,7 @@ func scanKeys(c *call) reply {
 	return array(next, bulks(names))
 }
 
-// scanFields returns the handler of HSCAN, SSCAN or ZSCAN.
+// scanFields returns the handler for HSCAN, SSCAN or ZSCAN.
 func scanFields(k kind) handler {
 	return func(c *call) reply {
 		cursor := c.cursor(c.args[1])
@@ -153,16 +152,16 @@ func scanFields(k kind) handler {
 
 func sortedNames(fields map[string]string) []string { return slices.Sorted(maps.Keys(fields)) }
 
-// matches reports whether a name matches a pattern with *, ?, [a-z], [^a-z] and \. After a mismatch
-// it returns to the last star only, so no pattern takes more than len(pattern) * len(name) steps.
+// matches reports whether a name matches a pattern with *, ?, [a-z], [^a-z] and \. On a mismatch it
+// backtracks only to the last star, so no pattern takes more than len(pattern) * len(name) steps.
 func matches(pattern, name string) bool {
 	if name == "" {
 		// In Redis, "**" doesn't match the empty name. "*" does, because Redis treats that pattern
 		// as "no filter".
 		return pattern == "" || pattern == "*"
 	}
-	// afterStar is the pattern after the last star. The variable retry is the part of the name that
-	// this star has not consumed. After a mismatch the star consumes one more byte.
+	// afterStar is the pattern after the last star, and retry is the part of the name that this
+	// star hasn't consumed. On a mismatch, the star consumes one more byte.
 	var afterStar, retry string
 	starred := false
 	for name != "" {
@@ -183,7 +182,7 @@ func matches(pattern, name string) bool {
 	return strings.Trim(pattern, "*") == ""
 }
 
-// matchByte matches b against the first item of a pattern, and returns the rest of the pattern.
+// matchByte matches b against the first item in a pattern and returns the rest of the pattern.
 func matchByte(pattern string, b byte) (rest string, matched bool) {
 	switch {
 	case pattern == "":
@@ -194,7 +193,7 @@ func matchByte(pattern string, b byte) (rest string, matched bool) {
 		return pattern[1:], pattern[0] == b || pattern[0] == '?'
 	}
 
-	// The item is a class. Each of its parts is an escaped byte, a range such as a-z, or a plain
+	// The item is a character class. Each part is an escaped byte, a range such as a-z, or a plain
 	// byte.
 	class, negated := strings.CutPrefix(pattern[1:], "^")
 	for class != "" && class[0] != ']' {

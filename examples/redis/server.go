@@ -1,5 +1,5 @@
-// Commands about the connection and the server, as far as clients, redis-benchmark and Redis's own
-// tests need them.
+// Connection and server commands, to the extent that clients, redis-benchmark and Redis's own tests
+// need them.
 
 package main
 
@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	redisVersion = "7.0.15" // whose replies this front gives
+	redisVersion = "7.0.15" // the Redis version this front emulates
 	databases    = 16
 )
 
@@ -35,8 +35,8 @@ func selectDB(c *call) reply {
 	return ok
 }
 
-// hello is HELLO [version [SETNAME name]]. It may choose the version of the protocol and name the
-// connection. After a refusal neither has changed.
+// hello implements HELLO [version [SETNAME name]]. It can select the protocol version and name the
+// connection. If the command is refused, neither changes.
 func hello(c *call) reply {
 	chosen := *c.options
 	if len(c.args) > 0 {
@@ -88,7 +88,7 @@ func info(c *call) reply {
 		"# Persistence\r\nloading:0\r\n\r\n# Replication\r\nrole:master\r\n")
 }
 
-// memory is MEMORY USAGE. It returns the total size of a key's pairs, in bytes.
+// memory implements MEMORY USAGE. It returns the total size of a key's pairs, in bytes.
 func memory(c *call) reply {
 	if !strings.EqualFold(c.args[0], "usage") || len(c.args) != 2 {
 		return c.refuseSubcommand()
@@ -106,10 +106,10 @@ func memory(c *call) reply {
 	return integer(size)
 }
 
-// alreadySo returns a handler that answers OK to these subcommands, and does nothing. They need no
-// work in this front. FUNCTION FLUSH has no functions to delete. DEBUG RELOAD and LOADAOF have
-// nothing to load, because the data is always read from the cluster. The other subcommands of DEBUG
-// tune encodings and the deletion of expired keys, and no reply depends on these.
+// alreadySo returns a handler that replies OK to the given subcommands and does nothing else, since
+// they require no work in this front. FUNCTION FLUSH has no functions to delete. DEBUG RELOAD and
+// LOADAOF have nothing to load, because the data is always read from the cluster. The other DEBUG
+// subcommands tune encodings and the deletion of expired keys, neither of which affects any reply.
 func alreadySo(subcommands ...string) handler {
 	return func(c *call) reply {
 		if !slices.Contains(subcommands, strings.ToLower(c.args[0])) {
@@ -125,8 +125,8 @@ var fixedConfig = map[string]string{
 	"databases": strconv.Itoa(databases), "proto-max-bulk-len": strconv.Itoa(maxValueBytes),
 }
 
-// encodingConfig has Redis's defaults for how it packs small collections. They can be set, and have
-// no effect.
+// encodingConfig holds Redis's defaults for packing small collections. They can be set but have no
+// effect.
 var encodingConfig = map[string]string{
 	"hash-max-listpack-entries": "128",
 	"hash-max-listpack-value":   "64",
@@ -142,8 +142,8 @@ var encodingConfig = map[string]string{
 	"set-max-intset-entries":    "512",
 }
 
-// config is CONFIG GET pattern... and CONFIG SET name value. A setting of fixedConfig can be set
-// only to the value that it has.
+// config implements CONFIG GET pattern... and CONFIG SET name value. A setting in fixedConfig can
+// be set only to its current value.
 func config(c *call) reply {
 	switch sub := strings.ToLower(c.args[0]); {
 	case sub == "get" && len(c.args) > 1:

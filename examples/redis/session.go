@@ -23,12 +23,12 @@ type session struct {
 	inMulti    bool
 	queue      []request
 	queueBytes int
-	refused    bool // a command of the block was refused, so EXEC must fail
+	refused    bool // a command in the block was refused, so EXEC must fail
 
 	watched map[string]watch // by meta key
 }
 
-// options are what commands can change about their connection.
+// options are the connection settings that commands can change.
 type options struct {
 	protocol
 	db         byte
@@ -71,15 +71,15 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// isHTTP reports whether the first word of a line shows that the line is part of an HTTP request. A
-// web page can make a browser send such a request to this port, with commands in its body. So the
-// front closes the connection, as Redis does.
+// isHTTP reports whether a line's first word identifies it as part of an HTTP request. A web page
+// can make a browser send such a request to this port with commands in its body, so the front
+// closes the connection, as Redis does.
 func isHTTP(word string) bool {
 	return strings.EqualFold(word, "post") || strings.EqualFold(word, "host:")
 }
 
-// flushingReader sends the replies before it waits for more commands. Until then they collect in a
-// buffer, so a pipeline is answered with few writes to the network.
+// flushingReader flushes the replies before waiting for more commands. Until then they accumulate
+// in a buffer, so answering a pipeline takes few network writes.
 type flushingReader struct {
 	in  io.Reader
 	out *bufio.Writer
@@ -127,8 +127,8 @@ func (s *session) handle(ctx context.Context, words []string) reply {
 	return replies[0]
 }
 
-// refuse returns the error for a command that can't be run or queued. Inside a MULTI block it also
-// makes the later EXEC fail.
+// refuse returns the error for a command that can't be run or queued. Inside a MULTI block, it also
+// makes the subsequent EXEC fail.
 func (s *session) refuse(text string) reply {
 	s.refused = s.inMulti
 	return errorReply(text)
@@ -161,7 +161,7 @@ func (s *session) exec(ctx context.Context) reply {
 	return array(replies...)
 }
 
-// reset ends the MULTI block, if there is one, and forgets the watched keys.
+// reset ends the MULTI block, if any, and clears the watched keys.
 func (s *session) reset() { *s = session{server: s.server, options: s.options} }
 
 // watch is the state of a key at the time of WATCH.
@@ -170,18 +170,18 @@ type watch struct {
 	expiry   int64  // as in meta
 }
 
-// placeholderTTL is how long a missing key can be watched. After that EXEC fails as if the key
-// had changed.
+// placeholderTTL is how long a missing key can be watched. After that, EXEC fails as if the key had
+// changed.
 const placeholderTTL = 24 * time.Hour
 
 var errWatchedKeyChanged = errors.New("a watched key has changed")
 
-// watch is WATCH. It remembers the commit timestamp of each key's meta pair, and EXEC fails if that
-// timestamp has changed.
+// watch implements WATCH. It records the commit timestamp of each key's meta pair, and EXEC fails
+// if that timestamp has changed.
 //
-// A missing key has no meta pair. If it were created and deleted again, EXEC would see no
-// difference. So watch writes a placeholder as the meta pair of a missing key. Creating the key
-// overwrites the placeholder, and EXEC notices that.
+// A missing key has no meta pair, so if it were created and then deleted, EXEC would see no
+// difference. watch therefore writes a placeholder as the missing key's meta pair. Creating the key
+// overwrites the placeholder, which EXEC detects.
 func (s *session) watch(ctx context.Context, keys []string) reply {
 	found := map[string]watch{}
 	for again := true; again; {
@@ -202,12 +202,12 @@ func (s *session) watch(ctx context.Context, keys []string) reply {
 			return failure(err)
 		}
 	}
-	maps.Copy(found, s.watched) // the first WATCH of a key counts
+	maps.Copy(found, s.watched) // a key's first WATCH takes precedence
 	s.watched = found
 	return ok
 }
 
-// checkWatched fails the transaction if a watched key has been written or has expired.
+// checkWatched aborts the transaction if a watched key has been written or has expired.
 func (t *transaction) checkWatched(watched map[string]watch) {
 	for key, w := range watched {
 		if t.commitTS(key) != w.commitTS || t.isPast(w.expiry) {

@@ -8,7 +8,7 @@ func sadd(c *call) reply {
 	return integer(c.addMembers(c.collection(c.args[0], kindSet), c.args[1:]...))
 }
 
-// addMembers adds members to a set, and returns how many of them were new.
+// addMembers adds members to a set and returns how many were new.
 func (c *call) addMembers(o *object, members ...string) int64 {
 	before := o.count
 	known := c.getFields(o, members...)
@@ -30,8 +30,8 @@ func smisMember(c *call) reply {
 	return array(answers...)
 }
 
-// spop removes random members. Members are stored in the order of their hashes, so it takes the
-// members that follow a random hash. The hash of a new id serves as the random number.
+// spop removes random members. Members are stored in hash order, so it takes the ones that follow a
+// random hash. The hash of a new id serves as the random number.
 func spop(c *call) reply {
 	c.refuseIf(len(c.args) > 2, errSyntax)
 	count, counted := c.optionalCount()
@@ -39,7 +39,7 @@ func spop(c *call) reply {
 	count = min(count, o.count)
 	tail := o.fields().from(hashOf(c.t.newID()))
 	pairs := c.t.scan(tail, ascending, count)
-	head := span{string(o.fields()), tail.start} // if the tail has too few, continue at the start
+	head := span{string(o.fields()), tail.start} // if the tail has too few, wrap around to the start
 	lacking := count - int64(len(pairs))
 	pairs = append(pairs, c.t.scan(head, ascending, lacking)...)
 	var members []string
@@ -71,7 +71,7 @@ func smove(c *call) reply {
 	return boolean(found)
 }
 
-// setOperation combines the members so far with the members of the next set. It changes the map
+// setOperation combines the members collected so far with those of the next set. It modifies
 // members in place.
 type setOperation func(members, next map[string]string)
 
@@ -99,13 +99,13 @@ func (c *call) combineSets(keys []string, op setOperation) []string {
 	return sortedNames(members)
 }
 
-// combine returns the handler of SUNION, SINTER or SDIFF. SMEMBERS is the union of one set.
+// combine returns the handler for SUNION, SINTER or SDIFF. SMEMBERS is the union of a single set.
 func combine(op setOperation) handler {
 	return func(c *call) reply { return c.asSet(bulks(c.combineSets(c.args, op))) }
 }
 
-// combineAndStore returns the handler of SUNIONSTORE, SINTERSTORE or SDIFFSTORE. The first argument
-// is the destination, whose old value of any kind is deleted.
+// combineAndStore returns the handler for SUNIONSTORE, SINTERSTORE or SDIFFSTORE. The first
+// argument is the destination, whose old value is deleted regardless of its kind.
 func combineAndStore(op setOperation) handler {
 	return func(c *call) reply {
 		members := c.combineSets(c.args[1:], op)

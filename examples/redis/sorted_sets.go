@@ -1,6 +1,6 @@
-// Sorted sets. Each member has two pairs: a field with its score, and an entry of an index that is
-// ordered by score and member. The index doesn't store ranks, so finding a member's rank means
-// reading all members before it.
+// Sorted sets. Each member is stored as two pairs: a field holding its score, and an entry in an
+// index ordered by score and member. The index doesn't store ranks, so finding a member's rank
+// means reading all the members before it.
 
 package main
 
@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// encodeScore returns 8 bytes that are ordered as the scores are. It relies on IEEE 754: the
-// bits of a non-negative float, read as an integer, grow with the float.
+// encodeScore returns 8 bytes that sort in the same order as the scores. It relies on IEEE 754: the
+// bits of a non-negative float, read as an integer, increase with its value.
 func encodeScore(f float64) string {
 	bits := int64(math.Float64bits(math.Abs(f)))
 	if f < 0 {
@@ -35,7 +35,7 @@ type member struct{ score, name string }
 
 func (o *object) indexKey(m member) string { return o.scorePrefix() + m.score + m.name }
 
-// members returns up to limit members from a span of the index, in the direction d.
+// members returns up to limit members from a span of the index, in direction d.
 func (c *call) members(o *object, s span, d direction, limit int64) (members []member) {
 	for _, pair := range c.t.scan(s, d, min(limit, o.count)) {
 		entry := string(pair.Key[len(o.scorePrefix()):])
@@ -51,8 +51,8 @@ func (c *call) removeMembers(o *object, members []member) {
 	}
 }
 
-// membersReply returns members, or members and their scores in turn. If the argument paired is
-// true, each member and its score are an array of their own.
+// membersReply returns the members, optionally alternating with their scores. If paired is true,
+// each member and its score form a separate array.
 func (c *call) membersReply(members []member, withScores, paired bool) reply {
 	var items []reply
 	for _, m := range members {
@@ -68,8 +68,7 @@ func (c *call) membersReply(members []member, withScores, paired bool) reply {
 	return array(items...)
 }
 
-// zaddArguments returns the options of ZADD or ZINCRBY, and their scores and members. The options
-// are:
+// zaddArguments returns the options, scores and members passed to ZADD or ZINCRBY. The options are:
 //
 //	nx, xx   only add new members; only update existing members
 //	gt, lt   update a score only if the new one is greater; only if it is less
@@ -96,7 +95,7 @@ func (c *call) zaddArguments() (has map[string]bool, scores []float64, names []s
 	return has, scores, names
 }
 
-// zadd is ZADD and ZINCRBY.
+// zadd implements ZADD and ZINCRBY.
 func zadd(c *call) reply {
 	has, scores, names := c.zaddArguments()
 	o := c.collection(c.args[0], kindSortedSet)
@@ -126,10 +125,10 @@ func zadd(c *call) reply {
 		}
 		lastScore = c.double(score)
 		if encodeScore(score) == oldEncoded {
-			continue // the score stays the same
+			continue // the score is unchanged
 		}
 
-		// Write the field, and move the member's entry in the index.
+		// Write the field and move the member's index entry.
 		if found {
 			c.remove(o, o.indexKey(member{oldEncoded, name}))
 		}
@@ -154,7 +153,7 @@ func zrem(c *call) reply {
 	return integer(len(found))
 }
 
-// zscore is ZSCORE and ZMSCORE.
+// zscore implements ZSCORE and ZMSCORE.
 func zscore(c *call) reply {
 	known := c.getFields(c.collection(c.args[0], kindSortedSet), c.args[1:]...)
 	var scores []reply
@@ -201,7 +200,7 @@ func zpop(d direction) handler {
 	}
 }
 
-// rangeKind says what the two bounds of a range are.
+// rangeKind says how to interpret the bounds of a range.
 type rangeKind uint8
 
 const (
@@ -210,21 +209,21 @@ const (
 	byLex
 )
 
-// selection is a range of a sorted set.
+// selection is a range within a sorted set.
 type selection struct {
 	by            rangeKind
 	direction     direction
-	offset, limit int64 // how many members to skip, and the most to take; a negative limit takes all
+	offset, limit int64 // how many members to skip, and the maximum to take; a negative limit means all
 }
 
-// bound is a place in the index: before the entries that begin with prefix, or after them.
+// bound is a position in the index, either before or after the entries that begin with prefix.
 type bound struct {
 	prefix string
 	after  bool
 }
 
-// key returns the bound as a key of the cluster. base is the part of the index's keys that comes
-// before b.prefix.
+// key returns the bound as a key in the cluster. base is the part of an index key that precedes
+// b.prefix.
 func (b bound) key(base string) string {
 	if b.after {
 		return withPrefix(base + b.prefix).end
@@ -232,14 +231,14 @@ func (b bound) key(base string) string {
 	return base + b.prefix
 }
 
-// The values for the parameter "upper" of scoreBound and lexBound.
+// Values for the upper parameter of scoreBound and lexBound.
 const (
 	lowerBound = false
 	upperBound = true
 )
 
 // scoreBound parses "1.5" or the exclusive "(1.5". Redis is less strict here than for scores: an
-// empty number means 0, and white space may come before the number.
+// empty number means 0, and leading white space is allowed.
 func (c *call) scoreBound(text string, upper bool) bound {
 	text, exclusive := strings.CutPrefix(text, "(")
 	text = strings.TrimLeft(cmp.Or(text, "0"), " \t\r\n\v\f")
@@ -264,13 +263,13 @@ func (c *call) lexBound(text string, upper bool) bound {
 	return bound{prefix: text[1:]}
 }
 
-// selectMembers returns the sorted set that the first argument names, and its members between the
-// bounds in the second and third argument. s says how to read these bounds.
+// selectMembers returns the sorted set named by the first argument, and its members between the
+// bounds in the second and third arguments. s says how to interpret the bounds.
 func (c *call) selectMembers(s selection) (*object, []member) {
 	// Parse the bounds: ranks into start and stop, scores or names into low and high.
 	from, to := c.args[1], c.args[2]
 	if s.direction == descending && s.by != byRank {
-		from, to = to, from // such a command has the upper bound first
+		from, to = to, from // these commands take the upper bound first
 	}
 	var start, stop int64
 	low, high := bound{}, bound{after: true} // the whole index
@@ -285,7 +284,7 @@ func (c *call) selectMembers(s selection) (*object, []member) {
 		high = c.lexBound(to, upperBound)
 	}
 
-	// A range of ranks becomes an offset and a limit. Cut both to the size of the set.
+	// Convert a rank range to an offset and a limit. Clamp both to the size of the set.
 	o := c.collection(c.args[0], kindSortedSet)
 	base := o.scorePrefix()
 	if s.by == byRank {
@@ -298,8 +297,8 @@ func (c *call) selectMembers(s selection) (*object, []member) {
 		return o, nil
 	}
 
-	// The index is ordered by name only if all members have the same score. Then that score is
-	// part of the common prefix.
+	// The index is ordered by name only if all members have the same score. In that case the score
+	// is part of the common prefix.
 	if s.by == byLex {
 		first := c.members(o, withPrefix(base), ascending, 1)
 		last := c.members(o, withPrefix(base), descending, 1)
@@ -317,15 +316,15 @@ func (c *call) selectMembers(s selection) (*object, []member) {
 	return o, members[min(int(s.offset), len(members)):]
 }
 
-// walkByLex selects a range of names from a sorted set whose scores differ. The first argument has
-// all members of the set, in the direction of s.
+// walkByLex selects a range of names from a sorted set whose scores differ. The first argument
+// holds all of the set's members, in the direction given by s.
 //
-// The names of such a set are not sorted, and Redis promises no particular result. walkByLex does
-// what Redis does with a small set. The near bound is the bound at which the walk starts, and the
-// far bound is the other one. The walk begins at the first member within the near bound, and ends
-// before the first member beyond the far bound.
+// The names in such a set are not sorted, and Redis doesn't guarantee any particular result.
+// walkByLex does what Redis does for a small set. The near bound is the one the walk starts from,
+// and the far bound is the other one. The walk begins at the first member within the near bound and
+// stops before the first member beyond the far bound.
 func walkByLex(members []member, low, high bound, s selection) []member {
-	const base = "." // any prefix will do, but bound.key needs one that is not empty
+	const base = "." // any prefix works, but bound.key needs a non-empty one
 	near := func(m member) bool { return base+m.name >= low.key(base) }
 	far := func(m member) bool { return base+m.name < high.key(base) }
 	if s.direction == descending {
@@ -335,8 +334,8 @@ func walkByLex(members []member, low, high bound, s selection) []member {
 	if start < 0 || !far(members[start]) {
 		return nil
 	}
-	// Redis also takes the range for empty if it seems to lie before the first member or after the
-	// last one.
+	// Redis also treats the range as empty if it appears to lie before the first member or after
+	// the last.
 	if !far(members[0]) || !near(members[len(members)-1]) {
 		return nil
 	}
@@ -348,9 +347,8 @@ func walkByLex(members []member, low, high bound, s selection) []member {
 	return members[:end]
 }
 
-// zrange returns the handler of ZRANGE, or of one of its older forms such as ZREVRANGEBYSCORE. An
-// older form has a fixed kind of range and a fixed direction. Only ZRANGE may change them by
-// options.
+// zrange returns the handler for ZRANGE or one of its older forms, such as ZREVRANGEBYSCORE. The
+// older forms have a fixed range kind and direction. Only ZRANGE has options to change them.
 func zrange(by rangeKind, d direction) handler {
 	return func(c *call) reply {
 		s := selection{by: by, direction: d, limit: -1}

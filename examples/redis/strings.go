@@ -28,7 +28,7 @@ func strlen(c *call) reply { return integer(len(c.lookupString(c.args[0]).value)
 func getRange(c *call) reply {
 	start, stop := c.int(c.args[1]), c.int(c.args[2])
 	value := c.lookupString(c.args[0]).value
-	// Unlike in a list, a negative stop that lies before the first byte means the first byte. The
+	// Unlike with lists, a negative stop that falls before the first byte means the first byte. The
 	// exception is a range of two negative indexes in the wrong order, which stays empty.
 	negativeInOrder := stop < 0 && start <= stop
 	if start >= 0 || negativeInOrder {
@@ -38,8 +38,8 @@ func getRange(c *call) reply {
 	return bulk(value[first : first+count])
 }
 
-// setString replaces a key of any kind by a string. expiry is Unix time in milliseconds, or 0 for
-// never.
+// setString replaces a key of any kind with a string. expiry is Unix time in milliseconds, or 0 for
+// no expiry.
 func (c *call) setString(o *object, value string, expiry int64) {
 	c.replace(o, meta{kind: kindString, value: value, expiry: expiry})
 }
@@ -53,20 +53,20 @@ func (c *call) updateString(o *object, value string) {
 	}
 }
 
-// setOptions are the options of SET and GETEX.
+// setOptions holds the options for SET and GETEX.
 type setOptions struct {
-	condition string // "nx": set only a missing key; "xx": set only an existing key
+	condition string // "nx": set only if the key is missing; "xx": set only if it exists
 	get       bool   // reply with the old value
 	expiry    string // one of expiryOptions, keepttl or persist
-	time      string // the argument of one of expiryOptions
+	time      string // the argument to one of expiryOptions
 }
 
 var expiryOptions = map[string]timeFormat{"ex": inSeconds, "px": inMillis, "exat": atSeconds, "pxat": atMillis}
 
-// setOptions parses the options in args. It accepts the options in expiryOptions, and the ones that
-// the caller lists as allowed. An option may be repeated.
+// setOptions parses the options in args. It accepts those in expiryOptions and those the caller
+// lists in allowed. An option may be repeated.
 func (c *call) setOptions(args []string, allowed ...string) (opts setOptions) {
-	// choose stores an option in its field, and refuses a second, different option for that field.
+	// choose stores an option in its field and rejects a second, different option for that field.
 	choose := func(choice *string, option string) {
 		c.refuseIf(*choice != "" && *choice != option, errSyntax)
 		*choice = option
@@ -92,7 +92,7 @@ func (c *call) setOptions(args []string, allowed ...string) (opts setOptions) {
 	return opts
 }
 
-// expiryOf returns the time that the options give, or 0.
+// expiryOf returns the time specified by the options, or 0.
 func (c *call) expiryOf(opts setOptions) int64 {
 	if f, timed := expiryOptions[opts.expiry]; timed {
 		return c.time(opts.time, f, 1) // the argument must be positive
@@ -123,7 +123,7 @@ func set(c *call) reply {
 	return answer
 }
 
-// setEx returns the handler of SETEX or PSETEX. Their arguments are the key, a positive time to
+// setEx returns the handler for SETEX or PSETEX. Their arguments are the key, a positive time to
 // live, and the value.
 func setEx(f timeFormat) handler {
 	return func(c *call) reply {
@@ -142,7 +142,7 @@ func mset(c *call) reply {
 	return ok
 }
 
-// msetNX is MSETNX and SETNX.
+// msetNX implements MSETNX and SETNX.
 func msetNX(c *call) reply {
 	c.refuseIf(len(c.args)%2 != 0, errArity(c.name))
 	for pair := range slices.Chunk(c.args, 2) {
@@ -197,7 +197,7 @@ func setRange(c *call) reply {
 	return overwrite(c, o, offset, c.args[2])
 }
 
-// overwrite writes a part of a string, and fills a gap before it with zeros.
+// overwrite writes part of a string, filling any gap before it with zeros.
 func overwrite(c *call, o *object, offset int64, part string) reply {
 	if offset > int64(maxValueBytes-len(part)) {
 		return c.refuse("ERR string exceeds maximum allowed size (proto-max-bulk-len)")

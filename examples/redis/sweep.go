@@ -1,12 +1,12 @@
-// The sweeper frees the space of deleted and expired keys. No reply depends on it, because commands
-// already treat such keys as missing. Every front runs a sweeper. Its steps are ordinary
-// transactions, so at worst two sweepers conflict and one tries again.
+// The sweeper reclaims the space used by deleted and expired keys. No reply depends on it, because
+// commands already treat such keys as missing. Every front runs a sweeper. Its steps are ordinary
+// transactions, so at worst two sweepers conflict and one retries.
 
 package main
 
 import "context"
 
-// Bounds of one step. A step is small, so that it doesn't delay commands.
+// Limits for one step. Steps are small so that they don't delay commands.
 const (
 	sweptKeys     = 64
 	sweptElements = 512
@@ -21,10 +21,10 @@ func (s *server) Sweep(ctx context.Context) (more bool, err error) {
 	return more, err
 }
 
-// deleteExpired deletes some expired keys, and reports whether there may be more.
+// deleteExpired deletes some expired keys and reports whether there may be more.
 func (t *transaction) deleteExpired() (more bool) {
 	var metaKeys []string
-	// A key in the index of expiries is a prefix, a time, and then the meta key.
+	// A key in the expiry index consists of a prefix, a time, and the meta key.
 	metaKeyOffset := len(expiryKey(0, ""))
 	beforeNow := span{expiryPrefix, expiryKey(t.now, "")}
 	for _, pair := range t.scan(beforeNow, ascending, sweptKeys) {
@@ -32,14 +32,13 @@ func (t *transaction) deleteExpired() (more bool) {
 	}
 	t.readMetas(metaKeys...)
 	for _, key := range metaKeys {
-		// t.load returns an expired key as missing, and t.store deletes the pair of a missing key.
+		// t.load treats an expired key as missing, and t.store deletes a missing key's pair.
 		t.store(t.load(key))
 	}
 	return len(metaKeys) == sweptKeys
 }
 
-// deleteGarbage deletes some elements of deleted collections, and reports whether there may be
-// more.
+// deleteGarbage deletes some elements of deleted collections and reports whether there may be more.
 func (t *transaction) deleteGarbage() (more bool) {
 	left := int64(sweptElements) // how many more elements this step may delete
 	garbage := t.scan(withPrefix(garbagePrefix), ascending, sweptKeys)
@@ -49,7 +48,7 @@ func (t *transaction) deleteGarbage() (more bool) {
 			t.delete(string(element.Key))
 			left--
 		}
-		if left == 0 { // the collection may have more elements, so keep its mark as garbage
+		if left == 0 { // the collection may have more elements, so leave it marked as garbage
 			return true
 		}
 		t.delete(string(g.Key))

@@ -1,5 +1,5 @@
-// How commands become a transaction. Both lessons of this program are here: latches for hot keys,
-// and locks against write skew.
+// How commands become a transaction. Both of this program's lessons are here: latches for hot keys,
+// and locks to prevent write skew.
 
 package main
 
@@ -17,10 +17,10 @@ import (
 
 const (
 	latchCount = 4096
-	// maxKeyBytes is the cluster's limit for a key.
+	// maxKeyBytes is the cluster's key size limit.
 	maxKeyBytes = 8 << 10
-	// logicalBits is how many low bits of a timestamp are a counter. The others are Unix time in
-	// milliseconds.
+	// logicalBits is the number of low bits in a timestamp that hold a counter. The rest hold Unix
+	// time in milliseconds.
 	logicalBits = 18
 )
 
@@ -29,8 +29,8 @@ var errKeyTooLarge = errors.New("a key, field or member is too long: the limit i
 // server is one front.
 type server struct {
 	client  *client.Client
-	latches [latchCount]chan struct{} // by the hash of a key; a latch is held while its channel is full
-	config  sync.Map                  // what CONFIG SET has changed
+	latches [latchCount]chan struct{} // indexed by key hash; a latch is held while its channel is full
+	config  sync.Map                  // settings changed by CONFIG SET
 }
 
 func newServer(c *client.Client) *server {
@@ -55,7 +55,7 @@ func (s *session) execute(
 		}
 	}
 
-	// Each attempt works on a copy of the connection's options. So a SELECT or HELLO takes effect
+	// Each attempt works on a copy of the connection's options, so a SELECT or HELLO takes effect
 	// only if the transaction succeeds.
 	var changed options
 	attempt := func(t *transaction) {
@@ -75,12 +75,12 @@ func (s *session) execute(
 	return replies, nil
 }
 
-// transact runs f in a transaction, and again after a conflict. It holds the latches of the keys
-// meanwhile.
+// transact runs f in a transaction and retries after a conflict. It holds the latches for keys
+// throughout.
 //
-// Of n transactions that write one key at the same time, n-1 conflict and begin again. With the
-// latch they take turns, and each needs one attempt. The latch only saves work: transactions of
-// other fronts don't see it, and conflict as usual.
+// If n transactions write the same key concurrently, n-1 conflict and restart. With the latch they
+// take turns, and each needs one attempt. The latch only saves work: transactions on other fronts
+// don't see it and conflict as usual.
 func (s *server) transact(ctx context.Context, keys []string, f func(*transaction)) error {
 	ctx, cancel := context.WithTimeout(ctx, client.DefaultTimeout)
 	defer cancel()
@@ -110,16 +110,16 @@ func (s *server) transact(ctx context.Context, keys []string, f func(*transactio
 			return t.err
 		}
 		if !t.wrote {
-			return nil // a transaction that only reads needs no locks
+			return nil // a read-only transaction needs no locks
 		}
-		// Snapshot isolation detects conflicts only between writes, so also lock the keys that were
+		// Snapshot isolation detects only write-write conflicts, so also lock the keys that were
 		// read. Without these locks, the blocks "EXISTS x; SET y 1" and "EXISTS y; SET x 1" could
 		// both see 0.
 		return txn.LockAtCommit(t.read...)
 	})
 }
 
-// failure returns the reply for an error of transact.
+// failure returns the reply for an error from transact.
 func failure(err error) reply {
 	if errors.Is(err, client.ErrUndetermined) {
 		return errorReply("UNDETERMINED the command may or may not have taken effect; read the data before retrying: " +
@@ -128,15 +128,15 @@ func failure(err error) reply {
 	return errorReply("ERR nothing was written: " + err.Error())
 }
 
-// transaction is one attempt to run commands in a client.Txn. After its first error all reads find
-// nothing and all writes do nothing, so commands need not check each of them.
+// transaction is one attempt to run commands in a client.Txn. After its first error, reads find
+// nothing and writes do nothing, so commands don't need to check each one.
 type transaction struct {
 	server *server
 	ctx    context.Context
 	txn    *client.Txn
 	now    int64 // Unix time in milliseconds
 
-	metas map[string][]byte // the meta pairs that it has read or written; a nil value: that pair is missing
+	metas map[string][]byte // the meta pairs it has read or written; nil means the pair is missing
 	read  [][]byte          // keys to lock if it writes
 	wrote bool
 	ids   uint32 // how many ids newID has returned
@@ -146,8 +146,8 @@ type transaction struct {
 // abort records err, unless there was an earlier error. A nil err has no effect.
 func (t *transaction) abort(err error) { t.err = cmp.Or(t.err, err) }
 
-// usable reports whether the transaction has had no error. First it aborts the transaction if
-// one of the keys is too long.
+// usable reports whether the transaction has had no errors. It first aborts the transaction if any
+// of the keys is too long.
 func (t *transaction) usable(keys ...string) bool {
 	if slices.ContainsFunc(keys, func(key string) bool { return len(key) > maxKeyBytes }) {
 		t.abort(errKeyTooLarge)
@@ -155,7 +155,7 @@ func (t *transaction) usable(keys ...string) bool {
 	return t.err == nil
 }
 
-// get returns the values of keys in their order. A missing key gives nil.
+// get returns the values of keys, in order. A missing key yields nil.
 func (t *transaction) get(keys ...string) [][]byte {
 	if t.usable(keys...) {
 		raw := make([][]byte, len(keys))
@@ -171,7 +171,7 @@ func (t *transaction) get(keys ...string) [][]byte {
 	return make([][]byte, len(keys))
 }
 
-// readMetas reads those meta pairs into t.metas that aren't there yet.
+// readMetas reads the given meta pairs into t.metas, skipping those already there.
 func (t *transaction) readMetas(keys ...string) {
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
 		_, known := t.metas[key]
@@ -194,13 +194,13 @@ func (t *transaction) commitTS(key string) uint64 {
 	return ts
 }
 
-// span is the keys from start, inclusive, to end, exclusive.
+// span is the key range from start (inclusive) to end (exclusive).
 type span struct{ start, end string }
 
 // withPrefix returns the span of all keys that begin with prefix.
 func withPrefix(prefix string) span {
-	// The first key after the span is the prefix with its last byte incremented. A final 0xff can't
-	// be incremented, so it is dropped.
+	// The first key after the span is the prefix with its last byte incremented. A trailing 0xff
+	// can't be incremented, so it is dropped.
 	end := []byte(prefix)
 	for end[len(end)-1] == 0xff {
 		end = end[:len(end)-1]
@@ -217,7 +217,7 @@ const (
 	descending direction = true
 )
 
-// scan returns up to limit pairs of a span, in the direction d.
+// scan returns up to limit pairs from a span, in direction d.
 func (t *transaction) scan(s span, d direction, limit int64) []client.Pair {
 	if s.start >= s.end || !t.usable(s.start, s.end) {
 		return nil

@@ -1,10 +1,10 @@
-// The chapters: pages of the guide that a student reads between two stages.
+// Chapters: pages of the guide that a student reads between stages.
 
 package course
 
 import "slices"
 
-// Chapter is a page of the guide that introduces the subject of several stages.
+// Chapter is a page of the guide that introduces a topic shared by several stages.
 type Chapter struct {
 	ID     string // "put", as in make read STAGE=put
 	Title  string
@@ -12,7 +12,7 @@ type Chapter struct {
 	Before string // the id of the first stage that needs the chapter
 }
 
-// Chapters returns all chapters, in the order of the course.
+// Chapters returns all chapters in course order.
 func Chapters() []Chapter {
 	return []Chapter{
 		{"put", "The life of a put", "doc/architecture/life-of-a-put.md", "2ba"},
@@ -21,12 +21,12 @@ func Chapters() []Chapter {
 	}
 }
 
-// ChapterByID returns the chapter with this id, if there is one.
+// ChapterByID returns the chapter with the given id, if any.
 func ChapterByID(id string) (Chapter, bool) {
 	return findChapter(func(c Chapter) bool { return c.ID == id })
 }
 
-// Chapter returns the chapter to read right before the stage, if there is one.
+// Chapter returns the chapter to read just before the stage, if any.
 func (s Stage) Chapter() (Chapter, bool) {
 	return findChapter(func(c Chapter) bool { return c.Before == s.ID })
 }

@@ -1,4 +1,4 @@
-// Check: the rules that the table of stages must follow.
+// Check: the rules that the stage table must follow.
 
 package course
 
@@ -10,11 +10,11 @@ import (
 
 var (
 	stageID      = regexp.MustCompile(`^[1-9][a-z]+$`)                           // "1a", "2ab"
-	testName     = regexp.MustCompile(`^Test[A-Z0-9_]\w*$`)                      // as go test defines it
+	testName     = regexp.MustCompile(`^Test[A-Z0-9_]\w*$`)                      // as defined by go test
 	functionName = regexp.MustCompile(`^[\pL_][\pL\pN_]*(\.[\pL_][\pL\pN_]*)?$`) // "Open", "snapshot.Get"
 )
 
-// Check returns one line for each mistake in the table. It reads no files.
+// Check returns one line per mistake in the table. It doesn't read any files.
 func Check(table []Stage) []string {
 	var problems []string
 	report := func(s Stage, format string, args ...any) {
@@ -54,15 +54,15 @@ func Check(table []Stage) []string {
 	return problems
 }
 
-// checkOptimization checks a stage in which the student makes slow functions faster. earlier has
-// the stages before it.
+// checkOptimization checks a stage in which the student speeds up slow functions. earlier holds the
+// preceding stages.
 func checkOptimization(s Stage, earlier []Stage, report func(Stage, string, ...any)) {
 	for _, f := range s.Functions {
 		if _, ok := s.Slow[f.Name]; !ok {
 			report(s, "function %s has no slow version", f.Name)
 		}
 	}
-	budgets := 0 // the points of the tests that measure a cost
+	budgets := 0 // points for the tests that measure a cost
 	for _, t := range s.Tests {
 		if t.Budget {
 			budgets += t.Points

@@ -1,16 +1,16 @@
-// Package course is the table of the course: its stages, the functions that students implement, and
-// the points of the tests.
+// Package course holds the course table: the stages, the functions that students implement, and the
+// points for each test.
 //
-// The rest of labs reads this table. The product's code contains no markers for the course. A stage
-// is added once it is complete: functions, handout, tests, mutants and variants.
+// The rest of labs reads this table. The product code contains no course markers. A stage is added
+// once it is complete, with functions, handout, tests, mutants and variants.
 //
-// Invariants, see Check:
+// Invariants (see Check):
 //
-//  1. Stage ids are unique and in the order in which a student takes the stages.
-//  2. A file belongs to one stage at most.
-//  3. Each test has at least one point, and its name is unique in its stage.
-//  4. In an optimization stage, the student makes slow functions faster. There each function has a
-//     slow version, and the tests that measure a cost (budgets) are worth half of the points.
+//  1. Stage ids are unique and sorted in the order a student takes the stages.
+//  2. A file belongs to at most one stage.
+//  3. Each test is worth at least one point, and its name is unique within its stage.
+//  4. In an optimization stage, the student speeds up slow functions. Each of its functions has a
+//     slow version, and the tests that measure a cost (budgets) are worth half the points.
 //
 // Example:
 //
@@ -19,5 +19,5 @@
 //		fmt.Println(s.ID, s.Title, s.Points())
 //	}
 //
-// Package proof compares the table with the files.
+// Package proof checks the table against the files.
 package course

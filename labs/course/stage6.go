@@ -1,4 +1,4 @@
-// The stages of project 6. The student writes a whole package, and gets only its entry points as
+// The stages of project 6. The student writes a whole package and gets only its entry points as
 // stubs. The database doesn't run this code.
 
 package course

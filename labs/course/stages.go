@@ -1,6 +1,5 @@
-// The table of stages, with one row per exercise. The type Stage explains the fields. The stages of
-// projects 5 and 6 have files of their own. A new row needs its handout, tests, mutants and
-// variants.
+// The stage table, with one row per exercise. The Stage type documents the fields. The stages of
+// projects 5 and 6 are in separate files. A new row needs a handout, tests, mutants and variants.
 
 package course
 

@@ -1,9 +1,9 @@
-// The run of all stages together, with which a project ends.
+// The combined run of all stages, which concludes a project.
 
 package course
 
-// Together looks like a stage, but is not in the table: it has no functions and gives no points.
-// Its tests run all stages that a student has written, in one simulated cluster.
+// Together looks like a stage but is not in the table: it has no functions and is worth no points.
+// Its tests use a single simulated cluster to run all the stages a student has written.
 var Together = Stage{
 	ID: "all", Title: "All of your stages in one cluster", TestDir: "labs/together",
 	Tests: []Test{
@@ -12,6 +12,6 @@ var Together = Stage{
 	},
 }
 
-// HasEnding reports whether a student who has completed the project is led to the run of
-// [Together]. These are the projects that build the distributed system.
+// HasEnding reports whether a student who has completed the project is prompted to run [Together].
+// This applies to the projects that build the distributed system.
 func HasEnding(project int) bool { return 2 <= project && project <= 4 }

@@ -1,4 +1,4 @@
-// The message panel of a step. See draw.go for the units and the layout.
+// A step's message panel. See draw.go for the units and layout.
 
 package scene
 
@@ -8,12 +8,12 @@ import (
 	"slices"
 )
 
-// arrow is one line of the message panel. It stands for consecutive messages with the same text,
-// which all have the same sender or all have the same receiver.
+// arrow is one line in the message panel. It represents consecutive messages with the same text
+// that all share a sender or all share a receiver.
 type arrow []Message
 
-// arrowsOf groups messages into at most maxArrows arrows. If there are more, the last arrow only
-// says how many are left out.
+// arrowsOf groups messages into at most maxArrows arrows. If there are more, the last arrow just
+// says how many were omitted.
 func arrowsOf(messages []Message) (arrows []arrow) {
 	for _, m := range messages {
 		last := len(arrows) - 1
@@ -31,7 +31,7 @@ func arrowsOf(messages []Message) (arrows []arrow) {
 	return arrows
 }
 
-// takes reports whether the arrow can stand for m too.
+// takes reports whether the arrow can also represent m.
 func (a arrow) takes(m Message) bool {
 	sameSender, sameReceiver := true, true
 	for _, other := range a {
@@ -44,7 +44,7 @@ func (a arrow) takes(m Message) bool {
 	return sameSender || sameReceiver
 }
 
-// messages draws the message panel of step i. Time runs from the top to the bottom.
+// messages draws the message panel for step i. Time runs from top to bottom.
 func (l *layout) messages(c *canvas, i int, height float64) {
 	step := l.Steps[i]
 	laneWidth := panelWidth / float64(max(1, len(l.lanes)))
@@ -60,7 +60,7 @@ func (l *layout) messages(c *canvas, i int, height float64) {
 
 	for n, a := range arrowsOf(step.Messages) {
 		y := 56 + arrowHeight*float64(n)
-		low, high := panelWidth, 0.0 // the positions of the leftmost and the rightmost lane of the arrow
+		low, high := panelWidth, 0.0 // the positions of the arrow's leftmost and rightmost lanes
 		c.add(`<g class="message" style="--order:%v">`, n)
 		for _, m := range a {
 			from, to := x(m.From), x(m.To)
@@ -70,7 +70,7 @@ func (l *layout) messages(c *canvas, i int, height float64) {
 			}
 		}
 
-		// The text is centred over the arrow, but stays inside the panel.
+		// The text is centred over the arrow but stays inside the panel.
 		text := a[0].Text
 		fate := a[0].Fate
 		fatesDiffer := slices.ContainsFunc(a, func(m Message) bool { return m.Fate != fate })
@@ -96,10 +96,10 @@ func (l *layout) messages(c *canvas, i int, height float64) {
 	}
 }
 
-// drawArrow draws a message between the lanes at the positions from and to. A message that doesn't
-// arrive ends before its lane: at a cross if it is lost, and at a circle if it is delayed.
+// drawArrow draws a message between the lanes at positions from and to. A message that doesn't
+// arrive stops short of its lane, ending in a cross if it is lost or a circle if it is delayed.
 func drawArrow(c *canvas, from, to, y float64, fate string) {
-	sign := float64(cmp.Compare(to, from)) // 1 if the arrow points to the right, -1 to the left
+	sign := float64(cmp.Compare(to, from)) // 1 if the arrow points right, -1 if it points left
 	if fate != "" {
 		to -= 20 * sign
 	}
@@ -114,6 +114,6 @@ func drawArrow(c *canvas, from, to, y float64, fate string) {
 		c.add(`<circle class="cross" cx="%v" cy="%v" r="4"/>`, to+2*sign, y)
 	}
 
-	// page.css animates this circle: it travels along the arrow.
+	// page.css animates this circle so that it travels along the arrow.
 	c.add(`<circle class="packet" cx="%v" cy="%v" r="4.5" style="--way:%vpx"/></g>`, from, y, to-from)
 }

@@ -1,5 +1,5 @@
-// The board: the figure of a run in which the reader moves. board.js puts it into the page. All
-// texts pass through canvas.add, which escapes them.
+// The board: the figure for a run in which the reader makes the moves. board.js inserts it into the
+// page. All text passes through canvas.add, which escapes it.
 //
 //	bar        [Let everything settle]        [Undo] [Redo] [Reset]
 //	cards      ┌ node 1 ┐   ┌ node 2 ┐   ┌ node 3 ┐    a row of the state, with its moves
@@ -20,8 +20,8 @@ type board struct {
 	*Run
 	legend    []Box
 	challenge Challenge // zero in a scene that the reader has taken over
-	mistake   string    // what the program does wrong, unless a challenge says it
-	moves     int       // how many of the steps the reader has made
+	mistake   string    // what the program does wrong, unless a challenge already says so
+	moves     int       // how many of the steps are the reader's moves
 }
 
 func (b board) html() string {
@@ -55,7 +55,7 @@ func (b board) html() string {
 	return c.String()
 }
 
-// boxesToReserve returns for how many boxes each card has room: one more than any had at the start.
+// boxesToReserve returns how many boxes each card has room for: one more than any had at the start.
 func (b board) boxesToReserve() (n int) {
 	for _, r := range b.Steps[len(b.Steps)-1-b.moves].Rows {
 		n = max(n, len(r.Boxes)+1)
@@ -79,12 +79,12 @@ func (b board) addMilestones(c *canvas) {
 	c.add(`</ol>`)
 }
 
-// addBar adds the moves that belong to no card and to no message, and the buttons of the history.
-// board.js enables Redo, because only the page knows the moves that were undone.
+// addBar adds the history buttons and the moves that don't belong to a card or a message. board.js
+// enables Redo, because only the page knows which moves were undone.
 func (b board) addBar(c *canvas) {
 	c.add(`<div class="bar"><div>`)
 	b.addMovesOn(c, "")
-	if b.moves == 0 && len(b.Offered) > 0 { // here it is in sight with the messages, and covers none
+	if b.moves == 0 && len(b.Offered) > 0 { // here it is visible along with the messages without covering any
 		c.add(`<p class="prompt">Press a button, or click a message to deliver it.</p>`)
 	}
 	c.add(`</div><div class="tools"><button class="back" aria-disabled="%[1]v">Undo</button>`+
@@ -104,16 +104,16 @@ func (b board) addButton(c *canvas, m Move) {
 	c.add(`<button class="%v" data-move="%v" title="%v">%v</button>`, b.rank(m), MoveID(m.Command), m.Sentence, m.Label)
 }
 
-// rank returns the CSS class of a move. An "extra" move is hidden until the reader asks for it.
+// rank returns the CSS class for a move. An "extra" move is hidden until the reader asks for it.
 func (b board) rank(m Move) string {
-	if regexp.MustCompile(b.challenge.Offer).MatchString(m.Label) { // Parse has checked the pattern
+	if regexp.MustCompile(b.challenge.Offer).MatchString(m.Label) { // Parse has validated the pattern
 		return "main"
 	}
 	return "extra"
 }
 
-// addCard adds a row of the state. Its moves are above its boxes, so a growing log can't push them
-// away from the pointer.
+// addCard adds one row of the state. Its moves are above its boxes, so a growing log can't push
+// them away from the mouse pointer.
 func (b board) addCard(c *canvas, r Row) {
 	old := b.Steps[len(b.Steps)-1-min(1, b.moves)].row(r.Name)
 	c.add(`<div class="card" role="group" aria-label="%v" data-role="%v" data-fault="%v">`, r.Name, r.Role, r.Fault)
@@ -132,13 +132,13 @@ func (b board) addCard(c *canvas, r Row) {
 		b.addBox(c, box, !slices.ContainsFunc(old.Boxes, box.equal))
 	}
 	c.add(`</div><p class="remark"><span class="%v">`, changedIf(r.Note != old.Note && r.Note != ""))
-	for _, part := range strings.SplitAfter(r.Note, ": ") { // a line breaks there, and not within a list
+	for _, part := range strings.SplitAfter(r.Note, ": ") { // lines break there, not within a list
 		c.add(`<span>%v</span> `, part)
 	}
 	c.add(`</span></p></div></div>`)
 }
 
-// changedIf returns the CSS class that marks a part of a card.
+// changedIf returns the CSS class that highlights part of a card.
 func changedIf(changed bool) string {
 	if changed {
 		return "changed"
@@ -146,8 +146,8 @@ func changedIf(changed bool) string {
 	return ""
 }
 
-// addVotes adds a circle for each vote that a node has got, and an empty one for each that it
-// lacks.
+// addVotes adds a circle for each vote a node has received and an empty one for each it still
+// needs.
 func addVotes(c *canvas, r, old Row) {
 	if len(r.Votes) == 0 {
 		return
@@ -171,7 +171,7 @@ func (b board) addBox(c *canvas, box Box, changed bool) {
 	c.add(`<span class="spoken">%v</span></div>`, meaning(b.legend, box.Look))
 }
 
-// addLastMove says what the reader has done, and what came of it.
+// addLastMove describes the reader's last move and its outcome.
 func (b board) addLastMove(c *canvas) {
 	switch {
 	case b.moves > 0:
@@ -185,7 +185,7 @@ func (b board) addLastMove(c *canvas) {
 	}
 }
 
-// addWin adds the banner of a won challenge. board.js fills in its link.
+// addWin adds the banner for winning a challenge. board.js fills in its link.
 func (b board) addWin(c *canvas, v Violation) {
 	harm := b.challenge.Harm
 	if harm == "" {
@@ -214,7 +214,7 @@ func (b board) addProblems(c *canvas) {
 	}
 }
 
-// addFoot adds the legend, and the buttons that a reader seldom needs.
+// addFoot adds the legend and the rarely needed buttons.
 func (b board) addFoot(c *canvas) {
 	c.add(`<div class="foot"><p class="legend">`)
 	for _, sample := range b.legend {

@@ -1,10 +1,12 @@
-// Lets the reader move in a figure. The Go program knows the moves and draws the board; this file only keeps the list of moves.
-// The address of the page holds that list: #play/SCENE/START/MOVE,MOVE. No part of an address ever becomes markup.
+// Lets the reader make moves in a figure. The Go program knows the moves and draws the board; this
+// file only keeps the list of moves. The list is stored in the page's address:
+// #play/SCENE/START/MOVE,MOVE. No part of an address ever becomes markup.
 
 const runAddress = /^#play\/([^/]+)\/(\d+w?)\/([\w+~=?,-]*)$/;
 const maxAddressLength = 16000;
 
-// Only the board of the last move keeps its programs running. A request describes a whole run, so the others can start again.
+// Only the most recently played board keeps its programs running. A request describes a whole run,
+// so the others can restart.
 let activeBoard;
 
 // Board belongs to a figure. A challenge comes with its first board; a scene gets one when the reader takes over.
@@ -29,10 +31,10 @@ class Board {
       ".solve": (button) => this.solve(button.dataset.moves.split(",")),
     };
     figure.onclick = (event) => {
-      // The envelope of a message stands for the button that delivers it.
+      // Clicking a message's envelope counts as clicking its delivery button.
       const button = event.target.closest("button") ?? event.target.closest(".flight > .envelope")?.parentNode.querySelector("button.letter");
       const [, action] = Object.entries(actions).find(([selector]) => button?.matches(selector)) ?? [];
-      // While a click waits for its turn, an earlier one may replace its move.
+      // While a click is queued, an earlier one may replace its move.
       if (action) perform(figure, () => (button.isConnected || !button.dataset.move) && action(button));
     };
   }
@@ -45,7 +47,7 @@ class Board {
     return [...this.figure.querySelectorAll(selector)];
   }
 
-  // load prepares the correct program and the wrong one.
+  // load prepares the correct program and the buggy one.
   async load() {
     if (activeBoard !== this) activeBoard?.stop();
     activeBoard = this;
@@ -65,7 +67,7 @@ class Board {
     this.wrong?.stop();
   }
 
-  // open shows a run that begins at a step. If that fails, the figure stays as it is.
+  // open shows a run starting at the given step. If that fails, the figure is unchanged.
   async open(start, moves, made = moves.length) {
     await this.show(moves, made, start);
     this.figure.classList.add("playing");
@@ -80,14 +82,14 @@ class Board {
     this.part(".tools .next").focus();
   }
 
-  // make makes a move. The later moves stay only if Redo would have made the same one.
+  // make makes a move. Later moves are kept only if Redo would have made the same one.
   async make(move) {
     const isRedo = move === this.moves[this.made];
     await this.show(isRedo ? this.moves : [...this.moves.slice(0, this.made), move], this.made + 1);
     if (this.part(".won")) rememberWin(this.figure);
   }
 
-  // show shows the run after the first moves of a list.
+  // show shows the run after the given number of moves from the list.
   async show(moves, made, start = this.start) {
     await this.load();
     const program = start.endsWith("w") ? this.wrong : this.correct;
@@ -109,8 +111,8 @@ class Board {
     this.reveal();
   }
 
-  // reveal scrolls only if the reader would miss something: after a win the run of the correct program, and
-  // otherwise a message that the outcome covers.
+  // reveal scrolls only if the reader would miss something: the correct program's run after a win,
+  // or otherwise a message hidden behind the outcome.
   reveal() {
     const box = (selector) => this.part(selector).getBoundingClientRect();
     const header = parseFloat(getComputedStyle(document.documentElement).scrollPaddingTop) || 0;
@@ -132,7 +134,7 @@ class Board {
     if (distance > 0) scrollBy({ top: distance, behavior });
   }
 
-  // draw replaces the board, and keeps the reader's place in it.
+  // draw replaces the board and keeps the reader's place in it.
   draw(html) {
     const focused = document.activeElement;
     const place = placeOf(focused);
@@ -145,7 +147,7 @@ class Board {
     this.updateButtons();
     if (focused.isConnected) return;
 
-    // The focus stays in its card or its slot, and if possible on an equal button.
+    // Focus stays in the same card or slot, on an equivalent button if possible.
     const visible = this.parts(".play button").filter((button) => button.offsetParent);
     const nearby = visible.filter((button) => placeOf(button) === place);
     const same = nearby.find((button) => button.textContent === focused.textContent);
@@ -206,7 +208,8 @@ class Board {
   }
 }
 
-// placeOf returns a name for the part of a board that holds a button: a card, a slot of the network, or a bar.
+// placeOf returns a name for the part of the board containing a button: a card, a network slot or a
+// bar.
 function placeOf(button) {
   const part = button.closest(".card, .flight, .tools, .bar, .foot");
   return part?.style.getPropertyValue("--slot") || part?.ariaLabel || part?.className;
@@ -221,7 +224,7 @@ function tell(figure, text) {
   figure.querySelector(".notice").textContent = text;
 }
 
-// perform runs the reader's actions one after the other, and shows why one has failed.
+// perform runs the reader's actions one at a time. If one fails, it shows why.
 let lastAction = Promise.resolve();
 function perform(figure, action) {
   lastAction = lastAction.then(async () => {
@@ -236,7 +239,7 @@ function perform(figure, action) {
   });
 }
 
-// A won challenge gets a tick, and so does each link to the heading above it.
+// A solved challenge gets a check mark, as does each link to the heading above it.
 function tick(figure) {
   figure.classList.add("solved");
   const heading = figure.previousElementSibling?.id;
@@ -245,7 +248,8 @@ function tick(figure) {
   }
 }
 
-// withStorage calls a function with the browser's storage. If the browser forbids that, a tick lasts only as long as its page.
+// withStorage calls a function with the browser's storage. If the browser denies access, a check
+// mark lasts only as long as the page.
 function withStorage(use) {
   try {
     return use(localStorage);
@@ -264,7 +268,8 @@ function rememberWin(figure) {
 const boards = [...document.querySelectorAll(".scene")].filter((figure) => figure.dataset.name).map((figure) => new Board(figure));
 for (const figure of document.querySelectorAll(".challenge")) {
   if (withStorage((storage) => storage.getItem(winKey(figure)))) tick(figure);
-  // The module loads while the reader studies the board. If that fails, the first move tries again, and says why.
+  // The module loads while the reader studies the board. If that fails, the first move retries and
+  // reports the error.
   figure.addEventListener("pointerenter", () => loadModule().catch(() => {}), { once: true });
 }
 

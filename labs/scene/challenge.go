@@ -1,4 +1,4 @@
-// Challenge: a scene of one step, from which the reader must break an invariant.
+// Challenge: a one-step scene from which the reader must break an invariant.
 
 package scene
 
@@ -11,11 +11,11 @@ import (
 
 // Challenge is a goal for the reader. Any run that breaks the invariant wins.
 type Challenge struct {
-	Mistake    string // what the wrong program does; empty if the reader plays on the correct one
+	Mistake    string // what the buggy program does; empty if the reader plays on the correct one
 	Invariant  string // see Violation
 	Goal       string
-	Harm       string      `json:",omitzero"` // what every win means; if it is empty, the violation says it
-	Offer      string      `json:",omitzero"` // a pattern for the labels of the moves that are shown at first
+	Harm       string      `json:",omitzero"` // what any win means; if empty, the violation's text is used
+	Offer      string      `json:",omitzero"` // a pattern matching the labels of the moves shown initially
 	Milestones []Milestone `json:",omitzero"`
 	Hint       string
 	Solution   string   // one way to win, in words
@@ -23,13 +23,13 @@ type Challenge struct {
 	Lesson     string   // how the correct program prevents it
 }
 
-// Milestone is a step on the way to a distant goal. A win doesn't depend on it.
+// Milestone is a step towards a distant goal. Winning doesn't depend on it.
 type Milestone struct {
 	Text    string
 	Pattern string // matches the Outcome of a move that passes the milestone
 }
 
-// milestonesPassed returns how many milestones the steps have passed, one after the other.
+// milestonesPassed returns how many milestones the steps have passed, in order.
 func (c Challenge) milestonesPassed(steps []Step) (passed int) {
 	for _, step := range steps {
 		if passed < len(c.Milestones) && regexp.MustCompile(c.Milestones[passed].Pattern).MatchString(step.Outcome) {
@@ -42,7 +42,8 @@ func (c Challenge) milestonesPassed(steps []Step) (passed int) {
 // Start returns the value of Request.Start for the challenge.
 func (c Challenge) Start() string { return Step{Number: 1, Wrong: c.Mistake != ""}.start() }
 
-// challengeStory returns the mistake, the situation and the goal, each after its name and a colon.
+// challengeStory returns the mistake, the situation and the goal, each prefixed with a label and a
+// colon.
 func (f Figure) challengeStory() []string {
 	mistake := "Mistake: None. This is the correct program."
 	if f.Challenge.Mistake != "" {
@@ -51,7 +52,7 @@ func (f Figure) challengeStory() []string {
 	return []string{mistake, "Start: " + f.Steps[0].Sentence, "Goal: " + f.Challenge.Goal}
 }
 
-// challengeHTML returns a challenge with the board of its start, ready for the first move.
+// challengeHTML returns a challenge with its initial board, ready for the first move.
 func (f Figure) challengeHTML() string {
 	var c canvas
 	c.add(`<figure class="scene challenge" tabindex="-1" aria-label="%v" id="%v" `, f.Title, f.Name)
@@ -73,8 +74,8 @@ func (f Figure) challengeHTML() string {
 	return c.String()
 }
 
-// compare makes the moves of a wrong program's run on the correct program. The figure opens at the
-// first move after which the two differ, and marks the differences.
+// compare replays the moves from a buggy program's run on the correct program. The figure opens at
+// the first move after which the two differ, and highlights the differences.
 func compare(correct *Run, c Challenge, wrong *Recording) Figure {
 	f := Figure{Legend: correct.game.Legend(), marks: "differs from your run"}
 	resists := false
@@ -86,7 +87,7 @@ func compare(correct *Run, c Challenge, wrong *Recording) Figure {
 		if !possible {
 			step.Sentence = "This move is not possible here: “" + other.Sentence + "”"
 		}
-		wins := i == len(wrong.Commands)-1 // this move differs at least in an answer, which no row may show
+		wins := i == len(wrong.Commands)-1 // this move differs at least in a response, which the rows might not show
 		differs := wins || !possible || !slices.EqualFunc(step.Rows, other.Rows, Row.equal)
 		switch {
 		case resists:

@@ -1,14 +1,14 @@
 // Package scene turns short scripts into figures that a reader steps through. Nothing is drawn by
-// hand: a Player runs each command on the real code, and reports the messages and the state.
+// hand: a Player runs each command on the real code and reports the messages and state.
 //
 //	labs/handouts/scenes/NAME.txt ── Parse ──► Script ── Play ──► steps ──► Figure
 //	Figure ── SVG ──► NAME.svg: one step as a still picture, and all steps as data ── Read ──► Figure
 //	Figure ── HTML ─► the book, and the page of make scenes
 //	Figure ── Translate, with NAME.zh ──► Figure: the title and the captions in Chinese
 //
-// A script has the form of the scripts of package rafttest. A line that begins with > is a command.
-// A line that begins with # is a sentence for the reader. A step is one sentence, and the commands
-// that follow it. The other kinds of lines are:
+// Scripts use the same format as those in package rafttest. A line starting with > is a command. A
+// line starting with # is a sentence for the reader. A step is one sentence plus the commands that
+// follow it. The other kinds of lines are:
 //
 //	title: A split vote
 //	player: raft           the notation of the commands: see the program in directory play
@@ -20,14 +20,14 @@
 //
 // # Taking over
 //
-// A player that is a Game also offers moves, and checks invariants. A page runs it as WebAssembly
-// (see labs/internal/wasm). The page's scripts know no protocol, and draw nothing:
+// A player that is a Game also offers moves and checks invariants. A page runs it as WebAssembly
+// (see labs/internal/wasm). The page's scripts don't know any protocol or draw anything:
 //
 //	click or address ──► board.js ── Request ──► program.js ──► Session ──► Run ──► Game
 //	                        ▲                     (a worker)       │
 //	                        └────────── Response, with HTML ───────┘
 //
-// A saved run and a Challenge are scripts with further kinds of lines:
+// Saved runs and Challenges are scripts with additional kinds of lines:
 //
 //	move: COMMAND          a move after the last step; it is skipped if the game doesn't offer it
 //	goal: INVARIANT WHAT   makes a script of one step a challenge: to break INVARIANT on the program
@@ -38,10 +38,11 @@
 //
 // # Invariants
 //
-//  1. The same script and the same code give the same bytes.
-//  2. A figure shows behaviour only, so a student may see it before solving the stage.
+//  1. The same script and the same code produce the same bytes.
+//  2. A figure shows only behaviour, so a student may see it before solving the stage.
 //  3. Two runs of a script are compared only by the state after each step, because correct programs
 //     may send different messages.
-//  4. The package imports nothing of the product, so it works while a student's code doesn't.
-//  5. An address can only choose among offered moves. Its text reaches neither a player nor a page.
+//  4. The package imports nothing from the product, so it works even when a student's code doesn't.
+//  5. An address can only choose among the offered moves. Its text never reaches a player or a
+//     page.
 package scene

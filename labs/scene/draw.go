@@ -1,11 +1,11 @@
-// A step is drawn as two panels in SVG. The state panel has a row for each node, store,
-// key or client. A row has its name, role and term on the left, and its boxes on the right. The
-// boxes of all rows share one grid of columns. The message panel is a sequence diagram: it has a
-// vertical line, called a lane, for each row that sends or receives, and arrows between the lanes.
-// This file has the layout and the state panel, and arrows.go has the message panel.
+// A step is drawn as two SVG panels. The state panel has a row for each node, store, key or client.
+// A row has its name, role and term on the left and its boxes on the right. The boxes in all rows
+// share one column grid. The message panel is a sequence diagram: it has a vertical line, called a
+// lane, for each row that sends or receives, and arrows between the lanes. This file contains the
+// layout and the state panel; the message panel is in arrows.go.
 //
-// Positions are in pixels, and y grows downwards. Numbers without a name are paddings and offsets.
-// The classes of the elements are defined in drawing.css.
+// Positions are in pixels, and y increases downwards. Unnamed numbers are padding and offsets. The
+// elements' classes are defined in drawing.css.
 
 package scene
 
@@ -20,35 +20,36 @@ import (
 	"tinykv/internal/screen"
 )
 
-// Sizes in pixels. A panel fits the screen of a phone. Texts have a font of fixed width, so the
-// width of a text follows from its number of characters.
+// Sizes in pixels. A panel fits on a phone screen. The font is fixed-width, so the width of a
+// string follows from its character count.
 const (
 	panelWidth  = 360.0
 	charWidth   = 6.35
 	lineHeight  = 13.0
 	arrowHeight = 29.0
 	rowGap      = 7.0
-	smallScale  = 9 / 10.5 // the font of the class small, relative to the usual one
+	smallScale  = 9 / 10.5 // the font size of class small, relative to the normal size
 )
 
 const (
-	maxArrows = 12 // the most arrows that a message panel shows
-	colours   = 5  // drawing.css has the classes colour0 to colour4
+	maxArrows = 12 // the maximum number of arrows in a message panel
+	colours   = 5  // drawing.css defines classes colour0 to colour4
 )
 
 // canvas collects the elements of a picture.
 type canvas struct{ strings.Builder }
 
-// add appends markup, like fmt.Fprintf. It escapes the arguments of type string, and rounds the
-// arguments of type float64 to one decimal.
+// add appends markup, like fmt.Fprintf. It escapes string arguments and rounds float64 arguments to
+// one decimal place.
 func (c *canvas) add(format string, args ...any) {
 	for i, arg := range args {
 		switch arg := arg.(type) {
 		case string:
 			args[i] = html.EscapeString(arg)
 		case float64:
-			// Many positions lie exactly between two decimals. On arm64 their last bit differs,
-			// because Go fuses multiply and add there. The first rounding removes that bit.
+			// Many positions lie exactly halfway between two rounded values. On arm64 their last
+			// bit differs, because Go uses fused multiply-add there. The first rounding removes
+			// that bit.
 			rounded := math.Round(arg*1e6) / 1e6
 			args[i] = strings.TrimSuffix(fmt.Sprintf("%.1f", rounded), ".0")
 		}
@@ -64,17 +65,17 @@ func (c *canvas) text(class string, x, y float64, text string) {
 	c.add(`<text class="%v" x="%v" y="%v">%v</text>`, class, x, y, text)
 }
 
-// mark highlights an area, if it has changed.
+// mark highlights an area if it has changed.
 func (c *canvas) mark(changed bool, x, y, width, height float64) {
 	if changed {
 		c.rect("mark", x-2.5, y-2.5, width+5, height+5)
 	}
 }
 
-// widthOf returns the width of a text in pixels.
+// widthOf returns the width of text in pixels.
 func widthOf(text string) float64 { return float64(len([]rune(text))) * charWidth }
 
-// clip shortens a text that is wider than the room for it.
+// clip truncates text if it is wider than room.
 func clip(text string, room float64) string {
 	if widthOf(text) <= room {
 		return text
@@ -82,7 +83,7 @@ func clip(text string, room float64) string {
 	return string([]rune(text)[:max(0, int(room/charWidth)-1)]) + "…"
 }
 
-// wrap breaks a text into lines that fit the room.
+// wrap breaks text into lines no wider than room.
 func wrap(text string, room float64) (lines []string) {
 	if text == "" {
 		return nil
@@ -93,25 +94,25 @@ func wrap(text string, room float64) (lines []string) {
 	return lines
 }
 
-// layout has the positions and sizes that all steps of a figure share. So when the reader goes to
-// the next step, only the things that have changed move.
+// layout holds the positions and sizes shared by all steps of a figure, so that when the reader
+// goes to the next step, only the things that have changed move.
 type layout struct {
 	Figure
-	names        []string           // the names of the rows
+	names        []string           // the row names
 	lanes        []string           // the rows that send or receive
-	heights      map[string]float64 // the heights of the rows
+	heights      map[string]float64 // the row heights
 	left         float64            // where the first column begins
-	first, last  int                // the lowest From and the highest To of all boxes
-	columns      int                // the number of columns in a line; further boxes continue on the next line
+	first, last  int                // the lowest From and highest To across all boxes
+	columns      int                // the number of columns per line; extra boxes wrap to the next line
 	boxHeight    float64            // the height of every box; it fits the box with the most lines
-	arrowsHeight float64            // the height of the highest message panel
+	arrowsHeight float64            // the height of the tallest message panel
 }
 
-// newLayout measures all steps of a figure, and returns a layout into which each of them fits.
+// newLayout measures all steps of a figure and returns a layout that fits each of them.
 func newLayout(f Figure) *layout {
 	const (
-		minLeft      = 76      // the least room to the left of the first column
-		leftWithTerm = 111     // the room for a name and a term side by side
+		minLeft      = 76      // the minimum space left of the first column
+		leftWithTerm = 111     // space for a name and a term side by side
 		noColumnYet  = 1 << 30 // greater than any column, so the first box replaces it
 	)
 	l := &layout{Figure: f, heights: map[string]float64{}, left: minLeft, first: noColumnYet}
@@ -139,10 +140,10 @@ func newLayout(f Figure) *layout {
 
 	l.columns = l.columnsThatFit()
 
-	// The height of a row depends on the sizes above, so it needs a second pass.
+	// Row heights depend on the sizes above, so they need a second pass.
 	for _, s := range f.Steps {
 		for _, r := range s.Rows {
-			if !s.Wrong { // a step of a wrong program may need more height; only that step gets it
+			if !s.Wrong { // a buggy program's step may need extra height; only that step gets it
 				l.heights[r.Name] = max(l.heights[r.Name], l.rowHeight(r))
 			}
 		}
@@ -151,9 +152,9 @@ func newLayout(f Figure) *layout {
 	return l
 }
 
-// columnsThatFit returns how many columns a line can have so that each box has room for its text.
+// columnsThatFit returns how many columns fit on a line while leaving each box room for its text.
 func (l *layout) columnsThatFit() int {
-	const minColumns = 2 // with a longer text, it is better to clip the text
+	const minColumns = 2 // below this, it is better to clip the text
 	all := max(1, l.last-l.first)
 	columns := all
 	for _, s := range l.Steps {
@@ -172,26 +173,26 @@ func (l *layout) columnsThatFit() int {
 	return columns
 }
 
-// room returns the width of all columns of a line.
+// room returns the total width of the columns in a line.
 func (l *layout) room() float64 { return panelWidth - 5 - l.left }
 
-// inLine returns a box with the columns that it has within its line. A box that would cover several
-// lines gets only its part of the last one.
+// inLine returns b with its columns made relative to its line. A box that would span several lines
+// keeps only the part on the last one.
 func (l *layout) inLine(b Box) Box {
-	before := max(0, b.To-1-l.first) / l.columns * l.columns // the columns of the earlier lines
+	before := max(0, b.To-1-l.first) / l.columns * l.columns // the columns on earlier lines
 	b.From = max(l.first, b.From-before)
 	b.To -= before
 	return b
 }
 
-// heightOfArrows returns the height of a message panel that shows these messages. The height
-// includes the room for the names above the lanes.
+// heightOfArrows returns the height of a message panel showing these messages, including space for
+// the names above the lanes.
 func heightOfArrows(messages []Message) float64 {
 	return 58 + arrowHeight*float64(len(arrowsOf(messages)))
 }
 
-// x returns the horizontal position of a column. The columns divide the room to the right of l.left
-// into equal parts.
+// x returns the horizontal position of a column. The columns evenly divide the space to the right
+// of l.left.
 func (l *layout) x(column float64) float64 {
 	return l.left + (column-float64(l.first))*l.room()/float64(l.columns)
 }
@@ -201,19 +202,19 @@ func (l *layout) state(c *canvas, i int) (y float64) {
 	step := l.Steps[i]
 	before := l.before(i)
 
-	// The labels of the axis are above the first row.
+	// The axis labels go above the first row.
 	y = 6
 	if len(step.Axis) > 0 {
 		y = 20
 	}
 	for _, label := range step.Axis {
 		if label.X >= float64(l.first) && label.X <= float64(l.last) {
-			rightmost := panelWidth - widthOf(label.Text)/2 - 2 // further right, the panel would cut the label
+			rightmost := panelWidth - widthOf(label.Text)/2 - 2 // any further right and the label would be cut off
 			c.text("aside middle", min(l.x(label.X)-2, rightmost), 12, label.Text)
 		}
 	}
 
-	// Each row is drawn on a card. The card of a row with a fault has a tag that names the fault.
+	// Each row is drawn on a card. If the row has a fault, its card has a tag naming the fault.
 	for _, name := range l.names {
 		r, old := step.row(name), before.row(name)
 		height := max(l.heights[name], l.rowHeight(r))
@@ -233,7 +234,7 @@ func (l *layout) state(c *canvas, i int) (y float64) {
 	return l.legend(c, y)
 }
 
-// legend draws the legend from the position y downwards, and returns the y of its lower edge.
+// legend draws the legend with its top at y and returns the y of its bottom edge.
 func (l *layout) legend(c *canvas, y float64) float64 {
 	changed := Box{Look: "mark", Lines: []string{cmp.Or(l.marks, "changed")}}
 	x := 4.0
@@ -251,13 +252,13 @@ func (l *layout) legend(c *canvas, y float64) float64 {
 	return y + 17
 }
 
-// rowHeight measures a row by drawing it on a canvas that is thrown away.
+// rowHeight measures a row by drawing it on a throwaway canvas.
 func (l *layout) rowHeight(r Row) float64 { return l.drawRow(new(canvas), r, r, 0) }
 
-// drawRow draws the content of the row r, and returns its height. old is the same row in the state
-// with which the step is compared. The parts of r that differ from old are highlighted.
+// drawRow draws the contents of row r and returns its height. old is the same row in the state the
+// step is compared with. The parts of r that differ from old are highlighted.
 func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
-	// On the left are the name and the term, and below them the role.
+	// The name and term go on the left, with the role below them.
 	c.text("name", 9, top+20, r.Name)
 	if r.Term > 0 {
 		term := fmt.Sprint("term ", r.Term)
@@ -276,14 +277,14 @@ func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
 		height = 49
 	}
 
-	// On the right are the boxes.
+	// The boxes go on the right.
 	y := top + 7
-	end := l.first // the column at which the previous box ends
+	end := l.first // the column where the previous box ends
 	for _, b := range r.Boxes {
 		changed := !slices.ContainsFunc(old.Boxes, b.equal)
 		b = l.inLine(b)
-		// A box that overlaps the previous box goes on a new line: the line is full, or a wrong
-		// program has regions that overlap.
+		// A box that overlaps the previous one goes on a new line: either the line is full or a
+		// buggy program has overlapping regions.
 		if b.From < end {
 			y += l.boxHeight + 5
 		}
@@ -303,7 +304,7 @@ func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
 		y += l.boxHeight + 2
 	}
 
-	// Below the boxes is the note.
+	// The note goes below the boxes.
 	for _, line := range wrap(r.remark(), panelWidth-l.left-8) {
 		c.mark(r.remark() != old.remark(), l.left+1, y+5, widthOf(line), 9)
 		c.text("remark", l.left+1, y+13, line)

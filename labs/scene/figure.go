@@ -9,43 +9,42 @@ import (
 	"strings"
 )
 
-// Figure is a list of steps. It may fork: after the common steps come the steps of one program, and
-// then the steps of another program. One of the two is the reference, which is the course's own
-// solution.
+// Figure is a list of steps. It may fork: the common steps are followed by one program's steps and
+// then by another's. One of the two programs is the reference, the course's own solution.
 type Figure struct {
 	Title     string
-	Name      string    `json:",omitzero"` // the script's file without .txt; empty if the reader can't take over
+	Name      string    `json:",omitzero"` // the script's file name without .txt; empty if the reader can't take over
 	Challenge Challenge `json:",omitzero"`
 	Offered   []Move    `json:",omitzero"` // the moves on a challenge's first board
-	Legend    []Box     // a sample of each look; its first line says what the look means
+	Legend    []Box     // a sample of each look; its first line explains the look
 	Steps     []Step
 	First     int  `json:"-"` // the index of the step at which the figure opens
-	Next      Link `json:"-"` // where the winner of a challenge goes on; zero if nowhere
+	Next      Link `json:"-"` // where to go after winning a challenge; zero if nowhere
 
 	marks string // what a highlight means, unless it is "changed"
 }
 
-// Step is a sentence, the messages that it is about, and the state after them.
+// Step is a sentence, the messages it describes, and the resulting state.
 type Step struct {
-	Number   int // counted from 1; both branches of a fork continue the common steps
+	Number   int // starts at 1; both branches of a fork continue from the common steps
 	Sentence string
-	Outcome  string    `json:",omitzero"` // what came of a move
+	Outcome  string    `json:",omitzero"` // the result of a move
 	Program  string    `json:",omitzero"` // which program runs this branch; empty in common steps
 	Wrong    bool      `json:",omitzero"` // that program is not the reference
-	Failure  string    `json:",omitzero"` // why the run has ended here
+	Failure  string    `json:",omitzero"` // why the run ended here
 	Messages []Message `json:",omitzero"`
 	State
 
-	against *State // highlights show the differences from this state; nil means the step before
+	against *State // highlights show the differences from this state; nil means the previous step
 }
 
-// State is a row for each node, store, key or client.
+// State has one row per node, store, key or client.
 type State struct {
 	Rows []Row
 	Axis []Label `json:",omitzero"`
 }
 
-// Label is a text above the rows. X is in columns: 2.5 is the middle of column 2.
+// Label is text shown above the rows. X is measured in columns: 2.5 is the middle of column 2.
 type Label struct {
 	X    float64
 	Text string
@@ -60,8 +59,8 @@ type Row struct {
 	Boxes []Box  `json:",omitzero"`
 	Note  string `json:",omitzero"`
 
-	// Votes are the nodes that have voted for this one, which needs Quorum of them. They follow
-	// from the messages, so a comparison of states ignores them.
+	// Votes lists the nodes that have voted for this one, which needs Quorum votes. They are
+	// derived from the messages, so state comparisons ignore them.
 	Votes  []uint64 `json:",omitzero"`
 	Quorum int      `json:",omitzero"`
 }
@@ -72,8 +71,8 @@ type Box struct {
 	From, To int
 	Lines    []string
 	Look     Look
-	Colour   uint64 // derived from a term or a region id; Lines must name that term or id, too
-	Place    string `json:",omitzero"` // From and To in words, unless the lines say it
+	Colour   uint64 // derived from a term or a region id, which must also appear in Lines
+	Place    string `json:",omitzero"` // From and To in words, unless the lines already give them
 }
 
 // Look is how a box is drawn. Looks differ in more than colour.
@@ -87,7 +86,7 @@ const (
 	Faint    Look = "faint"
 )
 
-// Message travels between two rows. If From equals To, it is something that this row does.
+// Message travels between two rows. If From equals To, it is an action by that row.
 type Message struct {
 	From, To, Text string
 	Fate           string `json:",omitzero"` // "lost" or "delayed"; empty if the message arrives
@@ -106,7 +105,7 @@ func (r Row) equal(other Row) bool {
 	return sameStatus && r.Note == other.Note && slices.EqualFunc(r.Boxes, other.Boxes, Box.equal)
 }
 
-// remark returns the text below the boxes: the note, and the votes of a candidate.
+// remark returns the text below the boxes: the note and, for a candidate, its votes.
 func (r Row) remark() string {
 	if r.Role != "candidate" || len(r.Votes) < 2 {
 		return r.Note
@@ -114,7 +113,8 @@ func (r Row) remark() string {
 	return join([]string{r.Note, votesInWords(r.Votes)}, "; ")
 }
 
-// row returns the row with this name. If the state has no such row, the result has only the name.
+// row returns the row with the given name. If there is no such row, only the name is set in the
+// result.
 func (s State) row(name string) Row {
 	if i := slices.IndexFunc(s.Rows, func(r Row) bool { return r.Name == name }); i >= 0 {
 		return s.Rows[i]
@@ -122,7 +122,7 @@ func (s State) row(name string) Row {
 	return Row{Name: name}
 }
 
-// describe returns a row in words, without the boxes that the other row has too.
+// describe returns a row in words, omitting the boxes it shares with the other row.
 func (f Figure) describe(r, other Row) string {
 	parts := []string{r.Role, r.Fault}
 	if r.Term > 0 {
@@ -138,7 +138,7 @@ func (f Figure) describe(r, other Row) string {
 	return join(append(parts, r.Note), "; ")
 }
 
-// meaning returns what a legend says about a look, for texts that can't show the look.
+// meaning returns the legend's explanation of a look, for use in text that can't show the look.
 func meaning(legend []Box, look Look) string {
 	if i := slices.IndexFunc(legend, func(sample Box) bool { return sample.Look == look }); i >= 0 {
 		return legend[i].Lines[0]
@@ -146,7 +146,7 @@ func meaning(legend []Box, look Look) string {
 	return ""
 }
 
-// join joins the parts that are not empty.
+// join joins the non-empty parts.
 func join(parts []string, separator string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), separator)
 }
@@ -165,7 +165,7 @@ func (f Figure) Compare(run []Step) (Figure, string) {
 			continue
 		}
 
-		// The figure ends with both versions of this step, and each is compared with the other.
+		// The figure ends with both versions of this step, each compared with the other.
 		got.Program = "Your code. The marks show what differs from the reference"
 		got.Sentence = "Expected: " + want.Sentence // it describes the reference's picture
 		got.Wrong = true
@@ -196,9 +196,9 @@ func (f Figure) difference(got, want Step) string {
 	return strings.Join(lines, "\n")
 }
 
-// before returns the state with which step i is compared to find the changes. Usually that is the
-// state of the step before it. The first step of a second branch is compared with the last common
-// step, and the first step of the figure with itself.
+// before returns the state that step i is compared with to find its changes, usually that of the
+// previous step. The first step of a second branch is compared with the last common step, and the
+// figure's first step is compared with itself.
 func (f Figure) before(i int) State {
 	if against := f.Steps[i].against; against != nil {
 		return *against

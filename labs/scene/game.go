@@ -1,4 +1,4 @@
-// Game and Run: the reader continues a scene with moves.
+// Game and Run let the reader continue a scene by making moves.
 
 package scene
 
@@ -11,40 +11,39 @@ import (
 // Game is a player whose scenes the reader can take over.
 type Game interface {
 	Player
-	// Moves returns the moves that are possible now. On correct code, Do accepts each of them, and
-	// no sequence of them breaks an invariant.
+	// Moves returns the currently possible moves. On correct code, Do accepts each of them, and no
+	// sequence of them violates an invariant.
 	Moves() []Move
 	// Violations returns the first violation of each invariant that the run has broken.
 	Violations() []Violation
-	// Changes returns what a move has done to a row, as phrases such as "commits 3/2". The messages
-	// are those of the move.
+	// Changes describes what a move did to a row, in phrases such as "commits 3/2". messages holds
+	// the move's messages.
 	Changes(old, now Row, messages []Message) []string
 	// Close releases the game's goroutines.
 	Close()
 }
 
-// Move is a command that a board offers as a button. The button is on a message in flight, on the
-// card of a row, or else above the cards. The first move on a message delivers it, if it can
-// arrive.
+// Move is a command that a board offers as a button. The button appears on an in-flight message, on
+// a row's card, or otherwise above the cards. A message's first move delivers it, if it can arrive.
 type Move struct {
 	Flight   Flight `json:",omitzero"`
 	Row      string `json:",omitzero"`
-	Label    string // the text of the button
+	Label    string // the button text
 	Sentence string // what the move does, for the reader
 	Command  string
 }
 
-// inAddress removes the characters of a command that an address would have to escape.
+// inAddress removes the characters in a command that would need escaping in a URL.
 var inAddress = strings.NewReplacer(" ", "_", "->", "-", "--", "", ":", "", "#", "")
 
-// MoveID returns the name of a command in the address of a page, such as deliver_1-2_Vote_1.
+// MoveID returns the name used for a command in a page's URL, such as deliver_1-2_Vote_1.
 func MoveID(command string) string { return inAddress.Replace(command) }
 
 // Violation is a broken invariant.
 type Violation struct {
 	Invariant string
-	Text      string // how the run has broken it
-	Allowed   bool   // correct code doesn't promise it: snapshot isolation allows write skew
+	Text      string // how the run broke it
+	Allowed   bool   // correct code doesn't guarantee it: snapshot isolation allows write skew
 }
 
 // String returns the violation as a sentence.
@@ -55,18 +54,18 @@ func (v Violation) String() string {
 	return fmt.Sprintf("An invariant is violated (%s): %s.", v.Invariant, v.Text)
 }
 
-// Run is a scene up to some step, and the moves after it.
+// Run is a scene up to some step, plus the moves made after it.
 type Run struct {
-	Steps      []Step // the steps of the script, and then one step for each move
-	Offered    []Move // the moves that are possible now; none after a panic
+	Steps      []Step // the script's steps, followed by one step per move
+	Offered    []Move // the currently possible moves; none after a panic
 	Violations []Violation
 
 	game   Game
 	slots  []slot // the messages in flight
-	chosen int    // the slot of the message that the last move was about, or -1
+	chosen int    // the slot of the message the last move acted on, or -1
 }
 
-// NewRun plays the common steps of a script, and the steps of its branch "right".
+// NewRun plays a script's common steps and then its "right" branch.
 func NewRun(s Script, g Game) *Run {
 	r := &Run{Steps: s.Play(g, "right"), game: g, chosen: -1}
 	if r.Last().Failure == "" {
@@ -76,10 +75,10 @@ func NewRun(s Script, g Game) *Run {
 	return r
 }
 
-// Last returns the newest step.
+// Last returns the most recent step.
 func (r *Run) Last() *Step { return &r.Steps[len(r.Steps)-1] }
 
-// find returns the offered move with a MoveID.
+// find returns the offered move with the given MoveID.
 func (r *Run) find(id string) (m Move, ok bool) {
 	i := slices.IndexFunc(r.Offered, func(m Move) bool { return MoveID(m.Command) == id })
 	if i < 0 {
@@ -88,12 +87,12 @@ func (r *Run) find(id string) (m Move, ok bool) {
 	return r.Offered[i], true
 }
 
-// addStep adds a step that has changed nothing so far.
+// addStep adds a step that hasn't changed anything yet.
 func (r *Run) addStep(sentence string) {
 	r.Steps = append(r.Steps, Step{Number: len(r.Steps) + 1, Sentence: sentence, State: r.Last().State})
 }
 
-// Make makes one of the offered moves. A panic of the code becomes the step's Failure.
+// Make makes one of the offered moves. A panic in the code becomes the step's Failure.
 func (r *Run) Make(m Move) {
 	r.addStep(m.Sentence)
 	r.chosen = slices.IndexFunc(r.slots, func(s slot) bool { return !s.isFree() && s.Flight == m.Flight })
@@ -123,8 +122,8 @@ func (r *Run) try(command string) (possible bool) {
 	return possible
 }
 
-// Replay tries the moves of a saved run, and returns how many of them were not possible. It stops
-// at a panic or a broken invariant, which is then the Failure of the last step.
+// Replay tries the moves from a saved run and returns how many were not possible. It stops at a
+// panic or an invariant violation, which becomes the last step's Failure.
 func (r *Run) Replay(commands []string) (skipped int) {
 	for _, command := range commands {
 		if r.Last().Failure != "" {
@@ -148,7 +147,7 @@ func (r *Run) inspect() {
 	r.slots = place(r.slots, r.chosen, r.Offered)
 }
 
-// catch is deferred. It ends the run if the code has panicked.
+// catch must be deferred. It ends the run if the code panicked.
 func (r *Run) catch() {
 	if failure := recover(); failure != nil {
 		r.fail("panic: " + DescribePanic(failure))
@@ -160,7 +159,7 @@ func (r *Run) fail(why string) {
 	r.Offered, r.slots = nil, nil
 }
 
-// reached returns the violation that is the goal of a challenge, if the run has caused it.
+// reached returns the violation that is the challenge's goal, if the run has caused it.
 func (r *Run) reached(c Challenge) (v Violation, ok bool) {
 	i := slices.IndexFunc(r.Violations, func(v Violation) bool { return v.Invariant == c.Invariant })
 	if i < 0 {

@@ -1,5 +1,5 @@
-// The network of a board: a lane below each card, and the messages in flight between the lanes.
-// Positions are numbers of lanes and of slots. board.css turns them into pixels and into motion.
+// A board's network: a lane below each card, and the messages in flight between the lanes.
+// Positions are lane and slot numbers, which board.css turns into pixels and motion.
 
 package scene
 
@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// MaxFlights is the number of messages in flight that a game offers moves for. Newer messages wait
-// for their turn.
+// MaxFlights is the maximum number of in-flight messages that a game offers moves for. Newer
+// messages wait their turn.
 const MaxFlights = 30
 
 // Flight is a message in flight between two rows.
@@ -18,14 +18,14 @@ type Flight struct {
 	Name, Detail string
 	Obstacle     string `json:",omitzero"` // why it can't arrive now; empty if it can
 	Reason       string `json:",omitzero"` // why the sender refuses, such as "has voted for node 1"
-	Serial       int    // tells equal messages apart
+	Serial       int    // distinguishes equal messages
 }
 
 func (f Flight) equal(other Flight) bool {
 	return f.From == other.From && f.To == other.To && f.Name == other.Name && f.Detail == other.Detail
 }
 
-// description returns what the message says, and why if it is a refusal.
+// description returns what the message says and, for a refusal, the reason.
 func (f Flight) description() string {
 	if f.Reason == "" {
 		return f.Detail
@@ -33,17 +33,17 @@ func (f Flight) description() string {
 	return fmt.Sprintf("%s: %s %s", f.Detail, f.From, f.Reason)
 }
 
-// slot is a line of the network. A free slot is the zero value.
+// slot is one line in the network. The zero value is a free slot.
 type slot struct {
 	Flight
-	isNew bool // the last move has sent the message
+	isNew bool // the message was sent by the last move
 }
 
 func (s slot) isFree() bool { return s == slot{} }
 
-// place returns the slots for the messages of some moves. A message stays in its old slot, and a
-// new message takes the first free one. So no button moves, and a reply often takes the place of
-// its request. chosen is the old slot that the last move was about, or -1.
+// place assigns slots to the messages in the offered moves. An existing message keeps its slot, and
+// a new one takes the first free slot. As a result, buttons never move, and a reply often replaces
+// its request. chosen is the old slot that the last move acted on, or -1.
 func place(old []slot, chosen int, offered []Move) []slot {
 	var waiting []Flight
 	for _, m := range offered {
@@ -65,7 +65,7 @@ func place(old []slot, chosen int, offered []Move) []slot {
 		}
 	}
 	if chosen >= 0 {
-		keep(chosen) // last, because among equal messages it is the chosen one that has left
+		keep(chosen) // last, because among equal messages the chosen one is the one that left
 	}
 
 	for _, f := range waiting {
@@ -132,8 +132,8 @@ func (b board) addFlight(c *canvas, i int, s slot) {
 	c.add(`</div></div>`)
 }
 
-// addArrivals adds an envelope for each message that the last move has delivered or lost. It is
-// only visible while it travels. The message that the reader has chosen starts in its slot.
+// addArrivals adds an envelope for each message that the last move delivered or lost. An envelope
+// is visible only while it is moving. The message the reader chose starts from its slot.
 func (b board) addArrivals(c *canvas) {
 	const slotsInSight = 3
 	order := 0

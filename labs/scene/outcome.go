@@ -1,5 +1,5 @@
-// The outcome of a move, in words. The game says what has happened to each row, and this file adds
-// what has happened in the network.
+// The outcome of a move, in words. The game describes what happened to each row, and this file adds
+// what happened in the network.
 
 package scene
 
@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// outcome returns what came of the move m, which is the last step of the run. It has a sentence for
-// each row that has changed or sent something, and rows with the same news share one. The row that
-// the move has reached is the first.
+// outcome describes the result of move m, the last step of the run. There is a sentence for each
+// row that changed or sent something, and rows with the same outcome share one. The row that the
+// move reached comes first.
 func (r *Run) outcome(m Move) string {
 	var predicates []string
 	rows := map[string][]string{} // by predicate
@@ -50,7 +50,8 @@ func (r *Run) outcome(m Move) string {
 }
 
 // rowBefore returns a row as it was before the last step. A row may show no boxes during a fault.
-// It then gets those from before the fault, so that a restart tells what was lost.
+// In that case rowBefore uses the boxes from before the fault, so that a restart reports what was
+// lost.
 func (r *Run) rowBefore(name string) Row {
 	earlier := r.Steps[:len(r.Steps)-1]
 	row := earlier[len(earlier)-1].row(name)
@@ -68,11 +69,11 @@ func (r *Run) isCrowded() bool {
 	return len(r.slots) >= MaxFlights && !slices.ContainsFunc(r.slots, slot.isFree)
 }
 
-// sentBy returns a phrase for each kind of message that a row has just put in flight. A copy of the
-// chosen message comes from the network instead.
+// sentBy returns a phrase for each kind of message that a row has just sent. A copy of the chosen
+// message is excluded because it comes from the network.
 func (r *Run) sentBy(name string, chosen Flight) (phrases []string) {
 	if r.isCrowded() {
-		return nil // a message that is new in its slot may be old
+		return nil // a message that is new to its slot may be old
 	}
 	var kinds []string
 	receivers := map[string][]string{} // by kind
@@ -97,7 +98,7 @@ func (r *Run) sentBy(name string, chosen Flight) (phrases []string) {
 	return phrases
 }
 
-// losses returns a sentence about the messages that the last step has lost, if there are any.
+// losses returns a sentence about the messages lost in the last step, if any.
 func (r *Run) losses() []string {
 	var receivers []string
 	for _, m := range r.Last().Messages {
@@ -114,7 +115,7 @@ func (r *Run) losses() []string {
 	return []string{fmt.Sprintf("The messages to %s are lost.", several(receivers))}
 }
 
-// subject returns the name of a row as a sentence needs it: "node 1" and "T1", but "the client".
+// subject returns a row's name as used in a sentence: "node 1" and "T1", but "the client".
 func subject(name string) string {
 	if strings.Contains(name, " ") || name != strings.ToLower(name) {
 		return name
@@ -122,7 +123,7 @@ func subject(name string) string {
 	return "the " + name
 }
 
-// several returns the names of rows as a list, such as "nodes 1, 2 and 3".
+// several formats row names as a list, such as "nodes 1, 2 and 3".
 func several(names []string) string {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	kind, _, _ := strings.Cut(names[0], " ")
@@ -138,7 +139,7 @@ func several(names []string) string {
 	return kind + "s " + List(ids)
 }
 
-// List joins words as in "a, b and c". Phrases of several words get a comma before the "and".
+// List joins words as in "a, b and c". With multi-word phrases, it puts a comma before the "and".
 func List(items []string) string {
 	last := len(items) - 1
 	if last < 1 {
@@ -151,10 +152,10 @@ func List(items []string) string {
 	return strings.Join(items[:last], ", ") + and + items[last]
 }
 
-// sentence gives a text its capital letter and its full stop.
+// sentence capitalizes text and adds a full stop.
 func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
 
-// votesInWords returns a text such as "votes from 4 and 5".
+// votesInWords returns a string such as "votes from 4 and 5".
 func votesInWords(voters []uint64) string {
 	return "votes from " + List(strings.Fields(strings.Trim(fmt.Sprint(voters), "[]")))
 }

@@ -1,4 +1,4 @@
-// A figure as a still picture, as a part of a page, and as a page of its own.
+// Rendering a figure as a still picture, as part of a page, and as a standalone page.
 
 package scene
 
@@ -29,14 +29,14 @@ var (
 	//go:embed board.js
 	boardScript string
 
-	// CSS is what a page with figures needs after the rules of package style.
+	// CSS holds the rules that a page with figures needs after those from package style.
 	CSS = drawingStyle + pageStyle + boardStyle
-	// JS lets the reader step through the figures of a page, and take over. It must run after the
+	// JS lets the reader step through the figures on a page and take over. It must run after the
 	// browser has loaded the figures.
 	JS = pageScript + programScript + boardScript
 )
 
-// HTML returns the figure with all its steps, and the buttons that choose one.
+// HTML returns the figure with all its steps and the buttons for selecting one.
 func (f Figure) HTML() string {
 	if f.Challenge.Goal != "" {
 		return f.challengeHTML()
@@ -69,19 +69,19 @@ func (f Figure) HTML() string {
 	return c.String() + `</figure>`
 }
 
-// notice is the element in which board.js says that it is loading, or why it can't continue.
+// notice is the element where board.js reports that it is loading or why it can't continue.
 const notice = `<p class="notice" role="status"></p>`
 
-// playArea returns the elements that board.js fills. The board may be empty.
+// playArea returns the elements that board.js fills in. board may be empty.
 func playArea(board string) string {
 	return `<div class="play">` + board + `</div>` + notice +
 		`<div class="correct"></div><p class="spoken news" aria-live="polite"></p>`
 }
 
-// panelTag begins a panel. The label describes the panel in words, for screen readers.
+// panelTag is a panel's opening tag. The label describes the panel for screen readers.
 const panelTag = `<svg class="panel" viewBox="0 0 %v %v" role="img" aria-label="%v">`
 
-// statePanel returns the state of step i as an element of a page.
+// statePanel returns the state at step i as a page element.
 func (l *layout) statePanel(i int) string {
 	var rows []string
 	for _, r := range l.Steps[i].Rows {
@@ -93,7 +93,7 @@ func (l *layout) statePanel(i int) string {
 	return tag.String() + content.String() + `</svg>`
 }
 
-// messagePanel returns the messages of step i as an element of a page.
+// messagePanel returns the messages in step i as a page element.
 func (l *layout) messagePanel(i int) string {
 	var sent []string
 	for _, m := range l.Steps[i].Messages {
@@ -114,7 +114,7 @@ func (s Step) start() string {
 	return fmt.Sprint(s.Number)
 }
 
-// branch returns the CSS class for the sentence and the button of a step.
+// branch returns the CSS class for a step's sentence and button.
 func (s Step) branch() string {
 	switch {
 	case s.Wrong:
@@ -125,8 +125,8 @@ func (s Step) branch() string {
 	return "common"
 }
 
-// Page returns a page with these figures, which needs no other file. To take over, a reader also
-// needs the module beside the page: NAME.js for NAME.html.
+// Page returns a self-contained page with the given figures. To take over, a reader also needs the
+// module next to the page: NAME.js for NAME.html.
 func Page(title string, figures ...Figure) []byte {
 	var c canvas
 	c.add(`<!doctype html><html lang="en"><meta charset="utf-8"><link rel="icon" href="data:,">`+
@@ -140,10 +140,10 @@ func Page(title string, figures ...Figure) []byte {
 	return []byte(c.String())
 }
 
-// NeedsModule reports whether the reader can take over a figure of a page.
+// NeedsModule reports whether the page has a figure that the reader can take over.
 func NeedsModule(page []byte) bool { return bytes.Contains(page, []byte(notice)) }
 
-// Story returns the sentences as lines of text. The name of a program comes before its first step.
+// Story returns the sentences as lines of text. Each program's name precedes its first step.
 func (f Figure) Story() (lines []string) {
 	if f.Challenge.Goal != "" {
 		return f.challengeStory()
@@ -157,7 +157,7 @@ func (f Figure) Story() (lines []string) {
 	return lines
 }
 
-// withFullStop ends a text with the full stop of its language.
+// withFullStop appends the appropriate full stop for the text's language.
 func withFullStop(text string) string {
 	if strings.ContainsFunc(text, func(r rune) bool { return unicode.Is(unicode.Han, r) }) {
 		return text + "。"
@@ -165,19 +165,19 @@ func withFullStop(text string) string {
 	return text + "."
 }
 
-// SVG returns a still picture: the last step with messages, and the story. The picture also
-// contains the whole figure as data, for Read.
+// SVG returns a still picture showing the story and the last step that has messages. The picture
+// also embeds the whole figure as data for Read.
 func (f Figure) SVG() []byte {
 	const margin = 18.0
 	const width = 2*panelWidth + 3*margin
-	shown := 0 // the index of the last step with messages
+	shown := 0 // the index of the last step that has messages
 	for i, step := range f.Steps {
 		if len(step.Messages) > 0 {
 			shown = i
 		}
 	}
 
-	// Draw the heading, and below it the two panels side by side.
+	// Draw the heading, with the two panels side by side below it.
 	l := newLayout(f)
 	var c canvas
 	c.text("heading", margin, 28, f.Title)
@@ -203,7 +203,7 @@ func (f Figure) SVG() []byte {
 			class = "story name"
 			y += 6
 		}
-		const room = (width - 3*margin) * .9 // the story has a larger font than wrap assumes
+		const room = (width - 3*margin) * .9 // the story uses a larger font than wrap assumes
 		for _, line := range wrap(sentence, room) {
 			y += 17
 			c.text(class, margin+indent, y, line)
@@ -212,32 +212,34 @@ func (f Figure) SVG() []byte {
 		y += 3
 	}
 
-	// Now the height is known, so the head of the picture can be written.
+	// Now that the height is known, write the picture's header.
 	var svg canvas
 	svg.add(`<svg xmlns="http://www.w3.org/2000/svg" class="panel" width="%v" height="%v" viewBox="0 0 %v %v">`+"\n",
 		width, y+margin, width, y+margin)
 	svg.WriteString("<style>" + stillStyle() + "</style>\n")
 	svg.rect("behind", 0, 0, width, y+margin)
 
-	// The data has one line for each step.
+	// The data has one line per step.
 	data, _ := json.Marshal(f) // can't fail; it escapes <, > and &, so the result is valid in XML
 	data = bytes.ReplaceAll(data, []byte(`{"Number"`), []byte("\n"+`{"Number"`))
 	return slices.Concat([]byte(svg.String()+c.String()+"\n<metadata>"), data, []byte("</metadata></svg>\n"))
 }
 
-// Patterns in a style sheet.
+// Patterns for matching parts of a style sheet.
 var (
 	// definition matches "--text: #1b2430;". Its groups are the name and the value.
 	definition = regexp.MustCompile(`(--[\w-]+): ([^;]+);`)
-	// drawingRule matches a line of drawing.css that has rules, and defines no variables.
+	// drawingRule matches a line in drawing.css that contains rules and doesn't define any
+	// variables.
 	drawingRule = regexp.MustCompile(`(?m)^\..*`)
 )
 
-// stillStyle returns the style sheet of a still picture. Only browsers know CSS variables, so the
-// rules have the light colours in their place. For browsers they follow again, with the dark ones.
+// stillStyle returns the style sheet for a still picture. Only browsers support CSS variables, so
+// it replaces them with the light colours. It then repeats the rules with the dark colours, for
+// browsers.
 func stillStyle() string {
-	// A variable's first definition is the light one, and its last definition the dark one. Among
-	// equal patterns a Replacer prefers the first.
+	// A variable's first definition is the light one, and its last is the dark one. Given identical
+	// patterns, a Replacer uses the first.
 	var light, dark []string
 	for _, match := range definition.FindAllStringSubmatch(style.CSS+drawingStyle, -1) {
 		pair := []string{"var(" + match[1] + ")", match[2]}
@@ -249,7 +251,7 @@ func stillStyle() string {
 		"\n@media (prefers-color-scheme: dark) { " + strings.NewReplacer(dark...).Replace(rules) + " }"
 }
 
-// Read returns the figure in a picture that SVG has made. ok is false for any other picture.
+// Read returns the figure embedded in a picture produced by SVG. ok is false for any other picture.
 func Read(svg []byte) (f Figure, ok bool) {
 	_, data, _ := bytes.Cut(svg, []byte("<metadata>"))
 	data, _, _ = bytes.Cut(data, []byte("</metadata>"))

@@ -1,4 +1,5 @@
-// Steps through the figures of a page: with the buttons, or with the arrow keys while a figure is in view.
+// Steps through the figures on a page using the buttons, or the arrow keys while a figure is in
+// view.
 function addSteps(figure) {
   const [frames, sentences, buttons] = [".frames", ".sentences", ".steps"].map((s) => [...figure.querySelector(s).children]);
   const back = figure.querySelector(".back"), next = figure.querySelector(".next");
@@ -18,7 +19,7 @@ function addSteps(figure) {
 }
 document.querySelectorAll(".scene[data-first]").forEach(addSteps);
 
-// This listener captures, because the book turns its pages with the same keys.
+// This is a capturing listener because the book uses the same keys to turn pages.
 addEventListener("keydown", (event) => {
   const button = { ArrowLeft: ".back", ArrowRight: ".next" }[event.key];
   if (!button || event.target.matches("input") || event.ctrlKey || event.metaKey || event.altKey) return;
@@ -29,7 +30,7 @@ addEventListener("keydown", (event) => {
   const figures = [...document.querySelectorAll(".scene")].filter((f) => inView(f) > 100).sort((a, b) => inView(b) - inView(a));
   const figure = figures.find((f) => f === event.target.closest(".scene")) ?? figures[0];
   if (!figure) return;
-  // After the reader has taken over, the keys undo and redo moves.
+  // Once the reader has taken over, the keys undo and redo moves.
   (figure.querySelector(".tools") ?? figure).querySelector(button)?.click();
   event.preventDefault();
   event.stopPropagation();

@@ -1,12 +1,15 @@
-// Runs the Go program of labs/scene/play in a worker, so that an endless loop can't freeze the page.
-// labs/internal/wasm describes the module. A script element loads it, because a page that was opened from disk can't fetch files.
+// Runs the Go program in labs/scene/play in a worker, so that an infinite loop can't freeze the
+// page. labs/internal/wasm describes the module. It is loaded with a script element because a page
+// opened from disk can't fetch files.
 
 const loadSeconds = 300; // make book may still be compiling
 
-// answerSeconds returns the time limit of a request. A move takes milliseconds, but a slow phone may have to replay all moves.
+// answerSeconds returns the time limit for a request. A move takes milliseconds, but a slow phone
+// may have to replay every move.
 const answerSeconds = (request) => 10 + Math.floor((request.Moves ?? request.Compare.Commands).length / 10);
 
-// loadModule returns the compiled module, the address of the worker's code, and the scenes. After a failure, the next call tries again.
+// loadModule returns the compiled module, the URL of the worker's code, and the scenes. If it
+// fails, the next call retries.
 let loadedModule;
 function loadModule() {
   loadedModule ??= compileModule().catch((error) => {
@@ -35,15 +38,16 @@ async function compileModule() {
   return { wasm: await WebAssembly.compile(bytes), workerURL, scenes: Scenes };
 }
 
-// Program is the correct program, or the wrong program that an environment setting selects. It starts with its first request,
-// and again after a crash.
+// Program is either the correct program or a mutant selected by an environment setting. It starts
+// on its first request and restarts after a crash.
 class Program {
   constructor(module, setting = "") {
     this.module = module;
     this.setting = setting;
   }
 
-  // ask sends a scene.Request, and returns its scene.Response. If the program ends or hangs, the result has only the field Crash.
+  // ask sends a scene.Request and returns the scene.Response. If the program exits or hangs, the
+  // result has only a Crash field.
   async ask(request) {
     if (!this.worker) {
       this.worker = new Worker(this.module.workerURL);

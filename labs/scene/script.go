@@ -1,4 +1,4 @@
-// Script: the text of a scene, and how it is played.
+// Script: the text of a scene and how it is played.
 
 package scene
 
@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// Player runs the commands of one notation.
+// Player runs commands written in one notation.
 type Player interface {
 	// Do runs a command and returns its messages. It panics if the run can't continue.
 	Do(command string) []Message
@@ -26,34 +26,33 @@ type Player interface {
 // Script is a parsed scene. The package comment in doc.go describes the syntax.
 type Script struct {
 	Title, Player string
-	Mutant        string    // the wrong program as STAGE/NAME, or several of these joined by +; may be empty
-	Mistake       string    // what the wrong program does
+	Mutant        string    // the mutant as STAGE/NAME, or several joined by +; may be empty
+	Mistake       string    // what the mutant does wrong
 	Challenge     Challenge // zero unless the script has a goal
-	Moves         []string  // the commands of the lines "move:": a saved run, or the solution of a challenge
+	Moves         []string  // the commands on the "move:" lines: a saved run or a challenge's solution
 
 	steps []scriptStep
 }
 
-// scriptStep is a step as the script has it: a sentence and the commands below it.
+// scriptStep is a step as written in the script: a sentence and the commands below it.
 type scriptStep struct {
-	sentence string         // empty for the commands that prepare the first step
+	sentence string         // empty for the setup commands before the first step
 	branch   string         // "wrong", "right", or empty for a common step
-	hide     *regexp.Regexp // matches the messages that the figure leaves out
+	hide     *regexp.Regexp // matches the messages that the figure omits
 	commands []string
 }
 
 func (s scriptStep) isIn(branch string) bool { return s.branch == "" || s.branch == branch }
 
-// hiddenByDefault matches the messages that a figure leaves out until the first line "hide:".
+// hiddenByDefault matches the messages that a figure omits until the first "hide:" line.
 var hiddenByDefault = regexp.MustCompile(`Heartbeat|^Ready`)
 
-// Parse parses a scene. The script of a test is a scene too: it has no title, and each of its
-// commands is a step. Parse skips the indented lines with the expected output.
+// Parse parses a scene. A test script is also a scene: it has no title, and each command is a step.
+// Parse skips the indented lines that hold the expected output.
 func Parse(text string) (Script, error) {
 	// s.steps[0] has no sentence. It collects the commands that come before the first sentence.
 	s := Script{Player: "raft", steps: []scriptStep{{}}}
-	// The variable next is the step that is being parsed. Its fields branch and hide carry over to
-	// later steps.
+	// next is the step being parsed. Its branch and hide fields carry over to later steps.
 	next := scriptStep{hide: hiddenByDefault}
 	for i, line := range strings.Split(text, "\n") {
 		word, rest, _ := strings.Cut(line, " ")
@@ -63,7 +62,7 @@ func Parse(text string) (Script, error) {
 		case "#":
 			next.sentence = strings.TrimSpace(next.sentence + " " + rest)
 		case ">":
-			if s.Title == "" { // the script of a test: the command is its own sentence
+			if s.Title == "" { // a test script: the command is its own sentence
 				next.sentence = strings.TrimSpace(next.sentence + " " + line)
 			}
 			if next.sentence != "" { // the first command after a sentence begins a step
@@ -121,20 +120,20 @@ func Parse(text string) (Script, error) {
 	return s, nil
 }
 
-// NameOf returns the name of the scene in a file: see Figure.Name.
+// NameOf returns the name of the scene in a file; see Figure.Name.
 func NameOf(file string) string { return strings.TrimSuffix(filepath.Base(file), ".txt") }
 
-// IsChallenge reports whether the script sets the reader a goal.
+// IsChallenge reports whether the script gives the reader a goal.
 func (s Script) IsChallenge() bool { return s.Challenge.Goal != "" }
 
-// until returns the script that ends with step n of a branch, and has no fork. The moves of a saved
+// until returns a script with no fork that ends at step n of the given branch. The moves in a saved
 // run count as steps. ok is false if there is no such step.
 func (s Script) until(branch string, n int) (part Script, ok bool) {
 	s.steps = slices.DeleteFunc(slices.Clone(s.steps), func(step scriptStep) bool { return !step.isIn(branch) })
 	for i := range s.steps {
 		s.steps[i].branch = ""
 	}
-	written := len(s.steps) - 1 // s.steps[0] only prepares the scene
+	written := len(s.steps) - 1 // s.steps[0] only sets up the scene
 	if n < 1 || n > written+len(s.Moves) {
 		return s, false
 	}
@@ -143,7 +142,7 @@ func (s Script) until(branch string, n int) (part Script, ok bool) {
 	return s, true
 }
 
-// withMoves returns the text of a script without a fork, followed by further moves.
+// withMoves returns the text of a script that has no fork, with the given moves appended.
 func (s Script) withMoves(moves []string) string {
 	lines := []string{"title: " + s.Title, "player: " + s.Player}
 	hide := hiddenByDefault
@@ -165,10 +164,10 @@ func (s Script) withMoves(moves []string) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// Play runs the common steps, and then the steps of the branch "wrong" or "right". If the player
-// panics, that step is the last one.
+// Play runs the common steps and then the "wrong" or "right" branch. If the player panics, that
+// step is the last one.
 func (s Script) Play(p Player, branch string) (steps []Step) {
-	var step Step // the step that is running; after a panic it gets the state of the step before it
+	var step Step // the current step; after a panic it takes the previous step's state
 	defer func() {
 		if failure := recover(); failure != nil {
 			step.Failure = DescribePanic(failure)
@@ -183,7 +182,7 @@ func (s Script) Play(p Player, branch string) (steps []Step) {
 			continue
 		}
 		step = Step{Number: len(steps) + 1, Sentence: cmp.Or(written.sentence, "The scene is being prepared.")}
-		isShown := written.sentence != "" // the commands that prepare the scene are not shown
+		isShown := written.sentence != "" // the commands that set up the scene are not shown
 		for _, command := range written.commands {
 			for _, m := range p.Do(command) {
 				if isShown && !written.hide.MatchString(m.Text) {
@@ -199,8 +198,8 @@ func (s Script) Play(p Player, branch string) (steps []Step) {
 	return steps
 }
 
-// DescribePanic returns the text of a panic. A runtime error, such as an index out of range, also
-// gets its file and line. Call it in the deferred function that has recovered the panic.
+// DescribePanic returns a panic's message. For a runtime error, such as an index out of range, it
+// adds the file and line. Call it from the deferred function that recovered the panic.
 func DescribePanic(failure any) string {
 	if _, ok := failure.(runtime.Error); !ok {
 		return fmt.Sprint(failure)
@@ -218,7 +217,7 @@ func DescribePanic(failure any) string {
 // Fork returns the steps of a figure with both branches, given the results of Play for each.
 func (s Script) Fork(wrong, right []Step) []Step {
 	common := 0                           // the number of steps before the fork
-	for _, written := range s.steps[1:] { // s.steps[0] only prepares the scene
+	for _, written := range s.steps[1:] { // s.steps[0] only sets up the scene
 		if written.branch == "" {
 			common++
 		}

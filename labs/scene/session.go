@@ -1,4 +1,4 @@
-// Session: what a page asks of the program in which the reader plays.
+// Session: the requests that a page sends to the program the reader is playing in.
 
 package scene
 
@@ -10,56 +10,57 @@ import (
 	"strings"
 )
 
-// MaxMoves limits a run, and so the work that an address can cause.
+// MaxMoves limits the length of a run, and thus the work that a URL can trigger.
 const MaxMoves = 200
 
-// wrongSuffix marks a step of the wrong program in Request.Start.
+// wrongSuffix marks a mutant's step in Request.Start.
 const wrongSuffix = "w"
 
-// Request describes a whole run, so undo, reset and a shared address need no requests of their own.
-// Start and Moves come from an address, and are untrusted.
+// Request describes a whole run, so undo, reset and shared URLs don't need their own request types.
+// Start and Moves come from a URL and are untrusted.
 type Request struct {
 	Script string   // the text of the scene
-	Start  string   // the step at which the reader has taken over: "3", or "5w" in the wrong branch
+	Start  string   // the step where the reader took over: "3", or "5w" in the "wrong" branch
 	Moves  []string // see MoveID
 
-	// Crash says how the last move has ended the program, for example by an endless loop. The move
-	// is not made again, and Crash is shown as its result.
+	// Crash describes how the last move killed the program, for example with an infinite loop. The
+	// move is not repeated, and Crash is shown as its result.
 	Crash string
-	// Compare asks the correct program for its version of a run that has won a challenge.
+	// Compare asks the correct program for its version of a run that won a challenge.
 	Compare *Recording
 }
 
 // Response is the result of a Request.
 type Response struct {
-	Error string // why the request is refused; the other fields are then empty
+	Error string // why the request was rejected; if set, the other fields are empty
 	HTML  string // the board, or the figure for Request.Compare
-	Won   bool   // the run has reached the goal of its challenge
+	Won   bool   // the run has reached its challenge's goal
 	Saved string // the run as a script
 
-	// Compare is set if the run has won on a wrong program. The page passes it to the correct one.
+	// Compare is set if the run won against a mutant. The page passes it to the correct program.
 	Compare *Recording
 }
 
-// Recording is the reader's part of a run: the command and the step of each move.
+// Recording is the reader's part of a run: each move's command and step.
 type Recording struct {
 	Commands []string
 	Steps    []Step
 }
 
-// Session answers the requests of one page. It keeps the last run, so that one more move costs only
+// Session handles the requests from one page. It keeps the last run, so adding a move costs only
 // that move.
 type Session struct {
-	// NewGame returns a game for the line "player:" of a script, or nil if there is none.
+	// NewGame returns a game for a script's "player:" line, or nil if there is none.
 	NewGame func(player string) Game
 
-	played   Request  // the request that leads to run
-	commands []string // the commands of played.Moves
+	played   Request  // the request that produced run
+	commands []string // the commands for played.Moves
 	script   Script   // the scene up to played.Start
 	run      *Run
 }
 
-// Answer plays the run of a request. Only commands that the game has offered reach the game.
+// Answer plays the run that a request describes. The game receives only commands that it has
+// offered.
 func (s *Session) Answer(req Request) Response {
 	if err := s.play(req); err != nil {
 		return Response{Error: err.Error()}
@@ -84,7 +85,7 @@ func (s *Session) Answer(req Request) Response {
 	return response
 }
 
-// play brings s.run to the end of a request.
+// play advances s.run to the end of the requested run.
 func (s *Session) play(req Request) error {
 	if len(req.Moves) > MaxMoves {
 		return fmt.Errorf("a run can have at most %d moves", MaxMoves)
@@ -118,7 +119,7 @@ func (s *Session) leadsTo(req Request) bool {
 	return sameStart && done <= len(req.Moves) && slices.Equal(req.Moves[:done], s.played.Moves)
 }
 
-// begin plays the scene of a request up to the step at which the reader takes over.
+// begin plays the request's scene up to the step where the reader takes over.
 func (s *Session) begin(req Request) error {
 	s.Close()
 	script, err := Parse(req.Script)
@@ -130,7 +131,7 @@ func (s *Session) begin(req Request) error {
 	if isWrong {
 		branch = "wrong"
 	}
-	number, _ := strconv.Atoi(digits) // after an error, no step has this number
+	number, _ := strconv.Atoi(digits) // on error, no step has this number
 	script, ok := script.until(branch, number)
 	if !ok {
 		return errors.New("the scene has no such step")

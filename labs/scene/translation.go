@@ -1,4 +1,4 @@
-// The translation of a scene: its title and its captions in another language.
+// Scene translations: the title and captions in another language.
 
 package scene
 
@@ -11,17 +11,17 @@ import (
 	"strings"
 )
 
-// Translation maps the English texts of a figure to another language. The English text is the key,
-// so a caption that has changed has no translation, and is shown in English.
+// Translation maps a figure's English strings to another language. The English text is the key, so
+// a changed caption has no translation and is shown in English.
 type Translation map[string]string
 
-// TranslationPath returns the file that translates a picture: NAME.zh for NAME.svg.
+// TranslationPath returns the path of a picture's translation file: NAME.zh for NAME.svg.
 func TranslationPath(picture, language string) string {
 	return strings.TrimSuffix(picture, ".svg") + "." + language
 }
 
-// ReadTranslation returns the translation of a picture, which is empty if its file doesn't exist.
-// The file consists of paragraphs of two lines: an English text, and its translation.
+// ReadTranslation returns a picture's translation, which is empty if the file doesn't exist. The
+// file consists of two-line paragraphs: the English text and its translation.
 func ReadTranslation(tree fs.FS, picture, language string) (Translation, error) {
 	file := TranslationPath(picture, language)
 	text, err := fs.ReadFile(tree, file)
@@ -48,8 +48,8 @@ func ReadTranslation(tree fs.FS, picture, language string) (Translation, error) 
 	return t, nil
 }
 
-// Captions returns the texts that a translation replaces, each once: the title, the names of the
-// programs, and the sentences.
+// Captions returns the strings that a translation replaces, without duplicates: the title, the
+// program names and the sentences.
 func (f Figure) Captions() []string {
 	captions := []string{f.Title}
 	for _, step := range f.Steps {
@@ -62,7 +62,7 @@ func (f Figure) Captions() []string {
 	return captions
 }
 
-// Translate returns the figure with the captions of t. A caption that t lacks stays English.
+// Translate returns the figure with the captions from t. Captions missing from t stay in English.
 func (f Figure) Translate(t Translation) Figure {
 	f.Title = cmp.Or(t[f.Title], f.Title)
 	f.Steps = slices.Clone(f.Steps)

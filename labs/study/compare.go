@@ -1,4 +1,4 @@
-// Comparisons of a workload without and with an optimization, and their verdicts.
+// Comparisons of a workload with and without an optimization, and their verdicts.
 
 package study
 
@@ -13,10 +13,10 @@ import (
 	"tinykv/labs/study/request"
 )
 
-// The constant clearly is the factor by which a median must change to count as better or worse.
+// clearly is the factor by which a median must change to count as better or worse.
 const clearly = 1.1
 
-// verdict says what an optimization does to a figure.
+// verdict says how an optimization affects a figure.
 type verdict string
 
 const (
@@ -26,11 +26,11 @@ const (
 	tooFew  verdict = "too few runs"
 )
 
-// difference compares a figure without and with the optimization.
+// difference compares a figure with and without the optimization.
 type difference struct {
 	metric          Metric
 	off, on         float64 // the medians
-	lowest, highest float64 // the range of the factors on/off, over all pairs of runs
+	lowest, highest float64 // the range of on/off factors across all pairs of runs
 	verdict         verdict
 }
 
@@ -40,13 +40,13 @@ type comparison struct {
 	predicted []difference // for real processes: the simulator's result, if it has the experiment
 }
 
-// changesNothing reports whether a comparison has figures, and all of them are equal in all pairs.
+// changesNothing reports whether a comparison has figures and they are all equal in every pair.
 func changesNothing(differences []difference) bool {
 	differs := func(d difference) bool { return d.lowest != 1 || d.highest != 1 }
 	return len(differences) > 0 && !slices.ContainsFunc(differences, differs)
 }
 
-// factor returns on/off, which is 1 for two zeros.
+// factor returns on/off, or 1 if both are zero.
 func factor(off, on float64) float64 {
 	if off == on {
 		return 1
@@ -63,8 +63,8 @@ func (d difference) gain() float64 {
 	return factor(d.on, d.off)
 }
 
-// differ compares a metric. A verdict needs a clear change of the median, and all pairs of runs
-// must agree on its direction. That is a sign test.
+// differ compares a metric. A verdict requires a clear change in the median, and all pairs of runs
+// must agree on its direction. This is a sign test.
 func (l *lab) differ(m Metric, off, on sample) difference {
 	d := difference{metric: m, off: off.median(m), on: on.median(m), lowest: math.Inf(1), verdict: unclear}
 	for i := range off {
@@ -108,10 +108,10 @@ func (e *Experiment) check(r *request.Request) error {
 	switch {
 	case e.Workload.Clients == 0: // the experiment has no cluster
 		flags = []string{"runs"}
-	case e.Workload.Duration == 0: // otherwise it is about faults or idle regions, not about load
+	case e.Workload.Duration == 0: // otherwise it is about faults or idle regions, not load
 		flags = append(flags, "clients")
 	}
-	if e.Workload.Clients > 0 && len(e.Workload.Faults) == 0 { // the faults name three stores
+	if e.Workload.Clients > 0 && len(e.Workload.Faults) == 0 { // the faults assume three stores
 		flags = append(flags, "stores")
 	}
 	if e.Workload.Operation == sim.OpGet {
@@ -134,7 +134,7 @@ func (e *Experiment) check(r *request.Request) error {
 	return nil
 }
 
-// checkSides returns an error unless this kind of cluster can run both sides of the experiment, and
+// checkSides returns an error unless this kind of cluster can run both sides of the experiment and
 // tell them apart.
 func (e *Experiment) checkSides(isReal bool) error {
 	switch {
@@ -165,8 +165,8 @@ func (l *lab) setting(e *Experiment) string {
 	return l.caption(text)
 }
 
-// compare measures an experiment. The result has the mode's metrics and the experiment's own, as
-// far as the mode has measured them.
+// compare measures an experiment. The result includes the mode's metrics and the experiment's own,
+// provided the mode measured them.
 func (l *lab) compare(ctx context.Context, e *Experiment) (differences []difference, err error) {
 	off, on := e.Variants(l.Setting)
 	samples, err := l.measure(ctx, e.Name, []Variant{off, on})

@@ -1,4 +1,4 @@
-// Drawings: the smallest run in which an optimization makes a difference, without it and with it.
+// Drawings: the smallest run in which an optimization makes a difference, with and without it.
 
 package study
 
@@ -16,22 +16,22 @@ import (
 	"tinykv/raft"
 )
 
-// Sketch says how the workload of an experiment becomes small enough to draw. The zero value suits
-// a few puts.
+// Sketch says how to make an experiment's workload small enough to draw. The zero value is suitable
+// for a few puts.
 type Sketch struct {
-	// Starts has the times of the operations. The drawing uses as few of them as it can. Default:
-	// one after each quarter of a sync.
+	// Starts lists the operations' start times. The drawing uses as few as it can. The default is
+	// one every quarter of a sync.
 	Starts []time.Duration
 	Change change // applies to both sides; may be nil
 
-	Lanes []uint64           // default: the clients, and stores 1 and 2
-	From  time.Duration      // earlier events are left out
-	Only  []raft.MessageType // if not nil, other messages and the disks are left out
+	Lanes []uint64           // default: the clients and stores 1 and 2
+	From  time.Duration      // earlier events are omitted
+	Only  []raft.MessageType // if not nil, other messages and the disks are omitted
 
-	LastGets bool // the last client gets: its arrows stand out, and the heading says how long it waits
+	LastGets bool // the last client does a get; its arrows stand out, and the heading shows how long it waits
 }
 
-// drawing has the events of both sides.
+// drawing holds the events for both sides.
 type drawing struct {
 	off, on    []chart.Event
 	operations int
@@ -40,7 +40,7 @@ type drawing struct {
 
 func (d *drawing) differs() bool { return !reflect.DeepEqual(d.off, d.on) }
 
-// smallestRun adds operations until the two sides differ, or until the sketch has no more.
+// smallestRun adds operations until the two sides differ or the sketch has no more.
 func (e *Experiment) smallestRun(s request.Setting) (d drawing, err error) {
 	off, on := e.Variants(s)
 	d.workload = on.Workload
@@ -95,8 +95,8 @@ func (k *Sketch) lanes() []uint64 {
 	return k.Lanes
 }
 
-// run returns the events of one side. Only the network and the disks take time, so the times in the
-// drawing are round.
+// run returns the events for one side. Only the network and the disks take time, so the times in
+// the drawing are round numbers.
 func (k *Sketch) run(w sim.Workload, starts []time.Duration) (events []chart.Event, err error) {
 	w.Costs = sim.Costs{RoundTrip: w.RoundTrip, Sync: w.Sync, Apply: max(w.Apply, w.Sync/10)}
 	w.Starts = starts
@@ -129,7 +129,7 @@ func (k *Sketch) run(w sim.Workload, starts []time.Duration) (events []chart.Eve
 	return events, nil
 }
 
-// event converts a span, and reports whether the sketch shows it.
+// event converts a span and reports whether the sketch shows it.
 func (k *Sketch) event(s *sim.Span, regions int) (e chart.Event, shown bool) {
 	e = chart.Event{
 		Start: s.Start.Round(time.Microsecond),
@@ -162,7 +162,7 @@ func (k *Sketch) event(s *sim.Span, regions int) (e chart.Event, shown bool) {
 	return e, len(e.Labels) > 0
 }
 
-// shows reports whether the drawing has a message. The heartbeats of stores go with raft's.
+// shows reports whether the drawing includes a message. Store heartbeats count as raft heartbeats.
 func (k Sketch) shows(m *replica.Message) bool {
 	t := m.Raft.Type
 	switch m.Kind {
@@ -174,8 +174,8 @@ func (k Sketch) shows(m *replica.Message) bool {
 	return k.Only == nil || slices.Contains(k.Only, t)
 }
 
-// foldRepetitions keeps the first of equal messages, and adds their number to its label. A fault or
-// a note starts a new count.
+// foldRepetitions keeps the first of several identical messages and adds the count to its label. A
+// fault or a note resets the count.
 func foldRepetitions(events []chart.Event) (folded []chart.Event) {
 	type repeated struct{ first, count int }
 	seen := map[string]*repeated{}
@@ -210,7 +210,7 @@ func faultLabel(d sim.Decision) string {
 	return fmt.Sprintf("store %d stops", d.Store)
 }
 
-// messageLabel names a message, and its region if there are several.
+// messageLabel names a message, and also its region if there are several regions.
 func messageLabel(m *replica.Message, regions int) string {
 	switch {
 	case m.Kind == replica.KindStoreHeartbeat:
@@ -231,7 +231,7 @@ func raftLabel(m *raft.Message) string {
 	case raft.MsgApp:
 		return appendLabel(m)
 	case raft.MsgAppResp:
-		if m.Index == 0 { // the response only tells a stale leader the term
+		if m.Index == 0 { // the response just tells a stale leader the term
 			return fmt.Sprint("I am in t", m.Term)
 		}
 		return fmt.Sprint(either(m.Reject, "lacks ", "has "), m.Index)

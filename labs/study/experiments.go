@@ -11,36 +11,36 @@ import (
 	"tinykv/raft"
 )
 
-// Experiment compares a workload without and with an optimization. Its page is
+// Experiment compares a workload with and without an optimization. Its page is
 // doc/optimizations/NAME.md.
 type Experiment struct {
 	Name       string
-	AlsoCalled []string // its names in the articles of TiKV and of others, which NAME= accepts too
-	What       string   // describes what the clients do, and what happens meanwhile
-	Assumes    string   // what only the simulator can arrange; may be empty
+	AlsoCalled []string // its names in articles by TiKV and others; NAME= accepts them too
+	What       string   // describes what the clients do and what happens meanwhile
+	Assumes    string   // what only the simulator can set up; may be empty
 
 	Workload sim.Workload
 	Switch   string // the optimization's name in package tuning or in switches; default: Name
 	Off      change // turns off an optimization that has no switch
-	Longer   int    // multiplies the operations, where chance would hide a small gain; default 1
+	Longer   int    // scales the operation count where noise would hide a small gain; default 1
 
 	Better, Worse []Metric // the prediction: which metrics the optimization improves and worsens
-	Shown         []Metric // further metrics for the table
+	Shown         []Metric // additional metrics for the table
 
 	Sketch Sketch
-	Sweep  string // the sweep on the experiment's page; empty if the gain depends on no parameter
+	Sweep  string // the sweep on the experiment's page; empty if no parameter affects the gain
 }
 
 func (e *Experiment) switchName() string { return cmp.Or(e.Switch, e.Name) }
 
-// The sweeps of the pages.
+// The sweeps used on the pages.
 const (
 	byClients = "clients=1,4,16,64,256"
 	byNetwork = "network=200us,1ms,5ms,30ms"
 	byDisk    = "disk=100us,500us,2ms,10ms"
 )
 
-// at returns times that are given in milliseconds.
+// at converts milliseconds to durations.
 func at(millis ...float64) (times []time.Duration) {
 	for _, ms := range millis {
 		times = append(times, time.Duration(ms*float64(time.Millisecond)))
@@ -60,14 +60,14 @@ func writes(percent int) change { return func(w *sim.Workload) { w.WritePercent 
 
 func readIndex(w *sim.Workload) { w.Raft.ReadMode = raft.ReadQuorum }
 
-// quiet makes clients call rarely, for two seconds, in one of 50 regions.
+// quiet makes clients send infrequent requests to one of 50 regions for two seconds.
 func quiet(w *sim.Workload) {
 	w.Regions = 50
 	w.Think = 200 * time.Millisecond
 	w.Duration = 2 * time.Second
 }
 
-// faults makes a workload last six seconds, with these faults. Store 1 leads at first.
+// faults makes a workload run for six seconds with the given faults. Store 1 is the initial leader.
 func faults(list ...sim.Decision) change {
 	return func(w *sim.Workload) {
 		w.Faults = list
@@ -76,13 +76,13 @@ func faults(list ...sim.Decision) change {
 	}
 }
 
-// cut returns the fault that, after half a second, drops all messages from one store to another.
+// cut returns a fault that drops all messages from one store to another, starting after half a
+// second.
 func cut(from, to uint64) sim.Decision {
 	return sim.Decision{At: 500 * time.Millisecond, Verb: sim.VerbCut, Store: from, To: to}
 }
 
-// Further arguments for the function faults. The event heal ends all cuts, 4 seconds after they
-// began.
+// More arguments to faults. heal ends all cuts 4 seconds after they begin.
 var (
 	heal          = sim.Decision{At: 4500 * time.Millisecond, Verb: sim.VerbHeal}
 	transfer      = sim.Decision{At: 4 * time.Second, Verb: sim.VerbTransferLeader, Region: 1, Store: 1, To: 2}
@@ -90,7 +90,7 @@ var (
 	restartLeader = sim.Decision{At: 5 * time.Second, Verb: sim.VerbStart, Store: 1}
 )
 
-// heartbeats shows the heartbeats in some time after a put.
+// heartbeats shows the heartbeats sent in a period after a put.
 func heartbeats(d time.Duration) Sketch {
 	return Sketch{
 		Starts: at(0), Lanes: []uint64{1, 2}, Change: lasting(d),
@@ -98,10 +98,10 @@ func heartbeats(d time.Duration) Sketch {
 	}
 }
 
-// getAfterPut shows a get that arrives while the leader syncs a put.
+// getAfterPut shows a get that arrives while the leader is syncing a put.
 var getAfterPut = Sketch{Starts: at(0, 0.2), Change: writes(50), LastGets: true}
 
-// Experiments are in the order of the guide, doc/optimizations/README.md.
+// Experiments are listed in the same order as in the guide, doc/optimizations/README.md.
 var Experiments = []Experiment{
 	{
 		Name: "batched-proposals", What: "puts", Switch: "batching",
@@ -132,7 +132,7 @@ var Experiments = []Experiment{
 		Sweep:      byDisk,
 	},
 	{
-		// With one client in each region there is nothing to batch within a region.
+		// With one client per region, there is nothing to batch within a region.
 		Name: "group-commit", What: "puts in 24 regions", Switch: "batching",
 		Workload: workload(sim.OpPut, 24, zones, regions(24)),
 		Better:   []Metric{Throughput, P50, Syncs},
@@ -256,13 +256,13 @@ var Experiments = []Experiment{
 		AlsoCalled: []string{"hibernate region", "quiescence"},
 		Workload:   workload(sim.OpPut, 1, zones, quiet),
 		Better:     []Metric{Messages, Bytes},
-		Sketch:     heartbeats(400 * time.Millisecond), // the interval of the stores' heartbeats
+		Sketch:     heartbeats(400 * time.Millisecond), // the store heartbeat interval
 	},
 	{
 		Name: "coalesced-heartbeats", What: "ten puts per second, with 50 regions that stay awake",
 		Workload: workload(sim.OpPut, 1, zones, quiet),
 		Better:   []Metric{Frames},
-		Sketch:   heartbeats(200 * time.Millisecond), // the interval of Raft's heartbeats
+		Sketch:   heartbeats(200 * time.Millisecond), // the Raft heartbeat interval
 	},
 	{
 		Name: "async-commit", What: "transactions that write two keys in two regions",

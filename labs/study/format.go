@@ -1,4 +1,4 @@
-// Reports, and their forms for programs and browsers: JSON, CSV and HTML.
+// Reports and their formats for programs and browsers: JSON, CSV and HTML.
 
 package study
 
@@ -27,17 +27,17 @@ func (r *report) append(more report) {
 	r.pictures = append(r.pictures, more.pictures...)
 }
 
-// table has measured numbers. A value that is NaN or infinite is missing.
+// table holds measurements. A NaN or infinite value counts as missing.
 type table struct {
 	Name, Setting string
-	Heading       string // names the labels of the rows; may be empty
+	Heading       string // the heading for the row labels; may be empty
 	Columns       []string
 	Rows          []row
 }
 
 type row struct {
 	Label  string
-	Values []float64 // one for each column
+	Values []float64 // one per column
 	Note   string
 }
 
@@ -54,7 +54,7 @@ func (t *table) column(i int) (values []float64) {
 
 func isMissing(v float64) bool { return math.IsNaN(v) || math.IsInf(v, 0) }
 
-// cells returns the table as text, with its headings in the first row, and the notes in the last
+// cells returns the table as text, with the headings in the first row and the notes in the last
 // column.
 func (t *table) cells() [][]string {
 	cells := [][]string{slices.Concat([]string{t.Heading}, t.Columns, []string{""})}
@@ -68,7 +68,7 @@ func (t *table) cells() [][]string {
 	return cells
 }
 
-// record is one number of a table. JSON and CSV are lists of records, whatever the study.
+// record is one number in a table. For every study, the JSON and CSV output is a list of records.
 type record struct {
 	Name    string  `json:"name"`
 	Setting string  `json:"setting"`
@@ -126,7 +126,7 @@ tr:first-child { color: var(--faint); }
 </html>
 `
 
-// html returns a page that needs no other file.
+// html returns a self-contained page.
 func (r *report) html() string {
 	var b strings.Builder
 	for _, p := range r.pictures {

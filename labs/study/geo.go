@@ -1,5 +1,5 @@
-// Replicas at unequal distances: what the leader's place, a slow follower, follower reads and the
-// loss of a data centre cost.
+// Replicas at unequal distances: the cost of leader placement, a slow follower, follower reads and
+// losing a data centre.
 
 package study
 
@@ -17,7 +17,7 @@ import (
 	"tinykv/labs/study/chart"
 )
 
-// layout has the data centre of each store, such as "a2": the second data centre of city a.
+// layout lists each store's data centre, such as "a2" for the second data centre in city a.
 type layout []string
 
 var (
@@ -26,13 +26,13 @@ var (
 )
 
 const (
-	slowDisk      = 20 // the factor by which the syncs of a slow follower take longer
+	slowDisk      = 20 // how many times as long a slow follower's syncs take
 	geoOperations = 15
 )
 
 func cityOf(place string) string { return place[:1] }
 
-// check returns an error unless the layout is a valid value of --replicas.
+// check returns an error unless the layout is a valid value for --replicas.
 func (y layout) check() error {
 	invalid := slices.ContainsFunc(y, func(place string) bool { return !dataCentre.MatchString(place) })
 	if invalid || len(y) < 3 || len(y) > 7 {
@@ -42,7 +42,7 @@ func (y layout) check() error {
 	return nil
 }
 
-// cities returns the cities of a sorted layout.
+// cities returns the cities in a sorted layout.
 func (y layout) cities() (names []string) {
 	for _, place := range y {
 		names = append(names, cityOf(place))
@@ -60,7 +60,7 @@ func (y layout) storesIn(place string) (ids []uint64) {
 	return ids
 }
 
-// roundTrips returns the distances. The clients are in a city, but in none of its data centres.
+// roundTrips returns the distances. The clients are in a city but not in any of its data centres.
 func (y layout) roundTrips(clients string, betweenCities time.Duration) func(a, b uint64) time.Duration {
 	places := slices.Concat([]string{clients}, y) // by store id; sim.Clients is 0
 	return func(a, b uint64) time.Duration {
@@ -74,16 +74,16 @@ func (y layout) roundTrips(clients string, betweenCities time.Duration) func(a, 
 	}
 }
 
-// situation is a row of the table.
+// situation is a row in the table.
 type situation struct {
 	name          string
-	stores        layout // the first one leads
+	stores        layout // the first is the leader
 	slowFollower  bool
 	followerReads bool
 	lost          string // a data centre or a city; may be empty
 }
 
-// situations returns the rows for a sorted layout. In such a layout store 2 is nearest to store 1.
+// situations returns the rows for a sorted layout, in which store 2 is the closest to store 1.
 func (y layout) situations() (rows []situation) {
 	centres := slices.Compact(slices.Clone(y))
 	for _, place := range centres {
@@ -97,18 +97,18 @@ func (y layout) situations() (rows []situation) {
 		rows = append(rows, y.loss(place, place))
 	}
 	for _, city := range y.cities() {
-		if len(centres.storesIn(city)) > 1 { // otherwise its only data centre has a row
+		if len(centres.storesIn(city)) > 1 { // otherwise its only data centre already has a row
 			rows = append(rows, y.loss("city "+city, city))
 		}
 	}
 	return rows
 }
 
-// ledBy returns the layout in an order that begins with the store at index i.
+// ledBy returns the layout reordered to begin with the store at index i.
 func (y layout) ledBy(i int) layout { return slices.Concat(y[i:], y[:i]) }
 
-// loss returns the situation after a place is lost. Any store may win an election, so the
-// situation has the first remaining store as its leader.
+// loss returns the situation after a place is lost. Any store may win an election, so loss uses the
+// first remaining store as the leader.
 func (y layout) loss(name, place string) situation {
 	first := slices.IndexFunc(y, func(other string) bool { return !strings.HasPrefix(other, place) })
 	return situation{name: name + " is lost", stores: y.ledBy(max(0, first)), lost: place}
@@ -131,7 +131,7 @@ func (s *situation) variant(w sim.Workload, op sim.Operation, city string) Varia
 	return Variant{Workload: w}
 }
 
-// checkGeo returns an error if a value of the request doesn't suit the study.
+// checkGeo returns an error if a value in the request doesn't suit the study.
 func (l *lab) checkGeo() error {
 	switch {
 	case cmp.Or(l.Network, distantCities) < zones:
@@ -144,7 +144,7 @@ func (l *lab) checkGeo() error {
 	return nil
 }
 
-// geo measures the user's layout, or the two usual ones.
+// geo measures the user's layout or the two default ones.
 func (l *lab) geo(ctx context.Context) (all report, err error) {
 	if err := l.checkGeo(); err != nil {
 		return all, err
@@ -163,7 +163,7 @@ func (l *lab) geo(ctx context.Context) (all report, err error) {
 	return all, nil
 }
 
-// measureLayout returns the latency of a put and of a get from each city, in each situation.
+// measureLayout returns the put and get latency from each city in each situation.
 func (l *lab) measureLayout(ctx context.Context, y layout) (table, error) {
 	w := adjust(workload(sim.OpPut, 1, distantCities), l.Setting)
 	w.Operations = geoOperations
@@ -185,7 +185,7 @@ func (l *lab) measureLayout(ctx context.Context, y layout) (table, error) {
 	return t, nil
 }
 
-// addSituation measures a row of the table.
+// addSituation measures one row of the table.
 func (l *lab) addSituation(ctx context.Context, t *table, w sim.Workload, y layout, s situation) error {
 	values := slices.Repeat([]float64{math.NaN()}, len(t.Columns))
 	if !s.hasQuorum() {

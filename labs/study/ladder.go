@@ -1,4 +1,4 @@
-// The ladder: one workload, from unoptimized Raft to ours, with one more optimization on each rung.
+// The ladder: one workload, from unoptimized Raft to ours, adding one optimization per rung.
 
 package study
 
@@ -17,12 +17,12 @@ import (
 	"tinykv/labs/study/request"
 )
 
-// ladder lists the optimizations of one operation.
+// ladder lists the optimizations for one operation.
 type ladder struct {
 	what      string
 	operation sim.Operation
 	rungs     []string // a store has these by default
-	extras    []string // further rungs, which are off by default
+	extras    []string // additional rungs, off by default
 }
 
 var (
@@ -44,7 +44,7 @@ const ladderClients = 64
 
 const meanColumn = "mean ms"
 
-// stageOf names the stage of project 5 in which a student writes a rung.
+// stageOf maps a rung to the project 5 stage in which a student implements it.
 var stageOf = map[string]string{
 	"pipelining": "5a", "coalesced-appends": "5a", "lazy-commit": "5a",
 	"parallel-append": "5b", "follower-reads": "5c", "async-apply": "5d",
@@ -54,8 +54,8 @@ func allRungs() []string {
 	return slices.Concat(writeLadder.rungs, writeLadder.extras, readLadder.rungs, readLadder.extras)
 }
 
-// climb leaves a workload with these optimizations of the ladders, and without the others. What the
-// user has fixed stays as it is.
+// climb turns the given ladder optimizations on in a workload and turns the others off. Switches
+// the user has set are unchanged.
 func climb(w *sim.Workload, s request.Setting, reached []string) {
 	for _, name := range allRungs() {
 		if !isFixed(s, name) {
@@ -64,7 +64,7 @@ func climb(w *sim.Workload, s request.Setting, reached []string) {
 	}
 }
 
-// ladders measures both ladders in a rack and between distant cities, or in the user's network.
+// ladders measures both ladders within a rack and between distant cities, or on the user's network.
 // Real processes have only one network.
 func (l *lab) ladders(ctx context.Context) (all report, err error) {
 	for _, name := range allRungs() {
@@ -104,7 +104,7 @@ func (d ladder) title(roundTrip time.Duration) string {
 	return "ladder of " + d.what + places[roundTrip]
 }
 
-// sweepEnds compares the lowest rung with the defaults of a store, at each point of the sweep.
+// sweepEnds compares the lowest rung with a store's defaults at each point in the sweep.
 func (l *lab) sweepEnds(ctx context.Context, d ladder, w sim.Workload) (report, error) {
 	return l.sweep(ctx, &Experiment{
 		Name:     d.title(w.RoundTrip),
@@ -115,10 +115,10 @@ func (l *lab) sweepEnds(ctx context.Context, d ladder, w sim.Workload) (report, 
 	})
 }
 
-// starMeans ends the description of a ladder.
+// starMeans ends a ladder's description.
 const starMeans = "; * off by default"
 
-// variants returns the label and the workload of each rung. An optimization that the user has fixed
+// variants returns each rung's label and workload. An optimization the user has turned on or off
 // has no rung.
 func (d ladder) variants(w sim.Workload, s request.Setting) (labels []string, variants []Variant) {
 	rungs := slices.DeleteFunc(slices.Concat(d.rungs, d.extras), func(name string) bool { return isFixed(s, name) })
@@ -134,7 +134,7 @@ func (d ladder) variants(w sim.Workload, s request.Setting) (labels []string, va
 	return labels, variants
 }
 
-// measureRungs measures each rung of a ladder in the simulator, with the parts of its latency.
+// measureRungs measures each rung of a ladder in the simulator, including its latency breakdown.
 func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (report, error) {
 	w.Record = true
 	labels, variants := d.variants(w, l.Setting)
@@ -170,7 +170,7 @@ func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (repor
 	return report{tables: []table{t}, pictures: []*chart.Picture{chart.Ladder(title, t.Setting, parts, bars)}}, nil
 }
 
-// besideReference returns the main columns of a student's ladder, each beside the reference's.
+// besideReference returns the main columns of a student's ladder, each next to the reference's.
 func (l *lab) besideReference(yours table) (table, error) {
 	text, err := os.ReadFile(l.Reference)
 	if err != nil {

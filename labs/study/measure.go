@@ -1,4 +1,4 @@
-// Metrics, and how workloads are measured several times.
+// Metrics and repeated measurement of workloads.
 
 package study
 
@@ -20,8 +20,8 @@ import (
 // Metric is the name of a measured number (a figure), with its unit.
 type Metric string
 
-// The metrics. A metric per operation is the total of all stores, divided by the number of
-// operations. Less is better, except for Throughput.
+// The metrics. A per-operation metric is the total across all stores divided by the number of
+// operations. Lower is better, except for Throughput.
 const (
 	Throughput   Metric = "ops/s"
 	P50          Metric = "p50 ms"
@@ -29,23 +29,23 @@ const (
 	GetP50       Metric = "get p50 ms" // if gets and puts are mixed
 	GetP99       Metric = "get p99 ms"
 	PutP50       Metric = "put p50 ms"
-	InLoop       Metric = "% leader's gets in loop" // they had no lease, or didn't use it
+	InLoop       Metric = "% leader's gets in loop" // those that had no lease or didn't use it
 	LongestStall Metric = "longest pause ms"        // between two successful operations
 	Messages     Metric = "messages/op"             // between stores
-	Frames       Metric = "frames/op"               // the network frames that carry these messages
+	Frames       Metric = "frames/op"               // network frames carrying these messages
 	Bytes        Metric = "bytes/op"                // the size of these frames
-	Syncs        Metric = "syncs/op"                // the syncs of the raft log
+	Syncs        Metric = "syncs/op"                // raft log syncs
 	Entries      Metric = "entries sent/op"         // each log entry is sent to two followers
 	DataWrites   Metric = "data batches/op"
 	Requests     Metric = "requests/op" // from clients to stores
-	Aborts       Metric = "aborts/op"   // the attempts of a transaction that a conflict has ended
-	Busiest      Metric = "busiest %"   // the share of the requests that the busiest store gets
+	Aborts       Metric = "aborts/op"   // transaction attempts aborted by a conflict
+	Busiest      Metric = "busiest %"   // the busiest store's share of the requests
 )
 
-// mixedMetrics exist only if gets and puts are mixed. A table then has them all.
+// mixedMetrics exist only if gets and puts are mixed, in which case a table includes them all.
 var mixedMetrics = []Metric{GetP50, GetP99, PutP50, InLoop}
 
-// The parts of the mean latency, in milliseconds: see sim.Breakdown.
+// The components of the mean latency, in milliseconds. See sim.Breakdown.
 const (
 	inQueue   Metric = "queue"
 	inNetwork Metric = "network"
@@ -56,15 +56,15 @@ const (
 // Figures are the results of one run.
 type Figures map[Metric]float64
 
-// Variant is one of the things that a study compares.
+// Variant is one of the configurations a study compares.
 type Variant struct {
 	sim.Workload
 	Experiment string
-	On         bool // it has the experiment's optimization
+	On         bool // the experiment's optimization is on
 }
 
-// Timings returns Throughput, P50 and P99. The latencies must be ascending, and there must be at
-// least one.
+// Timings returns Throughput, P50 and P99. latencies must be non-empty and sorted in ascending
+// order.
 func Timings(latencies []time.Duration, elapsed time.Duration) Figures {
 	n := len(latencies)
 	return Figures{
@@ -76,10 +76,10 @@ func Timings(latencies []time.Duration, elapsed time.Duration) Figures {
 
 func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// Measurer measures each of some variants once, in their order.
+// Measurer measures each of the given variants once, in order.
 type Measurer func(context.Context, *request.Request, []Variant) ([]Figures, error)
 
-// OneByOne returns a Measurer for variants that share no preparation.
+// OneByOne returns a Measurer for variants that don't share any setup.
 func OneByOne(measure func(context.Context, *request.Request, Variant) (Figures, error)) Measurer {
 	return func(ctx context.Context, r *request.Request, variants []Variant) (all []Figures, err error) {
 		for _, v := range variants {
@@ -128,7 +128,7 @@ func simulate(_ context.Context, _ *request.Request, v Variant) (Figures, error)
 	return f, nil
 }
 
-// sample has all runs of a variant.
+// sample holds all runs of a variant.
 type sample []Figures
 
 // median returns the median of a metric.
@@ -151,10 +151,10 @@ type lab struct {
 
 func (l *lab) runs() int { return cmp.Or(l.Runs, l.mode.Runs) }
 
-// kind says whether the figures are simulated or real. Each table and each picture begins with it.
+// kind says whether the figures are simulated or real. Every table and picture begins with it.
 func (l *lab) kind() string { return either(l.Real, "real processes", "simulated") }
 
-// medians says what the figures of a table are.
+// medians describes what a table's figures are.
 func (l *lab) medians() string {
 	if l.runs() == 1 {
 		return "one run"
@@ -162,11 +162,12 @@ func (l *lab) medians() string {
 	return fmt.Sprintf("medians of %d %s", l.runs(), either(l.Real, "runs", "seeds"))
 }
 
-// caption returns the description of a table, given its setting.
+// caption returns a table's description, given its setting.
 func (l *lab) caption(setting string) string { return l.kind() + "; " + setting + "; " + l.medians() }
 
-// measure returns a sample for each variant. Each round measures all variants with one seed. Every
-// other round takes them in reverse order, so that a machine that slows down favours none.
+// measure returns a sample for each variant. Each round measures all variants with the same seed.
+// Every other round runs them in reverse order, so that a machine that slows down doesn't favour
+// any of them.
 func (l *lab) measure(ctx context.Context, name string, variants []Variant) ([]sample, error) {
 	for i := range variants {
 		if err := checkWorkload(&variants[i].Workload, l.Real); err != nil {
@@ -201,12 +202,12 @@ func (l *lab) measure(ctx context.Context, name string, variants []Variant) ([]s
 	return samples, err
 }
 
-// progressInterval is the least time between two lines about progress.
+// progressInterval is the minimum time between progress lines.
 const progressInterval = 5 * time.Second
 
-// each runs the jobs 0 to n-1 on the mode's workers, and reports progress if that takes long. One
-// call of run does a batch of jobs, and gets the number of the first. each returns the error of the
-// first batch that has one.
+// each runs jobs 0 to n-1 on the mode's workers and reports progress if they take a long time. Each
+// call to run handles a batch of jobs and is passed the number of the first. each returns the error
+// from the lowest-numbered batch that failed.
 func (l *lab) each(ctx context.Context, name string, n, batch int, run func(job int) error) error {
 	var mu sync.Mutex // guards done and reported
 	done := 0
@@ -228,6 +229,6 @@ func (l *lab) each(ctx context.Context, name string, n, batch int, run func(job 
 			return errs[job]
 		})
 	}
-	_ = workers.Wait() // its error is the earliest one, which depends on the scheduling
+	_ = workers.Wait() // it returns the earliest error, which depends on scheduling
 	return cmp.Or(ctx.Err(), cmp.Or(errs...))
 }

@@ -1,5 +1,5 @@
-// The names by which a user asks for an experiment or a switch: ours, and those of TiKV's articles
-// and of other systems.
+// The names a user can use for an experiment or a switch: ours, and those from TiKV's articles and
+// other systems.
 
 package study
 
@@ -12,19 +12,19 @@ import (
 	"tinykv/labs/study/request"
 )
 
-// RealOnly has the names of the experiments that the simulator can't run.
+// RealOnly lists the experiments the simulator can't run.
 var RealOnly = []string{"segmented-log", "key-value-separation"}
 
-// longestName is the most words in a name: "append log in parallel".
+// longestName is the maximum number of words in a name: "append log in parallel".
 const longestName = 4
 
-// spelling returns what all spellings of a name share: "readindex" for "read-index", "Read Index"
-// and "ReadIndex".
+// spelling returns the canonical form of a name: "readindex" for "read-index", "Read Index" and
+// "ReadIndex".
 func spelling(name string) string { return strings.ToLower(separators.Replace(name)) }
 
 var separators = strings.NewReplacer("-", "", "_", "", " ", "")
 
-// among returns the names that differ from name at most in their spelling.
+// among returns the names that match name, ignoring differences in spelling.
 func among(name string, names ...string) (found []string) {
 	for _, other := range names {
 		if spelling(other) == spelling(name) {
@@ -34,7 +34,7 @@ func among(name string, names ...string) (found []string) {
 	return found
 }
 
-// called returns the experiments with this name, or that are also called so.
+// called returns the experiments with this name or alias.
 func called(name string) (found []*Experiment) {
 	for i := range Experiments {
 		e := &Experiments[i]
@@ -45,7 +45,7 @@ func called(name string) (found []*Experiment) {
 	return found
 }
 
-// studiesCalled returns our names of the experiments and larger studies that these words name.
+// studiesCalled returns our names for the experiments and larger studies these words refer to.
 func studiesCalled(words []string) []string {
 	name := strings.Join(words, " ")
 	found := among(name, RealOnly...)
@@ -58,8 +58,8 @@ func studiesCalled(words []string) []string {
 	return found
 }
 
-// ourNames translates the words of a command line into the names of experiments. Several words can
-// be one name, and one name can be several experiments. Other words stay as they are.
+// ourNames translates command-line words into experiment names. Several words can form one name,
+// and one name can refer to several experiments. Other words are unchanged.
 func ourNames(words []string) (names []string) {
 	for len(words) > 0 {
 		n := min(len(words), longestName)
@@ -73,8 +73,8 @@ func ourNames(words []string) (names []string) {
 	return names
 }
 
-// resolveSwitches replaces each name in --with and --without by its switches. It returns an error
-// if a name has none, or if the two lists contradict each other.
+// resolveSwitches replaces each name in --with and --without with its switches. It returns an error
+// if a name has none or the two lists contradict each other.
 func resolveSwitches(r *request.Request) error {
 	for _, list := range []*[]string{&r.With, &r.Without} {
 		var resolved []string
@@ -95,7 +95,7 @@ func resolveSwitches(r *request.Request) error {
 	return nil
 }
 
-// switchesOf returns the switches that a name stands for. An error says what to use instead.
+// switchesOf returns the switches a name stands for. Its errors say what to use instead.
 func switchesOf(name string, isReal bool) (found []string, err error) {
 	known := slices.Sorted(maps.Keys(switches))
 	if own := among(name, known...); own != nil {

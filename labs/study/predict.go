@@ -1,4 +1,4 @@
-// Measurements of real processes, beside what the simulator predicts for them.
+// Measurements of real processes, alongside the simulator's predictions for them.
 
 package study
 
@@ -15,11 +15,11 @@ import (
 	"tinykv/labs/study/request"
 )
 
-// oneMachine stands for the network and the disk of real stores without injected delays. It
-// resembles three stores that share a busy machine.
+// oneMachine models the network and disk of real stores without injected delays. It approximates
+// three stores sharing a busy machine.
 var oneMachine = request.Setting{Network: rack, Disk: time.Millisecond}
 
-// undelayed removes what only the simulator can arrange. Afterwards RoundTrip and Sync are the
+// undelayed removes what only the simulator can set up. Afterwards, RoundTrip and Sync are the
 // injected delays, which only the user sets.
 func undelayed(w *sim.Workload) {
 	w.Costs = costs
@@ -27,8 +27,8 @@ func undelayed(w *sim.Workload) {
 	w.Sync = 0
 }
 
-// RealExperiments returns Experiments in the form that real processes run. Those that real
-// processes can't run are included, so that a request for one of them gets the reason.
+// RealExperiments returns Experiments adapted for real processes. It includes those that real
+// processes can't run, so that a request for one is refused with a reason.
 func RealExperiments() []Experiment {
 	all := slices.Clone(Experiments)
 	for i := range all {
@@ -48,10 +48,11 @@ func (l *lab) simulator() *lab {
 	return &lab{Request: &r, mode: mode, progress: l.progress}
 }
 
-// predicts reports whether the lab runs real processes, and the simulator has the experiment too.
+// predicts reports whether the lab runs real processes and the simulator can also run the
+// experiment.
 func (l *lab) predicts(e *Experiment) bool { return l.Real && !slices.Contains(RealOnly, e.Name) }
 
-// predictionSetting returns the end of the description of a table that has a prediction.
+// predictionSetting returns the description suffix for a table that includes a prediction.
 func (l *lab) predictionSetting() string {
 	if l.Network != 0 && l.Disk != 0 {
 		return "; simulated with the same delays"
@@ -60,7 +61,7 @@ func (l *lab) predictionSetting() string {
 	return fmt.Sprintf("; simulated with network %v, disk %v", s.Network, s.Disk)
 }
 
-// The columns of a comparison of real processes.
+// The columns in a comparison of real processes.
 const (
 	simulatedFactor = "simulated factor"
 	realFactor      = "real factor"
@@ -70,7 +71,7 @@ const (
 	realOn          = "real on"
 )
 
-// realTable returns a comparison of real processes, with the simulator's factors where it has some.
+// realTable returns a comparison of real processes, with the simulator's factors where available.
 func (l *lab) realTable(e *Experiment, c comparison) table {
 	t := table{
 		Name:    e.Name,
@@ -85,7 +86,7 @@ func (l *lab) realTable(e *Experiment, c comparison) table {
 	return t
 }
 
-// factorOf returns on/off for a metric, or NaN if the list lacks the metric.
+// factorOf returns on/off for a metric, or NaN if it isn't in the list.
 func factorOf(differences []difference, m Metric) float64 {
 	for _, d := range differences {
 		if d.metric == m {
@@ -95,11 +96,11 @@ func factorOf(differences []difference, m Metric) float64 {
 	return math.NaN()
 }
 
-// realLadderRuns is the default of --runs for the real ladder. A ladder gives no verdicts, so it
-// needs fewer runs than a comparison.
+// realLadderRuns is the default --runs for the real ladder. A ladder gives no verdicts, so it needs
+// fewer runs than a comparison.
 const realLadderRuns = 3
 
-// realRungs measures each rung of a ladder on real processes, and in the simulator.
+// realRungs measures each rung of a ladder on real processes and in the simulator.
 func (l *lab) realRungs(ctx context.Context, d ladder, w sim.Workload) (report, error) {
 	own := *l
 	own.mode.Runs = realLadderRuns

@@ -1,5 +1,5 @@
-// What the measured code prints. A student's code runs in this process, and a forgotten print would
-// bury the results under thousands of lines.
+// Output from the measured code. A student's code runs in this process, and a leftover print
+// statement would bury the results under thousands of lines.
 
 package study
 
@@ -11,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxPrintsBytes keeps a loop that prints from filling the disk.
+// maxPrintsBytes keeps a print in a loop from filling the disk.
 const maxPrintsBytes = 8 << 20
 
-// divertPrints sends the standard output and the standard error to a new file, and returns the two
-// original outputs. It replaces the file descriptors, because println doesn't use os.Stderr.
+// divertPrints redirects standard output and standard error to a new file and returns the two
+// originals. It replaces the file descriptors because println doesn't use os.Stderr.
 func divertPrints(name string) (stdout, stderr *os.File, err error) {
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o644)
 	if err != nil {
@@ -24,7 +24,7 @@ func divertPrints(name string) (stdout, stderr *os.File, err error) {
 	go func() {
 		for range time.Tick(100 * time.Millisecond) {
 			if info, err := file.Stat(); err == nil && info.Size() > maxPrintsBytes {
-				_ = file.Truncate(maxPrintsBytes / 2) // after an error, the next round tries again
+				_ = file.Truncate(maxPrintsBytes / 2) // on error, the next round retries
 			}
 		}
 	}()

@@ -1,4 +1,4 @@
-// The read path: five ways to serve a linearizable get, on one workload with some puts.
+// The read path: five ways to serve a linearizable get, on one workload that includes some puts.
 
 package study
 
@@ -10,7 +10,7 @@ import (
 	"tinykv/labs/study/chart"
 )
 
-// ways are the read modes. Each has the switches of the ways before it, and turns on one more.
+// ways are the read modes. Each keeps the switches of the previous ones and turns on one more.
 var ways = []struct{ name, adds string }{
 	{"through the log", ""},
 	{"read index", "read-index"},
@@ -19,7 +19,7 @@ var ways = []struct{ name, adds string }{
 	{"follower read", "follower-reads"},
 }
 
-// reads measures and draws each way.
+// reads measures and draws each read mode.
 func (l *lab) reads(ctx context.Context) (report, error) {
 	const title = "the read path"
 	w := adjust(workload(sim.OpGet, 16, zones, writes(10)), l.Setting)
@@ -50,7 +50,7 @@ func (l *lab) reads(ctx context.Context) (report, error) {
 
 		sketch := getAfterPut
 		if variants[i].FollowerReads {
-			sketch.Lanes = []uint64{sim.Clients, 3, 1} // the store of client B, and the leader
+			sketch.Lanes = []uint64{sim.Clients, 3, 1} // client B's store and the leader
 		}
 		events, err := sketch.run(variants[i].Workload, sketch.Starts)
 		if err != nil {

@@ -1,4 +1,5 @@
-// What more replicas cost: with --stores, a study ends with the same workload on three stores.
+// The cost of more replicas: with --stores, a study ends by running the same workload on three
+// stores.
 
 package study
 
@@ -14,15 +15,15 @@ const (
 	maxReplicas   = 7
 )
 
-// namedWorkload is a row of a table.
+// namedWorkload is a row in a table.
 type namedWorkload struct {
 	name string
 	sim.Workload
 }
 
-// besideThreeStores returns a table that compares each workload with itself on three stores. The
-// workloads differ only in their operation. The report is empty unless the user has asked for more
-// stores, and for no sweep.
+// besideThreeStores returns a table comparing each workload with the same one on three stores. The
+// workloads differ only in their operation. The report is empty unless the user asked for more
+// stores and didn't ask for a sweep.
 func (l *lab) besideThreeStores(ctx context.Context, rows ...namedWorkload) (report, error) {
 	if l.Stores <= usualReplicas || l.Sweep.Name != "" {
 		return report{}, nil
@@ -34,7 +35,7 @@ func (l *lab) besideThreeStores(ctx context.Context, rows ...namedWorkload) (rep
 		variants = append(variants, three, Variant{Workload: row.Workload})
 	}
 	shared := rows[0].Workload
-	shared.Stores = 0 // the columns name the stores
+	shared.Stores = 0 // the columns show the store count
 	t := table{
 		Name:    fmt.Sprintf("%d stores vs. %d", l.Stores, usualReplicas),
 		Setting: l.caption(describe(&shared, l.Request)),
@@ -59,8 +60,8 @@ func (l *lab) besideThreeStores(ctx context.Context, rows ...namedWorkload) (rep
 	return report{tables: []table{t}}, nil
 }
 
-// putsAndGetsBesideThreeStores is for the studies that have no single workload. It uses the
-// ladder's workloads in a rack, on stores with their default optimizations.
+// putsAndGetsBesideThreeStores is for studies that have no single workload. It runs the ladder's
+// workloads within a rack, on stores with the default optimizations.
 func (l *lab) putsAndGetsBesideThreeStores(ctx context.Context) (report, error) {
 	var rows []namedWorkload
 	for _, d := range []ladder{writeLadder, readLadder} {

@@ -1,4 +1,4 @@
-// What the programs virtual and real share: choosing studies, and writing their results.
+// Code shared by the virtual and real programs: choosing studies and writing their results.
 
 package study
 
@@ -23,12 +23,12 @@ import (
 type Mode struct {
 	Experiments []Experiment
 	Measure     Measurer
-	Metrics     []Metric // what the table of each experiment shows
+	Metrics     []Metric // what each experiment's table shows
 
-	Runs           int // the default of --runs
+	Runs           int // the default for --runs
 	RunsForVerdict int // with fewer runs, no figure counts as better or worse
-	Batch          int // the most variants in one call of Measure
-	Workers        int // how many calls of Measure may be in progress concurrently
+	Batch          int // maximum variants per call to Measure
+	Workers        int // maximum number of concurrent calls to Measure
 }
 
 // Virtual runs experiments in virtual time.
@@ -38,7 +38,7 @@ var Virtual = Mode{
 	Batch:       1,
 	Metrics:     []Metric{Throughput, P50, P99, Messages, Bytes, Syncs},
 	Runs:        5,
-	Workers:     min(runtime.GOMAXPROCS(0), 4), // the limit bounds the memory
+	Workers:     min(runtime.GOMAXPROCS(0), 4), // the limit bounds memory use
 }
 
 // largeStudy compares more than two variants. Only the ladder also runs on real processes.
@@ -58,7 +58,7 @@ var largeStudies = []largeStudy{
 	{"election-timeout", (*lab).electionTimeouts, []string{"network", "disk"}},
 }
 
-// Main serves the request in the program's arguments. After an error it ends the program.
+// Main serves the request in the program's arguments. On error, it exits the program.
 func (m Mode) Main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	results, messages := os.Stdout, os.Stderr
@@ -81,7 +81,7 @@ func (m Mode) Main() {
 	}
 }
 
-// serve runs the requested studies, and writes their results.
+// serve runs the requested studies and writes their results.
 func (l *lab) serve(ctx context.Context, w io.Writer) error {
 	text := either(l.JSON || l.CSV, io.Discard, w)
 	all, err := l.run(ctx, text)
@@ -112,7 +112,7 @@ func (l *lab) save(file, content string) error {
 	return nil
 }
 
-// run runs the requested studies, and writes each result as text when it is known.
+// run runs the requested studies and writes each result as text as soon as it is ready.
 func (l *lab) run(ctx context.Context, w io.Writer) (all report, err error) {
 	if err := resolveSwitches(l.Request); err != nil {
 		return all, err
@@ -128,7 +128,7 @@ func (l *lab) run(ctx context.Context, w io.Writer) (all report, err error) {
 		return l.summarize(ctx, w)
 	}
 
-	// Find mistakes in the request before any study takes time.
+	// Catch mistakes in the request before spending time on any study.
 	studies := make([]runner, len(names))
 	for i, name := range names {
 		if studies[i], err = l.find(name); err != nil {
@@ -181,7 +181,7 @@ func (l *lab) find(name string) (runner, error) {
 	return nil, fmt.Errorf("there is no such experiment: use one of %s", strings.Join(known, ", "))
 }
 
-// checkFlags returns an error if the request has a flag that is not among the valid ones.
+// checkFlags returns an error if the request has a flag that is not listed in valid.
 func checkFlags(r *request.Request, valid ...string) error {
 	for _, flag := range r.Flags() {
 		if !slices.Contains(valid, flag) {
@@ -191,7 +191,7 @@ func checkFlags(r *request.Request, valid ...string) error {
 	return nil
 }
 
-// run is the runner of an experiment.
+// run is the runner for an experiment.
 func (e *Experiment) run(l *lab, ctx context.Context) (report, error) {
 	if l.Sweep.Name != "" {
 		return l.sweep(ctx, e)
@@ -210,9 +210,9 @@ func (e *Experiment) run(l *lab, ctx context.Context) (report, error) {
 	return one, err
 }
 
-// experiment returns the table of an experiment, and its drawing if the request has a file for it.
+// experiment returns an experiment's table, and its drawing if the request names a file for it.
 func (l *lab) experiment(ctx context.Context, e *Experiment) (one report, c comparison, err error) {
-	// The simulator runs first, because it finds a broken invariant within a second.
+	// The simulator runs first because it finds an invariant violation within a second.
 	if l.predicts(e) {
 		if c.predicted, err = l.simulator().compare(ctx, e); err != nil {
 			return one, c, fmt.Errorf("in the simulator: %w", err)

@@ -1,4 +1,4 @@
-// Scale-out: how the throughput grows with the number of stores, and where the growth ends.
+// Scale-out: how throughput grows with the number of stores, and where it stops growing.
 
 package study
 
@@ -15,10 +15,10 @@ import (
 	"tinykv/labs/study/request"
 )
 
-// clusterSizes are the numbers of stores that the study measures on the way to its largest cluster.
+// clusterSizes are the store counts the study measures, up to its largest cluster.
 var clusterSizes = []int{3, 7, 16, 32, 64}
 
-// sizesUpTo returns the ascending sizes that end with the given one.
+// sizesUpTo returns the sizes in ascending order, ending with the given one.
 func sizesUpTo(largest int) []int {
 	smaller, _ := slices.BinarySearch(clusterSizes, largest)
 	return slices.Concat(clusterSizes[:smaller], []int{largest})
@@ -26,18 +26,18 @@ func sizesUpTo(largest int) []int {
 
 const (
 	defaultLargest  = 16 // stores; the study then takes about ten seconds of CPU time
-	largestParallel = 32 // stores; larger clusters run one at a time, to bound the memory
+	largestParallel = 32 // stores; larger clusters run one at a time to bound memory use
 
 	leadersPerStore = 8
 	clientsPerStore = 128 // enough to keep three stores busy
-	// A transaction takes the simulator several times as long as a put, so fewer clients run them.
+	// A transaction takes several times as long to simulate as a put, so fewer clients run them.
 	transactorsPerStore = 64
 
-	// With a slower disk than fastDisk, the clients mostly wait and the stores have time to spare.
+	// With a disk slower than fastDisk, the clients mostly wait and the stores have spare capacity.
 	fastDisk = 100 * time.Microsecond
 )
 
-// growth is one curve of the study.
+// growth is one curve in the study.
 type growth struct {
 	name      string
 	operation sim.Operation
@@ -58,7 +58,7 @@ var (
 	growths = []growth{groupPuts, randomPuts, ascendingPuts, groupGets, randomGets, skewedGets, groupTxns, randomTxns}
 )
 
-// variant returns the workload for a number of stores.
+// variant returns the workload for a given number of stores.
 func (g growth) variant(stores int, s request.Setting) Variant {
 	clients, operationsEach := clientsPerStore, 6
 	if g.operation == sim.OpTransaction {
@@ -85,7 +85,7 @@ func (g growth) variant(stores int, s request.Setting) Variant {
 type grown struct {
 	stores     []float64
 	throughput []float64
-	busiest    float64 // the metric Busiest in the largest cluster
+	busiest    float64 // the Busiest metric for the largest cluster
 }
 
 // factors returns each throughput as a multiple of the first one.
@@ -96,7 +96,8 @@ func (g *grown) factors() (factors []float64) {
 	return factors
 }
 
-// grow measures each curve at these ascending sizes. One Raft group ends at maxReplicas stores.
+// grow measures each curve at the given ascending sizes. Curves for a single Raft group stop at
+// maxReplicas stores.
 func (l *lab) grow(ctx context.Context, curves []growth, sizes []int) (map[growth]*grown, error) {
 	var variants []Variant
 	var curveOf []growth // by variant
@@ -125,9 +126,10 @@ func (l *lab) grow(ctx context.Context, curves []growth, sizes []int) (map[growt
 	return results, nil
 }
 
-// checkSaturated returns an error unless the clients keep one Raft group of three stores busy. The
-// study adds clients with the stores, so otherwise it would credit the stores with the clients'
-// gain. Many regions can't serve as the test, because more clients also enlarge their batches.
+// checkSaturated returns an error unless the clients keep a single Raft group of three stores busy.
+// The study adds clients as it adds stores, so it would otherwise credit the stores with the gain
+// from the extra clients. The check can't use many regions, because more clients also make their
+// batches larger.
 func (l *lab) checkSaturated(ctx context.Context) error {
 	for _, g := range []growth{groupPuts, groupGets, groupTxns} {
 		usual := g.variant(usualReplicas, l.Setting)
@@ -155,7 +157,7 @@ func (l *lab) scaleOut(ctx context.Context) (report, error) {
 	}
 	sizes := sizesUpTo(largest)
 	own := *l
-	own.mode.Runs = 1 // each run has thousands of operations, so seeds differ little
+	own.mode.Runs = 1 // each run has thousands of operations, so the seed matters little
 	if largest > largestParallel {
 		own.mode.Workers = 1
 	}
@@ -182,7 +184,7 @@ func (l *lab) scaleOut(ctx context.Context) (report, error) {
 	return report{tables: []table{t}, pictures: []*chart.Picture{picture}}, nil
 }
 
-// growthTable returns a row for each curve, and a column for each size.
+// growthTable returns one row per curve and one column per size.
 func growthTable(results map[growth]*grown, sizes []int) table {
 	t := table{Name: "scale-out"}
 	for _, stores := range sizes {
@@ -201,8 +203,8 @@ func growthTable(results map[growth]*grown, sizes []int) table {
 	return t
 }
 
-// growthPlots draws each operation beside one Raft group, on logarithmic axes so that the small
-// clusters can be told apart. The last plot has the curves that flatten.
+// growthPlots plots each operation alongside a single Raft group, on logarithmic axes so that the
+// small clusters can be told apart. The last plot shows the curves that flatten.
 func growthPlots(results map[growth]*grown, sizes []int, caption string) *chart.Picture {
 	stores := chart.Axis{Name: "stores (log scale)", Log: true}
 	for _, n := range sizes {
@@ -216,7 +218,7 @@ func growthPlots(results map[growth]*grown, sizes []int, caption string) *chart.
 		return plot
 	}
 	ends := chart.Plot{X: chart.Axis{Name: "stores"}, Y: chart.Axis{Name: "gain over 3 stores (random: puts)"}}
-	ends.Curves = []chart.Curve{{}} // the plot lacks the series of one group
+	ends.Curves = []chart.Curve{{}} // this plot omits the single-group series
 	for _, g := range []growth{randomPuts, skewedGets, ascendingPuts} {
 		ends.Curves = append(ends.Curves, chart.Curve{X: results[g].stores, Y: results[g].factors()})
 	}

@@ -1,4 +1,4 @@
-// The summary: one line for each optimization.
+// The summary: one line per optimization.
 
 package study
 
@@ -14,7 +14,7 @@ import (
 	"tinykv/internal/screen"
 )
 
-// summarize measures all experiments that suit the request, and writes a line for each. If an
+// summarize measures all experiments that suit the request and writes a line for each. If an
 // experiment fails, the others still run.
 func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error) {
 	var chosen []*Experiment
@@ -22,7 +22,7 @@ func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error
 	var firstRefusal error
 	for i := range l.mode.Experiments {
 		e := &l.mode.Experiments[i]
-		if err := e.checkSides(false); err != nil { // no flag can help, so the experiment is wrong
+		if err := e.checkSides(false); err != nil { // no flag can fix this, so the experiment is wrong
 			return all, fmt.Errorf("%s: %w", e.Name, err)
 		}
 		if err := e.check(l.Request); err != nil {
@@ -84,7 +84,7 @@ Each line uses a workload that suits it, so the gains don't add up. Next, try:
   other networks and disks, sweeps, pictures  make study FLAGS=--help
 `
 
-// plainNames are the words for those metrics whose names don't suit a summary.
+// plainNames replaces the metric names that don't suit a summary.
 var plainNames = map[Metric]string{
 	Throughput:   "throughput",
 	P50:          "latency",
@@ -93,14 +93,14 @@ var plainNames = map[Metric]string{
 	Entries:      "entries",
 }
 
-// name returns the word for the metric: "syncs", or "throughput".
+// name returns the word for the metric, such as "syncs" or "throughput".
 func (d difference) name() string {
 	name := strings.TrimSuffix(string(d.metric), "/op")
 	name = strings.TrimSuffix(name, " ms")
 	return cmp.Or(plainNames[d.metric], name)
 }
 
-// change describes a figure that has changed: "syncs -98%", "messages +35%" or "throughput ×9.1".
+// change describes how a figure changed: "syncs -98%", "messages +35%" or "throughput ×9.1".
 func (d difference) change() string {
 	name := d.name()
 	switch f := factor(d.off, d.on); {
@@ -110,14 +110,14 @@ func (d difference) change() string {
 		return fmt.Sprintf("%s ×%.0f", name, f)
 	case f >= 2:
 		return fmt.Sprintf("%s ×%.1f", name, f)
-	case f > 0 && f < 0.01: // "-100%" would say that nothing is left
+	case f > 0 && f < 0.01: // "-100%" would imply that nothing is left
 		return name + " -99%"
 	default:
 		return fmt.Sprintf("%s %+.0f%%", name, 100*(f-1))
 	}
 }
 
-// sentence returns the change if it is clear, and otherwise the verdict.
+// sentence returns the change if it is clear, or the verdict otherwise.
 func (d difference) sentence() string {
 	switch d.verdict {
 	case better:
@@ -132,13 +132,13 @@ func (t terminal) columns(name, gains, costs string) string {
 	return fmt.Sprintf("%-21s %s %s", name, t.paint(blue, fmt.Sprintf("%-36s", gains)), t.paint(orange, costs))
 }
 
-// line returns the two main gains of an optimization and its worst loss, as measured. Losses of
-// other kinds follow below it.
+// line returns an optimization's two main gains and its worst loss, as measured. Other kinds of
+// losses follow on separate lines.
 func (t terminal) line(name string, e *Experiment, all []difference) string {
 	if all[0].verdict == tooFew {
 		return t.columns(name, string(tooFew), "")
 	}
-	// InLoop explains other figures, and is neither a gain nor a loss itself.
+	// InLoop explains other figures and is neither a gain nor a loss itself.
 	all = slices.DeleteFunc(slices.Clone(all), func(d difference) bool { return d.metric == InLoop })
 	losses := worstLosses(all)
 	lines := []string{t.columns(name, mainGains(all, e.Better), losses[0])}
@@ -148,9 +148,9 @@ func (t terminal) line(name string, e *Experiment, all []difference) string {
 	return strings.Join(lines, "\n")
 }
 
-// worstLosses describes the worst loss of each kind: throughput, a time, and a count. Factors of
-// different kinds can't be compared, so three times the messages must not hide a third less
-// throughput. If there is no loss, the result is "-".
+// worstLosses describes the worst loss of each kind: throughput, time and count. Factors of
+// different kinds can't be compared, so three times as many messages must not hide a one-third drop
+// in throughput. If there is no loss, the result is "-".
 func worstLosses(all []difference) (losses []string) {
 	var rates, times, counts []difference
 	for _, d := range all {
@@ -173,7 +173,7 @@ func worstLosses(all []difference) (losses []string) {
 	return either(losses == nil, []string{"-"}, losses)
 }
 
-// mainGains describes at most two gains. The predicted metrics come first, and then the largest
+// mainGains describes at most two gains. The predicted metrics come first, followed by the largest
 // gains. If there are none, the result is "-".
 func mainGains(all []difference, predicted []Metric) string {
 	chosen := slices.DeleteFunc(slices.Clone(all), func(d difference) bool { return d.verdict != better })

@@ -1,4 +1,4 @@
-// Sweeps: one comparison for each value of a parameter, as a table and as curves.
+// Sweeps: one comparison per parameter value, shown as a table and as curves.
 
 package study
 
@@ -9,8 +9,8 @@ import (
 	"tinykv/labs/study/chart"
 )
 
-// sweep measures an experiment at each point of the request's sweep. The simulator's prediction
-// comes before a sweep of real processes.
+// sweep measures an experiment at each point in the request's sweep. A sweep on real processes is
+// preceded by the simulator's prediction.
 func (l *lab) sweep(ctx context.Context, e *Experiment) (all report, err error) {
 	if l.predicts(e) {
 		if all, err = l.simulator().sweep(ctx, e); err != nil {
@@ -51,8 +51,8 @@ func (l *lab) sweep(ctx context.Context, e *Experiment) (all report, err error) 
 	return all, nil
 }
 
-// thirdMetric returns what a sweep shows besides throughput and latency: the first other metric of
-// the prediction that was measured.
+// thirdMetric returns the metric a sweep shows besides throughput and latency: the first other
+// metric in the prediction that was measured.
 func (e *Experiment) thirdMetric(measured Figures) Metric {
 	for _, m := range slices.Concat(e.Better, e.Worse) {
 		if _, ok := measured[m]; ok && m != Throughput && m != P50 && m != P99 {
@@ -62,9 +62,9 @@ func (e *Experiment) thirdMetric(measured Figures) Metric {
 	return P99
 }
 
-// curves draws the table of a sweep: each metric against the parameter, and then the gain at each
-// point. A sweep over clients ends with latency against throughput instead: only there does the
-// load change, and with a fixed load that plot is always the same hyperbola.
+// curves plots a sweep's table: each metric against the parameter, then the gain at each point. A
+// sweep over clients ends with latency against throughput instead. It is the only sweep that varies
+// the load, and under a fixed load that plot is always the same hyperbola.
 func (l *lab) curves(t *table, metrics []Metric, judgements []difference) *chart.Picture {
 	axis := chart.Axis{Name: l.Sweep.Name, Log: true}
 	var xs []float64
@@ -97,7 +97,7 @@ func gains(axis chart.Axis, judgements []difference) chart.Plot {
 			curve.Y = append(curve.Y, d.gain())
 		}
 	}
-	// The first series marks the factor 1, which means no gain.
+	// The first series marks a factor of 1, which means no gain.
 	none := chart.Curve{X: []float64{axis.Ticks[0].Value, axis.Ticks[len(axis.Ticks)-1].Value}, Y: []float64{1, 1}}
 	name := "gain in " + judgements[0].name() + ", factor"
 	return chart.Plot{X: axis, Y: chart.Axis{Name: name}, Curves: []chart.Curve{none, {}, curve}}

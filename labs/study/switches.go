@@ -1,4 +1,4 @@
-// The switches of the optimizations, and how a workload's switches reach real stores.
+// Optimization switches, and how a workload's switches are passed to real stores.
 
 package study
 
@@ -14,25 +14,25 @@ import (
 	"tinykv/raft"
 )
 
-// The files to which errors send the author of a new optimization.
+// The files that error messages point the author of a new optimization to.
 const (
 	tuningFile   = "kv/node/tuning/tuning.go"
 	switchesFile = "labs/study/switches.go"
 )
 
-// A toggle turns an optimization of a workload on or off.
+// A toggle turns an optimization on or off in a workload.
 type toggle = func(w *sim.Workload, on bool)
 
-// switches has the optimizations that --with and --without accept: all of package tuning, and the
-// following, which tinykv serve doesn't know by these names.
+// switches holds the optimizations that --with and --without accept: those in package tuning,
+// except RealOnly, plus the following, which tinykv serve doesn't know by these names.
 var switches = withStoreSwitches(map[string]toggle{
-	// Real clients have these.
+	// Real clients support these.
 	"follower-reads":   func(w *sim.Workload, on bool) { w.FollowerReads = on },
 	"read-index":       func(w *sim.Workload, on bool) { w.LogReads = !on },
 	"async-commit":     commitSwitch(percolator.AsyncCommit),
 	"one-phase-commit": commitSwitch(percolator.OnePhase),
 
-	// Real stores have the flag --reads.
+	// Real stores use the --reads flag.
 	"leases": func(w *sim.Workload, on bool) { w.Raft.ReadMode = either(on, raft.ReadLease, raft.ReadQuorum) },
 
 	// Only simulated stores can run without these.
@@ -42,7 +42,7 @@ var switches = withStoreSwitches(map[string]toggle{
 	"local-read":      func(w *sim.Workload, on bool) { w.LoopReads = !on },
 })
 
-// withStoreSwitches adds the switches of package tuning to a table, and returns the table.
+// withStoreSwitches adds the switches from package tuning to table and returns it.
 func withStoreSwitches(table map[string]toggle) map[string]toggle {
 	ofStores := maps.Clone(tuning.Defaults)
 	maps.Copy(ofStores, tuning.Extras)
@@ -59,7 +59,7 @@ func withStoreSwitches(table map[string]toggle) map[string]toggle {
 	return table
 }
 
-// storeOptions returns the options of a workload's stores.
+// storeOptions returns the options for a workload's stores.
 func storeOptions(w *sim.Workload) tuning.Options {
 	o := tuning.Default()
 	o.Raft = w.Raft
@@ -85,7 +85,7 @@ func setStoreOptions(w *sim.Workload, o tuning.Options) {
 	w.AsyncLogWrites = o.AsyncLogWrites
 }
 
-// commitSwitch returns the switch between a fast way to commit and two phases.
+// commitSwitch returns a toggle between a fast commit mode and two-phase commit.
 func commitSwitch(fast percolator.Mode) toggle {
 	return func(w *sim.Workload, on bool) {
 		if on {
@@ -103,7 +103,7 @@ func turn(w *sim.Workload, on bool, names ...string) {
 	}
 }
 
-// checkSwitch returns an error unless the switch exists, and reaches the kind of cluster that runs.
+// checkSwitch returns an error unless the switch exists and affects the kind of cluster being run.
 func checkSwitch(name string, isReal bool) error {
 	if switches[name] == nil {
 		return fmt.Errorf("there is no switch %q: add it to Extras in %s", name, tuningFile)
@@ -130,10 +130,10 @@ func sameOnRealStores(a, b *sim.Workload) bool {
 	return sameClients && slices.Equal(ServeFlags(a), ServeFlags(b))
 }
 
-// ServeFlags returns the flags of tinykv serve that give real stores the switches of a workload.
+// ServeFlags returns the tinykv serve flags that apply a workload's switches to real stores.
 func ServeFlags(w *sim.Workload) (flags []string) {
 	options := storeOptions(w)
-	// A switch is in a position if turning it to that position changes nothing.
+	// A switch is already in a position if setting it to that position changes nothing.
 	add := func(flag string, table tuning.Switches, on bool) {
 		for _, name := range table.Names() {
 			turned := options

@@ -11,8 +11,8 @@ import (
 	"tinykv/internal/screen"
 )
 
-// terminal formats results. Better is blue and worse is orange, as on our web pages; the words say
-// the same without colours.
+// terminal formats results. Blue means better and orange means worse, as on our web pages; the text
+// conveys the same without colour.
 type terminal struct{ colours bool }
 
 func terminalOf(w io.Writer) terminal {
@@ -20,10 +20,10 @@ func terminalOf(w io.Writer) terminal {
 	return terminal{colours: screen.IsTerminal(w) && coloursAllowed}
 }
 
-// Numbers of colours in the palette of xterm.
+// Colour numbers in the xterm palette.
 const blue, orange = 33, 166
 
-// paint wraps a text in the escape sequences for a colour, if the terminal has colours.
+// paint wraps text in the escape sequences for a colour, if the terminal supports colour.
 func (t terminal) paint(colour int, text string) string {
 	if !t.colours {
 		return text
@@ -31,7 +31,7 @@ func (t terminal) paint(colour int, text string) string {
 	return fmt.Sprintf("\x1b[38;5;%dm%s\x1b[m", colour, text)
 }
 
-// table returns a table with aligned columns.
+// table formats a table with aligned columns.
 func (t terminal) table(tab *table) string {
 	cells := tab.cells()
 	cells = append(splitHeadings(cells[0]), cells[1:]...)
@@ -63,8 +63,8 @@ func (t terminal) table(tab *table) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// splitHeadings returns the headings in two rows, to keep the columns narrow. The second row has
-// the last word of each heading. The first row has the rest, unless it repeats its neighbour.
+// splitHeadings splits the headings into two rows to keep the columns narrow. The second row holds
+// the last word of each heading. The first holds the rest, unless that would repeat its neighbour.
 func splitHeadings(headings []string) [][]string {
 	var first, second []string
 	previous := ""

@@ -14,13 +14,13 @@ import (
 	"tinykv/labs/study/election"
 )
 
-// timeout is a curve of the figure.
+// timeout is one curve in the figure.
 type timeout struct {
 	min, max int    // in milliseconds
-	paper    string // the result in the text of §9.3
+	paper    string // the result quoted in §9.3
 }
 
-// graphs has the two halves of the figure.
+// graphs holds the two halves of the figure.
 var graphs = []struct {
 	name     string
 	timeouts []timeout
@@ -42,8 +42,8 @@ var graphs = []struct {
 	}},
 }
 
-// The paper's broadcast time is about 15 ms. The paper doesn't say how that divides into network
-// and disk. These values fit its median for 150-155 ms.
+// The paper's broadcast time is about 15 ms, but the paper doesn't say how that is split between
+// network and disk. These values fit its median for 150-155 ms.
 const (
 	paperNetwork = 5 * time.Millisecond
 	paperDisk    = 10 * time.Millisecond
@@ -51,8 +51,8 @@ const (
 
 const (
 	trials = 1000 // as in the paper
-	// A trial takes as long to simulate as it is without a leader. So a row ends early when its
-	// trials have lasted rowTimeout together. It checks that after each batch.
+	// The time to simulate a trial grows with its downtime, so a row ends early once its trials add
+	// up to rowTimeout. This is checked after each batch.
 	rowTimeout    = 500 * time.Second
 	trialsInBatch = 10
 )
@@ -69,8 +69,8 @@ func (l *lab) electionTimeouts(ctx context.Context) (all report, err error) {
 	return all, nil
 }
 
-// measureTimeouts measures each timeout with the timer of the paper's figure 2, with ours, and with
-// ours and pre-vote.
+// measureTimeouts measures each timeout with the timer from the paper's figure 2, with ours, and
+// with ours plus pre-vote.
 func (l *lab) measureTimeouts(ctx context.Context, title string, timeouts []timeout) (report, error) {
 	s := election.Setting{RoundTrip: cmp.Or(l.Network, paperNetwork), Sync: cmp.Or(l.Disk, paperDisk)}
 	t := table{
@@ -110,7 +110,7 @@ func (l *lab) measureTimeouts(ctx context.Context, title string, timeouts []time
 	return report{tables: []table{t}, pictures: []*chart.Picture{chart.Plots(title, t.Setting, names, plots...)}}, nil
 }
 
-// downtimes returns the results of the trials, ascending.
+// downtimes returns the trial results in ascending order.
 func (l *lab) downtimes(ctx context.Context, name string, s election.Setting) (results []time.Duration, err error) {
 	for total := time.Duration(0); len(results) < trials && total < rowTimeout; {
 		batch := make([]time.Duration, trialsInBatch)
@@ -130,15 +130,15 @@ func (l *lab) downtimes(ctx context.Context, name string, s election.Setting) (r
 	return results, nil
 }
 
-// statistics returns the median and the maximum. A trial without a leader is infinite.
+// statistics returns the median and the maximum. A trial that elects no leader counts as infinite.
 func statistics(downtimes []time.Duration) []float64 {
 	value := func(d time.Duration) float64 { return either(d < election.Timeout, millis(d), math.Inf(1)) }
 	n := len(downtimes)
 	return []float64{value(downtimes[n/2]), value(downtimes[n-1])}
 }
 
-// distribution returns the percentage of trials that have ended by each time. No trial is shorter
-// than half of the shortest timeout.
+// distribution returns the percentage of trials that have finished by each point in time. No trial
+// is shorter than half the shortest timeout.
 func distribution(downtimes []time.Duration, shortest time.Duration) chart.Curve {
 	c := chart.Curve{X: []float64{millis(shortest / 2)}, Y: []float64{0}}
 	reached := 0.0
@@ -153,7 +153,7 @@ func distribution(downtimes []time.Duration, shortest time.Duration) chart.Curve
 	return c
 }
 
-// downtimeAxis reaches from the least possible downtime to the end of a trial.
+// downtimeAxis runs from the shortest possible downtime to the end of a trial.
 func downtimeAxis(shortest timeout) chart.Axis {
 	least := float64(shortest.min) / 2
 	axis := chart.Axis{Name: "ms (log scale)", Log: true, Ticks: []chart.Tick{{Value: least, Label: fmt.Sprint(least)}}}

@@ -1,4 +1,4 @@
-// Workloads: the constants of the cost model, and the user's changes.
+// Workloads: the cost model's constants and the user's changes.
 
 package study
 
@@ -17,7 +17,7 @@ import (
 	"tinykv/raft"
 )
 
-// Round trips of typical networks.
+// Round-trip times of typical networks.
 const (
 	rack          = 200 * time.Microsecond
 	zones         = time.Millisecond
@@ -25,7 +25,8 @@ const (
 	distantCities = 30 * time.Millisecond
 )
 
-// costs are rounded from benchmarks of real stores. doc/optimizations/model.md has their sources.
+// costs are rounded results from benchmarks of real stores. doc/optimizations/model.md lists their
+// sources.
 var costs = sim.Costs{
 	Bandwidth: 600e6,
 	Sync:      time.Millisecond,
@@ -39,8 +40,8 @@ var costs = sim.Costs{
 // A change modifies a workload.
 type change = func(*sim.Workload)
 
-// workload returns a workload in one region, on stores that are configured as in tinykv serve,
-// except that they don't hibernate. It then applies the changes in order.
+// workload builds a single-region workload on stores configured as in tinykv serve, except that
+// they don't hibernate. It then applies the changes in order.
 func workload(op sim.Operation, clients int, roundTrip time.Duration, changes ...change) sim.Workload {
 	w := sim.Workload{
 		Costs:      costs,
@@ -73,7 +74,7 @@ func isFixed(s request.Setting, name string) bool {
 	return slices.Contains(s.With, name) || slices.Contains(s.Without, name)
 }
 
-// adjust applies the user's setting to a workload, and derives the fields that depend on it.
+// adjust applies the user's setting to a workload and derives the fields that depend on it.
 func adjust(w sim.Workload, s request.Setting) sim.Workload {
 	w.RoundTrip = cmp.Or(s.Network, w.RoundTrip)
 	w.Sync = cmp.Or(s.Disk, w.Sync)
@@ -87,10 +88,10 @@ func adjust(w sim.Workload, s request.Setting) sim.Workload {
 	turn(&w, false, s.Without...)
 
 	// Without random pauses and sync times, clients and stores would run in lockstep, and
-	// differences of microseconds would decide the result.
+	// microsecond differences would determine the result.
 	w.Think = cmp.Or(w.Think, w.RoundTrip)
 	w.Jitter = w.Sync / 2
-	w.HotKeys = 2 * w.Clients // so the contention is the same for any number of clients
+	w.HotKeys = 2 * w.Clients // keeps contention the same for any number of clients
 	if w.Duration == 0 {
 		w.Operations = max(minOperations, operationsPerClient*w.Clients)
 	}
@@ -105,15 +106,16 @@ const (
 	maxBytesInFlight    = 4 << 20
 )
 
-// maxBacklog is about an election timeout. Without batching, a leader's messages wait behind one
-// sync for each client. If they wait longer, the leader steps down, and so does each later one.
-// Real syncs end late, so real stores get a margin below the shortest election timeout.
+// maxBacklog is about one election timeout. Without batching, a leader's messages queue behind one
+// sync per client. If they wait longer than this, the leader steps down, as does every later
+// leader. Real syncs finish late, so the limit for real stores leaves a margin below the shortest
+// election timeout.
 const (
 	maxBacklog     = 1300 * time.Millisecond
 	maxRealBacklog = 800 * time.Millisecond
 )
 
-// checkWorkload returns an error if the user's setting has led to a workload that can't run.
+// checkWorkload returns an error if the user's setting produced a workload that can't run.
 func checkWorkload(w *sim.Workload, isReal bool) error {
 	backlog := either(isReal, maxRealBacklog, maxBacklog)
 	transacts := w.Operation == sim.OpTransaction || w.Operation == sim.OpUpdate
@@ -137,7 +139,7 @@ func checkWorkload(w *sim.Workload, isReal bool) error {
 	return nil
 }
 
-// describe returns the setting of a workload, without the parameter of a sweep.
+// describe returns a workload's setting, omitting the swept parameter.
 func describe(w *sim.Workload, r *request.Request) string {
 	var parts []string
 	add := func(name string, value any) {
@@ -164,7 +166,7 @@ func describe(w *sim.Workload, r *request.Request) string {
 	return strings.Join(parts, ", ") + describeSwitches(r.Setting)
 }
 
-// describeSwitches returns the end of a description, such as "; without leases".
+// describeSwitches returns the suffix of a description, such as "; without leases".
 func describeSwitches(s request.Setting) (text string) {
 	if len(s.With) > 0 {
 		text += "; with " + strings.Join(s.With, ", ")

@@ -1,7 +1,7 @@
-// Package front is what the Redis and MongoDB fronts share: their flags, their connection to a
-// cluster, and their listener.
+// Package front holds the code that the Redis and MongoDB fronts share: their flags, cluster
+// connection and listener.
 //
-// A front is a server without data of its own. It translates another system's protocol into
+// A front is a server with no data of its own. It translates another system's protocol into
 // transactions.
 package front
 
@@ -24,23 +24,23 @@ import (
 const (
 	// connectTimeout bounds the first request to the scheduler.
 	connectTimeout = 5 * time.Second
-	// writeTimeout bounds the wait for a client that doesn't read its replies.
+	// writeTimeout bounds the wait for a client that isn't reading its replies.
 	writeTimeout = time.Minute
-	// stopTimeout bounds how long a stopping front waits for the requests that it has read.
+	// stopTimeout bounds how long a front waits at shutdown for requests it has already read.
 	stopTimeout = 5 * time.Second
 )
 
 // Server serves one protocol.
 type Server interface {
-	// ServeConn answers the requests of one connection until it fails or ends.
+	// ServeConn serves requests on one connection until it fails or is closed.
 	ServeConn(ctx context.Context, conn net.Conn)
-	// Sweep does one step of the server's background work, and reports whether more is due.
+	// Sweep performs one step of the server's background work and reports whether more is due.
 	Sweep(ctx context.Context) (more bool, err error)
 }
 
-// Main runs a front until it is interrupted. The argument name begins each log line, and port is
-// the default port. The argument try is a client command that Main suggests to the user, with %s
-// for the port, such as "redis-cli -p %s".
+// Main runs a front until it is interrupted. Each log line is prefixed with name, and port is the
+// default port. try is a client command that Main suggests to the user, with %s in place of the
+// port, such as "redis-cli -p %s".
 func Main(name, port, try string, newServer func(*client.Client) Server) {
 	log.SetFlags(0)
 	log.SetPrefix(name + ": ")
@@ -71,12 +71,12 @@ func Main(name, port, try string, newServer func(*client.Client) Server) {
 	Serve(ctx, listener, newServer(c))
 }
 
-// SurviveBrokenPipe makes a write to a closed output fail, instead of ending the process. If the
-// output goes to a program such as tee, ctrl-C ends that program first, and this one must still
-// stop in order.
+// SurviveBrokenPipe makes a write to a closed output fail instead of killing the process. If the
+// output is piped to a program such as tee, ctrl-C kills that program first, and this one must
+// still shut down cleanly.
 func SurviveBrokenPipe() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
 
-// Connect returns a client of a cluster whose scheduler has answered.
+// Connect returns a client for a cluster once its scheduler has responded.
 func Connect(ctx context.Context, scheduler string) (*client.Client, error) {
 	c, err := client.New(client.Options{Scheduler: []string{scheduler}, Connections: 1})
 	if err != nil {
@@ -95,8 +95,8 @@ func Connect(ctx context.Context, scheduler string) (*client.Client, error) {
 	return c, nil
 }
 
-// Serve accepts connections, and calls s.Sweep in the background, until ctx ends. Then it closes
-// the listener, answers the requests that it has read, and closes all connections.
+// Serve accepts connections and calls s.Sweep in the background until ctx is done. It then closes
+// the listener, responds to the requests it has already read, and closes all connections.
 func Serve(ctx context.Context, listener net.Listener, s Server) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -116,7 +116,7 @@ func Serve(ctx context.Context, listener net.Listener, s Server) {
 	}
 }
 
-// sweep does the server's background work until ctx ends.
+// sweep runs the server's background work until ctx is done.
 func sweep(ctx context.Context, s Server) {
 	for ctx.Err() == nil {
 		more, err := s.Sweep(ctx)
@@ -129,15 +129,15 @@ func sweep(ctx context.Context, s Server) {
 	}
 }
 
-// serveConn serves a connection until it ends or ctx ends, and closes it. The end of ctx only stops
-// the reading, because a cancelled commit would leave its client without an outcome. The requests
-// that were read get stopTimeout more.
+// serveConn serves a connection until it ends or ctx is done, then closes it. Cancelling ctx only
+// stops further reads, because a cancelled commit would leave its client without an outcome.
+// Requests already read have up to stopTimeout to finish.
 func serveConn(ctx context.Context, s Server, conn net.Conn) {
 	defer conn.Close()
 	serving, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() {
-		_ = conn.SetReadDeadline(time.Now()) // it fails only if conn is closed
+		_ = conn.SetReadDeadline(time.Now()) // fails only if conn is closed
 		select {
 		case <-serving.Done():
 		case <-time.After(stopTimeout):
@@ -149,7 +149,7 @@ func serveConn(ctx context.Context, s Server, conn net.Conn) {
 	s.ServeConn(serving, timedConn{conn})
 }
 
-// pause waits for a second, or until ctx ends.
+// pause waits for one second or until ctx is done.
 func pause(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -157,7 +157,7 @@ func pause(ctx context.Context) {
 	}
 }
 
-// timedConn gives each write a deadline.
+// timedConn sets a deadline on each write.
 type timedConn struct{ net.Conn }
 
 func (c timedConn) Write(b []byte) (int, error) {

@@ -1,6 +1,6 @@
-// Package testcluster starts what the tests of the examples need: clusters of real processes,
-// fronts (our Redis and MongoDB servers, see package front), and the original servers that the
-// fronts are compared with.
+// Package testcluster starts what the examples' tests need: clusters of real processes, fronts (our
+// Redis and MongoDB servers; see package front), and the original servers that the fronts are
+// compared against.
 package testcluster
 
 import (
@@ -23,10 +23,10 @@ import (
 	"tinykv/kv/tools/play"
 )
 
-// Timeout bounds every wait of a test. Only a failing test waits that long.
+// Timeout bounds every wait in a test. Only a failing test waits that long.
 const Timeout = 2 * time.Minute
 
-// build compiles the server once for all tests of a package, and returns its path. A test runs in
+// build compiles the server once for all tests in a package and returns its path. Tests run in
 // examples/NAME, so "../.." is the root of the tree.
 var build = sync.OnceValues(func() (string, error) {
 	program, err := filepath.Abs("../../bin/tinykv")
@@ -49,7 +49,7 @@ type Cluster struct {
 	Client *client.Client
 }
 
-// Start starts a cluster. With one store it is a standalone store.
+// Start starts a cluster. If stores is 1, it runs a standalone store.
 func Start(t testing.TB, stores int) Cluster {
 	cfg := play.Config{
 		Dir:        t.TempDir(),
@@ -77,9 +77,9 @@ func (c Cluster) KillLeader(ctx context.Context) error {
 	return c.Kill(info.Leader.StoreID)
 }
 
-// LosingClient returns a client that loses the reply to every prewrite, and calls the function
-// lost each time. A small transaction commits with its prewrite alone. So the commit takes effect,
-// but the client can't know that.
+// LosingClient returns a client that drops the reply to every prewrite and calls lost each time. A
+// small transaction commits with its prewrite alone, so the commit takes effect but the client
+// can't know that it did.
 func (c Cluster) LosingClient(t testing.TB, lost func()) *client.Client {
 	lose := func(ctx context.Context, rpc client.RPC) (client.Response, error) {
 		res, err := rpc.Send(ctx)

@@ -62,11 +62,10 @@ With --export, write it as static files instead: they need no server and no netw
 	register(command)
 }
 
-// compilingModule explains the wait for a module of package wasm.
+// compilingModule explains the wait while package wasm builds a module.
 const compilingModule = "Compiling the scenes so you can “Take over” in the browser. The first time takes a minute."
 
-// bookModule builds the module of the book. The book's scenes run on the reference, also in a
-// workspace.
+// bookModule builds the book's module. The book's scenes run on the reference, even in a workspace.
 func bookModule(ctx context.Context, here *workspace.Tree) ([]byte, error) {
 	if !here.Student {
 		return wasm.ForBook(ctx, here.Root)
@@ -87,8 +86,8 @@ func bookModule(ctx context.Context, here *workspace.Tree) ([]byte, error) {
 	return wasm.ForBook(ctx, dir)
 }
 
-// serveBook serves the pages until the command's context ends. It builds the module meanwhile, so
-// only a reader who takes over may have to wait.
+// serveBook serves the pages until the command's context is done. It builds the module in the
+// background, so only a reader who takes over may have to wait.
 func serveBook(cmd *cobra.Command, here *workspace.Tree, pages book.Files, address string) error {
 	dir, err := os.MkdirTemp("", "tinykv-book-")
 	if err != nil {

@@ -1,5 +1,5 @@
-// labs bugs: puts real bugs of the past back into the code, one at a time, and checks that the
-// tests with fault injection still find them.
+// labs bugs: reintroduces real past bugs, one at a time, and checks that the fault injection tests
+// still find them.
 
 package main
 
@@ -55,7 +55,7 @@ find them.`,
 }
 
 // searchBugs searches for each bug and prints the result. It returns errSilent if a search fails to
-// find its bug. It skips a bug whose entry says why no search can find it.
+// find its bug. It skips any bug whose entry explains why no search can find it.
 func searchBugs(
 	cmd *cobra.Command, root string, bugs []mutant.Bug, timeout time.Duration, verbose bool,
 ) (missed error) {

@@ -1,4 +1,4 @@
-// labs check: the quick check of everything that refers to the code.
+// labs check: a quick check of everything that refers to the code.
 
 package main
 
@@ -58,7 +58,7 @@ func runCheck(cmd *cobra.Command, _ []string) error {
 	return nil
 }
 
-// readClone reads the clone of TinyKV that contains the working directory. It is an error if the
+// readClone reads the TinyKV clone that contains the working directory. It returns an error if the
 // working directory is in a student's workspace.
 func readClone() (xref.Tree, error) {
 	here, err := workspace.Find(".")
@@ -72,7 +72,7 @@ func readClone() (xref.Tree, error) {
 	return xref.Tree{Root: here.Root, Files: files, Stages: course.Stages()}, err
 }
 
-// findProblems checks the references to the code, and runs the quick checks of package proof.
+// findProblems checks references to the code and runs the quick checks from package proof.
 func findProblems(ctx context.Context, tree xref.Tree) ([]string, error) {
 	problems, err := tree.Check(ctx)
 	if err != nil {

@@ -84,24 +84,24 @@ doc/reference/grading.md explains what the grader prevents and when you need a c
 	register(command)
 }
 
-// defaultTimeout is enough to compile and grade the whole course on a slow machine.
+// defaultTimeout is long enough to compile and grade the whole course on a slow machine.
 const defaultTimeout = 30 * time.Minute
 
 // gradeJob says what gradeTree grades.
 type gradeJob struct {
 	course, student string         // roots of the trees
 	table           []course.Stage // the whole course
-	stages          []course.Stage // to grade
+	stages          []course.Stage // the stages to grade
 	packs           []string       // directories of hidden packs
-	limit           time.Duration  // bounds the whole run; 0: none
+	limit           time.Duration  // for the whole run; 0 means no limit
 	flags           runFlags
 }
 
-// gradeTree grades a temporary copy of the course with the student's code. It writes to neither
-// tree.
+// gradeTree grades a temporary copy of the course with the student's code. It doesn't write to
+// either tree.
 func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report, err error) {
 	defer func() {
-		if r == nil { // an error has prevented the grade, and the report files must say so
+		if r == nil { // an error prevented grading, and the report files must say so
 			err = job.flags.notGraded(err)
 		}
 	}()
@@ -124,7 +124,7 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	}
 	isHidden := func(stage string) bool { return hidden[stage] != nil }
 	notices, err := grade.Pristine(job.course, job.student, root, job.table, job.stages)
-	if errors.Is(err, grade.ErrSubmission) { // the student is at fault, and gets a grade of 0
+	if errors.Is(err, grade.ErrSubmission) { // the student is at fault and gets a grade of 0
 		r = grade.Refused(stages, isHidden, err)
 		return r, cmp.Or(report.Summary(w, r), job.flags.writeReports(r))
 	}
@@ -163,8 +163,8 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	return r, cmp.Or(progress.Summary(r), job.flags.writeReports(r))
 }
 
-// addPacks returns job.stages, followed by the stages of the hidden packs. hidden maps the id of
-// each stage of a pack to the pack's files.
+// addPacks returns job.stages followed by the stages from the hidden packs. hidden maps each stage
+// id in a pack to the pack's files.
 func addPacks(job gradeJob) (stages []course.Stage, hidden map[string]overlay.Files, err error) {
 	stages = slices.Clone(job.stages)
 	hidden = map[string]overlay.Files{}

@@ -1,4 +1,4 @@
-// labs hint: the hints of a handout, and the walkthroughs of its functions.
+// labs hint: a handout's hints and the walkthroughs of its functions.
 
 package main
 
@@ -50,7 +50,7 @@ func showHint(w io.Writer, here *workspace.Tree, word string, tier int) error {
 	id, name, hasName := strings.Cut(word, ".")
 	stage, ok := course.ByID(id)
 	if !ok {
-		// id is either unknown, or a prefix such as "1". Select tells the two apart.
+		// id is either unknown or a prefix such as "1". Select tells the two apart.
 		if _, err := course.Select(id); err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ func findWalkthrough(all []hint.Walkthrough, name string) (hint.Walkthrough, boo
 	return methods[0], true
 }
 
-// stageHints is all the help for one stage, from what gives away least to what gives away most.
+// stageHints holds all the help for one stage, from least to most revealing.
 type stageHints struct {
 	handout
 	hints        []hint.Hint
@@ -161,8 +161,8 @@ func seenTiers(h hint.Hint, seen int) string {
 	return strings.Repeat("●", seen) + strings.Repeat("○", len(h.Tiers)-seen)
 }
 
-// showTiers prints one tier of a hint, and records that the student has seen it. If tier is 0, it
-// prints all tiers that the student has seen, or else the first.
+// showTiers prints one tier of a hint and records that the student has seen it. If tier is 0, it
+// prints all tiers seen so far, or the first if there are none.
 func showTiers(w io.Writer, root string, words hint.Language, h hint.Hint, seen hint.Seen, tier int) error {
 	if tier > len(h.Tiers) {
 		return fmt.Errorf("hint %s has %d tiers: make hint STAGE=%s lists the walkthroughs, which give the steps",

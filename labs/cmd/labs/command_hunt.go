@@ -1,6 +1,5 @@
-// labs hunt: an exercise in debugging. The command plants a mistake, which is one of the stage's
-// mutants, in a scratch copy of the reference, and shows one failing run. The student finds and
-// repairs the mistake.
+// labs hunt: a debugging exercise. The command plants a mistake (one of the stage's mutants) in a
+// scratch copy of the reference and shows one failing run. The student finds and fixes the mistake.
 
 package main
 
@@ -28,20 +27,20 @@ import (
 
 func init() { register(huntCommand()) }
 
-// huntFile is the record of a hunt, in its scratch copy.
+// huntFile records a hunt in its scratch copy.
 const huntFile = ".labs/hunt.json"
 
-// huntTries is how many mistakes a hunt plants, one after the other, to find one for which a seeded
-// test fails. The names of the other tests give the mistake away, so only the last try runs them.
+// huntTries is how many mistakes a hunt plants, one at a time, to find one that makes a seeded test
+// fail. The names of the other tests give the mistake away, so only the last try runs them.
 const huntTries = 5
 
-// huntLines is the number of lines that a hunt prints in addition to the message of the failure.
+// huntLines is the number of lines a hunt prints in addition to the failure message.
 const huntLines = 15
 
 // hunt is a search for a mistake in a scratch copy.
 type hunt struct {
 	Stage   string `json:"stage"`
-	Test    string `json:"test"`    // the test that fails
+	Test    string `json:"test"`    // the failing test
 	Mistake string `json:"mistake"` // the mutant's name, hashed so that it doesn't give the answer away
 
 	scratch *workspace.Tree
@@ -70,7 +69,7 @@ finished stage. The exit status is 1 if a test still fails with your fix.`,
 			if err != nil {
 				return err
 			}
-			h, err := findHunt(here) // nil if no hunt has begun
+			h, err := findHunt(here) // nil if no hunt has started
 			if err != nil {
 				return err
 			}
@@ -102,8 +101,8 @@ finished stage. The exit status is 1 if a test still fails with your fix.`,
 	return command
 }
 
-// findHunt returns the current hunt, or nil if there is none. The argument can be the scratch copy
-// itself, or the tree that contains the scratch copy.
+// findHunt returns the current hunt, or nil if there is none. The argument may be the scratch copy
+// itself or the tree that contains it.
 func findHunt(here *workspace.Tree) (*hunt, error) {
 	for _, root := range []string{here.Root, filepath.Join(here.Root, workspace.ScratchDir)} {
 		var h hunt
@@ -120,8 +119,8 @@ func findHunt(here *workspace.Tree) (*hunt, error) {
 	return nil, nil
 }
 
-// beginHunt picks one of the stages that the student has finished, plants a mistake in a new
-// scratch copy, and prints a run that fails. seed decides the stage and the mistake.
+// beginHunt picks a stage the student has finished, plants a mistake in a new scratch copy, and
+// prints a failing run. seed determines the stage and the mistake.
 func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages []course.Stage, seed uint64) error {
 	last, err := report.ReadLast(here.Root)
 	if err != nil {
@@ -137,7 +136,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 			stages[0].ID)
 	}
 
-	// Choose a stage, and some of its mistakes to try.
+	// Choose a stage and some of its mistakes to try.
 	random := rand.New(rand.NewPCG(seed, 0))
 	h := &hunt{stage: finished[random.IntN(len(finished))]}
 	reference, err := here.Reference()
@@ -156,7 +155,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 		return err
 	}
 
-	// Keep the first mistake for which a test fails.
+	// Keep the first mistake that makes a test fail.
 	for i, mistake := range mistakes {
 		files, err := mutant.Plant(reference, h.stage, mistake)
 		if err == nil {
@@ -182,7 +181,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 	return fmt.Errorf("no test in stage %s fails on the planted bugs: try another stage", h.stage.ID)
 }
 
-// save records the planted mistake and the test that fails for it, and commits the scratch copy.
+// save records the planted mistake and the failing test, then commits the scratch copy.
 func (h *hunt) save(ctx context.Context, mistake mutant.Entry, test string) error {
 	h.Stage = h.stage.ID
 	h.Test = test
@@ -193,10 +192,9 @@ func (h *hunt) save(ctx context.Context, mistake mutant.Entry, test string) erro
 	return h.scratch.Commit(ctx)
 }
 
-// huntOrder returns the tests of a stage in the order in which a hunt runs them. The tests that
-// reveal least about a mistake come first: the seeded runs of whole clusters, and then the seeded
-// tests of generated cases. The other tests follow if the argument all is true, or if there is no
-// seeded test.
+// huntOrder returns a stage's tests in the order a hunt runs them. The tests that reveal the least
+// about a mistake come first: seeded runs of whole clusters, then seeded tests with generated
+// cases. The other tests follow if all is true or there are no seeded tests.
 func huntOrder(s course.Stage, all bool) []course.Test {
 	var runs, generated, rest []course.Test
 	for _, t := range s.Tests {
@@ -217,7 +215,7 @@ func huntOrder(s course.Stage, all bool) []course.Test {
 }
 
 // firstFailure runs tests in the scratch copy until one fails, and returns its result. It returns
-// nil if all pass.
+// nil if they all pass.
 func (h *hunt) firstFailure(ctx context.Context, order []course.Test) (*grade.TestResult, error) {
 	opts, err := withReference(h.scratch, grade.Options{TraceDir: traceDir})
 	if err != nil {
@@ -246,11 +244,11 @@ func (h *hunt) firstFailure(ctx context.Context, order []course.Test) (*grade.Te
 	return nil, nil
 }
 
-// printRun shows a failed test, and the commands with which the student can go on.
+// printRun shows a failed test and the commands the student can run next.
 func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 	replay := failed.Replay
 	if len(failed.TestReplays) > 0 {
-		replay = failed.TestReplays[0] // it has the seed
+		replay = failed.TestReplays[0] // includes the seed
 	}
 	i := slices.IndexFunc(failed.Traces, func(name string) bool { return strings.HasSuffix(name, ".trace") })
 	if i >= 0 {
@@ -270,8 +268,8 @@ func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 	fmt.Fprintf(out, "\n%s %s: %s\n\n%s\n%s", h.Stage, failed.Test, failed.Outcome, message, steps.String())
 }
 
-// check runs the failing test again, and then all others: a repair must not only hide the mistake
-// from one run.
+// check reruns the failing test and then runs all the others, because a fix must do more than hide
+// the mistake from one run.
 func (h *hunt) check(ctx context.Context, out io.Writer) error {
 	fmt.Fprintf(out, "Checking your fix for stage %s ...\n", h.Stage)
 	const allTests = true
@@ -312,14 +310,14 @@ func (h *hunt) printAnswer(out io.Writer) error {
 	fmt.Fprintf(out, "The bug: %s.\nIts consequence: %s.\n", mistakes[i].Bug, mistakes[i].Consequence)
 	for _, edit := range mistakes[i].Edits {
 		fmt.Fprintf(out, "\nThe fix in %s:\n", edit.File)
-		// The repair undoes the mutant's edit: it removes edit.New, and restores edit.Old.
+		// The fix undoes the mutant's edit: it removes edit.New and restores edit.Old.
 		printLines(out, "-", edit.New)
 		printLines(out, "+", edit.Old)
 	}
 	return nil
 }
 
-// printLines prints each line of a text after a sign, as a diff does.
+// printLines prints each line of text prefixed with sign, as in a diff.
 func printLines(out io.Writer, sign, text string) {
 	for line := range strings.Lines(text) {
 		fmt.Fprintln(out, sign, strings.TrimSuffix(line, "\n"))

@@ -1,6 +1,6 @@
-// labs mutants and labs variants: tests of the graded tests. A mutant is a wrong program, and is
-// "killed" if a test fails for it. A variant is a correct program of another design, and must pass
-// all tests. The corpus is the set of mutants or variants, and an entry is one of them.
+// labs mutants and labs variants: tests for the graded tests. A mutant is a buggy solution, and is
+// "killed" if it fails a test. A variant is a correct solution with a different design, and must
+// pass all tests. The corpus is the set of mutants or variants, and an entry is one of them.
 
 package main
 
@@ -39,7 +39,7 @@ errors that it returns.
 A rejected variant means that a test demands more than the contract does.`))
 }
 
-// corpusCommand returns the command labs mutants or labs variants.
+// corpusCommand returns the labs mutants or labs variants command.
 func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Command {
 	var only, tests, jsonFile string
 	var jobs int
@@ -100,17 +100,17 @@ type corpusRun struct {
 	cmd      *cobra.Command
 	root     string
 	kind     mutant.Kind
-	only     string // the name of the only entry to run; "": all
-	tests    string // the prefix of the tests to run
+	only     string // the name of the only entry to run; "" means all
+	tests    string // the name prefix of the tests to run
 	jobs     int
 	allTests bool // run all tests against each entry
 	killers  killers
 }
 
-// all runs the selected entries of each stage, and returns their results.
+// all runs the selected entries for each stage and returns their results.
 func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 	var all []mutant.Result
-	found := false // some stage has an entry that c.only selects
+	found := false // whether c.only selects an entry in any stage
 	for _, s := range stages {
 		entries, err := c.entries(s)
 		if err != nil {
@@ -160,15 +160,15 @@ func (c corpusRun) entries(s course.Stage) ([]mutant.Entry, error) {
 	return append(entries, wrapped), nil
 }
 
-// skips reports whether the run leaves out a test.
+// skips reports whether the run omits a test.
 func (c corpusRun) skips(t course.Test) bool { return !strings.HasPrefix(t.Name, c.tests) }
 
-// stage runs the entries of a stage and prints progress to stderr.
+// stage runs a stage's entries and prints progress to stderr.
 func (c corpusRun) stage(s course.Stage, entries []mutant.Entry) ([]mutant.Result, error) {
 	out := c.cmd.ErrOrStderr()
 	var mu sync.Mutex
 	done := 0
-	lastRun := maps.Clone(c.killers) // a copy, because Done changes c.killers while Run reads
+	lastRun := maps.Clone(c.killers) // a copy, because Done modifies c.killers while Run is reading
 	return mutant.Run(c.cmd.Context(), mutant.Options{
 		Root: c.root, Stage: s, Entries: entries, Jobs: c.jobs, All: c.allTests, LastKill: lastRun.of,
 		Done: func(r mutant.Result) {
@@ -182,8 +182,8 @@ func (c corpusRun) stage(s course.Stage, entries []mutant.Entry) ([]mutant.Resul
 	})
 }
 
-// progress prints a line of progress. On a terminal it overwrites the previous line, and the last
-// call only clears that line.
+// progress prints a progress line. On a terminal it overwrites the previous line, and the last call
+// just clears it.
 func (c corpusRun) progress(out io.Writer, line string, last bool) {
 	switch {
 	case !canMoveCursor(out):
@@ -203,8 +203,8 @@ func writeCorpusJSON(file string, kind mutant.Kind, results []mutant.Result) err
 	return cmp.Or(mutant.JSON(out, kind, results), out.Close())
 }
 
-// killers maps "STAGE NAME" of a mutant to the test that killed it in the last run, so that this
-// test runs first next time. It is only a cache, so errors of its file are ignored.
+// killers maps a mutant's "STAGE NAME" to the test that killed it in the last run, so that test can
+// run first next time. It is only a cache, so file errors are ignored.
 type killers map[string]string
 
 const killersFile = ".labs/killers.json"
@@ -220,7 +220,7 @@ func readKillers(root string) killers {
 
 func (k killers) of(e mutant.Entry) string { return k[e.Stage+" "+e.Name] }
 
-// note records the test that has failed for an entry, or forgets the entry if no test has failed.
+// note records which test an entry failed, or forgets the entry if no test failed.
 func (k killers) note(r mutant.Result) {
 	if r.Outcome != "" && r.Outcome != grade.NotRun {
 		k[r.Entry.Stage+" "+r.Entry.Name] = r.Test

@@ -46,7 +46,7 @@ STAGE or, without a STAGE, the sizes of all stages.`,
 	}
 }
 
-// addOutline adds the helpers of a stage to the workspace at root, and prints what it has added.
+// addOutline adds a stage's helpers to the workspace at root and prints what it added.
 func addOutline(out io.Writer, root string, reference overlay.Files, s course.Stage) error {
 	tree, err := overlay.Read(root)
 	if err != nil {
@@ -75,8 +75,9 @@ func addOutline(out io.Writer, root string, reference overlay.Files, s course.St
 	return nil
 }
 
-// printSizes prints for each stage the number of its stubs and helper functions, the lines of the
-// reference's solution without comments and blank lines, and the words of the stubs' contracts.
+// printSizes prints, for each stage, the number of stubs and helper functions, the line count of
+// the reference's solution (excluding comments and blank lines), and the word count of the stubs'
+// contracts.
 func printSizes(out io.Writer, reference overlay.Files, stages []course.Stage, withNames bool) error {
 	const row = "%-5s %5v %7v %5v %5v\n"
 	fmt.Fprintf(out, row, "stage", "stubs", "helpers", "lines", "words")

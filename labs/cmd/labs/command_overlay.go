@@ -66,8 +66,8 @@ The file describes your code as it is now. Run the command again after making ch
 	return command
 }
 
-// whose returns a sentence that says which stages of a program have the student's code. The program
-// doesn't run the stages whose ids begin with one of the words in idle.
+// whose returns a sentence saying which stages in a program use the student's code. The program
+// doesn't run stages whose ids begin with one of the words in idle.
 func whose(own []course.Stage, idle ...string) string {
 	if len(own) == 0 {
 		return "Only reference code is used: a stage is yours once you write all its functions."

@@ -1,4 +1,4 @@
-// labs proof: checks of the course.
+// labs proof: checks the course.
 
 package main
 
@@ -48,7 +48,7 @@ the commands in the handouts work. go doc ./labs/internal/proof lists the checks
 			}
 			if len(problems) > 0 {
 				for _, p := range problems {
-					// Logf has printed the problems of single stages. Print the problems of the
+					// Logf has already printed the per-stage problems. Print those that concern the
 					// course as a whole.
 					if p.Stage == "course" {
 						fmt.Fprintln(out, p)

@@ -1,4 +1,4 @@
-// labs read: a handout in the terminal, without its answers, or the given code of its stage.
+// labs read: shows a handout (without its answers) or its stage's given code in the terminal.
 
 package main
 
@@ -69,7 +69,7 @@ translated, and in English otherwise. On a terminal, the text opens in $PAGER or
 	register(command)
 }
 
-// renderHandout returns the handout of a stage, formatted for w.
+// renderHandout returns a stage's handout, formatted for w.
 func renderHandout(w io.Writer, here *workspace.Tree, stage course.Stage, answers bool) (string, error) {
 	h, err := readHandout(here, stage.Handout)
 	if err != nil {
@@ -100,8 +100,8 @@ func renderChapter(w io.Writer, here *workspace.Tree, chapter course.Chapter) (s
 	return renderMarkdown(w, path.Dir(chapter.Page), forTerminal(h, chapter.ID, text)), nil
 }
 
-// forTerminal adds to the text of h what a reader needs who can't follow links, and the warning of
-// an outdated translation. id is the name by which make read shows h.
+// forTerminal extends h's text with directions for readers who can't follow links, and with a
+// warning if the translation is outdated. id is the name make read uses for h.
 func forTerminal(h handout, id, text string) string {
 	if h.outdated {
 		text = fmt.Sprintf(h.words.Outdated, id) + "\n\n" + text
@@ -113,10 +113,10 @@ func forTerminal(h handout, id, text string) string {
 // challengeLinks matches a line that links to a challenge, which only the book can play.
 var challengeLinks = regexp.MustCompile(`(?m)^.*/challenges\.md#.*$`)
 
-// languageLinks matches the line of a handout that links to its other language.
+// languageLinks matches the line in a handout that links to the other language.
 var languageLinks = regexp.MustCompile(`(?m)^\[?English\b.* · .*$`)
 
-// renderGivenCode returns the page of a stage's given code, formatted for w.
+// renderGivenCode returns the page showing a stage's given code, formatted for w.
 func renderGivenCode(w io.Writer, here *workspace.Tree, stage course.Stage) (string, error) {
 	reference, err := here.Reference()
 	if err != nil {
@@ -133,13 +133,13 @@ func renderGivenCode(w io.Writer, here *workspace.Tree, stage course.Stage) (str
 	return renderMarkdown(w, handoutDir, page.Markdown(nil)), nil
 }
 
-// scenePicture matches the Markdown image of a scene, which is a scripted run that a handout shows
-// step by step. The groups are the picture's path and its stage. The path ends with
+// scenePicture matches the Markdown image for a scene, which is a scripted run that a handout shows
+// step by step. The groups capture the picture's path and its stage. The path ends in
 // scenes/STAGE-NAME.svg.
 var scenePicture = regexp.MustCompile(`!\[.*\]\(([\w./]*scenes/(\w+)-.*\.svg)\)`)
 
-// tellScenes replaces each picture of a scene, which a terminal can't show, by the sentences that
-// describe the scene's steps. They are in the language of h.
+// tellScenes replaces each scene picture, which a terminal can't show, with sentences describing
+// the scene's steps. They are in the same language as h.
 func tellScenes(tree fs.FS, h handout) (string, error) {
 	text := h.text
 	for _, m := range scenePicture.FindAllStringSubmatch(h.text, -1) {
@@ -161,11 +161,12 @@ func tellScenes(tree fs.FS, h handout) (string, error) {
 	return text, nil
 }
 
-// lessOptions are for a reader who has set none: end if the text fits and at ctrl-C, don't clear
-// the screen, and name the keys in the prompt.
+// lessOptions apply if the reader hasn't set any: exit if the text fits or on ctrl-C, don't clear
+// the screen, and list the keys in the prompt.
 const lessOptions = "-FKX -Psspace for more, b to go back, q to quit$"
 
-// page shows a long text in the reader's pager. Without a terminal or a pager it prints the text.
+// page shows long text in the reader's pager. If there is no terminal or no pager, it prints the
+// text.
 func page(cmd *cobra.Command, text string) error {
 	out := screen.Unwrap(cmd.OutOrStdout())
 	words := strings.Fields(os.Getenv("PAGER"))
@@ -178,10 +179,10 @@ func page(cmd *cobra.Command, text string) error {
 		return err
 	}
 
-	// The pager gets no context: if ctrl-C killed it, it could not restore the terminal's mode.
+	// Run the pager without a context: if ctrl-C killed it, it couldn't restore the terminal mode.
 	pager := exec.Command(path, words[1:]...)
 	// less shows colours only with -R. It shows UTF-8 only if LESSCHARSET or an installed locale
-	// asks for that.
+	// enables it.
 	pager.Env = append(os.Environ(),
 		"LESS=-R "+cmp.Or(os.Getenv("LESS"), lessOptions),
 		"LESSCHARSET="+cmp.Or(os.Getenv("LESSCHARSET"), "utf-8"))

@@ -1,4 +1,4 @@
-// labs replay: runs a failed run again.
+// labs replay: replays a failed run.
 
 package main
 
@@ -68,7 +68,7 @@ Without a FILE, the command lists the stored runs.`,
 	}
 }
 
-// maxListedRuns is how many runs are listed. Each may take two rows of a terminal.
+// maxListedRuns is the maximum number of runs to list. Each may take two terminal rows.
 const maxListedRuns = 10
 
 // listRuns lists the failures and traces in the tree, newest first.
@@ -102,11 +102,11 @@ func listRuns(w io.Writer, root string) error {
 	return nil
 }
 
-// failedRun identifies a failed run: its test, and its trace or seed.
+// failedRun identifies a failed run by its test and its trace or seed.
 type failedRun struct {
 	pkg   string // "./labs/tests/2aa"; empty if stage is set
 	stage course.Stage
-	test  string // "TestSeeds", or with a subtest "TestSeeds/three"
+	test  string // "TestSeeds", or "TestSeeds/three" for a subtest
 	trace string // absolute path
 	seed  uint64
 	// visualization is the path of the run's visualization, or "".
@@ -116,12 +116,12 @@ type failedRun struct {
 var (
 	// traceHeader matches the first line of a trace, such as "# trace of tinykv, version 2".
 	traceHeader = regexp.MustCompile(`^# trace of \w+, version \d+$`)
-	// testOfRun matches a trace's field "test", such as "./labs/tests/2aa TestSeeds/three". The
-	// groups are the package and the test.
+	// testOfRun matches a trace's "test" field, such as "./labs/tests/2aa TestSeeds/three". The
+	// groups capture the package and the test.
 	testOfRun = regexp.MustCompile(`^(\./\S+) (Test\w*(?:/\S+)*)$`)
 )
 
-// readRun reads a trace, or a failure file and the trace that it names.
+// readRun reads a trace, or a failure file and the trace it names.
 func readRun(root, file string) (*failedRun, error) {
 	header, fields, err := readFields(file)
 	if err != nil {
@@ -141,7 +141,7 @@ func readRun(root, file string) (*failedRun, error) {
 	if kept.trace, err = filepath.Abs(file); err != nil {
 		return nil, err
 	}
-	// If the package has the graded tests of a stage, replay the run as a test of that stage.
+	// If the package contains a stage's graded tests, replay the run as a test of that stage.
 	for _, s := range append(course.Stages(), course.Together) {
 		if "./"+s.TestDir == kept.pkg {
 			kept.stage = s
@@ -151,7 +151,7 @@ func readRun(root, file string) (*failedRun, error) {
 	return kept, nil
 }
 
-// visualizationOf returns the path of the visualization of a trace, or "".
+// visualizationOf returns the path of a trace's visualization, or "".
 func visualizationOf(trace string) string {
 	page := strings.TrimSuffix(trace, filepath.Ext(trace)) + ".html"
 	if _, err := os.Stat(page); err != nil {
@@ -160,8 +160,8 @@ func visualizationOf(trace string) string {
 	return page
 }
 
-// readFailure returns the run in a failure file of labs soak. The run is replayed from its trace if
-// that file still exists, and otherwise from its seed.
+// readFailure returns the run recorded in a labs soak failure file. The run is replayed from its
+// trace if that file still exists, and otherwise from its seed.
 func readFailure(root, file string, fields map[string]string) (*failedRun, error) {
 	if trace := fields["trace"]; trace != "" {
 		path := filepath.Join(root, filepath.FromSlash(trace))
@@ -184,7 +184,7 @@ func readFailure(root, file string, fields map[string]string) (*failedRun, error
 	return &failedRun{stage: stage, test: test, seed: seed}, nil
 }
 
-// readFields returns the first line of a file and the fields of the lines "# KEY: VALUE" after it.
+// readFields returns a file's first line and the fields from the "# KEY: VALUE" lines after it.
 func readFields(file string) (header string, fields map[string]string, err error) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -204,11 +204,11 @@ func readFields(file string) (header string, fields map[string]string, err error
 		if !isComment || !hasValue {
 			break
 		}
-		if fields[key] == "" { // the first value of a key counts
+		if fields[key] == "" { // the first value for a key wins
 			fields[key] = value
 		}
 	}
-	return header, fields, nil // Scan fails at a very long line, which just ends the fields
+	return header, fields, nil // Scan fails on a very long line, which just ends the fields
 }
 
 // replay runs the test again.
@@ -225,7 +225,7 @@ func (k *failedRun) replay(ctx context.Context, w io.Writer, here *workspace.Tre
 	return fmt.Errorf("stage %s has no test %s", k.stage.ID, name)
 }
 
-// gradedTest runs a test of a stage, built as for a grade.
+// gradedTest runs one of a stage's tests, built as it is for grading.
 func (k *failedRun) gradedTest(ctx context.Context, w io.Writer, here *workspace.Tree, t course.Test) error {
 	tests, err := buildStage(ctx, w, here, k.stage, grade.Options{HeadBytes: storyBytes, TraceDir: traceDir})
 	if err != nil {
@@ -249,7 +249,7 @@ func (k *failedRun) gradedTest(ctx context.Context, w io.Writer, here *workspace
 	if result.Printed != "" {
 		fmt.Fprintln(w, report.Prints(result.Printed, file))
 	}
-	const linesBelow = 5 // the output's file, the visualization in two lines, make's error, the prompt
+	const linesBelow = 5 // the output file, two lines for the visualization, make's error, the prompt
 	message := report.Shorten(result.Message, report.ScreenLines-report.TrailerLines)
 	fmt.Fprintf(w, "%s %s: %s:\n%s\n", k.stage.ID, k.test, result.Outcome, report.OnScreen(w, message, linesBelow))
 	if file != "" {
@@ -258,13 +258,13 @@ func (k *failedRun) gradedTest(ctx context.Context, w io.Writer, here *workspace
 	return errSilent
 }
 
-// Limits of a replay: its time, and the length of its output.
+// Limits on a replay's running time and output size.
 const (
 	replaySeconds = 60
 	storyBytes    = 64 << 20
 )
 
-// goTest runs a test of another package with the go command.
+// goTest runs a test from another package with the go command.
 func (k *failedRun) goTest(ctx context.Context, w io.Writer, here *workspace.Tree) error {
 	changes, err := here.Overlay("") // all unfinished stages come from the reference
 	if err != nil {

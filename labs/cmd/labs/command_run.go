@@ -1,4 +1,4 @@
-// labs test: runs the graded tests of stages.
+// labs test: runs the stages' graded tests.
 
 package main
 
@@ -71,8 +71,8 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 	register(command)
 }
 
-// printNextFunction says what to do after the selected tests have passed. Only in a stepwise
-// stage is the first stub also the next task. In the others, a task may leave a function empty or
+// printNextFunction says what to do once the selected tests have passed. The first stub is also the
+// next task only in a stepwise stage. In other stages, a task may leave a function empty or
 // incomplete until a later task.
 func printNextFunction(out io.Writer, r *grade.Report) {
 	for _, s := range r.Stages {
@@ -87,7 +87,7 @@ func printNextFunction(out io.Writer, r *grade.Report) {
 	}
 }
 
-// printEnding leads to a run of all stages together, if the project is complete.
+// printEnding suggests running all stages together if the project is complete.
 func printEnding(out io.Writer, here *workspace.Tree, project int) error {
 	last, err := report.ReadLast(here.Root)
 	if err != nil || !course.HasEnding(project) {
@@ -111,7 +111,7 @@ func printEnding(out io.Writer, here *workspace.Tree, project int) error {
 	return nil
 }
 
-// printNextStage says what to do after a stage in which all tests pass.
+// printNextStage says what to do once all of a stage's tests pass.
 func printNextStage(out io.Writer, here *workspace.Tree, done course.Stage) error {
 	h, err := readHandout(here, done.Handout)
 	if err != nil {
@@ -144,10 +144,11 @@ func printNextStage(out io.Writer, here *workspace.Tree, done course.Stage) erro
 }
 
 // printNextSteps prints the next steps for the first stage that did not pass. The steps are make
-// commands for a student's workspace. Below a failure they must fit into report.TrailerLines.
+// commands for a student's workspace. When printed below a failure, they must fit in
+// report.TrailerLines.
 func printNextSteps(out io.Writer, r *grade.Report) {
 	for _, s := range r.Stages {
-		if s.Points() == s.MaxPoints() { // any failures come from earlier stages, as the summary has said
+		if s.Points() == s.MaxPoints() { // any failures come from earlier stages, as the summary already said
 			continue
 		}
 		if s.Stage.Bonus && !report.HasFailure(s) && slices.ContainsFunc(r.Stages, lacksRequiredPoints) {
@@ -177,9 +178,9 @@ func lacksRequiredPoints(s grade.StageResult) bool {
 // seedArgument matches the seed in a make command.
 var seedArgument = regexp.MustCompile(` SEED=\d+`)
 
-// debugArguments returns the arguments of make debug for a failed test of a stage. A test that
-// repeats an earlier stage has no source of its own, so the arguments then name all tests of the
-// earlier stage, and the code of s.
+// debugArguments returns the make debug arguments for a stage's failed test. A test that repeats an
+// earlier stage has no source of its own, so in that case the arguments select all of the earlier
+// stage's tests and the code for s.
 func debugArguments(s course.Stage, failed grade.TestResult) string {
 	seed := seedArgument.FindString(strings.Join(failed.TestReplays, "\n") + failed.Replay)
 	for _, t := range s.Tests {

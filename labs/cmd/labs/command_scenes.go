@@ -1,5 +1,5 @@
-// labs scenes: runs the scenes of a stage on the student's code. A scene is a script from which a
-// figure of a handout is drawn.
+// labs scenes: runs a stage's scenes on the student's code. A scene is a script used to draw a
+// figure in a handout.
 
 package main
 
@@ -53,9 +53,9 @@ A FILE is a saved run, a scene of your own, or a script from raft/rafttest/testd
 	register(command)
 }
 
-// runScenes runs the scenes that a word selects (see findScenes).
+// runScenes runs the scenes selected by word (see findScenes).
 func runScenes(cmd *cobra.Command, here *workspace.Tree, word string) error {
-	// The files of an earlier run would show code that has changed since. They may not exist.
+	// Files from an earlier run would show code that has since changed. They may not exist.
 	page, module := sceneFiles(here, word)
 	_ = os.Remove(page)
 	_ = os.Remove(module)
@@ -76,16 +76,16 @@ func runScenes(cmd *cobra.Command, here *workspace.Tree, word string) error {
 	return run.Run()
 }
 
-// sceneFiles returns the paths of the page for a word, and of the module that this page loads.
+// sceneFiles returns the paths of the page for word and of the module that the page loads.
 func sceneFiles(here *workspace.Tree, word string) (page, module string) {
 	base := filepath.Join(here.Root, "bin", "scenes-"+scene.NameOf(word))
 	return base + ".html", base + ".js"
 }
 
-// addSceneModule compiles the student's code for the page that runScenes has written.
+// addSceneModule compiles the student's code for the page written by runScenes.
 func addSceneModule(cmd *cobra.Command, here *workspace.Tree, word string) error {
 	pageFile, moduleFile := sceneFiles(here, word)
-	page, _ := os.ReadFile(pageFile) // if there is no page, runScenes has said why
+	page, _ := os.ReadFile(pageFile) // if there is no page, runScenes has already said why
 	if !scene.NeedsModule(page) {
 		return nil
 	}
@@ -105,9 +105,9 @@ func addSceneModule(cmd *cobra.Command, here *workspace.Tree, word string) error
 	return os.WriteFile(moduleFile, module, 0o644)
 }
 
-// findScenes returns the scripts that a word selects, and the stage whose code they run on. The
-// word is the id of a stage, or the name of a file. A file runs on the stage with which its name
-// begins, as the name of a saved run does. Otherwise it runs on what the student has written.
+// findScenes returns the scripts selected by word, and the stage whose code they run on. word is a
+// stage id or a file name. If a file's name begins with a stage, as a saved run's does, the file
+// runs on that stage. Otherwise it runs on whatever the student has written.
 func findScenes(here *workspace.Tree, word string) (stage string, scripts []string, err error) {
 	if _, isStage := course.ByID(word); isStage {
 		names, _ := fs.Glob(os.DirFS(here.Root), "labs/handouts/scenes/"+word+"-*.txt") // the pattern is valid

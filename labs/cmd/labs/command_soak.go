@@ -1,4 +1,4 @@
-// labs soak: the seeded tests of stages with thousands of seeds.
+// labs soak: runs the stages' seeded tests with thousands of seeds.
 
 package main
 
@@ -29,16 +29,16 @@ import (
 // soakDir is where failures are stored, relative to the root of the tree.
 const soakDir = ".labs/soak"
 
-// soakFlags are the flags of labs soak.
+// soakFlags holds the flags for labs soak.
 type soakFlags struct {
-	seeds    uint64 // the number of seeds for each test; 0: no limit
-	first    uint64 // the first seed; 0: the first that has not run yet
+	seeds    uint64 // the number of seeds per test; 0 means no limit
+	first    uint64 // the first seed; 0 means the first one not yet run
 	minutes  float64
-	limit    time.Duration // minutes as a duration; 0: no limit
-	share    time.Duration // the part of limit that the next stage gets; set by soakStages
+	limit    time.Duration // minutes as a duration; 0 means no limit
+	share    time.Duration // the next stage's share of limit; set by soakStages
 	jobs     int
-	failures int    // a test is given up after this many failures
-	run      string // see selectTests; "": all seeded tests
+	failures int    // give up on a test after this many failures
+	run      string // see selectTests; "" means all seeded tests
 	race     bool
 }
 
@@ -76,7 +76,7 @@ if all seeds have run and none failed.`,
 			}
 			f.limit = time.Duration(f.minutes * float64(time.Minute))
 			if !cmd.Flags().Changed("seeds") && f.minutes > 0 {
-				f.seeds = 0 // only the time limits the run
+				f.seeds = 0 // the run is limited only by time
 			} else if f.seeds == 0 {
 				return errors.New("set SEEDS or MINUTES to a number above 0")
 			}
@@ -95,7 +95,7 @@ if all seeds have run and none failed.`,
 	return command
 }
 
-// testsToSoak returns the seeded tests of a stage that match only, or all of them if only is nil.
+// testsToSoak returns a stage's seeded tests. If only is not nil, it returns just those that match.
 func testsToSoak(s course.Stage, only *regexp.Regexp) []course.Test {
 	var seeded []course.Test
 	for _, t := range s.Tests {
@@ -106,8 +106,8 @@ func testsToSoak(s course.Stage, only *regexp.Regexp) []course.Test {
 	return seeded
 }
 
-// soakStages runs the stages with seeded tests one after the other. It returns an error if a stage
-// fails or can't run. The remaining stages share the time of a stage that can't run.
+// soakStages runs the stages that have seeded tests, one at a time. It returns an error if a stage
+// fails or can't run. If a stage can't run, the remaining stages share its time.
 func soakStages(ctx context.Context, w io.Writer, here *workspace.Tree, stages []course.Stage, f soakFlags) error {
 	var all []course.Test
 	for _, s := range stages {
@@ -136,7 +136,8 @@ func soakStages(ctx context.Context, w io.Writer, here *workspace.Tree, stages [
 			f.share = max(left/time.Duration(stagesLeft), 1) // 0 would mean no limit
 		}
 		result, err := soakStage(ctx, w, here, s, seeded[s.ID], f)
-		// A stage may overrun its share while its last seeds finish. That costs the others no time.
+		// A stage may overrun its share while its last seeds finish. This doesn't take time from
+		// the others.
 		left -= min(result.Took, f.share)
 		if ctx.Err() != nil {
 			return errSilent
@@ -152,7 +153,7 @@ func soakStages(ctx context.Context, w io.Writer, here *workspace.Tree, stages [
 	return nil
 }
 
-// buildStage compiles the tests of a stage as for a grade.
+// buildStage compiles a stage's tests the same way as for grading.
 func buildStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.Stage, opts grade.Options) (
 	*grade.Tests, error,
 ) {
@@ -174,7 +175,7 @@ func buildStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course
 	return tests, nil
 }
 
-// soakStage runs the tests of a stage and prints the result.
+// soakStage runs a stage's tests and prints the result.
 func soakStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.Stage, tests []course.Test,
 	f soakFlags) (soak.Result, error) {
 	fmt.Fprintf(w, "%s %s: building\n", s.ID, s.Title)
@@ -199,7 +200,7 @@ func soakStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.
 		display.line("  %s, from seed %d", t.Name, first)
 	}
 	var failures []soak.Failure
-	var storeErr error // the first error of storeFailure
+	var storeErr error // the first error from storeFailure
 	result := soak.Run(ctx, soak.Options{
 		Tests: tests, First: first, Seeds: f.seeds, For: display.limit, Jobs: f.jobs, MaxFailures: f.failures,
 		RunSpan: func(ctx context.Context, span soak.Span) grade.TestResult {
@@ -223,7 +224,7 @@ func soakStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.
 	return result, storeErr
 }
 
-// printOwnStages says which of the student's stages the tests of course.Together run.
+// printOwnStages says which of the student's stages the course.Together tests run.
 func printOwnStages(w io.Writer, here *workspace.Tree) error {
 	own, err := here.Own(course.Together.ID)
 	if err != nil {
@@ -233,7 +234,8 @@ func printOwnStages(w io.Writer, here *workspace.Tree) error {
 	return nil
 }
 
-// printStageAtFault says so if a failure comes from another stage than the one that is soaked.
+// printStageAtFault tells the student if a failure comes from a stage other than the one being
+// soaked.
 func printStageAtFault(ctx context.Context, w io.Writer, tests *grade.Tests, f soak.Failure) {
 	fmt.Fprintf(w, "Running seed %d with parts of the reference to find the stage at fault ...\n", f.Seed)
 	f.Result.Blame = tests.Blame(ctx, f.Test, fmt.Sprintf("-seed=%d", f.Seed))
@@ -244,23 +246,23 @@ func printStageAtFault(ctx context.Context, w io.Writer, tests *grade.Tests, f s
 	}
 }
 
-// soakScreen prints progress: a line that is updated on a terminal, otherwise a line every
-// progressInterval.
+// soakScreen prints progress. On a terminal it updates one line in place; otherwise it prints a
+// line every progressInterval.
 type soakScreen struct {
 	w           io.Writer
 	live        bool // w is a terminal whose last line can be rewritten
 	stage       string
-	limit       time.Duration // the stage's time limit; 0: none
-	lastPrinted time.Duration // the run's time at the last line of progress
+	limit       time.Duration // the stage's time limit; 0 means none
+	lastPrinted time.Duration // elapsed time at the last progress line
 }
 
-// progressInterval is the time between two lines.
+// progressInterval is the time between progress lines.
 const progressInterval = 10 * time.Second
 
 // clearLine moves the cursor to the beginning of the line and clears it.
 const clearLine = "\r\x1b[2K"
 
-// line prints a line that stays. On a terminal it first clears the line of progress.
+// line prints a permanent line. On a terminal it first clears the progress line.
 func (s *soakScreen) line(format string, args ...any) {
 	if s.live {
 		fmt.Fprint(s.w, clearLine)
@@ -278,7 +280,7 @@ func (s *soakScreen) progress(r soak.Result) {
 	}
 }
 
-// text returns a line of progress, such as "2aa  500 of 1000 seeds  50/s  0 failures  10s left".
+// text returns a progress line, such as "2aa 500 of 1000 seeds 50/s 0 failures 10s left".
 func (s *soakScreen) text(r soak.Result) string {
 	seeds := fmt.Sprintf("%d seeds", r.Done)
 	if r.Total > 0 {
@@ -287,8 +289,8 @@ func (s *soakScreen) text(r soak.Result) string {
 	rate := float64(r.Done) / max(r.Took.Seconds(), 0.001)
 	text := fmt.Sprintf("%s  %s  %.0f/s  %d failures", s.stage, seeds, rate, r.Failures)
 
-	// The run ends with its last seed or at its time limit, whichever comes first.
-	left := time.Duration(-1) // negative: unknown
+	// The run ends after its last seed or at its time limit, whichever comes first.
+	left := time.Duration(-1) // negative means unknown
 	if r.Total > 0 && rate > 0 {
 		seconds := float64(r.Total-r.Done) / rate
 		left = time.Duration(seconds * float64(time.Second))
@@ -337,7 +339,7 @@ func (s *soakScreen) end(r soak.Result) {
 	}
 }
 
-// failureHeader is the first line of a failure's file, by which labs replay recognizes it.
+// failureHeader is the first line of a failure file. labs replay uses it to recognize the file.
 const failureHeader = "# failure of make soak, version 1"
 
 // storeFailure writes a failure to the tree and returns the file's name.
@@ -368,7 +370,7 @@ func storeFailure(root string, s course.Stage, f soak.Failure) (string, error) {
 	return path.Join(soakDir, name), nil
 }
 
-// fileKind returns the kind of a file by its extension.
+// fileKind returns a file's kind based on its extension.
 func fileKind(file string) string {
 	if path.Ext(file) == ".html" {
 		return "picture"
@@ -376,8 +378,8 @@ func fileKind(file string) string {
 	return "trace"
 }
 
-// tracesOf returns the traces and visualizations of the failure's seed. Their names end in the seed
-// and an extension, as in "clusters-seed17.trace".
+// tracesOf returns the traces and visualizations for the failure's seed. Their names end in the
+// seed and an extension, as in "clusters-seed17.trace".
 func tracesOf(f soak.Failure) []string {
 	suffix := fmt.Sprintf("seed%d", f.Seed)
 	isOtherFile := func(name string) bool {

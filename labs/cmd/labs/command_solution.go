@@ -1,4 +1,4 @@
-// labs solution and labs catchup: they give a student the reference's code for some stages.
+// labs solution and labs catchup: give a student the reference's code for some stages.
 
 package main
 
@@ -117,7 +117,7 @@ func showSolution(out io.Writer, here *workspace.Tree, stages []course.Stage, fu
 	return nil
 }
 
-// writeSolution replaces the student's files of the stages by the reference's. It asks first,
+// writeSolution replaces the student's files for the stages with the reference's. It asks first
 // unless yes is set.
 func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Stage, yes bool) error {
 	out := cmd.OutOrStdout()
@@ -144,7 +144,7 @@ func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Sta
 	return nil
 }
 
-// confirmed asks a question, and reports whether the answer is yes.
+// confirmed asks a question and reports whether the answer is yes.
 func confirmed(cmd *cobra.Command, question string) bool {
 	fmt.Fprint(cmd.OutOrStdout(), question+" [y/N] ")
 	var answer string

@@ -29,7 +29,7 @@ contains its walkthrough: the steps of a solution. Project 1 is always guided.`,
 		Example: "  bin/labs start --dir ../my-tinykv\n  bin/labs start --dir ../my-tinykv --from 2ab",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var words []string // without words, Select returns all stages
+			var words []string // with no words, Select returns all stages
 			if from != "" {
 				words = []string{from}
 			}
@@ -64,10 +64,10 @@ contains its walkthrough: the steps of a solution. Project 1 is always guided.`,
 	return command
 }
 
-// plainWord matches a path that a shell leaves as it is.
+// plainWord matches a path that a shell leaves unchanged.
 var plainWord = regexp.MustCompile(`^[\pL\pN_./-]+$`)
 
-// shellWord quotes a path for a shell, if it needs that.
+// shellWord quotes a path for the shell if necessary.
 func shellWord(path string) string {
 	if plainWord.MatchString(path) {
 		return path

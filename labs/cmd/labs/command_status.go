@@ -1,4 +1,4 @@
-// labs status: the points of all stages.
+// labs status: the points for all stages.
 
 package main
 
@@ -72,7 +72,7 @@ since then. Run the stage again to see whether that bug is gone.`,
 				}
 			}
 			if next, ok := report.Next(lines); ok {
-				// The stage's row of the board may have scrolled away.
+				// The stage's row on the board may have scrolled off screen.
 				fmt.Fprintf(out, "next: make project%s    (%d of %d points)\n", next.Stage, next.Points, next.MaxPoints)
 			}
 			return nil
@@ -80,7 +80,7 @@ since then. Run the stage again to see whether that bug is gone.`,
 	}
 }
 
-// printOverview prints the board of the whole course, folded so that it fits on a screen.
+// printOverview prints the board for the whole course, folded to fit on one screen.
 func printOverview(out io.Writer, lines []report.Line) error {
 	if err := report.Board(out, report.FoldProjects(lines)); err != nil {
 		return err
@@ -93,8 +93,7 @@ func printOverview(out io.Writer, lines []report.Line) error {
 	return err
 }
 
-// printStubs lists the stubs of the first stage that has any, and counts the stubs of the other
-// stages.
+// printStubs lists the stubs in the first stage that has any, and counts those in the other stages.
 func printStubs(out io.Writer, stages []course.Stage, stubs func(course.Stage) ([]course.Function, error)) error {
 	first := true
 	var later []string // the other stages that have stubs
@@ -124,8 +123,8 @@ func printStubs(out io.Writer, stages []course.Stage, stubs func(course.Stage) (
 	return nil
 }
 
-// givenStages returns the ids of the stages before the one at which the workspace begins. The
-// student need not implement them.
+// givenStages returns the ids of the stages before the workspace's starting stage. The student
+// doesn't need to implement them.
 func givenStages(here *workspace.Tree) map[string]bool {
 	given := map[string]bool{}
 	if here.Student {
@@ -149,8 +148,8 @@ func writtenStages(here *workspace.Tree) (map[string]bool, error) {
 	return written, nil
 }
 
-// selectedStages returns the stages that the words select. Without words it returns all stages that
-// the student implements.
+// selectedStages returns the stages selected by words. With no words, it returns all the stages the
+// student implements.
 func selectedStages(here *workspace.Tree, words []string) ([]course.Stage, error) {
 	stages, err := course.Select(words...)
 	if err != nil {

@@ -28,7 +28,8 @@ import (
 
 func init() { register(studyCommand()) }
 
-// realDelays are flags with which real processes mostly wait, as stores on separate machines do.
+// realDelays are flags that make real processes spend most of their time waiting, as stores on
+// separate machines do.
 const realDelays = "--real --network 20ms --disk 10ms"
 
 func studyCommand() *cobra.Command {
@@ -79,7 +80,7 @@ optimization.`,
 			run.Cancel = func() error { return run.Process.Signal(os.Interrupt) }
 			run.WaitDelay = 10 * time.Second
 			err = run.Run()
-			if run.ProcessState.ExitCode() == 2 { // a panic, a fatal error of Go, or the memory limit
+			if run.ProcessState.ExitCode() == 2 { // a panic, a fatal Go runtime error, or the memory limit
 				fmt.Fprintln(cmd.ErrOrStderr(), describeCrash(r.Prints))
 			} else if prints, _ := os.Stat(r.Prints); prints != nil && prints.Size() > 0 {
 				fmt.Fprintln(cmd.ErrOrStderr(), "The code's output is in bin/study.log.")
@@ -114,12 +115,12 @@ optimization.`,
 	return command
 }
 
-// crashCause matches the line in which Go or package memlimit says why it has ended a program.
+// crashCause matches the line where Go or package memlimit says why it terminated a program.
 var crashCause = regexp.MustCompile(`(?:panic|fatal error|out of memory): .*`)
 
-// describeCrash returns the message for a study that has crashed. log is the file with its output.
+// describeCrash returns the message for a crashed study. log is the file containing its output.
 func describeCrash(log string) string {
-	text, _ := os.ReadFile(log) // without the log, the cause stays unknown
+	text, _ := os.ReadFile(log) // without the log, the cause is unknown
 	cause := crashCause.Find(text)
 	if cause == nil {
 		return "The code crashed. See the end of bin/study.log."
@@ -127,9 +128,8 @@ func describeCrash(log string) string {
 	return fmt.Sprintf("The code crashed. Search bin/study.log for this line:\n  %s", cause)
 }
 
-// buildStudy builds the program that runs the study r, and returns its path. It completes r with
-// the paths of what that program needs: the program tinykv for real stores, or the reference's
-// ladder.
+// buildStudy builds the program that runs study r and returns its path. It fills in r with the
+// paths that program needs: the tinykv binary for real stores, or the reference's ladder.
 func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err error) {
 	ctx, stderr := cmd.Context(), cmd.ErrOrStderr()
 	here, err := workspace.Find(".")
@@ -167,14 +167,14 @@ func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err err
 // virtualStudy is the program that runs studies in virtual time.
 const virtualStudy = "./labs/study/virtual"
 
-// sayWhoseCode tells a student which stages of the study's program are the student's own. An
-// experiment need not run all of them: most workloads have no transactions, for example.
+// sayWhoseCode tells a student which stages in the study's program are their own. An experiment
+// doesn't necessarily run all of them: most workloads have no transactions, for example.
 func sayWhoseCode(w io.Writer, here *workspace.Tree) error {
 	own, err := here.Own("")
 	if err != nil || !here.Student {
 		return err
 	}
-	// No study runs the engine of 1a.
+	// No study runs the engine from 1a.
 	own = slices.DeleteFunc(own, func(s course.Stage) bool { return s.ID == "1a" || !s.InDatabase() })
 	if len(own) == 0 {
 		fmt.Fprintln(w, "All stages run the reference's code. make study NAME=ladder measures your project 5.")
@@ -190,7 +190,8 @@ func sayWhoseCode(w io.Writer, here *workspace.Tree) error {
 	return nil
 }
 
-// keepSlowStages removes the files of project 5 from an overlay, so that the student's are built.
+// keepSlowStages removes the project 5 files from an overlay, so that the student's versions are
+// built.
 func keepSlowStages(changes overlay.Files) {
 	for _, s := range course.Stages() {
 		if s.IsOptimization() {
@@ -201,9 +202,9 @@ func keepSlowStages(changes overlay.Files) {
 	}
 }
 
-// referenceLadder returns the path of a file with the reference's figures for the ladder of r, or
-// "" for a sweep and for real processes, whose tables have no room for them. Equal code and equal
-// flags give equal figures, so the file is measured only once.
+// referenceLadder returns the path of a file with the reference's figures for r's ladder. It
+// returns "" for a sweep or for real processes, whose tables have no room for them. The same code
+// and flags give the same figures, so they are measured only once.
 func referenceLadder(ctx context.Context, stderr io.Writer, here *workspace.Tree, r request.Request) (string, error) {
 	if r.Sweep.Name != "" || r.Real {
 		return "", nil
@@ -252,9 +253,9 @@ func referenceLadder(ctx context.Context, stderr io.Writer, here *workspace.Tree
 	return file, overlay.Files{name: figures}.WriteTo(here.Root)
 }
 
-// buildProgram builds a package as bin/NAME, and returns the path. Stages that a student has not
-// completed come from the reference. If stage is not "", the program has the student's code of that
-// stage, complete or not: see workspace.Tree.Overlay.
+// buildProgram builds a package as bin/NAME and returns the path. Stages the student has not
+// completed come from the reference. If stage is not "", the program uses the student's code for
+// that stage, complete or not: see workspace.Tree.Overlay.
 func buildProgram(ctx context.Context, stderr io.Writer, stage, pkg, name string) (string, error) {
 	here, err := workspace.Find(".")
 	if err != nil {
@@ -267,7 +268,7 @@ func buildProgram(ctx context.Context, stderr io.Writer, stage, pkg, name string
 	return buildWith(ctx, stderr, here.Root, changes, pkg, name)
 }
 
-// buildWith builds a package of the tree at root as bin/NAME, with changes laid over the tree.
+// buildWith builds a package from the tree at root as bin/NAME, with changes as an overlay.
 func buildWith(
 	ctx context.Context, stderr io.Writer, root string, changes overlay.Files, pkg, name string,
 ) (string, error) {

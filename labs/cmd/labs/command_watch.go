@@ -1,4 +1,4 @@
-// labs watch: runs the tests of stages on every save.
+// labs watch: runs the stages' tests on every save.
 
 package main
 
@@ -52,9 +52,9 @@ type watcher struct {
 	files  interface{ Watch(dirs []string) }
 }
 
-// run grades the stages once. changed has the files that were saved since the last run. run first
-// updates the watched directories, since imports may have changed. It prints errors instead of
-// returning them, because the next save may fix them.
+// run grades the stages once. changed lists the files saved since the last run. run first updates
+// the watched directories, since imports may have changed. It prints errors instead of returning
+// them, because the next save may fix them.
 func (w watcher) run(ctx context.Context, changed []string) {
 	w.files.Watch(w.dirs())
 	if canMoveCursor(w.out) {

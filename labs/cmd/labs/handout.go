@@ -16,17 +16,17 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// handout is the handout of a stage or a chapter, or its translation.
+// handout is the handout for a stage or chapter, or its translation.
 type handout struct {
 	file     string
 	text     string
-	language string // the ISO 639-1 code of the text
+	language string // the ISO 639-1 code of the text's language
 	words    hint.Language
 	outdated bool // a translation whose English page has changed
 }
 
-// handoutFile returns the path of an English page's translation into the language of the locale,
-// or else the path of the English page.
+// handoutFile returns the path of an English page's translation into the locale's language, or the
+// path of the English page if there is none.
 func handoutFile(here *workspace.Tree, english string) string {
 	translated := translation.Path(english, translation.Locale(os.Getenv))
 	if _, err := fs.Stat(os.DirFS(here.Root), translated); err != nil {
@@ -35,7 +35,7 @@ func handoutFile(here *workspace.Tree, english string) string {
 	return translated
 }
 
-// readHandout reads the file that handoutFile names.
+// readHandout reads the file chosen by handoutFile.
 func readHandout(here *workspace.Tree, english string) (handout, error) {
 	tree := os.DirFS(here.Root)
 	h := handout{file: handoutFile(here, english), language: "en"}
@@ -60,10 +60,10 @@ func printMarkdown(w io.Writer, text string) error {
 	return err
 }
 
-// handoutDir is the directory from which the links of handouts and hints start.
+// handoutDir is the directory that links in handouts and hints are relative to.
 const handoutDir = "labs/handouts"
 
-// renderMarkdown formats Markdown if w is a terminal. The links of the text start from dir.
+// renderMarkdown formats Markdown if w is a terminal. Links in the text are relative to dir.
 func renderMarkdown(w io.Writer, dir, text string) string {
 	if !screen.IsTerminal(w) {
 		return text

@@ -1,4 +1,4 @@
-// The format of --help: wrapped to the width of the terminal, with commands in groups.
+// The --help format: wrapped to the terminal width, with commands in groups.
 
 package main
 
@@ -13,13 +13,13 @@ import (
 // instructorCommands are the commands for instructors and authors.
 var instructorCommands = []string{"bugs", "check", "grade", "mutants", "proof", "variants"}
 
-// The groups of commands.
+// Command groups.
 const (
 	studentGroup    = "students"
 	instructorGroup = "teachers"
 )
 
-// formatHelp wraps the help of a command and its subcommands to columns(), and sorts the
+// formatHelp wraps the help for a command and its subcommands to columns() and sorts the
 // subcommands into their groups.
 func formatHelp(command *cobra.Command, columns func() int) {
 	help.Wrap(command, columns)

@@ -1,11 +1,11 @@
-// Command labs is the command line of the course: workspaces, graded tests, hints, solutions. Run
-// it with go run ./labs/cmd/labs, or through make.
+// Command labs is the course's command-line tool: workspaces, graded tests, hints, solutions. Run
+// it with go run ./labs/cmd/labs or through make.
 //
-// It does not import the packages in which students work, because it must run when they do not
-// compile. Each command is in a file command_NAME.go, which registers it.
+// It does not import the packages that students work in, because it must run even when they don't
+// compile. Each command is defined and registered in a file named command_NAME.go.
 //
-// The commands run in one of two kinds of tree. A clone of TinyKV has the complete code, which is
-// called the reference. A student's workspace has stubs in place of the functions to implement.
+// The commands run in one of two kinds of tree. A TinyKV clone has the complete code, called the
+// reference. A student's workspace has stubs in place of the functions to implement.
 package main
 
 import (
@@ -33,7 +33,7 @@ var root = &cobra.Command{
 	PersistentPreRunE: refuseTildes,
 }
 
-// refuseTildes returns an error if an argument or a flag is a path that no shell has expanded.
+// refuseTildes returns an error if an argument or flag is a path the shell didn't expand.
 func refuseTildes(cmd *cobra.Command, args []string) error {
 	err := tilde.CheckFlags(cmd.Flags())
 	for _, arg := range args {
@@ -45,12 +45,12 @@ func refuseTildes(cmd *cobra.Command, args []string) error {
 // register adds a command to the program.
 func register(command *cobra.Command) { root.AddCommand(command) }
 
-// errSilent ends the program with status 1 without a message, because the command has printed its
-// result. Other errors end it with status 2.
+// errSilent makes the program exit with status 1 and no message, because the command has already
+// printed its result. Other errors result in status 2.
 var errSilent = errors.New("failed")
 
-// silentIfExited returns errSilent if a child process has ended with a status other than 0. That
-// process has printed the reason. Other errors stay as they are.
+// silentIfExited returns errSilent if a child process exited with a status other than 0, since that
+// process has already printed the reason. It returns other errors unchanged.
 func silentIfExited(err error) error {
 	if _, exited := errors.AsType[*exec.ExitError](err); exited {
 		return errSilent
@@ -64,7 +64,7 @@ In that case, the machine is missing something or can't read the code; the messa
 
 func main() {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // the terminal was closed; under nohup the command goes on
+	if !signal.Ignored(syscall.SIGHUP) { // the terminal was closed; under nohup the command keeps running
 		signals = append(signals, syscall.SIGHUP)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), signals...)

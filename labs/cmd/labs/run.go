@@ -1,4 +1,4 @@
-// Runs of graded tests: progress, results, reports.
+// Running graded tests: progress, results and reports.
 
 package main
 
@@ -26,23 +26,23 @@ import (
 // outputDir is where the output of failing tests is stored, relative to the root of the tree.
 const outputDir = ".labs/output"
 
-// traceDir is where traces of failed seeds are stored, for labs replay.
+// traceDir is where the traces of failing seeds are stored for labs replay.
 const traceDir = ".labs/traces"
 
-// runFlags are the flags of the commands that run graded tests.
+// runFlags holds the flags for the commands that run graded tests.
 type runFlags struct {
 	run        string // selects tests: see runFlags.only
 	jobs       int
 	verbose    bool
 	race       bool
-	seed       uint64 // 0: the tests choose
-	seeds      uint64 // the number of seeds; 0: the tests choose
-	json       string // this field and the next two name files for reports; "": none
+	seed       uint64 // 0 lets the tests choose
+	seeds      uint64 // number of seeds; 0 lets the tests choose
+	json       string // this field and the next two name report files; "" means none
 	junit      string
 	gradescope string
 }
 
-// add defines the flags that all these commands have.
+// add defines the flags that all these commands share.
 func (f *runFlags) add(c *cobra.Command) {
 	flags := c.Flags()
 	flags.IntVar(&f.jobs, "jobs", grade.DefaultJobs, "tests to run at a time")
@@ -53,7 +53,8 @@ func (f *runFlags) add(c *cobra.Command) {
 	flags.StringVar(&f.gradescope, "gradescope", "", "write the report to this `file` as Gradescope's results.json")
 }
 
-// only returns the regular expression that selects the tests for --run, or nil without that flag.
+// only returns the regular expression that selects the tests for --run, or nil if the flag is
+// unset.
 func (f *runFlags) only(stages []course.Stage) (*regexp.Regexp, error) {
 	var tests []course.Test
 	for _, s := range stages {
@@ -62,10 +63,10 @@ func (f *runFlags) only(stages []course.Stage) (*regexp.Regexp, error) {
 	return selectTests(f.run, tests, "test")
 }
 
-// selectTests returns the regular expression for RUN, or nil if run is empty. A test's name selects
+// selectTests returns the regular expression for RUN, or nil if run is empty. A test name selects
 // only that test. If run contains commas or spaces, it is a list of names, all of which must exist.
-// Anything else is a regular expression, which must match a test. Errors call a test by the given
-// noun. labs/go.sh applies the same rules for the targets that run go test.
+// Anything else is a regular expression, which must match a test. Error messages use noun to refer
+// to a test. labs/go.sh applies the same rules to the targets that run go test.
 func selectTests(run string, tests []course.Test, noun string) (*regexp.Regexp, error) {
 	if run == "" {
 		return nil, nil
@@ -90,11 +91,11 @@ func selectTests(run string, tests []course.Test, noun string) (*regexp.Regexp, 
 	return re, nil
 }
 
-// applyTo sets the options that say how the tests are built and run.
+// applyTo sets the options that control how the tests are built and run.
 func (f *runFlags) applyTo(opts *grade.Options) {
 	opts.Jobs = f.jobs
 	opts.Race = f.race
-	again := "" // the flags of the make command that repeats a test
+	again := "" // flags for the make command that reruns a test
 	if f.race {
 		again += " RACE=1"
 	}
@@ -108,7 +109,7 @@ func (f *runFlags) applyTo(opts *grade.Options) {
 	opts.Replay = func(stage, test string) string { return course.Stage{ID: stage}.Command(test) + again }
 }
 
-// writeReports writes the files that the flags ask for.
+// writeReports writes the files requested by the flags.
 func (f *runFlags) writeReports(r *grade.Report) error {
 	formats := []struct {
 		file  string
@@ -129,7 +130,7 @@ func (f *runFlags) writeReports(r *grade.Report) error {
 	return nil
 }
 
-// notGraded explains the error that prevented grading, and writes reports without points.
+// notGraded explains the error that prevented grading and writes reports with no points.
 func (f *runFlags) notGraded(err error) error {
 	err = grade.Explain(err)
 	if writeErr := f.writeReports(&grade.Report{NotGraded: err.Error()}); writeErr != nil {
@@ -146,8 +147,8 @@ func writeReport(file string, r *grade.Report, write func(io.Writer, *grade.Repo
 	return cmp.Or(write(out, r), out.Close())
 }
 
-// treeAndStages returns the tree around the working directory, and the stages that the words
-// select.
+// treeAndStages returns the tree containing the working directory, along with the stages selected
+// by words.
 func treeAndStages(words []string) (*workspace.Tree, []course.Stage, error) {
 	stages, err := course.Select(words...)
 	if err != nil {
@@ -157,13 +158,13 @@ func treeAndStages(words []string) (*workspace.Tree, []course.Stage, error) {
 	return here, stages, err
 }
 
-// canMoveCursor reports whether the output to w may move the cursor: w is a terminal, and NO_COLOR
-// is not set.
+// canMoveCursor reports whether output to w may move the cursor: w is a terminal, NO_COLOR is not
+// set, and TERM is not "dumb".
 func canMoveCursor(w io.Writer) bool {
 	return screen.IsTerminal(w) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
 
-// runStages grades stages of a tree, prints the results, and records them.
+// runStages grades stages in a tree, then prints and records the results.
 func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlags,
 	opts grade.Options) (*grade.Report, error) {
 	only, err := f.only(opts.Stages)
@@ -209,7 +210,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	}
 	progress.Finish(r)
 
-	// opts.Args has the flags -seed and -seeds. A run with other seeds than the tests' own is not
+	// opts.Args holds the -seed and -seeds flags. A run that overrides the tests' own seeds is not
 	// recorded.
 	if len(opts.Args) > 0 {
 		return r, cmp.Or(progress.Summary(r), f.writeReports(r))
@@ -218,7 +219,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	return r, cmp.Or(progress.Summary(r), report.Record(root, r, sources, began), f.writeReports(r))
 }
 
-// redeclaredNotices warns a student who has changed a given name or signature.
+// redeclaredNotices warns a student who has changed a name or signature in the given code.
 func redeclaredNotices(here *workspace.Tree) []string {
 	redeclared, err := here.Redeclared()
 	if err != nil {
@@ -231,7 +232,7 @@ func redeclaredNotices(here *workspace.Tree) []string {
 		"it, so finished stages may lose their points. Undo the change.", redeclared[0])}
 }
 
-// staleNotices warns a student who has edited code of passed stages that come before a stage.
+// staleNotices warns a student who has edited the code of a passed stage that comes before s.
 func staleNotices(here *workspace.Tree, last *report.Last, s course.Stage) []string {
 	passed := slices.DeleteFunc(course.Before(course.Stages(), s.ID), func(s course.Stage) bool {
 		return !last.Passed(s)
@@ -248,14 +249,14 @@ func staleNotices(here *workspace.Tree, last *report.Last, s course.Stage) []str
 	return []string{"an earlier stage's code has changed. To check its points: make " + strings.Join(targets, " ")}
 }
 
-// fingerprint returns a hash of the files and the tests of a stage.
+// fingerprint returns a hash of a stage's files and tests.
 func fingerprint(here *workspace.Tree, s course.Stage) string {
-	reference, _ := here.Reference() // a run reports the error
+	reference, _ := here.Reference() // running the tests reports the error
 	return grade.Fingerprint(here.Root, reference, course.Stages(), s)
 }
 
-// withReference returns opts with the tree and its reference set. The tests of each stage then run
-// on the tree's own code, and the reference supplies what the student has not implemented.
+// withReference returns opts with the tree and its reference set. Each stage's tests then run
+// against the tree's own code, and the reference supplies whatever the student has not implemented.
 func withReference(here *workspace.Tree, opts grade.Options) (_ grade.Options, err error) {
 	opts.Root = here.Root
 	if here.Student {
@@ -265,7 +266,7 @@ func withReference(here *workspace.Tree, opts grade.Options) (_ grade.Options, e
 	return opts, err
 }
 
-// saveOutput stores the output of a failing test and returns the file's name, or "" if that failed.
+// saveOutput saves a failing test's output and returns the file name, or "" on error.
 func saveOutput(root, stage, test, output string) string {
 	name := filepath.Join(filepath.FromSlash(outputDir), stage, test+".txt")
 	path := filepath.Join(root, name)
@@ -278,7 +279,7 @@ func saveOutput(root, stage, test, output string) string {
 	return name
 }
 
-// removeOutputs removes the stored output of tests that pass, unless the code has printed.
+// removeOutputs removes the saved output of passing tests, unless the code printed something.
 func removeOutputs(root string, r *grade.Report) {
 	for _, t := range r.Each {
 		if t.Outcome == grade.Passed && t.Printed == "" {

@@ -1,4 +1,4 @@
-// Build: collects the pages, orders them and renders them.
+// Build: collects, orders and renders the pages.
 
 package book
 
@@ -38,14 +38,14 @@ var (
 	pageTemplate = template.Must(template.New("page").Parse(pageText))
 )
 
-// Module is the file that pages load when a reader takes over a scene. Build doesn't make it: see
-// package wasm. Without it, the scenes can only be watched.
+// Module is the file that pages load when a reader takes control of a scene. Build doesn't create
+// it; see package wasm. Without it, scenes can only be watched.
 const Module = "play.js"
 
-// Files are the files of a site: a slash-separated path and its content.
+// Files holds a site's files, mapping slash-separated paths to contents.
 type Files map[string][]byte
 
-// WriteTo writes the files below dir, which it creates.
+// WriteTo creates dir and writes the files under it.
 func (f Files) WriteTo(dir string) error {
 	for _, name := range slices.Sorted(maps.Keys(f)) {
 		target := filepath.Join(dir, filepath.FromSlash(name))
@@ -59,14 +59,14 @@ func (f Files) WriteTo(dir string) error {
 	return nil
 }
 
-// chapter is a page that the menu lists.
+// chapter is a page listed in the menu.
 type chapter struct {
-	Source string // path of the Markdown file, without a language
-	URL    string // path of the page below the language's directory
-	Part   string // heading in the menu, in English: empty for the first pages
+	Source string // path of the Markdown file, with no language suffix
+	URL    string // page path, relative to the language's directory
+	Part   string // menu heading, in English; empty for the first pages
 
-	// readChapter sets the fields below anew for each language.
-	File     string // Source, or its translation
+	// readChapter sets the fields below again for each language.
+	File     string // Source or its translation
 	Text     []byte
 	Title    string
 	Outdated bool // Source has changed since it was translated
@@ -80,14 +80,14 @@ func (c chapter) root(l language) string {
 // builder holds the state of Build.
 type builder struct {
 	tree     fs.FS                   // the input
-	out      Files                   // the files of the site that are done
+	out      Files                   // the site's finished files
 	sources  map[string]bool         // source files and directories that pages link to
-	lexers   map[string]chroma.Lexer // by extension, or by name for a file without one
+	lexers   map[string]chroma.Lexer // by extension, or by name if a file has none
 	problems []error
 }
 
-// Build makes the site of a tree: a clone of TinyKV, or a student's workspace. Its first page is
-// index.html. The error lists every dead link.
+// Build generates the site for a tree, which is a TinyKV clone or a student's workspace. The front
+// page is index.html. The error lists every broken link.
 func Build(tree fs.FS) (Files, error) {
 	b := &builder{tree: tree, out: Files{}, sources: map[string]bool{}, lexers: map[string]chroma.Lexer{}}
 	b.out["style.css"] = []byte(style.CSS + ownStyle + scene.CSS)
@@ -97,7 +97,7 @@ func Build(tree fs.FS) (Files, error) {
 		return nil, err
 	}
 
-	// The book has English, and each language into which at least one page is translated.
+	// The book includes English and every language with at least one translated page.
 	languages := []language{english}
 	for _, l := range translations {
 		hasTranslation := func(c chapter) bool { return b.has(translation.Path(c.Source, l.Code)) }
@@ -119,13 +119,13 @@ func (b *builder) has(name string) bool {
 	return err == nil
 }
 
-// problem records an error for Build to return at its end. The build continues.
+// problem records an error for Build to return at the end. The build continues.
 func (b *builder) problem(format string, args ...any) {
 	b.problems = append(b.problems, fmt.Errorf(format, args...))
 }
 
-// original returns the path of the page that a translation was made from. Other paths stay as they
-// are.
+// original returns the path of the page that a translation was made from. Other paths are
+// unchanged.
 func original(source string) string {
 	for _, l := range translations {
 		if base, ok := strings.CutSuffix(source, "."+l.Code+".md"); ok {
@@ -135,7 +135,7 @@ func original(source string) string {
 	return source
 }
 
-// directory returns the directory of a language within the site: none for English.
+// directory returns a language's directory within the site, or "" for English.
 func (l language) directory() string {
 	if l.Code == english.Code {
 		return ""
@@ -151,7 +151,7 @@ func (b *builder) chapters() ([]chapter, error) {
 		return nil, fmt.Errorf("the guide has no first page: %w", err)
 	}
 	list := []chapter{{Source: "README.md", URL: "index.html"}}
-	// add appends pages to a part. A page stays in the first part to which it is added.
+	// add appends pages to a part. A page stays in the first part it is added to.
 	add := func(part string, sources ...string) {
 		for _, source := range sources {
 			listed := slices.ContainsFunc(list, func(c chapter) bool { return c.Source == source })
@@ -172,14 +172,14 @@ func (b *builder) chapters() ([]chapter, error) {
 	}
 	add(partArchitecture, "doc/README.md")
 	add(partArchitecture, linkedPages("doc", section(guide, partArchitecture))...)
-	optimizations, _ := fs.ReadFile(b.tree, optimizationsDir+"/README.md") // a tree may have none
+	optimizations, _ := fs.ReadFile(b.tree, optimizationsDir+"/README.md") // a tree may not have one
 	add(partOptimizations, optimizationsDir+"/README.md")
 	add(partOptimizations, linkedPages(optimizationsDir, optimizations)...)
 	for _, part := range []string{partTesting, partApplications, partOperations, partReference} {
 		add(part, linkedPages("doc", section(guide, part))...)
 	}
 
-	// All pages that are in no part yet go to the last part, "Reference".
+	// Any page not yet in a part goes into the last part, "Reference".
 	for _, dir := range pageDirs {
 		pages, _ := fs.Glob(b.tree, path.Join(dir, "*.md")) // the pattern is valid
 		add(partReference, pages...)
@@ -189,22 +189,22 @@ func (b *builder) chapters() ([]chapter, error) {
 
 const optimizationsDir = "doc/optimizations"
 
-// pageDirs are patterns for the directories whose Markdown files are pages of the book.
+// pageDirs lists patterns for the directories whose Markdown files become book pages.
 var pageDirs = []string{"doc", "doc/*", ".", "labs/handouts"}
 
-// section returns the text below a second-level heading, up to the next one.
+// section returns the text under a second-level heading, up to the next one.
 func section(text []byte, heading string) []byte {
 	_, text, _ = bytes.Cut(text, []byte("\n## "+heading+"\n"))
 	text, _, _ = bytes.Cut(text, []byte("\n## "))
 	return text
 }
 
-// pageLink finds a link to a page in the same directory or below it, such as
-// "](reference/glossary.md)". Its group is the path. The pattern has no capital letters, so it
-// skips a folder's README.md, which begins a part of its own.
+// pageLink matches a link to a page in or below the same directory, such as
+// "](reference/glossary.md)". It captures the path. The pattern has no uppercase letters, so it
+// skips a directory's README.md, which starts its own part.
 var pageLink = regexp.MustCompile(`\]\(([a-z0-9/-]+\.md)\)`)
 
-// linkedPages returns the pages in or below a directory to which a text links, in order.
+// linkedPages returns, in order, the pages in or below dir that text links to.
 func linkedPages(dir string, text []byte) (pages []string) {
 	for _, link := range pageLink.FindAllSubmatch(text, -1) {
 		pages = append(pages, path.Join(dir, string(link[1])))
@@ -222,7 +222,7 @@ func title(text []byte) string {
 	return "untitled"
 }
 
-// pageURL returns the path of the page that a Markdown file becomes.
+// pageURL returns the path of the page generated from a Markdown file.
 func pageURL(source string) string {
 	if source == "README.md" {
 		return "index.html"
@@ -230,31 +230,31 @@ func pageURL(source string) string {
 	return strings.TrimSuffix(source, ".md") + ".html"
 }
 
-// entry is a section of a page in the search index.
+// entry is a page section in the search index.
 type entry struct {
 	URL     string `json:"u"`
 	Page    string `json:"p"`
 	Heading string `json:"h"`
 	Text    string `json:"t"`
-	level   int    // of the heading: 2 for ##
+	level   int    // heading level: 2 for ##
 }
 
-// view is the data from which the template page.html makes one page.
+// view is the data that the page.html template uses to render one page.
 type view struct {
 	Language       language
 	Languages      []menuItem
 	Title          string
 	Root           string // relative path to the site's root: "", "../", ...
 	Menu           []menuPart
-	Sections       []menuItem // the table of contents of a long page
+	Sections       []menuItem // table of contents for a long page
 	Previous, Next *menuItem
 	IsFront        bool
 	Untranslated   bool
-	NewerOriginal  string // the URL of the English page, if that has changed since this translation
+	NewerOriginal  string // URL of the English page, if it has changed since it was translated
 	Content        template.HTML
 }
 
-// menuPart is a heading of the menu with the links below it. The reader can fold it.
+// menuPart is a menu heading and the links under it. The reader can collapse it.
 type menuPart struct {
 	Heading string
 	Items   []menuItem
@@ -267,7 +267,7 @@ type menuItem struct {
 	Current    bool
 }
 
-// addLanguage adds all pages of a language and their index for the search.
+// addLanguage adds all the pages for a language, and their search index.
 func (b *builder) addLanguage(l language, all []language, chapters []chapter) error {
 	for i := range chapters {
 		if err := b.readChapter(&chapters[i], l); err != nil {
@@ -321,8 +321,8 @@ func (b *builder) addLanguage(l language, all []language, chapters []chapter) er
 	return b.addSearchIndex(l, index)
 }
 
-// readChapter sets the fields of a chapter that depend on the language. Without a translation it
-// reads the English page.
+// readChapter sets a chapter's language-dependent fields. If there is no translation, it reads the
+// English page.
 func (b *builder) readChapter(c *chapter, l language) (err error) {
 	c.File = translation.Path(c.Source, l.Code)
 	if !b.has(c.File) {
@@ -338,7 +338,7 @@ func (b *builder) readChapter(c *chapter, l language) (err error) {
 	return b.addWalkthroughs(c)
 }
 
-// addWalkthroughs adds the folded walkthroughs of a stage, if the chapter is its handout.
+// addWalkthroughs adds a stage's collapsed walkthroughs if the chapter is its handout.
 func (b *builder) addWalkthroughs(c *chapter) error {
 	for _, s := range course.Stages() {
 		if s.Handout != c.Source {
@@ -362,8 +362,8 @@ func (b *builder) addPage(url string, v *view) error {
 	return nil
 }
 
-// tableOfContents returns a link to each main section of a page, if the page is long. The front
-// page has none, so that the challenges stay at the top of its menu.
+// tableOfContents returns a link to each main section of a page if the page is long. The front page
+// has none, so that the challenges stay at the top of its menu.
 func tableOfContents(c chapter, entries []entry) (items []menuItem) {
 	const minSections, minBytes = 3, 4000 // about two screens
 	for _, e := range entries {
@@ -377,8 +377,8 @@ func tableOfContents(c chapter, entries []entry) (items []menuItem) {
 	return items
 }
 
-// menu returns the list of all pages, with the current one marked. The part of the current page is
-// open. The first pages are in no part, so their menu opens the part with the course.
+// menu returns the list of all pages, with the current one marked. The part containing the current
+// page is open. The first pages don't belong to a part, so their menu opens the course part.
 func menu(l language, chapters []chapter, current chapter, root string) []menuPart {
 	var parts []menuPart
 	for i, c := range chapters {

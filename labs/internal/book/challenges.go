@@ -1,4 +1,4 @@
-// The challenges in the book, and the texts that differ between the book and a plain file.
+// The book's challenges, and the passages that differ between the book and a plain file.
 
 package book
 
@@ -10,19 +10,19 @@ import (
 	"tinykv/labs/scene"
 )
 
-// challengeList is the page with all challenges, in the order in which a reader plays them.
+// challengeList is the page listing all challenges, in the order a reader plays them.
 const challengeList = "doc/architecture/challenges.md"
 
-// challengePicture matches the link to the picture of a challenge. It captures the name.
+// challengePicture matches a link to a challenge's picture. It captures the name.
 var challengePicture = regexp.MustCompile(`/challenges/([\w-]+)\.svg\)`)
 
 // courseIntroduction is the first page of the course.
 const courseIntroduction = "labs/handouts/README.md"
 
 // afterChallenge returns the link from a chapter to the challenge after the named one. The last
-// challenge leads to the course. For any other figure the result is zero.
+// challenge links to the course. For any other figure, it returns the zero value.
 func (b *builder) afterChallenge(name string, c chapter, l language) scene.Link {
-	list, _ := fs.ReadFile(b.tree, challengeList) // a tree may have none
+	list, _ := fs.ReadFile(b.tree, challengeList) // a tree may not have one
 	links := challengePicture.FindAllSubmatch(list, -1)
 	i := slices.IndexFunc(links, func(link [][]byte) bool { return string(link[1]) == name })
 	root := c.root(l) + l.directory()
@@ -39,11 +39,11 @@ func (b *builder) afterChallenge(name string, c chapter, l language) scene.Link 
 	return next
 }
 
-// bookVersion matches a passage that the book replaces. Its group is the replacement, which may be
-// empty. Other programs hide the two comments, and show the text between them:
+// bookVersion matches a passage that the book replaces. It captures the replacement, which may be
+// empty. Other programs hide the two comments and show the text between them:
 //
 //	<!-- book: Play below. -->Run `make book` to play.<!-- /book -->
 var bookVersion = regexp.MustCompile(`(?s)<!-- book: (.*?) ?-->.*?<!-- /book -->`)
 
-// forBook returns a page as the book shows it.
+// forBook returns a page as it appears in the book.
 func forBook(text []byte) []byte { return bookVersion.ReplaceAll(text, []byte("$1")) }

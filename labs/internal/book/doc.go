@@ -1,4 +1,4 @@
-// Package book turns the guide and the handouts into a website that needs no network.
+// Package book turns the guide and the handouts into a website that works offline.
 //
 //	README.md, the guide, handouts  ─goldmark──► pages with menu, search, next and previous
 //	source files that pages link to ──chroma──► pages with line numbers
@@ -8,12 +8,12 @@
 //
 // Invariants:
 //
-//  1. Every link between pages has a target: otherwise Build returns an error that names the page
-//     and the link.
-//  2. Hints and answers are folded until the reader opens them. So is each source file that can
+//  1. Every link between pages has a target. Otherwise, Build returns an error naming the page and
+//     the link.
+//  2. Hints and answers are collapsed until the reader opens them, as is any source file that may
 //     contain a solution.
-//  3. On a phone a picture fits or scrolls; its text stays readable.
-//  4. The same tree gives the same bytes.
+//  3. On a phone, a picture either fits or scrolls, and its text stays readable.
+//  4. The same tree produces the same bytes.
 //
 // Example:
 //
@@ -22,13 +22,12 @@
 //
 // # Passages for the book alone
 //
-// A reader of the book need not be told how to open it. The book replaces a passage between the
-// comments <!-- book: TEXT --> and <!-- /book --> by TEXT, which may be empty.
+// Someone reading the book doesn't need to be told how to open it. The book replaces a passage
+// between the comments <!-- book: TEXT --> and <!-- /book --> with TEXT, which may be empty.
 //
 // # Languages
 //
-// A translation of doc/reference/glossary.md into Chinese is doc/reference/glossary.zh.md beside
-// it. As soon as one page of a language exists, the book has a directory for that language
-// (zh/index.html), with English text where a translation is missing. The texts of the menu are in
-// languages.go.
+// The Chinese translation of doc/reference/glossary.md is doc/reference/glossary.zh.md, next to it.
+// Once any page exists in a language, the book has a directory for that language (zh/index.html),
+// with English text where a translation is missing. The menu labels are in languages.go.
 package book

@@ -1,4 +1,4 @@
-// Text diagrams become drawings: lines for box-drawing characters, text for the rest.
+// Turns text diagrams into drawings: lines for box-drawing characters, text for the rest.
 
 package book
 
@@ -16,7 +16,7 @@ const (
 	fontSize   = 13
 )
 
-// The directions in which a box-drawing character leaves the middle of its cell.
+// The directions in which a box-drawing character extends from the centre of its cell.
 const (
 	left = 1 << iota
 	right
@@ -35,18 +35,18 @@ var strokes = map[rune]int{
 // arrowheads maps each arrow character to its direction.
 var arrowheads = map[rune]int{'►': right, '▶': right, '◄': left, '◀': left, '▲': up, '▼': down}
 
-// isDiagram reports whether a block of text is drawn: it contains a box-drawing character, and is
-// no transcript of a shell.
+// isDiagram reports whether a text block should be drawn: it contains a box-drawing character and
+// is not a shell transcript.
 func isDiagram(text string) bool {
 	isBoxDrawing := func(r rune) bool { return strokes[r] != 0 }
 	return strings.ContainsFunc(text, isBoxDrawing) && !prompt.MatchString(text)
 }
 
-// prompt matches the prompt of a shell at the start of a line, such as "$ " or "two> ".
+// prompt matches a shell prompt at the start of a line, such as "$ " or "two> ".
 var prompt = regexp.MustCompile(`(?m)^(\w+>|\$) `)
 
-// draw returns the diagram as an SVG element. It has the colours of the surrounding text. It may
-// shrink by a fifth to fit.
+// draw returns the diagram as an SVG element, which uses the colours of the surrounding text and
+// may shrink by a fifth to fit.
 func draw(text string) string {
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	var path, words strings.Builder
@@ -55,7 +55,7 @@ func draw(text string) string {
 		cells := []rune(strings.ReplaceAll(line, "\t", "        "))
 		columns = max(columns, len(cells))
 		for column := 0; column < len(cells); column++ {
-			// (x, y) is the middle of the cell.
+			// (x, y) is the centre of the cell.
 			x := column*cellWidth + cellWidth/2
 			y := row*cellHeight + cellHeight/2
 			switch r := cells[column]; {
@@ -67,7 +67,7 @@ func draw(text string) string {
 			default:
 				n := wordLength(cells[column:])
 				writeText(&words, string(cells[column:column+n]), n, column*cellWidth, y)
-				column += n - 1 // the loop adds the last 1
+				column += n - 1 // the loop adds the remaining 1
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func draw(text string) string {
 			`<path d="%s"/>%s</svg></div>`, width, height, width, height, minWidth, path.String(), words.String())
 }
 
-// wordLength returns the length of the text with which cells begins. The text may contain single
+// wordLength returns the length of the text at the start of cells. The text may contain single
 // spaces. It ends before a box-drawing character, an arrow or a double space.
 func wordLength(cells []rune) int {
 	for i, r := range cells {
@@ -98,8 +98,8 @@ func wordLength(cells []rune) int {
 // isDrawn reports whether r is a box-drawing character or an arrow.
 func isDrawn(r rune) bool { return strokes[r] != 0 || arrowheads[r] != 0 }
 
-// stroke draws lines from (x, y), the middle of a cell, to its edges. It writes commands of an SVG
-// path: "M" moves to a point, "h" draws to the right by a distance, and "v" draws downwards.
+// stroke draws lines from (x, y), the centre of a cell, to its edges. It writes SVG path commands:
+// "M" moves to a point, "h" draws a given distance to the right, and "v" draws downwards.
 func stroke(b *strings.Builder, directions, x, y int) {
 	if directions&left != 0 {
 		fmt.Fprintf(b, "M%d %dh-%d", x, y, cellWidth/2)
@@ -115,11 +115,11 @@ func stroke(b *strings.Builder, directions, x, y int) {
 	}
 }
 
-// arrowhead draws the end of an arrow in the cell whose middle is (x, y). Each path first draws the
-// shaft, from the edge of the cell to the tip. Then it moves ("m") to the end of one barb, and
-// draws two lines ("l"): to the tip, and on to the end of the other barb.
+// arrowhead draws the end of an arrow in the cell centred on (x, y). Each path first draws the
+// shaft from the edge of the cell to the tip. It then moves ("m") to the end of one barb and draws
+// two lines ("l"): to the tip, and from there to the end of the other barb.
 func arrowhead(b *strings.Builder, direction, x, y int) {
-	const size = 4 // the width and the height of a barb, in pixels
+	const size = 4 // width and height of a barb, in pixels
 	switch direction {
 	case right:
 		fmt.Fprintf(b, "M%d %dh%dm-%d-%dl%d %dl-%d %d", x-cellWidth/2, y, cellWidth, size, size, size, size, size, size)
@@ -134,7 +134,7 @@ func arrowhead(b *strings.Builder, direction, x, y int) {
 	}
 }
 
-// writeText adds a text that is exactly as wide as its cells, whatever font the reader has. x is
+// writeText adds text that is exactly as wide as its cells, regardless of the reader's font. x is
 // the left edge of the text, and y is the middle of its row.
 func writeText(b *strings.Builder, text string, cells, x, y int) {
 	fmt.Fprintf(b, `<text x="%d" y="%d" textLength="%d" lengthAdjust="spacingAndGlyphs">%s</text>`,

@@ -1,4 +1,4 @@
-// The pages of given code. Each belongs to a handout, and is not in the menu or in the search.
+// The given code pages. Each belongs to a handout and is left out of the menu and the search index.
 
 package book
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/labs/course"
 )
 
-// stageOf returns the stage whose handout a chapter is, if the tree has its given code.
+// stageOf returns the stage that has c as its handout, if the tree has its given code.
 func (b *builder) stageOf(c chapter) (course.Stage, bool) {
 	stages := course.Stages()
 	i := slices.IndexFunc(stages, func(s course.Stage) bool { return s.Handout == c.Source })
@@ -32,7 +32,7 @@ func (b *builder) linkGivenCode(c *chapter) {
 	}
 }
 
-// addGivenCode adds the page of given code, if the chapter is a handout. v is the handout's view.
+// addGivenCode adds the given code page if the chapter is a handout. v is the handout's view.
 func (b *builder) addGivenCode(handout chapter, l language, v view) error {
 	s, ok := b.stageOf(handout)
 	if !ok {
@@ -48,7 +48,7 @@ func (b *builder) addGivenCode(handout chapter, l language, v view) error {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
 
-	// The page is in the handout's directory, so the links of the handout's menu fit.
+	// The page is in the handout's directory, so the handout's menu links still work.
 	v.Title, v.Content = title(text), template.HTML(`<div class="given">`+content+`</div>`)
 	v.Sections = tableOfContents(c, entries)
 	v.Untranslated, v.NewerOriginal = l.Code != english.Code, ""

@@ -1,9 +1,9 @@
-// The texts of the site itself, by language.
+// The site's own labels, by language.
 
 package book
 
-// The parts of the book, in order. doc/README.md assigns its pages to a part by listing them under
-// a heading of this name.
+// The parts of the book, in order. doc/README.md assigns pages to a part by listing them under a
+// heading with the part's name.
 const (
 	partCourse        = "The course"
 	partArchitecture  = "Architecture"
@@ -14,26 +14,26 @@ const (
 	partReference     = "Reference"
 )
 
-// language holds the labels of the user interface in one language.
+// language holds the user interface labels for one language.
 type language struct {
 	Code         string            // ISO 639-1, as in README.zh.md
 	Name         string            // in the language itself, for the menu
-	Parts        map[string]string // the headings of the menu's parts, by their English names
+	Parts        map[string]string // headings for the menu's parts, keyed by English name
 	Previous     string
 	Next         string
 	Search       string
 	Menu         string
-	Sections     string // the heading of a page's table of contents
-	Skip         string // the link past the menu
-	Copy, Copied string // the button of a block of code, before and after a click
-	Untranslated string // shown above an English text
+	Sections     string // heading for a page's table of contents
+	Skip         string // the link that skips the menu
+	Copy, Copied string // a code block's button label, before and after a click
+	Untranslated string // shown above an untranslated page
 	Outdated     string // shown above a translation whose English page has changed
-	Original     string // the text of the link to that page
+	Original     string // link text for that page
 
-	NextChallenge, ToCourse string // the link after a win, and after the last win
+	NextChallenge, ToCourse string // link text after a win, and after the last win
 }
 
-// english is the language of every page without a translation.
+// english is the language of every untranslated page.
 var english = language{
 	Code:     "en",
 	Name:     "English",
@@ -50,8 +50,8 @@ var english = language{
 	ToCourse:      "Build it yourself: the course",
 }
 
-// translations lists the other languages. A language appears in the book when one of its pages
-// exists.
+// translations lists the other languages. A language appears in the book once it has at least one
+// page.
 var translations = []language{
 	{
 		Code: "zh", Name: "中文",

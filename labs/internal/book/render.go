@@ -1,4 +1,4 @@
-// From Markdown to HTML.
+// Converting Markdown to HTML.
 
 package book
 
@@ -24,8 +24,8 @@ import (
 	"tinykv/labs/scene"
 )
 
-// markdown converts pages. Raw HTML is allowed, because the pages are ours: they fold hints with
-// <details>.
+// markdown converts pages. Raw HTML is allowed because the pages are our own. They use <details> to
+// collapse hints.
 var markdown = goldmark.New(
 	goldmark.WithExtensions(extension.GFM),
 	goldmark.WithParserOptions(parser.WithAutoHeadingID(), parser.WithHeadingAttribute()),
@@ -33,21 +33,22 @@ var markdown = goldmark.New(
 		renderer.WithNodeRenderers(util.Prioritized(codeRenderer{}, 100))),
 )
 
-// htmlImage matches the link to a picture in raw HTML, up to the closing quote: <img src="a.png or
-// <source srcset="b.png. Pages use raw HTML for a picture that has a light and a dark version.
+// htmlImage matches a picture link in raw HTML, up to the closing quote: <img src="a.png or <source
+// srcset="b.png. Pages use raw HTML for pictures that have light and dark versions.
 var htmlImage = regexp.MustCompile(`<(img src|source srcset)="[^"]+`)
 
-// namedHeading matches a heading below an anchor, as translations have them. Its groups are the
-// anchor's name and the heading.
+// namedHeading matches a heading preceded by an anchor, as used in translations. It captures the
+// anchor name and the heading.
 var namedHeading = regexp.MustCompile(`(?m)^<a id="([^"]+)"></a>\n\n(#+ .*)$`)
 
-// render returns the HTML of a page, and its sections for the search index. It rewrites the page's
-// links so that they lead to files of the site.
+// render returns a page's HTML and its sections for the search index. It rewrites the page's links
+// to point to files in the site.
 func (b *builder) render(c chapter, l language) (string, []entry, error) {
-	// The heading itself gets the name, so that it is the target of a link in every language.
+	// Move the name to the heading itself, so that the heading is the link target in every
+	// language.
 	text := namedHeading.ReplaceAll(c.Text, []byte("$2 {#$1}"))
 
-	// The Markdown parser doesn't look into raw HTML, so those links are rewritten in the text.
+	// The Markdown parser doesn't look inside raw HTML, so those links are rewritten in the text.
 	text = htmlImage.ReplaceAllFunc(text, func(found []byte) []byte {
 		start, link, _ := bytes.Cut(found, []byte(`="`))
 		return slices.Concat(start, []byte(`="`+b.target(string(link), c, l)))
@@ -81,12 +82,13 @@ func (b *builder) render(c chapter, l language) (string, []entry, error) {
 	return content, sections(doc, text, c), nil
 }
 
-// lonePicture matches a paragraph that is only a picture: <p><img src="../doc/a.svg" alt=""></p>.
-// Its group is the path of the picture within the site: doc/a.svg.
+// lonePicture matches a paragraph containing only a picture: <p><img src="../doc/a.svg"
+// alt=""></p>. It captures the picture's path within the site: doc/a.svg.
 var lonePicture = regexp.MustCompile(`<p><img src="(?:\.\./)*([^"]+)"[^>]*></p>`)
 
 // figure takes a paragraph that matches lonePicture. If the picture belongs to a scene (see package
-// scene), it returns the HTML of a figure that the reader steps through. Any other paragraph stays.
+// scene), it returns the HTML for a figure that the reader steps through. Any other paragraph is
+// unchanged.
 func (b *builder) figure(paragraph string, c chapter, l language) string {
 	file := lonePicture.FindStringSubmatch(paragraph)[1]
 	if f, ok := scene.Read(b.out[file]); ok {
@@ -100,8 +102,8 @@ func (b *builder) figure(paragraph string, c chapter, l language) string {
 	return paragraph
 }
 
-// target returns where a link of a page leads within the site. Links to other sites stay as they
-// are. target also adds a linked picture to the site, and notes a linked source file in b.sources.
+// target resolves a link on a page to its location in the site. Links to other sites are unchanged.
+// target also adds a linked picture to the site and records a linked source file in b.sources.
 func (b *builder) target(link string, c chapter, l language) string {
 	if link == "" || strings.HasPrefix(link, "#") || strings.Contains(link, "://") {
 		return link
@@ -115,8 +117,8 @@ func (b *builder) target(link string, c chapter, l language) string {
 	info, err := fs.Stat(b.tree, source)
 	switch {
 	case err != nil && c.Outdated:
-		// An outdated translation may link to a file that is gone. Lead to the English page, whose
-		// links are up to date.
+		// An outdated translation may link to a file that no longer exists. Link to the English
+		// page instead, whose links are up to date.
 		return root + c.URL
 	case err != nil:
 		b.problem("%s links to %s, which doesn't exist", c.File, link)
@@ -140,7 +142,7 @@ func (b *builder) target(link string, c chapter, l language) string {
 	return root + sourceURL(source, info.IsDir()) + anchor
 }
 
-// isPage reports whether a file is a page of the book, and not only a file that a page links to.
+// isPage reports whether a file is a page of the book, not just a file that a page links to.
 func isPage(source string) bool {
 	return slices.ContainsFunc(pageDirs, func(dir string) bool {
 		matches, _ := path.Match(path.Join(dir, "*.md"), source) // the pattern is valid
@@ -148,8 +150,8 @@ func isPage(source string) bool {
 	})
 }
 
-// sections returns the search entries of a page: each heading with the text below it. Folded text
-// is left out, so that a search gives away no hint.
+// sections returns a page's search entries: each heading with the text under it. Collapsed text is
+// omitted so that a search doesn't reveal hints.
 func sections(doc ast.Node, text []byte, c chapter) []entry {
 	entries := []entry{{URL: c.URL, Page: c.Title}}
 	folds := 0 // counts the open <details> elements
@@ -181,7 +183,7 @@ func sections(doc ast.Node, text []byte, c chapter) []entry {
 // tag matches an HTML tag.
 var tag = regexp.MustCompile(`<[^>]*>`)
 
-// plainText returns the words of a node without markup.
+// plainText returns a node's text without markup.
 func plainText(n ast.Node, text []byte) string {
 	var b strings.Builder
 	_ = ast.Walk(n, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
@@ -203,7 +205,7 @@ func plainText(n ast.Node, text []byte) string {
 	return strings.Join(strings.Fields(b.String()), " ")
 }
 
-// codeRenderer draws diagrams and colours code.
+// codeRenderer draws diagrams and highlights code.
 type codeRenderer struct{}
 
 // RegisterFuncs implements renderer.NodeRenderer.

@@ -1,6 +1,6 @@
-// Search, keys, the menu, links on headings, copy buttons and the size of drawings.
-// The index is loaded with the first search, by a script element,
-// because browsers don't let a page that was opened from disk fetch files.
+// Search, shortcuts, the menu, heading links, copy buttons and drawing sizes. The index is loaded
+// on the first search, using a script element, because browsers don't let a page opened from disk
+// fetch files.
 
 const search = document.getElementById("search");
 const results = document.getElementById("results");
@@ -10,20 +10,21 @@ const most = 12, mostOfOnePage = 2; // hits of a search
 const menu = document.querySelector(".menu");
 if (matchMedia("(max-width: 60rem)").matches) menu.open = false;
 
-// The menu scrolls on its own, and starts with the open page in its middle.
+// The menu scrolls independently and starts centred on the current page.
 const nav = menu.querySelector("nav"), current = nav.querySelector("[aria-current]");
 if (current) nav.scrollTop = current.offsetTop - nav.clientHeight / 2;
 
-// A drawing shrinks to 70 % of its size at most, so that its text stays readable. Below that it scrolls.
+// A drawing shrinks to no less than 70 % of its size, so that its text stays readable. Beyond that,
+// it scrolls.
 addEventListener("load", () => {
   for (const image of document.querySelectorAll("main img[src$='.svg']")) image.style.minWidth = `${image.naturalWidth * .7}px`;
-  // The keyboard can scroll only what it can focus.
+  // Only focusable elements can be scrolled with the keyboard.
   for (const block of document.querySelectorAll("main :is(pre, table, .drawing, p:has(img))")) {
     if (block.scrollWidth > block.clientWidth) block.tabIndex = 0;
   }
 });
 
-// The menu marks the section that the reader is in.
+// The menu highlights the section being read.
 const sectionLinks = [...nav.querySelectorAll(".sections a")];
 addEventListener("scroll", () => {
   const hasBegun = (link) => document.getElementById(link.getAttribute("href").slice(1))?.getBoundingClientRect().top < innerHeight / 3;
@@ -58,7 +59,7 @@ for (const code of document.querySelectorAll("main pre")) {
   frame.append(code, button);
 }
 
-// A link may point to a line of a solution, which the page shows only after the reader has agreed.
+// A link may point to a line in a solution, which the page shows only after the reader confirms.
 document.querySelector(".spoiler")?.addEventListener("toggle", () => document.querySelector(":target")?.scrollIntoView());
 
 let loading;
@@ -72,15 +73,17 @@ function loadIndex() {
   return loading;
 }
 
-// wordsOf splits a query at blanks, and between Chinese and other characters. Chinese has no blanks, so the browser finds its words.
+// wordsOf splits a query at spaces and between Chinese and other characters. Chinese has no spaces,
+// so the browser finds the word boundaries.
 function wordsOf(query) {
   const segmenter = new Intl.Segmenter("zh", { granularity: "word" });
   const runs = query.toLowerCase().match(/\p{Script=Han}+|[^\p{Script=Han}\s，。、？：]+/gu) ?? [];
   return runs.flatMap((run) => /\p{Script=Han}/u.test(run) ? [...segmenter.segment(run)].map((word) => word.segment) : run);
 }
 
-// termOf returns the patterns for a word or its full names: anywhere, and at the start of a word, so that "lease" prefers no "release".
-// A rare word weighs more than a common one.
+// termOf returns two patterns for a word or its full names. One matches anywhere and one at the
+// start of a word, so that "lease" doesn't favour "release". Rare words weigh more than common
+// ones.
 function termOf(word) {
   const names = [word, ...abbreviations.get(word) ?? []].map((name) => name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
   const anywhere = new RegExp(names.join("|"), "i");
@@ -89,8 +92,8 @@ function termOf(word) {
   return { anywhere, atStart, weight: Math.log(1 + searchIndex.length / (1 + sections)) };
 }
 
-// rank returns how well a section fits. A word counts most in the title of the page, and then in the heading. The words count
-// more if they stand together, as in the query. Zero: a word is missing.
+// rank scores how well a section matches. A word counts most in the page title, then in the
+// heading. Words count more if they appear together, as in the query. Zero means a word is missing.
 function rank(section, terms, words) {
   const all = [section.p, section.h, section.t].join(" ");
   let sum = 0;
@@ -138,12 +141,12 @@ async function show() {
 
 search.addEventListener("input", show);
 search.addEventListener("focus", show);
-// A hit on the same page loads no new page, which would close the list.
+// Close the list here, because a hit on the same page doesn't load a new page.
 document.addEventListener("click", (event) => {
   if (event.target !== search) results.hidden = true;
 });
 document.addEventListener("keydown", (event) => {
-  // The key belongs to an input method. Safari shows that only by the key code.
+  // An input method is handling the key. Safari signals this only through the key code.
   if (event.isComposing || event.keyCode === 229) return;
   if (event.key === "Escape") {
     search.value = "";

@@ -1,4 +1,4 @@
-// The data of the search, which script.js loads with the first query.
+// The search data, which script.js loads on the first query.
 
 package book
 
@@ -16,18 +16,18 @@ import (
 const glossary = "doc/reference/glossary.md"
 
 var (
-	// glossaryTerm matches the beginning of an entry of the glossary. Its group has the term and
-	// its other names: "**two-phase commit (2PC)**" or "**two-phase commit**（两阶段提交，2PC）".
+	// glossaryTerm matches the start of a glossary entry. It captures the term and its other names:
+	// "**two-phase commit (2PC)**" or "**two-phase commit**（两阶段提交，2PC）".
 	glossaryTerm = regexp.MustCompile(`(?m)^- (\*\*[^:：\n]+)[:：]`)
 	// abbreviation matches a name such as 2PC or WAL.
 	abbreviation = regexp.MustCompile(`^[0-9A-Z]{2,}$`)
 )
 
-// addSearchIndex adds the sections of a language's pages, and the abbreviations of its glossary.
+// addSearchIndex adds the sections of a language's pages and the abbreviations from its glossary.
 func (b *builder) addSearchIndex(l language, index []entry) error {
 	terms, err := fs.ReadFile(b.tree, translation.Path(glossary, l.Code))
 	if err != nil {
-		terms, _ = fs.ReadFile(b.tree, glossary) // a tree may have none
+		terms, _ = fs.ReadFile(b.tree, glossary) // a tree may not have one
 	}
 	sections, err := json.Marshal(index)
 	if err != nil {
@@ -42,7 +42,7 @@ func (b *builder) addSearchIndex(l language, index []entry) error {
 	return nil
 }
 
-// abbreviations returns the full names of each abbreviation in a glossary, all in lower case.
+// abbreviations returns the full names for each abbreviation in a glossary, all in lowercase.
 func abbreviations(glossary string) map[string][]string {
 	found := map[string][]string{}
 	isSeparator := func(r rune) bool { return strings.ContainsRune("*(),（），", r) }

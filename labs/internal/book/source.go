@@ -22,18 +22,18 @@ import (
 	"tinykv/labs/course"
 )
 
-// Both formatters write CSS classes instead of colours, because style.css has light and dark
-// colours for each class. numberedFormatter adds line numbers with anchors, such as #L12.
+// Both formatters emit CSS classes instead of colours, because style.css has light and dark colours
+// for each class. numberedFormatter adds line numbers with anchors, such as #L12.
 var (
 	formatter         = chromahtml.New(chromahtml.WithClasses(true))
 	numberedFormatter = chromahtml.New(chromahtml.WithClasses(true), chromahtml.WithLineNumbers(true),
 		chromahtml.WithLinkableLineNumbers(true, "L"))
 )
 
-// highlight returns code with coloured words. An unknown language stays plain.
+// highlight returns code with syntax highlighting. Code in an unknown language is left plain.
 func highlight(code, language string) string { return format(formatter, lexers.Get(language), code) }
 
-// format returns code as HTML. lexer may be nil. If formatting fails, the code stays plain.
+// format returns code as HTML. lexer may be nil. If formatting fails, the code is left plain.
 func format(f *chromahtml.Formatter, lexer chroma.Lexer, code string) string {
 	if lexer == nil {
 		lexer = lexers.Fallback
@@ -49,7 +49,7 @@ func format(f *chromahtml.Formatter, lexer chroma.Lexer, code string) string {
 	return out.String()
 }
 
-// sourceURL returns the page of a source file or directory.
+// sourceURL returns the page URL for a source file or directory.
 func sourceURL(source string, isDir bool) string {
 	if isDir {
 		return "source/" + source + "/index.html"
@@ -57,7 +57,8 @@ func sourceURL(source string, isDir bool) string {
 	return "source/" + source + ".html"
 }
 
-// addSources adds a page for each linked file and directory. Such a page can link to more of them.
+// addSources adds a page for each linked file and directory. These pages may link to others in
+// turn.
 func (b *builder) addSources() {
 	done := map[string]bool{}
 	for len(done) < len(b.sources) {
@@ -73,7 +74,7 @@ func (b *builder) addSources() {
 	}
 }
 
-// addSource adds the page of a directory, of a Markdown file that is no chapter, or of code.
+// addSource adds the page for a directory, a code file, or a Markdown file that is not a chapter.
 func (b *builder) addSource(source string) error {
 	info, err := fs.Stat(b.tree, source)
 	if err != nil {
@@ -102,7 +103,7 @@ func (b *builder) addSource(source string) error {
 	} else {
 		content = format(numberedFormatter, b.lexerFor(source), string(text))
 	}
-	if strings.HasPrefix(content, "<h1") { // the file has a title of its own
+	if strings.HasPrefix(content, "<h1") { // the file has its own title
 		heading = ""
 	}
 	if warning := spoilerWarning(source); warning != "" {
@@ -111,8 +112,8 @@ func (b *builder) addSource(source string) error {
 	return b.addSourcePage(source, url, heading+content)
 }
 
-// lexerFor returns the lexer of a file, or nil. Chroma takes milliseconds to find one, so each
-// extension is looked up once.
+// lexerFor returns the lexer for a file, or nil. Chroma takes milliseconds to find one, so each
+// extension is looked up only once.
 func (b *builder) lexerFor(source string) chroma.Lexer {
 	kind := cmp.Or(path.Ext(source), path.Base(source))
 	lexer, known := b.lexers[kind]
@@ -123,8 +124,8 @@ func (b *builder) lexerFor(source string) chroma.Lexer {
 	return lexer
 }
 
-// listDirectory returns the files of a directory as HTML, and notes in b.sources the ones that are
-// no pages of the book.
+// listDirectory returns a directory listing as HTML and records in b.sources the files that are not
+// book pages.
 func (b *builder) listDirectory(dir string) (string, error) {
 	files, err := fs.ReadDir(b.tree, dir)
 	if err != nil {
@@ -150,7 +151,7 @@ func (b *builder) listDirectory(dir string) (string, error) {
 // answerDirs are the directories whose files explain or quote the solutions.
 var answerDirs = []string{"labs/walkthroughs", "labs/mutants", "labs/variants", "labs/bugs"}
 
-// spoilerWarning returns what a reader must click to see a file that can give solutions away. It
+// spoilerWarning returns the text a reader must click to see a file that may reveal solutions. It
 // returns "" for any other file.
 func spoilerWarning(source string) string {
 	if slices.Contains(answerDirs, path.Dir(source)) {
@@ -164,7 +165,7 @@ func spoilerWarning(source string) string {
 	return ""
 }
 
-// addSourcePage adds the page of a source file or directory. The page is in English and has only a
+// addSourcePage adds the page for a source file or directory. The page is in English and has only a
 // short menu. content is HTML.
 func (b *builder) addSourcePage(source, url, content string) error {
 	root := strings.Repeat("../", strings.Count(url, "/"))

@@ -1,4 +1,4 @@
-// The checks of translations, and of the links that lead into a page.
+// Checks for translations and for links to anchors within a page.
 
 package book
 
@@ -19,15 +19,15 @@ import (
 	"tinykv/labs/scene"
 )
 
-// CheckTranslations returns a warning for each translation that is out of date. The problems are
-// the up-to-date translations that differ from their English pages in what they must keep, and the
-// links that miss their anchor in some language.
+// CheckTranslations returns a warning for each outdated translation. It returns a problem for each
+// up-to-date translation that differs from its English page in something it must preserve, and for
+// each link whose anchor is missing in some language.
 func CheckTranslations(tree fs.FS) (warnings, problems []string) {
-	current := map[string][]byte{} // all pages but the outdated translations
+	current := map[string][]byte{} // all pages except outdated translations
 	for _, dir := range pageDirs {
 		pages, _ := fs.Glob(tree, path.Join(dir, "*.md")) // the pattern is valid
 		for _, page := range pages {
-			text, _ := fs.ReadFile(tree, page) // Build reports a page that can't be read
+			text, _ := fs.ReadFile(tree, page) // Build reports unreadable pages
 			source := original(page)
 			english, err := fs.ReadFile(tree, source)
 			switch {
@@ -47,15 +47,16 @@ func CheckTranslations(tree fs.FS) (warnings, problems []string) {
 	return append(warnings, sceneWarnings...), slices.Concat(problems, missedAnchors(current), sceneProblems)
 }
 
-// scenePictures matches the pictures whose captions are translated. The challenges stay English.
+// scenePictures matches the pictures whose captions are translated. The challenges remain in
+// English.
 const scenePictures = "labs/handouts/scenes/*.svg"
 
-// checkScenes returns a warning for each scene whose translation lacks a caption, or has a caption
-// that the scene lacks. The problems are the translations that can't be read.
+// checkScenes returns a warning for each scene whose translation is missing a caption or has an
+// extra one. It returns a problem for each unreadable translation.
 func checkScenes(tree fs.FS) (warnings, problems []string) {
 	pictures, _ := fs.Glob(tree, scenePictures) // the pattern is valid
 	for _, picture := range pictures {
-		svg, _ := fs.ReadFile(tree, picture) // Build reports a picture that can't be read
+		svg, _ := fs.ReadFile(tree, picture) // Build reports unreadable pictures
 		figure, ok := scene.Read(svg)
 		if !ok {
 			continue
@@ -83,8 +84,8 @@ func checkScenes(tree fs.FS) (warnings, problems []string) {
 	return warnings, problems
 }
 
-// howToUpdate returns the warning about an outdated translation. followed is the version of the
-// English page that was translated, and current is the version of that page now.
+// howToUpdate returns the warning for an outdated translation. followed is the version of the
+// English page that was translated, and current is its latest version.
 func howToUpdate(page, followed, current string) string {
 	source := original(page)
 	return fmt.Sprintf(`%s is out of date, and the book says so. You may leave it to a translator:
@@ -93,7 +94,7 @@ func howToUpdate(page, followed, current string) string {
      <!-- translated from %[4]s, version %[5]s -->`, page, followed, source, path.Base(source), current)
 }
 
-// kept lists what a translation must keep, with a function that finds it in a page.
+// kept lists what a translation must preserve, each with a function that finds it in a page.
 var kept = []struct {
 	what string
 	find func(page []byte) []string
@@ -115,9 +116,9 @@ func matches(pattern string) func(page []byte) []string {
 
 var (
 	fencedBlock = regexp.MustCompile("(?ms)^```.*?^```$")
-	// lineComment matches the comment after a command or a statement, which is prose.
+	// lineComment matches a comment after a command or statement. Such comments are prose.
 	lineComment = regexp.MustCompile(` +(#|//) .*`)
-	// stageOfTitle matches a title such as "# 2aa. Leader election". Its group is the stage.
+	// stageOfTitle matches a title such as "# 2aa. Leader election". It captures the stage.
 	stageOfTitle = regexp.MustCompile(`(?m)^# (\d[a-z]+)\. `)
 )
 
@@ -125,7 +126,7 @@ func blocksOfCode(page []byte) []string {
 	return fencedBlock.FindAllString(lineComment.ReplaceAllString(string(page), ""), -1)
 }
 
-// hintsAndTiers describes the hints of a handout as make hint finds them.
+// hintsAndTiers describes a handout's hints as make hint sees them.
 func hintsAndTiers(page []byte) (found []string) {
 	title := stageOfTitle.FindSubmatch(page)
 	if title == nil {
@@ -144,8 +145,8 @@ func hintsAndTiers(page []byte) (found []string) {
 	return found
 }
 
-// compare returns a problem for each kind of thing in which a translation differs from its English
-// page. The order within a page may differ. A link to a translation counts as a link to its
+// compare returns a problem for each kind of item that differs between a translation and its
+// English page. Order within a page doesn't matter. A link to a translation counts as a link to its
 // English page.
 func compare(page string, text, english []byte) (problems []string) {
 	for _, l := range translations {
@@ -162,7 +163,7 @@ func compare(page string, text, english []byte) (problems []string) {
 	return problems
 }
 
-// without returns the items that remain when each of others has removed one that is equal to it.
+// without returns what is left of items after removing one match for each element of others.
 func without(items, others []string) []string {
 	items = slices.Clone(items)
 	for _, other := range others {
@@ -174,15 +175,16 @@ func without(items, others []string) []string {
 }
 
 var (
-	// anchoredLink matches "](glossary.md#raft)" and "](#raft)". Its groups are the page, which may
-	// be empty, and the anchor.
+	// anchoredLink matches "](glossary.md#raft)" and "](#raft)". It captures the page, which may be
+	// empty, and the anchor.
 	anchoredLink = regexp.MustCompile(`\]\(([\w./-]+\.md)?#([^)]+)\)`)
 	// explicitAnchor matches <a id="raft">. It captures the name.
 	explicitAnchor = regexp.MustCompile(`<a id="([^"]+)">`)
 )
 
-// missedAnchors returns a problem for each link to an anchor that its target lacks. The book leads
-// every link to the reader's language, so all translations of the target need the anchor too.
+// missedAnchors returns a problem for each link to an anchor that is missing from its target. The
+// book points every link to the reader's language, so all translations of the target need the
+// anchor too.
 func missedAnchors(pages map[string][]byte) (problems []string) {
 	anchors := map[string][]string{}
 	for page, text := range pages {
@@ -210,8 +212,8 @@ func missedAnchors(pages map[string][]byte) (problems []string) {
 	return problems
 }
 
-// anchorsOf returns the anchors of a page. The headings of a translation don't count, because each
-// program that shows Markdown makes another anchor from Chinese characters.
+// anchorsOf returns a page's anchors. Headings in a translation don't count, because each Markdown
+// renderer generates a different anchor from Chinese characters.
 func anchorsOf(page string, text []byte) (anchors []string) {
 	for _, match := range explicitAnchor.FindAllSubmatch(text, -1) {
 		anchors = append(anchors, string(match[1]))

@@ -1,8 +1,8 @@
-// Package given makes the page of a stage's given code: the declarations that a student needs, with
-// their doc comments and without bodies. It replaces the reading of whole files, most of which is
-// about other stages. The page has a section for each function that the student writes.
+// Package given generates a stage's given code page: the declarations a student needs, with doc
+// comments but without bodies. It saves reading whole files, which are mostly about other stages.
+// The page has a section for each function the student writes.
 //
-// The reference decides which declarations a page has, and the starter supplies their text:
+// The reference determines which declarations are on a page, and the starter supplies their text:
 //
 //	the reference's solution ── uses ────┐
 //	                                     ├──► names ── looked up in the starter ──► Page ──► Markdown
@@ -10,26 +10,27 @@
 //
 // Invariants:
 //
-//  1. All text comes from the starter of the whole course. So a page has no helper and no field
-//     that only a solution has, not even one of an earlier stage: the student's may differ.
-//  2. A type is whole on the first page that has it, because a selection would give the design
-//     away. A struct brings the types that it embeds, and a type brings its constants. There are
-//     two exceptions. Private fields are left out if the stage writes no code in their package. And
-//     a type with many fields or constants has only those that the stage needs.
-//  3. A type has the methods that the stage needs. If it needs one of only a few, the type's
-//     first page has the others too, so that the choice among them is the student's.
-//  4. An error type says whether it is used as a pointer.
-//  5. A page quotes the numbered rules of a package that the contracts or the handout cite.
-//  6. A later page leaves out those fields and constants of a type that an earlier page has shown
-//     and that its stage doesn't need. A note in their place names the earlier page. If the stage
-//     uses only members of such a type, the type's comment ends after its first sentence.
-//  7. Any other group of constants or variables has only the names that the stage needs.
-//  8. Each given name that the solution uses or a contract links to is on the page, with its whole
-//     comment. [Code.ReliedOn] returns these names, and doesn't depend on what pages leave out.
-//  9. A declaration stands once on a page, in the section of the first function that needs it. So a
-//     type has the fields for the later sections too. A function that needs nothing new shares the
-//     section before it.
-//  10. A section is sorted by package and name, and never in the order of the solution's calls.
+//  1. All text comes from the starter for the whole course. A page therefore never shows a helper
+//     or field that exists only in a solution, even an earlier stage's, because the student's
+//     solution may differ.
+//  2. A type is shown in full on the first page that includes it, because a subset would reveal the
+//     design. A struct comes with the types it embeds, and a type with its constants. There are two
+//     exceptions. Private fields are omitted if the stage has no code to write in their package. A
+//     type with many fields or constants shows only those the stage needs.
+//  3. A type shows the methods the stage needs. If the stage needs one and there are only a few,
+//     the type's first page shows the others too, so that the student has to choose.
+//  4. The page says whether an error type is used as a pointer.
+//  5. A page quotes those of a package's numbered rules that the contracts or the handout cite.
+//  6. A later page omits those of a type's fields and constants that an earlier page has shown and
+//     that the current stage doesn't need. A note in their place names the earlier page. If the
+//     stage uses only members of such a type, the type's comment is cut to its first sentence.
+//  7. Any other group of constants or variables shows only the names the stage needs.
+//  8. Every given name that the solution uses or a contract links to is on the page, with its full
+//     comment. [Code.ReliedOn] returns these names, regardless of what the pages omit.
+//  9. A declaration appears once per page, in the section for the first function that needs it, so
+//     a type also shows the fields for later sections. A function that needs nothing new shares the
+//     previous section.
+//  10. A section is sorted by package and name, never by the order of calls in the solution.
 //
 // Example:
 //
@@ -37,7 +38,7 @@
 //	page, err := code.Page(stage)
 //	fmt.Print(page.Markdown(nil))
 //
-// What it leaves out: the contracts themselves, which stand in the files that the student edits,
-// and other modules, such as the standard library and badger. A page does have the contract of a
-// function that the student must call before the tasks reach its file.
+// A page omits the contracts themselves, which are in the files the student edits, and other
+// modules, such as the standard library and badger. It does include the contract of a function that
+// the student must call before the tasks reach its file.
 package given

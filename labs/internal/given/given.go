@@ -1,4 +1,4 @@
-// Code and Page: which declarations of the starter a page has, and in which order.
+// Code and Page: which of the starter's declarations appear on a page, and in what order.
 
 package given
 
@@ -22,14 +22,14 @@ import (
 )
 
 const (
-	// fewMethods is the number of methods up to which a type is shown with all of them.
+	// fewMethods is the most methods a type can have and still be shown with all of them.
 	fewMethods = 5
-	// fewMembers is the same for the fields of a struct, and for the constants of a type. A type
-	// with more of them serves many stages, so its needed ones give no design away.
+	// fewMembers is the same limit for a struct's fields and a type's constants. A type with more
+	// serves many stages, so showing only the needed ones doesn't give the design away.
 	fewMembers = 8
 )
 
-// Code is the code of a course. It is not safe for concurrent use.
+// Code holds a course's code. It is not safe for concurrent use.
 type Code struct {
 	reference    overlay.Files
 	starter      overlay.Files // has stubs for all stages
@@ -38,16 +38,16 @@ type Code struct {
 	hasExercises map[string]bool // by directory
 	fset         *token.FileSet
 
-	// These are filled on demand.
-	checked    map[string]*checked      // the packages of the reference, by directory
-	declaredAt map[token.Pos]Name       // the names of those packages
-	given      map[string]map[Name]bool // the names of the starter, by directory
-	parsed     map[string][]*ast.File   // the files of the starter, by directory
-	pages      []Page                   // the pages of the table's first stages
-	firstShown map[Name]string          // the first of those stages whose page has a name
+	// These are populated on demand.
+	checked    map[string]*checked      // the reference's packages, by directory
+	declaredAt map[token.Pos]Name       // the names declared in those packages
+	given      map[string]map[Name]bool // the names in the starter, by directory
+	parsed     map[string][]*ast.File   // the starter's files, by directory
+	pages      []Page                   // the pages for the first stages in the table
+	firstShown map[Name]string          // the first of those stages to show each name
 }
 
-// Load prepares the pages of a course. An error is a mistake in the table or in the reference.
+// Load prepares a course's pages. An error indicates a mistake in the table or the reference.
 func Load(reference overlay.Files, table []course.Stage) (*Code, error) {
 	stubs, err := starter.Stubs(reference, table...)
 	if err != nil {
@@ -67,27 +67,27 @@ func Load(reference overlay.Files, table []course.Stage) (*Code, error) {
 	return c, nil
 }
 
-// Page is the given code of a stage.
+// Page is the given code for a stage.
 type Page struct {
 	Stage    course.Stage
 	Sections []Section // in the order of the stage's functions
 }
 
-// Section has the declarations that a function is the first to need.
+// Section holds the declarations that a function is the first to need.
 type Section struct {
-	Functions []course.Function // that function, and the following ones that need nothing new
-	Groups    []Group           // by package, first the student's own, and then by name
+	Functions []course.Function // that function and the following ones that need nothing new
+	Groups    []Group           // by package (the student's own first), then by name
 }
 
-// Group is a type with its constants and methods, or the other declarations of a package, or the
-// rules of a package.
+// Group is a type with its constants and methods, a package's remaining declarations, or a
+// package's rules.
 type Group struct {
 	Dir          string
-	Title        string // the name of the type, otherTitle or rulesTitle
+	Title        string // the type's name, otherTitle or rulesTitle
 	Declarations []Declaration
 }
 
-// The titles of the groups that have no type.
+// Titles for the groups that have no type.
 const (
 	otherTitle = "Functions and values"
 	rulesTitle = "Rules"
@@ -97,13 +97,13 @@ const (
 type Declaration struct {
 	File      string
 	FirstLine string // of the code in File, after the doc comment; "" for a rule
-	Text      string // Go, with the doc comment
+	Text      string // Go source, including the doc comment
 
-	function int // the first of the stage's functions that needs the declaration, as an index
+	function int // index of the first function in the stage that needs the declaration
 }
 
-// Page returns the page of a stage. It makes the pages of the earlier stages first, because a page
-// leaves out some of what they have shown.
+// Page returns the page for a stage. It builds the earlier stages' pages first, because a page
+// omits some of what they have already shown.
 func (c *Code) Page(s course.Stage) (Page, error) {
 	i := slices.IndexFunc(c.table, func(other course.Stage) bool { return other.ID == s.ID })
 	if i < 0 {
@@ -119,7 +119,7 @@ func (c *Code) Page(s course.Stage) (Page, error) {
 	return c.pages[i], nil
 }
 
-// nextPage returns the page of the first stage that has none in c.pages.
+// nextPage returns the page for the first stage that isn't in c.pages yet.
 func (c *Code) nextPage() (Page, error) {
 	s := c.table[len(c.pages)]
 	needed, err := c.needs(s)
@@ -151,7 +151,7 @@ func (c *Code) nextPage() (Page, error) {
 	return Page{Stage: s, Sections: sections(s, groups)}, nil
 }
 
-// sections divides the groups of a stage among its functions.
+// sections divides a stage's groups among its functions.
 func sections(s course.Stage, groups []Group) (all []Section) {
 	for i, f := range s.Functions {
 		var needed []Group
@@ -171,7 +171,8 @@ func sections(s course.Stage, groups []Group) (all []Section) {
 	return all
 }
 
-// addEmbedded adds the type of each needed member, and the types that a needed struct embeds.
+// addEmbedded adds the type that owns each needed member, and the types that a needed struct
+// embeds.
 func (c *Code) addEmbedded(needed firstUses) {
 	var addType func(name Name, function int)
 	addType = func(name Name, function int) {
@@ -191,7 +192,7 @@ func (c *Code) addEmbedded(needed firstUses) {
 	}
 }
 
-// dirsOf returns the directories in which the student writes, in the order of the stage's tasks.
+// dirsOf returns the directories where the student writes code, in the order of the stage's tasks.
 func dirsOf(s course.Stage) (dirs []string) {
 	for _, f := range s.Functions {
 		if dir := path.Dir(f.File); !slices.Contains(dirs, dir) {
@@ -201,7 +202,7 @@ func dirsOf(s course.Stage) (dirs []string) {
 	return dirs
 }
 
-// starterFiles returns the files of a package of the starter. It parses them once.
+// starterFiles returns the files in a starter package. It parses them only once.
 func (c *Code) starterFiles(dir string) (files []*ast.File, err error) {
 	if c.parsed[dir] == nil {
 		c.parsed[dir], err = c.parse(c.starter, dir)
@@ -209,7 +210,7 @@ func (c *Code) starterFiles(dir string) (files []*ast.File, err error) {
 	return c.parsed[dir], err
 }
 
-// parse returns the files of a package, without its tests.
+// parse returns a package's files, excluding its tests.
 func (c *Code) parse(tree overlay.Files, dir string) (files []*ast.File, err error) {
 	for _, name := range tree.Dir(dir).Paths() {
 		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
@@ -225,22 +226,22 @@ func (c *Code) parse(tree overlay.Files, dir string) (files []*ast.File, err err
 	return files, nil
 }
 
-// selection chooses the declarations of one package for a page.
+// selection chooses which declarations from one package go on a page.
 type selection struct {
 	*Code
 	stage course.Stage
 	dir   string
-	isOwn bool // the student writes in this package, and so can use its private names
+	isOwn bool // the student writes code in this package and so can use its unexported names
 
-	used   firstUses // the names in the solution and in the contracts
-	needed firstUses // also the types to which those names belong
+	used   firstUses // the names in the solution and the contracts
+	needed firstUses // those names plus the types they belong to
 }
 
-// groups returns the chosen declarations of the files. In a group the type comes first, then its
-// constants, and then its methods.
+// groups returns the declarations chosen from files. Within a group, the type comes first, then its
+// constants, then its methods.
 func (s selection) groups(files []*ast.File) []Group {
 	var typeDecls, values []*ast.GenDecl
-	functions := map[string][]*ast.FuncDecl{} // by the type of the receiver, or ""
+	functions := map[string][]*ast.FuncDecl{} // by receiver type, or ""
 	for _, file := range files {
 		for _, d := range file.Decls {
 			switch d := d.(type) {
@@ -288,12 +289,12 @@ func (s selection) groups(files []*ast.File) []Group {
 		if owner != "" && byType[owner] == nil {
 			continue
 		}
-		// The source often has the order of the calls, which would give the solution away.
+		// Source order often matches call order, which would give the solution away.
 		chosen := s.chosen(owner, all)
 		slices.SortFunc(chosen, func(a, b *ast.FuncDecl) int { return compareNames(a.Name.Name, b.Name.Name) })
 		for _, f := range chosen {
 			function, isNeeded := s.firstUse(f)
-			if !isNeeded { // the method is an alternative to the needed ones, and stands with the first
+			if !isNeeded { // the method is an alternative to the needed ones, so it goes with the first
 				for _, other := range chosen {
 					first, _ := s.firstUse(other)
 					function = min(function, first)
@@ -314,7 +315,7 @@ func (s selection) groups(files []*ast.File) []Group {
 	return groups
 }
 
-// compareNames orders names as a dictionary does.
+// compareNames compares names in dictionary order.
 func compareNames(a, b string) int {
 	return cmp.Or(cmp.Compare(strings.ToLower(a), strings.ToLower(b)), cmp.Compare(a, b))
 }
@@ -323,8 +324,8 @@ func (s selection) needs(top, member string) bool {
 	return s.needed.has(Name{Dir: s.dir, Top: top, Member: member})
 }
 
-// firstUse returns the first function that needs a name of a declaration. If none does, the index
-// is after all functions.
+// firstUse returns the first function that needs a name declared by d. If none does, the index is
+// past the last function.
 func (s selection) firstUse(d ast.Decl) (function int, isNeeded bool) {
 	function = len(s.stage.Functions)
 	for _, name := range namesOf(s.dir, d) {
@@ -335,13 +336,13 @@ func (s selection) firstUse(d ast.Decl) (function int, isNeeded bool) {
 	return function, function < len(s.stage.Functions)
 }
 
-// markShown records that the page has a type, or a member of a type.
+// markShown records that the page shows a type or one of its members.
 func (s selection) markShown(top, member string) {
 	name := Name{Dir: s.dir, Top: top, Member: member}
 	s.firstShown[name] = cmp.Or(s.firstShown[name], s.stage.ID)
 }
 
-// earlierStage returns the id of the first stage whose page has a type or a member. It returns ""
+// earlierStage returns the ID of the first stage whose page shows a type or member. It returns ""
 // if no earlier stage has shown that name.
 func (s selection) earlierStage(top, member string) string {
 	if id := s.firstShown[Name{Dir: s.dir, Top: top, Member: member}]; id != s.stage.ID {
@@ -350,11 +351,11 @@ func (s selection) earlierStage(top, member string) string {
 	return ""
 }
 
-// canUse reports whether the student's code can use a name of this package.
+// canUse reports whether the student's code can use a name from this package.
 func (s selection) canUse(id *ast.Ident) bool { return s.isOwn || id.IsExported() }
 
-// chosen returns those methods of a type that the page shows. If the type is "", they are
-// functions.
+// chosen returns the methods of a type that appear on the page. If owner is "", it returns
+// functions instead.
 func (s selection) chosen(owner string, all []*ast.FuncDecl) []*ast.FuncDecl {
 	usable := slices.DeleteFunc(slices.Clone(all), func(f *ast.FuncDecl) bool {
 		self := course.Function{File: s.fset.Position(f.Pos()).Filename, Name: namesOf(s.dir, f)[0].String()}
@@ -372,14 +373,15 @@ func (s selection) chosen(owner string, all []*ast.FuncDecl) []*ast.FuncDecl {
 }
 
 // isCalledEarly reports whether the student must call the exercise f before opening its file: an
-// earlier function of the stage needs f, and the stage has no function in that file up to there.
+// earlier function in the stage needs f, and none of the stage's functions up to that point is in
+// that file.
 func (s selection) isCalledEarly(f *ast.FuncDecl, self course.Function) bool {
 	caller, isNeeded := s.firstUse(f)
 	opened := slices.IndexFunc(s.stage.Functions, func(other course.Function) bool { return other.File == self.File })
 	return isNeeded && caller < opened
 }
 
-// receiverOf returns the name of a method's type, or "" for a function.
+// receiverOf returns the name of a method's receiver type, or "" for a function.
 func receiverOf(f *ast.FuncDecl) string {
 	if f.Recv == nil {
 		return ""
@@ -387,7 +389,7 @@ func receiverOf(f *ast.FuncDecl) string {
 	return typeName(f.Recv.List[0].Type).Name
 }
 
-// typeOfConstants returns the type of a group of constants, if its first line names one of the
+// typeOfConstants returns the type of a group of constants if its first line names a type from the
 // same package. Otherwise it returns "".
 func typeOfConstants(d *ast.GenDecl) string {
 	if d.Tok == token.CONST && len(d.Specs) > 0 {

@@ -1,5 +1,5 @@
-// The names that a stage needs: those that the reference's solution uses, and those to which its
-// contracts link.
+// The names a stage needs: those that the reference solution uses and those that the stage's
+// contracts link to.
 
 package given
 
@@ -18,24 +18,24 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// Name is a declaration of the module, or a member of one.
+// Name identifies a declaration in the module, or a member of one.
 type Name struct {
-	Dir    string // of its package: "raft"
+	Dir    string // its package directory: "raft"
 	Top    string // a function, type, constant or variable: "raftLog"
-	Member string // a method or a field of the type Top: "push"; or ""
+	Member string // a method or field of the type Top: "push"; or ""
 }
 
 // String returns the name as a student would write it: "raftLog.push".
 func (n Name) String() string { return strings.TrimSuffix(n.Top+"."+n.Member, ".") }
 
-// checked is a package of the reference, with the meaning of its identifiers.
+// checked is a package from the reference, with its identifiers resolved.
 type checked struct {
 	*types.Package
 	files []*ast.File
 	uses  map[*ast.Ident]types.Object
 }
 
-// Import implements types.Importer. It refuses other modules, whose names are on no page.
+// Import implements types.Importer. It rejects other modules, whose names never appear on a page.
 func (c *Code) Import(importPath string) (*types.Package, error) {
 	dir, ours := strings.CutPrefix(importPath, c.module+"/")
 	if !ours {
@@ -48,7 +48,7 @@ func (c *Code) Import(importPath string) (*types.Package, error) {
 	return p.Package, nil
 }
 
-// check type-checks a package of the reference, once.
+// check type-checks a package from the reference, at most once.
 func (c *Code) check(dir string) (*checked, error) {
 	if p := c.checked[dir]; p != nil {
 		return p, nil
@@ -58,12 +58,13 @@ func (c *Code) check(dir string) (*checked, error) {
 		return nil, err
 	}
 	p := &checked{files: files, uses: map[*ast.Ident]types.Object{}}
-	// Without the other modules the checker reports many unknown names. It still resolves ours.
+	// Without the other modules, the checker reports many unknown names, but it still resolves
+	// ours.
 	config := types.Config{Importer: c, Error: func(error) {}, IgnoreFuncBodies: !c.hasExercises[dir]}
 	p.Package, _ = config.Check(path.Join(c.module, dir), c.fset, files, &types.Info{Uses: p.uses})
 	c.checked[dir] = p
 
-	// The checker doesn't know to which type a field belongs, but its position tells.
+	// The checker doesn't know which type a field belongs to, but the field's position tells us.
 	for _, file := range files {
 		for _, d := range file.Decls {
 			for _, name := range namesOf(dir, d) {
@@ -90,8 +91,8 @@ func (u firstUses) has(name Name) bool {
 	return ok
 }
 
-// needs returns the names that a stage needs. Some of them may be absent from the starter. A
-// function needs what its contract links to, what it uses, and what its helpers use.
+// needs returns the names a stage needs. Some of them may be missing from the starter. A function
+// needs what its contract links to, what it uses, and what its helpers use.
 func (c *Code) needs(s course.Stage) (firstUses, error) {
 	solution, err := starter.Solution(c.reference, s)
 	if err != nil {
@@ -122,15 +123,15 @@ func (c *Code) needs(s course.Stage) (firstUses, error) {
 			helpers = slices.Delete(helpers, next, next+1)
 		}
 	}
-	// The solution doesn't name these helpers: they are methods that it calls through an interface.
+	// The solution never names these helpers: they are methods it calls through an interface.
 	for _, helper := range helpers {
 		c.addUses(needed, helper.Function, len(s.Functions)-1)
 	}
 	return needed, nil
 }
 
-// ReliedOn returns the names on which a solution of a stage relies: those that the stage needs and
-// the starter declares. Their order is unspecified.
+// ReliedOn returns the names that a stage's solution relies on: those that the stage needs and the
+// starter declares. Their order is unspecified.
 func (c *Code) ReliedOn(s course.Stage) (names []Name, err error) {
 	needed, err := c.needs(s)
 	if err != nil {
@@ -167,8 +168,8 @@ func (c *Code) IsGiven(name Name) (bool, error) {
 	return c.given[name.Dir][name], nil
 }
 
-// addUses records that a function needs all names in the declaration d. A variable or a constant
-// also needs its type, or the type of its elements.
+// addUses records that a function needs every name used in the declaration d. A variable or
+// constant also needs its type or its element type.
 func (c *Code) addUses(needed firstUses, d course.Function, function int) {
 	uses := c.checked[path.Dir(d.File)].uses
 	for node := range ast.Preorder(c.find(d)) {
@@ -187,7 +188,7 @@ func (c *Code) addUses(needed firstUses, d course.Function, function int) {
 	}
 }
 
-// elementType returns the T of T, *T, []*T or map[K]T, or nil if that is not a named type.
+// elementType returns the T in T, *T, []*T or map[K]T, or nil if T is not a named type.
 func elementType(t types.Type) types.Object {
 	switch t := t.(type) {
 	case *types.Named:
@@ -198,7 +199,7 @@ func elementType(t types.Type) types.Object {
 	return nil
 }
 
-// nameOf returns the name of an object. It reports false for local names, and for those of other
+// nameOf returns an object's name. It returns false for local names and for names from other
 // modules.
 func (c *Code) nameOf(object types.Object) (Name, bool) {
 	if object == nil || !object.Pos().IsValid() {
@@ -208,7 +209,8 @@ func (c *Code) nameOf(object types.Object) (Name, bool) {
 	return name, ok
 }
 
-// find returns the declaration of a function, a type or a group. Its package must be checked.
+// find returns the declaration of a function, type or group. Its package must already be
+// type-checked.
 func (c *Code) find(f course.Function) ast.Decl {
 	for _, file := range c.checked[path.Dir(f.File)].files {
 		for _, d := range file.Decls {
@@ -222,14 +224,14 @@ func (c *Code) find(f course.Function) ast.Decl {
 	panic("the starter and the type checker disagree about " + f.String())
 }
 
-// docLink matches a link of a doc comment, such as [raftLog.push] or [*raft.Ready]. It captures the
-// name. It skips an index, as in entries[i].
+// docLink matches a link in a doc comment, such as [raftLog.push] or [*raft.Ready]. It captures the
+// name. It skips index expressions such as entries[i].
 var docLink = regexp.MustCompile(`(?:^|[^\w\])])\[\*?([A-Za-z_][\w.]*)\]`)
 
-// contract returns the doc comment of a function. Its package must be checked.
+// contract returns a function's doc comment. Its package must already be type-checked.
 func (c *Code) contract(f course.Function) string { return c.find(f).(*ast.FuncDecl).Doc.Text() }
 
-// linked returns the names of this module to which the contract of a function links.
+// linked returns the names in this module that a function's contract links to.
 func (c *Code) linked(f course.Function) (names []Name) {
 	from := c.checked[path.Dir(f.File)].Package
 	for _, link := range docLink.FindAllStringSubmatch(c.contract(f), -1) {
@@ -240,8 +242,8 @@ func (c *Code) linked(f course.Function) (names []Name) {
 	return names
 }
 
-// TypeOf returns the type of a function, a method or a field as the source spells it, but without
-// the names of parameters. For any other name it returns "".
+// TypeOf returns the type of a function, method or field as written in the source, but without
+// parameter names. For any other name, it returns "".
 func (c *Code) TypeOf(name Name) (string, error) {
 	p, err := c.check(name.Dir)
 	if err != nil {
@@ -265,7 +267,8 @@ func (c *Code) TypeOf(name Name) (string, error) {
 	return "", nil
 }
 
-// typeText returns a type as text. A function's is "(engine.CF, []byte) ([]byte, error)".
+// typeText returns a type as text. A function type looks like "(engine.CF, []byte) ([]byte,
+// error)".
 func typeText(t ast.Expr) string {
 	function, ok := t.(*ast.FuncType)
 	if !ok {
@@ -283,8 +286,8 @@ func typeText(t ast.Expr) string {
 	return list(function.Params) + " " + list(function.Results)
 }
 
-// resolve returns what the parts of a link name, as seen from a package, or nil. The link may begin
-// with an imported package, and go on with fields and methods.
+// resolve returns the object that a link's parts refer to, as seen from a package, or nil. The link
+// may begin with an imported package and continue with fields and methods.
 func resolve(from *types.Package, parts []string) types.Object {
 	object := from.Scope().Lookup(parts[0])
 	if object == nil {
@@ -310,8 +313,7 @@ type placedName struct {
 	pos token.Pos
 }
 
-// namesOf returns what a declaration declares. A type comes before its fields, or before the
-// methods of its interface.
+// namesOf returns the names that d declares. A type comes before its fields or interface methods.
 func namesOf(dir string, d ast.Decl) (names []placedName) {
 	add := func(id *ast.Ident, top, member string) {
 		names = append(names, placedName{Name{Dir: dir, Top: top, Member: member}, id.Pos()})
@@ -343,7 +345,7 @@ func namesOf(dir string, d ast.Decl) (names []placedName) {
 	return names
 }
 
-// fieldsOf returns the fields of a struct, or the methods of an interface.
+// fieldsOf returns a struct's fields or an interface's methods.
 func fieldsOf(spec *ast.TypeSpec) []*ast.Field {
 	switch t := spec.Type.(type) {
 	case *ast.StructType:
@@ -354,7 +356,7 @@ func fieldsOf(spec *ast.TypeSpec) []*ast.Field {
 	return nil
 }
 
-// fieldNames returns the names of a field. An embedded field has the name of its type.
+// fieldNames returns a field's names. An embedded field is named after its type.
 func fieldNames(field *ast.Field) []*ast.Ident {
 	if field.Names == nil {
 		return []*ast.Ident{typeName(field.Type)}
@@ -362,7 +364,7 @@ func fieldNames(field *ast.Field) []*ast.Ident {
 	return field.Names
 }
 
-// typeName returns the T of *T, T[E] and pkg.T. For any other type it returns an empty name.
+// typeName returns the T in *T, T[E] or pkg.T. For any other type, it returns an empty name.
 func typeName(t ast.Expr) *ast.Ident {
 	switch t := t.(type) {
 	case *ast.Ident:

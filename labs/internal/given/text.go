@@ -1,4 +1,4 @@
-// The text of declarations, of rules, and of a whole page.
+// Renders declarations, rules and whole pages as text.
 
 package given
 
@@ -22,14 +22,15 @@ import (
 )
 
 const (
-	// smallTypeWords is the size up to which a type keeps its fields on every page. A note in their
-	// place would save nothing.
+	// smallTypeWords is the maximum size at which a type keeps its fields on every page. Replacing
+	// them with a note would save nothing.
 	smallTypeWords = 20
 	// commentColumns is the width of the comments that a page adds.
 	commentColumns = 90
 )
 
-// source returns the starter's text between two positions. It begins with doc, unless that is nil.
+// source returns the starter's text between two positions. The text begins with doc if doc is not
+// nil.
 func (c *Code) source(doc *ast.CommentGroup, from, to token.Pos) string {
 	if doc != nil {
 		from = doc.Pos()
@@ -44,7 +45,7 @@ func (c *Code) declaration(doc *ast.CommentGroup, from, to token.Pos) Declaratio
 	return Declaration{File: c.fset.File(from).Name(), FirstLine: firstLine, Text: c.source(doc, from, to)}
 }
 
-// typeDeclaration returns one type of the declaration d. The type has these methods.
+// typeDeclaration returns one type from the declaration d. methods lists that type's methods.
 func (s selection) typeDeclaration(d *ast.GenDecl, spec *ast.TypeSpec, methods []*ast.FuncDecl) Declaration {
 	result := s.declaration(nil, spec.Pos(), spec.End())
 	code := "type " + result.Text
@@ -65,8 +66,8 @@ func (s selection) typeDeclaration(d *ast.GenDecl, spec *ast.TypeSpec, methods [
 	return result
 }
 
-// typeComment returns the doc comment of a type. If an earlier stage has shown the type, and this
-// stage uses only its members, the comment ends after its first sentence.
+// typeComment returns a type's doc comment. If an earlier stage has shown the type and this stage
+// uses only its members, the comment is cut to its first sentence.
 func (s selection) typeComment(name string, doc *ast.CommentGroup) string {
 	sentence := new(godoc.Package).Synopsis(doc.Text())
 	standsAlone := strings.HasSuffix(sentence, ".") // it doesn't introduce a list or a diagram
@@ -76,7 +77,7 @@ func (s selection) typeComment(name string, doc *ast.CommentGroup) string {
 	return comment(sentence)
 }
 
-// errorNote says how a type with the method Error is used as an error.
+// errorNote explains how a type with an Error method is used as an error.
 func errorNote(name string, method *ast.FuncDecl) string {
 	if _, isPointer := method.Recv.List[0].Type.(*ast.StarExpr); isPointer {
 		return fmt.Sprintf("// The error is a pointer: *%s.", name)
@@ -84,7 +85,7 @@ func errorNote(name string, method *ast.FuncDecl) string {
 	return fmt.Sprintf("// The error is a value, not a pointer: %s.", name)
 }
 
-// shortened returns a struct or an interface without what invariants 2 and 6 leave out. whole is
+// shortened returns a struct or interface without the parts that invariants 2 and 6 omit. whole is
 // its full text.
 func (s selection) shortened(spec *ast.TypeSpec, fields *ast.FieldList, whole string) string {
 	top := spec.Name.Name
@@ -100,7 +101,7 @@ func (s selection) shortened(spec *ast.TypeSpec, fields *ast.FieldList, whole st
 	isLarge := isStruct && len(usable) > fewMembers
 
 	var lines []string
-	shownIn := "" // the stage whose page has the fields that are left out
+	shownIn := "" // the stage whose page shows the omitted fields
 	for _, field := range usable {
 		name := fieldNames(field)[0].Name
 		isNeeded := slices.ContainsFunc(fieldNames(field), func(id *ast.Ident) bool { return s.needs(top, id.Name) })
@@ -111,7 +112,7 @@ func (s selection) shortened(spec *ast.TypeSpec, fields *ast.FieldList, whole st
 		case isLarge:
 			continue
 		case earlier != "" && words > smallTypeWords:
-			shownIn = max(shownIn, earlier) // the later page may have private fields too
+			shownIn = max(shownIn, earlier) // the later page may also show unexported fields
 			continue
 		}
 		s.markShown(top, name)
@@ -133,7 +134,7 @@ func (s selection) shortened(spec *ast.TypeSpec, fields *ast.FieldList, whole st
 	return head + "\n" + strings.Join(append(lines, "}"), "\n")
 }
 
-// restNote is the comment in place of the names that the page of an earlier stage has shown.
+// restNote returns the comment that replaces names already shown on an earlier stage's page.
 func restNote(stage string) string { return "// More: make read STAGE=" + stage + ".code" }
 
 // neededValues returns a group of constants or variables with only the needed names.
@@ -146,7 +147,7 @@ func (s selection) neededValues(d *ast.GenDecl) Declaration {
 			lines = append(lines, s.withComments(spec.Doc, spec, spec.Comment))
 		}
 	}
-	if !d.Lparen.IsValid() { // a single declaration, which may have a comment after it
+	if !d.Lparen.IsValid() { // a single declaration, which may have a trailing comment
 		result.Text = s.withComments(d.Doc, d, d.Specs[0].(*ast.ValueSpec).Comment)
 	}
 	if len(lines) == len(d.Specs) {
@@ -161,24 +162,24 @@ func (s selection) neededValues(d *ast.GenDecl) Declaration {
 	return result
 }
 
-// aligned returns code as gofmt formats it.
+// aligned returns code as formatted by gofmt.
 func aligned(code string) string {
-	// Without a package clause, format.Source puts one on the first line. That cuts this line off
-	// from the rest of the doc comment, and a diagram in that rest loses its indentation.
+	// If there is no package clause, format.Source inserts one on the first line. That separates
+	// the line from the rest of the doc comment, so any diagram there loses its indentation.
 	const clause = "package p\n\n"
 	formatted, err := format.Source([]byte(clause + code))
 	if err != nil {
-		return code // only the columns are off
+		return code // only the alignment is off
 	}
 	return strings.TrimSpace(strings.TrimPrefix(string(formatted), clause))
 }
 
-// fieldText returns a field with the comments above it and after it.
+// fieldText returns a field with its leading and trailing comments.
 func (c *Code) fieldText(field *ast.Field) string {
 	return c.withComments(field.Doc, field, field.Comment)
 }
 
-// withComments returns the text of a node between two comments. Either may be nil.
+// withComments returns a node's text with the comments above and after it. Either may be nil.
 func (c *Code) withComments(above *ast.CommentGroup, node ast.Node, after *ast.CommentGroup) string {
 	end := node.End()
 	if after != nil {
@@ -187,17 +188,17 @@ func (c *Code) withComments(above *ast.CommentGroup, node ast.Node, after *ast.C
 	return c.source(above, node.Pos(), end)
 }
 
-// comment returns a text as lines of a comment.
+// comment formats text as comment lines.
 func comment(text string) string {
 	line := "// " + strings.Join(strings.Fields(text), " ")
 	return strings.Join(screen.Wrap(line, commentColumns, "// "), "\n")
 }
 
-// ruleStart matches the line that begins a rule in the page of a package: "// R4 - Exactly once."
-// or "//	G2  an append deletes". Its group is the id.
+// ruleStart matches the first line of a rule in a package's documentation: "// R4 - Exactly once."
+// or "// G2 an append deletes". It captures the ID.
 var ruleStart = regexp.MustCompile(`^//\s+([A-Z]\d+)(?: - |  )`)
 
-// citedRules returns those rules of the package that the contracts or the handout cite.
+// citedRules returns the package's rules that are cited in the contracts or the handout.
 func (s selection) citedRules() (rules []Declaration) {
 	file := path.Join(s.dir, "doc.go")
 	inCitedRule := false
@@ -222,8 +223,8 @@ func (s selection) citedRules() (rules []Declaration) {
 	return rules
 }
 
-// firstToCite returns the first function whose contract cites a rule, or -1. A rule that only the
-// handout cites belongs to the first function in the rule's package.
+// firstToCite returns the first function whose contract cites a rule, or -1. A rule cited only by
+// the handout belongs to the first function in the rule's package.
 func (s selection) firstToCite(rule string) int {
 	cites := func(text string) bool { return slices.Contains(starter.Words(text), rule) }
 	function := slices.IndexFunc(s.stage.Functions, func(f course.Function) bool { return cites(s.contract(f)) })
@@ -233,8 +234,8 @@ func (s selection) firstToCite(rule string) int {
 	return function
 }
 
-// Markdown returns the page as it would stand beside the stage's handout. If tree is not nil, the
-// names of files link to their lines in that tree.
+// Markdown renders the page as if it were a file next to the stage's handout. If tree is not nil,
+// file names link to the relevant lines in that tree.
 func (p Page) Markdown(tree overlay.Files) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# %s. The given code\n\n", p.Stage.ID)
@@ -265,7 +266,7 @@ func (s Section) names() string {
 	return strings.Join(names, ", ")
 }
 
-// writeGroup writes a group for a student who writes in the package dir.
+// writeGroup writes a group for a student working in the package dir.
 func (p Page) writeGroup(b *strings.Builder, tree overlay.Files, g Group, dir string) {
 	title := g.Title
 	if g.Dir != dir && title != otherTitle && title != rulesTitle {
@@ -288,7 +289,7 @@ func (p Page) writeGroup(b *strings.Builder, tree overlay.Files, g Group, dir st
 	fmt.Fprintf(b, "```go\n%s\n```\n", strings.Join(texts, "\n\n"))
 }
 
-// link returns a label as code. If the tree has the declaration's file, the label links to its
+// link formats a label as code. If tree contains the declaration's file, the label links to its
 // line.
 func (p Page) link(tree overlay.Files, label string, d Declaration) string {
 	if !tree.Has(d.File) {

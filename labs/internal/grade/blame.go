@@ -1,15 +1,15 @@
-// The search for the stage at fault. The tests of a stage run on the student's earlier stages, so a
-// mistake in one of those can fail them. After a failure, the failed tests run again on mixes of
-// the student's code and the reference:
+// The search for the stage at fault. A stage's tests run on top of the student's earlier stages, so
+// a mistake in one of those can make them fail. Failed tests are rerun on mixes of the student's
+// code and the reference:
 //
 //	earlier stages       tested stage   shows
 //	the reference's      the student's  whether the tested stage is right
 //	the student's        the reference  whether an earlier stage is wrong
 //	the student's first  either         which one, by bisection
 //
-// In the usual case the tested stage is wrong, and the first mix ends the search. Otherwise the
-// search first tries the likely stages, each with the reference's code for all others. A stage is
-// likely if it fails its own tests, or has been found to fail another test.
+// Usually the tested stage is wrong, and the first mix ends the search. Otherwise, the search
+// starts with the likely stages, trying each with the reference's code for all the others. A stage
+// is likely if it fails its own tests or is known to make another test fail.
 
 package grade
 
@@ -31,31 +31,31 @@ import (
 // Blame names an earlier stage whose code makes a test fail.
 type Blame struct {
 	Stage string // "" if no earlier stage is known to be involved
-	// Shared is set if the test fails only with the student's code of both stages. Then the
-	// mistake can be in either.
+	// Shared is set if the test fails only when both stages use the student's code. The mistake may
+	// then be in either.
 	Shared bool
-	// OrEarlier is set if Stage fails the test only on top of the student's stages before it. A
-	// correct stage can do that, if its design brings out a mistake in one of those.
+	// OrEarlier is set if Stage makes the test fail only on top of the student's stages that
+	// precede Stage. A correct stage can do that if its design exposes a mistake in one of them.
 	OrEarlier bool
 }
 
 // investigation is the search for the causes of one stage's failures.
 type investigation struct {
-	runner   *runner // runs the mixes: it has no observer, and keeps no traces
+	runner   *runner // runs the mixes; has no observer and keeps no traces
 	stage    *stageRun
-	tested   []course.Stage // the stage whose code the tests are about, if the table has it
+	tested   []course.Stage // the stage whose code is under test, if it is in the table
 	suspects []course.Stage // the student's other stages in the test binary, in order
-	likely   []string       // the ids of the suspects to try first
+	likely   []string       // IDs of the suspects to try first
 
-	mixes  map[string]*stageRun // the binaries that have been built
+	mixes  map[string]*stageRun // the binaries built so far
 	passed map[*stageRun]map[string]bool
-	fault  error // why the machine could not build or run a mix; then no finding counts
+	fault  error // why the machine could not build or run a mix; if set, no finding counts
 
 	timeoutBlame *Blame // the cause of the first timeout, once it is known
 }
 
-// isSuspicious reports whether the code of another stage may have caused a result. A test that
-// reaches one of the stage's own stubs needs no explanation.
+// isSuspicious reports whether another stage's code may have caused a result. A test that reaches
+// one of the stage's own stubs needs no explanation.
 func (s *stageRun) isSuspicious(t TestResult) bool {
 	switch t.Outcome {
 	case "", Passed, NotRun:
@@ -66,8 +66,8 @@ func (s *stageRun) isSuspicious(t TestResult) bool {
 	return true
 }
 
-// blameAll calls blame for the hidden stages, or for the others. It takes at most half of the time
-// that is left, because the hidden tests may be still to run.
+// blameAll calls blame for either the hidden stages or the others. It uses at most half of the
+// remaining time, because the hidden tests may not have run yet.
 func (r *runner) blameAll(ctx context.Context, hidden bool) {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -81,8 +81,8 @@ func (r *runner) blameAll(ctx context.Context, hidden bool) {
 	}
 }
 
-// blame looks for the earlier stage behind each failure of s. A test earns its points if it passes
-// without that stage: a student who had left the stage unwritten would get them too.
+// blame looks for the earlier stage behind each failure in s. A test earns its points if it passes
+// without that stage, because a student who had left the stage unwritten would get them too.
 func (r *runner) blame(ctx context.Context, s *stageRun) {
 	if !slices.ContainsFunc(s.results, s.isSuspicious) || r.opts.Reference == nil {
 		return
@@ -103,7 +103,7 @@ func (r *runner) blame(ctx context.Context, s *stageRun) {
 		blame, earnsPoints := explain(ctx, test)
 		if ctx.Err() != nil {
 			s.unexplained = true
-			return // a test that was interrupted proves nothing
+			return // an interrupted test proves nothing
 		}
 		if in.fault != nil {
 			r.fault = in.fault
@@ -142,8 +142,8 @@ func (r *runner) newInvestigation(s *stageRun) *investigation {
 	return in
 }
 
-// hasFailed reports whether a stage has failures of its own: in this run if it is a part of it, and
-// otherwise in its last run.
+// hasFailed reports whether a stage has failures of its own, either in this run or, if it isn't
+// part of this run, in its last one.
 func (r *runner) hasFailed(stage string) bool {
 	for _, s := range r.stages {
 		if s.ID == stage {
@@ -153,8 +153,8 @@ func (r *runner) hasFailed(stage string) bool {
 	return r.opts.Failed(stage)
 }
 
-// importedBy returns a function that reports whether a file may be a part of the stage's test
-// binary. The imports of hidden and of repeated tests are unknown, because the tree lacks them.
+// importedBy returns a function that reports whether a file may be part of the stage's test binary.
+// The imports of hidden and repeated tests are unknown, because those tests aren't in the tree.
 func (r *runner) importedBy(s *stageRun) func(file string) bool {
 	dirs, _, err := Sources(r.opts.Root, s.TestDir)
 	repeats := slices.ContainsFunc(s.tests, func(t course.Test) bool { return t.Repeats != "" })
@@ -166,8 +166,8 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 	if len(in.suspects) == 0 {
 		return Blame{}, false
 	}
-	// The tested stage may need helpers of the student's other stages, or their whole design. Then
-	// a failure in this mix proves nothing.
+	// The tested stage may depend on helpers from the student's other stages, or on their whole
+	// design. In that case, a failure in this mix proves nothing.
 	alone := in.mix(ctx, in.suspects)
 	isEntangled := alone.isAdapted || in.stage.note != ""
 	if in.fails(ctx, alone, test) && !isEntangled {
@@ -184,8 +184,8 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 	if in.fails(ctx, in.mix(ctx, in.tested), test) {
 		i := in.bisect(ctx, test, in.tested)
 		earnsPoints = passesAlone || in.passes(ctx, in.mix(ctx, in.suspects[i:i+1]), test)
-		// A stage that doesn't compile, or hangs at startup, fails every test. That explains this
-		// test's failure only if the test passes without that stage.
+		// A stage that doesn't compile or that hangs at startup makes every test fail. That
+		// explains this test's failure only if the test passes without that stage.
 		neverRan := in.stage.buildErr != "" || (in.runner.hangs(in.stage) && !in.stage.began)
 		if neverRan && !earnsPoints {
 			return Blame{}, false
@@ -198,7 +198,7 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 		return Blame{Stage: id, OrEarlier: needsOthers}, earnsPoints
 	}
 
-	// The test fails only with the student's code on both sides, or it doesn't always fail.
+	// Either the test fails only with the student's code on both sides, or it fails intermittently.
 	if !passesAlone || !in.isRepeatable(ctx, alone, test) {
 		return Blame{}, false
 	}
@@ -206,8 +206,8 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 	return Blame{Stage: in.suspects[i].ID, Shared: true}, true
 }
 
-// explainTimeout is like explain. But each repetition of an endless loop takes a whole time limit,
-// so it looks only for the cause of the first timeout.
+// explainTimeout is like explain, but it looks only for the cause of the first timeout, because
+// each rerun of an infinite loop uses up the whole time limit.
 func (in *investigation) explainTimeout(ctx context.Context, test course.Test) (blame Blame, earnsPoints bool) {
 	if in.timeoutBlame == nil {
 		blame, earnsPoints = in.explain(ctx, test)
@@ -223,20 +223,20 @@ func (in *investigation) explainTimeout(ctx context.Context, test course.Test) (
 	return in.explain(ctx, test)
 }
 
-// tryFirst makes a suspect the first that the search tries for the next test.
+// tryFirst makes the search start with this suspect for the next test.
 func (in *investigation) tryFirst(id string) {
 	others := slices.DeleteFunc(slices.Clone(in.likely), func(other string) bool { return other == id })
 	in.likely = append([]string{id}, others...)
 }
 
-// mixWithOnly returns the mix in which only one suspect is the student's.
+// mixWithOnly returns the mix in which only one suspect uses the student's code.
 func (in *investigation) mixWithOnly(ctx context.Context, id string) *stageRun {
 	others := slices.DeleteFunc(slices.Clone(in.suspects), func(s course.Stage) bool { return s.ID == id })
 	return in.mix(ctx, slices.Concat(others, in.tested))
 }
 
-// isRepeatable reports whether a test passes on a mix, and fails on the student's code, several
-// times in a row. Without this check, a race in the tested stage would get a second chance.
+// isRepeatable reports whether, several times in a row, a test passes on a mix and fails on the
+// student's code. Without this check, a race in the tested stage would get a second chance.
 func (in *investigation) isRepeatable(ctx context.Context, mix *stageRun, test course.Test) bool {
 	const repeats = 3
 	for range repeats {
@@ -249,8 +249,8 @@ func (in *investigation) isRepeatable(ctx context.Context, mix *stageRun, test c
 	return true
 }
 
-// bisect returns the index of the first suspect with which a test fails, if all later suspects and
-// the given stages come from the reference. The test must fail with all suspects.
+// bisect returns the index of the first suspect that makes a test fail when all later suspects and
+// the replaced stages come from the reference. The test must fail with all suspects included.
 func (in *investigation) bisect(ctx context.Context, test course.Test, replaced []course.Stage) int {
 	return sort.Search(len(in.suspects)-1, func(i int) bool {
 		return in.fails(ctx, in.mix(ctx, slices.Concat(in.suspects[i+1:], replaced)), test)
@@ -293,8 +293,8 @@ func (in *investigation) passes(ctx context.Context, mix *stageRun, test course.
 	return passed
 }
 
-// fails reports whether a test fails on a mix. A mix that doesn't compile shows nothing, unless the
-// failure to explain is that the student's code doesn't compile.
+// fails reports whether a test fails on a mix. A mix that doesn't compile proves nothing, unless
+// the failure being explained is that the student's code doesn't compile.
 func (in *investigation) fails(ctx context.Context, mix *stageRun, test course.Test) bool {
 	if mix.binary == nil {
 		return in.stage.buildErr != ""

@@ -1,5 +1,5 @@
-// Compiles the tests of a stage into one test binary. The binary includes the guard, a TestMain
-// that proves to the grader that a test ran to its end (see guard.go).
+// Compiles a stage's tests into one test binary. The binary includes the guard, a TestMain that
+// proves to the grader that a test ran to completion (see guard.go).
 
 package grade
 
@@ -32,17 +32,17 @@ import (
 const (
 	buildTimeout      = 15 * time.Minute // a cold cache on a slow machine takes several minutes
 	buildMessageBytes = 8 << 10          // bounds the compiler's messages
-	buildWaitDelay    = 10 * time.Second // for output after the go command has ended
-	// Without debug information linking takes half the time, and stack traces do not need it.
+	buildWaitDelay    = 10 * time.Second // for output after the go command has exited
+	// Omitting debug information halves the link time, and stack traces do not need it.
 	ldflags            = "-ldflags=-w"
 	missingGoExplained = "run the go command: %w: add go to your PATH (https://go.dev/doc/install)"
 )
 
-// binary is the compiled tests of a stage.
+// binary is a stage's compiled tests.
 type binary struct {
 	path  string
-	dir   string            // the working directory of the tests: their source directory, or "" if there is none
-	sum   [sha256.Size]byte // the hash of the file right after the build
+	dir   string            // the tests' working directory: their source directory, or "" if there is none
+	sum   [sha256.Size]byte // the file's hash right after the build
 	tests map[string]bool   // the test functions in the sources
 	place place
 }
@@ -53,8 +53,8 @@ func (b *binary) unchanged() bool {
 	return err == nil && sum == b.sum
 }
 
-// compile builds the tests of a stage into the file out. buildErr has the compiler's messages if
-// the code or the tests do not compile; err is a fault of the machine.
+// compile builds a stage's tests into the file out. buildErr holds the compiler's messages if the
+// code or the tests do not compile; err reports a machine fault.
 func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *binary, buildErr string, err error) {
 	// Look for problems that the compiler would not report.
 	sources, err := readTestSources(opts.Root, s.TestDir, s.changes)
@@ -79,7 +79,7 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 		}
 	}
 
-	// Build with an overlay, so that the go command sees the changed and generated files although
+	// Build with an overlay so that the go command sees the changed and generated files even though
 	// they are not in the tree.
 	guard := guardFiles(modulePath(opts.Root), s.TestDir, sources.pkg)
 	changes := guard.Over(repeats.Over(s.changes))
@@ -102,7 +102,7 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 
 	dir := filepath.Join(opts.Root, filepath.FromSlash(s.TestDir))
 	if _, err := os.Stat(dir); err != nil {
-		dir = "" // the tests are in the overlay only
+		dir = "" // the tests exist only in the overlay
 	}
 	sum, err := sumFile(out)
 	if err != nil {
@@ -114,8 +114,8 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 	}, "", nil
 }
 
-// missingC returns a message with the remedy if there is no C compiler or cgo is disabled, and
-// otherwise "".
+// missingC returns a message explaining the fix if there is no C compiler or cgo is disabled, and
+// "" otherwise.
 func missingC(ctx context.Context, opts Options) string {
 	cmd := exec.CommandContext(ctx, "go", "env", "CGO_ENABLED", "CC")
 	cmd.Dir = opts.Root
@@ -128,7 +128,7 @@ func missingC(ctx context.Context, opts Options) string {
 	if enabled != "1" {
 		return "cgo, which is disabled or has no C compiler: install gcc or clang, and unset CGO_ENABLED"
 	}
-	words := strings.Fields(compiler) // CC may have arguments after the name of the compiler
+	words := strings.Fields(compiler) // CC may have arguments after the compiler name
 	if len(words) == 0 {
 		return ""
 	}
@@ -138,16 +138,16 @@ func missingC(ctx context.Context, opts Options) string {
 	return ""
 }
 
-// buildEnv returns the environment of the go command. A go.work in a parent directory and the
-// user's GOFLAGS must not matter, and an empty value would not override go env -w. If the root is
-// a symbolic link, PWD keeps the link's path, because the paths in the overlay begin with it.
+// buildEnv returns the environment for the go command. A go.work in a parent directory and the
+// user's GOFLAGS must have no effect, and an empty value would not override go env -w. If the root
+// is a symbolic link, PWD keeps the link's path, because the overlay's paths begin with it.
 func buildEnv(opts Options) []string {
 	env := append(os.Environ(), "GOWORK=off", "GOFLAGS=-buildvcs=false", "PWD="+opts.Root)
 	return append(env, opts.Env...)
 }
 
-// goCommand runs go in the root of the tree. If the command fails because of the code that it
-// compiles, message is the command's output. If it fails because of the machine, err says why.
+// goCommand runs go at the root of the tree. If the command fails because of the code being
+// compiled, message is the command's output. If it fails because of the machine, err says why.
 func goCommand(ctx context.Context, opts Options, args []string) (message string, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, buildTimeout, errBuildTimeout)
 	defer cancel()
@@ -173,7 +173,7 @@ func goCommand(ctx context.Context, opts Options, args []string) (message string
 		return "", nil
 	}
 
-	// The command has failed. Decide whether the machine or the code is at fault.
+	// The command failed. Decide whether the machine or the code is at fault.
 	if _, exited := errors.AsType[*exec.ExitError](err); !exited {
 		return "", fmt.Errorf(missingGoExplained, err)
 	}
@@ -188,8 +188,8 @@ func goCommand(ctx context.Context, opts Options, args []string) (message string
 
 var errBuildTimeout = errors.New("build timeout")
 
-// trimBuildMessage makes the paths in the compiler's messages relative to the tree, and limits
-// their length.
+// trimBuildMessage makes the paths in the compiler's messages relative to the tree and truncates
+// long output.
 func trimBuildMessage(text, root string) string {
 	text = strings.ReplaceAll(text, root+string(filepath.Separator), "")
 	text = strings.TrimRight(text, "\n")
@@ -203,13 +203,13 @@ func trimBuildMessage(text, root string) string {
 	return text
 }
 
-// testSources describes the test files of a directory.
+// testSources describes the test files in a directory.
 type testSources struct {
 	pkg   string          // the name in the package clause
-	files map[string]bool // the names of the files, without the directory
-	tests map[string]bool // the names of the test functions
-	// logs has the position, such as "file.go:12", of each call of t.Log and t.Logf. In a test's
-	// output such a message looks like a message of t.Error, but it isn't the reason for a failure.
+	files map[string]bool // the file names, without the directory
+	tests map[string]bool // the test function names
+	// logs holds the position, such as "file.go:12", of each call to t.Log or t.Logf. In a test's
+	// output, such a message looks like one from t.Error, but it isn't the reason for a failure.
 	logs map[string]bool
 }
 
@@ -217,11 +217,11 @@ func newTestSources() *testSources {
 	return &testSources{files: map[string]bool{}, tests: map[string]bool{}, logs: map[string]bool{}}
 }
 
-// readTestSources parses the test files of a directory. The argument changes may add, replace or
-// delete files. It is an error if the tests have a TestMain, because the grader adds its own.
+// readTestSources parses the test files in a directory, applying changes, which may add, replace or
+// delete files. It returns an error if the tests have a TestMain, because the grader adds its own.
 func readTestSources(root, dir string, changes overlay.Files) (*testSources, error) {
 	files := overlay.Files{}
-	// The directory may be missing if the argument changes supplies all test files.
+	// The directory may be missing if all the test files come from changes.
 	entries, dirErr := os.ReadDir(filepath.Join(root, filepath.FromSlash(dir)))
 	for _, e := range entries {
 		if !isTestFile(e.Name()) || !e.Type().IsRegular() {
@@ -241,7 +241,7 @@ func readTestSources(root, dir string, changes overlay.Files) (*testSources, err
 
 	s := newTestSources()
 	for _, name := range files.Paths() {
-		if files.Has(name) { // false for a file that the argument changes deletes
+		if files.Has(name) { // false for a file marked as deleted in changes
 			if err := s.add(path.Join(dir, name), files[name]); err != nil {
 				return nil, err
 			}
@@ -253,12 +253,12 @@ func readTestSources(root, dir string, changes overlay.Files) (*testSources, err
 	return s, nil
 }
 
-// isTestFile reports whether the go command treats a file of this name as a test file.
+// isTestFile reports whether the go command treats a file with this name as a test file.
 func isTestFile(name string) bool {
 	return strings.HasSuffix(name, "_test.go") && name[0] != '.' && name[0] != '_'
 }
 
-// add parses a test file, and records its package, its tests and its calls of t.Log.
+// add parses a test file and records its package, its tests and its calls to t.Log.
 func (s *testSources) add(name string, content []byte) error {
 	fset := token.NewFileSet()
 	file, err := parser.ParseFile(fset, name, content, 0)
@@ -283,7 +283,7 @@ func (s *testSources) add(name string, content []byte) error {
 	return nil
 }
 
-// addLogCalls records the lines on which the named file calls a method Log or Logf.
+// addLogCalls records the lines on which the named file calls a Log or Logf method.
 func (s *testSources) addLogCalls(name string, fset *token.FileSet, file *ast.File) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		call, isCall := n.(*ast.CallExpr)
@@ -302,7 +302,7 @@ func (s *testSources) addLogCalls(name string, fset *token.FileSet, file *ast.Fi
 	})
 }
 
-// isTestName follows the rule of the go command: "Test" is not followed by a lower-case letter.
+// isTestName applies the go command's rule: "Test" must not be followed by a lowercase letter.
 func isTestName(name string) bool {
 	rest, ok := strings.CutPrefix(name, "Test")
 	first, _ := utf8.DecodeRuneInString(rest)
@@ -324,19 +324,19 @@ func sumFile(path string) (sum [sha256.Size]byte, err error) {
 
 // place holds the paths and names that evaluate needs to report positions in the tree.
 type place struct {
-	module  string // path of the module, with which file names in stack traces begin
+	module  string // the module path, which prefixes file names in stack traces
 	testDir string
-	suite   map[string]string // the paths of the files in Stage.SuiteDir, by their names
+	suite   map[string]string // the paths of the files in Stage.SuiteDir, by name
 	own     map[string]bool   // the files that the student writes in this stage
-	dirs    map[string]bool   // the packages in which the student writes, in any stage
-	files   map[string]bool   // the names of the test files
+	dirs    map[string]bool   // the packages where the student writes code in any stage
+	files   map[string]bool   // the test file names
 	logs    map[string]bool   // see testSources.logs
-	// stubs maps the text of a stub's panic to a description of the stub, such as
-	// "snapshot.Get in kv/engine/badger/snapshot.go".
+	// stubs maps a stub's panic message to a description of the stub, such as "snapshot.Get in
+	// kv/engine/badger/snapshot.go".
 	stubs map[string]string
 }
 
-// suiteFiles returns the paths of the files in dir, by their names. It returns nil if dir is "".
+// suiteFiles returns the paths of the files in dir, keyed by name. It returns nil if dir is "".
 func suiteFiles(root, dir string) map[string]string {
 	if dir == "" {
 		return nil
@@ -365,7 +365,7 @@ func newPlace(opts Options, stage course.Stage, sources *testSources) place {
 	return p
 }
 
-// modulePath returns the path of the module in go.mod, or "" if there is none.
+// modulePath returns the module path from go.mod, or "" if there is none.
 func modulePath(root string) string {
 	data, err := os.ReadFile(filepath.Join(root, "go.mod"))
 	if err != nil {

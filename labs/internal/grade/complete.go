@@ -1,9 +1,9 @@
-// The reference completes a student's tree with the stages that [starter.Supplied] names.
+// The reference completes a student's tree with the stages listed by [starter.Supplied].
 //
-// The tested stage may rely on the student's own design of those stages: on a changed signature, or
-// on a map that a later stage creates. So if it doesn't compile or panics, it gets a second
-// attempt, in which the reference replaces only the stubs and the optimizations. Any other failure
-// stands, because the student's later code may only hide the mistake.
+// The tested stage may rely on the student's own design for those stages, such as a changed
+// signature or a map that a later stage creates. So if it panics or doesn't compile, it gets a
+// second attempt, in which the reference replaces only the stubs and the optimizations. Any other
+// failure stands, because the student's later code may merely hide the mistake.
 
 package grade
 
@@ -18,7 +18,7 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// compile compiles a stage's tests, and sets s.changes.
+// compile compiles a stage's tests and sets s.changes.
 func (r *runner) compile(ctx context.Context, s *stageRun, out string) (b *binary, buildErr string, err error) {
 	s.changes = r.opts.Overlay(s.ID)
 	if r.opts.Reference == nil {
@@ -42,7 +42,7 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (b *binar
 	return own.binary, "", nil
 }
 
-// compileReplaced adds the reference's code for s.supplied to s.changes, and compiles the result.
+// compileReplaced adds the reference's code for s.supplied to s.changes and compiles the result.
 func (r *runner) compileReplaced(ctx context.Context, s *stageRun, out string) (*binary, string, error) {
 	adapted, err := starter.Replace(s.student, r.opts.Reference, s.supplied)
 	if err != nil {
@@ -57,7 +57,7 @@ func (r *runner) compileReplaced(ctx context.Context, s *stageRun, out string) (
 		return b, buildErr, err
 	}
 
-	// The error may be in a declaration that Replace has kept without need.
+	// The error may be in a declaration that Replace kept unnecessarily.
 	if b, _, err = compile(ctx, r.opts, plain, out); b == nil {
 		return nil, buildErr, err
 	}
@@ -67,7 +67,7 @@ func (r *runner) compileReplaced(ctx context.Context, s *stageRun, out string) (
 }
 
 // compileOwnDesign compiles the second attempt. The result has no binary if the code doesn't
-// compile, or is the same as in the first attempt.
+// compile or is the same as in the first attempt.
 func (r *runner) compileOwnDesign(ctx context.Context, s *stageRun, out string) (*stageRun, error) {
 	changes, err := starter.ReplaceStubs(s.student, r.opts.Reference, s.supplied)
 	if err != nil {
@@ -75,7 +75,7 @@ func (r *runner) compileOwnDesign(ctx context.Context, s *stageRun, out string) 
 	}
 	own := &stageRun{Stage: s.Stage, changes: changes.Over(r.opts.Overlay(s.ID))}
 	if slices.ContainsFunc(own.changes.Changes(s.changes).Paths(), r.importedBy(s)) {
-		// A slow stub defers every message, for example, and so would excuse a missing wait.
+		// For example, one slow stub defers every message, which would hide a missing wait.
 		isExercise := func(other course.Stage) bool { return !other.IsOptimization() }
 		own.supplied = slices.DeleteFunc(slices.Clone(s.supplied), isExercise)
 		own.student = changes.Over(s.student)
@@ -84,7 +84,7 @@ func (r *runner) compileOwnDesign(ctx context.Context, s *stageRun, out string) 
 	return own, err
 }
 
-// adopt lets the second attempt count. The argument trouble says what the first one has done.
+// adopt makes the second attempt the one that counts. trouble says what went wrong in the first.
 func (s *stageRun) adopt(own *stageRun, trouble string) {
 	s.binary, s.changes = own.binary, own.changes
 	s.supplied = slices.DeleteFunc(s.supplied, func(other course.Stage) bool {
@@ -94,12 +94,13 @@ func (s *stageRun) adopt(own *stageRun, trouble string) {
 		"reference's. A bug in a later stage may therefore cost it points.", s.ID, trouble)
 }
 
-// hasCrashed reports whether a test has crashed, or its simulator has caught a panic.
+// hasCrashed reports whether a test crashed or its simulator caught a panic.
 func hasCrashed(t TestResult) bool {
 	return t.Outcome == Crashed || t.Seeded && strings.Contains(t.Message, "panic: ")
 }
 
-// tryOwnDesign makes the second attempt after tests have crashed, and adopts it if it earns more.
+// tryOwnDesign makes the second attempt after tests have crashed, and adopts it if it scores
+// higher.
 func (r *runner) tryOwnDesign(ctx context.Context, s *stageRun) error {
 	first := slices.IndexFunc(s.results, hasCrashed)
 	if first < 0 {
@@ -109,7 +110,7 @@ func (r *runner) tryOwnDesign(ctx context.Context, s *stageRun) error {
 	if err != nil || own.binary == nil {
 		return err
 	}
-	// Usually the tested stage is wrong, and one test is enough to see that.
+	// Usually the tested stage is wrong, and one test is enough to show that.
 	in := r.newInvestigation(s)
 	if in.runner.runTest(ctx, own, s.tests[first]).Outcome == s.results[first].Outcome {
 		return nil
@@ -119,7 +120,7 @@ func (r *runner) tryOwnDesign(ctx context.Context, s *stageRun) error {
 	var cured course.Test
 	for i, test := range s.tests {
 		result := s.results[i]
-		// A few hand-written tests catch a panic too.
+		// A few hand-written tests also catch panics.
 		if result.Outcome == Passed || hasCrashed(result) || strings.Contains(result.Message, "panic: ") {
 			result = in.runner.runTest(ctx, own, test)
 		}
@@ -140,7 +141,7 @@ func (r *runner) tryOwnDesign(ctx context.Context, s *stageRun) error {
 }
 
 // explainBuild adds a hint to the compiler's messages if a replaced file may have caused them. The
-// hint comes first, because a long list of messages is cut.
+// hint comes first because a long list of messages is truncated.
 func explainBuild(messages string, s *stageRun) string {
 	for _, stage := range s.supplied {
 		for _, file := range stage.Files() {

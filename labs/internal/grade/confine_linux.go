@@ -1,8 +1,8 @@
 // Confinement with Landlock (Linux 5.13; man 7 landlock), which needs no privileges.
 //
-// A thread can confine only itself and the programs that it executes. So the grader doesn't start
-// the test binary directly. It starts a second process of its own program (see confine). That
-// process confines itself and then replaces itself by the test binary (see init).
+// A thread can confine only itself and the programs it executes, so the grader doesn't start the
+// test binary directly. Instead, it starts its own program as a second process (see confine). That
+// process confines itself and then replaces itself with the test binary (see init).
 
 package grade
 
@@ -17,19 +17,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// confineEnv is the environment variable that tells the second process its rights. The value is
-// JSON: a map from paths to Landlock's access bits.
+// confineEnv is the environment variable that tells the second process its access rights. The value
+// is a JSON map from paths to Landlock access bits.
 const confineEnv = "LABS_GRADE_CONFINE"
 
 const (
 	mayReadFile = unix.LANDLOCK_ACCESS_FS_READ_FILE | unix.LANDLOCK_ACCESS_FS_EXECUTE
 	mayRead     = mayReadFile | unix.LANDLOCK_ACCESS_FS_READ_DIR
-	// A test may not create device files, because it could reach the whole disk through one.
+	// A test must not create device files, because it could access the whole disk through one.
 	mayWrite = ^uint64(unix.LANDLOCK_ACCESS_FS_MAKE_BLOCK | unix.LANDLOCK_ACCESS_FS_MAKE_CHAR)
 )
 
-// systemRights lets a program load its libraries and resolve localhost. /proc is missing because it
-// shows other processes.
+// systemRights lets a program load its libraries and resolve localhost. /proc is omitted because it
+// exposes other processes.
 func systemRights() map[string]uint64 {
 	rights := map[string]uint64{"/dev/null": mayReadFile | unix.LANDLOCK_ACCESS_FS_WRITE_FILE}
 	for _, dir := range []string{"/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64", "/nix/store", "/sys"} {
@@ -43,7 +43,7 @@ func systemRights() map[string]uint64 {
 	return rights
 }
 
-// landlockVersion returns the version of the kernel's Landlock, or 0 if it has none.
+// landlockVersion returns the kernel's Landlock version, or 0 if Landlock is unavailable.
 func landlockVersion() int {
 	version, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
 	if errno != 0 {
@@ -52,19 +52,19 @@ func landlockVersion() int {
 	return int(version)
 }
 
-// CanConfine reports whether this system can keep a test away from other files. The first version
-// of Landlock can't be used, because it forbids moving a file to another directory.
+// CanConfine reports whether this system can isolate a test from other files. The first version of
+// Landlock can't be used because it forbids moving a file to another directory.
 func CanConfine() bool { return landlockVersion() >= 2 }
 
-// confine changes cmd so that its process can write only below temp. The process can read only
-// temp, its working directory, its program and the system's libraries. confine does nothing unless
+// confine changes cmd so that its process can write only under temp. The process can read only
+// temp, its working directory, its executable and the system libraries. confine does nothing unless
 // CanConfine reports true.
 func confine(cmd *exec.Cmd, temp string) error {
 	if !CanConfine() {
 		return nil
 	}
-	// Check now that the binary may be executed. If the second process failed to execute it, that
-	// would look like a failure of the test.
+	// Check now that the binary is executable. If the second process failed to execute it, that
+	// would look like a test failure.
 	if err := unix.Access(cmd.Path, unix.X_OK); err != nil {
 		return &os.PathError{Op: "fork/exec", Path: cmd.Path, Err: err}
 	}
@@ -73,14 +73,14 @@ func confine(cmd *exec.Cmd, temp string) error {
 	rights[cmd.Dir] = mayRead
 	rights[temp] = mayWrite
 	text, err := json.Marshal(rights)
-	cmd.Path = "/proc/self/exe" // the grader's program; cmd.Args[0] still names the test binary
+	cmd.Path = "/proc/self/exe" // the grader's executable; cmd.Args[0] still names the test binary
 	cmd.Env = append(cmd.Env, confineEnv+"="+string(text))
 	return err
 }
 
-// init does the work of the second process: it confines itself, and replaces itself by the test
-// binary. In any other process it does nothing. It is an init function for two reasons: it runs in
-// every program that imports this package, and it stays on one thread, the one that it confines.
+// init does the work of the second process, which confines itself and then replaces itself with the
+// test binary. In any other process, it does nothing. It is an init function for two reasons: it
+// runs in every program that imports this package, and it stays on one thread, the one it confines.
 func init() {
 	text := os.Getenv(confineEnv)
 	if text == "" {
@@ -99,7 +99,7 @@ func init() {
 	os.Exit(2)
 }
 
-// restrictThread leaves the calling thread only the given rights to files. Paths that don't exist
+// restrictThread limits the calling thread to the given file access rights. Paths that don't exist
 // are skipped.
 func restrictThread(rights map[string]uint64) error {
 	// Create a ruleset. It denies each kind of access in Handled_access_fs unless a rule allows it.
@@ -133,8 +133,8 @@ func restrictThread(rights map[string]uint64) error {
 		}
 	}
 
-	// Enforce the ruleset. Without privileges, Landlock requires that the thread first gives up the
-	// ability to gain any.
+	// Enforce the ruleset. Landlock requires an unprivileged thread to first give up the ability to
+	// gain privileges.
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return err
 	}

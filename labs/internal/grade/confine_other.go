@@ -4,7 +4,7 @@ package grade
 
 import "os/exec"
 
-// CanConfine reports whether this system can keep a test away from other files.
+// CanConfine reports whether this system can isolate a test from other files.
 func CanConfine() bool { return false }
 
 func confine(*exec.Cmd, string) error { return nil }

@@ -1,4 +1,4 @@
-// Detects a submission whose functions are copied from the reference solution.
+// Detects submissions with functions copied from the reference solution.
 
 package grade
 
@@ -15,10 +15,10 @@ import (
 
 // copied returns a notice for each stage in which the student has copies of more than half of the
 // solution's functions. A copy may differ in comments, layout and names, and may be in any file. A
-// few equal functions prove little, because a short function has only one natural form.
+// few matching functions prove little, because a short function has only one natural form.
 //
-// The arguments theirs and ours both hold all files that a student may supply: the first in the
-// student's version, the second in the course's. The argument reference holds the whole course.
+// Both theirs and ours hold all the files a student may supply: theirs has the student's versions,
+// and ours has the course's. reference holds the whole course.
 func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notices []string) {
 	inTheirs, inOurs := shapes(theirs), shapes(ours)
 	for _, s := range stages {
@@ -35,8 +35,8 @@ func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notic
 
 		equal, all := 0, 0
 		for shape, n := range inSolution {
-			// Functions of the course outside this stage's solution may have the same shape. The
-			// student has those too, so only the student's surplus counts as copies.
+			// Course functions outside this stage's solution may have the same shape. The student
+			// has those too, so only the surplus counts as copies.
 			elsewhere := inOurs[shape] - n
 			surplus := max(inTheirs[shape]-elsewhere, 0)
 			equal += min(n, surplus)
@@ -51,8 +51,7 @@ func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notic
 	return notices
 }
 
-// shapes counts the functions of the files by their shape. A function literal that is not inside a
-// function counts too.
+// shapes counts the functions in files by shape. Function literals outside any function count too.
 func shapes(files overlay.Files) map[string]int {
 	counts := map[string]int{}
 	for _, content := range files {
@@ -67,9 +66,9 @@ func shapes(files overlay.Files) map[string]int {
 	return counts
 }
 
-// shape returns a syntax tree as text, with a number for each name and without the contents of
-// strings. Names are numbered in the order of their first use, so two functions that differ only in
-// names have the same shape.
+// shape returns a syntax tree as text, replacing each name with a number and omitting the contents
+// of strings. Names are numbered in order of first use, so two functions that differ only in names
+// have the same shape.
 func shape(body ast.Node) string {
 	var b strings.Builder
 	numbers := map[string]int{}

@@ -1,4 +1,4 @@
-// The outcome and message of a test, derived from the output and exit of its process. Nothing here
+// A test's outcome and message, derived from its process's output and how it exited. Nothing here
 // has side effects.
 
 package grade
@@ -14,26 +14,26 @@ import (
 	"tinykv/labs/course"
 )
 
-// execution describes a test process that has ended.
+// execution describes a test process that has exited.
 type execution struct {
 	transcript               // the parsed output
-	output     string        // the output as text, shortened
-	exit       int           // exit status; -1 if a signal ended it
-	signal     string        // the signal that ended it
+	output     string        // the output as text, truncated
+	exit       int           // exit status; -1 if killed by a signal
+	signal     string        // the signal that killed it
 	startErr   error         // the process did not start
 	cancelled  bool          // the run was interrupted
 	limit      time.Duration // time limit; see ownTime
 	timedOut   bool
-	busy       bool          // with timedOut: most of the time it waited for a processor or the disk
-	delayed    time.Duration // how long it waited for a processor or the disk
+	busy       bool          // with timedOut: it spent most of the time waiting for a CPU or the disk
+	delayed    time.Duration // how long it waited for a CPU or the disk
 	used       time.Duration // CPU time
 
 	startTimeout time.Duration // the time within which the test must begin
-	memory       int64         // bytes it held if it was killed at the memory limit, otherwise 0
+	memory       int64         // bytes in use if it was killed at the memory limit, otherwise 0
 	memoryMax    int64         // the memory limit in bytes
-	processes    int           // number of its processes if it was killed at the process limit, otherwise 0
+	processes    int           // process count if it was killed at the process limit, otherwise 0
 	duration     time.Duration
-	traces       []string // names of the files with failed runs
+	traces       []string // names of the trace files for failed runs
 }
 
 // evaluation is the result of evaluate.
@@ -90,7 +90,7 @@ func evaluate(e execution, p place) evaluation {
 	return evaluation{outcome: Failed, message: failureMessage(e, p)}
 }
 
-// beforeShrinking begins the message with which a test saves a failure: see simkit.Found.
+// beforeShrinking is the prefix of the message a test uses to save a failure; see simkit.Found.
 const beforeShrinking = "before shrinking: "
 
 // unshrunkFailure returns the failure that a test was shrinking when its process ended, if any.
@@ -101,7 +101,7 @@ func unshrunkFailure(e execution) (report string, ok bool) {
 	return strings.CutPrefix(e.blocks[len(e.blocks)-1].text, beforeShrinking)
 }
 
-// whereItEnded returns a suffix with the position at which a process has crashed or was stopped.
+// whereItEnded returns a suffix giving the position where a process crashed or was stopped.
 func whereItEnded(e execution, p place) string {
 	if e.timedOut {
 		return p.whereItWas(e)
@@ -110,7 +110,7 @@ func whereItEnded(e execution, p place) string {
 	return p.wasAt(stacks)
 }
 
-// passed reports whether the test has earned its points. See invariant 1 of the package.
+// passed reports whether the test has earned its points. See package invariant 1.
 func passed(e execution) bool {
 	guardAgrees := e.completed && e.proved && e.proofCode == 0
 	withinLimits := !e.timedOut && e.memory == 0 && e.processes == 0
@@ -121,23 +121,23 @@ func passed(e execution) bool {
 var (
 	panicLine = regexp.MustCompile(`(?m)^(panic|fatal error): (.*)$`)
 	raceLine  = regexp.MustCompile(`(?m)^WARNING: DATA RACE$`)
-	recovered = regexp.MustCompile(` \[recovered[^\]]*\]$`) // package testing recovers a panic and panics again
+	recovered = regexp.MustCompile(` \[recovered[^\]]*\]$`) // package testing recovers and then panics again
 	// traceFile matches a position in a stack trace, such as "    raft/log.go:12". Its groups are
 	// the file and the line.
 	traceFile   = regexp.MustCompile(`(?m)^\s+(\S+\.go):(\d+)`)
 	outOfMemory = "runtime: out of memory"
-	quitHeader  = "SIGQUIT: quit" // precedes the stack traces that requestStackTraces asks for
+	quitHeader  = "SIGQUIT: quit" // precedes the stack traces triggered by requestStackTraces
 )
 
-// findStubs returns the stubs whose panics are in the output, in that order.
+// findStubs returns the stubs whose panics are in the output, in order of appearance.
 func findStubs(output string, p place) []string {
 	var stubs []string
 	for _, m := range course.StubPanic.FindAllStringSubmatch(output, -1) {
 		panicText := m[0]
 		stage, function := m[1], m[2]
 		stub := p.stubs[panicText]
-		// A stub that Stage.Functions doesn't list comes from the stage's outline: a hint that adds
-		// the solution's helper functions to the student's files, as stubs.
+		// A stub not listed in Stage.Functions comes from the stage's outline, a hint that adds
+		// stubs for the solution's helper functions to the student's files.
 		if _, known := course.ByID(stage); known && stub == "" {
 			stub = function + " from the outline of " + stage
 		}
@@ -148,8 +148,8 @@ func findStubs(output string, p place) []string {
 	return stubs
 }
 
-// firstFrame returns the first position of a stack trace that is in the module and not in a test
-// file. If there is none, it returns the first position in a test file of the module.
+// firstFrame returns the first position in a stack trace that is in the module and not in a test
+// file. If there is none, it returns the first position in one of the module's test files.
 func (p place) firstFrame(trace string) (file, line string) {
 	for _, m := range traceFile.FindAllStringSubmatch(trace, -1) {
 		name, ours := strings.CutPrefix(m[1], p.module+"/")
@@ -166,12 +166,12 @@ func (p place) firstFrame(trace string) (file, line string) {
 	return file, line
 }
 
-// maxCallers is enough to lead from a given helper to the student's function that calls it.
+// maxCallers is enough to get from a given helper to the student's function that calls it.
 const maxCallers = 3
 
-// at formats the result of firstFrame as a suffix of a message. The suffix also names the nearest
-// callers in the files that the student writes in this stage, each once. One position in these
-// files would not be enough, because they have given functions too.
+// at formats the result of firstFrame as a message suffix. The suffix also lists, without
+// duplicates, the nearest callers in the files the student writes in this stage. One position in
+// these files would not be enough, because they also contain given functions.
 func (p place) at(trace string) string {
 	file, line := p.firstFrame(trace)
 	if file == "" {
@@ -189,12 +189,12 @@ func (p place) at(trace string) string {
 	return "\nat " + strings.Join(positions[:min(len(positions), 1+maxCallers)], "\ncalled from ")
 }
 
-// wasAt is like place.at, for a process that was stopped.
+// wasAt is like place.at, but for a process that was stopped.
 func (p place) wasAt(trace string) string {
 	return strings.Replace(p.at(trace), "\nat", "\nit was at", 1)
 }
 
-// timeoutMessage says that the test was stopped at its time limit, and where it was at that time.
+// timeoutMessage says that the test was stopped at its time limit, and where it was at that point.
 func timeoutMessage(e execution, p place) string {
 	message := fmt.Sprintf("still running after %v, so it was stopped", e.limit)
 	if e.used < e.limit/2 { // the process slept most of the time
@@ -220,20 +220,21 @@ func neverBeganMessage(e execution, p place) string {
 	return message + "\nlook for an init function or a package variable initializer that loops or blocks"
 }
 
-// crashMessage explains a crash by what the runtime printed. It returns false if the process did
-// not crash.
+// crashMessage explains a crash based on what the runtime printed. It returns false if the process
+// did not crash.
 func crashMessage(e execution, p place) (string, bool) {
 	if m := raceLine.FindStringIndex(e.output); m != nil {
 		raceReport := e.output[m[1]:]
 		return "data race: two goroutines access the same memory, and one of them writes" + p.at(raceReport), true
 	}
 	if e.proved {
-		return "", false // the tests ran to the end, so the program only printed text that looks like a crash
+		return "", false // the tests ran to completion, so the program only printed text that looks like a crash
 	}
 	if strings.Contains(e.output, outOfMemory) {
 		return "out of memory", true
 	}
-	// A log line may begin with "panic:", too. After a panic, the runtime prints a stack trace.
+	// A log line may also begin with "panic:". After a real panic, the runtime prints a stack
+	// trace.
 	for _, m := range panicLine.FindAllStringSubmatchIndex(e.output, -1) {
 		line, rest := e.output[m[0]:m[1]], e.output[m[1]:]
 		if strings.Contains(rest, "\ngoroutine ") || strings.Contains(rest, "\nruntime stack:") {
@@ -246,8 +247,8 @@ func crashMessage(e execution, p place) (string, bool) {
 	return "", false
 }
 
-// stepsBeforePanic returns a suffix for the message of a crash. A test that generates its steps
-// from a seed logs them, and its replay command, just before it passes a panic on. The suffix is
+// stepsBeforePanic returns a suffix for a crash message. A test that generates its steps from a
+// seed logs them, along with its replay command, just before it propagates a panic. The suffix is
 // that log message, if any.
 func stepsBeforePanic(e execution) string {
 	if len(e.blocks) == 0 {
@@ -259,9 +260,9 @@ func stepsBeforePanic(e execution) string {
 	return ""
 }
 
-// failureMessage returns the reason that the test gave, or how its process ended.
+// failureMessage returns the reason the test gave, or how its process exited.
 func failureMessage(e execution, p place) string {
-	// In these cases the test has reported no failure.
+	// In these cases, the test didn't report a failure.
 	switch {
 	case e.fails == 0 && e.skips > 0:
 		return "it was skipped, and a skipped test earns nothing" + reasonSuffix(e)
@@ -285,7 +286,8 @@ func failureMessage(e execution, p place) string {
 		message = sub + ": " + message
 	}
 	// The output names a file without its directory. The directory is known only for the stage's
-	// test files and for the files in Stage.SuiteDir. A message from elsewhere gets no position.
+	// test files and the files in Stage.SuiteDir. A message from anywhere else is reported without
+	// a position.
 	if isTestFile(fileOf(*reason)) {
 		message += "\nat " + path.Join(p.testDir, reason.at)
 	} else if file, inSuite := p.suite[fileOf(*reason)]; inSuite {
@@ -297,8 +299,8 @@ func failureMessage(e execution, p place) string {
 	return message
 }
 
-// reasonSuffix returns the last message of the test after a colon, or "" if there is no message. In
-// a skipped test, the last message is the argument of t.Skip.
+// reasonSuffix returns a colon followed by the test's last message, or "" if there is none. In a
+// skipped test, the last message is the argument to t.Skip.
 func reasonSuffix(e execution) string {
 	if len(e.blocks) == 0 {
 		return ""
@@ -306,9 +308,9 @@ func reasonSuffix(e execution) string {
 	return ": " + e.blocks[len(e.blocks)-1].text
 }
 
-// pickReason returns the first message of a failed test or subtest that is not a log line, and
-// counts the other failed subtests. Messages of the stage's test files come first, before messages
-// of shared helpers.
+// pickReason returns the first message from a failed test or subtest that is not a log line, and
+// counts the other failed subtests. Messages from the stage's test files take priority over those
+// from shared helpers.
 func pickReason(e execution, p place) (reason *block, others int) {
 	// A failed subtest makes its parents fail too, so only the innermost subtests count.
 	subtests := 0
@@ -333,8 +335,8 @@ func pickReason(e execution, p place) (reason *block, others int) {
 	return nil, 0
 }
 
-// mayBeReason reports whether a message can explain a failure: it is not a call of t.Log, and not
-// only a replay command.
+// mayBeReason reports whether a message can explain a failure: it doesn't come from t.Log and isn't
+// just a replay command.
 func (p place) mayBeReason(b block) bool {
 	onlyReplay := replayLine.MatchString(b.text) && !strings.Contains(b.text, "\n")
 	return !p.logs[b.at] && !onlyReplay && !strings.HasPrefix(b.text, beforeShrinking)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Figure is a cost that a test has measured. Less is better. Figures are only shown: the outcome of
-// the test decides the points.
+// Figure is a cost measured by a test. Lower is better. Figures are for display only: the test's
+// outcome determines the points.
 type Figure struct {
 	What      string  `json:"what"`
 	Measured  float64 `json:"measured"`
@@ -22,14 +22,14 @@ type Figure struct {
 // Missed reports whether the cost exceeds its budget.
 func (f Figure) Missed() bool { return f.Measured > f.Budget }
 
-// parseFigures returns the figures in the output of a test, as package labs/tests/budget prints
-// them. It skips NaN and infinite numbers, which JSON can't hold.
+// parseFigures returns the figures in a test's output, as printed by package labs/tests/budget. It
+// skips NaN and infinite numbers, which JSON can't represent.
 func parseFigures(output string) (figures []Figure) {
 	for line := range strings.Lines(output) {
 		var f Figure
 		_, err := fmt.Sscanf(line, "figure %q: measured %g, budget %g, reference %g, limit %g",
 			&f.What, &f.Measured, &f.Budget, &f.Reference, &f.Limit)
-		// If one of the numbers is NaN or infinite, so is the sum.
+		// If any of the numbers is NaN or infinite, so is the sum.
 		sum := f.Measured + f.Budget + f.Reference + f.Limit
 		allFinite := !math.IsNaN(sum) && !math.IsInf(sum, 0)
 		if err == nil && allFinite {

@@ -1,4 +1,4 @@
-// Outcomes, the results of tests and stages, and the report.
+// Outcomes, test and stage results, and the report.
 
 package grade
 
@@ -15,61 +15,62 @@ type Outcome string
 
 // The possible outcomes.
 const (
-	Passed         Outcome = "passed"          // see invariant 1 of the package
+	Passed         Outcome = "passed"          // see the package's invariant 1
 	Failed         Outcome = "failed"          // it reported a failure, or ended without the guard's proof
 	NotImplemented Outcome = "not implemented" // it called a stub
 	TimedOut       Outcome = "timed out"       // it was killed at its time limit (see course.Test.Timeout)
-	// The program hangs before the first test: in an init function or a package variable.
+	// The program hangs before the first test, in an init function or a package variable
+	// initializer.
 	NeverBegan Outcome = "never began"
-	Crashed    Outcome = "crashed"   // a panic, a fatal error of the runtime, a data race, a signal, or too much memory
-	NotBuilt   Outcome = "not built" // the tests of the stage do not compile, or the test is not among them
+	Crashed    Outcome = "crashed"   // a panic, a fatal runtime error, a data race, a signal, or excessive memory use
+	NotBuilt   Outcome = "not built" // the stage's tests do not compile, or the test is not among them
 	NotRun     Outcome = "not run"   // the run was interrupted, or the machine could not run the test
 )
 
 // TestResult is the result of a test.
 type TestResult struct {
 	Stage, Test       string
-	Points, MaxPoints int // Points is MaxPoints if the test passed, or passes without Blame.Stage, unless Withheld
+	Points, MaxPoints int // Points is MaxPoints if the test passed (or passes without Blame.Stage) and is not Withheld
 	Outcome           Outcome
 	Message           string        // why it did not pass or is Withheld, without stack dumps; otherwise empty
 	Unimplemented     []string      // the stubs that it called: "snapshot.Get in kv/engine/badger/snapshot.go"
-	Output            string        // what the test printed, shortened
-	Printed           string        // the part of Output that the code under test printed
-	Blame             Blame         // the earlier stage that makes it fail, if there is one
+	Output            string        // the test's output, truncated
+	Printed           string        // the part of Output printed by the code under test
+	Blame             Blame         // the earlier stage that causes the failure, if any
 	Duration          time.Duration // the running time of the test's process
-	Delayed           time.Duration // the part of Duration in which it waited for a processor or the disk
+	Delayed           time.Duration // the part of Duration spent waiting for a CPU or the disk
 	RealTime, Budget  bool          // see course.Test
 	Seeded            bool          // see course.Test
-	Withheld          bool          // it has kept its budget, but earns nothing: see StageResult.WithholdBudgets
-	Replay            string        // a command that runs this test alone
-	PlainReplay       string        // the same as a go test command, if there is one
-	Traces            []string      // files with failed runs, relative to the tree
-	TestReplays       []string      // commands that the test itself printed after "replay:", for example with its seed
-	Figures           []Figure      // the costs that it measured
+	Withheld          bool          // it met its budget but earns nothing; see StageResult.WithholdBudgets
+	Replay            string        // a command that runs only this test
+	PlainReplay       string        // the equivalent go test command, if there is one
+	Traces            []string      // trace files from failed runs, relative to the tree
+	TestReplays       []string      // commands the test itself printed after "replay:", for example with its seed
+	Figures           []Figure      // the costs it measured
 }
 
-// StageResult is the result of a stage. If BuildError is set, the outcome of every test is
-// NotBuilt; if Hang is set, it is NeverBegan.
+// StageResult is the result of a stage. If BuildError is set, every test's outcome is NotBuilt; if
+// Hang is set, it is NeverBegan.
 type StageResult struct {
 	Stage         course.Stage
 	Hidden        bool // from a hidden pack
 	Tests         []TestResult
-	Unimplemented []string // the functions of the stage that are still stubs
-	BuildError    string   // the compiler's messages, with files relative to the tree
+	Unimplemented []string // the stage's functions that are still stubs
+	BuildError    string   // the compiler's messages, with paths relative to the tree
 	Hang          string   // why the program hangs before its first test
 }
 
-// Report is the result of a run. Stages and tests are in the order of the course.
+// Report is the result of a run. Stages and tests are in course order.
 type Report struct {
 	Stages      []StageResult
 	Interrupted bool     // some results are NotRun because the run was interrupted
-	Notices     []string // for an instructor: files of the student that were not used, unusual imports
+	Notices     []string // for the instructor: student files that were not used, unusual imports
 	Duration    time.Duration
-	Refusal     string // what is wrong with the submission as a whole: see Refused
-	NotGraded   string // the error of Run if there is no grade; then no other field is set
+	Refusal     string // what is wrong with the submission as a whole; see Refused
+	NotGraded   string // Run's error if there is no grade, in which case no other field is set
 }
 
-// Refused returns the report of a submission that can't be graded. No test earns points.
+// Refused returns the report for a submission that can't be graded. No test earns points.
 func Refused(stages []course.Stage, hidden func(stage string) bool, why error) *Report {
 	report := &Report{Refusal: why.Error()}
 	for _, s := range stages {
@@ -88,8 +89,8 @@ func Refused(stages []course.Stage, hidden func(stage string) bool, why error) *
 // WithheldBudgets explains TestResult.Withheld.
 const WithheldBudgets = "budgets count only while all correctness tests pass"
 
-// WithholdBudgets takes the points from the tests of budgets, unless all other tests have earned
-// theirs. Otherwise code that is fast because it is unsafe would beat correct code.
+// WithholdBudgets withholds the points for budget tests unless all other tests have earned theirs.
+// Otherwise, code that is fast because it is unsafe would beat correct code.
 func (s *StageResult) WithholdBudgets() {
 	isIncorrect := func(t TestResult) bool { return !t.Budget && t.Points < t.MaxPoints }
 	if !slices.ContainsFunc(s.Tests, isIncorrect) {
@@ -103,7 +104,7 @@ func (s *StageResult) WithholdBudgets() {
 	}
 }
 
-// Points returns the sum of the points of the stage's tests.
+// Points returns the total points for the stage's tests.
 func (s StageResult) Points() int {
 	sum := 0
 	for _, t := range s.Tests {
@@ -121,7 +122,7 @@ func (s StageResult) MaxPoints() int {
 	return sum
 }
 
-// Duration returns the sum of the durations of the stage's tests, without the build.
+// Duration returns the total duration of the stage's tests, excluding the build.
 func (s StageResult) Duration() time.Duration {
 	sum := time.Duration(0)
 	for _, t := range s.Tests {
@@ -141,7 +142,7 @@ func (s StageResult) PassedTests() int {
 	return n
 }
 
-// Passed reports whether every test of the stage passed. It is false for a stage without tests.
+// Passed reports whether every test in the stage passed. It is false for a stage with no tests.
 func (s StageResult) Passed() bool { return len(s.Tests) > 0 && s.PassedTests() == len(s.Tests) }
 
 // Points returns the sum over all stages.
@@ -162,7 +163,7 @@ func (r *Report) MaxPoints() int {
 	return sum
 }
 
-// Passed reports whether every test of every stage passed. It is false for a report without stages.
+// Passed reports whether every test in every stage passed. It is false for a report with no stages.
 func (r *Report) Passed() bool {
 	for _, s := range r.Stages {
 		if !s.Passed() {
@@ -172,7 +173,7 @@ func (r *Report) Passed() bool {
 	return len(r.Stages) > 0
 }
 
-// Each iterates over the test results in the order of the report.
+// Each iterates over the test results in report order.
 func (r *Report) Each(yield func(StageResult, TestResult) bool) {
 	for _, s := range r.Stages {
 		for _, t := range s.Tests {

@@ -1,18 +1,19 @@
-// The guard: code that the grader compiles into a test binary, to prove that a test's function ran
-// to its end.
+// The guard: code that the grader compiles into a test binary to prove that a test function ran to
+// completion.
 //
-// The grader writes this to the standard input of the process. TEST is the name of the test:
+// The grader writes the following to the process's standard input, where TEST is the test's name:
 //
 //	END \x00 PASS \x00 TEST \x00 ARGUMENT \x00 ARGUMENT ...
 //
-// When the tests have ended, the guard prints these lines:
+// When the tests have finished, the guard prints these lines:
 //
 //	PASS          only if the function returned, and the test neither failed nor was skipped
 //	END STATUS    always; STATUS is the exit status
 //
-// END and PASS are random words for this process alone. They are in no file, command line or
-// environment, and the guard reads them before any code under test is initialized. So the code
-// under test can't print them. In a transcript, END is the field nonce and PASS is passWord.
+// END and PASS are random words unique to this process. They don't appear in any file, command line
+// or environment, and the guard reads them before any code under test is initialized. The code
+// under test therefore can't print them. In a transcript, END is the nonce field and PASS is
+// passWord.
 
 package grade
 
@@ -25,7 +26,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// inputSource is a package that reads all of the standard input while it is initialized.
+// inputSource is a package that reads all of standard input during initialization.
 const inputSource = `package input
 
 import "syscall"
@@ -45,15 +46,15 @@ func init() {
 }
 `
 
-// guardSource is the format of the file with the guard's TestMain. Its arguments are the name of
-// the tests' package and the import path of the package in inputSource.
+// guardSource is the format string for the file with the guard's TestMain. Its arguments are the
+// test package's name and the import path of the package in inputSource.
 //
-//   - TestMain limits the stack, because Go would let an endless recursion take 1 GB. The limit
-//     leaves 300 bytes for each call of a recursion through the 100,000 items of the largest test.
+//   - TestMain limits the stack size, because Go would let infinite recursion use 1 GB. The limit
+//     allows 300 bytes per call when recursing through the 100,000 items in the largest test.
 //   - TestMain takes its flags from the input, because an init function can change os.Args.
-//   - TestMain wraps the function of the test to see whether it returns. Package testing has no
-//     public way to do that, so TestMain changes the private field M.tests by reflection.
-//   - The imports have the prefix "labs", so that they don't collide with names in the tests.
+//   - TestMain wraps the test function to see whether it returns. Package testing has no public API
+//     for that, so TestMain uses reflection to modify the unexported field M.tests.
+//   - The imports are prefixed with "labs" so that they don't collide with names in the tests.
 const guardSource = `package %s
 
 import (
@@ -94,15 +95,15 @@ func TestMain(m *testing.M) {
 }
 `
 
-// guardFile is the name of the file with guardSource.
+// guardFile is the name of the file that holds guardSource.
 const guardFile = "zz_labs_guard_test.go"
 
 // guardFiles returns the guard for the tests of package pkg in dir.
 //
-// The package that reads the input must be initialized before any code under test could read it.
-// Among the packages whose imports are all initialized, Go takes the smallest import path first. So
-// the name of the package begins with "0", and the package imports only syscall, which any other
-// reader of the input needs too. The rest of the name is random, so that the code under test can't
+// The package that reads the input must be initialized before any code under test can read it.
+// Among the packages whose imports are all initialized, Go picks the one whose import path sorts
+// first. The package's name therefore begins with "0", and it imports only syscall, which any other
+// reader of the input also needs. The rest of the name is random so that the code under test can't
 // import the package.
 func guardFiles(module, dir, pkg string) overlay.Files {
 	input := "0" + strings.ToLower(rand.Text())
@@ -112,7 +113,7 @@ func guardFiles(module, dir, pkg string) overlay.Files {
 	}
 }
 
-// guardInput returns the standard input of the process whose output t parses.
+// guardInput returns the standard input for the process whose output t parses.
 func guardInput(t *transcript, args []string) string {
 	return strings.Join(append([]string{t.nonce, t.passWord, t.test}, args...), "\x00")
 }

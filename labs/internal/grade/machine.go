@@ -1,5 +1,5 @@
-// Faults of the machine: a full disk, a missing compiler, too few file descriptors. They must not
-// become a grade.
+// Machine faults: a full disk, a missing compiler, too few file descriptors. They must not be
+// reported as a grade.
 
 package grade
 
@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// faults lists the known faults of a machine. sign is a regular expression for the text of a system
-// error or of the go command's output. The first sign that matches selects the remedy.
+// faults lists the known machine faults. sign is a regular expression matched against the text of a
+// system error or the go command's output. The first matching sign selects the remedy.
 var faults = []struct{ sign, remedy string }{
 	{`fork/exec .*: permission denied`, "set TMPDIR to a directory where programs can run"},
 	{`build cache is (?:required|disabled)|initialize build cache|module cache not found|beneath GOMODCACHE|` +
@@ -34,7 +34,7 @@ var faults = []struct{ sign, remedy string }{
 	{`requires cgo|C compiler .* not found`, "install gcc or clang, and unset CGO_ENABLED"},
 }
 
-// faultSigns has the compiled signs of faults, in the same order. They ignore case.
+// faultSigns holds the compiled signs from faults, in the same order. They are case-insensitive.
 var faultSigns = func() (all []*regexp.Regexp) {
 	for _, f := range faults {
 		all = append(all, regexp.MustCompile("(?i)"+f.sign))
@@ -42,7 +42,7 @@ var faultSigns = func() (all []*regexp.Regexp) {
 	return all
 }()
 
-// remedy returns what to do about a fault of the machine, or "" if the text shows none.
+// remedy returns advice for fixing a machine fault, or "" if the text doesn't indicate one.
 func remedy(text string) string {
 	for i, sign := range faultSigns {
 		if sign.MatchString(text) {
@@ -67,13 +67,13 @@ var (
 	sourceLine = regexp.MustCompile(`^\S+:\d+(?::\d+)?: `)
 )
 
-// buildFault returns the fault of the machine that made a build fail, or nil if the code is to
-// blame. The code under test is in the given module; all other packages compile on a sound machine.
+// buildFault returns the machine fault that made a build fail, or nil if the code is to blame. The
+// code under test is in the given module; all other packages compile on a healthy machine.
 func buildFault(output, module string) error {
-	var foreign error // about the first package outside the module that did not compile
-	ours := true      // the current line is about a package of the module
-	// After "[setup failed]" the compiler has not run. Then a message about a line of code comes
-	// from the go command, and may say that a module is missing.
+	var foreign error // describes the first package outside the module that failed to compile
+	ours := true      // the current line is about a package in the module
+	// "[setup failed]" means that the compiler did not run. In that case, a message about a line of
+	// code comes from the go command and may report a missing module.
 	compiled := !strings.Contains(output, "[setup failed]")
 	for line := range strings.Lines(output) {
 		line = strings.TrimSpace(line)
@@ -86,7 +86,7 @@ func buildFault(output, module string) error {
 			continue
 		}
 		if ours && compiled && sourceLine.MatchString(line) {
-			continue // the message may quote the student's code, which may contain the sign of a fault
+			continue // the message may quote the student's code, which may match a fault's sign
 		}
 		if r := remedy(line); r != "" {
 			return fmt.Errorf("%s: %s", line, r)
@@ -95,14 +95,14 @@ func buildFault(output, module string) error {
 	return foreign
 }
 
-// What a machine must offer to each test.
+// The resources a machine must provide for each test.
 const (
 	testDiskBytes = 256 << 20 // badger allocates 128 MiB, and two tests run at a time
 	testOpenFiles = 128
 )
 
-// checkResources returns an error if a test that keeps its files in dir would lack disk space or
-// file descriptors.
+// checkResources returns an error if a test that keeps its files in dir would run out of disk space
+// or file descriptors.
 func checkResources(dir string) error {
 	name := filepath.Join(dir, "resources")
 	defer os.Remove(name)
@@ -123,11 +123,11 @@ func checkResources(dir string) error {
 	return nil
 }
 
-// fewThreads matches the message of a Go program that can't start a thread although it has fewer
-// than a hundred threads. With so few threads, the machine is at fault and not the program.
+// fewThreads matches the message a Go program prints when it can't start a thread even though it
+// has fewer than a hundred. With so few threads, the machine is at fault, not the program.
 var fewThreads = regexp.MustCompile(`(?m)^runtime: failed to create new OS thread \(have \d\d? already; errno=.*$`)
 
-// testFault returns the fault of the machine that may have kept a test from passing, or nil.
+// testFault returns the machine fault that may have kept a test from passing, or nil.
 func testFault(e execution, b *binary) error {
 	if e.startErr != nil {
 		if b.unchanged() {
@@ -135,8 +135,8 @@ func testFault(e execution, b *binary) error {
 		}
 		return nil // the code under test has replaced the binary
 	}
-	// If the guard has seen the tests end, the runtime has not crashed. Then the code under test
-	// has only imitated the runtime's message.
+	// If the guard saw the tests finish, the runtime did not crash: the code under test merely
+	// imitated the runtime's message.
 	if line := fewThreads.FindString(e.output); line != "" && !e.proved {
 		return Explain(errors.New(line))
 	}

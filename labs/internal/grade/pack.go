@@ -10,7 +10,7 @@
 //	                   timeout_seconds = 20      # default 10
 //	  engine/batch_test.go
 //
-// The files are in the graded tree only while the tests are compiled. Tests embed the data that
+// The files are in the graded tree only while the tests are being compiled. Tests embed any data
 // they need.
 
 package grade
@@ -32,14 +32,14 @@ import (
 // PackFile is the name of a pack's table.
 const PackFile = "pack.toml"
 
-// packDir is where the files of packs are placed in the tree that is graded.
+// packDir is where pack files are placed in the tree being graded.
 const packDir = "labs/tests/hidden"
 
 // Pack is a hidden pack.
 type Pack struct {
 	Name   string
-	Stages []course.Stage // one for each stage and package; the ids are NAME/STAGE
-	Files  overlay.Files  // to be laid over the tree while it is compiled
+	Stages []course.Stage // one per stage and package; the ids are NAME/STAGE
+	Files  overlay.Files  // overlaid on the tree during compilation
 }
 
 // packList is the content of a PackFile.
@@ -58,9 +58,9 @@ type packTest struct {
 
 var packName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
 
-// LoadPack reads and checks a hidden pack. Its PackFile must list exactly the tests that its files
-// declare. The argument table has the stages of the course, and each test must name one of them.
-// Errors name the pack.
+// LoadPack reads and validates a hidden pack. Its PackFile must list exactly the tests that its
+// files declare. table holds the course's stages, and each test must name one of them. Errors
+// identify the pack.
 func LoadPack(dir string, table []course.Stage) (*Pack, error) {
 	var l packList
 	meta, err := toml.DecodeFile(filepath.Join(dir, PackFile), &l)
@@ -94,7 +94,7 @@ func LoadPack(dir string, table []course.Stage) (*Pack, error) {
 	return makePack(l, files), nil
 }
 
-// checkPackTest checks one test of a PackFile. The argument table has the stages of the course.
+// checkPackTest validates one test in a PackFile. table holds the course's stages.
 func checkPackTest(t packTest, table []course.Stage) error {
 	hasInvalidCharacter := strings.ContainsFunc(t.Name, func(r rune) bool { return !isWord(r) })
 	switch {
@@ -119,7 +119,7 @@ func isWord(r rune) bool {
 
 // checkPackFiles compares the table with the tests in the files, package by package.
 func checkPackFiles(files overlay.Files, tests []packTest) error {
-	// A key of the two maps below is the directory of a test, a slash, and the test's name.
+	// The two maps below are keyed by the test's directory, a slash, and the test's name.
 	listed := map[string]bool{}
 	for _, t := range tests {
 		key := path.Join(".", t.Package, t.Name)
@@ -162,7 +162,7 @@ func AboutStage(id string) string {
 	return id
 }
 
-// makePack returns the stages of the pack, in the order of their first tests.
+// makePack returns the pack, with its stages in the order of their first tests.
 func makePack(l packList, files overlay.Files) *Pack {
 	p := &Pack{Name: l.Name, Files: overlay.Files{}}
 	for name, content := range files {
@@ -183,8 +183,8 @@ func makePack(l packList, files overlay.Files) *Pack {
 			TimeoutSeconds: t.TimeoutSeconds})
 	}
 
-	// If the tests of a stage are in several packages, the ids are equal so far. Each package but
-	// the first adds its name to the id.
+	// If a stage's tests span several packages, their ids are still identical at this point. Every
+	// package but the first appends its name to the id.
 	for i := range p.Stages {
 		for j := range i {
 			if p.Stages[j].ID == p.Stages[i].ID {

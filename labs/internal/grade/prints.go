@@ -1,4 +1,4 @@
-// What the code under test has printed, such as a student's debug output.
+// Output from the code under test, such as a student's debug output.
 
 package grade
 
@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// A randomized test calls the code in thousands of runs, and reports one of them. It prints these
-// lines around that run: see simkit.Reported. The grader can't import simkit, which defines flags.
+// A randomized test runs the code thousands of times and reports one of those runs. It prints these
+// lines around that run; see simkit.Reported. The grader can't import simkit, which defines flags.
 const (
 	reportedRunBegins = "=== the reported run begins"
 	reportedRunEnds   = "=== the reported run ends"
 )
 
 var (
-	// harnessLine matches a line that comes from a test, and is not a message of t.Log or t.Error.
+	// harnessLine matches a line that comes from a test but is not a t.Log or t.Error message.
 	harnessLine = regexp.MustCompile(`^(=== Test| *--- (FAIL|SKIP): |figure ")`)
 	// crashLine matches the first line that the runtime prints about a crash.
 	crashLine = regexp.MustCompile(`^(panic: |fatal error: |runtime: |SIG[A-Z]+: |={18}$)`)

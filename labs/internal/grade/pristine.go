@@ -1,13 +1,13 @@
 // Pristine: a student's implementation in a clean copy of the course.
 //
-// The files of the copy come from three places:
+// The files in the copy come from three places:
 //
-//   - The student supplies the .go files, except tests, of two kinds of packages: packages in which
-//     a stage has functions to write, and new packages that the course does not have.
+//   - The student supplies the non-test .go files for two kinds of packages: those in which a stage
+//     has functions to write, and new packages that are not in the course.
 //   - The starter supplies such a file if the student has left it out. The starter is the course
 //     with stubs in place of the solutions.
 //   - The course supplies everything else: go.mod, go.sum, the tools in labs, all tests, the other
-//     packages, and files that are not Go.
+//     packages, and non-Go files.
 
 package grade
 
@@ -28,12 +28,12 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// maxListed is the number of files in a notice about files that are not graded.
+// maxListed is the maximum number of files listed in a notice about ungraded files.
 const maxListed = 8
 
 // Pristine writes a copy of the course with the student's implementation to dst, which must be
-// empty or not exist. The submission is a directory or a zip file. The argument graded has the
-// stages to grade. The argument table has all stages, because a student may have implemented more.
+// empty or not exist. The submission is a directory or a zip file. graded lists the stages to
+// grade. table lists all stages, because the student may have implemented more.
 //
 // Pristine returns notices for the instructor. The error is ErrSubmission if the student is at
 // fault.
@@ -68,18 +68,18 @@ func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) 
 	return slices.Concat(notices, a.notices(), copies), nil
 }
 
-// assembly decides for each file whether the student's or the course's version is graded.
+// assembly decides, for each file, whether to grade the student's version or the course's.
 type assembly struct {
 	course, student overlay.Files
 	studentDirs     map[string]bool // see stageDirs
-	courseDirs      map[string]bool // directories of all packages of the course, in lower case
-	reserved        []string        // directories below which a student can add no package
+	courseDirs      map[string]bool // directories of all course packages, in lowercase
+	reserved        []string        // directories under which a student can't add packages
 }
 
 // newAssembly returns an assembly without the student's files.
 func newAssembly(ours overlay.Files, table []course.Stage) assembly {
 	a := assembly{course: ours, studentDirs: stageDirs(table), courseDirs: goDirs(ours)}
-	// checkCode reads neither generated code, nor a nested module, whose packages have other paths.
+	// checkCode doesn't read generated code or nested modules, whose packages have different paths.
 	a.reserved = []string{generatedDir}
 	for p := range ours {
 		if path.Base(p) == "go.mod" && p != "go.mod" {
@@ -100,7 +100,7 @@ func stageDirs(table []course.Stage) map[string]bool {
 	return dirs
 }
 
-// goDirs returns the directories that have a Go file, in lower case.
+// goDirs returns the directories that contain a Go file, in lowercase.
 func goDirs(files overlay.Files) map[string]bool {
 	dirs := map[string]bool{}
 	for p := range files {
@@ -114,11 +114,11 @@ func goDirs(files overlay.Files) map[string]bool {
 // fromStudent reports whether the student may supply the file.
 func (a assembly) fromStudent(p string) bool {
 	dir := path.Dir(p)
-	// Go initializes packages in the order of their paths, and the guard's package begins with "0"
-	// (see guardFiles). A student's package must sort after it, or could read the guard's input.
+	// Go initializes packages in path order, and the guard's package begins with "0" (see
+	// guardFiles). A student's package must sort after it, or it could read the guard's input.
 	afterGuard := dir >= "A"
-	// Some file systems ignore case, so that Labs/tests is the directory of the course's tests.
-	// An import path has only ASCII characters.
+	// Some file systems are case-insensitive, so Labs/tests is the course's test directory there.
+	// Import paths contain only ASCII characters.
 	lower := strings.ToLower(dir)
 	inTools := within(lower, "labs") && !within(lower, textbookDir)
 	isFree := !a.courseDirs[lower] && !inTools && !withinAny(lower, a.reserved)
@@ -134,12 +134,12 @@ func (a assembly) studentsPart(files overlay.Files) overlay.Files {
 }
 
 // combine returns the tree to grade. A file that the student left out comes from the starter,
-// unless the student has moved declarations of that file to another one.
+// unless the student has moved declarations from that file to another.
 func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
 	theirs := a.studentsPart(a.student)
 
-	// Put stubs into the stages whose files the student has not all handed in. Otherwise the
-	// reference solution would earn their points.
+	// Stub out any stage for which the student has not submitted every file. Otherwise the
+	// reference solution would earn that stage's points.
 	isMissing := func(file string) bool { return !theirs.Has(file) }
 	var incomplete []course.Stage
 	for _, s := range table {
@@ -152,8 +152,8 @@ func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
 		return nil, err
 	}
 
-	// Drop a file of the starter if the student declares one of its names in the same package. The
-	// package would not compile with both declarations.
+	// Drop a starter file if the student declares one of its names in the same package. The package
+	// would not compile with both declarations.
 	declared := map[string]map[string]bool{} // the student's names, by directory
 	for dir := range a.studentDirs {
 		declared[dir] = namesIn(theirs.Dir(dir))
@@ -169,8 +169,8 @@ func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
 	return theirs.Over(result), nil
 }
 
-// notices lists the student's files that differ but are not used, and all unusual code that the
-// course's version of a file doesn't have.
+// notices lists the student's files that differ but are not used, and any unusual code that isn't
+// in the course's version of a file.
 func (a assembly) notices() []string {
 	given := importsByDir(a.studentsPart(a.course))
 	var notices []string
@@ -185,7 +185,7 @@ func (a assembly) notices() []string {
 	return append(notices, notice("ignored (the course uses its own)", a.unused())...)
 }
 
-// unused returns the files that the student has changed or added, but may not supply.
+// unused returns the files that the student has changed or added but is not allowed to supply.
 func (a assembly) unused() (files []string) {
 	for _, p := range a.student.Paths() {
 		isOwnTest := strings.HasSuffix(p, "_test.go") && !within(p, "labs/tests")
@@ -207,8 +207,8 @@ func importsByDir(files overlay.Files) map[string][]string {
 	return imports
 }
 
-// newUnusualCode describes the unusual code of the student's file p that the course's version
-// lacks. given has the imports of the course's version of the package.
+// newUnusualCode describes unusual code in the student's file p that isn't in the course's version.
+// given holds the imports from the course's version of the package.
 func (a assembly) newUnusualCode(p string, given []string) []string {
 	usual := func(imported string) bool {
 		dir, inModule := strings.CutPrefix(imported, modfile.ModulePath(a.course["go.mod"])+"/")
@@ -216,7 +216,7 @@ func (a assembly) newUnusualCode(p string, given []string) []string {
 		return slices.Contains(given, imported) || isStudentsPackage
 	}
 
-	// Each finding in the course's version cancels one equal finding in the student's version.
+	// Each finding in the course's version cancels out one identical finding in the student's.
 	file, err := parse(p, a.student[p], parser.ParseComments)
 	if err != nil {
 		return []string{"can't be parsed, so no test that needs it is built"}
@@ -231,7 +231,7 @@ func (a assembly) newUnusualCode(p string, given []string) []string {
 	return slices.Compact(found)
 }
 
-// notice returns one notice that lists the first files, or none if there are no files.
+// notice returns one notice listing the first few files, or none if there are no files.
 func notice(what string, files []string) []string {
 	if len(files) == 0 {
 		return nil

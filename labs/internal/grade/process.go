@@ -1,4 +1,4 @@
-// A process for each test, with its own process group and temporary directory, and with limits on
+// One process per test, with its own process group and temporary directory, and with limits on
 // time, memory and output.
 
 package grade
@@ -26,31 +26,31 @@ import (
 )
 
 const (
-	// memoryPoll is the time between two checks of a process's memory. A process that allocates
-	// 2 GB/s can exceed the limit by 50 MB in that time.
+	// memoryPoll is the interval between checks of a process's memory. A process allocating 2 GB/s
+	// can exceed the limit by 50 MB in that time.
 	memoryPoll     = 25 * time.Millisecond
 	groupPollEvery = 8       // only every eighth poll checks the whole process group, which costs more
-	maxFileSize    = 1 << 30 // bounds each file that a test writes
-	maxProcesses   = 256     // in a group; tests need fewer than ten
-	// quitGrace is the time that a process gets to print its goroutines after a timeout. A healthy
-	// process needs 10 ms.
+	maxFileSize    = 1 << 30 // limits the size of each file a test writes
+	maxProcesses   = 256     // per group; tests need fewer than ten
+	// quitGrace is how long a process has to dump its goroutines after a timeout. A healthy process
+	// needs 10 ms.
 	quitGrace = 5 * time.Second
-	// outputGrace bounds the wait for the end of the output. A process that can't be killed may
-	// keep the pipe open.
+	// outputGrace bounds the wait for the output to end. A process that can't be killed may keep
+	// the pipe open.
 	outputGrace = 5 * time.Second
-	// Waiting for a processor or the disk doesn't count against a test's time limit. But with such
-	// waits included, a test is stopped after busyFactor times its limit.
+	// Time spent waiting for a CPU or the disk doesn't count against a test's time limit. However,
+	// a test is stopped after busyFactor times its limit, including such waits.
 	busyFactor = 10
-	// GOMEMLIMIT is 1/goMemoryShare below the memory limit of a test. So the garbage collector runs
+	// GOMEMLIMIT is 1/goMemoryShare below a test's memory limit, so that the garbage collector runs
 	// before garbage alone makes the process exceed the limit.
 	goMemoryShare = 3
-	// runEnv is an environment variable with a random value for each test. The children of a test
+	// runEnv is an environment variable set to a random value for each test. The test's children
 	// inherit it, so killMarked finds them even if they have left the process group.
 	runEnv = "LABS_GRADE_PROCESS"
 )
 
-// execute runs a test in a process of its own. It returns when the process and all its children
-// have ended.
+// execute runs a test in its own process. It returns when the process and all its children have
+// exited.
 func execute(ctx context.Context, b *binary, t course.Test, startTimeout time.Duration, opts Options) execution {
 	begun := make(chan struct{})
 	e := execution{
@@ -90,8 +90,8 @@ func execute(ctx context.Context, b *binary, t course.Test, startTimeout time.Du
 	killMarked(runEnv + "=" + mark)
 	finish()
 
-	// The temporary directory is about to be removed. Save the traces in it, and make the output
-	// name the saved copies.
+	// The temporary directory is about to be removed. Save the traces it contains, and make the
+	// output refer to the saved copies.
 	e.output = e.text()
 	e.traces = keepTraces(opts, temp)
 	e.rewrite(func(text string) string {
@@ -103,8 +103,8 @@ func execute(ctx context.Context, b *binary, t course.Test, startTimeout time.Du
 	return e
 }
 
-// copyOutput copies what the command and its children print. The caller must call finish when they
-// have ended.
+// copyOutput copies the output of the command and its children. The caller must call finish once
+// they have exited.
 func copyOutput(cmd *exec.Cmd, to io.Writer) (finish func(), err error) {
 	read, write, err := os.Pipe()
 	if err != nil {
@@ -143,11 +143,11 @@ const (
 // traceEndings are the extensions of the files to keep: a trace, its visualization, and details.
 var traceEndings = []string{".trace", ".html", ".txt"}
 
-// lostTrace matches a line that names a trace which was not kept. Its group is the line's label.
+// lostTrace matches a line naming a trace that was not kept. It captures the line's label.
 var lostTrace = regexp.MustCompile(`(?m)^( *[\w ]+: +)?.*\$TMPDIR/` + tracedir.Name() + `/.*\n?`)
 
-// replaceLostTraces removes the lines that name a trace which is gone. If the run was to keep its
-// traces, they say why this one is missing instead.
+// replaceLostTraces removes lines that name a lost trace. If the run was meant to keep its traces,
+// those lines are instead replaced with the reason the trace is missing.
 func replaceLostTraces(text string, opts Options) string {
 	if !strings.Contains(text, "$TMPDIR") {
 		return text
@@ -159,8 +159,8 @@ func replaceLostTraces(text string, opts Options) string {
 	return strings.TrimSuffix(lostTrace.ReplaceAllString(text, reason), "\n")
 }
 
-// keepTraces copies the traces of a test to opts.TraceDir and returns their names relative to the
-// root of the tree.
+// keepTraces copies a test's traces to opts.TraceDir and returns their names relative to the root
+// of the tree.
 func keepTraces(opts Options, temp string) (kept []string) {
 	if opts.TraceDir == "" {
 		return nil
@@ -190,7 +190,7 @@ func keepTraces(opts Options, temp string) (kept []string) {
 	return kept
 }
 
-// isTrace reports whether a file has the kind, the size and the name of a trace.
+// isTrace reports whether a file has the right type, size and name for a trace.
 func isTrace(file fs.DirEntry) bool {
 	info, err := file.Info()
 	if err != nil || !info.Mode().IsRegular() {
@@ -199,7 +199,7 @@ func isTrace(file fs.DirEntry) bool {
 	return info.Size() <= maxTraceBytes && slices.Contains(traceEndings, path.Ext(file.Name()))
 }
 
-// testEnv returns the environment of a test process: the grader's, with its own temporary
+// testEnv returns the environment for a test process: the grader's, but with its own temporary
 // directory.
 func testEnv(opts Options, temp, mark string) []string {
 	env := os.Environ()
@@ -213,14 +213,14 @@ func testEnv(opts Options, temp, mark string) []string {
 	}
 	env = append(env, opts.Env...)
 	heapGoal := opts.MemoryBytes / goMemoryShare * (goMemoryShare - 1)
-	// An empty value resets a setting of the Go runtime that the user may have changed.
+	// An empty value resets a Go runtime setting that the user may have changed.
 	return append(env,
 		"TMPDIR="+temp, runEnv+"="+mark, "GOMEMLIMIT="+strconv.FormatInt(heapGoal, 10),
 		"GOTRACEBACK=all", "GOGC=", "GODEBUG=", "GORACE=atexit_sleep_ms=10", "GOCOVERDIR=", "GOMAXPROCS=",
 	)
 }
 
-// supervise starts the process, watches its time and memory, and returns when it has ended.
+// supervise starts the process, monitors its time and memory, and returns when it has exited.
 func supervise(ctx context.Context, cmd *exec.Cmd, e *execution, begun <-chan struct{}) {
 	limitOwnFiles()
 	start := time.Now()
@@ -231,7 +231,7 @@ func supervise(ctx context.Context, cmd *exec.Cmd, e *execution, begun <-chan st
 	release, err := bindGroup(cmd.Process)
 	if err != nil {
 		killGroup(cmd.Process)
-		_ = cmd.Wait() // the error says that the process was killed
+		_ = cmd.Wait() // the error just says that the process was killed
 		e.startErr = err
 		return
 	}
@@ -250,11 +250,12 @@ func supervise(ctx context.Context, cmd *exec.Cmd, e *execution, begun <-chan st
 	}
 }
 
-// growthGrace replaces quitGrace for a process that may go on taking memory or processes.
+// growthGrace replaces quitGrace for a process that may keep allocating memory or spawning
+// processes.
 const growthGrace = 250 * time.Millisecond
 
-// watch returns when the process has ended. It kills the group when a limit is exceeded. The
-// channel begun is closed when the test begins. The channel dead delivers the result of Cmd.Wait.
+// watch returns when the process has exited. It kills the group if a limit is exceeded. The begun
+// channel is closed when the test begins, and dead delivers the result of Cmd.Wait.
 func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct{}, dead <-chan error) error {
 	start := time.Now()
 	limit := e.startTimeout // until the test begins
@@ -266,13 +267,13 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 		case err := <-dead:
 			return err
 		case <-begun:
-			begun = nil // a closed channel would be ready again and again
+			begun = nil // a closed channel would always be ready
 			limit = e.limit
 			continue
 		case <-ctx.Done():
 			e.cancelled = true
 		case <-poll.C:
-			// Reading the whole group is slow, so most rounds check only the memory of p.
+			// Reading the whole group is slow, so most rounds check only p's memory.
 			group := groupState{memory: system.memory(p.Pid), processes: 1}
 			if round%groupPollEvery == 0 {
 				var err error
@@ -289,12 +290,12 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 				e.processes = group.processes
 			case took.sum >= limit || took.now >= busyFactor*limit:
 				e.timedOut = true
-				e.busy = took.sum < limit // the test has mostly waited for a busy machine
+				e.busy = took.sum < limit // the test spent most of its time waiting on a busy machine
 			default:
 				continue // the process is within all limits
 			}
 
-			// Give the process some time to print its stack traces and end by itself.
+			// Give the process some time to print its stack traces and exit on its own.
 			grace := quitGrace
 			if !e.timedOut {
 				grace = growthGrace
@@ -307,7 +308,7 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 			case <-time.After(grace):
 			}
 		}
-		// The run is cancelled, or the process has exceeded a limit.
+		// The run was cancelled, or the process exceeded a limit.
 		killGroup(p)
 		return <-dead
 	}
@@ -315,12 +316,11 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 
 // observer is a way to read the state of processes.
 type observer struct {
-	memory func(pid int) int64               // the bytes of one process; it is cheap
-	group  func(pid int) (groupState, error) // the group that the process leads
+	memory func(pid int) int64               // one process's memory in bytes; cheap to call
+	group  func(pid int) (groupState, error) // the group led by the process
 }
 
-// observerNotices returns a notice if the state of processes can't be read, as in a sandbox that
-// forbids ps.
+// observerNotices returns a notice if process state can't be read, as in a sandbox that forbids ps.
 func observerNotices() []string {
 	if _, err := system.group(os.Getpid()); err != nil {
 		return []string{fmt.Sprintf("tests have no memory limit here, and may time out on a busy machine: %v", err)}
@@ -328,33 +328,32 @@ func observerNotices() []string {
 	return nil
 }
 
-// groupState describes the processes of a group.
+// groupState describes the processes in a group.
 type groupState struct {
 	memory    int64 // bytes
 	processes int
 	used      time.Duration // CPU time
-	waits     bool          // all threads sleep: none is running, runnable or waiting for the disk
+	waits     bool          // all threads are asleep: none is running, runnable or waiting for the disk
 }
 
-// ownTime is the time that counts against a test's limit. It doesn't grow while the test waits for
-// a processor or the disk, so a busy machine fails no test.
+// ownTime is the time that counts against a test's limit. It doesn't advance while the test is
+// waiting for a CPU or the disk, so a busy machine doesn't make tests fail.
 type ownTime struct {
 	sum  time.Duration // the time that counts
-	now  time.Duration // since the start of the process, at the last call of add
-	used time.Duration // CPU time until then
+	now  time.Duration // time since the process started, as of the last call to add
+	used time.Duration // CPU time used up to then
 }
 
-// add accounts for the time since the last call. The argument waits is true if all threads of the
-// test sleep, as in a deadlock. Then all of that time counts; otherwise only the CPU time
-// does. The arguments now and used are the elapsed time and the CPU time since the start of
-// the process.
+// add accounts for the time since the last call. waits is true if all the test's threads are
+// asleep, as in a deadlock. In that case, all of the time counts; otherwise only the CPU time does.
+// now and used are the elapsed time and the CPU time since the process started.
 func (o *ownTime) add(now, used time.Duration, waits bool) {
-	// A long gap means that the grader itself was stopped, as by ctrl-Z.
+	// A long gap means that the grader itself was suspended, for example by ctrl-Z.
 	const longestGap = 2 * time.Second
 	passed := min(now-o.now, longestGap)
 	if !waits {
-		// The total CPU time can shrink when a process of the group ends. And several threads
-		// together can use more CPU time than has passed.
+		// The total CPU time can decrease when a process in the group exits. Also, several threads
+		// together can use more CPU time than the elapsed time.
 		newlyUsed := max(used-o.used, 0)
 		passed = min(passed, newlyUsed)
 	}

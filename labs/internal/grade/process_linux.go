@@ -1,4 +1,4 @@
-// What only Linux offers: /proc, and limits for another process.
+// Linux-only features: /proc, and setting limits on another process.
 
 package grade
 
@@ -15,7 +15,7 @@ import (
 	"unsafe"
 )
 
-// system reads the state of processes from /proc.
+// system reads process state from /proc.
 var system = observer{memory: processMemory, group: stateOf}
 
 // limitFiles limits the size of each file that the process and its children write, and disables
@@ -28,8 +28,8 @@ func limitFiles(p *os.Process, size uint64) {
 	}
 }
 
-// allocate reserves disk space for a file. A file system that can't do that is assumed to have
-// space.
+// allocate reserves disk space for a file. A file system that doesn't support this is assumed to
+// have enough space.
 func allocate(file *os.File, size int64) error {
 	err := syscall.Fallocate(int(file.Fd()), 0, 0, size)
 	if err == syscall.EOPNOTSUPP {
@@ -38,13 +38,13 @@ func allocate(file *os.File, size int64) error {
 	return err
 }
 
-// processMemory returns the resident memory of the process in bytes, without pages of files.
+// processMemory returns the process's resident memory in bytes, excluding file-backed pages.
 func processMemory(pid int) int64 {
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	if err != nil {
 		return 0
 	}
-	fields := strings.Fields(string(data)) // size, resident, shared with files, ..., in pages
+	fields := strings.Fields(string(data)) // in pages: size, resident, shared (file-backed), ...
 	if len(fields) < 3 {
 		return 0
 	}
@@ -53,15 +53,15 @@ func processMemory(pid int) int64 {
 	return (resident - shared) * int64(os.Getpagesize())
 }
 
-// Positions of the fields of /proc/PID/stat in the result of readStat. man 5 proc describes them.
+// Indexes of the /proc/PID/stat fields in readStat's result. See man 5 proc.
 const (
 	statState = 0
 	statGroup = 2
-	// Four CPU times begin here: in user mode, in the kernel, and the same two times for
-	// children that have ended.
+	// Four CPU times start here: user time, system time, and the same two for children that have
+	// exited.
 	statTimes  = 11
 	statFields = 15                // the number of fields up to the last of these times
-	statTick   = time.Second / 100 // the unit of times on all architectures of Linux
+	statTick   = time.Second / 100 // the unit for these times on all Linux architectures
 )
 
 // stateOf returns the state of a process group. It never fails.
@@ -80,7 +80,8 @@ func stateOf(group int) (groupState, error) {
 		}
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 		for _, thread := range threads {
-			// R: the thread runs or could run. D: it waits for the disk. T: it is stopped.
+			// R: the thread is running or runnable. D: it is waiting for the disk. T: it is
+			// stopped.
 			threadFields := readStat(thread)
 			if len(threadFields) > 0 && strings.Contains("RDT", threadFields[statState]) {
 				all.waits = false
@@ -90,7 +91,7 @@ func stateOf(group int) (groupState, error) {
 	return all, nil
 }
 
-// readStat returns the fields of a stat file after the name of the command.
+// readStat returns the fields that follow the command name in a stat file.
 func readStat(name string) []string {
 	data, err := os.ReadFile(name)
 	if err != nil {
@@ -117,7 +118,7 @@ func procEntries() []int {
 }
 
 // killMarked kills every process that has the mark in its environment, in any group. It repeats
-// until it finds none, because they may start others in between.
+// until it finds none, because they may start others in the meantime.
 func killMarked(mark string) {
 	const maxRounds = 100
 	for range maxRounds {

@@ -11,7 +11,7 @@ import (
 	"syscall"
 )
 
-// ownGroup puts the process into its own group.
+// ownGroup puts the process in its own group.
 func ownGroup(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if cmd.Cancel != nil {
@@ -19,14 +19,14 @@ func ownGroup(cmd *exec.Cmd) {
 	}
 }
 
-// killGroup kills the processes of a group, if there are any.
+// killGroup kills the processes in a group, if there are any.
 func killGroup(p *os.Process) { syscall.Kill(-p.Pid, syscall.SIGKILL) }
 
-// bindGroup keeps the group of p from outliving the grader, even if the grader is killed.
-// The caller must call release when the group has ended.
+// bindGroup keeps p's group from outliving the grader, even if the grader is killed. The caller
+// must call release once the group has exited.
 //
-// A shell waits for the end of a pipe that only the grader holds open, and then kills the group.
-// The shell has a group of its own, so the signals of a closing terminal don't reach it.
+// A shell waits for EOF on a pipe that only the grader holds open, and then kills the group. The
+// shell runs in its own group, so it doesn't receive the signals sent when a terminal closes.
 func bindGroup(p *os.Process) (release func(), err error) {
 	shell := exec.Command("/bin/sh", "-c", `read nothing; kill -s KILL -- "-$0"`, strconv.Itoa(p.Pid))
 	ownGroup(shell)
@@ -38,16 +38,16 @@ func bindGroup(p *os.Process) (release func(), err error) {
 	}
 	return func() {
 		killGroup(shell.Process)
-		_ = shell.Wait() // the error says that the shell was killed
+		_ = shell.Wait() // the error just says that the shell was killed
 	}, nil
 }
 
 // requestStackTraces makes a Go process print its goroutines and exit.
 func requestStackTraces(p *os.Process) { syscall.Kill(p.Pid, syscall.SIGQUIT) }
 
-// limitOwnFiles lowers the soft limit on file size for the grader's own process. A child inherits
-// the limit, so the child is limited from its start. A child could raise a soft limit again, so
-// on Linux limitFiles sets the child's hard limit as soon as the child has started.
+// limitOwnFiles lowers the soft file size limit for the grader's own process. Children inherit the
+// limit, so it applies to them from the start. A child could raise a soft limit again, so on Linux
+// limitFiles sets the child's hard limit as soon as it has started.
 func limitOwnFiles() {
 	var own syscall.Rlimit
 	err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &own)
@@ -57,7 +57,7 @@ func limitOwnFiles() {
 	}
 }
 
-// exitSignal returns the name of the signal that ended the process, or "".
+// exitSignal returns the name of the signal that terminated the process, or "".
 func exitSignal(s *os.ProcessState) string {
 	if status, ok := s.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		return status.Signal().String()

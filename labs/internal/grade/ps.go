@@ -1,5 +1,5 @@
-// The state of a process group as the command ps shows it. macOS has no /proc. This file has no
-// build constraint, so its tests run on Linux too.
+// The state of a process group as reported by the ps command, since macOS has no /proc. This file
+// has no build constraint, so its tests also run on Linux.
 
 package grade
 
@@ -12,18 +12,18 @@ import (
 	"time"
 )
 
-// psTimeout bounds a call of ps, which takes some milliseconds.
+// psTimeout bounds a call to ps, which takes a few milliseconds.
 const psTimeout = 10 * time.Second
 
-// byPS is the observer for systems without /proc. A call of ps is too slow for every poll, so it
-// sees memory only together with the whole group.
+// byPS is the observer for systems without /proc. Running ps on every poll is too slow, so it sees
+// memory usage only when it reads the whole group.
 var byPS = observer{memory: func(int) int64 { return 0 }, group: groupByPS}
 
 func groupByPS(group int) (groupState, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), psTimeout)
 	defer cancel()
 	ps := exec.CommandContext(ctx, "ps", "-A", "-o", "pgid=", "-o", "rss=", "-o", "time=", "-o", "state=")
-	ps.Env = append(ps.Environ(), "LC_ALL=C") // other locales have a decimal comma
+	ps.Env = append(ps.Environ(), "LC_ALL=C") // other locales use a decimal comma
 	table, err := ps.Output()
 	if err != nil {
 		return groupState{}, fmt.Errorf("run ps: %w", err)
@@ -31,7 +31,7 @@ func groupByPS(group int) (groupState, error) {
 	return parsePS(string(table), group)
 }
 
-// parsePS adds up the lines of a process group. A line has the group, the resident memory in KiB,
+// parsePS sums the lines for a process group. Each line has the group, the resident memory in KiB,
 // the CPU time and the state: "4711  20480   0:01.25 R+".
 func parsePS(table string, group int) (groupState, error) {
 	all := groupState{waits: true}
@@ -51,7 +51,8 @@ func parsePS(table string, group int) (groupState, error) {
 		all.processes++
 		all.memory += kib << 10
 		all.used += used
-		// R: the process runs or could run. U or D: it waits for the disk. T: it is stopped.
+		// R: the process is running or runnable. U or D: it is waiting for the disk. T: it is
+		// stopped.
 		if strings.Contains("RUDT", state[:1]) {
 			all.waits = false
 		}
@@ -59,8 +60,8 @@ func parsePS(table string, group int) (groupState, error) {
 	return all, nil
 }
 
-// parseCPUTime reads minutes and seconds as macOS prints them, "1:02.50", or hours, minutes and
-// seconds, "00:01:02".
+// parseCPUTime parses minutes and seconds as macOS prints them ("1:02.50"), or hours, minutes and
+// seconds ("00:01:02").
 func parseCPUTime(clock string) (time.Duration, error) {
 	seconds := 0.0
 	for part := range strings.SplitSeq(clock, ":") {

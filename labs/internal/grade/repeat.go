@@ -1,7 +1,6 @@
-// Generates a test that runs the tests of an earlier stage as its subtests (course.Test.Repeats).
-// Go can't import test files, so the overlay has a copy of the earlier stage's test files as an
-// ordinary package. The generated test imports that copy, and the stage still needs only one
-// binary.
+// Generates a test that runs an earlier stage's tests as subtests (course.Test.Repeats). Go can't
+// import test files, so the overlay contains a copy of the earlier stage's test files as an
+// ordinary package. The generated test imports that copy, so the stage still needs only one binary.
 
 package grade
 
@@ -15,8 +14,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// repeatSource is the format of a generated test file. Its arguments are the name of the package,
-// the import path of the copied tests, the name of the test, and the body of the test.
+// repeatSource is the format string for a generated test file. Its arguments are the package name,
+// the import path of the copied tests, the test name, and the test body.
 const repeatSource = `package %s
 
 import (
@@ -29,8 +28,8 @@ func %s(t *testing.T) {
 %s}
 `
 
-// repeatedTests generates the files for each test of s that repeats an earlier stage. It also adds
-// the name of that test to sources.tests.
+// repeatedTests generates the files for each test in s that repeats an earlier stage. It also adds
+// that test's name to sources.tests.
 func repeatedTests(root string, s course.Stage, sources *testSources) (overlay.Files, error) {
 	files := overlay.Files{}
 	for _, t := range s.Tests {
@@ -39,14 +38,14 @@ func repeatedTests(root string, s course.Stage, sources *testSources) (overlay.F
 			continue
 		}
 
-		// Copy the earlier stage's test files, under names without the suffix of a test file.
+		// Copy the earlier stage's test files, dropping the test file suffix from their names.
 		originals, err := overlay.Read(filepath.Join(root, filepath.FromSlash(earlier.TestDir)))
 		if err != nil {
 			return nil, err
 		}
 		copyDir := path.Join(earlier.TestDir, "repeated")
 		for name, content := range originals.Dir(".") {
-			if isTestFile(name) { // the line directive makes failures name the original file
+			if isTestFile(name) { // the line directive makes failures refer to the original file
 				copyName := path.Join(copyDir, strings.TrimSuffix(name, "_test.go")+".go")
 				files[copyName] = fmt.Appendf(nil, "//line %s:1\n%s", name, content)
 			}

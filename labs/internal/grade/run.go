@@ -1,4 +1,4 @@
-// Run: builds the tests of the stages, and runs each test in its own process.
+// Run: builds the stages' tests and runs each test in its own process.
 
 package grade
 
@@ -19,64 +19,65 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// Limits of a test.
+// Limits for a test.
 const (
-	DefaultMemoryBytes = 3 << 29 // 1.5 GiB, for the processes of a test together
+	DefaultMemoryBytes = 3 << 29 // 1.5 GiB in total for all of a test's processes
 	DefaultJobs        = 2       // more would make slow tests time out on a small machine
 	// DefaultStartTimeout is generous because the machine may be busy.
 	DefaultStartTimeout = 10 * time.Second
-	// retryStartTimeout applies once a test binary has hung at startup: the other binaries probably
-	// import the same hanging package.
+	// retryStartTimeout applies once a test binary has hung at startup, because the other binaries
+	// probably import the package that hung.
 	retryStartTimeout = 3 * time.Second
 )
 
 // Options describe a run. Root and Stages are required.
 type Options struct {
 	Root    string                           // the tree to grade
-	Stages  []course.Stage                   // in the order of the report
-	Only    *regexp.Regexp                   // selects tests by name; nil: all
-	First   func(stage, test string) bool    // these tests run first; the order of the report does not change
-	Jobs    int                              // tests at a time; 0: DefaultJobs
-	Overlay func(stage string) overlay.Files // changes laid over the tree for a stage; nil: none
-	// Table is the whole course, and Reference has the reference's files of its packages. With
-	// them, the reference completes the tree (complete.go), and Run looks for the stage at fault
-	// after a failure (blame.go). Both may be nil.
+	Stages  []course.Stage                   // in report order
+	Only    *regexp.Regexp                   // selects tests by name; nil means all
+	First   func(stage, test string) bool    // selects tests to run first; does not affect the report order
+	Jobs    int                              // concurrent tests; 0 means DefaultJobs
+	Overlay func(stage string) overlay.Files // changes overlaid on the tree for a stage; nil means none
+	// Table is the whole course, and Reference holds the reference's files for its packages. If
+	// they are set, the reference completes the tree (complete.go), and after a failure Run
+	// searches for the stage at fault (blame.go). Both may be nil.
 	Table     []course.Stage
 	Reference overlay.Files
-	// Failed reports whether a stage has failed its last run. That search tries such stages first.
-	// It may be nil.
+	// Failed reports whether a stage failed its last run. The search tries such stages first.
+	// Failed may be nil.
 	Failed       func(stage string) bool
 	Race         bool                    // build with the race detector, which needs a C compiler
 	MemoryBytes  int64                   // 0: DefaultMemoryBytes
-	HeadBytes    int                     // bytes to keep from the start of a test's output; 0: 192 KiB
-	StartTimeout time.Duration           // a test must begin within this time; 0: DefaultStartTimeout
-	Hidden       func(stage string) bool // reports whether the stage is from a hidden pack; nil: none is
-	Env          []string                // added to the environment of go build and of the tests
-	// Untrusted hides the environment from the tests, except PATH, LANG and TZ: it may contain
-	// secrets. If CanConfine, it also hides other processes, and all files but the test's own.
+	HeadBytes    int                     // bytes to keep from the start of a test's output; 0 means 192 KiB
+	StartTimeout time.Duration           // a test must begin within this time; 0 means DefaultStartTimeout
+	Hidden       func(stage string) bool // reports whether the stage is from a hidden pack; nil means none is
+	Env          []string                // added to the environment for go build and the tests
+	// Untrusted hides the environment (except PATH, LANG and TZ) from the tests, because it may
+	// contain secrets. If CanConfine reports true, it also hides other processes and all files but
+	// the test's own.
 	Untrusted bool
 	Args      []string                        // added to the arguments of each test's process, for example -seed=7
-	TraceDir  string                          // directory in the tree for traces of failed runs; "": none
-	Replay    func(stage, test string) string // returns a command that runs the test again; nil: make project…
-	Observe   func(Event)                     // is called with progress, one call at a time; may be nil
+	TraceDir  string                          // directory in the tree for traces of failed runs; "" means none
+	Replay    func(stage, test string) string // returns a command that reruns the test; nil means make project…
+	Observe   func(Event)                     // receives progress events, one call at a time; may be nil
 }
 
-// Event is a step of a run. One of Building, Built, Hangs, Started, Done and Blaming is set.
+// Event is a step in a run. One of Building, Built, Hangs, Started, Done and Blaming is set.
 type Event struct {
 	Stage    string
-	Building bool        // compiling the tests begins
-	Built    bool        // compiling has ended, with Err if it failed
+	Building bool        // the tests are about to be compiled
+	Built    bool        // compilation has finished; Err is set if it failed
 	Err      string      // with Built: the compiler's messages
-	Hangs    string      // the program hangs before its first test, and no more tests of the stage are run
-	Started  string      // the test of this name begins
-	Done     *TestResult // a test has ended; do not modify the result
-	Open     bool        // with Done: the stage's points may still change, because of this result
-	Blaming  bool        // that search begins
+	Hangs    string      // the program hangs before its first test, so the stage's remaining tests are not run
+	Started  string      // the named test is starting
+	Done     *TestResult // a test has finished; do not modify the result
+	Open     bool        // with Done: the stage's points may still change because of this result
+	Blaming  bool        // the search for the stage at fault is starting
 }
 
-// Run grades a tree. If ctx is cancelled, it returns the report with the remaining tests NotRun. An
-// error means that there is no grade, because the machine lacks something: a go command, disk
-// space. The error says what to do.
+// Run grades a tree. If ctx is cancelled, it returns the report with the remaining tests marked
+// NotRun. An error means that there is no grade because the machine is missing something, such as
+// the go command or disk space. The error says what to do.
 func Run(ctx context.Context, opts Options) (*Report, error) {
 	opts = opts.withDefaults()
 	start := time.Now()
@@ -135,7 +136,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// runner is the state of Run.
+// runner holds Run's state.
 type runner struct {
 	opts    Options
 	scratch string             // a temporary directory
@@ -145,24 +146,24 @@ type runner struct {
 	alone sync.RWMutex // each running test holds it shared; a test that must run alone holds it exclusively
 	fault error        // why the machine can't run a test; guarded by alone
 
-	mu   sync.Mutex // guards calls of opts.Observe, and the fields below
-	hung bool       // a program of some stage hangs before its first test
+	mu   sync.Mutex // guards calls to opts.Observe and the fields below
+	hung bool       // some stage's program hangs before its first test
 }
 
 // stageRun is the state of a stage.
 type stageRun struct {
 	course.Stage
-	tests     []course.Test  // the tests that Options.Only selects
+	tests     []course.Test  // the tests selected by Options.Only
 	binary    *binary        // nil unless the tests have been compiled
 	buildErr  string         // the compiler's messages
-	changes   overlay.Files  // laid over the tree for the build
+	changes   overlay.Files  // overlaid on the tree for the build
 	student   overlay.Files  // the tree's packages with exercises, if the reference completes them
 	supplied  []course.Stage // the stages that the reference completes
 	isAdapted bool           // the reference's files had to be adapted to the student's code
-	note      string         // says why a second attempt counts, if it does: see complete.go
-	stubs     []string       // the functions that are not implemented
-	results   []TestResult   // parallel to tests; without an outcome until the test has run
-	// unexplained is set if the search for the stage at fault has not come to its end.
+	note      string         // why a second attempt counts, if it does; see complete.go
+	stubs     []string       // the unimplemented functions
+	results   []TestResult   // parallel to tests; the outcome is empty until the test has run
+	// unexplained is set if the search for the stage at fault did not finish.
 	unexplained bool
 
 	// guarded by runner.mu
@@ -179,8 +180,8 @@ func (r *runner) observe(e Event) {
 	r.opts.Observe(e)
 }
 
-// build compiles the tests of the stages one after the other. The go command uses all processors,
-// and two linkers at a time would need too much memory on a small machine.
+// build compiles the stages' tests one stage at a time. The go command uses all CPUs, and running
+// two linkers concurrently would need too much memory on a small machine.
 func (r *runner) build(ctx context.Context) error {
 	for i, stage := range r.opts.Stages {
 		s := r.newStage(stage)
@@ -202,10 +203,10 @@ func (r *runner) build(ctx context.Context) error {
 	return nil
 }
 
-// newStage returns the state of a stage before it is built.
+// newStage returns a stage's state before it is built.
 func (r *runner) newStage(stage course.Stage) *stageRun {
 	s := &stageRun{Stage: stage}
-	// A file that can't be read has no stubs, and does not compile.
+	// An unreadable file has no stubs and does not compile.
 	files, _ := starter.Read(r.opts.Root, stage)
 	for _, f := range starter.Unimplemented(files, stage) {
 		s.stubs = append(s.stubs, f.String())
@@ -219,8 +220,8 @@ func (r *runner) newStage(stage course.Stage) *stageRun {
 	return s
 }
 
-// runTests runs the tests of all stages, opts.Jobs at a time. It returns an error if the machine
-// can't run one.
+// runTests runs the tests for all stages, opts.Jobs at a time. It returns an error if the machine
+// can't run a test.
 func (r *runner) runTests(ctx context.Context) error {
 	type job struct {
 		s     *stageRun
@@ -243,7 +244,7 @@ func (r *runner) runTests(ctx context.Context) error {
 	}
 
 	// A hidden test must not be able to leak anything to a visible test, whose output the student
-	// sees. So the hidden tests run after all visible tests have ended.
+	// sees. Hidden tests therefore run after all visible tests have finished.
 	for _, hidden := range []bool{false, true} {
 		parallel(r.opts.Jobs, len(jobs), func(i int) {
 			if ctx.Err() == nil && r.opts.Hidden(jobs[i].s.ID) == hidden {
@@ -257,15 +258,14 @@ func (r *runner) runTests(ctx context.Context) error {
 	return r.fault
 }
 
-// runJob runs a test of a stage and stores its result. If the machine is at fault, it stops the
-// run.
+// runJob runs one of a stage's tests and stores its result. If the machine is at fault, it stops
+// the run.
 func (r *runner) runJob(ctx context.Context, s *stageRun, index int) {
 	r.alone.RLock()
 	result := r.runOnce(ctx, s, s.tests[index])
 	r.alone.RUnlock()
 	if isDoubtful(s.tests[index], result) && ctx.Err() == nil {
-		// Another test may have exhausted a resource that this one needs, so run this one again,
-		// alone.
+		// Another test may have exhausted a resource that this one needs, so rerun this one alone.
 		r.alone.Lock()
 		defer r.alone.Unlock()
 		result = r.runOnce(ctx, s, s.tests[index])
@@ -283,11 +283,11 @@ func (r *runner) runJob(ctx context.Context, s *stageRun, index int) {
 	r.observe(Event{Stage: s.ID, Done: &result, Open: mayBeBlamed || costsBudgets})
 }
 
-// harmlessDelay is less than any limit that a graded test sets on the wall clock. So if a test has
-// waited at most this long for a processor or the disk, the wait can't be the cause of its failure.
+// harmlessDelay is less than any wall-clock limit that a graded test sets. So if a test waited no
+// longer than this for a CPU or the disk, the wait can't have caused its failure.
 const harmlessDelay = time.Second
 
-// isDoubtful reports whether the machine may have caused a test's result. Such a test runs once
+// isDoubtful reports whether the machine may have caused a test's result. Such a test is run once
 // more, and the second result counts.
 func isDoubtful(t course.Test, result TestResult) bool {
 	// A delay can't make a seeded test fail, because such a test runs in virtual time.
@@ -295,7 +295,7 @@ func isDoubtful(t course.Test, result TestResult) bool {
 	return mayBeLate || result.Outcome == NotRun
 }
 
-// runTest is like runOnce, but repeats the test if its result is doubtful.
+// runTest is like runOnce but reruns the test if its result is doubtful.
 func (r *runner) runTest(ctx context.Context, s *stageRun, t course.Test) TestResult {
 	result := r.runOnce(ctx, s, t)
 	if isDoubtful(t, result) && ctx.Err() == nil {
@@ -326,7 +326,7 @@ func (r *runner) runOnce(ctx context.Context, s *stageRun, t course.Test) TestRe
 	}
 	place := s.binary.place
 	if earlier, ok := t.Repeated(course.Stages()); ok {
-		// The messages of this test come from the test files of the earlier stage.
+		// This test's messages come from the earlier stage's test files.
 		place.testDir = earlier.TestDir
 		place.files = nil
 		place.logs = nil
@@ -360,11 +360,11 @@ func (r *runner) hangs(s *stageRun) bool {
 	return s.hang != ""
 }
 
-// noteBeginning records whether the program of a stage hangs before its first test.
+// noteBeginning records whether a stage's program hangs before its first test.
 func (r *runner) noteBeginning(s *stageRun, e execution, v evaluation) {
 	r.mu.Lock()
 	s.began = s.began || e.began
-	// If another test of the stage has begun, the program doesn't always hang.
+	// If another test in the stage has begun, the program doesn't always hang.
 	hangs := v.outcome == NeverBegan && !s.began
 	newHang := hangs && s.hang == ""
 	if newHang {
@@ -377,8 +377,8 @@ func (r *runner) noteBeginning(s *stageRun, e execution, v evaluation) {
 	}
 }
 
-// goTestSeed matches a go test command that replays a seed. Its groups are the package, the test
-// and the seed. An example:
+// goTestSeed matches a go test command that replays a seed. It captures the package, the test and
+// the seed. For example:
 //
 //	go test ./labs/tests/2aa -count=1 -run '^NAME$' -seed=7
 var goTestSeed = regexp.MustCompile(`go test (\./\S+) (?:-\S+ )*-run '\^?(\w+)[^']*' -seed=(\d+)`)
@@ -409,8 +409,8 @@ func (r *runner) result(s *stageRun, t course.Test, v evaluation, exec execution
 	if v.outcome == Passed {
 		result.Points = t.Points
 	}
-	// Plain go test sees only the tree. It can't replay a test that needs an overlay, that is
-	// hidden, or that the grader generates.
+	// Plain go test sees only the tree. It can't replay a test that needs an overlay, is hidden, or
+	// is generated by the grader.
 	plainGoTestWorks := len(s.changes) == 0 && !r.opts.Hidden(s.ID) && t.Repeats == ""
 	if plainGoTestWorks {
 		race := ""
@@ -423,8 +423,8 @@ func (r *runner) result(s *stageRun, t course.Test, v evaluation, exec execution
 	return result
 }
 
-// checkBinaries invalidates the results of a stage whose test binary has changed: the code under
-// test may have replaced it.
+// checkBinaries invalidates the results of any stage whose test binary has changed, because the
+// code under test may have replaced it.
 func (r *runner) checkBinaries() {
 	for _, s := range r.stages {
 		if s.binary == nil || s.binary.unchanged() {
@@ -440,7 +440,7 @@ func (r *runner) checkBinaries() {
 	}
 }
 
-// report returns the results in the order of the course.
+// report returns the results in course order.
 func (r *runner) report() *Report {
 	report := &Report{}
 	if r.opts.Untrusted && !CanConfine() {
@@ -476,7 +476,7 @@ func (r *runner) report() *Report {
 	return report
 }
 
-// parallel calls do(0) to do(n-1), at most jobs at a time.
+// parallel calls do(0) through do(n-1), at most jobs at a time.
 func parallel(jobs, n int, do func(int)) {
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, jobs)

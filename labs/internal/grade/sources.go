@@ -1,4 +1,4 @@
-// The files on which a stage's tests depend.
+// The files that a stage's tests depend on.
 
 package grade
 
@@ -24,9 +24,9 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// Sources returns the directories of the module's packages that the tests in testDir import,
-// directly or not, beginning with testDir, and all Go files in them. Paths are relative to root.
-// The code need not compile.
+// Sources returns testDir, the directories of the module's packages that its tests import directly
+// or indirectly, and all the Go files in them. Paths are relative to root. The code need not
+// compile.
 func Sources(root, testDir string) (dirs, files []string, err error) {
 	p, err := readProgram(root, testDir, nil)
 	if err != nil {
@@ -46,19 +46,19 @@ type program struct {
 	packages map[string]*sourcePackage // by directory
 }
 
-// sourcePackage is a directory of a program.
+// sourcePackage is one directory in a program.
 type sourcePackage struct {
-	files   overlay.Files     // the Go files, by their paths from the root
-	foreign []string          // the files that the go command would give to an assembler, C compiler or linker
-	imports map[string]string // for each imported path, the first file that imports it
-	err     error             // why the imports of a file are unknown
+	files   overlay.Files     // the Go files, by path relative to the root
+	foreign []string          // files that the go command would pass to an assembler, C compiler or linker
+	imports map[string]string // maps each import path to the first file that imports it
+	err     error             // why a file's imports are unknown
 }
 
-// foreignExtensions are the extensions of the files besides Go files that the go command builds.
+// foreignExtensions are the extensions of the non-Go files that the go command builds.
 var foreignExtensions = strings.Fields(".s .S .sx .syso .c .cc .cpp .cxx .m .f .F .for .f90 .swig .swigcxx")
 
-// readProgram reads the tests in testDir, and the packages of the module that they import, directly
-// or not. It sees the tree with the changes laid over it.
+// readProgram reads the tests in testDir and the module's packages that they import, directly or
+// indirectly. It sees the tree with changes overlaid on it.
 func readProgram(root, testDir string, changes overlay.Files) (*program, error) {
 	p := &program{module: modulePath(root), packages: map[string]*sourcePackage{}}
 	if p.module == "" {
@@ -82,8 +82,8 @@ func readProgram(root, testDir string, changes overlay.Files) (*program, error) 
 	return p, nil
 }
 
-// readPackage reads a directory. Like the go command, it follows symbolic links. A directory that
-// doesn't exist has no files, which the compiler will report.
+// readPackage reads a directory. Like the go command, it follows symbolic links. A missing
+// directory is treated as empty; the compiler will report it.
 func readPackage(root, dir string, withTests bool, changes overlay.Files) (*sourcePackage, error) {
 	entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(dir)))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -116,7 +116,7 @@ func readPackage(root, dir string, withTests bool, changes overlay.Files) (*sour
 	return pkg, nil
 }
 
-// add records a Go file, and its imports as far as they can be parsed.
+// add records a Go file and as many of its imports as can be parsed.
 func (pkg *sourcePackage) add(name string, content []byte) {
 	pkg.files[name] = content
 	file, err := parse(name, content, parser.ImportsOnly)
@@ -139,7 +139,7 @@ func (p *program) dirOf(imported string) (dir string, ok bool) {
 	return dir, ok && fs.ValidPath(dir)
 }
 
-// importedBy returns the directories of the module's packages that the package in dir imports.
+// importedBy returns the directories of the module's packages imported by the package in dir.
 func (p *program) importedBy(dir string) (dirs []string) {
 	for _, imported := range slices.Sorted(maps.Keys(p.packages[dir].imports)) {
 		if next, ours := p.dirOf(imported); ours {
@@ -149,8 +149,8 @@ func (p *program) importedBy(dir string) (dirs []string) {
 	return dirs
 }
 
-// reachable returns the given directories of the program, followed by the directories of the
-// packages that they import, directly or not.
+// reachable returns the given directories of the program, followed by those of the packages they
+// import, directly or indirectly.
 func (p *program) reachable(from ...string) []string {
 	dirs := slices.Clone(from)
 	for i := 0; i < len(dirs); i++ {
@@ -163,8 +163,8 @@ func (p *program) reachable(from ...string) []string {
 	return dirs
 }
 
-// parse returns as much of a file's syntax as can be parsed, and the first syntax error. Later
-// errors mostly follow from the first.
+// parse returns as much of a file's syntax tree as can be parsed, and the first syntax error. Later
+// errors are usually caused by the first.
 func parse(name string, content []byte, mode parser.Mode) (*ast.File, error) {
 	// ParseFile returns nil only if it can't read the source, and here the source is in memory.
 	file, err := parser.ParseFile(token.NewFileSet(), name, string(content), mode|parser.SkipObjectResolution)
@@ -174,13 +174,13 @@ func parse(name string, content []byte, mode parser.Mode) (*ast.File, error) {
 	return file, err
 }
 
-// Fingerprint returns a hash of a stage's own files, of its tests, and of the other code that it
-// reaches ([starter.Reached]). It returns "" if they can't be read. The rest is left out: work on a
-// later stage adds fields and helpers to the same packages, but is no reason to test again.
+// Fingerprint returns a hash of a stage's own files, its tests, and the other code it reaches
+// ([starter.Reached]), or "" if they can't be read. Everything else is excluded: work on a later
+// stage adds fields and helpers to the same packages, but that is no reason to rerun the tests.
 func Fingerprint(root string, reference overlay.Files, table []course.Stage, s course.Stage) string {
 	files, err := starter.Read(root, s)
 	tests, testsErr := readPackage(root, s.TestDir, true, nil)
-	if !s.InDatabase() { // the student writes the whole package, and those below it
+	if !s.InDatabase() { // the student writes the whole package and its subpackages
 		files, err = overlay.Read(filepath.Join(root, path.Dir(s.Files()[0])))
 	}
 	if err != nil || testsErr != nil {

@@ -1,4 +1,4 @@
-// The stack traces of a process that was stopped at its time limit: which frames are the student's.
+// Finding the student's frames in the stack traces of a process stopped at its time limit.
 
 package grade
 
@@ -11,24 +11,25 @@ import (
 )
 
 var (
-	// stackFrame matches the two lines of a call in a stack trace. Its groups are the function
-	// without the directories of its package, the file and the line.
+	// stackFrame matches the two lines of a call in a stack trace. It captures the function
+	// (without its package's directories), the file and the line.
 	stackFrame = regexp.MustCompile(`(?m)^(?:\S*/)?(\S+)\(.*\)\n\s+(\S+\.go):(\d+)`)
-	// isRunning matches the first line of a goroutine that isn't blocked.
+	// isRunning matches the header line of a goroutine that isn't blocked.
 	isRunning = regexp.MustCompile(`(?m)^goroutine .*\[(running|runnable)`)
 )
 
-// wasIn begins the result of whereItWas if it has found a function of the student.
+// wasIn is the prefix of whereItWas's result when it finds one of the student's functions.
 const wasIn = "\nit was in "
 
-// whereItWas returns a suffix that names the student's functions in which a stopped test was. The
-// loop may be in any of them, so it names the callers too.
+// whereItWas returns a suffix naming the student's functions that a test was in when it was
+// stopped. The loop may be in any of them, so it names the callers too.
 func (p place) whereItWas(e execution) string {
 	_, dump, found := strings.Cut(e.output, quitHeader)
 	if !found {
 		return ""
 	}
-	// The test's goroutine tells most. But it may only wait for another one, which may loop.
+	// The test's goroutine is the most informative, but it may just be waiting for another one,
+	// which may be looping.
 	rank := func(goroutine string) int {
 		switch {
 		case strings.Contains(goroutine, "."+e.test+"("):
@@ -55,8 +56,8 @@ func (p place) whereItWas(e execution) string {
 		"getting too much work from it"
 }
 
-// shownFrames returns the innermost frames of a goroutine that the function selects, and the
-// innermost frame in the stage's own files if that isn't among them.
+// shownFrames returns a goroutine's innermost frames that selects accepts, plus the innermost frame
+// in the stage's own files if it isn't among them.
 func (p place) shownFrames(goroutine string, selects func(file string) bool) []string {
 	const shown = 3
 	frames := p.frames(goroutine, selects)
@@ -68,8 +69,8 @@ func (p place) shownFrames(goroutine string, selects func(file string) bool) []s
 	return frames
 }
 
-// frames describes the calls of a goroutine in the selected files of the module, the innermost
-// first: "raft.(*node).send at labs/textbook/raft/raft.go:377". It lists a recursive call once.
+// frames describes a goroutine's calls in the selected module files, innermost first:
+// "raft.(*node).send at labs/textbook/raft/raft.go:377". A recursive call is listed only once.
 func (p place) frames(goroutine string, selects func(file string) bool) (frames []string) {
 	for _, m := range stackFrame.FindAllStringSubmatch(goroutine, -1) {
 		if file, ours := strings.CutPrefix(m[2], p.module+"/"); ours && selects(file) {
@@ -79,8 +80,8 @@ func (p place) frames(goroutine string, selects func(file string) bool) (frames 
 	return slices.Compact(frames)
 }
 
-// withoutIdleGoroutines shortens the stack traces of a stopped process to the goroutines that run
-// code of the module, other than the guard.
+// withoutIdleGoroutines trims a stopped process's stack traces to the goroutines that are running
+// module code other than the guard.
 func (p place) withoutIdleGoroutines(output string) string {
 	before, dump, found := strings.Cut(output, quitHeader)
 	if !found {

@@ -17,20 +17,20 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Limits of a submission. Larger files are ignored with a notice.
+// Limits on a submission. Oversized files are ignored with a notice.
 const (
-	maxFileBytes = 1 << 20  // bounds one Go file
-	maxTreeBytes = 32 << 20 // bounds all Go files together
+	maxFileBytes = 1 << 20  // per Go file
+	maxTreeBytes = 32 << 20 // for all Go files combined
 	maxEntries   = 50_000   // files and directories
 	maxDepth     = 20       // nested directories
 )
 
-// whatToHandIn ends each error about a submission.
+// whatToHandIn is appended to every error about a submission.
 const whatToHandIn = "hand in your workspace or the Go files that you changed, in their folders, " +
 	"as a directory or a zip file"
 
-// ErrSubmission means that the grader has read a submission, and found no Go file. That costs the
-// points. A submission that can't be read gets no grade instead: it may be correct.
+// ErrSubmission means that the grader read a submission and found no Go files, so it earns no
+// points. An unreadable submission is left ungraded instead, because it may be correct.
 var ErrSubmission = errors.New(whatToHandIn)
 
 var errTooLarge = fmt.Errorf("it has more than %d files or %d MiB of Go code", maxEntries, maxTreeBytes>>20)
@@ -39,7 +39,7 @@ func unreadable(err error) error {
 	return fmt.Errorf("the submission can't be read (%w): %s", err, whatToHandIn)
 }
 
-// readSubmission reads the Go files and build files of a directory or a zip file.
+// readSubmission reads the Go files and build files from a directory or zip file.
 func readSubmission(name string) (files overlay.Files, notices []string, err error) {
 	info, err := os.Stat(name)
 	if err != nil {
@@ -58,7 +58,7 @@ func readSubmission(name string) (files overlay.Files, notices []string, err err
 		return nil, nil, unreadable(err)
 	}
 	defer archive.Close()
-	byName := map[string]*zip.File{} // a file that was added again replaces its earlier version
+	byName := map[string]*zip.File{} // a file added again replaces its earlier version
 	for _, file := range archive.File {
 		file.Name = portable(file.Name)
 		byName[file.Name] = file
@@ -67,13 +67,13 @@ func readSubmission(name string) (files overlay.Files, notices []string, err err
 	return readTree(archive)
 }
 
-// anyNames is a directory as an fs.FS. Unlike os.Root.FS, it accepts names that are not UTF-8.
+// anyNames exposes a directory as an fs.FS. Unlike os.Root.FS, it accepts non-UTF-8 names.
 type anyNames struct{ *os.Root }
 
 func (dir anyNames) Open(name string) (fs.File, error) { return dir.Root.Open(name) }
 
-// portable turns a path from Windows into one that package fs accepts. Windows separates folders by
-// backslashes, and writes names in a local encoding such as GBK. Their bytes are spelled out.
+// portable converts a Windows path to one that package fs accepts. Windows separates directories
+// with backslashes and writes names in a local encoding such as GBK, whose bytes are escaped here.
 func portable(name string) string {
 	name = strings.ReplaceAll(name, `\`, "/")
 	return strings.ReplaceAll(strings.Trim(strconv.Quote(name), `"`), `\`, "")
@@ -82,11 +82,11 @@ func portable(name string) string {
 // archiveExtensions are the extensions of files that may contain the student's code.
 var archiveExtensions = []string{".zip", ".rar", ".7z", ".tar", ".gz", ".tgz", ".bz2", ".xz", ".bundle", ".patch"}
 
-// nestedRepository explains the usual reason for a submission that has only an empty folder.
+// nestedRepository explains the usual reason why a submission contains only an empty directory.
 const nestedRepository = "; git omits the files in a workspace that is inside another repository, so push the " +
 	"workspace's own repository"
 
-// readTree reads the Go files and build files of a tree. It follows no symbolic link.
+// readTree reads the Go files and build files in a tree. It doesn't follow symbolic links.
 func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 	files = overlay.Files{}
 	var ignored, empty, skipped []string
@@ -116,7 +116,7 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 			return nil
 		case slices.ContainsFunc(strings.Split(portable(p), "/"), skippedByGo):
 			return nil
-		case strings.HasSuffix(p, ".txt.gz"): // one compressed text, such as a table of the coprocessor
+		case strings.HasSuffix(p, ".txt.gz"): // a single compressed text file, such as a coprocessor table
 			return nil
 		case slices.Contains(archiveExtensions, strings.ToLower(path.Ext(p))):
 			ignored = append(ignored, portable(p)+" (an archive, which is not unpacked)")
@@ -137,7 +137,7 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 		if total > maxTreeBytes {
 			return errTooLarge
 		}
-		files[portable(p)] = append([]byte{}, content...) // never nil, which means a deleted file
+		files[portable(p)] = append([]byte{}, content...) // never nil, because nil means a deleted file
 		return nil
 	})
 	unread := slices.Concat(ignored, empty, skipped)
@@ -154,18 +154,18 @@ func isGoOrBuildFile(name string) bool {
 	return path.Ext(name) == ".go" || name == "go.mod" || name == "go.sum"
 }
 
-// skippedByGo reports whether the go command looks for no package in a file or directory.
+// skippedByGo reports whether the go command skips a file or directory when looking for packages.
 func skippedByGo(name string) bool {
 	return name == "" || name[0] == '.' || name[0] == '_' || name == "testdata" || name == "vendor"
 }
 
-// mayBeDir reports whether a symbolic link points to a directory or out of the tree.
+// mayBeDir reports whether a symbolic link points to a directory or outside the tree.
 func mayBeDir(tree fs.FS, link string) bool {
 	info, err := fs.Stat(tree, link)
 	return err != nil || info.IsDir()
 }
 
-// whyIgnored returns "" for a regular file of limited size, and otherwise what is wrong with it.
+// whyIgnored returns what is wrong with a file, or "" for a regular file within the size limit.
 func whyIgnored(d fs.DirEntry) string {
 	if !d.Type().IsRegular() {
 		return "not a regular file"
@@ -177,11 +177,11 @@ func whyIgnored(d fs.DirEntry) string {
 	return ""
 }
 
-// locate returns the submitted files under the paths that they have in the course. dirs are the
-// directories of the stages' packages.
+// locate returns the submitted files, keyed by their paths in the course. dirs holds the stages'
+// package directories.
 //
-// The workspace may be in any folder of the submission. If no folder has the layout of a
-// workspace, each file goes to the package that its package clause names.
+// The workspace may be in any directory of the submission. If none is laid out like a workspace,
+// each file goes to the package named in its package clause.
 func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.Files, error) {
 	// A submission can have thousands of files, so the course is parsed only once.
 	given := map[string]map[string]bool{}
@@ -205,7 +205,7 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 		return located, checkPlaces(located.Over(outside), course, given)
 	}
 
-	// No folder has the layout of a workspace.
+	// No directory is laid out like a workspace.
 	packages := map[string]overlay.Files{} // by the name in the package clause
 	for p, content := range submitted {
 		if isSource(p) {
@@ -235,8 +235,8 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 	return located, nil
 }
 
-// checkPlaces returns an error if a file of a stage's package is handed in only in a wrong folder.
-// Its stage would be graded with the stubs. For the argument given, see packageDir.
+// checkPlaces returns an error if a file from a stage's package was submitted only in the wrong
+// directory, because its stage would then be graded with the stubs. See packageDir for given.
 func checkPlaces(files, course overlay.Files, given map[string]map[string]bool) error {
 	for _, p := range files.Paths() {
 		if !isSource(p) || course.Has(p) || given[path.Dir(p)] != nil {
@@ -250,15 +250,15 @@ func checkPlaces(files, course overlay.Files, given map[string]map[string]bool) 
 	return nil
 }
 
-// topFolder returns the folder of the workspace as a prefix, such as "" or "alice/". For each
-// prefix it counts the source files whose directory is that prefix plus one of dirs. The highest
-// count wins. In a tie the first prefix in sorted order wins, so a folder wins over its subfolders.
+// topFolder returns the workspace directory as a prefix, such as "" or "alice/". For each prefix,
+// it counts the source files whose directory is that prefix plus one of dirs. The highest count
+// wins. Ties go to the first prefix in sorted order, so a directory wins over its subdirectories.
 func topFolder(files overlay.Files, dirs map[string]bool) (top string, ok bool) {
 	counts := map[string]int{}
 	for p := range files {
 		for dir := range dirs {
-			// The added slashes make only whole names match. If p is a file in "alice/kv/raw" and
-			// dir is "kv/raw", then the variable before is "/alice", and the prefix is "alice/".
+			// The added slashes ensure that only whole names match. If p is a file in
+			// "alice/kv/raw" and dir is "kv/raw", then before is "/alice" and prefix is "alice/".
 			before, found := strings.CutSuffix("/"+path.Dir(p), "/"+dir)
 			if found && isSource(p) {
 				prefix := strings.TrimPrefix(before+"/", "/")
@@ -274,7 +274,7 @@ func topFolder(files overlay.Files, dirs map[string]bool) (top string, ok bool) 
 	return top, len(counts) > 0
 }
 
-// dropNestedModules removes the directories that have a go.mod of their own.
+// dropNestedModules removes the directories that have their own go.mod.
 func dropNestedModules(files overlay.Files) {
 	all := maps.Clone(files)
 	for p := range all {
@@ -286,10 +286,10 @@ func dropNestedModules(files overlay.Files) {
 	}
 }
 
-// packageDir returns the directory to which the files of the named package belong. given maps the
-// directories of the stages' packages to the names that the course declares there. If several
-// directories have the package's name, packageDir chooses the one that shares the most names with
-// the files. ok is false if there is no such directory, or if there is a tie.
+// packageDir returns the directory that the named package's files belong in. given maps the stages'
+// package directories to the names the course declares there. If several directories match the
+// package name, packageDir chooses the one that shares the most names with the files. ok is false
+// if there is no such directory or there is a tie.
 func packageDir(name string, files overlay.Files, given map[string]map[string]bool) (best string, ok bool) {
 	theirs := namesIn(files)
 	most := -1 // the highest number of shared names so far
@@ -314,7 +314,7 @@ func packageDir(name string, files overlay.Files, given map[string]map[string]bo
 	return best, ok
 }
 
-// namesIn returns the names that the files of a package declare. It ignores test files.
+// namesIn returns the names declared in a package's files, ignoring test files.
 func namesIn(files overlay.Files) map[string]bool {
 	names := map[string]bool{}
 	for p, content := range files {
@@ -327,11 +327,11 @@ func namesIn(files overlay.Files) map[string]bool {
 			}
 		}
 	}
-	// A package may declare these two names many times.
+	// A package may declare these two names more than once.
 	delete(names, "_")
 	delete(names, "init")
 	return names
 }
 
-// isSource reports whether a file is Go code, and no test.
+// isSource reports whether p is a non-test Go file.
 func isSource(p string) bool { return path.Ext(p) == ".go" && !strings.HasSuffix(p, "_test.go") }

@@ -1,5 +1,5 @@
-// Tests: the tests of one stage, compiled once and run many times. The command labs soak uses this
-// type to run a test with many seeds.
+// Tests: one stage's tests, compiled once and run many times. The labs soak command uses this type
+// to run a test with many seeds.
 
 package grade
 
@@ -13,18 +13,18 @@ import (
 	"tinykv/labs/course"
 )
 
-// Tests are the compiled tests of a stage. Run may be called from several goroutines.
+// Tests are a stage's compiled tests. Run may be called from multiple goroutines.
 type Tests struct {
 	Note string // a notice about how they were built, or ""
 
-	dir    string // a temporary directory with the binary
+	dir    string // a temporary directory holding the binary
 	runner runner
 	stage  *stageRun
 }
 
-// Build compiles the tests of a stage, with the tree, overlay and limits of opts. buildErr has the
-// compiler's messages if they do not compile; err is a failure of the grader itself. The caller
-// closes the result.
+// Build compiles a stage's tests using the tree, overlay and limits in opts. If they don't compile,
+// buildErr holds the compiler's messages; err reports a failure of the grader itself. The caller
+// must close the result.
 func Build(ctx context.Context, opts Options, stage course.Stage) (t *Tests, buildErr string, err error) {
 	opts = opts.withDefaults()
 	if opts.Root, err = filepath.Abs(opts.Root); err != nil {
@@ -48,7 +48,7 @@ func Build(ctx context.Context, opts Options, stage course.Stage) (t *Tests, bui
 	return t, "", nil
 }
 
-// Run runs a test in a process of its own with the given arguments. The outcome is NotRun if ctx is
+// Run runs a test in its own process with the given arguments. The outcome is NotRun if ctx is
 // cancelled or the machine is at fault.
 func (t *Tests) Run(ctx context.Context, test course.Test, args ...string) TestResult {
 	r := runner{opts: t.runner.opts, scratch: t.runner.scratch}
@@ -56,8 +56,8 @@ func (t *Tests) Run(ctx context.Context, test course.Test, args ...string) TestR
 	return r.runTest(ctx, t.stage, test)
 }
 
-// Blame looks for another stage that makes a test fail with the given arguments. It needs
-// Options.Reference. It must not be called concurrently.
+// Blame looks for another stage that makes a test fail with the given arguments. It requires
+// Options.Reference and must not be called concurrently.
 func (t *Tests) Blame(ctx context.Context, test course.Test, args ...string) Blame {
 	r := runner{opts: t.runner.opts, scratch: t.runner.scratch}
 	r.opts.Args = append(slices.Clone(r.opts.Args), args...)
@@ -69,8 +69,8 @@ func (t *Tests) Blame(ctx context.Context, test course.Test, args ...string) Bla
 	return blame
 }
 
-// WithEnv returns the same tests with more variables in the environment of their processes. Close
-// only one of t and the result, because they share the binary.
+// WithEnv returns the same tests with extra environment variables for their processes. Close either
+// t or the result, but not both, because they share the binary.
 func (t *Tests) WithEnv(variables ...string) *Tests {
 	with := &Tests{Note: t.Note, dir: t.dir, stage: t.stage,
 		runner: runner{opts: t.runner.opts, scratch: t.runner.scratch}}

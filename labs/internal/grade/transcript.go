@@ -1,4 +1,4 @@
-// transcript parses the output of a test process as it arrives, and keeps a bounded part of it.
+// transcript parses a test process's output as it arrives and keeps a bounded amount of it.
 
 package grade
 
@@ -14,36 +14,36 @@ import (
 )
 
 const (
-	outputHeadBytes = 192 << 10 // kept of the beginning of a test's output, unless Options.HeadBytes is set
-	outputTailBytes = 64 << 10  // kept of its end
+	outputHeadBytes = 192 << 10 // kept from the start of a test's output, unless Options.HeadBytes is set
+	outputTailBytes = 64 << 10  // kept from the end
 	lineBytes       = 16 << 10  // a longer line counts as several
-	maxBlocks       = 64        // log messages that are kept as possible reasons of a failure
+	maxBlocks       = 64        // log messages kept as possible reasons for a failure
 	maxBlockBytes   = 64 << 10
 	maxReplays      = 8
-	// With -test.v=test2json, package testing prints this byte before each line with an event.
+	// With -test.v=test2json, package testing prints this byte before each event line.
 	framing = '\x16'
-	// Package testing indents the further lines of a message by eight spaces.
+	// Package testing indents a message's continuation lines by eight spaces.
 	blockIndent = "        "
 )
 
-// transcript is an io.Writer for the output of a test process. The output has lines of package
-// testing, lines of the code under test, and two secret words of the guard (see guard.go).
+// transcript is an io.Writer for a test process's output, which contains lines from package
+// testing, lines from the code under test, and the guard's two secret words (see guard.go).
 type transcript struct {
 	test     string // the test whose result counts
-	nonce    string // the guard prints it when the tests have ended
-	passWord string // the guard prints it if the test has passed
-	onBegin  func() // is called when the test begins, maybe more than once; may be nil
-	headMax  int    // bytes to keep of the beginning of the output
+	nonce    string // printed by the guard when the tests finish
+	passWord string // printed by the guard if the test passed
+	onBegin  func() // called when the test begins, possibly more than once; may be nil
+	headMax  int    // bytes to keep from the start of the output
 
 	line    []byte // the incomplete last line
 	head    []byte // the beginning of the output
 	tail    []byte // the end of the output
 	dropped int    // counts the bytes between head and tail
 
-	current string // the test or subtest that is writing
-	passes  int    // counts the PASS events of the test itself, not of its subtests
-	fails   int    // counts the FAIL events of the test itself
-	skips   int    // counts the SKIP events of the test and of its subtests
+	current string // the test or subtest currently writing
+	passes  int    // counts PASS events for the test itself, not its subtests
+	fails   int    // counts FAIL events for the test itself
+	skips   int    // counts SKIP events for the test and its subtests
 	began   bool
 	failed  []string // names of the failed tests and subtests
 	blocks  []block
@@ -55,7 +55,7 @@ type transcript struct {
 	proofCode int  // the exit status that the guard printed after nonce
 }
 
-// block is the output of one t.Error, t.Fatal or t.Log.
+// block is the output of one t.Error, t.Fatal or t.Log call.
 type block struct {
 	test string
 	at   string // file.go:12
@@ -64,17 +64,18 @@ type block struct {
 
 var (
 	// markedLine matches an event of package testing: "=== RUN   TestGet" or "--- PASS: TestGet".
-	// Its groups are the event and the test.
+	// It captures the event and the test.
 	markedLine = regexp.MustCompile(`^(=== (?:RUN|NAME|CONT|PAUSE)|--- (?:PASS|FAIL|SKIP):) +(\S+)`)
 	// blockLine matches the first line of a block: "    file.go:12: got 3". Its groups are the
 	// position and the text.
 	blockLine = regexp.MustCompile(`^ {4}([^\s:/\\]+\.go:\d+): (.*)$`)
-	// afterPrint matches a print that lacks its newline, and the first line of a block or a figure
-	// that follows it. Its groups are the print and that line.
+	// afterPrint matches printed text with no trailing newline, followed by the first line of a
+	// block or a figure. It captures the text and that line.
 	afterPrint = regexp.MustCompile(`^(.+?)( {4}\w+\.go:\d+: .*|figure ".*": measured .*)$`)
-	// crashWithTrace matches the start of a crash. The stack trace tells it from a print.
+	// crashWithTrace matches the start of a crash. The stack trace distinguishes it from printed
+	// text.
 	crashWithTrace = regexp.MustCompile(`(panic|fatal error): .*\n(\[signal .*\n|\t.*\n)*\ngoroutine `)
-	// replayLine matches "replay: make project1a SEED=7". Its group is the command.
+	// replayLine matches "replay: make project1a SEED=7" and captures the command.
 	replayLine = regexp.MustCompile(`(?:^|\s)replay: *(\S.*)$`)
 )
 
@@ -82,8 +83,8 @@ var (
 func (t *transcript) Write(p []byte) (int, error) {
 	n := len(p)
 	for len(p) > 0 {
-		// The framing byte begins a new line even without a newline before it, because the code
-		// under test may have printed an incomplete line.
+		// The framing byte starts a new line even if no newline precedes it, because the code under
+		// test may have printed an incomplete line.
 		end := bytes.IndexAny(p, "\n\x16")
 		if end < 0 {
 			t.line = append(t.line, p...)
@@ -119,7 +120,7 @@ func (t *transcript) flush() {
 		t.proved, t.proofCode = err == nil, status
 		return
 	}
-	if line == reportedRunBegins && len(t.failed) == 0 { // what the other runs have printed is noise
+	if line == reportedRunBegins && len(t.failed) == 0 { // output from the other runs is noise
 		t.head, t.tail = nil, nil
 		t.dropped = 0
 		return
@@ -136,8 +137,8 @@ func (t *transcript) flush() {
 	}
 }
 
-// separate returns two lines if the test has continued a line that the code under test left
-// unfinished. It returns any other line as it is.
+// separate splits a line in two if the code under test left it unfinished and the test continued
+// it. Any other line is returned unchanged.
 func (t *transcript) separate(line string) []string {
 	// The pattern is slow, and the code under test may print millions of lines.
 	if !strings.Contains(line, ".go:") && !strings.Contains(line, "figure ") {
@@ -150,8 +151,8 @@ func (t *transcript) separate(line string) []string {
 	return []string{line}
 }
 
-// parseMarked parses a line that began with the framing byte. It reports whether it has handled the
-// line. If not, the caller treats the line as ordinary output.
+// parseMarked parses a line that began with the framing byte and reports whether it handled it. If
+// not, the caller treats the line as ordinary output.
 func (t *transcript) parseMarked(line string) bool {
 	t.open = false
 	if line == "PASS" || line == "FAIL" || strings.TrimSpace(line) == "=== NAME" {
@@ -162,7 +163,7 @@ func (t *transcript) parseMarked(line string) bool {
 		return false
 	}
 	verb, name := m[1], m[2]
-	own := name == t.test // the event is about the test itself, not about a subtest
+	own := name == t.test // the event is for the test itself, not a subtest
 	if strings.HasPrefix(verb, "===") {
 		t.current = name
 		if own {
@@ -175,7 +176,7 @@ func (t *transcript) parseMarked(line string) bool {
 		return true
 	}
 
-	// The line is a result. Only a skip, or the failure of a subtest, stays in the output.
+	// The line is a result. Only skips and subtest failures stay in the output.
 	switch verb {
 	case "--- PASS:":
 		if own {
@@ -183,7 +184,7 @@ func (t *transcript) parseMarked(line string) bool {
 		}
 		return true
 	case "--- SKIP:":
-		t.skips++ // subtests count too: code under test that gets hold of a testing.T could skip them
+		t.skips++ // subtests count too: code under test that obtains a testing.T could skip them
 	case "--- FAIL:":
 		t.failed = append(t.failed, name)
 		if own {
@@ -202,8 +203,8 @@ func (t *transcript) begin() {
 	}
 }
 
-// reason collects the parts of a line that may explain a failure: a replay command goes to
-// t.replays, and a message of the test goes to t.blocks.
+// reason collects the parts of a line that may explain a failure: replay commands go in t.replays,
+// and test messages go in t.blocks.
 func (t *transcript) reason(line string) {
 	if m := replayLine.FindStringSubmatch(line); m != nil && len(t.replays) < maxReplays {
 		t.replays = append(t.replays, strings.TrimSpace(m[1]))
@@ -232,7 +233,7 @@ func (t *transcript) keep(line string) {
 		return
 	}
 	t.tail = append(append(t.tail, line...), '\n')
-	// The tail may grow to twice its size, so that it isn't copied for every line.
+	// Let the tail grow to twice its limit to avoid copying it for every line.
 	if len(t.tail) > 2*outputTailBytes {
 		cut := len(t.tail) - outputTailBytes
 		t.dropped += cut
@@ -240,7 +241,7 @@ func (t *transcript) keep(line string) {
 	}
 }
 
-// text ends the transcript and returns what was kept of it.
+// text finishes the transcript and returns the output it kept.
 func (t *transcript) text() string {
 	if len(t.line) > 0 {
 		t.flush()
@@ -255,7 +256,7 @@ func (t *transcript) text() string {
 	return strings.Trim(separateCrash(text), "\n")
 }
 
-// separateCrash gives a crash a line of its own, if it has continued a print without a newline.
+// separateCrash moves a crash onto its own line if it follows output with no trailing newline.
 func separateCrash(text string) string {
 	at := crashWithTrace.FindStringIndex(text)
 	if at == nil {
@@ -268,8 +269,8 @@ func separateCrash(text string) string {
 	return before + "\n" + crash
 }
 
-// printable replaces unprintable characters, so that a program under test can't control the
-// terminal that shows its output. Colours are dropped.
+// printable replaces unprintable characters so that a program under test can't control the terminal
+// displaying its output. Colours are stripped.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\n' || r == '\t' || !unicode.IsControl(r) {

@@ -1,5 +1,5 @@
-// A student's run sees the whole workspace, and an instructor's only what Pristine takes from it.
-// This file tells the student the difference.
+// A student's run sees the whole workspace, but an instructor's sees only what Pristine takes from
+// it. This file reports the difference to the student.
 
 package grade
 
@@ -13,12 +13,12 @@ import (
 )
 
 // studyDirs are where doc/optimizations/your-own.md lets a student add a switch and an experiment.
-// No points depend on those.
+// They don't affect the score.
 var studyDirs = []string{"kv/node/tuning", "labs/study"}
 
-// Unused returns notices for a student about the changes in the workspace at root that Pristine
-// would leave out. The argument reference has all files of the course, table has all stages, and
-// tested has the stages of this run.
+// Unused returns notices telling a student which changes in the workspace at root Pristine would
+// leave out. reference holds all the course's files, table lists all stages, and tested lists the
+// stages in this run.
 func Unused(root string, reference overlay.Files, table, tested []course.Stage) []string {
 	a := newAssembly(reference, table)
 	var err error
@@ -58,8 +58,7 @@ func Unused(root string, reference overlay.Files, table, tested []course.Stage) 
 	return notices
 }
 
-// unseen returns the Go files that the tests of the stages are built from, but that readTree has
-// skipped.
+// unseen returns the Go files that the stages' tests are built from but that readTree skipped.
 func (a assembly) unseen(root string, stages []course.Stage) (files []string) {
 	for _, s := range stages {
 		_, sources, err := Sources(root, s.TestDir)

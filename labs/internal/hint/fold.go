@@ -1,4 +1,4 @@
-// Fold: a handout as text that gives nothing away.
+// Fold: a handout as text that doesn't reveal any answers.
 
 package hint
 
@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// folded matches "<details><summary>Answers</summary> ... </details>". Its group is "Answers".
+// folded matches "<details><summary>Answers</summary> ... </details>" and captures "Answers".
 var folded = regexp.MustCompile(`(?s)<details>\s*<summary>\s*([^<]*?)\s*</summary>.*?</details>\n*`)
 
 // hintsSection matches from "## Hints" through the "## " of the next heading, or to the end.
@@ -15,17 +15,17 @@ func (l Language) hintsSection() *regexp.Regexp {
 	return regexp.MustCompile(`(?ms)^## ` + l.Hints + `\n.*?(^## |\z)`)
 }
 
-// foldedBugs matches the table of common bugs, if it is folded. Its groups are the summary and the
+// foldedBugs matches the table of common bugs if it is folded. It captures the summary and the
 // table.
 func (l Language) foldedBugs() *regexp.Regexp {
 	return regexp.MustCompile(`(?s)## ` + l.CommonBugs + `\s+<details><summary>(.*?)</summary>\s*(.*?)\s*</details>`)
 }
 
-// BugsName is the name by which a student asks for the common bugs, after the stage and a dot.
+// BugsName is the name a student uses, after the stage and a dot, to ask for the common bugs.
 const BugsName = "bugs"
 
-// CommonBugs returns a handout's table of symptoms and causes if it is folded, and otherwise "". A
-// handout folds the table if the causes answer the questions that the student is to decide.
+// CommonBugs returns a handout's table of symptoms and causes if it is folded, or "" otherwise. A
+// handout folds the table if the causes would answer questions left for the student to decide.
 func CommonBugs(handout string) string {
 	if match := LanguageOf(handout).foldedBugs().FindStringSubmatch(handout); match != nil {
 		return match[2]
@@ -33,8 +33,8 @@ func CommonBugs(handout string) string {
 	return ""
 }
 
-// Fold returns a handout without its answers. In place of the hints it lists their questions, with
-// the command that shows one. Errors come from Parse.
+// Fold returns a handout without its answers. It replaces each hint with its question and the
+// command that shows the hint. Errors come from Parse.
 func Fold(stage, handout string) (string, error) {
 	all, err := Parse(stage, handout)
 	if err != nil {
@@ -49,7 +49,7 @@ func Fold(stage, handout string) (string, error) {
 	}
 	list.WriteString("\n")
 	handout = l.hintsSection().ReplaceAllStringFunc(handout, func(section string) string {
-		// The match includes the "## " of the next heading, if there is one. That part must stay.
+		// The match includes the next heading's "## ", if any, which must be preserved.
 		if i := strings.LastIndex(section, "\n## "); i >= 0 {
 			return list.String() + section[i+1:]
 		}
@@ -59,6 +59,6 @@ func Fold(stage, handout string) (string, error) {
 	handout = l.foldedBugs().ReplaceAllString(handout,
 		"## "+l.CommonBugs+"\n\n${1}"+l.Colon+"`make hint STAGE="+stage+"."+BugsName+"`")
 
-	// Each remaining folded part becomes its summary, and the command that shows the answers.
+	// Replace each remaining folded part with its summary and the command that shows the answers.
 	return folded.ReplaceAllString(handout, "*${1}"+l.Colon+"`make read STAGE="+stage+" ANSWERS=1`*\n\n"), nil
 }

@@ -1,7 +1,7 @@
-// Package hint reads the hints in a handout, and records which of them the student has seen. It
-// also reads the walkthroughs, which are the last hints: see [Walkthrough].
+// Package hint reads the hints in a handout and records which ones the student has seen. It also
+// reads the walkthroughs, which are the final hints: see [Walkthrough].
 //
-// The format of hints, below the heading "## Hints":
+// Hints appear under the "## Hints" heading, in this format:
 //
 //	### Hint 1a.1: a question that students have
 //
@@ -12,14 +12,14 @@
 //	<details><summary>Idea</summary> ... </details>
 //	<details><summary>Approach</summary> ... </details>
 //
-// A translation has the same format in its own words: see [Language].
+// A translation uses the same format with translated words: see [Language].
 //
 // Invariants:
 //
-//  1. A hint has the tiers Nudge, Idea and Approach, in this order. None is empty. The Approach
-//     may be missing, if a walkthrough has the steps.
-//  2. Ids are STAGE.N, with N from 1 without gaps.
-//  3. Parse returns an error with the line if a handout does not follow the format.
+//  1. A hint has the tiers Nudge, Idea and Approach, in that order. No tier is empty. The Approach
+//     may be omitted if a walkthrough gives the steps.
+//  2. IDs have the form STAGE.N, where N counts from 1 with no gaps.
+//  3. If a handout doesn't follow the format, Parse returns an error with the line number.
 //
 // Hints do not affect the grade.
 package hint
@@ -31,7 +31,7 @@ import (
 	"strings"
 )
 
-// The number of tiers that every hint has, and that a hint can have.
+// The minimum and maximum number of tiers in a hint.
 const (
 	requiredTiers = 2
 	MaxTiers      = 3
@@ -45,20 +45,20 @@ type Hint struct {
 	Tiers    []string // Markdown
 }
 
-// ID returns the name by which a student asks for the hint: "1a.2".
+// ID returns the name a student uses to ask for the hint, such as "1a.2".
 func (h Hint) ID() string { return h.Stage + "." + strconv.Itoa(h.Number) }
 
 var (
 	section = regexp.MustCompile(`^## `)
-	// heading matches "### Hint 1a.2: Why?". Its groups are "Hint 1a.2" and the question.
+	// heading matches "### Hint 1a.2: Why?" and captures "Hint 1a.2" and the question.
 	heading = regexp.MustCompile(`^### (\S+ [0-9a-z.]+)[:：] *(\S.*?)\s*$`)
-	// opening matches "<details><summary>Idea</summary> text". Its groups are "Idea" and "text".
+	// opening matches "<details><summary>Idea</summary> text" and captures "Idea" and "text".
 	opening = regexp.MustCompile(`^<details>\s*<summary>\s*([^<]*?)\s*</summary>\s*(.*)$`)
 	fence   = regexp.MustCompile("^ {0,3}```")
 )
 
-// Parse returns the hints of a handout, or none if it has no section for them. Errors name the
-// line.
+// Parse returns the hints in a handout, or none if it has no hints section. Errors include the line
+// number.
 func Parse(stage, handout string) ([]Hint, error) {
 	p := parser{stage: stage, words: LanguageOf(handout)}
 	for i, line := range strings.Split(handout, "\n") {
@@ -76,11 +76,11 @@ func Parse(stage, handout string) ([]Hint, error) {
 type parser struct {
 	stage  string
 	words  Language
-	inside bool // below ## Hints
-	fenced bool // in a block of code, in which # begins no heading
+	inside bool // under ## Hints
+	fenced bool // in a code block, where # doesn't start a heading
 	hints  []Hint
 	tiers  int              // counts the complete tiers of the last hint
-	body   *strings.Builder // text of the current tier; nil outside of a tier
+	body   *strings.Builder // text of the current tier; nil outside a tier
 }
 
 func (p *parser) line(line string) error {
@@ -104,7 +104,7 @@ func (p *parser) line(line string) error {
 	return p.text(line)
 }
 
-// begin processes the heading of a hint.
+// begin processes a hint's heading.
 func (p *parser) begin(line string) error {
 	if err := p.complete(); err != nil {
 		return err
@@ -120,7 +120,7 @@ func (p *parser) begin(line string) error {
 	return nil
 }
 
-// open processes the first line of the named tier. The argument rest is the text after </summary>.
+// open processes the first line of the named tier. rest is the text after </summary>.
 func (p *parser) open(name, rest string) error {
 	switch {
 	case len(p.hints) == 0:
@@ -140,7 +140,7 @@ func (p *parser) text(line string) error {
 		return nil
 	}
 	before, _, closed := strings.Cut(line, "</details>")
-	if p.fenced { // in a block of code, </details> is ordinary text
+	if p.fenced { // in a code block, </details> is ordinary text
 		before, closed = line, false
 	}
 	p.body.WriteString(before + "\n")
@@ -157,7 +157,7 @@ func (p *parser) text(line string) error {
 	return nil
 }
 
-// complete returns an error if the last hint lacks a tier.
+// complete returns an error if the last hint is missing a tier.
 func (p *parser) complete() error {
 	lacksTier := len(p.hints) > 0 && p.tiers < requiredTiers
 	if p.body != nil || lacksTier {

@@ -1,4 +1,4 @@
-// The words of the format, and of the commands that show hints, by language.
+// The words used in the format and by the commands that show hints, for each language.
 
 package hint
 
@@ -6,22 +6,22 @@ import "strings"
 
 // Language holds the words that differ between a handout and its translation.
 type Language struct {
-	// The words of the format.
-	Hints      string    // the heading of the section
+	// Words used in the format.
+	Hints      string    // the section heading
 	Hint       string    // the first word of a hint's heading
-	Tiers      [3]string // each gives away more than the one before
-	CommonBugs string    // the heading of the section
-	SeeItRun   string    // the heading of the section
-	Colon      string    // with the blank after it, if the language has one
+	Tiers      [3]string // each reveals more than the last
+	CommonBugs string    // the section heading
+	SeeItRun   string    // the section heading
+	Colon      string    // includes the trailing space, if the language uses one
 
-	// What the commands and the book say. Those with a % are formats.
+	// Messages used by the commands and the book. Those containing % are format strings.
 	ListTitle     string // takes the stage and its title
 	SeeOne        string
 	SeeBugs       string
 	SeeOutline    string
 	Walkthroughs  string // a heading
 	LastHints     string
-	NextTier      string // takes the name of the tier
+	NextTier      string // takes the tier name
 	NoMoreTiers   string // takes the command
 	Scene         string // takes the title and the stage
 	Outdated      string // takes the stage
@@ -73,8 +73,8 @@ var chinese = Language{
 	OtherLanguage: "English: `LC_ALL=C make read STAGE=%s`",
 }
 
-// LanguageOf returns the language of a handout or a chapter. It tells Chinese by the heading of
-// the hints, or by the line of language links, in which the page's own language is no link.
+// LanguageOf returns the language of a handout or chapter. It detects Chinese from the hints
+// heading or from the line of language links, where the page's own language is not a link.
 func LanguageOf(handout string) Language {
 	if strings.Contains(handout, "\n## "+chinese.Hints+"\n") || strings.Contains(handout, " · 中文\n") {
 		return chinese

@@ -1,4 +1,4 @@
-// Seen: which tiers the student has seen, in .labs/hints.json.
+// Seen: which tiers the student has seen, stored in .labs/hints.json.
 
 package hint
 
@@ -12,10 +12,10 @@ import (
 // SeenFile is the path of the record, relative to the root of the tree.
 const SeenFile = ".labs/hints.json"
 
-// Seen maps the id of a hint to the highest tier that was shown, 1 to 3.
+// Seen maps a hint ID to the highest tier shown, from 1 to 3.
 type Seen map[string]int
 
-// ReadSeen reads the record. It is empty if there is no file.
+// ReadSeen reads the record, which is empty if the file doesn't exist.
 func ReadSeen(root string) (Seen, error) {
 	seen := Seen{}
 	if _, err := jsonfile.Read(filepath.Join(root, filepath.FromSlash(SeenFile)), &seen); err != nil {
@@ -27,8 +27,8 @@ func ReadSeen(root string) (Seen, error) {
 	return seen, nil
 }
 
-// Show records that a tier was shown: in s, and in the file, which another command may have changed
-// since s was read.
+// Show records that a tier was shown, both in s and in the file, which another command may have
+// changed since s was read.
 func (s Seen) Show(root, id string, tier int) error {
 	s[id] = max(s[id], tier)
 	file := filepath.Join(root, filepath.FromSlash(SeenFile))

@@ -14,23 +14,23 @@ import (
 	"tinykv/labs/course"
 )
 
-// Walkthrough has the steps, formulas and examples for one entry point. The walkthroughs of a stage
-// are in one Markdown file ([course.Stage.Walkthroughs]), each below a heading like this:
+// Walkthrough holds the steps, formulas and examples for one entry point. A stage's walkthroughs
+// are in a single Markdown file ([course.Stage.Walkthroughs]), each under a heading like this:
 //
 //	## `raft.sendAppend`
 //
-// The text may have paragraphs, lists and indented code, so that it also reads well as a comment.
+// The text may contain paragraphs, lists and indented code, so that it also reads well as a
+// comment.
 type Walkthrough struct {
 	Stage    string
 	Function course.Function
 	Text     string // Markdown
 }
 
-// ID returns the name by which a student asks for the walkthrough. It is the stage, a dot, and the
-// function.
+// ID returns the name a student uses to ask for the walkthrough: the stage, a dot and the function.
 func (w Walkthrough) ID() string { return w.Stage + "." + w.Function.Name }
 
-// ReadWalkthroughs returns the walkthroughs of a stage, or none if the tree has no file for them.
+// ReadWalkthroughs returns a stage's walkthroughs, or none if the tree has no file for them.
 func ReadWalkthroughs(tree fs.FS, s course.Stage) ([]Walkthrough, error) {
 	text, err := fs.ReadFile(tree, s.Walkthroughs())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -39,8 +39,8 @@ func ReadWalkthroughs(tree fs.FS, s course.Stage) ([]Walkthrough, error) {
 	return ParseWalkthroughs(s, string(text))
 }
 
-// ParseWalkthroughs returns the walkthroughs in the text of a stage's file. It is an error if a
-// heading names no entry point of the stage, occurs twice, or has no text.
+// ParseWalkthroughs returns the walkthroughs in the text of a stage's file. It returns an error if
+// a heading doesn't name one of the stage's entry points, appears twice, or has no text under it.
 func ParseWalkthroughs(s course.Stage, text string) (all []Walkthrough, err error) {
 	sections := strings.Split("\n"+text, "\n## ")
 	for _, section := range sections[1:] { // the first one is the title
@@ -60,9 +60,8 @@ func ParseWalkthroughs(s course.Stage, text string) (all []Walkthrough, err erro
 	return all, nil
 }
 
-// WithWalkthroughs returns a handout with the walkthroughs folded at the end of the section that
-// has its hints. The handout may be a translation: in every language, that is the last section but
-// one.
+// WithWalkthroughs returns a handout with the walkthroughs folded at the end of its hints section.
+// The handout may be a translation: that section is second to last in every language.
 func WithWalkthroughs(handout string, all []Walkthrough) string {
 	end := strings.LastIndex(handout, "\n## ")
 	if len(all) == 0 || end < 0 {
@@ -77,11 +76,11 @@ func WithWalkthroughs(handout string, all []Walkthrough) string {
 	return handout[:end] + b.String() + handout[end:]
 }
 
-// listMarker matches the beginning of an item of a list, with its indentation.
+// listMarker matches the start of a list item, including its indentation.
 var listMarker = regexp.MustCompile(`^ *(?:-|\d+\.) +`)
 
-// PlainLines returns the text without Markdown's backticks, in lines of at most the given width.
-// Indented code keeps its lines, even if they are wider.
+// PlainLines returns the text without Markdown backticks, wrapped to the given width. Lines of
+// indented code are never wrapped, even if they are wider.
 func (w Walkthrough) PlainLines(columns int) (lines []string) {
 	for i, block := range strings.Split(strings.ReplaceAll(w.Text, "`", ""), "\n\n") {
 		if i > 0 {
@@ -99,7 +98,7 @@ func (w Walkthrough) PlainLines(columns int) (lines []string) {
 	return lines
 }
 
-// items returns each item of a list as one line. A paragraph is a single item.
+// items returns each list item as one line. A paragraph counts as a single item.
 func items(block string) (list []string) {
 	for line := range strings.SplitSeq(block, "\n") {
 		if len(list) == 0 || listMarker.MatchString(line) {
@@ -111,7 +110,7 @@ func items(block string) (list []string) {
 	return list
 }
 
-// wrap breaks an item into lines. The further lines of a list's item begin below its first word.
+// wrap breaks an item into lines. A list item's continuation lines align with its first word.
 func wrap(item string, columns int) []string {
 	marker := listMarker.FindString(item)
 	text := strings.Join(strings.Fields(item[len(marker):]), " ")

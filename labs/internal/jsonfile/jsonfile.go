@@ -1,9 +1,9 @@
-// Package jsonfile stores small values in JSON files: results of tests, hints that were shown, the
-// record of a workspace.
+// Package jsonfile stores small values in JSON files: test results, the hints shown so far, and the
+// workspace record.
 //
-// A write goes to a temporary file that replaces the old one, so a reader never sees half a file.
-// Files are not synced. Several commands may run in one workspace concurrently, so a command that
-// reads a value, changes it and writes it back does all that within Locked.
+// A write goes to a temporary file that then replaces the old one, so a reader never sees a partial
+// file. Files are not synced. Several commands may run concurrently in one workspace, so a command
+// does the whole of a read-modify-write inside Locked.
 //
 // Example:
 //
@@ -32,8 +32,7 @@ const (
 	lockPoll    = 5 * time.Millisecond
 )
 
-// Read reads the value from a file. If the file does not exist, found is false and the value does
-// not change.
+// Read reads a file into value. If the file does not exist, found is false and value is unchanged.
 func Read[T any](path string, value *T) (found bool, err error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -45,7 +44,7 @@ func Read[T any](path string, value *T) (found bool, err error) {
 	return true, json.Unmarshal(data, value)
 }
 
-// Write replaces the content of a file by the value, as indented JSON, and creates its directory if
+// Write replaces a file's contents with value as indented JSON, creating the directory if
 // necessary.
 func Write[T any](path string, value T) error {
 	data, err := json.MarshalIndent(value, "", "  ")
@@ -62,13 +61,13 @@ func Write[T any](path string, value T) error {
 	return os.Rename(temporary, path)
 }
 
-// Locked calls change while no other call of Locked for the same path runs, in any process. It
-// returns the error of change.
+// Locked calls change while excluding all other Locked calls for the same path, in any process. It
+// returns the error from change.
 func Locked(path string, change func() error) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	// The lock needs a file of its own, because Write replaces the file at path.
+	// The lock needs its own file because Write replaces the file at path.
 	lock, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-// Systems without flock: a lock doesn't exclude other processes.
+// On systems without flock, a lock doesn't exclude other processes.
 
 //go:build !unix
 

@@ -1,4 +1,4 @@
-// The lock on a file. The system releases it when the process ends.
+// File locking. The system releases the lock when the process exits.
 
 //go:build unix
 
@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// tryLock locks a file until it is closed. It reports false if the file is locked already.
+// tryLock locks a file until it is closed. It returns false if the file is already locked.
 func tryLock(f *os.File) (bool, error) {
 	err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {

@@ -1,4 +1,4 @@
-// Blocks of code: diagrams, commands, sessions and Go.
+// Code blocks: diagrams, commands, sessions and Go.
 
 package markdown
 
@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// codeMargin stands before each line of a block of code.
+	// codeMargin precedes each line of a code block.
 	codeMargin = "  "
 	// goIndent replaces a tab in Go code.
 	goIndent = "    "
 )
 
-// codeBlock returns the lines of a block of code in a language. A diagram has no language.
+// codeBlock returns the lines of a code block in the given language. A diagram has no language.
 func (f formatter) codeBlock(n ast.Node, language string, columns int) []string {
 	text := strings.TrimRight(string(n.Lines().Value(f.source)), "\n")
 	lines := strings.Split(text, "\n")
@@ -40,20 +40,20 @@ func (f formatter) codeBlock(n ast.Node, language string, columns int) []string 
 }
 
 var (
-	// commentLine matches a line that has only a comment. Its groups are the indentation, and the
-	// text after the slashes.
+	// commentLine matches a comment-only line. It captures the indentation and the text after the
+	// slashes.
 	commentLine = regexp.MustCompile(`^(\t*)//(.*)$`)
 	// commentItem matches the beginning of a list's item in a comment: "   - ", "  1. " or an
 	// invariant such as "L1. " after a tab.
 	commentItem = regexp.MustCompile(`^(?: +(?:-|\d+\.)|\t[A-Z]\d+\.) `)
-	// trailingComment matches a line of code with a comment. Its groups are the indentation, the
-	// code and the comment.
+	// trailingComment matches a line of code that ends in a comment. It captures the indentation,
+	// the code and the comment.
 	trailingComment = regexp.MustCompile(`^(\t*)(\S.*?) +(// .*)$`)
-	// structTag matches the tag of a field, with the blanks before it.
+	// structTag matches a field's tag and the spaces before it.
 	structTag = regexp.MustCompile(" +`\\w+:\".*\"`")
 )
 
-// goCode returns Go code in lines of at most the given width.
+// goCode returns Go code wrapped to the given width.
 func (f formatter) goCode(lines []string, columns int) (fitted []string) {
 	for len(lines) > 0 {
 		n := 1
@@ -70,8 +70,8 @@ func (f formatter) goCode(lines []string, columns int) (fitted []string) {
 	return fitted
 }
 
-// continues reports whether a line belongs to the paragraph or the item of a comment that begins
-// with the line first.
+// continues reports whether line belongs to the comment paragraph or list item that starts with
+// first.
 func continues(first, line string) bool {
 	m := commentLine.FindStringSubmatch(line)
 	if m == nil || m[2] == "" || commentItem.MatchString(m[2]) {
@@ -84,8 +84,8 @@ func continues(first, line string) bool {
 	return strings.HasPrefix(start, " ") && strings.HasPrefix(m[2], " ")
 }
 
-// goComment returns one paragraph, item or line of a diagram. If a line of a paragraph or an item
-// is too wide, all its lines are filled anew.
+// goComment returns one paragraph, list item or diagram line. If any line of a paragraph or item is
+// too wide, all of its lines are rewrapped.
 func goComment(lines []string, columns int) []string {
 	first := commentLine.FindStringSubmatch(lines[0])
 	slashes := expand(first[1]) + "//"
@@ -110,8 +110,8 @@ func goComment(lines []string, columns int) []string {
 	return texts
 }
 
-// goLine returns a line of code. If it is too wide, a field loses its tag, which only a library
-// reads; a comment moves above the code; and a value moves below its name.
+// goLine formats a line of code. If it is too wide, a field loses its tag (which only a library
+// reads), a comment moves above the code, and a value moves below its name.
 func (f formatter) goLine(line string, columns int) []string {
 	if screen.Width(expand(line)) > columns {
 		line = structTag.ReplaceAllString(line, "")

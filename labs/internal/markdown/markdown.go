@@ -19,22 +19,22 @@ import (
 	"tinykv/internal/screen"
 )
 
-// Options say how a page is formatted.
+// Options control how a page is formatted.
 type Options struct {
-	Columns int    // the width of the terminal
-	Colour  bool   // the text may have control sequences
-	Dir     string // the directory of the page, relative to the root of the tree
+	Columns int    // the terminal width
+	Colour  bool   // whether the text may contain control sequences
+	Dir     string // the page's directory, relative to the root of the tree
 }
 
-// proseColumns bounds the lines of prose on a wide terminal, because long lines are hard to read.
+// proseColumns limits the width of prose on a wide terminal, because long lines are hard to read.
 const proseColumns = 100
 
-// The parameters of the control sequences for each kind of text (ECMA-48, SGR).
+// The control sequence parameters for each kind of text (ECMA-48, SGR).
 const (
 	bold    = "1"
 	italic  = "3"
 	heading = "1;4" // bold and underlined
-	code    = "35"  // magenta: unlike the other colours, it is legible on black and on white
+	code    = "35"  // magenta: unlike the other colours, it is legible on both black and white
 )
 
 // Format returns a page as text for a terminal.
@@ -50,7 +50,7 @@ type formatter struct {
 	source []byte
 }
 
-// blocks returns the lines of the children of a node.
+// blocks returns the lines for a node's children.
 func (f formatter) blocks(parent ast.Node, columns int) (lines []string) {
 	for n := parent.FirstChild(); n != nil; n = n.NextSibling() {
 		block := f.block(n, columns)
@@ -62,7 +62,7 @@ func (f formatter) blocks(parent ast.Node, columns int) (lines []string) {
 	return lines
 }
 
-// isTight reports whether n is part of a list that has no empty lines.
+// isTight reports whether n is part of a list with no blank lines.
 func isTight(n ast.Node) bool {
 	parent := n.Parent()
 	if parent.Kind() == ast.KindListItem {
@@ -72,7 +72,7 @@ func isTight(n ast.Node) bool {
 	return ok && list.IsTight
 }
 
-// tag matches a tag or a comment of HTML.
+// tag matches an HTML tag or comment.
 var tag = regexp.MustCompile(`<[^>]*>`)
 
 // block returns the lines of one block.
@@ -108,7 +108,7 @@ func prose(text string, columns int) []string {
 	return screen.Wrap(text, min(columns, proseColumns), "")
 }
 
-// markerOf returns the hyphen or the number of an item of a list.
+// markerOf returns a list item's hyphen or number.
 func markerOf(item *ast.ListItem) string {
 	list := item.Parent().(*ast.List)
 	if !list.IsOrdered() {
@@ -121,7 +121,7 @@ func markerOf(item *ast.ListItem) string {
 	return fmt.Sprintf("%d. ", number)
 }
 
-// hang puts a marker before the first line, and indents the other lines as far.
+// hang puts a marker before the first line and indents the other lines to match.
 func hang(marker string, lines []string) []string {
 	for i, line := range lines {
 		if line != "" {
@@ -132,7 +132,7 @@ func hang(marker string, lines []string) []string {
 	return lines
 }
 
-// inline returns the children of a node as one line.
+// inline returns a node's children as one line.
 func (f formatter) inline(parent ast.Node) string {
 	var b strings.Builder
 	for n := parent.FirstChild(); n != nil; n = n.NextSibling() {
@@ -165,7 +165,7 @@ func (f formatter) inline(parent ast.Node) string {
 	return b.String()
 }
 
-// codeSpan marks code within prose. Without colours it keeps Markdown's backticks.
+// codeSpan marks up inline code. Without colour, it keeps the Markdown backticks.
 func (f formatter) codeSpan(text string) string {
 	if !f.Colour {
 		return "`" + text + "`"
@@ -173,8 +173,8 @@ func (f formatter) codeSpan(text string) string {
 	return f.styled(code, text)
 }
 
-// target returns what follows the text of a link (invariant 3). A link to a section shows only
-// its page, because no editor or pager can follow an anchor.
+// target returns what follows a link's text (invariant 3). A link to a section shows only the page,
+// because no editor or pager can follow an anchor.
 func (f formatter) target(destination string) string {
 	page, _, _ := strings.Cut(destination, "#")
 	switch {
@@ -186,7 +186,7 @@ func (f formatter) target(destination string) string {
 	return ""
 }
 
-// styled returns a text in a style, which continues after any style within the text.
+// styled returns text in the given style, which resumes after any nested style.
 func (f formatter) styled(style, text string) string {
 	if !f.Colour || text == "" {
 		return text

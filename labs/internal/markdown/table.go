@@ -11,11 +11,11 @@ import (
 	"tinykv/internal/screen"
 )
 
-// cellGap stands between two cells.
+// cellGap separates adjacent cells.
 const cellGap = "  "
 
-// table returns the lines of a table. Its cells are wrapped at words. If the longest words don't
-// fit side by side, each row becomes an item of a list.
+// table returns the lines of a table, with its cells word-wrapped. If the longest words don't fit
+// side by side, each row becomes a list item.
 func (f formatter) table(n ast.Node, columns int) []string {
 	var rows [][]string // the first is the header
 	for row := n.FirstChild(); row != nil; row = row.NextSibling() {
@@ -53,10 +53,10 @@ func (f formatter) table(n ast.Node, columns int) []string {
 	return lines
 }
 
-// columnWidths returns the width of each column, and reports whether the table fits. It narrows the
-// widest column first, but none below its longest word.
+// columnWidths returns the width of each column and reports whether the table fits. It narrows the
+// widest column first, but never makes a column narrower than its longest word.
 func columnWidths(rows [][]string, columns int) (widths []int, fits bool) {
-	const leastProse = 16 // a narrower column would have one word on each line
+	const leastProse = 16 // a narrower column would have one word per line
 	widths = make([]int, len(rows[0]))
 	least := make([]int, len(widths))
 	for _, cells := range rows {
@@ -88,7 +88,7 @@ func columnWidths(rows [][]string, columns int) (widths []int, fits bool) {
 
 // rowLines returns the lines of a row, with its cells side by side.
 func rowLines(cells []string, widths []int) (lines []string) {
-	start := 0 // the column at which the cell begins
+	start := 0 // the column where the cell starts
 	for i, cell := range cells {
 		for j, text := range screen.Wrap(cell, widths[i], "") {
 			if j == len(lines) {
@@ -103,7 +103,7 @@ func rowLines(cells []string, widths []int) (lines []string) {
 	return lines
 }
 
-// rowsAsItems returns each row as an item of a list, with the header's words before its cells.
+// rowsAsItems returns each row as a list item, with each cell preceded by its column header.
 func rowsAsItems(rows [][]string, columns int) (lines []string) {
 	const marker = "- "
 	for _, cells := range rows[1:] {

@@ -1,5 +1,5 @@
-// Real bugs that TinyKV once had. When the fix of such a bug is taken out, a test that generates
-// random faults must find the bug again.
+// Real bugs that TinyKV once had. When the fix for one is reverted, a test that generates random
+// faults must find the bug again.
 
 package mutant
 
@@ -19,16 +19,16 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Bug is a mutant that restores a real bug, with the test that is to find it. The test must not be
-// written for this bug.
+// Bug is a mutant that reintroduces a real bug, along with the test that should find it. The test
+// must not have been written specifically for this bug.
 type Bug struct {
 	Entry
 	Package string   `toml:"package"` // such as "./kv/sim"
 	Test    string   `toml:"test"`    // a pattern for go test -run
-	Flags   []string `toml:"flags"`   // the flags of the test program, such as the number of seeds
+	Flags   []string `toml:"flags"`   // flags for the test binary, such as the number of seeds
 }
 
-// LoadBugs reads and checks the files of labs/bugs. It doesn't check that the edits fit the
+// LoadBugs reads and validates the files in labs/bugs. It doesn't check that the edits apply to the
 // reference.
 func LoadBugs(root string) (bugs []Bug, err error) {
 	names, err := filepath.Glob(filepath.Join(root, "labs", "bugs", "*.toml"))
@@ -60,23 +60,23 @@ func LoadBugs(root string) (bugs []Bug, err error) {
 	return bugs, nil
 }
 
-// Finding is the result of the search for a bug.
+// Finding is the result of searching for a bug.
 type Finding struct {
 	Found   bool
-	Seed    string        // the first seed that the failure names; "" if it names none
-	CPU     time.Duration // the CPU time of the test, without its build
-	Message string        // the output from the failure on
+	Seed    string        // the first seed named in the failure, or "" if there is none
+	CPU     time.Duration // the test's CPU time, excluding the build
+	Message string        // the output, starting at the failure
 }
 
 var (
-	// failure matches the first line of a failure in the output of a test program.
+	// failure matches the first line of a failure in a test binary's output.
 	failure = regexp.MustCompile(`(?m)^\s*(--- FAIL|panic:)`)
-	// failedSeed matches "seed 7", "seed=7", and the "SEED=7" of a stage's replay command.
+	// failedSeed matches "seed 7", "seed=7", and the "SEED=7" in a stage's replay command.
 	failedSeed = regexp.MustCompile(`(?i)seed[ =](\d+)`)
 )
 
-// Search builds the bug's test with the bug, and runs it until it fails or passes, for the time
-// timeout at most. It is an error if the edits don't fit or don't compile.
+// Search builds the test with the bug applied and runs it until it fails, passes or reaches
+// timeout. It returns an error if the edits don't apply or don't compile.
 func (b *Bug) Search(ctx context.Context, root string, timeout time.Duration) (Finding, error) {
 	dir, err := os.MkdirTemp("", "bug")
 	if err != nil {
@@ -102,7 +102,7 @@ func (b *Bug) Search(ctx context.Context, root string, timeout time.Duration) (F
 
 	f := Finding{CPU: test.ProcessState.UserTime() + test.ProcessState.SystemTime()}
 	if err == nil || limited.Err() != nil {
-		return f, nil // the test has passed, or its time is over
+		return f, nil // the test passed or timed out
 	}
 	at := failure.FindIndex(output)
 	if at == nil {
@@ -116,7 +116,7 @@ func (b *Bug) Search(ctx context.Context, root string, timeout time.Duration) (F
 	return f, nil
 }
 
-// changes returns the files of the reference with the bug.
+// changes returns the reference's files with the bug applied.
 func (b *Bug) changes(root string) (overlay.Files, error) {
 	var names []string
 	for _, e := range b.Edits {
@@ -129,7 +129,7 @@ func (b *Bug) changes(root string) (overlay.Files, error) {
 	return overlay.Apply(files, b.Edits)
 }
 
-// build compiles the tests of b.Package, with the bug. The argument program is the output file.
+// build compiles the tests in b.Package with the bug applied. program is the output file.
 func (b *Bug) build(ctx context.Context, root, program string) error {
 	changes, err := b.changes(root)
 	if err != nil {

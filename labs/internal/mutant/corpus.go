@@ -15,10 +15,10 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Kind says whether a corpus has mutants or variants.
+// Kind says whether a corpus contains mutants or variants.
 type Kind struct {
-	dir  string // directory of the files
-	noun string // name of the kind, and the key of its entries in a file
+	dir  string // directory holding the files
+	noun string // the kind's name, and the key for its entries in a file
 }
 
 // The kinds.
@@ -32,20 +32,20 @@ type Entry struct {
 	Kind        Kind           `toml:"-"`
 	Stage       string         `toml:"-"`
 	Name        string         `toml:"name"`
-	Bug         string         `toml:"bug"`         // in a mutant: what is wrong
-	Consequence string         `toml:"consequence"` // in a mutant: what it does to the system
-	Survives    string         `toml:"survives"`    // in a mutant that no test can kill: the reason
-	Arbitrary   bool           `toml:"arbitrary"`   // in a mutant: no person makes the mistake
-	Why         string         `toml:"why"`         // in a variant: why it is correct
-	Variant     string         `toml:"variant"`     // in a mutant: the variant that it changes; "": the reference
+	Bug         string         `toml:"bug"`         // mutants only: what is wrong
+	Consequence string         `toml:"consequence"` // mutants only: the effect on the system
+	Survives    string         `toml:"survives"`    // mutants only: why no test can kill it, if none can
+	Arbitrary   bool           `toml:"arbitrary"`   // mutants only: nobody would make this mistake
+	Why         string         `toml:"why"`         // variants only: why it is correct
+	Variant     string         `toml:"variant"`     // mutants only: the variant it changes; "" means the reference
 	Edits       []overlay.Edit `toml:"edit"`
 }
 
 // entryName matches a name in snake case, such as batch_in_pieces.
 var entryName = regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)
 
-// Load reads and checks the entries of a stage; there are none if it has no file. It doesn't check
-// that the edits fit the reference.
+// Load reads and validates a stage's entries; a stage with no file has none. It doesn't check that
+// the edits apply to the reference.
 func Load(root string, kind Kind, stage course.Stage) ([]Entry, error) {
 	files, err := overlay.ReadFiles(root, []string{kind.File(stage), Variants.File(stage)})
 	if err != nil {
@@ -54,7 +54,7 @@ func Load(root string, kind Kind, stage course.Stage) ([]Entry, error) {
 	return parseCorpus(files, kind, stage)
 }
 
-// File returns the path of a stage's entries.
+// File returns the path to a stage's corpus file.
 func (k Kind) File(stage course.Stage) string { return path.Join(k.dir, stage.ID+".toml") }
 
 // parseCorpus is like Load, but takes the stage's file from tree.
@@ -75,7 +75,7 @@ func parseCorpus(tree overlay.Files, kind Kind, stage course.Stage) ([]Entry, er
 	}
 
 	entries := corpus[kind.noun]
-	seen := map[string]bool{} // the names of the entries
+	seen := map[string]bool{} // the entry names
 	for i := range entries {
 		e := &entries[i]
 		e.Kind, e.Stage = kind, stage.ID
@@ -93,8 +93,8 @@ func parseCorpus(tree overlay.Files, kind Kind, stage course.Stage) ([]Entry, er
 	return entries, nil
 }
 
-// CombineNamed is like Combine for mutants of the tree's corpus. A name has the form STAGE/NAME.
-// Several names joined by + stand for one program with all these mistakes.
+// CombineNamed is like Combine, but for mutants in the tree's corpus. A name has the form
+// STAGE/NAME. Several names joined with + denote one program with all of those mistakes.
 func CombineNamed(tree overlay.Files, names []string) (overlay.Files, error) {
 	var programs []Entry
 	for _, joined := range names {
@@ -117,7 +117,7 @@ func CombineNamed(tree overlay.Files, names []string) (overlay.Files, error) {
 	return Combine(tree, programs)
 }
 
-// addVariants puts the edits of a variant before the edits of each mutant that is planted in it.
+// addVariants prepends a variant's edits to those of each mutant planted in it.
 func addVariants(tree overlay.Files, stage course.Stage, entries []Entry) error {
 	if !slices.ContainsFunc(entries, Entry.InVariant) {
 		return nil
@@ -139,7 +139,7 @@ func addVariants(tree overlay.Files, stage course.Stage, entries []Entry) error 
 	return nil
 }
 
-// InVariant reports whether e is a mistake in another design than the reference's.
+// InVariant reports whether e is a mistake in a design other than the reference's.
 func (e Entry) InVariant() bool { return e.Variant != "" }
 
 // check returns what is wrong with the entry, or "".

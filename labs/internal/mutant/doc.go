@@ -1,13 +1,13 @@
-// Package mutant tests the graded tests: they must fail for wrong programs (mutants) and pass for
-// correct programs of another design (variants). Both are made by editing the reference, which is
-// the course's own solution. The technique is called mutation testing.
+// Package mutant tests the graded tests: they must fail for buggy solutions (mutants) and pass for
+// correct solutions with a different design (variants). Both are made by editing the reference, the
+// course's own solution. This technique is called mutation testing.
 //
 //	labs/mutants/1a.toml    edits of the reference --> overlay --> tests of 1a --> killed or survived
 //	labs/variants/1a.toml   edits of the reference --> overlay --> tests of 1a --> accepted or rejected
 //
-// A mutant is a mistake that students make. A test that fails for a mutant kills it. A mutant that
-// survives shows that a test is missing. A variant that is rejected shows a test that demands more
-// than the contract. The TOML files are called the corpus, and each mutant or variant is an entry:
+// A mutant is a mistake that students make. A test kills a mutant by failing on it. A surviving
+// mutant shows that a test is missing. A rejected variant shows that a test demands more than the
+// contract does. The TOML files are called the corpus, and each mutant or variant is an entry:
 //
 //	[[mutant]]
 //	name = "batch_in_pieces"
@@ -21,27 +21,27 @@
 //	  old = '''text that occurs exactly once in the file'''
 //	  new = '''its replacement'''            # with whole = true in place of old: the whole file
 //
-// A test can kill a mistake in the reference's design and miss it in another. So where students
-// choose the whole design, the same mistakes are planted in variants too.
+// A test may catch a mistake in the reference's design but miss it in another, so where students
+// choose the whole design, the same mistakes are also planted in variants.
 //
-// Run builds one program that contains the changed functions of all entries, and selects one by an
-// environment variable (mutant schemata). Entries that change more than functions are built on
-// their own.
+// Run builds a single program containing the changed functions from all entries and selects an
+// entry with an environment variable (mutant schemata). Entries that change more than functions are
+// built separately.
 //
 // WrappedErrors generates a variant.
 //
-// Huntable selects the mutants that the command "labs hunt" can give to a student to debug.
+// Huntable selects the mutants that the "labs hunt" command can give a student to debug.
 //
-// The files of labs/bugs have the same form, with [[bug]]. Each entry undoes the fix of a real bug,
-// and names a test that must find the bug again by generating random faults. See Bug.
+// The files in labs/bugs have the same format but use [[bug]]. Each entry reverts the fix for a
+// real bug and names a test that must find the bug again by generating random faults. See Bug.
 //
 // Invariants:
 //
 //  1. The reference is not modified: edits are applied through an overlay.
-//  2. A mutant is killed if a test fails that passes on the reference. An edit that does not fit or
-//     does not compile is an error of the corpus, not a kill.
-//  3. Only the tests of its own stage run against an entry.
-//  4. A busy machine kills no mutant. See invariant 8 of package grade.
+//  2. A mutant is killed if it fails a test that the reference passes. An edit that doesn't apply
+//     or doesn't compile is an error in the corpus, not a kill.
+//  3. An entry is run only against its own stage's tests.
+//  4. A busy machine never causes a kill. See invariant 8 in package grade.
 //
 // Example:
 //
@@ -49,6 +49,6 @@
 //	results, err := mutant.Run(ctx, mutant.Options{Root: root, Stage: stage, Entries: corpus})
 //	fmt.Println(mutant.Score(results))
 //
-// With Options.All, all tests run against each mutant, and UnusedTests returns the tests that kill
-// no mutant.
+// With Options.All, every test runs against each mutant, and UnusedTests returns those that don't
+// kill any.
 package mutant

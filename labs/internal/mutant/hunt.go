@@ -1,4 +1,4 @@
-// The mutants that a student can search for.
+// The mutants that a student can hunt for.
 
 package mutant
 
@@ -11,19 +11,19 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// telltale matches code that only the author of a mutant writes:
+// telltale matches code that only a mutant's author would write:
 //   - constant conditions: "false && x", "if true"
 //   - uses of a variable that only silence the compiler: "_ = x", "0*x"
 //   - comments
 var telltale = regexp.MustCompile(
 	`\b(true|false) (&&|\|\|)|(&&|\|\||\bif|\bfor|\bcase) (true|false)\b|\b_ = |\b_, _ = |\b0 ?\*|//`)
 
-// Huntable returns the mutants of a stage that can pass for honest mistakes: a test kills them,
-// they are in the reference's files of the stage, and their text doesn't give them away.
+// Huntable returns a stage's mutants that look like real mistakes: a test kills them, they are in
+// the reference's files for that stage, and their code doesn't reveal them as mutants.
 //
-// It leaves out the arbitrary mutants, which check the tests but which no person would write. Such
-// a mutant adds a limit, as in "at most 8 peers", or disables code with a condition that never or
-// always holds, as in "commitTS < 1<<60".
+// It excludes arbitrary mutants, which check the tests but which nobody would write. Such a mutant
+// adds a limit, as in "at most 8 peers", or disables code with a condition that is always false or
+// always true, as in "commitTS < 1<<60".
 func Huntable(reference overlay.Files, s course.Stage) ([]Entry, error) {
 	entries, err := parseCorpus(reference, Mutants, s)
 	if err != nil {
@@ -39,7 +39,8 @@ func Huntable(reference overlay.Files, s course.Stage) ([]Entry, error) {
 	return entries, nil
 }
 
-// Plant returns the files of the stage with the mutant's edits, formatted like the rest.
+// Plant returns the stage's files with the mutant's edits applied, formatted like the rest of the
+// code.
 func Plant(reference overlay.Files, s course.Stage, e Entry) (overlay.Files, error) {
 	files, err := overlay.Apply(reference, e.Edits)
 	if err != nil {

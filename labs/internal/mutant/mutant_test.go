@@ -56,7 +56,7 @@ func TestStatusOfEachEntry(t *testing.T) {
 	for i, want := range []struct {
 		name    string
 		status  mutant.Status
-		test    string // the test that fails
+		test    string // the failing test
 		good    bool   // the result of Result.Good
 		message string // a part of the message
 	}{

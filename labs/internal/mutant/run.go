@@ -15,7 +15,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Status is the result of an entry.
+// Status is the outcome for an entry.
 type Status string
 
 // The statuses.
@@ -24,7 +24,7 @@ const (
 	Survived Status = "survived" // a mutant passes all tests
 	Accepted Status = "accepted" // a variant passes all tests
 	Rejected Status = "rejected" // a variant fails a test
-	Broken   Status = "broken"   // an edit does not fit, or the result does not compile
+	Broken   Status = "broken"   // an edit does not apply, or the result does not compile
 	NotRun   Status = "not run"  // interrupted, or the machine is at fault
 )
 
@@ -35,12 +35,12 @@ type Result struct {
 	Test     string        // the first test that failed
 	Outcome  grade.Outcome // the outcome of Test
 	Others   []string      // with Options.All: the other tests that failed
-	Message  string        // the message of Test, or why the entry is broken or was not run
-	Duration time.Duration // the time of the build and the tests
+	Message  string        // the message from Test, or why the entry is broken or was not run
+	Duration time.Duration // time spent building and testing
 }
 
 // Good reports whether the status is the desired one: a mutant was killed or has a reason to
-// survive, a variant was accepted.
+// survive, or a variant was accepted.
 func (r Result) Good() bool {
 	switch r.Status {
 	case Killed, Accepted:
@@ -53,23 +53,23 @@ func (r Result) Good() bool {
 
 // Options describe a run.
 type Options struct {
-	Root    string // the root folder of the reference
+	Root    string // the reference's root directory
 	Stage   course.Stage
-	Entries []Entry // the entries of Stage
-	// All runs all tests of each entry, not only until the first fails.
+	Entries []Entry // the entries for Stage
+	// All runs every test for each entry instead of stopping at the first failure.
 	All  bool
-	Jobs int // entries at a time; default 2
+	Jobs int // entries tested concurrently; default 2
 	// LastKill returns the test that failed for the entry in an earlier run, or "". That test runs
 	// first. LastKill may be nil.
 	LastKill func(Entry) string
-	// Done is called with each result, from several goroutines; may be nil.
+	// Done is called with each result, from multiple goroutines. It may be nil.
 	Done func(Result)
 }
 
 const defaultJobs = 2
 
-// Run returns the results of the entries in their order. It is an error if the reference fails a
-// test. If ctx is cancelled, the remaining entries are NotRun.
+// Run returns the entries' results, in order. It returns an error if the reference fails a test. If
+// ctx is cancelled, the remaining entries are NotRun.
 func Run(ctx context.Context, opts Options) ([]Result, error) {
 	if opts.Jobs <= 0 {
 		opts.Jobs = defaultJobs
@@ -82,7 +82,7 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 		return results, nil
 	}
 
-	// Apply the edits of each entry.
+	// Apply each entry's edits.
 	tree, err := overlay.Read(opts.Root)
 	if err != nil {
 		return nil, err
@@ -95,12 +95,12 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 		}
 	}
 
-	// Build the common program: it contains the reference and most entries, and an environment
-	// variable activates one entry. Check that the program passes while no entry is active.
+	// Build the common program, which contains the reference and most entries. An environment
+	// variable activates one entry. Check that the program passes when no entry is active.
 	if err := r.buildCommon(ctx, tree); err != nil {
 		return results, err
 	}
-	if r.common == nil { // ctx has ended during the build
+	if r.common == nil { // ctx was cancelled during the build
 		return results, nil
 	}
 	defer r.common.Close()
@@ -124,17 +124,17 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 	return results, err
 }
 
-// run is the state of Run. Slices are parallel to Entries.
+// run holds the state of Run. Its slices are parallel to Entries.
 type run struct {
 	Options
-	changes  []overlay.Files // the files that an entry edits; nil if its edits don't fit
+	changes  []overlay.Files // the files that an entry edits; nil if its edits don't apply
 	results  []Result
-	common   *grade.Tests // the reference, with the entries of inCommon: see schemata
+	common   *grade.Tests // the reference plus the entries in inCommon; see schemata
 	inCommon map[int]bool // by index in Entries
 	traceDir string       // see grade.Options
 }
 
-// each calls do for every entry, Jobs at a time, and returns the first error.
+// each calls do for every entry, up to Jobs at a time, and returns the first error.
 func (r *run) each(do func(i int) error) error {
 	var group errgroup.Group
 	group.SetLimit(r.Jobs)
@@ -144,11 +144,11 @@ func (r *run) each(do func(i int) error) error {
 	return group.Wait()
 }
 
-// buildCommon builds one program of the reference and all entries that fit into it. If the build
-// fails, buildCommon leaves out the entries that the compiler's messages name, and builds again.
-// Each of those gets a build of its own.
+// buildCommon builds a single program from the reference and all the entries that fit into it. If
+// the build fails, it excludes the entries named in the compiler's messages and retries. Each of
+// those is built separately.
 func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
-	excluded := map[int]bool{} // the indexes of the entries that have broken an earlier build
+	excluded := map[int]bool{} // indexes of the entries that broke an earlier build
 	for {
 		s := newSchemata(tree)
 		r.inCommon = map[int]bool{}
@@ -156,7 +156,7 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 			if changed == nil || excluded[i] {
 				continue
 			}
-			if fits := s.add(i+1, changed); fits { // in s, the numbers of entries begin at 1
+			if fits := s.add(i+1, changed); fits { // s numbers entries from 1
 				r.inCommon[i] = true
 			}
 		}
@@ -180,17 +180,17 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 				r.Stage.ID, compilerMessages)
 		}
 		for number := range found {
-			excluded[number-1] = true // in s, the numbers of entries begin at 1
+			excluded[number-1] = true // s numbers entries from 1
 		}
 	}
 }
 
-// options returns the grader's options for the reference with changes laid over it.
+// options returns the grader options for the reference with changes overlaid on it.
 func (r *run) options(changes overlay.Files) grade.Options {
 	return grade.Options{Root: r.Root, TraceDir: r.traceDir, Overlay: func(string) overlay.Files { return changes }}
 }
 
-// checkReference runs the tests of the stage on the reference.
+// checkReference runs the stage's tests on the reference.
 func (r *run) checkReference(ctx context.Context) error {
 	var group errgroup.Group
 	group.SetLimit(r.Jobs)
@@ -207,8 +207,8 @@ func (r *run) checkReference(ctx context.Context) error {
 	return group.Wait()
 }
 
-// entry tests entry i: in the common program if the entry is part of it, otherwise in a build of
-// its own.
+// entry tests entry i, using the common program if the entry is part of it and a separate build
+// otherwise.
 func (r *run) entry(ctx context.Context, i int) error {
 	result := &r.results[i]
 	if result.Status == Broken || ctx.Err() != nil {
@@ -235,14 +235,14 @@ func (r *run) entry(ctx context.Context, i int) error {
 	return nil
 }
 
-// test runs the tests of the stage until one fails, or with All every test.
+// test runs the stage's tests until one fails. If All is set, it runs every test.
 func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 	ifAllPass, ifOneFails := Accepted, Rejected
 	if result.Entry.Kind == Mutants {
 		ifAllPass, ifOneFails = Survived, Killed
 	}
 
-	// Choose the order of the tests.
+	// Choose the test order.
 	lastKiller := ""
 	if r.LastKill != nil {
 		lastKiller = r.LastKill(result.Entry)
@@ -262,7 +262,7 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 			return
 		case got.Outcome == grade.Passed:
 			continue
-		case result.Test != "": // an earlier test has failed too
+		case result.Test != "": // an earlier test also failed
 			result.Others = append(result.Others, t.Name)
 		default:
 			result.Status = ifOneFails
@@ -279,8 +279,8 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 	}
 }
 
-// UnusedTests returns the tests of a stage that failed for no entry: either they are redundant, or
-// a mutant is missing.
+// UnusedTests returns the stage's tests that didn't fail for any entry. Either they are redundant
+// or a mutant is missing.
 func UnusedTests(stage course.Stage, results []Result) []string {
 	var unused []string
 	for _, t := range stage.Tests {

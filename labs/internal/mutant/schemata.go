@@ -17,13 +17,13 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// activeEnv is the environment variable that selects the entry, by its number. The entry at index i
-// has the number i+1, because 0 selects the unchanged program.
+// activeEnv is the environment variable that selects an entry by number. The entry at index i has
+// number i+1, because 0 selects the unchanged program.
 const activeEnv = "LABS_MUTANT"
 
 // Combine returns the changes that build all entries into one program. The program behaves like the
-// unchanged tree unless its environment has a setting from Selection. It is an error if an entry
-// does more than change the bodies of functions and add functions.
+// unchanged tree unless its environment contains a setting from Selection. It is an error for an
+// entry to do more than change function bodies and add functions.
 func Combine(tree overlay.Files, entries []Entry) (overlay.Files, error) {
 	s := newSchemata(tree)
 	for i, e := range entries {
@@ -41,23 +41,23 @@ func Combine(tree overlay.Files, entries []Entry) (overlay.Files, error) {
 // Selection returns the environment setting that activates entry i in a program from Combine.
 func Selection(i int) string { return fmt.Sprintf("%s=%d", activeEnv, i+1) }
 
-// schemata collects the functions that entries change, so that one build serves all of them
-// ("mutant schemata", Untch, Offutt and Harrold, ISSTA 1993). An original function begins with a
-// switch that calls the copy of the active entry:
+// schemata collects the functions that entries change, so that one build serves all entries
+// ("mutant schemata", Untch, Offutt and Harrold, ISSTA 1993). Each original function begins with a
+// switch that calls the active entry's copy:
 //
 //	func (l *log) last() uint64 { switch mutantActive { case 17: return l.mutant17_last() }; ...
 type schemata struct {
 	tree    overlay.Files
-	sources map[string]*source // the parsed files of the tree
+	sources map[string]*source // the tree's parsed files
 	patches map[string]*patch  // by file
-	// added has the new functions of all entries, so that no two entries declare the same one. A
-	// key is the function's directory, a space, and its key in source.functions.
+	// added holds the functions added by all entries, so that no two entries declare the same one.
+	// Each key is the function's directory, a space, and its key in source.functions.
 	added map[string]bool
 }
 
 // patch holds the changes that the entries make to a file.
 type patch struct {
-	cases  map[string][]string // by function: the cases of its switch
+	cases  map[string][]string // the switch cases, by function
 	copies []string            // the entries' functions, to be appended to the file
 }
 
@@ -65,13 +65,13 @@ func newSchemata(tree overlay.Files) *schemata {
 	return &schemata{tree: tree, sources: map[string]*source{}, patches: map[string]*patch{}, added: map[string]bool{}}
 }
 
-// add adds entry number n with its changed files. It reports false, and adds nothing, if the entry
-// does more than change the bodies of functions and add functions.
+// add adds entry number n, given its changed files. It returns false and adds nothing if the entry
+// does more than change function bodies and add functions.
 func (s *schemata) add(n int, changed overlay.Files) bool {
 	var changes []functionCopy
-	var added []string // the new functions, each as its directory and its name
+	var added []string // the directory and name of each new function
 	for _, file := range changed.Paths() {
-		// Parse the file as it is before the entry's edits, and as it is after them.
+		// Parse the file both before and after the entry's edits.
 		old, parsed := s.source(file)
 		now, err := parse(file, changed[file])
 		if !parsed || err != nil || old.rest != now.rest {
@@ -84,7 +84,7 @@ func (s *schemata) add(n int, changed overlay.Files) bool {
 				continue
 			}
 
-			// A new function keeps its name, so the package can have only one of that name.
+			// A new function keeps its name, so that name must be unique in the package.
 			if was == nil {
 				key := path.Dir(file) + " " + name
 				if s.added[key] || slices.Contains(added, key) {
@@ -95,7 +95,7 @@ func (s *schemata) add(n int, changed overlay.Files) bool {
 				continue
 			}
 
-			// A changed function is copied, with a prefix before its name.
+			// A changed function is copied under a prefixed name.
 			prefix := fmt.Sprintf("mutant%d_", n)
 			call, ok := dispatch(old, was, now, f, prefix+f.Name.Name)
 			if !ok {
@@ -121,11 +121,11 @@ func (s *schemata) add(n int, changed overlay.Files) bool {
 // functionCopy is an entry's version of a function.
 type functionCopy struct {
 	file, function string
-	text           string // the declaration of the copy
-	call           string // the case of the switch that calls it; empty if the function is new
+	text           string // the copy's declaration
+	call           string // the switch case that calls it; empty if the function is new
 }
 
-// addCopy adds a function of entry number n to the patch of its file.
+// addCopy adds a function from entry number n to the patch for its file.
 func (s *schemata) addCopy(n int, c functionCopy) {
 	p := s.patches[c.file]
 	if p == nil {
@@ -135,13 +135,13 @@ func (s *schemata) addCopy(n int, c functionCopy) {
 	if c.call != "" {
 		p.cases[c.function] = append(p.cases[c.function], c.call)
 	}
-	// The line directive puts the entry's number into the file name of each compiler message about
-	// the copy. culprits reads the number from there.
+	// The line directive puts the entry's number in the file name of every compiler message about
+	// the copy, which is where culprits finds it.
 	p.copies = append(p.copies, fmt.Sprintf("//line mutant%d_%s:1\n%s\n", n, path.Base(c.file), c.text))
 }
 
-// culprit matches a position with a file name from addCopy's line directive, such as a name that
-// begins with "mutant17_". Its group is the number of the entry.
+// culprit matches a position whose file name comes from addCopy's line directive, such as a name
+// that begins with "mutant17_". It captures the entry's number.
 var culprit = regexp.MustCompile(`\bmutant(\d+)_[\w.]+\.go:\d`)
 
 // culprits returns the numbers of the entries that do not compile.
@@ -154,8 +154,8 @@ func culprits(messages string) map[int]bool {
 	return numbers
 }
 
-// files returns the changes to the tree: each patched file, and in its package a new file that
-// reads the number of the active entry.
+// files returns the changes to the tree: each patched file, plus a new file in its package that
+// reads the active entry's number.
 func (s *schemata) files() overlay.Files {
 	files := overlay.Files{}
 	for file, p := range s.patches {
@@ -174,8 +174,8 @@ var mutantActive, _ = strconv.Atoi(os.Getenv(%q))
 	return files
 }
 
-// allErrors returns flags that make the compiler report all errors of the changed packages instead
-// of the first ten.
+// allErrors returns flags that make the compiler report all errors in the changed packages, not
+// just the first ten.
 func (s *schemata) allErrors() string {
 	var flags []string
 	for file := range s.patches {
@@ -185,7 +185,8 @@ func (s *schemata) allErrors() string {
 	return strings.Join(slices.Compact(flags), " ")
 }
 
-// source returns a parsed file of the unchanged tree. It reports false if the file can't be parsed.
+// source returns a parsed file from the unchanged tree. It returns false if the file can't be
+// parsed.
 func (s *schemata) source(file string) (*source, bool) {
 	if src := s.sources[file]; src != nil {
 		return src, true
@@ -204,7 +205,7 @@ type source struct {
 	file      *ast.File
 	content   []byte
 	functions map[string]*ast.FuncDecl // by name: "Open", or "snapshot.Get"
-	names     []string                 // the names of the functions, in order
+	names     []string                 // the function names, in order
 	rest      string                   // the text of all other declarations
 }
 
@@ -239,7 +240,7 @@ func (s *source) slice(from, to token.Pos) string {
 
 func (s *source) text(f *ast.FuncDecl) string { return s.slice(f.Pos(), f.End()) }
 
-// types returns the types of the fields, one for each name.
+// types returns the types of the fields, one per name.
 func (s *source) types(fields *ast.FieldList) (types []string) {
 	if fields == nil {
 		return nil
@@ -252,12 +253,12 @@ func (s *source) types(fields *ast.FieldList) (types []string) {
 	return types
 }
 
-// dispatch returns the statement by which the original function calls an entry's copy. The original
-// is oldFunc in oldFile. The entry's version is newFunc in newFile, and its copy has the given
-// name.
+// dispatch returns the statement that the original function uses to call an entry's copy. The
+// original is oldFunc in oldFile. The entry's version is newFunc in newFile, and its copy has the
+// given name.
 //
-// dispatch reports false if the copy can't take the place of the original: it has another type, is
-// generic, or calls recover, which works only when the deferred function calls it directly.
+// dispatch returns false if the copy can't replace the original: it has a different type, is
+// generic, or calls recover, which works only when called directly by the deferred function.
 func dispatch(
 	oldFile *source, oldFunc *ast.FuncDecl, newFile *source, newFunc *ast.FuncDecl, name string,
 ) (string, bool) {
@@ -281,8 +282,8 @@ func dispatch(
 	return call + "; return", true
 }
 
-// arguments returns the arguments of a call that forwards the parameters. For an unnamed parameter
-// it uses the name that source.with gives to it.
+// arguments returns the arguments for a call that forwards the parameters. For an unnamed
+// parameter, it uses the name assigned by source.with.
 func arguments(s *source, parameters *ast.FieldList) (passed []string) {
 	for _, p := range parameters.List {
 		suffix := ""
@@ -308,12 +309,12 @@ func unnamed(s *source, pos token.Pos) string {
 	return fmt.Sprintf("mutantArgument%d", s.fset.Position(pos).Offset)
 }
 
-// with returns the text of the file, with a switch at the start of some functions. The argument
-// maps the name of each such function to the cases of its switch. Unnamed parameters get names, so
-// that a case can pass them on. Lines keep their numbers.
+// with returns the file's text with a switch inserted at the start of some functions. cases maps
+// the name of each such function to its switch cases. Unnamed parameters are given names so that a
+// case can forward them. Line numbers are preserved.
 func (s *source) with(cases map[string][]string) []byte {
 	inserts := map[int]string{} // by offset
-	replaced := map[int]bool{}  // offsets of the blank identifiers that get a name
+	replaced := map[int]bool{}  // offsets of the blank identifiers to be renamed
 	nameUnnamed := func(fields *ast.FieldList) {
 		if fields == nil {
 			return
@@ -339,7 +340,7 @@ func (s *source) with(cases map[string][]string) []byte {
 		inserts[bodyStart] = " switch mutantActive { " + strings.Join(statements, "; ") + " }; "
 	}
 
-	// Copy the text with the inserts. A blank identifier is one byte, which is left out.
+	// Copy the text with the insertions. A blank identifier is a single byte, which is skipped.
 	var out bytes.Buffer
 	for i, b := range s.content {
 		out.WriteString(inserts[i])

@@ -1,4 +1,4 @@
-// Results as a table and as JSON.
+// Formatting results as a table or as JSON.
 
 package mutant
 
@@ -12,7 +12,7 @@ import (
 	"github.com/charmbracelet/lipgloss/table"
 )
 
-// Table writes the results, and below them an explanation of each result that is not good.
+// Table writes the results, followed by an explanation of each one that is not good.
 func Table(w io.Writer, results []Result) error {
 	if len(results) == 0 {
 		_, err := fmt.Fprintln(w, "there is nothing to run")
@@ -66,8 +66,8 @@ func statusText(r Result) string {
 	return string(r.Status)
 }
 
-// explain returns a text about a result that is not good, or about a mutant that is killed although
-// its entry says that it survives. For any other result it returns "".
+// explain describes a result that is not good, or a mutant that was killed even though its entry
+// says it survives. For any other result, it returns "".
 func explain(r Result) string {
 	name := fmt.Sprintf("%s %s of %s", r.Entry.Kind.noun, r.Entry.Name, r.Entry.Stage)
 	indent := func(s string) string { return "    " + strings.ReplaceAll(s, "\n", "\n    ") + "\n" }
@@ -98,10 +98,10 @@ func Good(results []Result) bool {
 	return true
 }
 
-// Score returns a summary in one line.
+// Score returns a one-line summary.
 func Score(results []Result) string {
 	count := map[Status]int{}
-	excused := 0 // mutants with a reason to survive don't count in the total
+	excused := 0 // mutants with a reason to survive don't count towards the total
 	for _, r := range results {
 		if r.Status == Survived && r.Entry.Survives != "" {
 			excused++
@@ -126,7 +126,7 @@ func Score(results []Result) string {
 	return strings.Join(parts, ", ")
 }
 
-// jsonResult is an entry in JSON.
+// jsonResult is the JSON form of an entry.
 type jsonResult struct {
 	Stage   string   `json:"stage"`
 	Name    string   `json:"name"`

@@ -1,4 +1,4 @@
-// A generated variant: the program of a student who adds context to every error.
+// A generated variant: the solution of a student who adds context to every error.
 
 package mutant
 
@@ -11,10 +11,10 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// WrappedErrors returns a variant of all functions that a student writes in the given stages. Each
-// function wraps its errors with %w. Only io.EOF stays as it is, because package io demands that.
+// WrappedErrors returns a variant of all the functions that a student writes in the given stages.
+// Each function wraps its errors with %w. Only io.EOF is left unwrapped, as package io requires.
 // The caller sets the variant's Stage. The edits are the same for all stages, because a stage's
-// tests also run the student's code of earlier stages.
+// tests also run the student's code from earlier stages.
 func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 	e := Entry{Kind: Variants, Name: "wrapped_errors", Why: "callers find a wrapped error with errors.Is and errors.As"}
 	for _, s := range table {
@@ -28,7 +28,7 @@ func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 				return Entry{}, err
 			}
 			text := string(src.content)
-			for _, name := range slices.Backward(src.names) { // from the end, so that offsets stay valid
+			for _, name := range slices.Backward(src.names) { // backwards, so that offsets stay valid
 				if slices.Contains(s.Functions, course.Function{File: file, Name: name}) {
 					text = src.wrapErrors(text, name)
 				}
@@ -44,13 +44,13 @@ func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 	return e, nil
 }
 
-// wrapErrors edits one function in the text of a file: it names the results, and defers a call that
-// wraps each result of type error. The text may differ from s.content only after the opening brace
-// of that function. For example,
+// wrapErrors edits one function in a file's text: it names the results and defers a call that wraps
+// each result of type error. The text may differ from s.content only after that function's opening
+// brace. For example,
 //
 //	func Get() (int, error) {
 //
-// becomes, with longer names for the results,
+// becomes (with longer result names)
 //
 //	func Get() (r0 int, r1 error) { defer func() { ... wraps r1 ... }();
 func (s *source) wrapErrors(text, function string) string {
@@ -59,8 +59,8 @@ func (s *source) wrapErrors(text, function string) string {
 	if !slices.Contains(types, "error") {
 		return text
 	}
-	var names []string   // the names that the results have; nil if they are unnamed
-	var results []string // each result with its name and type
+	var names []string   // the existing result names; nil if the results are unnamed
+	var results []string // the name and type of each result
 	for _, field := range f.Type.Results.List {
 		for _, n := range field.Names {
 			names = append(names, n.Name)

@@ -1,4 +1,4 @@
-// Edits of files. Package mutant uses them to make wrong or differently designed programs.
+// File edits. Package mutant uses them to create buggy or differently designed programs.
 
 package overlay
 
@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Edit replaces the text Old by New. Old must occur exactly once in File, unless Whole is set.
+// Edit replaces the text Old with New. Old must occur exactly once in File, unless Whole is set.
 type Edit struct {
 	File  string `toml:"file"`
 	Old   string `toml:"old"`
@@ -43,8 +43,8 @@ func Apply(tree Files, edits []Edit) (Files, error) {
 	return changed, nil
 }
 
-// missingPart returns old from the first line on at which it no longer matches content. If content
-// has all of old, it returns old.
+// missingPart returns the rest of old, starting at the first line where it stops matching content.
+// If content contains all of old, it returns old.
 func missingPart(content []byte, old string) string {
 	matched := 0
 	for line := range strings.Lines(old) {

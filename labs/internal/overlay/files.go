@@ -15,9 +15,9 @@ import (
 	"strings"
 )
 
-// Files maps paths to contents. Paths are relative to the root of the tree, with slashes. A nil
-// content means that the file does not exist or, in a set of changes, that it is deleted. Contents
-// must not be modified.
+// Files maps paths to contents. Paths are slash-separated and relative to the root of the tree. A
+// nil value means that the file does not exist or, in a set of changes, that it is deleted.
+// Contents must not be modified.
 type Files map[string][]byte
 
 // Delete records that there is no file at path.
@@ -26,11 +26,11 @@ func (f Files) Delete(path string) { f[path] = nil }
 // Has reports whether there is a file at path.
 func (f Files) Has(path string) bool { return f[path] != nil }
 
-// Paths returns the paths in order, including the paths of deleted files.
+// Paths returns the sorted paths, including those of deleted files.
 func (f Files) Paths() []string { return slices.Sorted(maps.Keys(f)) }
 
-// Over returns a copy of base to which f is applied as a set of changes. Deletions remain recorded,
-// so that the result can be applied to another base.
+// Over returns a copy of base with f applied as a set of changes. Deletions remain recorded so that
+// the result can be applied to another base.
 func (f Files) Over(base Files) Files {
 	result := maps.Clone(base)
 	if result == nil {
@@ -57,7 +57,7 @@ func (f Files) Changes(base Files) Files {
 	return changes
 }
 
-// Dir returns the files directly in dir, by name. The root is ".".
+// Dir returns the files directly in dir, keyed by name. The root is ".".
 func (f Files) Dir(dir string) Files {
 	inDir := Files{}
 	for p, content := range f {
@@ -68,7 +68,7 @@ func (f Files) Dir(dir string) Files {
 	return inDir
 }
 
-// Under returns the files below dir, by path.
+// Under returns the files under dir, keyed by path.
 func (f Files) Under(dir string) Files {
 	under := Files{}
 	for p, content := range f {
@@ -79,7 +79,8 @@ func (f Files) Under(dir string) Files {
 	return under
 }
 
-// WriteTo writes the files below dir and removes deleted ones. It is an error if a path leaves dir.
+// WriteTo writes the files under dir and removes deleted ones. It is an error if a path escapes
+// dir.
 func (f Files) WriteTo(dir string) error {
 	for _, p := range f.Paths() {
 		if !fs.ValidPath(p) {
@@ -102,7 +103,7 @@ func (f Files) WriteTo(dir string) error {
 	return nil
 }
 
-// modeOf returns the permissions of a file: scripts are executable.
+// modeOf returns a file's permissions. Scripts are executable.
 func modeOf(content []byte) fs.FileMode {
 	if bytes.HasPrefix(content, []byte("#!")) {
 		return 0o755
@@ -110,12 +111,12 @@ func modeOf(content []byte) fs.FileMode {
 	return 0o644
 }
 
-// ZstdModule is the directory of the one nested module without which the tree doesn't build: go.mod
-// has it in place of a C library. So it belongs to each copy of the tree.
+// ZstdModule is the directory of the only nested module that the tree needs in order to build:
+// go.mod substitutes it for a C library. Every copy of the tree therefore includes it.
 const ZstdModule = "internal/zstd"
 
-// Read returns the source files of the tree at root. It skips hidden directories except .ci, the
-// directory bin, nested modules except ZstdModule, hidden Go files, and files larger than
+// Read returns the source files in the tree at root. It skips hidden directories except .ci, the
+// bin directory, nested modules except ZstdModule, hidden Go files, and files larger than
 // maxSourceBytes.
 func Read(root string) (Files, error) { return read(root, false) }
 
@@ -138,7 +139,7 @@ func read(root string, withModules bool) (Files, error) {
 		if d.IsDir() {
 			return skipDir(p, rel, d.Name(), withModules)
 		}
-		// The go command skips these files too. macOS leaves a binary ._NAME beside a copied file.
+		// The go command skips these files too. macOS leaves a binary ._NAME next to a copied file.
 		isSkipped, _ := filepath.Match("[._]*.go", d.Name()) // the pattern is valid
 		if isSkipped || !d.Type().IsRegular() {
 			return nil
@@ -163,7 +164,7 @@ func read(root string, withModules bool) (Files, error) {
 	return files, nil
 }
 
-// ReadFiles reads the named files, and skips files that don't exist.
+// ReadFiles reads the named files, skipping any that don't exist.
 func ReadFiles(root string, names []string) (Files, error) {
 	files := Files{}
 	for _, name := range names {
@@ -181,8 +182,8 @@ func ReadFiles(root string, names []string) (Files, error) {
 // maxSourceBytes distinguishes source files from binaries.
 const maxSourceBytes = 4 << 20
 
-// skipDir returns fs.SkipDir if read must skip the directory p, and otherwise nil. rel is p
-// relative to the root, and name is the last element of p.
+// skipDir returns fs.SkipDir if read must skip directory p, and nil otherwise. rel is p relative to
+// the root, and name is the last element of p.
 func skipDir(p, rel, name string, withModules bool) error {
 	hidden := strings.HasPrefix(name, ".") && name != ".ci"
 	if hidden || rel == "bin" {
@@ -195,8 +196,8 @@ func skipDir(p, rel, name string, withModules bool) error {
 	return nil
 }
 
-// ignoreVanished ignores the error if a file vanished while the tree was read: editors write
-// temporary files.
+// ignoreVanished ignores the error if a file vanished while the tree was being read, because
+// editors write temporary files.
 func ignoreVanished(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

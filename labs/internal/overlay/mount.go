@@ -14,17 +14,17 @@ import (
 	"regexp"
 )
 
-// Mounted is a set of changes that the go command can build with, until Close.
+// Mounted is a set of changes that the go command can build with until Close is called.
 type Mounted struct {
-	JSON string // path of the overlay file
+	JSON string // path to the overlay file
 
-	dir    string         // holds the overlay file, and the changed files in its subdirectory "tree"
+	dir    string         // holds the overlay file; the changed files are in subdirectory "tree"
 	origin *regexp.Regexp // matches the start of a changed file's path, through "tree/"
 }
 
-// Mount writes changes to a temporary directory, so that the go command can build the tree at root
-// with them. An overlay refers to files by their absolute paths. So run the go command in root, and
-// don't reach root by another path, such as a symbolic link.
+// Mount writes changes to a temporary directory so that the go command can build the tree at root
+// with them. An overlay refers to files by absolute path, so run the go command in root, and don't
+// access root through another path, such as a symbolic link.
 func Mount(root string, changes Files) (*Mounted, error) {
 	dir, err := os.MkdirTemp("", "labs-overlay-")
 	if err != nil {
@@ -37,7 +37,7 @@ func Mount(root string, changes Files) (*Mounted, error) {
 	return m, err
 }
 
-// MountIn is like Mount with a directory of the caller, whose content it deletes first.
+// MountIn is like Mount, but uses the given directory, deleting its contents first.
 func MountIn(dir, root string, changes Files) (*Mounted, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
@@ -47,8 +47,8 @@ func MountIn(dir, root string, changes Files) (*Mounted, error) {
 		return nil, fmt.Errorf("mount an overlay: %w", err)
 	}
 
-	// The go command prints a path as absolute or as relative, whichever is shorter. Both forms
-	// contain the last element of dir, so the pattern m.origin looks for that element.
+	// The go command prints a path in absolute or relative form, whichever is shorter. Both forms
+	// contain the last element of dir, so that is what m.origin looks for.
 	treePrefix := filepath.Join(filepath.Base(dir), "tree") + string(filepath.Separator)
 	m := &Mounted{
 		JSON:   filepath.Join(dir, "overlay.json"),
@@ -64,8 +64,8 @@ func MountIn(dir, root string, changes Files) (*Mounted, error) {
 }
 
 // MountCached writes an overlay to the given file, for a go command that runs after this process
-// has ended. The changed files go below cacheDir, and are named after their content. So all trees
-// share them, and the cache doesn't grow with repeated calls. cacheDir and root must be absolute.
+// has exited. The changed files are stored under cacheDir and named after their contents, so all
+// trees share them and repeated calls don't grow the cache. cacheDir and root must be absolute.
 func MountCached(file, cacheDir, root string, changes Files) error {
 	byContent := func(p string) string {
 		sum := sha256.Sum256(changes[p])
@@ -77,8 +77,8 @@ func MountCached(file, cacheDir, root string, changes Files) error {
 	return nil
 }
 
-// write writes each changed file to its place below dir. It also writes the overlay file, which
-// maps the path of each file in the tree to the path of its replacement. root and dir are absolute.
+// write writes each changed file to its place under dir. It also writes the overlay file, which
+// maps each file's path in the tree to the path of its replacement. root and dir must be absolute.
 func write(file, dir, root string, changes Files, place func(p string) string) error {
 	replace := map[string]string{}
 	for p, content := range changes {
@@ -86,7 +86,7 @@ func write(file, dir, root string, changes Files, place func(p string) string) e
 			return fmt.Errorf("%q is not a path inside a tree", p)
 		}
 		at := filepath.Join(root, filepath.FromSlash(p))
-		replace[at] = "" // for the go command, the file does not exist
+		replace[at] = "" // tells the go command that the file does not exist
 		if content != nil {
 			replace[at] = filepath.Join(dir, place(p))
 			if err := update(replace[at], content); err != nil {
@@ -101,7 +101,7 @@ func write(file, dir, root string, changes Files, place func(p string) string) e
 	return update(file, text)
 }
 
-// update writes a file, unless it has that content already: another build may be reading it.
+// update writes a file unless it already has that content, because another build may be reading it.
 func update(file string, content []byte) error {
 	if old, err := os.ReadFile(file); err == nil && bytes.Equal(old, content) {
 		return nil

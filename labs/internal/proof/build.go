@@ -1,5 +1,5 @@
 // The checks that compile and run tests: starter, red, empty, first, steps, green. doc.go describes
-// each check. A check returns mistakes in the course as problems, and returns an error only if it
+// each one. A check reports mistakes in the course as problems and returns an error only if it
 // can't run.
 
 package proof
@@ -22,17 +22,17 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// checkStarter runs go vet on one starter that has the stubs of all of p.Stages, tests included.
-// Then it compiles that starter with the outlines of these stages.
+// checkStarter runs go vet, tests included, on a single starter with the stubs for all of p.Stages.
+// It then compiles that starter with the outlines for those stages.
 //
-// This one starter is enough: a student who begins at a later stage gets some of the same stubs,
-// and otherwise files of the reference. Only the packages of the stages are checked. Other packages
-// can't break, because a starter keeps all exported declarations.
+// One starter is enough: a student who starts at a later stage gets some of the same stubs, and
+// reference files for the rest. Only the stages' packages are checked. Other packages can't break,
+// because a starter keeps all exported declarations.
 //
 // An outline only adds code that nothing calls, so the other checks need not be repeated with it.
 func checkStarter(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	if s.ID != p.Stages[0].ID {
-		return nil, nil // the call for the first stage has checked all stages
+		return nil, nil // the call for the first stage already checked all stages
 	}
 	stubs, err := p.setup(s).Stubs(p.Reference, p.Stages...)
 	if err != nil {
@@ -59,8 +59,8 @@ func checkStarter(ctx context.Context, p *prover, s course.Stage) ([]string, err
 	return p.goCommand(ctx, "build", outlines, packages)
 }
 
-// goCommand runs go vet or go build with changes laid over the reference. If it fails, its output
-// is returned as the problem.
+// goCommand runs go vet or go build with changes overlaid on the reference. If the command fails,
+// its output is returned as the problem.
 func (p *prover) goCommand(
 	ctx context.Context, verb string, changes overlay.Files, packages []string,
 ) ([]string, error) {
@@ -84,7 +84,7 @@ func (p *prover) goCommand(
 	return nil, fmt.Errorf("run go %s: %w", verb, err)
 }
 
-// checkRed runs the stage's tests with stubs for its functions. The code of the other stages comes
+// checkRed runs the stage's tests with stubs for its functions. The code for the other stages comes
 // from the reference.
 func checkRed(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	stubs, err := starter.Stubs(p.Reference, s)
@@ -102,8 +102,8 @@ func checkRed(ctx context.Context, p *prover, s course.Stage) ([]string, error) 
 	})
 }
 
-// checkEmpty runs the stage's tests with functions that do nothing. Such code breaks no rule of
-// safety, so a test passes unless it also checks that its scenario was reached.
+// checkEmpty runs the stage's tests with functions that do nothing. Such code violates no safety
+// rule, so a test passes unless it also checks that its scenario was reached.
 func checkEmpty(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	if s.IsOptimization() {
 		return nil, nil
@@ -116,7 +116,7 @@ func checkEmpty(ctx context.Context, p *prover, s course.Stage) ([]string, error
 		if t.Points > 0 {
 			return t.Test + " passes with empty functions: make it check that its scenario was reached"
 		}
-		// An empty function has no loop, so the student would wait for a hang in our code.
+		// An empty function has no loop, so the student would be waiting on a hang in our code.
 		if t.Outcome == grade.TimedOut {
 			return t.Test + " hangs with empty functions: " + oneLine(t.Message)
 		}
@@ -124,8 +124,9 @@ func checkEmpty(ctx context.Context, p *prover, s course.Stage) ([]string, error
 	})
 }
 
-// missesOnlyBudgets returns what is wrong with a result of the slow version of an optimization, or
-// "". The slow version must fail each test with a budget by missing it, and pass all other tests.
+// missesOnlyBudgets returns what is wrong with a test result for an optimization's slow version, or
+// "". The slow version must fail each test that has a budget by missing that budget, and pass all
+// other tests.
 func missesOnlyBudgets(s course.Stage, t grade.TestResult) string {
 	hasBudget := slices.ContainsFunc(s.Tests, func(row course.Test) bool { return row.Name == t.Test && row.Budget })
 	if !hasBudget {
@@ -137,11 +138,12 @@ func missesOnlyBudgets(s course.Stage, t grade.TestResult) string {
 	return ""
 }
 
-// firstTest matches the test in a command that runs a single test: "make project1a RUN=TestGet".
+// firstTest matches the test name in a command that runs a single test: "make project1a
+// RUN=TestGet".
 var firstTest = regexp.MustCompile(`RUN=(\w+)`)
 
-// checkFirst runs the first test that the handout names. Only the functions that the handout names
-// before that test are implemented; the rest of the stage is stubs.
+// checkFirst runs the first test named in the handout. Only the functions named before that test
+// are implemented; the stage's other functions are stubs.
 func checkFirst(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	blocks, words := parseHandout(string(p.Reference[s.Handout]))
 	for _, b := range blocks {
@@ -150,7 +152,7 @@ func checkFirst(ctx context.Context, p *prover, s course.Stage) ([]string, error
 			continue
 		}
 
-		// Make a copy of the stage that lists only the functions that remain stubs.
+		// Make a copy of the stage that lists only the functions that are still stubs.
 		rest := s
 		rest.Functions = slices.Clone(s.Functions)
 		for _, w := range words {
@@ -177,17 +179,17 @@ var (
 	//
 	//	| `Get` | ... | `TestGet` |
 	stepRow = regexp.MustCompile("(?m)^\\| (`[\\w.]+`) \\|.* (`Test\\w+`) \\|$")
-	// taskPromise matches a text up to the next sentence such as "Now `TestGet` passes". Like
-	// stepRow, it has a group with functions, and one with tests.
+	// taskPromise matches the text up to the next sentence like "Now `TestGet` passes". As in
+	// stepRow, one group captures the functions and the other the tests.
 	taskPromise = regexp.MustCompile("(?s)(.*?)(?:Now|Then) (`Test[^.]*`) pass")
-	// numberedTask matches a task with its indented lines. Its group is the task's number.
+	// numberedTask matches a task and its indented lines. It captures the task number.
 	numberedTask = regexp.MustCompile(`(?m)^(\d+)\. .*(?:\n +.*)*`)
 	// checkpoint matches a promise at the end of a task.
 	checkpoint = regexp.MustCompile("(?:Now|Then) `Test[^.]*` pass(?:es)?\\.$")
 )
 
 // missingCheckpoints returns a problem for each task that doesn't end with a test to run. The last
-// task needs none, because all tests pass after it.
+// task doesn't need one, because all tests pass after it.
 func missingCheckpoints(handout string) (problems []string) {
 	_, section, _ := strings.Cut(handout, "\n## Tasks")
 	section, _, _ = strings.Cut(section, "\n## ")
@@ -201,9 +203,9 @@ func missingCheckpoints(handout string) (problems []string) {
 	return problems
 }
 
-// checkSteps follows the handout's table of steps, or else its tasks. Each test that they promise
-// must pass while all functions that they name later are stubs. In projects 1 to 5, each task but
-// the last must promise a test.
+// checkSteps follows the handout's table of steps, or its tasks if it has no table. Each promised
+// test must pass while all the functions named later are still stubs. In projects 1 to 5, every
+// task but the last must promise a test.
 func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	handout := string(p.Reference[s.Handout])
 	if s.InDatabase() {
@@ -212,7 +214,7 @@ func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []stri
 	steps := stepRow.FindAllStringSubmatch(handout, -1)
 	hasTable := len(steps) > 0
 	if !hasTable {
-		start, _, _ := strings.Cut(handout, "\n## Background") // it has the first steps
+		start, _, _ := strings.Cut(handout, "\n## Background") // contains the first steps
 		_, tasks, _ := strings.Cut(handout, "\n## Tasks")
 		steps = taskPromise.FindAllStringSubmatch(start+tasks, -1)
 	}
@@ -245,15 +247,15 @@ func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []stri
 	return problems, nil
 }
 
-// A test with a budget states what the reference costs. figureTolerance is the fraction by which
-// the measured cost of the reference may differ from that number.
+// A test with a budget states the reference's cost. figureTolerance is the fraction by which the
+// reference's measured cost may differ from that number.
 const figureTolerance = 0.03
 
-// checkGreen runs the stage's tests on the reference. Each test must pass. A test with a budget
-// states what the reference costs, and the measured cost must agree with that figure.
+// checkGreen runs the stage's tests on the reference. Every test must pass. A test with a budget
+// states the reference's cost, and the measured cost must agree with that figure.
 //
-// If all checks run, checkGreen skips a stage that has no budgets and whose handout runs all its
-// tests, because checkCommands then runs the same tests.
+// When all checks are run, checkGreen skips any stage that has no budgets and whose handout runs
+// all its tests, because checkCommands runs the same tests.
 func checkGreen(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	blocks, _ := parseHandout(string(p.Reference[s.Handout]))
 	handoutRunsTests := slices.ContainsFunc(blocks, func(b block) bool {
@@ -265,7 +267,7 @@ func checkGreen(ctx context.Context, p *prover, s course.Stage) ([]string, error
 	return p.runTests(ctx, nil, s, func(t grade.TestResult) string {
 		for _, f := range t.Figures {
 			differs := math.Abs(f.Measured-f.Reference) > figureTolerance*f.Reference
-			beatsTheLimit := f.Measured < f.Limit // then the stated limit is wrong
+			beatsTheLimit := f.Measured < f.Limit // if so, the stated limit is wrong
 			if differs || beatsTheLimit {
 				return fmt.Sprintf("%s: %s: the reference measures %v, but the test says %v, with a limit of %v",
 					t.Test, f.What, f.Measured, f.Reference, f.Limit)
@@ -275,7 +277,7 @@ func checkGreen(ctx context.Context, p *prover, s course.Stage) ([]string, error
 	})
 }
 
-// passes returns "" if the test has passed, and otherwise the problem.
+// passes returns "" if the test passed, and the problem otherwise.
 func passes(t grade.TestResult) string {
 	if t.Outcome != grade.Passed {
 		return fmt.Sprintf("%s: %s (%s)", t.Test, t.Outcome, oneLine(t.Message))
@@ -283,8 +285,8 @@ func passes(t grade.TestResult) string {
 	return ""
 }
 
-// runTests runs the graded tests of a stage with changes laid over the reference. The argument
-// problem is called with each result, and returns what is wrong with it, or "".
+// runTests runs a stage's graded tests with changes overlaid on the reference. It calls problem on
+// each result; problem returns what is wrong with the result, or "".
 func (p *prover) runTests(ctx context.Context, changes overlay.Files, s course.Stage,
 	problem func(grade.TestResult) string,
 ) (problems []string, err error) {

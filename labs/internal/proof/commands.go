@@ -1,4 +1,4 @@
-// The commands of a handout.
+// The commands in a handout.
 
 package proof
 
@@ -17,11 +17,11 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// commandTimeout is the time limit of a block of commands. The longest soaks for a minute.
+// commandTimeout is the time limit for a command block. The longest one is a one-minute soak test.
 const commandTimeout = 3 * time.Minute
 
-// checkCommands runs the handout's commands in a new workspace. First it runs the blocks marked
-// "sh", which must succeed, and "sh fails", which must fail. Then it solves the stage, and runs the
+// checkCommands runs the handout's commands in a new workspace. It first runs the blocks marked
+// "sh", which must succeed, and "sh fails", which must fail. It then solves the stage and runs the
 // blocks marked "sh done".
 func checkCommands(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	blocks, _ := parseHandout(string(p.Reference[s.Handout]))
@@ -46,7 +46,7 @@ func checkCommands(ctx context.Context, p *prover, s course.Stage) (problems []s
 	return problems, ctx.Err()
 }
 
-// runBlocks runs the blocks of the given kinds in dir, in the order of the stage's handout.
+// runBlocks runs the blocks of the given kinds in dir, in the order they appear in the handout.
 func runBlocks(ctx context.Context, dir string, s course.Stage, blocks []block, kinds ...string) (problems []string) {
 	for _, b := range blocks {
 		if !slices.Contains(kinds, b.info) {
@@ -60,8 +60,8 @@ func runBlocks(ctx context.Context, dir string, s course.Stage, blocks []block, 
 	return problems
 }
 
-// solve replaces the files of the stage by the reference's, in the workspace dir. It returns a
-// problem, or "".
+// solve replaces the stage's files in the workspace at dir with those from the reference. It
+// returns a problem, or "".
 func (p *prover) solve(dir string, s course.Stage) string {
 	tree, err := workspace.FindFor(dir, p.Table)
 	if err != nil {
@@ -77,7 +77,7 @@ func (p *prover) solve(dir string, s course.Stage) string {
 	return ""
 }
 
-// runBlock runs a script in dir and returns the problem if its exit status is not the expected one.
+// runBlock runs a script in dir and returns a problem if the exit status is not as expected.
 func runBlock(ctx context.Context, dir, script string, succeeds bool) string {
 	const noInput = ""
 	output, err := runScript(ctx, dir, script, noInput)
@@ -93,15 +93,15 @@ func runBlock(ctx context.Context, dir, script string, succeeds bool) string {
 	return ""
 }
 
-// runScript runs a script in dir as a student would, and returns what it printed. The error is an
-// *exec.ExitError if its exit status is not 0.
+// runScript runs a script in dir as a student would and returns its output. If the exit status is
+// not 0, the error is an *exec.ExitError.
 func runScript(ctx context.Context, dir, script, input string) (output []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", script)
 	cmd.Dir = dir
 	cmd.Stdin = strings.NewReader(input)
-	// A student may be offline, and does not run inside our make.
+	// A student may be offline and doesn't run commands under our make.
 	cmd.Env = append(os.Environ(), "GOPROXY=off", "MAKEFLAGS=", "MAKELEVEL=")
 	cmd.WaitDelay = 5 * time.Second
 	ownGroup(cmd)

@@ -1,14 +1,14 @@
-// Package proof checks that the course is sound: its exercises can be solved, the tests are fair,
-// and the handouts are true.
+// Package proof checks that the course is sound: the exercises can be solved, the tests are fair,
+// and the handouts are accurate.
 //
-// The reference is the tree with all solutions. The starter has stubs in their place, and a
-// workspace is a student's copy of the starter. The table lists the stages (package course).
-// A stub's doc comment is its contract. A helper is a declaration that only the solution needs, so
-// the starter lacks it. An outline adds the helpers as stubs. In an optimization (project 5), the
-// stubs work but are slow, and tests compare their cost with a budget. A mutant is the solution
-// with a deliberate mistake.
+// The reference is the tree with all the solutions. The starter has stubs in their place, and a
+// workspace is a student's copy of the starter. The table lists the stages (package course). A
+// stub's doc comment is its contract. A helper is a declaration that only the solution needs, so
+// the starter omits it. An outline adds the helpers as stubs. In an optimization (project 5), the
+// stubs work but are slow, and tests compare their cost against a budget. A mutant is the solution
+// with a deliberate bug.
 //
-// Checks of each stage, in a copy of the reference:
+// These checks run for each stage, in a copy of the reference:
 //
 //	table       the table lists exactly the Test functions of the stage's directory; each stub has a contract; except
 //	            in project 1 and in optimizations, no stub is called by the stage's own functions alone
@@ -31,17 +31,17 @@
 //
 // go run ./labs/cmd/labs proof 1a --only red runs a single check.
 //
-// Commands of a handout are the blocks that begin with ```sh. Each runs as one script. A second
-// word says what to expect:
+// A handout's commands are the blocks that begin with ```sh. Each block runs as one script. A
+// second word says what to expect:
 //
 //	```sh           it succeeds in a new workspace
 //	```sh fails     it fails there
 //	```sh done      it succeeds once the stage is solved
 //	```sh shown     it is not run, because it is interactive or does not end
 //
-// Sessions with make play are the blocks that begin with ```console. Text after a prompt is input;
-// the other lines are the expected output. In the output, … stands for a word, for the rest of a
-// line, or for lines, and <200 and >200 stand for numbers. Further words after the fence choose the
+// A handout's make play sessions are the blocks that begin with ```console. Text after a prompt is
+// input; the other lines are the expected output. In the output, … stands for a word, the rest of a
+// line, or whole lines, and <200 and >200 stand for numbers. Extra words after the fence select the
 // setup:
 //
 //	```console                 a cluster of three stores
@@ -49,10 +49,10 @@
 //	```console with=NAME       with the optimization NAME turned on
 //	```console mistake=NAME    with the stage's mutant NAME
 //
-// A session must also hold for a slow typist, which --pause checks. Fail points help, because they
-// wait. If nothing else works, put the commands between the lines "$ make play <<END" and "END".
+// A session must also work for a slow typist, which --pause checks. Fail points help, because they
+// wait. As a last resort, put the commands between the lines "$ make play <<END" and "END".
 //
-// Package mutant checks the graded tests: mutants must fail, and variants (correct programs of
-// another design) must pass. Package xref checks that the mutants and variants compile, and that
-// the names in all pages exist.
+// Package mutant checks the graded tests: mutants must fail, and variants (correct programs with a
+// different design) must pass. Package xref checks that the mutants and variants compile, and that
+// the names used on all pages exist.
 package proof

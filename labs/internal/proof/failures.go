@@ -1,5 +1,5 @@
-// The check of failing runs. It grades wrong programs (mutants) and follows the output as a student
-// would: each printed path must exist, and each printed command must work.
+// The check for failing runs. It grades buggy solutions (mutants) and follows the output as a
+// student would: every printed path must exist, and every printed command must work.
 
 package proof
 
@@ -22,34 +22,35 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// wrongPrograms is how many mutants of a stage this check grades at most.
+// wrongPrograms is the maximum number of mutants this check grades per stage.
 const wrongPrograms = 3
 
 var (
 	// printedPath matches the path of a file in the tree or in a temporary directory, such as
 	// "labs/handouts/1a.md" or "$TMPDIR/traces/run.txt".
 	printedPath = regexp.MustCompile(`(?:^|[\s=(])((?:\$TMPDIR)?[\w./-]*/[\w.-]+\.(?:go|md|txt|trace|html))\b`)
-	// printedCommand matches a command after its label, and without a remark in parentheses. In
-	// "again:  make project1a  (a remark)" its group is "make project1a".
+	// printedCommand matches the command after a label, excluding any remark in parentheses. In
+	// "again: make project1a (a remark)" it captures "make project1a".
 	printedCommand = regexp.MustCompile(`(?:: +|  )((?:make|go run|go test) \S.*?)(?:  +\(.*)?$`)
-	// repeatsFailure matches the commands that must show the same failure again.
+	// repeatsFailure matches the commands that must reproduce the failure.
 	repeatsFailure = regexp.MustCompile(`^(make project|make replay|go test)`)
-	// interactive matches the commands that don't end by themselves. They are run with
-	// --dry-run, so that make only prints their recipes.
+	// interactive matches the commands that don't exit on their own. They are run with --dry-run so
+	// that make only prints their recipes.
 	interactive = regexp.MustCompile(`^make (watch|debug) `)
-	// The grader shows one failure in full, and only names the others. shownFailure matches the row
-	// "  ✗ TestGet ..." of that failure. Its group is the next line, which begins the message.
+	// The grader shows one failure in full and only names the others. shownFailure matches that
+	// failure's " ✗ TestGet ..." row. It captures the next line, which is the first line of the
+	// message.
 	shownFailure = regexp.MustCompile(`(?m)^  ✗ Test\w+ .*\n +(?:crashed: )?(.*)`)
-	// varying matches the parts of such a first line that may differ between two runs: a leading
-	// word with a colon, such as the name of a subtest, and all numbers.
+	// varying matches the parts of that first line that may differ between runs: a leading word
+	// ending in a colon, such as a subtest name, and all numbers.
 	varying = regexp.MustCompile(`^\S+: |\d+`)
-	// copyPrefix matches a prefix such as "mutant2_". mutant.Combine puts it before the file name
-	// in the positions of a mutant's functions. The real file has no such prefix.
+	// copyPrefix matches a prefix such as "mutant2_". mutant.Combine prepends it to the file name
+	// in positions within a mutant's functions. The real file has no such prefix.
 	copyPrefix = regexp.MustCompile(`\bmutant\d+_`)
 )
 
-// checkFailures grades wrong programs in a workspace, and follows each path and command of the
-// output. One build has all the programs, and a variable of the environment selects one.
+// checkFailures grades mutants in a workspace and follows each path and command in the output. A
+// single build contains all the mutants, and an environment variable selects one.
 func checkFailures(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	entries, err := mutant.Load(p.root, mutant.Mutants, s)
 	if err != nil {
@@ -80,14 +81,14 @@ func checkFailures(ctx context.Context, p *prover, s course.Stage) (problems []s
 	return problems, ctx.Err()
 }
 
-// sample returns mutants from the beginning, the middle and the end of a corpus, which are usually
-// in different functions. It takes none that edits a file outside the stage's own, because the
-// grader may rightly send the student to an earlier stage.
+// sample returns mutants from the beginning, middle and end of a corpus; these are usually in
+// different functions. It skips any that edit a file outside the stage, because the grader may
+// correctly send the student to an earlier stage.
 func sample(reference overlay.Files, s course.Stage, entries []mutant.Entry) (chosen []mutant.Entry) {
 	isForeign := func(edit overlay.Edit) bool { return !slices.Contains(s.Files(), edit.File) }
 	for part := range wrongPrograms {
-		// Take the first mutant of this part that a test kills, and that fits into one program with
-		// the mutants chosen so far.
+		// Take the first mutant in this part that is killed by a test and can be combined with the
+		// mutants chosen so far.
 		from := part * len(entries) / wrongPrograms
 		to := (part + 1) * len(entries) / wrongPrograms
 		for _, e := range entries[from:to] {
@@ -104,7 +105,7 @@ func sample(reference overlay.Files, s course.Stage, entries []mutant.Entry) (ch
 	return chosen
 }
 
-// writeWrongPrograms writes a workspace that begins at the stage, with the mutants as its solution.
+// writeWrongPrograms writes a workspace that starts at the stage, with the mutants as its solution.
 func (p *prover) writeWrongPrograms(dir string, s course.Stage, entries []mutant.Entry) error {
 	files, err := workspace.Files(p.Reference, p.Table, p.setup(s))
 	if err != nil {
@@ -120,20 +121,20 @@ func (p *prover) writeWrongPrograms(dir string, s course.Stage, entries []mutant
 	return changes.Over(files).WriteTo(dir)
 }
 
-// follower runs commands in a workspace, and then the commands that they print.
+// follower runs commands in a workspace, and then runs the commands they print.
 type follower struct {
 	dir         string
-	environment string          // selects the wrong program
-	done        map[string]bool // the commands, and the kinds of seeded tests, that have run
+	environment string          // selects the mutant
+	done        map[string]bool // the commands, and the kinds of seeded tests, that have already run
 	problems    []string
 }
 
-// gradeSeededTests runs failed tests that use a random seed, each with a command of its own. Such a
-// test prints further paths and commands. A run of all tests doesn't show these, because it shows a
-// simpler failure.
+// gradeSeededTests reruns failed tests that use a random seed, each with a separate command. Such a
+// test prints additional paths and commands. A full test run doesn't show these, because it shows a
+// simpler failure instead.
 //
-// There are two kinds of seeded tests: generated tests, which the name of the test marks, and
-// simulations. Only one test of each kind is run, over all mutants of the stage.
+// There are two kinds of seeded tests: generated tests, which are identified by name, and
+// simulations. Only one test of each kind is run per stage, not one per mutant.
 func (f *follower) gradeSeededTests(ctx context.Context, s course.Stage) error {
 	last, err := report.ReadLast(f.dir)
 	if err != nil {
@@ -144,7 +145,7 @@ func (f *follower) gradeSeededTests(ctx context.Context, s course.Stage) error {
 			continue
 		}
 		generated := strings.HasPrefix(t.Name, "TestGenerated")
-		kind := fmt.Sprint("generated: ", generated) // a key of f.done
+		kind := fmt.Sprint("generated: ", generated) // a key in f.done
 		timedOut := last.Tests[s.ID][t.Name].Outcome == grade.TimedOut
 		switch {
 		case timedOut && !generated: // only a generated test may time out: its goroutines can deadlock
@@ -168,15 +169,15 @@ func (f *follower) grade(ctx context.Context, command string) {
 	f.follow(ctx, command, output, m[1])
 }
 
-// follow checks the output of a failing command, and runs each command that the output names. The
-// argument failure is the first line of the failure's message. A command that repeats the test must
-// show the same failure, and its output is followed in turn. Any other command must succeed.
+// follow checks the output of a failing command and runs each command named in it. failure is the
+// first line of the failure message. A command that reruns the test must show the same failure, and
+// its output is followed in turn. Any other command must succeed.
 func (f *follower) follow(ctx context.Context, command, output, failure string) {
 	if n := strings.Count(output, "\n"); n > report.ScreenLines {
 		f.report(command, fmt.Sprintf("prints %d lines, more than %d", n, report.ScreenLines), output)
 	}
 	for _, next := range f.read(command, output) {
-		// A command that repeats the test runs once for each mutant. Any other runs only once.
+		// A command that reruns the test runs once per mutant. Any other command runs only once.
 		repeatsTest := repeatsFailure.MatchString(next)
 		key := next
 		if repeatsTest {
@@ -187,7 +188,7 @@ func (f *follower) follow(ctx context.Context, command, output, failure string) 
 		}
 		f.done[key] = true
 
-		// An interactive command would never end, so make only checks that it has such a target.
+		// An interactive command would never exit, so make only checks that the target exists.
 		terminating := interactive.ReplaceAllString(next, "make --dry-run $1 ")
 		again, failed := f.run(ctx, terminating)
 		switch {
@@ -203,8 +204,8 @@ func (f *follower) follow(ctx context.Context, command, output, failure string) 
 	}
 }
 
-// read checks that the paths of an output exist. It returns the commands of the output, and the
-// command that replays each of its traces.
+// read checks that the paths in output exist. It returns the commands in output, plus a command to
+// replay each trace mentioned there.
 func (f *follower) read(command, output string) (commands []string) {
 	for _, line := range strings.Split(output, "\n") {
 		for _, m := range printedPath.FindAllStringSubmatch(line, -1) {
@@ -222,19 +223,19 @@ func (f *follower) read(command, output string) (commands []string) {
 	return commands
 }
 
-// shows reports whether an output has the first line of a failure, apart from its varying parts.
+// shows reports whether output contains the first line of a failure, ignoring the parts that vary.
 func shows(output, failure string) bool {
 	for _, part := range varying.Split(failure, -1) {
 		if !strings.Contains(output, strings.TrimSuffix(part, "…")) {
 			return false
 		}
 	}
-	// The loop has ignored all numbers, but the number of a violated invariant must be the same.
+	// The loop ignores all numbers, but the number of a violated invariant must match.
 	rule := regexp.MustCompile(`INV-\w+\.\d+ `).FindString(failure)
 	return strings.Contains(output, rule)
 }
 
-// run returns the output of a command, and whether the command has failed.
+// run returns a command's output and whether the command failed.
 func (f *follower) run(ctx context.Context, command string) (output string, failed bool) {
 	f.done[f.environment+" "+command] = true
 	printed, err := runScript(ctx, f.dir, f.environment+" "+command, "")
@@ -244,7 +245,7 @@ func (f *follower) run(ctx context.Context, command string) (output string, fail
 	return string(printed), err != nil
 }
 
-// report records a problem with a command, together with the end of an output.
+// report records a problem with a command, along with the end of the output.
 func (f *follower) report(command, what, output string) {
 	f.problems = append(f.problems, fmt.Sprintf("%s %s:\n%s", command, what, tail([]byte(output))))
 }

@@ -1,6 +1,6 @@
 //go:build !unix
 
-// Without process groups only the script itself is ended.
+// Without process groups, only the script itself is killed.
 
 package proof
 

@@ -1,4 +1,4 @@
-// Handouts: their blocks of commands, and the files and functions that they name.
+// Handouts: their command blocks, and the files and functions they name.
 
 package proof
 
@@ -16,18 +16,18 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// block is a fenced block of a handout.
+// block is a fenced block in a handout.
 type block struct {
 	line int    // the number of its first line of text
 	info string // the text after the fence: "sh", "sh fails", "go"
 	text string
 }
 
-// parseHandout returns the blocks of a handout and the inline code outside of them.
+// parseHandout returns a handout's blocks and the inline code outside them.
 func parseHandout(text string) (blocks []block, words []word) {
-	var open *block // the block that is being read, or nil
-	fence := ""     // the backticks that opened that block; the same number of them closes it
-	n := 0          // the number of the line
+	var open *block // the block being read, or nil
+	fence := ""     // the backticks that opened the block; the same number closes it
+	n := 0          // the line number
 	for line := range strings.Lines(text) {
 		n++
 		trimmed := strings.TrimSpace(line)
@@ -59,7 +59,7 @@ type word struct {
 	text string
 }
 
-// names reports whether the word is the name of a function.
+// names reports whether the word is the name of f.
 func (w word) names(f course.Function) bool {
 	name := strings.TrimSuffix(w.text, "()")
 	return name == f.Name || sameMethod(name, f.Name)
@@ -67,15 +67,15 @@ func (w word) names(f course.Function) bool {
 
 var (
 	inlineCode = regexp.MustCompile("`([^`]+)`")
-	// nameWord matches a qualified name, such as "badger.Open" or "(*snapshot).Get(key)". Its
-	// groups are the names before and after the dot.
+	// nameWord matches a qualified name, such as "badger.Open" or "(*snapshot).Get(key)". It
+	// captures the names before and after the dot.
 	nameWord = regexp.MustCompile(`^\(?\*?([A-Za-z_]\w*)\)?\.([A-Za-z_]\w*)(?:\(.*\))?$`)
 )
 
-// sections are the headings of every handout. A student needs nothing below the last one.
+// sections lists the headings of every handout. A student doesn't need anything under the last one.
 var sections = []string{"Start here", "Background", "Rules", "Tasks", "Common bugs", "Hints", "Optional"}
 
-// sectionsOf returns the headings of a handout.
+// sectionsOf returns a handout's headings.
 func sectionsOf(handout string) (headings []string) {
 	for line := range strings.Lines(handout) {
 		if heading, ok := strings.CutPrefix(line, "## "); ok {
@@ -85,8 +85,8 @@ func sectionsOf(handout string) (headings []string) {
 	return headings
 }
 
-// checkHandout checks the sections, blocks and hints of the handout, and that it names each stub.
-// It also checks the names in all texts of the stage: see names.go.
+// checkHandout checks the handout's sections, blocks and hints, and that it names each stub. It
+// also checks the names used in all of the stage's texts; see names.go.
 func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	text := string(p.Reference[s.Handout])
 	if text == "" {
@@ -103,7 +103,7 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 
 	problems = names.check(s)
 
-	// Check the form.
+	// Check the structure.
 	if got := sectionsOf(text); !slices.Equal(got, sections) {
 		report(1, "its sections are %q, not %q: put other headings below one of these", got, sections)
 	}
@@ -127,7 +127,7 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 	return problems, nil
 }
 
-// stubsFrom returns the stubs of a stage and of all later ones.
+// stubsFrom returns the stubs for a stage and all later stages.
 func (p *prover) stubsFrom(first course.Stage) (overlay.Files, error) {
 	all := overlay.Files{}
 	for _, s := range course.From(p.Table, first.ID) {

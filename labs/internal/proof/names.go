@@ -1,5 +1,5 @@
-// The names in the texts that a student reads. Package xref looks them up in the reference. Here
-// they are looked up in the starter, which lacks the helpers of the solutions.
+// The names used in the texts that a student reads. Package xref looks them up in the reference.
+// Here they are looked up in the starter, which omits the solutions' helpers.
 
 package proof
 
@@ -18,15 +18,15 @@ import (
 	"tinykv/labs/internal/xref"
 )
 
-// nameTable has the names of the starter of the whole course.
+// nameTable holds the names in the starter for the whole course.
 type nameTable struct {
 	*xref.Declarations
 	tree   overlay.Files
-	absent map[string][]string // by a package's directory, the names that only the reference declares there
+	absent map[string][]string // names declared only in the reference, by package directory
 	read   map[string]bool     // the packages whose comments have been checked
 }
 
-// starterNames returns the names in the starter of the whole course.
+// starterNames returns the names in the starter for the whole course.
 func (p *prover) starterNames() (*nameTable, error) {
 	if p.names != nil {
 		return p.names, nil
@@ -53,8 +53,8 @@ func (p *prover) starterNames() (*nameTable, error) {
 			absent[dir] = append(absent[dir], names...)
 		}
 	}
-	// The starter may have something else with a helper's name, such as a field or an argument.
-	// Then a text may use that name.
+	// The starter may use a helper's name for something else, such as a field or an argument. In
+	// that case, a text may use the name.
 	for dir := range absent {
 		for _, content := range tree.Dir(dir) {
 			tokens, _ := tokensOf(content)
@@ -68,14 +68,14 @@ func (p *prover) starterNames() (*nameTable, error) {
 }
 
 var (
-	// quoted matches a string of Go.
+	// quoted matches a Go string literal.
 	quoted = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 	// docLink matches a link in a comment, such as [raftLog.push]. It captures the name.
 	docLink = regexp.MustCompile(`\[(\w+\.\w+)\]`)
 )
 
-// check returns a problem for each name that the starter lacks: in the stage's handout and
-// walkthroughs, in the comments of its packages, and in the messages of its tests.
+// check returns a problem for each name missing from the starter. It searches the stage's handout
+// and walkthroughs, the comments in its packages, and its test messages.
 func (t *nameTable) check(s course.Stage) (problems []string) {
 	var dirs, absent []string
 	for _, file := range s.Files() {
@@ -110,7 +110,7 @@ func (t *nameTable) check(s course.Stage) (problems []string) {
 	return problems
 }
 
-// checkFile checks the names in a file. The function textOf returns the part of a line to check.
+// checkFile checks the names in a file. textOf returns the part of a line to check.
 func (t *nameTable) checkFile(file string, absent []string, textOf func(line string) string) (problems []string) {
 	previous := ""
 	for i, line := range strings.Split(string(t.tree[file]), "\n") {
@@ -126,7 +126,7 @@ func (t *nameTable) checkFile(file string, absent []string, textOf func(line str
 const namesAHelper = "names the helper %s, which the starter omits: describe the behaviour, or provide the helper by " +
 	"linking to it from a contract"
 
-// checkText checks the names in one line of text. A sentence may have begun in the previous line.
+// checkText checks the names in one line of text. A sentence may have started on the previous line.
 func (t *nameTable) checkText(previous, text string, absent []string) (problems []string) {
 	isAbsent := func(name string) bool { return slices.Contains(absent, name) }
 	for _, name := range starter.Words(text) {
@@ -144,8 +144,8 @@ func (t *nameTable) checkText(previous, text string, absent []string) (problems 
 	return problems
 }
 
-// isMarkedAsCode reports whether a text uses a word as a name. A word in lower case may be plain
-// English, so its surroundings decide.
+// isMarkedAsCode reports whether text uses word as a name. A lowercase word may be plain English,
+// so it is judged by its context.
 func isMarkedAsCode(word, text string) bool {
 	if word != strings.ToLower(word) {
 		return true

@@ -1,5 +1,5 @@
-// Handouts show sessions in the database's interactive shell, which make play starts. The check in
-// this file types each session into the shell, and compares the output with the handout.
+// Handouts show sessions in the database's interactive shell, which is started by make play. The
+// check in this file types each session into the shell and compares the output with the handout.
 
 package proof
 
@@ -23,20 +23,21 @@ import (
 // prompt is the shell's prompt.
 const prompt = "tinykv> "
 
-// A session that needs more speed than a typist has pipes its commands, between these two lines.
+// A session that must run faster than a person can type pipes in the commands between these two
+// lines.
 const pipeBegins, pipeEnds = "$ make play <<END\n", "\nEND\n"
 
-// session is a block of a handout that shows make play.
+// session is a handout block that shows make play.
 type session struct {
 	block
-	badger  bool   // the session runs on the engine badger
+	badger  bool   // the session runs on the badger engine
 	with    string // optimizations to turn on
 	mistake string // the name of a mutant, or ""
 
 	pause time.Duration // before each command
 }
 
-// sessions returns the sessions of a handout.
+// sessions returns the sessions in a handout.
 func (p *prover) sessions(s course.Stage) (list []session) {
 	blocks, _ := parseHandout(string(p.Reference[s.Handout]))
 	for _, b := range blocks {
@@ -59,14 +60,14 @@ func (p *prover) sessions(s course.Stage) (list []session) {
 }
 
 // playground is the workspace in which the sessions run. A session may show the effect of a mistake
-// in the code. The workspace's program contains all these mistakes, so that they need no builds of
-// their own. An environment variable turns one mistake on.
+// in the code. The workspace's program contains all these mistakes, so they don't need separate
+// builds. An environment variable turns one of them on.
 type playground struct {
 	dir      string
 	mistakes []mutant.Entry
 }
 
-// newPlayground creates the workspace. The caller reports an error as a problem of the course.
+// newPlayground creates the workspace. The caller reports any error as a problem with the course.
 func (p *prover) newPlayground(ctx context.Context) (_ *playground, problem error) {
 	g := &playground{dir: filepath.Join(p.dir, "workspace-play")}
 	for _, s := range p.Stages {
@@ -85,8 +86,8 @@ func (p *prover) newPlayground(ctx context.Context) (_ *playground, problem erro
 		}
 	}
 
-	// The workspace is made from a reference that contains the mistakes. So solving a stage in the
-	// workspace brings in the stage's mistakes too.
+	// The workspace is created from a reference that contains the mistakes, so solving a stage
+	// there also brings in that stage's mistakes.
 	changes, err := mutant.Combine(p.Reference, g.mistakes)
 	if err != nil {
 		return nil, err
@@ -102,12 +103,12 @@ func (p *prover) newPlayground(ctx context.Context) (_ *playground, problem erro
 	return g, tree.Create(ctx, g.dir, p.setup(p.Stages[0]), func(string, ...any) {})
 }
 
-// checkPlay solves the stage in a workspace that all stages share, and types the handout's sessions
-// into make play. The handout needs at least two sessions: one with correct code, and one that
-// shows the effect of a mistake.
+// checkPlay solves the stage in a workspace shared by all stages and types the handout's sessions
+// into make play. The handout needs at least two sessions: one with correct code and one that shows
+// the effect of a mistake.
 func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	if !s.InDatabase() {
-		return nil, nil // the stage's code is no part of the database
+		return nil, nil // the stage's code is not part of the database
 	}
 	if p.playground == nil {
 		if p.playground, err = p.newPlayground(ctx); err != nil {
@@ -117,7 +118,7 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 	if problem := p.solve(p.playground.dir, s); problem != "" {
 		return []string{problem}, nil
 	}
-	// This builds the program, which the sessions then run at the same time.
+	// This builds the program, which the sessions then run concurrently.
 	const succeeds = true
 	if problem := runBlock(ctx, p.playground.dir, "echo put a 1 | make play STORES=1", succeeds); problem != "" {
 		return []string{problem}, nil
@@ -139,7 +140,7 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 		}
 	}
 
-	found := make([]string, len(sessions)) // the problem of each session, or ""
+	found := make([]string, len(sessions)) // each session's problem, or ""
 	var playing sync.WaitGroup
 	for i, shown := range sessions {
 		playing.Go(func() { found[i] = p.playground.play(ctx, shown) })
@@ -153,8 +154,8 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 	return problems, ctx.Err()
 }
 
-// play types a session into the program that make play has built, and returns a problem if the
-// output differs.
+// play types a session into the program built by make play and returns a problem if the output
+// differs.
 func (g *playground) play(ctx context.Context, shown session) string {
 	var typed, expected []string
 	text, isPiped := strings.CutPrefix(shown.text, pipeBegins)
@@ -175,7 +176,7 @@ func (g *playground) play(ctx context.Context, shown session) string {
 		}
 	}
 
-	script := "./bin/tinykv play --without segmented-log" // as in the Makefile of a workspace
+	script := "./bin/tinykv play --without segmented-log" // as in a workspace's Makefile
 	if shown.with != "" {
 		script += " --with " + shown.with
 	}
@@ -189,7 +190,7 @@ func (g *playground) play(ctx context.Context, shown session) string {
 
 	output, err := runScript(ctx, g.dir, script, strings.Join(typed, "\n")+"\n")
 	var failed *exec.ExitError
-	if err != nil && !errors.As(err, &failed) { // a command of the session may fail
+	if err != nil && !errors.As(err, &failed) { // a command in the session may fail
 		return fmt.Sprintf("%v:\n%s", err, tail(output))
 	}
 	if missing := unmatched(strings.Split(string(output), "\n"), expected); missing != "" {
@@ -198,9 +199,9 @@ func (g *playground) play(ctx context.Context, shown session) string {
 	return ""
 }
 
-// unmatched returns the first expected line that the output lacks, or "". The expected lines must
-// follow each other directly, except where a line "…" stands for any number of lines. The output
-// may have more lines before the first expected line and after the last.
+// unmatched returns the first expected line missing from the output, or "". The expected lines must
+// be consecutive, except that a "…" line stands for any number of lines. The output may have extra
+// lines before the first expected line and after the last.
 func unmatched(output, expected []string) string {
 	maySkip := true
 	for _, want := range expected {
@@ -218,12 +219,12 @@ func unmatched(output, expected []string) string {
 	return ""
 }
 
-// matches reports whether a line of the output has the same words as the expected line. A "…" at
-// the end of the expected line matches all remaining words.
+// matches reports whether an output line has the same words as the expected line. A "…" at the end
+// of the expected line matches all remaining words.
 func matches(line, want string) bool {
 	got, words := strings.Fields(line), strings.Fields(want)
-	// The handout shows a terminal, where an error begins with "error:". The shell reads from a
-	// pipe here, so an error begins with the number of the input line, as in "line 3:".
+	// The handout shows a terminal, where an error begins with "error:". Here the shell reads from
+	// a pipe, so an error begins with the input line number, as in "line 3:".
 	isError := len(got) > 2 && got[0] == "line" && strings.HasSuffix(got[1], ":")
 	if isError && !strings.HasPrefix(want, "line ") {
 		got = append([]string{"error:"}, got[2:]...)

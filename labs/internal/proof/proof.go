@@ -21,30 +21,30 @@ import (
 type Problem struct {
 	Stage string // "1a"
 	Check string // "red"
-	Text  string // what is wrong, where, and what to do
+	Text  string // what is wrong, where, and how to fix it
 }
 
-// String returns the problem as text, of several lines if it contains compiler messages.
+// String returns the problem as text, which spans several lines if it contains compiler messages.
 func (p Problem) String() string { return p.Stage + " " + p.Check + ": " + p.Text }
 
 // Options describe a run. Reference and Table are required.
 type Options struct {
 	Reference overlay.Files
 	Table     []course.Stage                   // the whole course
-	Stages    []course.Stage                   // to check; nil: all
-	Only      []string                         // names of checks; nil: all
-	Guided    bool                             // the workspaces of the checks are guided
-	Pause     time.Duration                    // if positive, each session also runs with such pauses
-	Logf      func(format string, args ...any) // is called with the result of each check; may be nil
+	Stages    []course.Stage                   // stages to check; nil means all
+	Only      []string                         // check names; nil means all
+	Guided    bool                             // the checks use guided workspaces
+	Pause     time.Duration                    // if positive, each session also runs with this pause
+	Logf      func(format string, args ...any) // called with the result of each check; may be nil
 }
 
-// check is a check of a stage. An error means that it could not run.
+// check is a check that runs on a stage. An error means that it could not run.
 type check struct {
 	name string
 	run  func(ctx context.Context, p *prover, s course.Stage) (problems []string, err error)
 }
 
-// checks are in the order from fast to slow.
+// checks is ordered from fastest to slowest.
 var checks = []check{
 	{name: "table", run: checkTable},
 	{name: "handout", run: checkHandout},
@@ -61,7 +61,7 @@ var checks = []check{
 	{name: "failures", run: checkFailures},
 }
 
-// Checks returns the names of the checks in the order in which they run.
+// Checks returns the names of the checks in the order they run.
 func Checks() []string {
 	var names []string
 	for _, c := range checks {
@@ -70,7 +70,7 @@ func Checks() []string {
 	return names
 }
 
-// prover is the state of a run.
+// prover holds the state of a run.
 type prover struct {
 	Options
 	root string // a copy of the reference on disk
@@ -78,19 +78,19 @@ type prover struct {
 
 	playground *playground // for checkPlay; nil before its first stage
 
-	// Caches: the starters of two stages have most files in common.
+	// Caches. The starters for any two stages have most files in common.
 	stubs  map[string]overlay.Files // by stage
-	tokens map[string][]byte        // the result of tokensOf, by the content of a file
-	names  *nameTable               // the names in the starter of the whole course
+	tokens map[string][]byte        // the result of tokensOf, by file content
+	names  *nameTable               // the names in the starter for the whole course
 }
 
-// setup returns the setup of a workspace that begins at the stage.
+// setup returns the setup for a workspace that starts at the stage.
 func (p *prover) setup(s course.Stage) workspace.Setup {
 	return workspace.Setup{From: s.ID, Guided: p.Guided}
 }
 
-// Run checks the stages and returns the problems. An error means that a check could not run, for
-// example without a go command.
+// Run checks the stages and returns the problems it finds. An error means that a check could not
+// run, for example because the go command is missing.
 func Run(ctx context.Context, opts Options) (problems []Problem, err error) {
 	if opts.Logf == nil {
 		opts.Logf = func(string, ...any) {}
@@ -125,7 +125,7 @@ func Run(ctx context.Context, opts Options) (problems []Problem, err error) {
 	return problems, nil
 }
 
-// runCheck runs one check on each stage. With an error, it returns the problems of the earlier
+// runCheck runs one check on each stage. On error, it also returns the problems from earlier
 // stages.
 func (p *prover) runCheck(ctx context.Context, c check) (problems []Problem, err error) {
 	for _, s := range p.Stages {
@@ -158,9 +158,9 @@ func line(stage, check string, found []string, took time.Duration) string {
 	return text
 }
 
-// newProver copies the reference to a temporary directory, so that nothing changes during the run,
-// and files that git does not track have no effect. Because of -trimpath, both directories share
-// the build cache.
+// newProver copies the reference to a temporary directory, so that nothing changes during the run
+// and files not tracked by git have no effect. Because of -trimpath, the two directories share the
+// build cache.
 func newProver(opts Options) (*prover, error) {
 	dir, err := os.MkdirTemp("", "labs-proof-")
 	if err != nil {

@@ -21,31 +21,30 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// minContractWords is the minimum length of a doc comment that can specify a function.
+// minContractWords is the minimum length a doc comment needs to specify a function.
 const minContractWords = 12
 
-// maxContractWords is a length above which a contract has begun to dictate its solution.
+// maxContractWords is the length above which a contract starts to dictate the solution.
 const maxContractWords = 300
 
-// dictation matches what belongs in a walkthrough or a handout, and not in a doc comment.
+// dictation matches text that belongs in a walkthrough or handout, not in a doc comment.
 var dictation = regexp.MustCompile(`\b[Yy]our?\b|\b[Ss]tage\s+\d\w+|(?m:^ *1\. )`)
 
-// checkContract returns what is wrong with the doc comment of an entry point, or "".
+// checkContract returns what is wrong with an entry point's doc comment, or "".
 func checkContract(s course.Stage, d starter.Declaration) string {
 	switch words := len(strings.Fields(d.Doc)); {
 	case words < minContractWords:
 		return fmt.Sprintf("the contract of %s has only %d words", d.Name, words)
 	case words > maxContractWords:
 		return fmt.Sprintf("the contract of %s has %d words: move its steps to the walkthrough", d.Name, words)
-	case s.InDatabase() && dictation.MatchString(d.Doc): // project 6 has no readers but its students
+	case s.InDatabase() && dictation.MatchString(d.Doc): // only students read project 6
 		return fmt.Sprintf("the contract of %s contains %q: state what holds, and move steps to the walkthrough",
 			d.Name, dictation.FindString(d.Doc))
 	}
 	return ""
 }
 
-// checkTable compares the course's table of stages with the tests and the functions of the
-// reference.
+// checkTable compares the course's table of stages with the tests and functions in the reference.
 func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	// The table and the stage's own directory must have the same tests.
 	declared, err := testFunctions(p.Reference.Dir(s.TestDir))
@@ -70,7 +69,7 @@ func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string
 		}
 	}
 
-	// Each function in the table needs a contract, and must not be a mere helper.
+	// Each function in the table needs a contract and must not be just a helper.
 	solution, err := starter.Solution(p.Reference, s)
 	if err != nil {
 		return append(problems, err.Error()), nil
@@ -92,7 +91,7 @@ func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string
 	return problems, nil
 }
 
-// strayTests returns directories of tests that belong to no stage.
+// strayTests reports test directories that don't belong to any stage.
 func (p *prover) strayTests() (problems []string) {
 	dirs := map[string]bool{}
 	for _, s := range p.Table {
@@ -110,7 +109,7 @@ func (p *prover) strayTests() (problems []string) {
 	return problems
 }
 
-// testFunctions returns the names of the Test functions of a package.
+// testFunctions returns the names of a package's Test functions.
 func testFunctions(files overlay.Files) ([]string, error) {
 	var names []string
 	for _, name := range files.Paths() {
@@ -139,8 +138,8 @@ func testFunctions(files overlay.Files) ([]string, error) {
 	return names, nil
 }
 
-// checkGuided checks that the walkthroughs fit the stage, and that they change only comments in its
-// stubs. So whatever the other checks find for plain stubs holds for guided ones too.
+// checkGuided checks that the walkthroughs match the stage and change only comments in its stubs.
+// Whatever the other checks find for plain stubs therefore holds for guided ones too.
 func checkGuided(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	guided, err := starter.Guided(p.Reference, s)
 	if err != nil {
@@ -167,9 +166,10 @@ func checkGuided(_ context.Context, p *prover, s course.Stage) (problems []strin
 // chance.
 const minSecretTokens = 20
 
-// checkSecret checks that no file of a student's workspace contains the solution of one of the
-// stage's functions. A student who begins at a later stage gets that solution anyway. Of the other
-// workspaces, the one that begins with this stage has the most code, so only that one is searched.
+// checkSecret checks that no file in a student's workspace contains the solution to any of the
+// stage's functions. A student who starts at a later stage gets that solution anyway. Of the
+// remaining workspaces, the one that starts at this stage has the most code, so only that one is
+// searched.
 func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	stubs, err := p.stubsFrom(s)
 	if err != nil {
@@ -180,7 +180,7 @@ func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []strin
 		return []string{err.Error()}, nil
 	}
 
-	bodies := map[string][]byte{} // the tokens of each body, by the function's signature
+	bodies := map[string][]byte{} // the tokens of each body, by function signature
 	for _, d := range solution {
 		_, function, _ := strings.Cut("\n"+d.Text, "\nfunc ") // skips the doc comment
 		signature, body, _ := strings.Cut(function, "{")
@@ -207,7 +207,7 @@ func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []strin
 	return problems, nil
 }
 
-// tokensOf returns the Go tokens of a text without semicolons, and their number, so that texts can
+// tokensOf returns the Go tokens in text, excluding semicolons, and their count, so that texts can
 // be compared regardless of layout and comments.
 func tokensOf(text []byte) (tokens []byte, n int) {
 	fset := token.NewFileSet()

@@ -1,4 +1,4 @@
-// What a report says if an earlier stage makes tests fail.
+// What a report says when an earlier stage makes tests fail.
 
 package report
 
@@ -28,7 +28,7 @@ func BlameText(t grade.TestResult) string {
 	return text + "."
 }
 
-// explained returns the message of a test, after a line about the stage at fault if there is one.
+// explained returns a test's message, preceded by a line about the stage at fault, if any.
 func explained(t grade.TestResult) string {
 	if !isBlamed(t) {
 		return t.Message
@@ -36,9 +36,9 @@ func explained(t grade.TestResult) string {
 	return BlameText(t) + "\n" + t.Message
 }
 
-// Blames returns a paragraph for each earlier stage that makes tests of s fail. It says how to go
-// on. While s has failures of its own, those are the likely cause of a shared blame, which is
-// therefore left out.
+// Blames returns a paragraph for each earlier stage that makes tests in s fail, explaining how to
+// proceed. As long as s has failures of its own, shared blame is omitted, because those failures
+// are its likely cause.
 func Blames(s grade.StageResult) string {
 	var b strings.Builder
 	isWrong := slices.ContainsFunc(s.Tests, func(t grade.TestResult) bool { return hasFailed(t) && !isBlamed(t) })

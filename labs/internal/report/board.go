@@ -1,4 +1,4 @@
-// Board writes a table of stages with their points. Summary writes the end of a run's output.
+// Board writes a table of stages and their points. Summary writes the end of a run's output.
 
 package report
 
@@ -19,17 +19,17 @@ import (
 // Line is a stage on the board.
 type Line struct {
 	Stage, Title      string
-	Bonus             bool // its project is complete without it
-	Given             bool // the student got its solution; it is in the sum only if Points > 0
-	Written           bool // it has no stubs, and no results either
+	Bonus             bool // the project is complete without this stage
+	Given             bool // the student was given its solution; counts toward the total only if Points > 0
+	Written           bool // it has no stubs, but no results either
 	Points, MaxPoints int
-	Passed, Tests     int // the number of tests that passed, and the number of all tests
+	Passed, Tests     int // the number of tests that passed, and the total number
 	Duration          time.Duration
 	State             string // "passed", "3 of 8 tests", "does not compile", "never gets to a test", "not run yet", ...
 	Note              string // why the results may be out of date, such as "edited since"; or empty
 }
 
-// Lines returns the lines of a report's stages.
+// Lines returns a Line for each stage in a report.
 func Lines(r *grade.Report) []Line {
 	var lines []Line
 	for _, s := range r.Stages {
@@ -69,7 +69,7 @@ func state(s grade.StageResult) string {
 // fromReference is the Line.State of a stage that has Line.Given set.
 const fromReference = "from the reference"
 
-// MarkGiven marks the lines of the stages that the student need not implement.
+// MarkGiven marks the lines for stages that the student need not implement.
 func MarkGiven(lines []Line, given func(stage string) bool) {
 	for i := range lines {
 		if l := &lines[i]; given(l.Stage) {
@@ -80,11 +80,11 @@ func MarkGiven(lines []Line, given func(stage string) bool) {
 	}
 }
 
-// notRunYet is the Line.State of a stage of which no test has run in this tree.
+// notRunYet is the Line.State of a stage whose tests have never run in this tree.
 const notRunYet = "not run yet"
 
-// MarkWritten marks the stages that have no results, although the student has written them. Results
-// stay in the tree in which the tests ran, so a clone of a workspace has none.
+// MarkWritten marks the stages that the student has written but that have no results. Results stay
+// in the tree where the tests ran, so a clone of a workspace has none.
 func MarkWritten(lines []Line, written func(stage string) bool) {
 	for i := range lines {
 		if l := &lines[i]; l.State == notRunYet && written(l.Stage) {
@@ -94,11 +94,11 @@ func MarkWritten(lines []Line, written func(stage string) bool) {
 	}
 }
 
-// Open reports whether the stage lacks points, or should be tested again.
+// Open reports whether the stage is missing points or should be retested.
 func (l Line) Open() bool { return !l.Given && !l.Written && (l.Points < l.MaxPoints || l.Note != "") }
 
-// Next returns the line of the stage to work on: the first open one that is required, or else the
-// first open bonus. ok is false if no stage is open.
+// Next returns the line for the stage to work on: the first open required stage, or else the first
+// open bonus stage. ok is false if no stage is open.
 func Next(lines []Line) (next Line, ok bool) {
 	i := slices.IndexFunc(lines, func(l Line) bool { return l.Open() && !l.Bonus })
 	if i < 0 {
@@ -110,10 +110,10 @@ func Next(lines []Line) (next Line, ok bool) {
 	return lines[i], true
 }
 
-// counts reports whether the line's points are in the sum.
+// counts reports whether the line's points count toward the total.
 func (l Line) counts() bool { return !l.Given || l.Points > 0 }
 
-// Board writes a table of stages with a sum, not wider than w. It shortens titles.
+// Board writes a table of stages with a total. It truncates titles to fit the width of w.
 func Board(w io.Writer, lines []Line) error { return boardWithin(w, lines, screen.Columns(w)) }
 
 // The columns of the board.
@@ -125,7 +125,7 @@ const (
 	stateColumn
 )
 
-// boardWithin is like Board for a width of the given number of characters.
+// boardWithin is like Board but takes the width, in characters.
 func boardWithin(w io.Writer, lines []Line, columns int) error {
 	st := newStyle(w)
 	t := table.New().Border(lipgloss.RoundedBorder()).BorderRow(false).
@@ -154,7 +154,7 @@ func boardWithin(w io.Writer, lines []Line, columns int) error {
 	return err
 }
 
-// boardRows returns the cells of the lines, and of the sum.
+// boardRows returns the cells for each line and for the total.
 func boardRows(lines []Line) [][]string {
 	var rows [][]string
 	points := 0
@@ -179,12 +179,12 @@ func boardRows(lines []Line) [][]string {
 	return append(rows, []string{"", "all", fmt.Sprintf("%d/%d", points, maxPoints), boardTime(total), ""})
 }
 
-// leastTitle is the minimum length of a title.
+// leastTitle is the minimum width for a title.
 const leastTitle = 10
 
-// cutTitles shortens the titles so that the table is not wider than columns.
+// cutTitles truncates the titles so that the table is no wider than columns.
 func cutTitles(rows [][]string, columns int) {
-	// The width of each column, at first only of its header.
+	// The width of each column, initially that of its header.
 	widths := []int{len("stage"), 0, len("points"), len("time"), 0}
 	for _, row := range rows {
 		for i, cell := range row {
@@ -192,7 +192,7 @@ func cutTitles(rows [][]string, columns int) {
 		}
 	}
 
-	// The titles get the room that the borders and the other columns leave.
+	// The titles get the space left by the borders and the other columns.
 	room := columns - 1 // the left border
 	for i, width := range widths {
 		room -= 3 // the padding and a border
@@ -220,8 +220,8 @@ func align(col int) lipgloss.Position {
 	return lipgloss.Left
 }
 
-// stateColour returns the colour of a line's points and state. It is s.good if the stage has
-// passed; s.todo if it has partly passed, is not implemented or has not run; and otherwise s.bad.
+// stateColour returns the colour for a line's points and state: s.good if the stage has passed;
+// s.todo if it has partly passed, is not implemented or has not run; and s.bad otherwise.
 func (s style) stateColour(l Line) lipgloss.Style {
 	switch {
 	case l.Tests > 0 && l.Passed == l.Tests:
@@ -232,8 +232,8 @@ func (s style) stateColour(l Line) lipgloss.Style {
 	return s.bad
 }
 
-// Summary writes the end of a run's output: the functions that are not implemented, the budgets, a
-// board if there are several stages, the earlier stages at fault, and the points.
+// Summary writes the end of a run's output: the unimplemented functions, the budgets, a board if
+// there are several stages, the earlier stages at fault, and the points.
 func Summary(w io.Writer, r *grade.Report) error {
 	if err := overview(w, r); err != nil {
 		return err
@@ -247,7 +247,7 @@ func overview(w io.Writer, r *grade.Report) error {
 	st := newStyle(w)
 	var b strings.Builder
 	if functions, called := unimplemented(r); len(functions) > 0 {
-		title := "Still slow" // if all functions belong to optimizations, whose stubs work but are slow
+		title := "Still slow" // if all the functions belong to optimizations, whose stubs work but are slow
 		if called || slices.ContainsFunc(r.Stages, hasStubs) {
 			title = "Not implemented"
 		}
@@ -273,7 +273,7 @@ func overview(w io.Writer, r *grade.Report) error {
 	return notes(w, r.Notices)
 }
 
-// reasons returns the paragraphs that say why points are kept or withheld.
+// reasons returns the paragraphs that explain why points are kept or withheld.
 func reasons(r *grade.Report) string {
 	text := ""
 	for _, stage := range r.Stages {
@@ -303,8 +303,8 @@ func (s style) total(r *grade.Report) string {
 	return s.bad.Bold(true).Render("✗ " + line)
 }
 
-// unimplemented returns the stubs of the stages, in the order of the course, then stubs of other
-// stages that tests called. It also reports whether any test called a stub.
+// unimplemented returns the stages' stubs in course order, followed by any stubs from other stages
+// that the tests called. It also reports whether any test called a stub.
 func unimplemented(r *grade.Report) (functions []string, called bool) {
 	for _, s := range r.Stages {
 		functions = append(functions, s.Unimplemented...)
@@ -320,8 +320,8 @@ func unimplemented(r *grade.Report) (functions []string, called bool) {
 	return functions, called
 }
 
-// hasStubs reports whether a stage has functions that panic. The stubs of an optimization don't
-// panic; they are only slow.
+// hasStubs reports whether a stage has functions that panic. An optimization's stubs don't panic;
+// they are just slow.
 func hasStubs(s grade.StageResult) bool { return len(s.Unimplemented) > 0 && !s.Stage.IsOptimization() }
 
 // leftoverPanic explains why a stage that passes all of its tests still has stubs. For any other
@@ -335,7 +335,7 @@ func leftoverPanic(s grade.StageResult) string {
 		"  reword it: until then, make play and later stages use the reference's %[1]s.\n", s.Stage.ID)
 }
 
-// notes writes notices, each after an empty line.
+// notes writes notices, each preceded by a blank line.
 func notes(w io.Writer, all []string) error {
 	for _, notice := range all {
 		if _, err := fmt.Fprintln(w); err != nil {

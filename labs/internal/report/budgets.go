@@ -1,4 +1,4 @@
-// A table of the costs that tests have measured. Each cost stands beside its budget, the cost of
+// A table of the costs measured by the tests. Each cost is shown next to its budget, the cost of
 // the course's solution, and the limit that no implementation can beat.
 
 package report
@@ -14,8 +14,8 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// withheld returns a paragraph about the budgets that a stage has kept without earning their
-// points, or "".
+// withheld returns a paragraph about the budgets that a stage met without earning their points, or
+// "".
 func withheld(s grade.StageResult) string {
 	points := 0
 	for _, t := range s.Tests {
@@ -29,8 +29,8 @@ func withheld(s grade.StageResult) string {
 	return fmt.Sprintf("\n%s: %s withheld, because %s\n", s.Stage.ID, plural(points, "point"), grade.WithheldBudgets)
 }
 
-// budgetBoard writes the measured costs of a report, if it has any, as a table. The argument
-// columns is the greatest width in characters.
+// budgetBoard writes a report's measured costs, if any, as a table. columns is the maximum width in
+// characters.
 func budgetBoard(w io.Writer, r *grade.Report, columns int) error {
 	st := newStyle(w)
 	var rows [][]string
@@ -74,5 +74,5 @@ func (s style) budgetTable(rows [][]string) string {
 		}).Render()
 }
 
-// number formats x with at most two decimals.
+// number formats x with at most two decimal places.
 func number(x float64) string { return fmt.Sprint(math.Round(100*x) / 100) }

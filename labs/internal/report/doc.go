@@ -10,15 +10,15 @@
 //
 // Invariants:
 //
-//  1. All formats state the same points.
-//  2. An instructor's hidden tests appear neither in what Gradescope shows to students nor in Last.
+//  1. All formats report the same points.
+//  2. An instructor's hidden tests do not appear in Last or in what Gradescope shows to students.
 //  3. Without a terminal, or with NO_COLOR set, the output has no control characters.
-//  4. A failure shows its reason first, then the command that runs the test again. The complete
-//     output is in a file.
-//  5. A stage with failures takes at most ScreenLines: one failure is shown whole, and a few others
-//     by name.
-//  6. The first failure of a run comes last. On a terminal, its rule and what was expected and got
-//     are still on the screen when the prompt returns.
+//  4. A failure shows its reason first, then the command that reruns the test. The complete output
+//     is saved in a file.
+//  5. A stage with failures takes up at most ScreenLines: one failure is shown in full, and a few
+//     others by name.
+//  6. A run's first failure is printed last. On a terminal, its rule and the expected and actual
+//     values are still on the screen when the prompt returns.
 //
 // Example:
 //

@@ -1,5 +1,5 @@
-// The results of a stage with failures. One mistake fails many tests, so the output shows the most
-// telling failure whole, and the others by name.
+// The results of a stage with failures. One mistake makes many tests fail, so the output shows the
+// most informative failure in full and only names the others.
 
 package report
 
@@ -16,41 +16,41 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// ScreenLines limits the whole output of a failing run of one stage.
+// ScreenLines limits the total output of a failing single-stage run.
 const ScreenLines = 60
 
 const (
-	// PromptLines counts the lines that follow a command that fails: make's error, and the prompt.
+	// PromptLines is the number of lines after a failed command: make's error and the prompt.
 	PromptLines = 2
-	// TrailerLines counts the lines that may follow the summary of a failing run: two next steps,
-	// of which one may be wrapped, and the PromptLines.
+	// TrailerLines is the number of lines that may follow the summary of a failing run: two next
+	// steps, one of which may wrap, plus PromptLines.
 	TrailerLines = 3 + PromptLines
-	// otherLines counts what a stage prints besides the failure's message and the names of the
-	// other failed tests: the heading, the numbers of passed and of unimplemented tests, the
-	// failure's row, two commands that repeat it, and the name of the file with its output.
+	// otherLines is the number of lines a stage prints besides the failure message and the names of
+	// the other failed tests: the heading, the counts of passed and unimplemented tests, the
+	// failure's row, two commands that reproduce it, and the name of its output file.
 	otherLines = 7
-	// namesLines bounds the list of the other failed tests.
+	// namesLines limits the list of other failed tests.
 	namesLines = 3
 )
 
-// hasFailed reports whether a test has a failure to show. A call of a stub is no such failure.
+// hasFailed reports whether a test has a failure to show. Calling a stub doesn't count as one.
 func hasFailed(t grade.TestResult) bool {
 	return t.Outcome != grade.Passed && t.Outcome != grade.NotImplemented && t.Outcome != grade.NotRun
 }
 
-// HasFailure reports whether the output of a stage shows a failure.
+// HasFailure reports whether a stage's output shows a failure.
 func HasFailure(s grade.StageResult) bool { return slices.ContainsFunc(s.Tests, hasFailed) }
 
-// failure is the text about a failed test, or about a stage whose tests could not run.
+// failure is the text describing a failed test, or a stage whose tests could not run.
 type failure struct {
 	stage        course.Stage
 	above, below string // whole lines
-	message      string // indented, and without a final line break
+	message      string // indented, with no trailing newline
 }
 
 func (f failure) String() string { return f.above + f.message + "\n" + f.below }
 
-// printOrKeep prints a failure, unless it is the first of the run: [Progress.Summary] prints that.
+// printOrKeep prints a failure unless it is the run's first, which [Progress.Summary] prints.
 func (p *Progress) printOrKeep(b *strings.Builder, f failure) {
 	if p.kept == nil {
 		p.kept = &f
@@ -59,7 +59,7 @@ func (p *Progress) printOrKeep(b *strings.Builder, f failure) {
 	}
 }
 
-// printFailures prints the results of a stage in at most the given number of lines.
+// printFailures prints a stage's results in at most the given number of lines.
 func (p *Progress) printFailures(b *strings.Builder, s course.Stage, results []grade.TestResult, lines int) {
 	counts := map[grade.Outcome]int{}
 	for _, t := range results {
@@ -75,10 +75,10 @@ func (p *Progress) printFailures(b *strings.Builder, s course.Stage, results []g
 		return
 	}
 
-	room := lines - otherLines // for the message of the failure that is shown
+	room := lines - otherLines // for the displayed failure's message
 	shown := MostTelling(p.preferred(failed))
 	if len(failed) > 1 {
-		room -= 1 + namesLines // with their heading
+		room -= 1 + namesLines // including their heading
 		var names []string
 		for _, t := range failed {
 			if t.Test != shown.Test {
@@ -95,7 +95,8 @@ func (p *Progress) printFailures(b *strings.Builder, s course.Stage, results []g
 	p.printOrKeep(b, f)
 }
 
-// preferred returns the failures that ProgressOptions.First selects, or all if it selects none.
+// preferred returns the failures that ProgressOptions.First selects, or all of them if it selects
+// none.
 func (p *Progress) preferred(failed []grade.TestResult) []grade.TestResult {
 	first := slices.DeleteFunc(slices.Clone(failed), func(t grade.TestResult) bool {
 		return p.opts.First == nil || !p.opts.First(t.Stage, t.Test)
@@ -106,17 +107,19 @@ func (p *Progress) preferred(failed []grade.TestResult) []grade.TestResult {
 	return first
 }
 
-// MostTelling returns the result at which a student should look first. results must be in the order
-// of the stage's tests, and must not be empty.
+// MostTelling returns the result a student should look at first. results must be non-empty and in
+// the order of the stage's tests.
 //
-// A hand-written test says in its own words what it expects, so it comes before a seeded test. Of
-// those tests the earliest tells most, because the tests of a stage go from single calls to whole
-// clusters. But an early test may fail on its way to its own subject, and then cites a rule that
-// holds. So a test is preferred if the shortest seeded failure cites the same rule. If no
-// hand-written test cites a rule, the result is the shortest failure of any test.
+// A hand-written test states what it expects in its own words, so it ranks above a seeded test. The
+// earliest hand-written test is the most informative, because a stage's tests progress from single
+// calls to whole clusters. But an early test may fail before it gets to what it is testing, and
+// then it cites a rule that isn't broken. So a test is preferred if the shortest seeded failure
+// cites the same rule. If no hand-written test cites a rule, the result is the shortest failure of
+// any test.
 //
-// One mistake can also interrupt most tests in the same way, before they reach any rule. The few
-// that still cite a rule are then corner cases, so the result is the first interrupted test.
+// One mistake can also interrupt most tests in the same way before they reach any rule. In that
+// case, the few that still cite a rule are corner cases, so the result is the first interrupted
+// test.
 func MostTelling(results []grade.TestResult) grade.TestResult {
 	best := rank(slices.MinFunc(results, func(a, b grade.TestResult) int { return cmp.Compare(rank(a), rank(b)) }))
 	var candidates, handWritten, seeded []grade.TestResult
@@ -147,7 +150,8 @@ func MostTelling(results []grade.TestResult) grade.TestResult {
 	return handWritten[0]
 }
 
-// firstOfMajority returns the first result with a headline that more than half of the results have.
+// firstOfMajority returns the first result whose headline is shared by more than half of the
+// results.
 func firstOfMajority(results []grade.TestResult) (first grade.TestResult, found bool) {
 	byHeadline := map[string][]grade.TestResult{}
 	for _, t := range results {
@@ -160,7 +164,7 @@ func firstOfMajority(results []grade.TestResult) (first grade.TestResult, found 
 	return grade.TestResult{}, false
 }
 
-// rank orders the kinds of results. A lower rank tells more.
+// rank orders the kinds of results. A lower rank is more informative.
 func rank(t grade.TestResult) int {
 	switch {
 	case t.Outcome == grade.Passed || t.Outcome == grade.NotRun:
@@ -169,9 +173,9 @@ func rank(t grade.TestResult) int {
 		return 4
 	case isBlamed(t):
 		return 3
-	case t.RealTime: // the student may not be able to repeat this failure
+	case t.RealTime: // the student may not be able to reproduce this failure
 		return 2
-	case t.Budget: // it earns nothing before the code is correct
+	case t.Budget: // it earns nothing until the code is correct
 		return 2
 	case t.Outcome == grade.TimedOut:
 		return 1
@@ -179,7 +183,7 @@ func rank(t grade.TestResult) int {
 	return 0
 }
 
-// ruleHeadline matches the headline of a failure that cites a rule. Its group is the rule's id.
+// ruleHeadline matches the headline of a failure that cites a rule. It captures the rule's id.
 var ruleHeadline = regexp.MustCompile(`(INV-\w+\.\d+)(?: is broken)?: `)
 
 // citedRule returns the id of the rule that a failure cites, or "".
@@ -195,24 +199,24 @@ func shortest(results []grade.TestResult) grade.TestResult {
 	return slices.MinFunc(results, func(a, b grade.TestResult) int { return cmp.Compare(length(a), length(b)) })
 }
 
-// omitted matches a remark about the steps that a message leaves out. Its group is their number.
+// omitted matches a remark about steps omitted from a message. It captures their count.
 var omitted = regexp.MustCompile(`(\d+) (?:earlier steps|more lines|events)\b`)
 
-// length returns the number of lines that a failure's message would have with all of its steps.
+// length returns the number of lines a failure message would have if it included every step.
 func length(t grade.TestResult) int {
 	lines := strings.Count(t.Message, "\n")
 	if t.Outcome == grade.Crashed {
 		const usualLines = 20
-		lines = max(lines, usualLines) // a crash has a short message only because it hides its steps
+		lines = max(lines, usualLines) // a crash message is short only because it hides the steps
 	}
 	for _, match := range omitted.FindAllStringSubmatch(t.Message, -1) {
-		n, _ := strconv.Atoi(match[1]) // the pattern admits only digits
+		n, _ := strconv.Atoi(match[1]) // the pattern matches only digits
 		lines += n
 	}
 	return lines
 }
 
-// printNames prints as many names as fit into namesLines.
+// printNames prints as many names as fit in namesLines.
 func (p *Progress) printNames(b *strings.Builder, names []string) {
 	columns := screen.Columns(p.w)
 	list := screen.Wrap(margin+strings.Join(names, " "), columns, margin)
@@ -223,12 +227,12 @@ func (p *Progress) printNames(b *strings.Builder, names []string) {
 	b.WriteString(strings.Join(list, "\n") + "\n")
 }
 
-// Shorten returns a failure's message in at most the given number of lines. It shortens the longest
-// parts, so that no part pushes out another. What was expected and got keeps its beginning. Any
-// other part also keeps its end, which has the last steps.
+// Shorten cuts a failure message to at most the given number of lines. It shortens the longest
+// parts so that no part pushes out another. The "expected" and "got" parts keep their beginning.
+// Any other part also keeps its end, which contains the last steps.
 func Shorten(message string, lines int) string {
-	const head = 6   // the lines to keep of a beginning
-	const least = 16 // a smaller value of the argument lines counts as this one
+	const head = 6   // leading lines to keep
+	const least = 16 // smaller values of lines are raised to this
 	lines = max(lines, least)
 	parts := partsOf(message)
 	for limit := lines; ; limit-- {
@@ -238,7 +242,7 @@ func Shorten(message string, lines int) string {
 			if hasLabel(part, resultLabels) {
 				first = limit - 1
 			}
-			folded = append(folded, fold(part, first, limit-first-1)) // one line counts those left out
+			folded = append(folded, fold(part, first, limit-first-1)) // one line is for the omitted count
 		}
 		message = strings.Join(folded, "\n")
 		if strings.Count(message, "\n") < lines {

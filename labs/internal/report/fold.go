@@ -1,12 +1,13 @@
-// A board of all thirty stages is taller than a terminal, so projects are folded into one line.
+// A board with all thirty stages is taller than a terminal, so projects are folded to one line
+// each.
 
 package report
 
 import "slices"
 
-// FoldProjects returns the lines with a single line for each project whose stages are all in the
-// same state, such as "passed" or "not run yet". The project of the [Next] stage keeps its
-// lines, because the student is working on it.
+// FoldProjects returns lines with each project folded into a single line if all its stages are in
+// the same state, such as "passed" or "not run yet". The project containing the [Next] stage keeps
+// its lines because the student is working on it.
 func FoldProjects(lines []Line) []Line {
 	current := ""
 	if next, ok := Next(lines); ok {
@@ -29,10 +30,10 @@ func FoldProjects(lines []Line) []Line {
 	return folded
 }
 
-// project returns the number of the line's project, which is the first character of a stage's id.
+// project returns the line's project number, which is the first character of the stage id.
 func (l Line) project() string { return l.Stage[:1] }
 
-// canFold reports whether one line can say all that the lines of these stages say.
+// canFold reports whether these stages fit in one line without losing information.
 func canFold(stages []Line) bool {
 	first := stages[0]
 	return !slices.ContainsFunc(stages, func(l Line) bool {
@@ -41,7 +42,7 @@ func canFold(stages []Line) bool {
 	})
 }
 
-// sumOf returns one line for the stages of a project.
+// sumOf combines a project's stages into one line.
 func sumOf(stages []Line) Line {
 	sum := stages[0]
 	sum.Stage = sum.project()

@@ -34,12 +34,12 @@ type gradescopeTest struct {
 }
 
 // Gradescope writes the report as results.json for Gradescope's autograder
-// (gradescope.schema.json). Tests of hidden packs have the visibility "hidden", and no other text
-// mentions them. The notices are left out, because any hidden test hides the student's total. The
-// instructor finds them in the grader's standard output, which is hidden too.
+// (gradescope.schema.json). Tests in hidden packs have visibility "hidden", and no other text
+// mentions them. The notices are omitted because any hidden test hides the student's total. The
+// instructor can find them in the grader's standard output, which is also hidden.
 //
-// If r.NotGraded is set, nothing is written. Gradescope takes the empty file as a failure of the
-// autograder, so the student does not get 0 points for a fault of the machine.
+// If r.NotGraded is set, nothing is written. Gradescope treats the empty file as an autograder
+// failure, so the student does not get 0 points for a problem with the machine.
 func Gradescope(w io.Writer, r *grade.Report) error {
 	if r.NotGraded != "" {
 		return nil
@@ -86,7 +86,7 @@ func gradescopeVisibility(s grade.StageResult) string {
 	return "visible"
 }
 
-// gradescopeOutput returns the text above the tests. It has no notices, which are for instructors.
+// gradescopeOutput returns the text above the tests. It omits notices, which are for instructors.
 func gradescopeOutput(r *grade.Report) string {
 	var b strings.Builder
 	if r.Refusal != "" {

@@ -1,4 +1,4 @@
-// The report as JSON, with everything that is known of a run.
+// The report as JSON, with everything known about a run.
 
 package report
 
@@ -16,7 +16,7 @@ import (
 //go:embed schema/*.json
 var Schemas embed.FS
 
-// jsonFormat is the version of the format. An incompatible change increases it.
+// jsonFormat is the format version. It is incremented for incompatible changes.
 const jsonFormat = 3
 
 type jsonReport struct {
@@ -61,7 +61,7 @@ type jsonTest struct {
 	Figures       []grade.Figure `json:"figures,omitempty"`
 }
 
-// JSON writes the report as report.schema.json describes it.
+// JSON writes the report in the format described by report.schema.json.
 func JSON(w io.Writer, r *grade.Report) error {
 	out := jsonReport{
 		Format: jsonFormat, NotGraded: r.NotGraded, Passed: r.Passed(), Interrupted: r.Interrupted,

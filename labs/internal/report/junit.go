@@ -1,4 +1,4 @@
-// The report as JUnit's XML, which CI systems display.
+// The report as JUnit XML, which CI systems display.
 
 package report
 
@@ -55,15 +55,15 @@ type junitProblem struct {
 	Text    string `xml:",chardata"`
 }
 
-// JUnit writes the report as JUnit's XML: a suite for each stage, a case for each test, with the
-// properties points and max_points. The outcomes become JUnit's results as follows:
+// JUnit writes the report as JUnit XML: one suite per stage and one case per test, with the
+// properties points and max_points. Outcomes map to JUnit results as follows:
 //
 //	failed, not implemented, timed out    failure
 //	crashed, never began, not built       error
 //	not run                               skipped
 //
-// Without a grade there is one case, which is an error. The notices are the properties and the
-// output of a last suite, "notes", which has no cases.
+// If there is no grade, there is one case, which is an error. The notices become the properties and
+// output of a final suite, "notes", which has no cases.
 func JUnit(w io.Writer, r *grade.Report) error {
 	out := junitSuites{Time: junitSeconds(seconds(r.Duration))}
 	if r.NotGraded != "" {
@@ -100,7 +100,7 @@ func JUnit(w io.Writer, r *grade.Report) error {
 	return err
 }
 
-// junitStage returns the suite of a stage, with a case for each test.
+// junitStage returns the suite for a stage, with one case per test.
 func junitStage(s grade.StageResult) junitSuite {
 	suite := junitSuite{
 		Name:       s.Stage.ID,
@@ -139,5 +139,5 @@ func junitPoints(points, maximum int) []junitProperty {
 	return []junitProperty{{"points", strconv.Itoa(points)}, {"max_points", strconv.Itoa(maximum)}}
 }
 
-// junitSeconds formats seconds with three decimals.
+// junitSeconds formats seconds with three decimal places.
 func junitSeconds(s float64) string { return strconv.FormatFloat(s, 'f', 3, 64) }

@@ -1,4 +1,4 @@
-// Last: the last result of each test, in .labs/results.json. The command "labs status" prints these
+// Last: each test's most recent result, stored in .labs/results.json. "labs status" prints these
 // results, and "labs watch" uses them to run the failed tests first.
 //
 //	{"format": 1, "tests": {"1a": {"TestGet": {"points": 5, "max_points": 5, "outcome": "passed", "seconds": 0.1,
@@ -19,21 +19,21 @@ import (
 	"tinykv/labs/internal/jsonfile"
 )
 
-// LastFile is the path of the results, relative to the root of the tree.
+// LastFile is the path of the results file, relative to the root of the tree.
 const LastFile = ".labs/results.json"
 
 const lastFormat = 1
 
-// Last contains the last result of each test.
+// Last holds each test's most recent result.
 type Last struct {
 	Format int                            `json:"format"`
 	Tests  map[string]map[string]LastTest `json:"tests"` // by stage and name
-	// Finished has the stages whose tests have all passed at some time. A stage stays finished
-	// after a later failure, because the handouts ask the student to make mistakes on purpose.
+	// Finished holds the stages whose tests have all passed at some point. A stage stays finished
+	// even if it fails later, because the handouts ask the student to make mistakes on purpose.
 	Finished map[string]bool `json:"finished"`
 }
 
-// LastTest is the last result of a test.
+// LastTest is a test's most recent result.
 type LastTest struct {
 	Points    int           `json:"points"`
 	MaxPoints int           `json:"max_points"`
@@ -47,7 +47,7 @@ type LastTest struct {
 // earned reports whether the test has earned its points.
 func (t LastTest) earned() bool { return t.Outcome == grade.Passed || t.Points > 0 }
 
-// ReadLast reads the results of the tree at root. They are empty if there is no file.
+// ReadLast reads the results for the tree at root. They are empty if the file doesn't exist.
 func ReadLast(root string) (*Last, error) {
 	last := &Last{Format: lastFormat, Tests: map[string]map[string]LastTest{}}
 	_, err := jsonfile.Read(filepath.Join(root, filepath.FromSlash(LastFile)), last)
@@ -67,8 +67,8 @@ func ReadLast(root string) (*Last, error) {
 	return last, nil
 }
 
-// Record adds the results of a run to the file of the tree at root, as [Last.Add] does. It keeps
-// the results that other runs have recorded meanwhile.
+// Record adds a run's results to the file in the tree at root, as [Last.Add] does. It preserves
+// results that other runs have recorded in the meantime.
 func Record(root string, r *grade.Report, sources map[string]string, began time.Time) error {
 	return jsonfile.Locked(filepath.Join(root, filepath.FromSlash(LastFile)), func() error {
 		last, err := ReadLast(root)
@@ -80,15 +80,15 @@ func Record(root string, r *grade.Report, sources map[string]string, began time.
 	})
 }
 
-// Add records the results of a run. The argument sources has the grade.Fingerprint of each stage
-// from when the run began. A test keeps its result if it was not run, or if that result comes from
-// a run that began later, and so has tested newer code.
+// Add records the results of a run. sources holds each stage's grade.Fingerprint as of the start of
+// the run. A test keeps its old result if it was not run, or if that result comes from a run that
+// began later and therefore tested newer code.
 func (l *Last) Add(r *grade.Report, sources map[string]string, began time.Time) {
 	for s, t := range r.Each {
 		if t.Outcome == grade.NotRun || s.Hidden {
 			continue
 		}
-		// A result from the future only shows that the clock was set back.
+		// A result from the future just means that the clock was set back.
 		if at := l.Tests[t.Stage][t.Test].At; at.After(began) && !at.After(time.Now()) {
 			continue
 		}
@@ -121,7 +121,7 @@ func (l *Last) Failed(stage, test string) bool {
 	return known && t.Outcome != grade.Passed
 }
 
-// StageFailed reports whether a test of the stage failed in its last run, and no earlier stage was
+// StageFailed reports whether any of the stage's tests failed in its last run with no earlier stage
 // at fault.
 func (l *Last) StageFailed(stage string) bool {
 	for _, t := range l.Tests[stage] {
@@ -132,7 +132,7 @@ func (l *Last) StageFailed(stage string) bool {
 	return false
 }
 
-// Passed reports whether all tests of the stage earned their points in their last run.
+// Passed reports whether all of the stage's tests earned their points in their last run.
 func (l *Last) Passed(s course.Stage) bool {
 	for _, t := range s.Tests {
 		if !l.Tests[s.ID][t.Name].earned() {
@@ -142,7 +142,7 @@ func (l *Last) Passed(s course.Stage) bool {
 	return true
 }
 
-// passedSince reports whether a stage has no failure, and has run after the given time.
+// passedSince reports whether a stage has no failures and has run since the given time.
 func (l *Last) passedSince(stage string, since time.Time) bool {
 	isLater := func(t LastTest) bool { return t.At.After(since) }
 	return !l.StageFailed(stage) && slices.ContainsFunc(slices.Collect(maps.Values(l.Tests[stage])), isLater)
@@ -151,16 +151,16 @@ func (l *Last) passedSince(stage string, since time.Time) bool {
 // EditedSince is the Line.Note of a stage whose fingerprint has changed since its last run.
 const EditedSince = "edited since"
 
-// Lines returns a Line for each stage. The argument sources returns a stage's current fingerprint.
+// Lines returns a Line for each stage. sources returns a stage's current fingerprint.
 func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) []Line {
 	var lines []Line
 	for _, s := range stages {
 		line := Line{Stage: s.ID, Title: s.Title, Bonus: s.Bonus, MaxPoints: s.Points(), Tests: len(s.Tests)}
 
-		// Make a StageResult from the stored results, to describe it like the result of a run.
+		// Build a StageResult from the stored results so they can be described like a run's.
 		result := grade.StageResult{Stage: s}
 		fingerprint := sync.OnceValue(func() string { return sources(s) })
-		known := 0     // counts the tests that have a stored result
+		known := 0     // number of tests with a stored result
 		stale := false // the sources have changed since one of these results
 		for _, t := range s.Tests {
 			r, ok := l.Tests[s.ID][t.Name]
@@ -175,7 +175,7 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) [
 				test.Points = t.Points // the table's points, which may have changed since the run
 			}
 			test.Outcome = r.Outcome
-			if l.passedSince(r.AtFault, r.At) { // only another run can tell whether that mistake is left
+			if l.passedSince(r.AtFault, r.At) { // only another run can tell whether that mistake remains
 				line.Note = r.AtFault + " passed since"
 			} else {
 				test.Blame.Stage = r.AtFault

@@ -10,10 +10,10 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// NextFunction returns a line that names the first stub of a stage, and the command that tests it.
-// If the student has run a single test, the line names the stub at which that test has stopped,
-// unless the stage prescribes the order of its functions.
-// The result is "" if the stage has no stub, or if a test has failed: the failure comes first.
+// NextFunction returns a line naming a stage's first stub and the command that tests it. If the
+// student ran a single test, the line names the stub where that test stopped, unless the stage
+// prescribes the order of its functions. The result is "" if the stage has no stubs, or if a test
+// failed, because the failure takes priority.
 func NextFunction(s grade.StageResult) string {
 	if !hasStubs(s) || HasFailure(s) {
 		return ""
@@ -27,8 +27,8 @@ func NextFunction(s grade.StageResult) string {
 		return ""
 	}
 	command := "make project" + s.Stage.ID
-	// Only a stepwise stage knows a test that needs no later function. A test that has called this
-	// stub may well call another one next.
+	// Only a stepwise stage has a test that is known to need no later function. A test that called
+	// this stub may well call another one next.
 	if s.Stage.Stepwise {
 		command += " RUN=" + s.Stage.Tests[i].Name
 	}

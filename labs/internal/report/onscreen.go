@@ -1,4 +1,4 @@
-// The layout of a failure's message on a terminal that is too short for it.
+// The layout of a failure message on a terminal that is too short for it.
 
 package report
 
@@ -16,14 +16,14 @@ import (
 // is the label.
 var partLabel = regexp.MustCompile(`^ +([a-z]+(?: [a-z]+)?): `)
 
-// storyLabels are the labels of the parts that tell how the test came to fail, or name the files
-// that tell it.
+// storyLabels are the labels of the parts that show how the test came to fail, or name the files
+// that do.
 var storyLabels = []string{"done", "steps", "at last", "nodes", "when", "trace", "picture"}
 
 // resultLabels are the labels of the parts that the reader must see.
 var resultLabels = []string{"expected", "got"}
 
-// leastLines is the length of the shortest part: two lines, and one that says that it goes on.
+// leastLines is the minimum length of a part: two lines, plus one to show that there is more.
 const leastLines = 3
 
 func hasLabel(part string, labels []string) bool {
@@ -31,11 +31,11 @@ func hasLabel(part string, labels []string) bool {
 	return m != nil && slices.Contains(labels, m[1])
 }
 
-// OnScreen returns a failure's message for w, such that its headline and what was expected and got
-// stay on the screen while linesBelow more lines are printed. If the message is too long for that,
-// its steps move above its headline, where the reader can scroll to them. If the rest is still too
-// long, its longest parts lose their ends. If that isn't enough, its notes move up too. If w is no
-// terminal, the message stays as it is.
+// OnScreen lays out a failure message for w so that its headline and its "expected" and "got" parts
+// stay on screen while linesBelow more lines are printed. If the message is too long for that, its
+// steps move above the headline, where the reader can scroll to them. If the rest is still too
+// long, its longest parts are truncated. If that isn't enough, its notes move up too. If w is not a
+// terminal, the message is unchanged.
 func OnScreen(w io.Writer, message string, linesBelow int) string {
 	if !screen.IsTerminal(w) {
 		return message
@@ -44,24 +44,24 @@ func OnScreen(w io.Writer, message string, linesBelow int) string {
 	return arrange(message, columns, rows-linesBelow)
 }
 
-// Rows returns the number of rows that whole lines take on w.
+// Rows returns the number of rows that the given complete lines occupy on w.
 func Rows(w io.Writer, lines string) int {
 	return rowsOf(strings.TrimSuffix(lines, "\n"), screen.Columns(w))
 }
 
 func rowsOf(text string, columns int) (rows int) {
 	for line := range strings.SplitSeq(screen.Fit(text, columns), "\n") {
-		rows += 1 + max(screen.Width(line)-1, 0)/columns // the terminal folds a long command
+		rows += 1 + max(screen.Width(line)-1, 0)/columns // the terminal wraps a long command
 	}
 	return rows
 }
 
-// arrange is OnScreen for a message that has the given number of columns and rows.
+// arrange is like OnScreen but takes the number of columns and rows available.
 func arrange(message string, columns, rows int) string {
 	if rowsOf(message, columns) <= rows {
 		return message
 	}
-	var story, verdict, notes, rest []string // rest has the verdict and the notes in their order
+	var story, verdict, notes, rest []string // rest holds the verdict and notes in their original order
 	for i, part := range partsOf(message) {
 		switch {
 		case hasLabel(part, storyLabels):
@@ -80,9 +80,9 @@ func arrange(message string, columns, rows int) string {
 	return strings.Join(append(slices.Concat(story, notes), squeeze(verdict, columns, rows)), "\n")
 }
 
-// squeeze joins parts, and cuts the ends of the longest until all fit or none can be shorter.
+// squeeze joins parts, truncating the longest until they all fit or none can be shortened.
 func squeeze(parts []string, columns, rows int) string {
-	var lines [][]string // of each part
+	var lines [][]string // one slice per part
 	for _, part := range parts {
 		lines = append(lines, strings.Split(screen.Fit(part, columns), "\n"))
 	}
@@ -98,10 +98,10 @@ func squeeze(parts []string, columns, rows int) string {
 	return strings.Join(slices.Concat(lines...), "\n")
 }
 
-// partsOf splits a message before each label, and before a line that is less indented than the
+// partsOf splits a message before each label and before any line that is indented less than the
 // label above it.
 func partsOf(message string) (parts []string) {
-	labelColumn := 0 // of the current part; 0 if it has no label
+	labelColumn := 0 // for the current part; 0 if it has no label
 	for line := range strings.SplitSeq(message, "\n") {
 		column := len(indentationOf(line))
 		isInPart := labelColumn > 0 && column > labelColumn
@@ -119,7 +119,7 @@ func partsOf(message string) (parts []string) {
 	return parts
 }
 
-// isGap reports whether a line is empty, or stands for the lines that fold has left out.
+// isGap reports whether a line is blank or stands for lines that fold omitted.
 func isGap(line string) bool {
 	text := strings.TrimSpace(line)
 	return text == "" || strings.HasPrefix(text, "… ")

@@ -1,6 +1,6 @@
-// Progress: the output while tests run. Stages appear in the order of the course, each as soon as
-// its results are known. On a terminal, the last line is a status line that shows what is running.
-// Each update erases that line and prints it again.
+// Progress: the output while tests are running. Stages appear in course order, each as soon as its
+// results are known. On a terminal, the last line is a status line that shows what is running. Each
+// update erases and reprints that line.
 
 package report
 
@@ -18,23 +18,23 @@ import (
 )
 
 const (
-	liveEvery  = 100 * time.Millisecond // between two updates of the last line
-	maxColumns = 400                    // bounds a line of a message
-	margin     = "    "                 // before the lines below a row
+	liveEvery  = 100 * time.Millisecond // interval between status line updates
+	maxColumns = 400                    // maximum width of a message line
+	margin     = "    "                 // indents the lines below a row
 	buildLines = 20                     // bounds the compiler's messages
-	// widths of the mark and of the points in a row
+	// widths of the mark and the points in a row
 	markColumns, pointsColumns = 4, 8
 	clearLine                  = "\r\x1b[2K" // returns to the start of the line and erases it
 )
 
 // ProgressOptions configure the output.
 type ProgressOptions struct {
-	Live    bool // w is a terminal: update the last line
+	Live    bool // w is a terminal: update the status line
 	Verbose bool // print each test, and everything that a failing test printed
-	Prints  bool // show what the code under test printed, also in tests that pass
-	// Saved stores the output of a failing test and returns the file's name; may be nil.
+	Prints  bool // show what the code under test printed, even in passing tests
+	// Saved stores a failing test's output and returns the file name. It may be nil.
 	Saved func(stage, test string, r grade.TestResult) (path string)
-	// First selects the tests that are shown first, like grade.Options.First; may be nil.
+	// First selects the tests to show first, like grade.Options.First. It may be nil.
 	First func(stage, test string) bool
 }
 
@@ -43,32 +43,32 @@ type ProgressOptions struct {
 type Progress struct {
 	opts        ProgressOptions
 	style       style
-	nameColumns int // width of the names of tests
-	columns     int // width that remains in a row after the points
+	nameColumns int // width of the test names
+	columns     int // width left in a row after the points
 
 	mu      sync.Mutex // guards the fields below, and w
 	w       io.Writer
-	waiting []*section        // the stages that have not been printed
-	tests   int               // how many tests the run has
+	waiting []*section        // stages not yet printed
+	tests   int               // number of tests in the run
 	ended   int               // how many of them have a result
-	failed  map[string]string // by stage, the compiler's messages
+	failed  map[string]string // compiler messages, by stage
 	hangs   map[string]string // by stage, why the program hangs before its first test
 	running []string          // the names of the running tests
-	status  string            // while a stage is being built, the last line shows this instead of those names
+	status  string            // shown on the status line instead of those names while a stage is being built
 	kept    *failure          // the run's first failure, which Summary prints; or nil
-	timeout string            // what printTimeout has printed
+	timeout string            // what printTimeout printed
 	began   time.Time
-	stop    chan struct{} // closed to end redraw
+	stop    chan struct{} // closed to stop redraw
 	stopped sync.WaitGroup
 }
 
-// section is a stage with its selected tests, in the order of the output.
+// section is a stage and its selected tests, in output order.
 type section struct {
 	stage   course.Stage
-	results []grade.TestResult // without an outcome until the test has ended
+	results []grade.TestResult // each has no outcome until its test finishes
 }
 
-// record stores the result if it belongs to a test of this section.
+// record stores the result if it belongs to a test in this section.
 func (s *section) record(result grade.TestResult) {
 	for i, t := range s.results {
 		if s.stage.ID == result.Stage && t.Test == result.Test {
@@ -81,8 +81,8 @@ func (s *section) complete() bool {
 	return !slices.ContainsFunc(s.results, func(t grade.TestResult) bool { return t.Outcome == "" })
 }
 
-// NewProgress begins the output of a run. The argument selected reports whether the test of a given
-// name is part of the run; nil selects all tests.
+// NewProgress starts the output for a run. selected reports whether the named test is part of the
+// run; nil selects all tests.
 func NewProgress(w io.Writer, stages []course.Stage, selected func(string) bool, opts ProgressOptions) *Progress {
 	p := &Progress{
 		opts: opts, style: newStyle(w), w: w, failed: map[string]string{}, hangs: map[string]string{},
@@ -111,7 +111,7 @@ func NewProgress(w io.Writer, stages []course.Stage, selected func(string) bool,
 	return p
 }
 
-// redraw updates the elapsed time in the last line.
+// redraw updates the elapsed time on the status line.
 func (p *Progress) redraw() {
 	ticker := time.NewTicker(liveEvery)
 	defer ticker.Stop()
@@ -127,7 +127,7 @@ func (p *Progress) redraw() {
 	}
 }
 
-// Observe processes an event of the grader.
+// Observe processes an event from the grader.
 func (p *Progress) Observe(e grade.Event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -152,8 +152,8 @@ func (p *Progress) Observe(e grade.Event) {
 	p.live()
 }
 
-// done records the result of a test, and prints the stages that are now due. If the result may
-// still change, its stage waits for Finish. The caller holds p.mu.
+// done records a test's result and prints the stages that are now ready. If the result may still
+// change, its stage waits for Finish. The caller must hold p.mu.
 func (p *Progress) done(r *grade.TestResult, mayChange bool) {
 	if i := slices.Index(p.running, r.Test); i >= 0 {
 		p.running = slices.Delete(p.running, i, i+1)
@@ -175,7 +175,7 @@ func (p *Progress) done(r *grade.TestResult, mayChange bool) {
 	}
 }
 
-// printTimeout shows a timeout before its stage has ended, because the same loop may hold up the
+// printTimeout shows a timeout before its stage has finished, because the same loop may block the
 // other tests for minutes.
 func (p *Progress) printTimeout(r *grade.TestResult) {
 	if p.opts.Live {
@@ -186,8 +186,8 @@ func (p *Progress) printTimeout(r *grade.TestResult) {
 	io.WriteString(p.w, p.timeout)
 }
 
-// Finish prints the remaining results, except for the failure that Summary prints, and removes
-// the last line.
+// Finish prints the remaining results, except for the failure that Summary prints, and erases the
+// status line.
 func (p *Progress) Finish(r *grade.Report) {
 	if p.opts.Live {
 		close(p.stop)
@@ -198,7 +198,7 @@ func (p *Progress) Finish(r *grade.Report) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	// The report also has the results that no event has delivered.
+	// The report also contains results that no event delivered.
 	for s, t := range r.Each {
 		p.failed[s.Stage.ID] = s.BuildError
 		p.hangs[s.Stage.ID] = s.Hang
@@ -211,7 +211,7 @@ func (p *Progress) Finish(r *grade.Report) {
 	lines := ScreenLines - TrailerLines - strings.Count(p.timeout, "\n")
 	if len(r.Stages) == 1 {
 		var summary strings.Builder
-		_ = Summary(&summary, r) // a Builder has no errors
+		_ = Summary(&summary, r) // writing to a Builder never fails
 		lines -= strings.Count(summary.String(), "\n")
 	}
 
@@ -230,8 +230,8 @@ func (p *Progress) Finish(r *grade.Report) {
 	}
 }
 
-// Summary is like the function [Summary], and also prints the first failure of the run. That
-// failure comes after the lists and tables, so that it is on the screen when the prompt returns.
+// Summary is like the function [Summary] but also prints the run's first failure. That failure
+// comes after the lists and tables so that it is on screen when the prompt returns.
 func (p *Progress) Summary(r *grade.Report) error {
 	if p.kept == nil {
 		return Summary(p.w, r)
@@ -247,7 +247,7 @@ func (p *Progress) Summary(r *grade.Report) error {
 	below := p.kept.below + reasons(r) + total
 	_, rows := screen.Size(p.w)
 	if room := rows - Rows(p.w, below) - TrailerLines; room < len(resultLabels)*leastLines {
-		// The reasons of several stages would push what was expected and got off the screen.
+		// The reasons for several stages would push "expected" and "got" off the screen.
 		above = reasons(r) + above
 		below = p.kept.below + total
 	}
@@ -260,7 +260,7 @@ func (p *Progress) heading(s course.Stage) string {
 	return fmt.Sprintf("%s  %s\n", p.style.bold.Render(s.ID), s.Title)
 }
 
-// live prints the last line.
+// live prints the status line.
 func (p *Progress) live() {
 	if !p.opts.Live {
 		return
@@ -271,12 +271,12 @@ func (p *Progress) live() {
 	}
 	elapsed := time.Since(p.began).Truncate(liveEvery)
 	line := fmt.Sprintf("  %d/%d  %s  %s", p.ended, p.tests, shortTime(elapsed), activity)
-	// A line that fills the terminal would move the cursor down, and could not be erased.
+	// A full-width line would move the cursor down and could not be erased.
 	io.WriteString(p.w, clearLine+p.style.faint.Render(Cut(line, screen.Columns(p.w)-1)))
 }
 
-// print prints the tests of a stage that have ended. Unless all have passed, it prints at most
-// the given number of lines.
+// print prints a stage's finished tests. Unless they all passed, it prints at most the given number
+// of lines.
 func (p *Progress) print(s *section, lines int) {
 	results := slices.DeleteFunc(slices.Clone(s.results), func(t grade.TestResult) bool {
 		return t.Outcome == "" || t.Outcome == grade.NotRun
@@ -297,7 +297,7 @@ func (p *Progress) print(s *section, lines int) {
 	p.printTrouble(&b, s.stage, "it does not compile"+consequence, p.failed[id])
 	p.printTrouble(&b, s.stage, "it never gets to a test"+consequence, p.hangs[id])
 
-	// Leave out the tests whose reason printTrouble has just printed for the whole stage.
+	// Skip the tests covered by the stage-wide reason that printTrouble just printed.
 	results = slices.DeleteFunc(results, func(t grade.TestResult) bool {
 		notBuilt := p.failed[id] != "" && t.Outcome == grade.NotBuilt
 		neverBegan := p.hangs[id] != "" && t.Outcome == grade.NeverBegan
@@ -316,7 +316,7 @@ func (p *Progress) print(s *section, lines int) {
 	io.WriteString(p.w, b.String())
 }
 
-// printTrouble prints why no test of a stage has run, if message is not empty.
+// printTrouble prints why none of a stage's tests ran, if message is not empty.
 func (p *Progress) printTrouble(b *strings.Builder, s course.Stage, what, message string) {
 	if message != "" {
 		p.printOrKeep(b, failure{
@@ -327,11 +327,11 @@ func (p *Progress) printTrouble(b *strings.Builder, s course.Stage, what, messag
 	}
 }
 
-// printTest prints the row of a test, and its failure with a message of at most the given lines.
+// printTest prints a test's row and its failure, limiting the message to the given number of lines.
 func (p *Progress) printTest(b *strings.Builder, t grade.TestResult, lines int) {
 	points := fmt.Sprintf("%d/%d", t.Points, t.MaxPoints)
 	if t.Outcome == grade.NotImplemented {
-		// One line is enough: at first all tests look like this.
+		// One line is enough because initially all tests look like this.
 		fmt.Fprintf(b, "  %s %-*s %5s  %s\n", p.style.mark(t.Outcome), p.nameColumns, t.Test, points,
 			p.style.todo.Render(missingFunctions(t, p.columns)))
 		if p.opts.Verbose {
@@ -347,7 +347,7 @@ func (p *Progress) printTest(b *strings.Builder, t grade.TestResult, lines int) 
 	b.WriteString(p.failureOf(t, lines).String())
 }
 
-// printRow prints the row of a test that has run, and what the code under test has printed.
+// printRow prints the row for a test that has run, and what the code under test printed.
 func (p *Progress) printRow(b *strings.Builder, t grade.TestResult) {
 	points := fmt.Sprintf("%d/%d", t.Points, t.MaxPoints)
 	fmt.Fprintf(b, "  %s %-*s %5s  %s\n", p.style.mark(t.Outcome), p.nameColumns, t.Test, points,
@@ -355,7 +355,7 @@ func (p *Progress) printRow(b *strings.Builder, t grade.TestResult) {
 	p.printPrints(b, t)
 }
 
-// failureOf returns the text of a test that has failed, with a message of at most the given lines.
+// failureOf returns the text for a failed test, limiting the message to the given number of lines.
 func (p *Progress) failureOf(t grade.TestResult, lines int) failure {
 	var above, below strings.Builder
 	p.printRow(&above, t)
@@ -375,8 +375,8 @@ func (p *Progress) failureOf(t grade.TestResult, lines int) failure {
 	return failure{above: above.String(), message: indent(Shorten(message, lines), margin), below: below.String()}
 }
 
-// printPrints prints what the code under test has printed, if the options ask for that. Otherwise
-// a failure says how to see it.
+// printPrints prints what the code under test printed, if the options ask for it. Otherwise, for a
+// failure, it says how to see that output.
 func (p *Progress) printPrints(b *strings.Builder, t grade.TestResult) {
 	switch {
 	case t.Printed == "":
@@ -387,10 +387,10 @@ func (p *Progress) printPrints(b *strings.Builder, t grade.TestResult) {
 	}
 }
 
-// Prints formats what the code under test has printed. Of a long text it keeps the beginning and
-// the end, and names the file that has more.
+// Prints formats what the code under test printed. If the text is long, it keeps the beginning and
+// the end and names the file that has more.
 func Prints(printed, file string) string {
-	const head, tail = 20, 80 // lines; a failure is at the end
+	const head, tail = 20, 80 // in lines; a failure is at the end
 	shown := fold(printed, head, tail)
 	heading := "your code printed:"
 	if shown != printed && file != "" {
@@ -399,7 +399,7 @@ func Prints(printed, file string) string {
 	return heading + "\n" + indent(shown, "| ")
 }
 
-// save stores the output of a test, and returns the file's name or "".
+// save stores a test's output and returns the file name, or "".
 func (p *Progress) save(t grade.TestResult) string {
 	if p.opts.Saved == nil || t.Output == "" {
 		return ""
@@ -407,8 +407,7 @@ func (p *Progress) save(t grade.TestResult) string {
 	return p.opts.Saved(t.Stage, t.Test, t)
 }
 
-// printReplays prints the commands that run a failed test again. It calls the argument faint to
-// print each line.
+// printReplays prints the commands that rerun a failed test. It calls faint to print each line.
 func printReplays(t grade.TestResult, faint func(label, text string)) {
 	for _, replay := range t.TestReplays {
 		if !strings.Contains(t.Message, replay) {
@@ -426,8 +425,8 @@ func printReplays(t grade.TestResult, faint func(label, text string)) {
 	}
 }
 
-// missingFunctions returns the names of the stubs that a test called, in a text of at most the
-// given width. If the names don't fit, it leaves out their receivers before it cuts the text.
+// missingFunctions returns the names of the stubs that a test called, in a string of at most the
+// given width. If the names don't fit, it drops their receivers before truncating the string.
 func missingFunctions(t grade.TestResult, columns int) string {
 	var names, short []string
 	for _, function := range t.Unimplemented {

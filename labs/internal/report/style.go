@@ -15,8 +15,8 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// style contains the colours for a writer. The library lipgloss leaves the colours out if the
-// writer is no terminal, or if NO_COLOR is set.
+// style holds the colours for a writer. The lipgloss library omits colours if the writer is not a
+// terminal or if NO_COLOR is set.
 type style struct {
 	bold, faint, good, bad, todo lipgloss.Style
 	renderer                     *lipgloss.Renderer
@@ -42,16 +42,16 @@ func Note(w io.Writer, text string) error {
 	return err
 }
 
-// Cut shortens a text to the given width.
+// Cut truncates text to the given width.
 func Cut(text string, columns int) string {
 	if runes := []rune(text); len(runes) > columns {
-		kept := runes[:max(columns-1, 0)] // one column is for the ellipsis
+		kept := runes[:max(columns-1, 0)] // reserve one column for the ellipsis
 		return strings.TrimRight(string(kept), " ,:") + "…"
 	}
 	return text
 }
 
-// mark returns the sign that shows the outcome before the name of a test.
+// mark returns the symbol shown before a test's name to indicate its outcome.
 func (s style) mark(o grade.Outcome) string {
 	switch o {
 	case grade.Passed:
@@ -81,8 +81,8 @@ func indent(text, prefix string) string {
 	return prefix + strings.ReplaceAll(strings.TrimRight(text, "\n"), "\n", "\n"+prefix)
 }
 
-// fold replaces the middle of a text by a line that says how many lines are left out. The arguments
-// head and tail are the numbers of lines to keep before and after. fold also cuts long lines.
+// fold replaces the middle of text with a line saying how many lines were omitted. head and tail
+// are the numbers of lines to keep before and after it. fold also truncates long lines.
 func fold(text string, head, tail int) string {
 	all := strings.Split(text, "\n")
 	for i, line := range all {

@@ -1,4 +1,4 @@
-// The record of the seeds that have run, so that each soak tries new ones.
+// A record of which seeds have run, so that each soak tries new ones.
 
 package soak
 
@@ -9,10 +9,10 @@ import (
 	"tinykv/labs/internal/jsonfile"
 )
 
-// FirstNewSeed is above all seeds of the graded tests, which count from 1.
+// FirstNewSeed is greater than all the graded tests' seeds, which start at 1.
 const FirstNewSeed = 1_000_001
 
-// seedsFile has the next new seed of each stage. The path is relative to the root of the tree.
+// seedsFile stores each stage's next unused seed. The path is relative to the root of the tree.
 const seedsFile = ".labs/seeds.json"
 
 // NextSeed returns the first seed that neither the grader nor a soak has used for a stage.
@@ -21,7 +21,7 @@ func NextSeed(root, stage string) (uint64, error) {
 	return max(next[stage], FirstNewSeed), err
 }
 
-// SetNextSeed records that the seeds of a stage have been used up to, and excluding, seed.
+// SetNextSeed records that a stage's seeds have been used up to, but not including, seed.
 func SetNextSeed(root, stage string, seed uint64) error {
 	file := filepath.Join(root, seedsFile)
 	return jsonfile.Locked(file, func() error {
@@ -32,7 +32,7 @@ func SetNextSeed(root, stage string, seed uint64) error {
 		if next == nil {
 			next = map[string]uint64{}
 		}
-		next[stage] = max(next[stage], seed) // a concurrent soak may have come further
+		next[stage] = max(next[stage], seed) // a concurrent soak may be further ahead
 		return jsonfile.Write(file, next)
 	})
 }

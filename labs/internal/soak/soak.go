@@ -1,4 +1,4 @@
-// Run: distributes the seeds to processes until all have run, or the time is over.
+// Run: distributes seeds to processes until all have run or time is up.
 
 package soak
 
@@ -17,74 +17,74 @@ import (
 )
 
 const (
-	// spanTime is how long a span should take: short enough that the run can stop soon, and long
-	// compared with the start of a process.
+	// spanTime is how long a span should take: short enough for the run to stop promptly, but long
+	// compared with process startup.
 	spanTime           = 3 * time.Second
-	firstSpan          = 8                // seeds in a span, while the speed is not known
-	maxSpan            = 5000             // the most seeds in a span
-	minTimeout         = 30 * time.Second // minimum time limit of a process
-	firstTimeout       = 2 * time.Minute  // minimum while the speed is not known
+	firstSpan          = 8                // seeds per span while the rate is unknown
+	maxSpan            = 5000             // maximum seeds per span
+	minTimeout         = 30 * time.Second // minimum time limit for a process
+	firstTimeout       = 2 * time.Minute  // the minimum while the rate is unknown
 	slowness           = 10               // time limit, as a multiple of the expected time
 	defaultMaxFailures = 5
 	defaultJobs        = 2
 )
 
-// Span is the work of one process: the seeds First, First+1, ... of a test. Test.Timeout is its
-// time limit.
+// Span is the work for one process: a test's seeds First, First+1, ... Its time limit is
+// Test.Timeout.
 type Span struct {
 	Test  course.Test
 	First uint64
 	Seeds uint64
 }
 
-// Failure is a seed with which a test fails. Seed is 0 if the failure does not depend on it.
+// Failure is a seed that makes a test fail. Seed is 0 if the failure does not depend on the seed.
 type Failure struct {
 	Test   course.Test
 	Seed   uint64
 	Result grade.TestResult
 }
 
-// Options describe a run. The fields Tests and RunSpan are required, and one of Seeds and For.
+// Options describe a run. Tests and RunSpan are required, as is one of Seeds and For.
 type Options struct {
 	Tests       []course.Test
 	First       uint64        // the first seed; default 1
-	Seeds       uint64        // for each test; 0: no limit
-	For         time.Duration // begin no span after this time; 0: no limit
-	Jobs        int           // spans at a time; default 2
-	MaxFailures int           // a test is given up after so many failures; default 5
+	Seeds       uint64        // per test; 0 means no limit
+	For         time.Duration // start no spans after this long; 0 means no limit
+	Jobs        int           // concurrent spans; default 2
+	MaxFailures int           // give up on a test after this many failures; default 5
 
-	RunSpan func(ctx context.Context, span Span) grade.TestResult // runs a span in a process of its own
-	// Failed is called with each failure. Progress is called after each span. Calls do not overlap.
-	// Both functions may be nil.
+	RunSpan func(ctx context.Context, span Span) grade.TestResult // runs a span in its own process
+	// Failed is called for each failure. Progress is called after each span. Calls do not overlap.
+	// Either function may be nil.
 	Failed   func(Failure)
 	Progress func(Result)
 }
 
 // Result summarizes a run.
 type Result struct {
-	Done        uint64  // seeds that have run, of all tests
-	Total       uint64  // seeds to run; 0 without a limit
-	Next        uint64  // the first seed that no test has got
-	Survived    []Count // what has happened in the runs that passed, if the tests say so
+	Done        uint64  // seeds run, across all tests
+	Total       uint64  // seeds to run; 0 if unlimited
+	Next        uint64  // the first seed not yet given to any test
+	Survived    []Count // what happened in the passing runs, if the tests report it
 	Failures    int
-	GivenUp     []string // tests that were given up
+	GivenUp     []string // tests that the run gave up on
 	Interrupted bool
 	Took        time.Duration
 }
 
-// Count says how often something has happened.
+// Count records how many times something happened.
 type Count struct {
 	What  string // "network partitions"
 	Times int
 }
 
-// survived matches the line with which a test reports a count: "survived: 12 network partitions".
+// survived matches the line a test prints to report a count: "survived: 12 network partitions".
 var survived = regexp.MustCompile(`(?m): survived: (\d+) (.+)$`)
 
-// addCounts adds the counts in the output of a test to r.Survived.
+// addCounts adds the counts in a test's output to r.Survived.
 func (r *Result) addCounts(output string) {
 	for _, match := range survived.FindAllStringSubmatch(output, -1) {
-		times, _ := strconv.Atoi(match[1]) // the pattern admits only digits
+		times, _ := strconv.Atoi(match[1]) // the pattern matches only digits
 		what := match[2]
 		if i := slices.IndexFunc(r.Survived, func(c Count) bool { return c.What == what }); i >= 0 {
 			r.Survived[i].Times += times
@@ -94,14 +94,14 @@ func (r *Result) addCounts(output string) {
 	}
 }
 
-// Good reports whether all seeds have run, and none failed.
+// Good reports whether all seeds ran and none failed.
 func (r Result) Good() bool { return r.Failures == 0 && !r.Interrupted }
 
-// Run runs the seeds. It returns when all have run, the time opts.For has passed, every test is
-// given up, or ctx is cancelled.
+// Run runs the seeds. It returns when they have all run, opts.For has elapsed, it has given up on
+// every test, or ctx is cancelled.
 func Run(ctx context.Context, opts Options) Result {
 	r := newRun(opts)
-	// When ctx is cancelled, wake the workers that wait in take.
+	// When ctx is cancelled, wake the workers waiting in take.
 	stopWaking := context.AfterFunc(ctx, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -138,10 +138,10 @@ type run struct {
 	opts  Options
 	began time.Time
 
-	mu      sync.Mutex // guards the fields below, and calls of Failed and Progress
-	changed *sync.Cond // wakes the workers that wait for a span
+	mu      sync.Mutex // guards the fields below, and calls to Failed and Progress
+	changed *sync.Cond // wakes workers waiting for a span
 	tests   []*progress
-	running int // counts the running spans of all tests
+	running int // running spans, across all tests
 	result  Result
 }
 
@@ -149,16 +149,16 @@ type run struct {
 type progress struct {
 	test    course.Test
 	next    uint64  // the first seed that has not been in a span
-	end     uint64  // the seed after the last; 0 without a limit
-	queue   []Span  // spans to run again, before any new seeds; the last one runs first
-	handed  uint64  // seeds in spans so far: the test with the fewest is next
+	end     uint64  // one past the last seed; 0 if unlimited
+	queue   []Span  // spans to rerun before any new seeds; the last one runs first
+	handed  uint64  // seeds handed out so far; the test with the fewest goes next
 	rate    float64 // seeds per second; 0 if unknown
 	running int     // running spans
 	givenUp bool
 
 	failures int
-	// A suspect is a seed that has failed in a span of several seeds, and that waits to run again
-	// before it is reported. The value is the result of that span.
+	// A suspect is a seed that failed in a multi-seed span and is waiting to be rerun before it is
+	// reported. The map value is that span's result.
 	suspects map[uint64]grade.TestResult
 }
 
@@ -214,7 +214,7 @@ func (p *progress) hasWork() bool {
 	return !p.givenUp && (len(p.queue) > 0 || hasNewSeeds)
 }
 
-// take returns the next span of the test.
+// take returns the test's next span.
 func (p *progress) take() Span {
 	span := Span{First: p.next}
 	if n := len(p.queue); n > 0 {
@@ -261,7 +261,7 @@ func (r *run) finish(ctx context.Context, span Span, result grade.TestResult, to
 	case grade.Passed:
 		r.result.addCounts(result.Output)
 		suspects := r.failSuspectsIn(p, span)
-		r.result.Done += span.Seeds - suspects // failSuspectsIn has added the suspects to Done
+		r.result.Done += span.Seeds - suspects // failSuspectsIn already added the suspects to Done
 		if suspects == 0 {
 			p.rate = float64(span.Seeds) / took.Seconds()
 		}
@@ -278,15 +278,15 @@ func (r *run) finish(ctx context.Context, span Span, result grade.TestResult, to
 	}
 }
 
-// failed handles a span that has failed. If the span has one seed, the failure is reported. A
-// longer span is split and queued again, to find the failing seed.
+// failed handles a failed span. If the span has one seed, the failure is reported. A longer span is
+// split and requeued to find the failing seed.
 func (r *run) failed(p *progress, span Span, result grade.TestResult) {
 	seeds := seedsOf(result, span)
 	switch {
 	case len(seeds) > 0 && span.Seeds > 1:
-		// Several seeds may have failed. The first runs again alone, to get output for this seed
-		// only. The seeds after it run again as one span.
-		good := seeds[0] - span.First // the seeds before the first failure have passed
+		// Several seeds may have failed. Rerun the first alone to get output for just that seed.
+		// Rerun the seeds after it as one span.
+		good := seeds[0] - span.First // the seeds before the first failure passed
 		r.result.Done += good
 		if good+1 < span.Seeds {
 			p.queue = append(p.queue, Span{First: seeds[0] + 1, Seeds: span.Seeds - good - 1})
@@ -295,7 +295,7 @@ func (r *run) failed(p *progress, span Span, result grade.TestResult) {
 		for _, seed := range seeds {
 			p.suspects[seed] = result
 		}
-	case span.Seeds > 1: // the output names no seed, so bisect the span
+	case span.Seeds > 1: // the output doesn't name a seed, so bisect the span
 		half := span.Seeds / 2
 		p.queue = append(p.queue,
 			Span{First: span.First + half, Seeds: span.Seeds - half}, Span{First: span.First, Seeds: half})
@@ -317,9 +317,9 @@ func (r *run) failedWith(p *progress, seed uint64, result grade.TestResult) {
 	}
 }
 
-// failSuspectsIn is called for a span that has passed. A suspect in that span has failed earlier
-// and passed now, so the test is not deterministic. failSuspectsIn reports each such seed as a
-// failure, and returns their number.
+// failSuspectsIn is called for a span that passed. Any suspect in that span failed earlier but
+// passed this time, so the test is nondeterministic. failSuspectsIn reports each such seed as a
+// failure and returns how many there were.
 func (r *run) failSuspectsIn(p *progress, span Span) uint64 {
 	var again []uint64
 	for seed := range p.suspects {
@@ -334,7 +334,7 @@ func (r *run) failSuspectsIn(p *progress, span Span) uint64 {
 	return uint64(len(again))
 }
 
-// reportSuspects reports failures whose seeds did not run again before the end.
+// reportSuspects reports failures whose seeds were not rerun before the run ended.
 func (r *run) reportSuspects() {
 	for _, p := range r.tests {
 		for _, seed := range slices.Sorted(maps.Keys(p.suspects)) {
@@ -362,7 +362,7 @@ func (p *progress) giveUp(result *Result) {
 // seedFlag matches a seed in a command: "-seed=7", "-seed 7" or "SEED=7".
 var seedFlag = regexp.MustCompile(`(?:-seed[= ]|SEED=)(\d+)`)
 
-// seedsOf returns the seeds of the span in the replay commands of a failed test, sorted.
+// seedsOf returns the span's seeds that appear in a failed test's replay commands, sorted.
 func seedsOf(result grade.TestResult, span Span) []uint64 {
 	var seeds []uint64
 	for _, command := range result.TestReplays {

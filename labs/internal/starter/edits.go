@@ -1,4 +1,4 @@
-// The edits outside a stage's files that can cost the stage its points.
+// Edits outside a stage's files that can cost the stage its points.
 
 package starter
 
@@ -14,9 +14,9 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Redeclared returns the declarations of the starter that the student has removed, renamed or given
-// another type, although they may connect a stage with other code. It also returns the student's
-// declarations that hide a name of Go, such as min. [Replace] can repair neither.
+// Redeclared returns the starter's declarations that the student has removed, renamed or given a
+// different type, even though they may connect a stage to other code. It also returns the student's
+// declarations that shadow a predeclared Go name, such as min. [Replace] cannot repair either kind.
 func Redeclared(student, starter, reference overlay.Files, table []course.Stage) (changed []course.Function) {
 	var given []symbol
 	signatures := map[fullName]string{}
@@ -45,8 +45,8 @@ func Redeclared(student, starter, reference overlay.Files, table []course.Stage)
 	return changed
 }
 
-// isShared reports whether a symbol of the reference is exported, or its name occurs both in a
-// stage and outside that stage.
+// isShared reports whether a symbol in the reference is exported or its name occurs both inside and
+// outside a stage.
 func isShared(reference overlay.Files, table []course.Stage, k fullName) bool {
 	users := map[string]bool{}
 	for name, text := range reference.Dir(k.dir) {
@@ -58,8 +58,8 @@ func isShared(reference overlay.Files, table []course.Stage, k fullName) bool {
 	return token.IsExported(k.name) || len(users) > 1
 }
 
-// sharesPackage reports whether a package is a part of the database, in which a student's code
-// meets the reference's.
+// sharesPackage reports whether a package is part of the database and mixes a student's code with
+// the reference's.
 func sharesPackage(table []course.Stage, dir string) bool {
 	inDir := func(file string) bool { return path.Dir(file) == dir }
 	return slices.ContainsFunc(table, func(s course.Stage) bool {
@@ -67,9 +67,10 @@ func sharesPackage(table []course.Stage, dir string) bool {
 	})
 }
 
-// Reached returns the text of the functions, constants and variables outside the files of s that
-// its tests may use. These are the exported ones in the files of no stage, and all that these or
-// the files of s name, directly or not. In another stage's files, only the student's names count.
+// Reached returns the source of the functions, constants and variables outside the files of s that
+// its tests may use. These are the exported ones in files that belong to no stage, plus everything
+// that they or the files of s refer to, directly or indirectly. In another stage's files, only
+// names the student added count.
 func Reached(student, reference overlay.Files, table []course.Stage, s course.Stage) (text []byte) {
 	names := slices.DeleteFunc(student.Paths(), isTest)
 	given := map[string]bool{}
@@ -105,7 +106,7 @@ func Reached(student, reference overlay.Files, table []course.Stage, s course.St
 	}
 }
 
-// stageOf returns the id of the stage to which a file belongs, or "".
+// stageOf returns the id of the stage that a file belongs to, or "".
 func stageOf(table []course.Stage, file string) string {
 	for _, s := range table {
 		if slices.Contains(s.Files(), file) {

@@ -1,4 +1,4 @@
-// Code that does nothing: the starter of a student who has only replaced the panics.
+// Code that does nothing: the starter after a student has only replaced the panics.
 
 package starter
 
@@ -15,9 +15,9 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Empty returns the starter of a stage in which each stub returns zero values and does not panic.
-// If a result is an interface of the stub's package, the stub returns a value whose methods are
-// empty in the same way. The stage must not be an optimization, whose stubs have no panic.
+// Empty returns a stage's starter with each stub returning zero values instead of panicking. If a
+// result is an interface from the stub's package, the stub returns a value whose methods are empty
+// in the same way. The stage must not be an optimization, whose stubs don't panic.
 func Empty(reference overlay.Files, s course.Stage) (overlay.Files, error) {
 	files, err := Stubs(reference, s)
 	if err != nil {
@@ -32,7 +32,7 @@ func Empty(reference overlay.Files, s course.Stage) (overlay.Files, error) {
 		for _, d := range parsed.Decls {
 			if stub, ok := d.(*ast.FuncDecl); ok && keys(stub)[0] == f.Name {
 				body := e.body(stub.Type)
-				text := string(files[f.File]) // only now, because e.body may have added to the file
+				text := string(files[f.File]) // read it only now, because e.body may have added to the file
 				files[f.File] = []byte(strings.Replace(text, panicBody(s, f.Name), body, 1))
 			}
 		}
@@ -43,8 +43,8 @@ func Empty(reference overlay.Files, s course.Stage) (overlay.Files, error) {
 // emptier writes empty functions for one package.
 type emptier struct {
 	files overlay.Files // the result
-	tree  overlay.Files // the reference with the result laid over it
-	dir   string        // the directory of the package
+	tree  overlay.Files // the reference overlaid with the result
+	dir   string        // the package directory
 }
 
 // body returns the return statement of an empty function.
@@ -61,8 +61,8 @@ func (e emptier) body(f *ast.FuncType) string {
 	return "return " + strings.Join(values, ", ")
 }
 
-// value returns an expression for the empty value of a type. Usually that is the zero value. But if
-// the type is an interface X of the package, the result is a value of a generated type with empty
+// value returns an expression for a type's empty value, which is usually the zero value. But if the
+// type is an interface X from the package, the result is a value of a generated type with empty
 // methods. That type is named "empty" plus X, and the first call for X adds it to the package.
 func (e emptier) value(typeName string) string {
 	for _, file := range e.tree.Paths() {
@@ -77,8 +77,8 @@ func (e emptier) value(typeName string) string {
 	return "*new(" + typeName + ")"
 }
 
-// implement adds a type that implements the named interface with empty methods. The type goes into
-// the file of the interface, because that file has the imports that the methods need.
+// implement adds a type that implements the named interface with empty methods. The type goes in
+// the same file as the interface, because that file has the imports the methods need.
 func (e emptier) implement(file, name string) {
 	parsed, _ := parser.ParseFile(token.NewFileSet(), file, e.tree[file], 0) // the reference compiles
 	add := func(format string, args ...any) {

@@ -1,4 +1,4 @@
-// Guided stubs, which have the steps of their solution as a comment in the body.
+// Guided stubs, whose bodies list the steps of their solution in a comment.
 
 package starter
 
@@ -11,11 +11,11 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// walkthroughColumns leaves room for a tab and "// " in a comment of 100 columns.
+// walkthroughColumns leaves room for a tab and "// " in a 100-column comment.
 const walkthroughColumns = 93
 
-// Guided is like Stubs, but each stub that has a walkthrough begins with it. Only comments differ
-// from the result of Stubs.
+// Guided is like Stubs, but each stub that has a walkthrough begins with it. The result differs
+// from that of Stubs only in comments.
 func Guided(reference overlay.Files, stages ...course.Stage) (overlay.Files, error) {
 	stubs, err := Stubs(reference, stages...)
 	if err != nil {

@@ -1,5 +1,5 @@
 // The outline: the reference's helpers, added to a student's files. It shows how the reference
-// divides the work, but not the bodies of the functions.
+// divides up the work, without the function bodies.
 
 package starter
 
@@ -24,16 +24,16 @@ import (
 // Outlined is the result of Outline.
 type Outlined struct {
 	Changes overlay.Files
-	Added   []course.Function // in the order of the source
-	// Skipped has the helpers that would not compile in the tree: their name is taken, or they need
-	// a declaration that can't be added.
+	Added   []course.Function // in source order
+	// Skipped lists the helpers that would not compile in the tree, because their name is taken or
+	// they need a declaration that can't be added.
 	Skipped []course.Function
 }
 
-// Outline adds the helpers of a stage to a student's tree. A function is added as a stub, and only
-// if it has a doc comment. Types, constants and variables are added as they are. A struct that is
-// still empty gets the reference's fields. Outline changes nothing that the student has written,
-// and a second call adds nothing. It is an error if a file of the stage's packages can't be parsed.
+// Outline adds a stage's helpers to a student's tree. A function is added as a stub, and only if it
+// has a doc comment. Types, constants and variables are added unchanged. A struct that is still
+// empty gets the reference's fields. Outline never changes what the student has written, and a
+// second call adds nothing. It returns an error if a file in the stage's packages can't be parsed.
 func Outline(tree, reference overlay.Files, s course.Stage) (Outlined, error) {
 	result := Outlined{Changes: overlay.Files{}}
 	packages, err := load(reference, s)
@@ -54,7 +54,7 @@ func Outline(tree, reference overlay.Files, s course.Stage) (Outlined, error) {
 	return result, nil
 }
 
-// keys returns the names of a declaration as the course table would have them.
+// keys returns a declaration's names in the form the course table uses.
 func keys(d ast.Decl) (names []string) {
 	if f, ok := d.(*ast.FuncDecl); ok {
 		return []string{functionName(f)}
@@ -66,7 +66,7 @@ func keys(d ast.Decl) (names []string) {
 }
 
 // takenNames returns the names that a package can't declare again, because its declarations,
-// methods, fields or imports use them. The value says whether the name is a type's.
+// methods, fields or imports use them. The value is true for a type name.
 func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
 	taken := map[string]bool{}
 	for name, content := range tree.Dir(dir) {
@@ -77,7 +77,7 @@ func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
 		if err != nil {
 			return nil, err
 		}
-		if strings.HasSuffix(file.Name.Name, "_test") { // an external test is another package
+		if strings.HasSuffix(file.Name.Name, "_test") { // an external test is a separate package
 			continue
 		}
 		addTakenNames(taken, file)
@@ -85,8 +85,7 @@ func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
 	return taken, nil
 }
 
-// addTakenNames adds the names that one file uses to taken. The value says whether the name is a
-// type's.
+// addTakenNames adds the names used by one file to taken. The value is true for a type name.
 func addTakenNames(taken map[string]bool, file *ast.File) {
 	for _, s := range file.Imports {
 		taken[importedName(s)] = false
@@ -107,12 +106,13 @@ func addTakenNames(taken map[string]bool, file *ast.File) {
 	}
 }
 
-// fits reports whether the node n would compile in the student's package. Two things must hold:
-//   - None of the names that n declares is taken. The argument own lists these names.
-//   - For each helper that n needs, the student has a type of that name, or the helper fits too.
-//     The student's type is good enough, since a stub doesn't look inside it.
+// fits reports whether n would compile in the student's package. Two conditions must hold:
+//   - None of the names that n declares, which are listed in own, is taken.
+//   - For each helper that n needs, either the student has a type with that name or the helper also
+//     fits. The student's type is good enough, since a stub doesn't look inside it.
 //
-// The argument visiting has the nodes whose check is under way, so that a cycle of helpers ends.
+// visiting holds the nodes currently being checked, so that the recursion terminates on a cycle of
+// helpers.
 func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []ast.Node) bool {
 	for _, key := range own {
 		if _, isTaken := taken[key]; isTaken {
@@ -120,14 +120,14 @@ func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []a
 		}
 	}
 
-	// Look for the helpers that each identifier of n refers to.
+	// Find the helpers that each identifier in n refers to.
 	helpersFit := true
 	inspectOutline(n, func(id *ast.Ident) {
 		for other, names := range p.absent {
 			d, isDecl := other.(ast.Decl)
 			if f, _ := d.(*ast.FuncDecl); f != nil && f.Name.IsExported() {
-				// p.absent lists an exported method under the name of its type. But a use of the
-				// type doesn't need the method.
+				// p.absent lists an exported method under its type's name, but using the type
+				// doesn't require the method.
 				continue
 			}
 			isUnderWay := other == n || slices.Contains(visiting, other)
@@ -145,13 +145,13 @@ func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []a
 }
 
 // isOutlined reports whether the helper d belongs in the outline. A function without a doc comment
-// doesn't, because its stub would not tell the student what to write.
+// doesn't, because its stub wouldn't tell the student what to write.
 func isOutlined(d ast.Decl) bool {
 	f, ok := d.(*ast.FuncDecl)
 	return !ok || f.Doc != nil
 }
 
-// inspectOutline visits the identifiers of a node, except for the body of a function.
+// inspectOutline visits the identifiers in a node, skipping the body if it is a function.
 func inspectOutline(root ast.Node, visit func(*ast.Ident)) {
 	f, _ := root.(*ast.FuncDecl)
 	ast.Inspect(root, func(n ast.Node) bool {
@@ -163,12 +163,12 @@ func inspectOutline(root ast.Node, visit func(*ast.Ident)) {
 	})
 }
 
-// outline adds the helpers of the named file to the student's version of that file, which is the
-// argument text. It records the new text, and the added and skipped helpers, in the result.
+// outline adds the named file's helpers to text, the student's version of that file. It records the
+// new text and the added and skipped helpers in result.
 func (p *pkg) outline(name, text string, taken map[string]bool, result *Outlined) error {
 	var added []ast.Node
 	for _, d := range p.files[name].Decls {
-		// Fill in the fields of a struct that is still as empty as in the starter.
+		// Fill in the fields of a struct that is still empty, as in the starter.
 		owner, fields := structOf(d)
 		empty := owner + " struct {\n\t" + yourFields + "\n}"
 		if p.absent[fields] != nil && strings.Contains(text, empty) {
@@ -208,8 +208,8 @@ func (p *pkg) outline(name, text string, taken map[string]bool, result *Outlined
 	return p.writeWithImports(name, text, added, result.Changes)
 }
 
-// writeWithImports puts the formatted text of a file into changes, with the imports that the added
-// nodes need.
+// writeWithImports stores a file's formatted text in changes, with the imports that the added nodes
+// need.
 func (p *pkg) writeWithImports(name, text string, added []ast.Node, changes overlay.Files) error {
 	fset := token.NewFileSet()
 	file, err := parser.ParseFile(fset, name, text, parser.ParseComments)
@@ -218,7 +218,7 @@ func (p *pkg) writeWithImports(name, text string, added []ast.Node, changes over
 	}
 	for _, n := range added {
 		inspectOutline(n, func(id *ast.Ident) {
-			// loadDir doesn't load imports, so an unresolved name may be a package too.
+			// loadDir doesn't load imports, so an unresolved name may also be a package.
 			_, isPackage := p.info.Uses[id].(*types.PkgName)
 			mayBePackage := isPackage || p.info.ObjectOf(id) == nil
 			if !mayBePackage {

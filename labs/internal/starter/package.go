@@ -1,5 +1,5 @@
-// A package of the reference, divided into what is given and what the student of a stage writes.
-// Code is "given" if the starter has it, and "absent" if the starter leaves it out.
+// A package in the reference, split into what is given and what the student writes in a stage. Code
+// is "given" if the starter includes it and "absent" if the starter leaves it out.
 
 package starter
 
@@ -18,24 +18,24 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// pkg is a package of the reference as one stage sees it.
+// pkg is a package in the reference, as seen by one stage.
 type pkg struct {
 	stage     course.Stage
 	reference overlay.Files
 	fset      *token.FileSet
-	files     map[string]*ast.File // by path in the tree, with the package's own tests
+	files     map[string]*ast.File // keyed by path in the tree; includes in-package tests
 	own       []string             // the paths of the stage's files, sorted
 	info      types.Info
 
 	entries map[*ast.FuncDecl]string // the entry points, with their names in the course table
-	called  map[*ast.FuncDecl]bool   // the entry points that are used by code which the starter keeps
+	called  map[*ast.FuncDecl]bool   // the entry points used by code that the starter keeps
 
-	// absent has the nodes that the starter leaves out, each with the names that the node declares.
-	// A node is a declaration, or the list of the fields of a struct.
+	// absent maps each node that the starter leaves out to the names it declares. A node is either
+	// a declaration or a struct's field list.
 	absent map[ast.Node][]*ast.Ident
 }
 
-// load returns the packages that contain the files of a stage.
+// load returns the packages that contain a stage's files.
 func load(reference overlay.Files, s course.Stage) ([]*pkg, error) {
 	var packages []*pkg
 	var dirs []string
@@ -52,8 +52,8 @@ func load(reference overlay.Files, s course.Stage) ([]*pkg, error) {
 	return packages, nil
 }
 
-// loadDir parses a package, and finds its entry points and what the starter leaves out. It skips
-// the external test package, because that can't use unexported names.
+// loadDir parses a package and finds its entry points and what the starter leaves out. It skips the
+// external test package, which can't use unexported names.
 func loadDir(reference overlay.Files, dir string, s course.Stage) (*pkg, error) {
 	p := &pkg{
 		stage: s, reference: reference, fset: token.NewFileSet(), files: map[string]*ast.File{},
@@ -77,8 +77,9 @@ func loadDir(reference overlay.Files, dir string, s course.Stage) (*pkg, error) 
 		}
 	}
 
-	// The type checker gets no imported packages, so it reports many unknown names. These errors
-	// are ignored: it still resolves the names of this package, and only those matter here.
+	// The type checker has no access to imported packages, so it reports many unknown names. We
+	// ignore these errors because it still resolves this package's own names, and only those matter
+	// here.
 	config := types.Config{Importer: noImports{}, Error: func(error) {}, FakeImportC: true}
 	_, _ = config.Check(dir, p.fset, files, &p.info)
 
@@ -94,7 +95,7 @@ func loadDir(reference overlay.Files, dir string, s course.Stage) (*pkg, error) 
 	return p, nil
 }
 
-// noImports is a types.Importer that refuses every import.
+// noImports is a types.Importer that rejects every import.
 type noImports struct{}
 
 func (noImports) Import(string) (*types.Package, error) { return nil, errors.New("not loaded") }
@@ -117,7 +118,7 @@ func (p *pkg) findFunction(f course.Function) error {
 	return fmt.Errorf("%s has no function %s", f.File, f.Name)
 }
 
-// functionName returns the name as the course table has it: "Open", "snapshot.Get".
+// functionName returns the name as it appears in the course table: "Open", "snapshot.Get".
 func functionName(d *ast.FuncDecl) string {
 	if d.Recv == nil {
 		return d.Name.Name
@@ -148,7 +149,7 @@ func declared(d ast.Decl) (names []*ast.Ident) {
 	return names
 }
 
-// structOf returns the name and the fields of the struct that a declaration declares, or nil.
+// structOf returns the name and fields of the struct that d declares, or nil.
 func structOf(d ast.Decl) (string, *ast.FieldList) {
 	g, ok := d.(*ast.GenDecl)
 	declaresOneType := ok && g.Tok == token.TYPE && len(g.Specs) == 1
@@ -161,9 +162,9 @@ func structOf(d ast.Decl) (string, *ast.FieldList) {
 	return "", nil
 }
 
-// findAbsent fills p.absent. At first, everything private in the stage's files is absent. Then it
-// brings a declaration back if code in the starter uses it, or if the doc comment of an entry point
-// names it. In an optimization, it also brings back what the slow bodies of the stubs name.
+// findAbsent populates p.absent. It starts by marking everything private in the stage's files as
+// absent. It then restores a declaration if code in the starter uses it or an entry point's doc
+// comment mentions it. In an optimization, it also restores whatever the slow stub bodies mention.
 func (p *pkg) findAbsent() {
 	for _, name := range p.own {
 		for _, d := range p.files[name].Decls {
@@ -185,7 +186,7 @@ func (p *pkg) findAbsent() {
 		})
 	}
 
-	// If a whole struct is absent, its fields need no entry of their own.
+	// If a whole struct is absent, its fields don't need their own entry.
 	for n := range p.absent {
 		if d, ok := n.(ast.Decl); ok {
 			_, fields := structOf(d)
@@ -194,8 +195,8 @@ func (p *pkg) findAbsent() {
 	}
 }
 
-// leaveOutIfPrivate makes a declaration absent if it is no entry point and all its names are
-// private. It also makes the fields of a struct absent if they are all private.
+// leaveOutIfPrivate marks a declaration as absent if it isn't an entry point and all its names are
+// private. It also marks a struct's fields as absent if they are all private.
 func (p *pkg) leaveOutIfPrivate(d ast.Decl) {
 	f, _ := d.(*ast.FuncDecl)
 	if names := declared(d); p.entries[f] == "" && allPrivate(names) {
@@ -208,7 +209,7 @@ func (p *pkg) leaveOutIfPrivate(d ast.Decl) {
 	var names []*ast.Ident
 	for _, field := range fields.List {
 		if field.Names == nil {
-			return // an embedded type may bring public names
+			return // an embedded type may add public names
 		}
 		names = append(names, field.Names...)
 	}
@@ -217,14 +218,14 @@ func (p *pkg) leaveOutIfPrivate(d ast.Decl) {
 	}
 }
 
-// allPrivate reports whether there are names, and none of them has an effect outside its package.
+// allPrivate reports whether names is non-empty and none of them has an effect outside its package.
 func allPrivate(names []*ast.Ident) bool {
 	public := func(id *ast.Ident) bool { return id.IsExported() || id.Name == "_" || id.Name == "init" }
 	return len(names) > 0 && !slices.ContainsFunc(names, public)
 }
 
-// bindMethods adds the exported methods of each absent type to p.absent. It records the type's name
-// for them instead of their own. So whatever brings the type back also brings these methods back.
+// bindMethods adds the exported methods of each absent type to p.absent. It records them under the
+// type's name instead of their own, so whatever restores the type also restores these methods.
 func (p *pkg) bindMethods() {
 	absentTypes := map[string]*ast.Ident{}
 	for n, names := range p.absent {
@@ -251,7 +252,7 @@ func (p *pkg) bindMethods() {
 
 func isTest(file string) bool { return strings.HasSuffix(file, "_test.go") }
 
-// mentions reports whether a contract names what n declares: [decide], Server.decide, or a
+// mentions reports whether a contract refers to what n declares: [decide], Server.decide, or a
 // camel-case name such as latchShared.
 func mentions(contract string, n ast.Node, name string) bool {
 	if f, ok := n.(*ast.FuncDecl); ok && f.Recv != nil && strings.Contains(contract, functionName(f)) {
@@ -262,9 +263,9 @@ func mentions(contract string, n ast.Node, name string) bool {
 	return isLinked || (isCamelCase && slices.Contains(Words(contract), name))
 }
 
-// inspectGiven is like [ast.Inspect] for the parts of a node that the starter keeps.
+// inspectGiven is like [ast.Inspect], but visits only the parts of a node that the starter keeps.
 func (p *pkg) inspectGiven(root ast.Node, visit func(ast.Node)) {
-	var body ast.Node // the body of the entry point that is being visited
+	var body ast.Node // the body of the entry point being visited
 	ast.Inspect(root, func(n ast.Node) bool {
 		if n == nil || n == body || p.absent[n] != nil {
 			return false
@@ -277,7 +278,8 @@ func (p *pkg) inspectGiven(root ast.Node, visit func(ast.Node)) {
 	})
 }
 
-// keep removes from p.absent each node that declares a matching name, and all that this node uses.
+// keep removes from p.absent each node that declares a matching name, and everything that node
+// uses.
 func (p *pkg) keep(matches func(ast.Node, *ast.Ident) bool) {
 	for n, names := range p.absent {
 		if slices.ContainsFunc(names, func(id *ast.Ident) bool { return matches(n, id) }) {
@@ -287,8 +289,8 @@ func (p *pkg) keep(matches func(ast.Node, *ast.Ident) bool) {
 	}
 }
 
-// keepUsed visits the given code within a node, and removes from p.absent all that this code uses.
-// It also notes in p.called which entry points this code uses.
+// keepUsed visits the given code within a node and removes everything that code uses from p.absent.
+// It also records in p.called which entry points the code uses.
 func (p *pkg) keepUsed(root ast.Node) {
 	p.inspectGiven(root, func(n ast.Node) {
 		id, ok := n.(*ast.Ident)
@@ -302,9 +304,9 @@ func (p *pkg) keepUsed(root ast.Node) {
 	})
 }
 
-// refers reports whether id may be a use of a declaration. The argument name is the identifier in
-// that declaration. If the type checker has not resolved id, or id is a method of an interface,
-// then id may be a use of every declaration with the same spelling.
+// refers reports whether id may be a use of the declaration whose identifier is name. If the type
+// checker hasn't resolved id, or id is an interface method, then id may be a use of any declaration
+// with the same spelling.
 func (p *pkg) refers(id, name *ast.Ident) bool {
 	if id == name || id.Name != name.Name {
 		return false
@@ -325,14 +327,14 @@ func (p *pkg) refersToAny(id *ast.Ident, names []*ast.Ident) bool {
 	return slices.ContainsFunc(names, func(name *ast.Ident) bool { return p.refers(id, name) })
 }
 
-// brokenTests returns the test files that don't compile in the starter: they use something absent,
-// or something that another broken test file declares.
+// brokenTests returns the test files that don't compile in the starter because they use something
+// that is absent or is declared in another broken test file.
 func (p *pkg) brokenTests() (broken []string) {
-	var gone []*ast.Ident // the names that the starter lacks
+	var gone []*ast.Ident // the names missing from the starter
 	for _, names := range p.absent {
 		gone = append(gone, names...)
 	}
-	// Each broken file takes its own names away, so repeat until no more files break.
+	// Each broken file removes its own names too, so repeat until no more files break.
 	for more := true; more; {
 		more = false
 		for name, file := range p.files {

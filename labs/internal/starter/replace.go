@@ -1,14 +1,14 @@
-// Puts the reference's code in place of some stages of a student.
+// Replaces a student's code for some stages with the reference's.
 //
-// A file belongs to one stage, but Go lets a student declare anything in any file of a package. So
-// the reference's files are adapted to the code that remains:
+// A file belongs to one stage, but Go lets a student declare anything in any file of a package, so
+// the reference's files are adapted to the remaining code:
 //
 //	the student's remaining code                 what happens
 //	uses a name from a replaced file             its declaration is added to the reference's file
 //	has the name of a helper of the reference    the helper is renamed
 //	has a declaration of a replaced file         the student's copy is renamed to _
 //
-// A use is recognized by its spelling alone. That may keep too much, which changes no behaviour.
+// Uses are recognized by spelling alone. This may keep too much, but that doesn't affect behaviour.
 
 package starter
 
@@ -29,7 +29,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// ReplaceFiles returns the changes that replace the student's files of the stages by the
+// ReplaceFiles returns the changes that replace the student's files for the stages with the
 // reference's, without adapting them.
 func ReplaceFiles(student, reference overlay.Files, stages []course.Stage) overlay.Files {
 	changes := overlay.Files{}
@@ -43,10 +43,10 @@ func ReplaceFiles(student, reference overlay.Files, stages []course.Stage) overl
 	return changes
 }
 
-// Replace returns the changes that replace the student's code of the stages by the reference's.
-// Both trees need whole packages, as [Read] returns them. If the student's tree compiles and has
-// kept the given names and signatures, it compiles with the changes too. An error is a mistake in
-// the course table or in the reference.
+// Replace returns the changes that replace the student's code for the stages with the reference's.
+// Both trees must contain whole packages, as returned by [Read]. If the student's tree compiles and
+// keeps the given names and signatures, it also compiles with the changes. An error indicates a
+// mistake in the course table or the reference.
 func Replace(student, reference overlay.Files, stages []course.Stage) (overlay.Files, error) {
 	return replace(student, reference, stages, nil)
 }
@@ -69,7 +69,7 @@ func ReplaceStubs(student, reference overlay.Files, stages []course.Stage) (over
 	return replace(student, reference, unfinished, written)
 }
 
-// editedFunctions returns the functions in the files of a stage that differ from the reference's.
+// editedFunctions returns the functions in a stage's files that differ from the reference's.
 func editedFunctions(student, reference overlay.Files, stage course.Stage) (edited []course.Function) {
 	for _, name := range stage.Files() {
 		for _, s := range parseSource(name, student[name]).symbols {
@@ -81,33 +81,34 @@ func editedFunctions(student, reference overlay.Files, stage course.Stage) (edit
 	return edited
 }
 
-// Tidy returns a file from Replace in a form for people to edit.
+// Tidy converts a file from Replace into a form that people can edit.
 func Tidy(text []byte) ([]byte, error) { return format.Source(lineDirective.ReplaceAll(text, nil)) }
 
 var lineDirective = regexp.MustCompile(`(?m)^//line :\d+:1\n`)
 
-// renamed ends the name of a declaration of the reference that gives way to the student's.
+// renamed is the suffix added to the name of a reference declaration that gives way to the
+// student's.
 const renamed = "OfReference"
 
 // replacement is the state of Replace.
 type replacement struct {
 	reference overlay.Files
-	written   []course.Function   // the functions that stay the student's
-	targets   map[string]*target  // by path
-	ours      map[fullName]symbol // the symbols of the targets
-	err       error               // why the helpers of a stage are unknown
+	written   []course.Function   // functions that keep the student's code
+	targets   map[string]*target  // keyed by path
+	ours      map[fullName]symbol // the targets' symbols
+	err       error               // why a stage's helpers are unknown
 
-	// These fields describe the student's code that remains.
+	// These fields describe the student's remaining code.
 	kept     map[fullName]bool           // its symbols
 	uses     map[*source]map[string]bool // the names that occur in it
-	expected map[fullName]bool           // the symbols that the reference has in the same files
+	expected map[fullName]bool           // the reference's symbols in the same files
 }
 
-// target is a file of the reference that replaces the student's.
+// target is a file from the reference that replaces the student's.
 type target struct {
 	*source
 	stage   course.Stage
-	pkg     *pkg           // nil until it is needed, because it is slow to load
+	pkg     *pkg           // nil until needed, because it is slow to load
 	inserts map[int]string // the text to insert at each offset
 }
 
@@ -124,7 +125,7 @@ func replace(student, reference overlay.Files, stages []course.Stage,
 	}
 	theirs := r.parseEdited(student)
 
-	// What is kept may use more, so repeat until nothing is added.
+	// Kept code may use more symbols, so repeat until nothing is added.
 	for before := -1; before != len(r.kept); {
 		before = len(r.kept)
 		for _, file := range theirs {
@@ -157,8 +158,8 @@ func (r *replacement) addTargets(stage course.Stage) {
 	}
 }
 
-// parseEdited parses the student's files that are replaced or differ from the reference, and notes
-// what the remaining ones use.
+// parseEdited parses the student's files that are being replaced or differ from the reference, and
+// records what the remaining ones use.
 func (r *replacement) parseEdited(student overlay.Files) (files []*source) {
 	for _, name := range student.Paths() {
 		isReplaced := r.targets[name] != nil
@@ -167,7 +168,7 @@ func (r *replacement) parseEdited(student overlay.Files) (files []*source) {
 		}
 		file := parseSource(name, student[name])
 		if strings.HasSuffix(file.syntax.Name.Name, "_test") {
-			continue // an external test is another package
+			continue // an external test is a separate package
 		}
 		files = append(files, file)
 		r.uses[file] = map[string]bool{}
@@ -185,7 +186,7 @@ func (r *replacement) parseEdited(student overlay.Files) (files []*source) {
 	return files
 }
 
-// isNeeded reports whether a symbol of the student must remain.
+// isNeeded reports whether a student's symbol must be kept.
 func (r *replacement) isNeeded(s symbol) bool {
 	switch {
 	case r.targets[s.file.path] == nil || r.isWritten(s.fullName):
@@ -196,7 +197,8 @@ func (r *replacement) isNeeded(s symbol) bool {
 		isKept := func(name string) bool { return r.kept[fullName{dir: path.Dir(s.file.path), name: name}] }
 		return slices.ContainsFunc(slices.Collect(maps.Keys(identifiers(s.node))), isKept)
 	}
-	// An interface can call an exported method, and an embedded field brings names of its own.
+	// An exported method may be called through an interface, and an embedded field adds its own
+	// names.
 	isUsed := r.expected[s.fullName] || s.owner != "" && (s.id.IsExported() || isEmbedded(s.node))
 	for file, names := range r.uses {
 		isUsed = isUsed || names[s.name] && file.sees(s.fullName)
@@ -204,7 +206,7 @@ func (r *replacement) isNeeded(s symbol) bool {
 	return isUsed && !r.isGiven(s.fullName) && (s.owner == "" || r.typeRemains(s.ownerName()))
 }
 
-// typeRemains reports whether a type of the student's tree exists after the replacement.
+// typeRemains reports whether a type in the student's tree still exists after the replacement.
 func (r *replacement) typeRemains(k fullName) bool {
 	for file := range r.uses {
 		if slices.ContainsFunc(file.symbols, func(s symbol) bool { return s.fullName == k }) {
@@ -214,7 +216,7 @@ func (r *replacement) typeRemains(k fullName) bool {
 	return true // it is in a file that the student hasn't edited
 }
 
-// keep makes the declaration of a symbol a part of the result.
+// keep includes a symbol's declaration in the result.
 func (r *replacement) keep(s symbol) {
 	maps.Copy(r.uses[s.file], identifiers(s.node))
 	if _, isField := s.node.(*ast.Field); isField {
@@ -237,14 +239,14 @@ func (r *replacement) keep(s symbol) {
 		}
 	}
 	if t := r.targets[s.file.path]; t != nil {
-		// With this directive, errors and panics name the line in the student's file.
+		// This directive makes errors and panics report the line in the student's file.
 		line := 1 + bytes.Count(s.file.text[:s.file.offset(s.node.Pos())], []byte("\n"))
 		t.inserts[len(t.text)] += fmt.Sprintf("\n//line :%d:1\n%s\n", line, s.file.textOf(s.node))
 		t.addImports(s)
 	}
 }
 
-// addField adds a field of the student to the reference's struct.
+// addField adds a student's field to the reference's struct.
 func (r *replacement) addField(s symbol) {
 	owner := r.ours[s.ownerName()]
 	structure, ok := owner.typ.(*ast.StructType)
@@ -260,7 +262,7 @@ func (r *replacement) addField(s symbol) {
 	t.addImports(s)
 }
 
-// makeRoom renames the reference's symbol of this name, unless it is given.
+// makeRoom renames the reference's symbol with this name, unless it is given.
 func (r *replacement) makeRoom(k fullName) {
 	ours, exists := r.ours[k]
 	if !exists || r.isGiven(k) || r.isHelper(k.ownerName()) { // a helper type is renamed as a whole
@@ -279,14 +281,14 @@ func (r *replacement) makeRoom(k fullName) {
 				continue
 			}
 			field, _ := t.pkg.info.ObjectOf(id).(*types.Var)
-			if t.pkg.refers(id, helper) || field != nil && field.Embedded() { // it has the name of its type
+			if t.pkg.refers(id, helper) || field != nil && field.Embedded() { // it is named after its type
 				r.targets[name].inserts[t.pkg.offset(id.End())] = renamed
 			}
 		}
 	}
 }
 
-// isGiven reports whether the reference's symbol takes the place of the student's of the same name.
+// isGiven reports whether the reference's symbol replaces the student's symbol of the same name.
 func (r *replacement) isGiven(k fullName) bool {
 	_, exists := r.ours[k]
 	return exists && !r.isWritten(k) && !r.isHelper(k) && !r.isHelper(k.ownerName())
@@ -301,7 +303,8 @@ func (r *replacement) isAmong(functions []course.Function, k fullName) bool {
 
 func (r *replacement) isHelper(k fullName) bool { return r.helper(k) != nil }
 
-// helper returns the identifier that declares a helper of the reference, or nil if k names none.
+// helper returns the identifier that declares a helper in the reference, or nil if k isn't a
+// helper.
 func (r *replacement) helper(k fullName) *ast.Ident {
 	ours, exists := r.ours[k]
 	if !exists || ours.id.IsExported() {
@@ -313,7 +316,7 @@ func (r *replacement) helper(k fullName) *ast.Ident {
 	}
 	if t.pkg == nil {
 		code := r.reference.Under(k.dir)
-		maps.DeleteFunc(code, func(name string, _ []byte) bool { return isTest(name) }) // it saves time
+		maps.DeleteFunc(code, func(name string, _ []byte) bool { return isTest(name) }) // to save time
 		var err error
 		if t.pkg, err = loadDir(code, k.dir, t.stage); err != nil {
 			r.err = cmp.Or(r.err, fmt.Errorf("read the reference's stage %s: %w", t.stage.ID, err))
@@ -330,13 +333,13 @@ func (r *replacement) helper(k fullName) *ast.Ident {
 	return nil
 }
 
-// addImports adds the imports that the declaration of a student's symbol needs. They go on the line
-// of the package clause, so that all lines keep their numbers.
+// addImports adds the imports needed by the declaration of a student's symbol. They go on the same
+// line as the package clause, so that line numbers don't change.
 func (t *target) addImports(s symbol) {
 	for _, spec := range s.file.syntax.Imports {
 		name := importedName(spec)
 		isSame := func(other *ast.ImportSpec) bool { return importedName(other) == name }
-		// A name that the parser has resolved is a variable, which hides the package.
+		// A name that the parser has resolved is a variable, which shadows the package.
 		isUse := func(id *ast.Ident) bool {
 			return id.Name == name && s.node.Pos() <= id.Pos() && id.Pos() < s.node.End()
 		}
@@ -347,7 +350,7 @@ func (t *target) addImports(s symbol) {
 	}
 }
 
-// edited returns the text with the inserts.
+// edited returns the text with the inserts applied.
 func (t *target) edited() []byte {
 	text := t.text
 	for _, offset := range slices.Backward(slices.Sorted(maps.Keys(t.inserts))) {

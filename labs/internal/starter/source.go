@@ -1,4 +1,4 @@
-// A Go file as a list of the names that it declares. Nothing here needs the file to compile.
+// A Go file as a list of the names it declares. Nothing here requires the file to compile.
 
 package starter
 
@@ -17,35 +17,36 @@ import (
 // source is a parsed file.
 type source struct {
 	path     string
-	text     []byte // a copy, which may be changed
+	text     []byte // a copy, which may be modified
 	syntax   *ast.File
 	symbols  []symbol
 	isBroken bool // it has a syntax error
 }
 
-// symbol is a name that a file declares: at the top level, as a method, or as a struct's field.
+// symbol is a name that a file declares: at the top level, as a method, or as a struct field.
 type symbol struct {
 	fullName
 	file *source
 	id   *ast.Ident
-	node ast.Node // an ast.Decl or an *ast.Field, which may declare more names
-	typ  ast.Expr // nil if the declaration doesn't spell out a type
+	node ast.Node // an ast.Decl or *ast.Field, which may declare other names too
+	typ  ast.Expr // nil if the declaration has no explicit type
 }
 
-// fullName identifies a symbol, in whichever file of its package it is.
+// fullName identifies a symbol, regardless of which file in its package declares it.
 type fullName struct {
 	dir   string
-	owner string // the type of a method or a field; otherwise ""
+	owner string // the type a method or field belongs to; otherwise ""
 	name  string
 }
 
-// String returns the name as the course table has it: "Open", "snapshot.Get".
+// String returns the name as it appears in the course table: "Open", "snapshot.Get".
 func (k fullName) String() string { return strings.TrimPrefix(k.owner+"."+k.name, ".") }
 
-// ownerName returns the name of the type to which a method or a field belongs.
+// ownerName returns the name of the type that a method or field belongs to.
 func (k fullName) ownerName() fullName { return fullName{dir: k.dir, name: k.owner} }
 
-// parseSource parses a file up to its first syntax error, which is for the compiler to report.
+// parseSource parses a file up to its first syntax error, which it leaves to the compiler to
+// report.
 func parseSource(name string, text []byte) *source {
 	syntax, err := parser.ParseFile(token.NewFileSet(), name, string(text), 0)
 	list, isBroken := errors.AsType[scanner.ErrorList](err)
@@ -108,13 +109,13 @@ func (s *source) offset(pos token.Pos) int { return int(pos - s.syntax.FileStart
 
 func (s *source) textOf(n ast.Node) []byte { return s.text[s.offset(n.Pos()):s.offset(n.End())] }
 
-// sees reports whether code in the file can name the symbol.
+// sees reports whether code in the file can refer to the symbol.
 func (s *source) sees(k fullName) bool {
 	importsIt := func(spec *ast.ImportSpec) bool { return strings.HasSuffix(spec.Path.Value, "/"+k.dir+`"`) }
 	return path.Dir(s.path) == k.dir || token.IsExported(k.name) && slices.ContainsFunc(s.syntax.Imports, importsIt)
 }
 
-// typeName returns the T of a type such as T, *T, p.T or T[K].
+// typeName returns the T in a type such as T, *T, p.T or T[K].
 func typeName(typ ast.Expr) *ast.Ident {
 	for n := range ast.Preorder(typ) {
 		switch n := n.(type) {
@@ -143,7 +144,7 @@ func (s symbol) isValue() bool {
 	return ok && group.Tok != token.TYPE
 }
 
-// signature describes a symbol's type, without the names of parameters and the fields of a struct.
+// signature describes a symbol's type, omitting parameter names and struct fields.
 func (s symbol) signature() string {
 	switch typ := s.typ.(type) {
 	case nil, *ast.StructType:

@@ -1,4 +1,4 @@
-// The stubs of a stage, the roles of its declarations, and which stages a student has implemented.
+// A stage's stubs, the roles of its declarations, and which stages a student has implemented.
 
 package starter
 
@@ -25,9 +25,9 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Stubs returns the files of the stages as a student gets them, to be laid over the reference.
-// Tests that use a helper are recorded as deleted. An error is a mistake in the course table or in
-// the reference.
+// Stubs returns the stages' files as a student receives them, to be overlaid on the reference.
+// Tests that use a helper are recorded as deleted. An error indicates a mistake in the course table
+// or the reference.
 func Stubs(reference overlay.Files, stages ...course.Stage) (overlay.Files, error) {
 	stubs := overlay.Files{}
 	for _, s := range stages {
@@ -49,26 +49,26 @@ func Stubs(reference overlay.Files, stages ...course.Stage) (overlay.Files, erro
 	return stubs, nil
 }
 
-// Declaration is a function, a type, or a group of constants or variables in the files of a stage.
+// Declaration is a function, a type, or a group of constants or variables in a stage's files.
 type Declaration struct {
-	course.Function // a group goes by its first name
+	course.Function // a group is identified by its first name
 	Role            Role
 	IsFunction      bool
-	Doc             string // the doc comment of a function
-	Text            string // the source, with the doc comment
+	Doc             string // a function's doc comment
+	Text            string // the source, including the doc comment
 }
 
 // Role says who writes a declaration.
 type Role int
 
 const (
-	Given    Role = iota // the starter has it
-	Entry                // the starter has a stub, which is exported or which other code uses
-	Uncalled             // the starter has a stub, because the table lists it; only the stage's own code uses it
+	Given    Role = iota // the starter includes it
+	Entry                // the starter has a stub, which is exported or used by other code
+	Uncalled             // the starter has a stub because the table lists it; only the stage's own code uses it
 	Helper               // the starter leaves it out
 )
 
-// Declarations returns the declarations in the files of a stage, in the order of the source.
+// Declarations returns the declarations in a stage's files, in source order.
 func Declarations(reference overlay.Files, s course.Stage) ([]Declaration, error) {
 	packages, err := load(reference, s)
 	if err != nil {
@@ -88,7 +88,7 @@ func Declarations(reference overlay.Files, s course.Stage) ([]Declaration, error
 	return list, nil
 }
 
-// declaration describes d, which is in the named file, and finds its role in the stage.
+// declaration describes d, which is in the named file, and determines its role in the stage.
 func (p *pkg) declaration(file string, d ast.Decl) Declaration {
 	result := Declaration{
 		Function: course.Function{File: file, Name: keys(d)[0]},
@@ -111,15 +111,15 @@ func (p *pkg) declaration(file string, d ast.Decl) Declaration {
 	return result
 }
 
-// Solution returns the declarations that the reference has in place of a student's: the entry
+// Solution returns the reference's declarations that correspond to what a student writes: the entry
 // points and their helpers.
 func Solution(reference overlay.Files, s course.Stage) ([]Declaration, error) {
 	all, err := Declarations(reference, s)
 	return slices.DeleteFunc(all, func(d Declaration) bool { return d.Role == Given }), err
 }
 
-// Absent returns the names that the starter leaves out of a stage's files, by the directory of
-// their package: the helpers, and the fields that only the solution uses.
+// Absent returns the names that the starter leaves out of a stage's files, keyed by package
+// directory: the helpers and the fields that only the solution uses.
 func Absent(reference overlay.Files, s course.Stage) (map[string][]string, error) {
 	packages, err := load(reference, s)
 	if err != nil {
@@ -138,9 +138,9 @@ func Absent(reference overlay.Files, s course.Stage) (map[string][]string, error
 	return absent, nil
 }
 
-// Unimplemented returns the entry points of a stage that are still stubs in the tree. If the stage
-// is an optimization, its stubs are slow but correct, and a student may keep some of them. So such
-// a stage counts as implemented once any of its functions has changed.
+// Unimplemented returns a stage's entry points that are still stubs in the tree. If the stage is an
+// optimization, its stubs are slow but correct, and a student may keep some of them. Such a stage
+// therefore counts as implemented once any of its functions has changed.
 func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 	stubs := slices.DeleteFunc(slices.Clone(s.Functions), func(f course.Function) bool { return !isStub(tree, s, f) })
 	if s.IsOptimization() && len(stubs) < len(s.Functions) {
@@ -149,8 +149,8 @@ func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 	return stubs
 }
 
-// isStub reports whether a function still has the body that it has in the starter. The student may
-// have moved it to another file of its package.
+// isStub reports whether a function still has the same body as in the starter. The student may have
+// moved it to another file in its package.
 func isStub(tree overlay.Files, s course.Stage, f course.Function) bool {
 	for name, text := range tree.Dir(path.Dir(f.File)) {
 		if path.Ext(name) == ".go" && !isTest(name) && hasStub(string(text), s, f.Name) {
@@ -166,26 +166,27 @@ var anyComment = regexp.MustCompile(`//.*|(?s:/\*.*?\*/)`)
 func hasStub(text string, s course.Stage, function string) bool {
 	body := stubBody(s, function)
 	if !s.IsOptimization() {
-		// Some students turn the panic into a comment. The first condition only saves time.
+		// Some students comment out the panic. The first condition is only there to save time.
 		hasPanic := strings.Contains(text, body) && strings.Contains(anyComment.ReplaceAllString(text, ""), body)
 		return hasPanic && mayReach(text, body)
 	}
-	// The starter is formatted, so its white space may differ from the table's.
+	// The starter is formatted, so its whitespace may differ from the table's.
 	label, code, _ := strings.Cut(body, "\n")
 	before, after, found := strings.Cut(text, label)
 	return found && bodyBegins.MatchString(before) && strings.HasPrefix(withoutSpaces(after), withoutSpaces(code+"}"))
 }
 
-// mayReach reports whether a function in the text of a file can reach a statement. Some students
-// write their code above the stub's panic, and leave the panic there. If the file has a syntax
-// error, the result is true.
+// mayReach reports whether a function in a file's text can reach a statement. Some students write
+// their code above the stub's panic and leave the panic in place. If the file has a syntax error,
+// mayReach returns true.
 func mayReach(text, statement string) bool {
 	file, err := parser.ParseFile(token.NewFileSet(), "", text, parser.SkipObjectResolution)
 	if err != nil {
 		return true
 	}
 	hasStatement := func(node ast.Node) bool {
-		// Package cfg adds a return at the closing brace, which can end after the file.
+		// Package cfg adds a return at the closing brace, which may extend past the end of the
+		// file.
 		end := min(node.End(), file.FileEnd)
 		return strings.Contains(text[node.Pos()-file.FileStart:end-file.FileStart], statement)
 	}
@@ -204,13 +205,13 @@ func mayReach(text, statement string) bool {
 	return false
 }
 
-// bodyBegins matches a text that ends with an opening brace, and perhaps with a walkthrough.
+// bodyBegins matches text that ends with an opening brace, optionally followed by a walkthrough.
 var bodyBegins = regexp.MustCompile(`\{(\s*//.*\n)*\s*$`)
 
 func withoutSpaces(text string) string { return strings.Join(strings.Fields(text), "") }
 
-// Read returns the Go files of the stages' packages in the tree at root, unless their build
-// constraints exclude them. A file of a stage that is gone is recorded as deleted.
+// Read returns the Go files in the stages' packages in the tree at root, except those excluded by
+// build constraints. If a stage's file is missing, it is recorded as deleted.
 func Read(root string, stages ...course.Stage) (overlay.Files, error) {
 	missing := overlay.Files{}
 	var names []string
@@ -228,25 +229,25 @@ func Read(root string, stages ...course.Stage) (overlay.Files, error) {
 	files, err := overlay.ReadFiles(root, slices.Compact(names))
 	maps.DeleteFunc(files, func(name string, _ []byte) bool {
 		isBuilt, err := build.Default.MatchFile(filepath.Join(root, path.Dir(name)), path.Base(name))
-		return err == nil && !isBuilt // the compiler reports the error
+		return err == nil && !isBuilt // the compiler will report the error
 	})
 	return files.Over(missing), err
 }
 
 // Supplied returns the stages that the reference supplies when a stage is tested. These are:
-//   - All later stages. So the stage's tests may use the whole system, and a mistake in later code
-//     costs no points.
-//   - The earlier stages that are not implemented in full.
-//   - All optimizations, except the tested stage. Their slow stubs could make the tested stage
-//     exceed a budget for its costs.
+//   - All later stages, so that the stage's tests may use the whole system and a mistake in later
+//     code doesn't cost any points.
+//   - The earlier stages that are not fully implemented.
+//   - All optimizations except the stage under test. Their slow stubs could make that stage exceed
+//     a cost budget.
 //
-// If the argument stage is "", no stage is tested, and the result completes the student's program.
-// Then the reference supplies only the stages that are not implemented in full. The same holds for
+// If stage is "", no stage is being tested, and the result completes the student's program. In that
+// case the reference supplies only the stages that are not fully implemented. The same applies to
 // the id of [course.Together].
 func Supplied(student overlay.Files, table []course.Stage, stage string) (supplied []course.Stage) {
 	later := course.After(table, stage)
 	for i, s := range table {
-		isLater := i >= len(table)-len(later) // the later stages are the last elements of the table
+		isLater := i >= len(table)-len(later) // the later stages are at the end of the table
 		mustBeFast := s.IsOptimization() && stage != "" && stage != course.Together.ID
 		staysOwn := !isLater && !mustBeFast && len(Unimplemented(student, s)) == 0
 		if s.ID != stage && !staysOwn {
@@ -256,8 +257,8 @@ func Supplied(student overlay.Files, table []course.Stage, stage string) (suppli
 	return supplied
 }
 
-// stubBody returns the body that an entry point has in the starter: a panic or, in an optimization,
-// the slow version from the course table.
+// stubBody returns an entry point's body in the starter: a panic or, in an optimization, the slow
+// version from the course table.
 func stubBody(s course.Stage, function string) string {
 	if s.IsOptimization() {
 		return strings.TrimSpace(fmt.Sprintf(

@@ -12,23 +12,23 @@ import (
 	"unicode"
 )
 
-// Words returns the identifiers and the other words of a text.
+// Words returns the identifiers and other words in text.
 func Words(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_'
 	})
 }
 
-// yourFields replaces the fields of a struct if only the stage's solution uses those fields.
+// yourFields replaces a struct's fields if only the stage's solution uses them.
 const yourFields = "// The fields are yours to choose."
 
-// stub returns the starter's version of a file: the functions that the student writes have stubs as
-// their bodies, and the declarations and fields in p.absent are left out.
+// stub returns the starter's version of a file: the functions that the student writes have stub
+// bodies, and the declarations and fields in p.absent are left out.
 func (p *pkg) stub(name string) ([]byte, error) {
 	file, source := p.files[name], p.reference[name]
 
 	// Find the imports that the stub still needs.
-	used := map[string]bool{} // each name that stands before a dot
+	used := map[string]bool{} // every name that appears before a dot
 	p.inspectGiven(file, func(n ast.Node) {
 		if s, ok := n.(*ast.SelectorExpr); ok {
 			if id, ok := s.X.(*ast.Ident); ok {
@@ -36,7 +36,7 @@ func (p *pkg) stub(name string) ([]byte, error) {
 			}
 		}
 	})
-	for _, f := range p.stage.Functions { // in an optimization, the stubs have slow code that needs imports too
+	for _, f := range p.stage.Functions { // in an optimization, the stubs' slow code needs imports too
 		if f.File != name {
 			continue
 		}
@@ -45,7 +45,7 @@ func (p *pkg) stub(name string) ([]byte, error) {
 		}
 	}
 
-	// Copy the source with replacements, which must come in the order of the text.
+	// Copy the source with replacements, which must be made in source order.
 	var out bytes.Buffer
 	rest := 0 // start of the text that has not been copied yet
 	replace := func(from, to int, text string) {
@@ -76,13 +76,13 @@ func (p *pkg) stub(name string) ([]byte, error) {
 	return format.Source(emptyImports.ReplaceAll(out.Bytes(), nil))
 }
 
-// emptyImports matches an import declaration from which all imports were removed.
+// emptyImports matches an import declaration whose imports have all been removed.
 var emptyImports = regexp.MustCompile(`(?m)^import \(\s*\)`)
 
 // qualifier matches the package in a name such as fmt.Errorf.
 var qualifier = regexp.MustCompile(`(?:^|[^.\w])(\w+)\.[A-Z]`)
 
-// importedName returns the name of an imported package as its path suggests. A package with a
+// importedName returns an imported package's name, inferred from its path. A package with a
 // different name needs a named import.
 func importedName(s *ast.ImportSpec) string {
 	if s.Name != nil {
@@ -98,12 +98,12 @@ func importedName(s *ast.ImportSpec) string {
 
 var majorVersion = regexp.MustCompile(`^v[0-9]+$`)
 
-// text returns a piece of a file of the reference.
+// text returns part of a file in the reference.
 func (p *pkg) text(file string, from, to token.Pos) string {
 	return string(p.reference[file][p.offset(from):p.offset(to)])
 }
 
-// start returns where a declaration begins, its doc comment included.
+// start returns the position where a declaration begins, including its doc comment.
 func start(d ast.Decl) token.Pos {
 	if f, ok := d.(*ast.FuncDecl); ok && f.Doc != nil {
 		return f.Doc.Pos()
@@ -116,7 +116,7 @@ func start(d ast.Decl) token.Pos {
 
 func (p *pkg) offset(pos token.Pos) int { return p.fset.Position(pos).Offset }
 
-// lines returns the start and end offsets of the whole lines that hold a piece of the source.
+// lines returns the start and end offsets of the whole lines that contain a source range.
 func (p *pkg) lines(source []byte, from, to token.Pos) (int, int) {
 	start := bytes.LastIndexByte(source[:p.offset(from)], '\n') + 1
 	toNewline := bytes.IndexByte(source[p.offset(to):], '\n')

@@ -1,4 +1,4 @@
-// The exported API of a package, as text that can be compared.
+// A package's exported API, as text that can be compared.
 
 package typecheck
 
@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// changedExport compares two versions of a package. It returns the first exported name that the
-// newer version has lost, or whose type has changed. It returns "" if there is none.
+// changedExport compares two versions of a package. It returns the first exported name that is
+// missing from the newer version or whose type has changed, or "" if there is none.
 func changedExport(before, after *types.Package) string {
 	old, now := exports(before), exports(after)
 	for _, name := range slices.Sorted(maps.Keys(old)) {
@@ -22,7 +22,7 @@ func changedExport(before, after *types.Package) string {
 	return ""
 }
 
-// exports returns the type of each exported name: "Open", and "Log.Close" for a method or a field.
+// exports returns the type of each exported name: "Open", or "Log.Close" for a method or field.
 func exports(pkg *types.Package) map[string]string {
 	all := map[string]string{}
 	add := func(prefix string, object types.Object) {
@@ -36,7 +36,7 @@ func exports(pkg *types.Package) map[string]string {
 
 		// An exported type also exports its methods and fields.
 		named, isNamed := object.Type().(*types.Named)
-		declaresType := isNamed && named.Obj() == object // not an alias, or a value of a named type
+		declaresType := isNamed && named.Obj() == object // not an alias or a value of a named type
 		if !declaresType || !object.Exported() {
 			continue
 		}
@@ -54,12 +54,12 @@ func exports(pkg *types.Package) map[string]string {
 	return all
 }
 
-// TypeText returns a type as text, with whole import paths. A function's text has neither its
-// receiver nor the names of its parameters, because callers don't depend on them.
+// TypeText returns a type as text, with full import paths. For a function, it omits the receiver
+// and the parameter names, because callers don't depend on them.
 func TypeText(t types.Type) string {
 	function, ok := t.(*types.Signature)
 	if !ok {
-		return strings.ReplaceAll(t.String(), "interface{}", "any") // export data may have either
+		return strings.ReplaceAll(t.String(), "interface{}", "any") // export data may use either
 	}
 	list := func(tuple *types.Tuple) (texts []string) {
 		for v := range tuple.Variables() {

@@ -1,5 +1,5 @@
-// Check type-checks the changed packages. A change also reaches the packages that depend on them;
-// those are checked again only if a changed package imports them.
+// Check type-checks the changed packages. A change also reaches the packages that depend on them,
+// but those are rechecked only if a changed package imports them.
 
 package typecheck
 
@@ -13,7 +13,7 @@ import (
 )
 
 // Check returns the first error that the compiler would report for the tree with the given changes,
-// or an error that names an exported declaration that has changed.
+// or an error naming an exported declaration that has changed.
 func (m *Module) Check(changes overlay.Files) error {
 	c := &check{
 		Module: m, changes: changes,
@@ -34,16 +34,16 @@ func (m *Module) Check(changes overlay.Files) error {
 	return nil
 }
 
-// check is the state of one call of Check. Its maps have import paths as keys.
+// check is the state of one call to Check. Its maps are keyed by import path.
 type check struct {
 	*Module
 	changes overlay.Files
-	changed map[string]bool           // the packages that have a changed file
+	changed map[string]bool           // the packages with a changed file
 	reached map[string]bool           // caches the results of reaches
-	checked map[string]*types.Package // caches the results of Import; nil while a check is under way
+	checked map[string]*types.Package // caches the results of Import; nil while a check is in progress
 }
 
-// reaches reports whether a package has changed, or depends on a package that has.
+// reaches reports whether a package has changed or depends on one that has.
 func (c *check) reaches(importPath string) bool {
 	if c.files[importPath] == nil {
 		return false // the package is in another module, and other modules don't import ours
@@ -59,8 +59,9 @@ func (c *check) reaches(importPath string) bool {
 	return result
 }
 
-// Import implements types.Importer. If the change reaches a package, Import type-checks its source.
-// The compiler's export data of such a package would refer to the types from before the change.
+// Import implements types.Importer. If the change reaches a package, Import type-checks its source,
+// because the compiler's export data for that package would refer to the types from before the
+// change.
 func (c *check) Import(importPath string) (*types.Package, error) {
 	if !c.reaches(importPath) {
 		return c.compiled.Import(importPath)
@@ -72,14 +73,14 @@ func (c *check) Import(importPath string) (*types.Package, error) {
 	if begun {
 		return nil, errors.New("import cycle")
 	}
-	c.checked[importPath] = nil // marks the check as begun
+	c.checked[importPath] = nil // marks the check as started
 	pkg, err := c.checkPackage(importPath)
 	c.checked[importPath] = pkg
 	return pkg, err
 }
 
-// checkPackage type-checks a package with the changes, and returns the first error. It is also an
-// error if an exported declaration has changed.
+// checkPackage type-checks a package with the changes applied and returns the first error. A
+// changed exported declaration also counts as an error.
 func (c *check) checkPackage(importPath string) (*types.Package, error) {
 	files, declarationsChanged, err := c.syntax(importPath)
 	if err != nil {
@@ -88,7 +89,7 @@ func (c *check) checkPackage(importPath string) (*types.Package, error) {
 
 	var first error
 	config := types.Config{Importer: c, Error: func(err error) {
-		// Unless a declaration has changed, the unchanged files come without function bodies (see
+		// Unless a declaration has changed, the unchanged files have no function bodies (see
 		// syntax). Ignore their errors, which are about missing bodies and unused imports.
 		file := c.fset.Position(err.(types.Error).Pos).Filename
 		if first == nil && (declarationsChanged || c.changes.Has(file)) {
@@ -113,9 +114,9 @@ func (c *check) checkPackage(importPath string) (*types.Package, error) {
 	return pkg, nil
 }
 
-// syntax returns the files of a package. If no declaration has changed, the functions of the
-// unchanged files still compile. Then syntax returns those files without function bodies, which
-// saves checking them.
+// syntax returns a package's files. If no declaration has changed, the functions in the unchanged
+// files still compile, so syntax returns those files without function bodies to avoid checking
+// them.
 func (c *check) syntax(importPath string) (files []*ast.File, declarationsChanged bool, err error) {
 	var unchanged []*source
 	for _, file := range c.files[importPath] {

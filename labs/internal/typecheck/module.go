@@ -1,4 +1,4 @@
-// Module: the packages of the unchanged tree, loaded once.
+// Module: the packages in the unchanged tree, loaded once.
 
 package typecheck
 
@@ -25,14 +25,14 @@ type Module struct {
 	fset     *token.FileSet
 	tree     overlay.Files
 	compiled types.Importer               // reads the export data of unchanged packages
-	byPath   map[string]*packages.Package // has the dependencies too
-	files    map[string][]string          // by import path: the files of a package of this module
-	owner    map[string]string            // by file: the import path of its package
-	parsed   map[string]*source           // by file: the unchanged text, parsed on first use
+	byPath   map[string]*packages.Package // includes dependencies
+	files    map[string][]string          // import path to files, for the packages in this module
+	owner    map[string]string            // file to its package's import path
+	parsed   map[string]*source           // file to its unchanged text, parsed on first use
 }
 
-// Load compiles the packages of the module at root, or finds them in the build cache. tree has the
-// files below root. It is an error if a package doesn't compile.
+// Load compiles the packages in the module at root, or finds them in the build cache. tree holds
+// the files under root. Load returns an error if a package doesn't compile.
 func Load(ctx context.Context, root string, tree overlay.Files) (*Module, error) {
 	config := &packages.Config{
 		Context: ctx, Dir: root, BuildFlags: []string{"-trimpath"},
@@ -68,7 +68,7 @@ func Load(ctx context.Context, root string, tree overlay.Files) (*Module, error)
 	return m, nil
 }
 
-// openExportData opens the file in which the compiler has described the API of a package.
+// openExportData opens the file in which the compiler describes a package's API.
 func (m *Module) openExportData(importPath string) (io.ReadCloser, error) {
 	p := m.byPath[importPath]
 	if p == nil {
@@ -80,8 +80,8 @@ func (m *Module) openExportData(importPath string) (io.ReadCloser, error) {
 // source is a parsed file.
 type source struct {
 	whole        *ast.File
-	outline      *ast.File // the same file without the bodies of its functions
-	declarations string    // the text of the outline, without imports and doc comments
+	outline      *ast.File // the same file without function bodies
+	declarations string    // the outline's text, without imports or doc comments
 }
 
 func (m *Module) parse(file string, text []byte) (*source, error) {
@@ -102,14 +102,14 @@ func (m *Module) parse(file string, text []byte) (*source, error) {
 		group, isGroup := decl.(*ast.GenDecl)
 		isImport := isGroup && group.Tok == token.IMPORT
 		if !isImport {
-			from, to := decl.Pos()-whole.FileStart, decl.End()-whole.FileStart // offsets in text
+			from, to := decl.Pos()-whole.FileStart, decl.End()-whole.FileStart // offsets into text
 			declarations = append(declarations, text[from:to]...)
 		}
 	}
 	return &source{whole: whole, outline: &outline, declarations: string(declarations)}, nil
 }
 
-// unchanged returns a file as the tree has it.
+// unchanged returns a file as it is in the tree.
 func (m *Module) unchanged(file string) (_ *source, err error) {
 	if m.parsed[file] == nil {
 		m.parsed[file], err = m.parse(file, m.tree[file])

@@ -23,21 +23,21 @@ import (
 //go:embed worker.js
 var worker string
 
-// module is the value that program.js of package scene reads.
+// module is the value read by program.js in package scene.
 type module struct {
-	Wasm   []byte            // compressed with gzip
-	Worker string            // the code of the worker
-	Scenes map[string]script // by scene.Figure.Name
+	Wasm   []byte            // gzip-compressed
+	Worker string            // the worker's code
+	Scenes map[string]script // keyed by scene.Figure.Name
 }
 
 // script is a scene in a module.
 type script struct {
 	Script string // its text
-	Wrong  string // the environment setting that selects its wrong program; may be empty
+	Wrong  string // the environment setting that selects its mutant; may be empty
 }
 
-// ForBook returns the module with all scenes and challenges, and with their wrong programs. The
-// directory root must hold the reference.
+// ForBook returns a module with all scenes and challenges, including their mutants. root must
+// contain the reference.
 func ForBook(ctx context.Context, root string) ([]byte, error) {
 	tree, err := overlay.Read(root)
 	if err != nil {
@@ -69,8 +69,8 @@ func ForBook(ctx context.Context, root string) ([]byte, error) {
 	return build(ctx, root, changes, scripts)
 }
 
-// ForScripts returns the module that plays the scripts in some files on the code in root, with the
-// given changes. It has no wrong programs.
+// ForScripts returns a module that plays the scripts in files against the code in root, with the
+// given changes applied. It contains no mutants.
 func ForScripts(ctx context.Context, root string, changes overlay.Files, files []string) ([]byte, error) {
 	scripts := map[string]script{}
 	for _, file := range files {
@@ -95,7 +95,7 @@ func build(ctx context.Context, root string, changes overlay.Files, scripts map[
 		return nil, err
 	}
 
-	// The glue code must come from the same version of Go as the compiler.
+	// The glue code must come from the same Go version as the compiler.
 	goRoot, err := runGo(ctx, root, "env", "GOROOT")
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func build(ctx context.Context, root string, changes overlay.Files, scripts map[
 	return fmt.Appendf(nil, "globalThis.sceneModule = %s;\n", value), err
 }
 
-// compile returns the program as WebAssembly.
+// compile returns the program compiled to WebAssembly.
 func compile(ctx context.Context, root string, changes overlay.Files) ([]byte, error) {
 	mounted, err := overlay.Mount(root, changes)
 	if err != nil {
@@ -129,7 +129,7 @@ func compile(ctx context.Context, root string, changes overlay.Files) ([]byte, e
 	return os.ReadFile(program)
 }
 
-// runGo runs the go command with a browser as its target, and returns what it prints.
+// runGo runs the go command with the browser as the build target and returns its output.
 func runGo(ctx context.Context, dir string, args ...string) (string, error) {
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, "go", args...)

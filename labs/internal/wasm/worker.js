@@ -1,5 +1,5 @@
-// The worker of a page: it runs the Go program, whose standard input and output carry one line of JSON for each request and response.
-// Go's own wasm_exec.js comes before this code, and defines Go and fs.
+// A page's worker. It runs the Go program, whose standard input and output carry one line of JSON
+// per request or response. Go's own wasm_exec.js precedes this code and defines Go and fs.
 
 const maxPrinted = 20000; // characters for each request: a loop that prints must not flood the console
 
@@ -15,7 +15,7 @@ fs.read = (fd, buffer, offset, length, position, done) => {
   if (input.length > 0) continueRead();
 };
 
-// The standard error has a student's prints, and the last words of the Go runtime.
+// Standard error carries whatever a student prints, and the Go runtime's crash messages.
 let printed = "";
 const printToConsole = fs.writeSync;
 fs.writeSync = (fd, bytes) => {
@@ -35,7 +35,7 @@ function receiveRequest({ data: request }) {
   continueRead?.();
 }
 
-// The first message has the module, and all others are requests.
+// The first message contains the module; all the others are requests.
 onmessage = async ({ data: { wasm, setting } }) => {
   onmessage = receiveRequest;
   const go = new Go();

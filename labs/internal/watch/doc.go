@@ -1,15 +1,15 @@
-// Package watch calls a function again whenever files were saved.
+// Package watch reruns a function whenever files are saved.
 //
 //	editor -- saves --> Files -- names --> Loop -- after Quiet --> run(ctx, names)
 //
 // Invariants:
 //
 //  1. Calls do not overlap.
-//  2. After every change a call begins. If a call is in progress then, its context is cancelled,
-//     because it works on old code.
-//  3. Changes that are less than the duration Quiet apart, as in a git checkout, cause one call.
+//  2. Every change is followed by a new call. If a call is still in progress, its context is
+//     cancelled, because it is working on old code.
+//  3. Changes that are less than Quiet apart, as in a git checkout, trigger a single call.
 //
-// Files watches single directories, not trees: call Watch again when the set of directories
-// changes. It compares modification times, and doesn't ask the system for notifications: those have
-// a limit that an editor may have used up, and Windows drives under WSL are reported to send none.
+// Files watches individual directories, not trees: call Watch again when the set of directories
+// changes. It compares modification times instead of using system notifications, because those have
+// a limit that an editor may have used up, and Windows drives under WSL reportedly don't send any.
 package watch

@@ -14,22 +14,22 @@ import (
 	"time"
 )
 
-// interval is the pause between two looks at the files.
+// interval is the pause between scans of the files.
 const interval = 200 * time.Millisecond
 
-// Files reports changes of Go files and go.mod in the watched directories. It is safe for
+// Files reports changes to Go files and go.mod in the watched directories. It is safe for
 // concurrent use.
 type Files struct {
 	root string
 
 	mu   sync.Mutex
-	seen map[string]listing // by watched directory
+	seen map[string]listing // keyed by watched directory
 }
 
-// listing has the versions of a directory's source files, by their paths below the root.
+// listing holds the versions of a directory's source files, keyed by path relative to the root.
 type listing map[string]version
 
-// version tells two contents of a file apart.
+// version distinguishes one state of a file's contents from another.
 type version struct {
 	modifiedNanos int64
 	size          int64
@@ -38,14 +38,15 @@ type version struct {
 // NewFiles returns a watcher for the tree at root. Call Watch to select directories.
 func NewFiles(root string) *Files { return &Files{root: root} }
 
-// Watch replaces the watched directories by dirs, which are relative to root. It always watches
+// Watch replaces the watched directories with dirs, which are relative to root. It always watches
 // root itself too, for go.mod. A directory need not exist yet.
 func (f *Files) Watch(dirs []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	seen := map[string]listing{}
 	for _, dir := range append([]string{"."}, dirs...) {
-		// A directory that stays keeps its listing, so that no change since the last look is lost.
+		// A directory that is still watched keeps its listing, so that no change since the last
+		// scan is lost.
 		files, watched := f.seen[dir]
 		if !watched {
 			files = f.list(dir)
@@ -55,8 +56,8 @@ func (f *Files) Watch(dirs []string) {
 	f.seen = seen
 }
 
-// Changes returns a channel of the files that were changed, added or removed, relative to root and
-// with slashes. The channel is closed when ctx ends.
+// Changes returns a channel that delivers the files that were changed, added or removed, as
+// slash-separated paths relative to root. The channel is closed when ctx is done.
 func (f *Files) Changes(ctx context.Context) <-chan string {
 	changes := make(chan string)
 	go func() {
@@ -79,7 +80,7 @@ func (f *Files) Changes(ctx context.Context) <-chan string {
 	return changes
 }
 
-// look returns the files that have changed since the last look, in order.
+// look returns the files that have changed since the last scan, sorted.
 func (f *Files) look() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -98,8 +99,8 @@ func (f *Files) look() []string {
 	return slices.Sorted(maps.Keys(changed))
 }
 
-// list reads a directory. A file that can't be read counts as removed. That causes a run, in which
-// the compiler reports the reason.
+// list reads a directory. A file that can't be read counts as removed. This triggers a run, in
+// which the compiler reports the cause.
 func (f *Files) list(dir string) listing {
 	files := listing{}
 	entries, _ := os.ReadDir(filepath.Join(f.root, dir))
@@ -115,8 +116,8 @@ func (f *Files) list(dir string) listing {
 	return files
 }
 
-// isSource reports whether the file is a Go file, or the root's go.mod or go.sum. Names that begin
-// with "." or "#" are temporary files of editors.
+// isSource reports whether the file is a Go file or the root's go.mod or go.sum. Names that begin
+// with "." or "#" are editors' temporary files.
 func isSource(name string) bool {
 	base := path.Base(name)
 	if strings.HasPrefix(base, ".") || strings.HasPrefix(base, "#") {

@@ -8,19 +8,19 @@ import (
 	"time"
 )
 
-// Quiet is the time without changes before a run begins. It is longer than an editor takes to write
-// and rename a file, and long enough for Files to look once more.
+// Quiet is how long there must be no changes before a run starts. It is longer than an editor takes
+// to write and rename a file, and long enough for Files to scan once more.
 const Quiet = interval + 50*time.Millisecond
 
-// Loop calls the argument run at once, and again after files have changed. The channel delivers the
-// names of these files. When no further name has arrived for the duration Quiet, Loop cancels the
-// context of a call in progress, and makes the next call with the sorted names. It returns when ctx
-// is cancelled or the channel is closed, after the last call has returned.
+// Loop calls run immediately, and again whenever files change. The channel delivers the names of
+// those files. Once no new name has arrived for the Quiet period, Loop cancels the context of any
+// call in progress and makes the next call with the sorted names. It returns when ctx is cancelled
+// or the channel is closed, but only after the last call has returned.
 func Loop(ctx context.Context, changes <-chan string, run func(ctx context.Context, changed []string)) {
 	r := runner{run: run}
 	defer r.stop()
 	r.start(ctx, nil)
-	var pending []string // the files that have changed since the last call began
+	var pending []string // the files that have changed since the last call started
 	quiet := time.NewTimer(Quiet)
 	quiet.Stop() // the first change starts the timer
 	for {
@@ -62,13 +62,13 @@ func (r *runner) start(ctx context.Context, changed []string) {
 	}()
 }
 
-// stop cancels the call and waits until it has returned.
+// stop cancels the call and waits for it to return.
 func (r *runner) stop() {
 	r.cancel()
 	r.wait()
 }
 
-// wait waits until the call has returned, and then releases its context.
+// wait waits for the call to return and then releases its context.
 func (r *runner) wait() {
 	<-r.done
 	r.cancel()

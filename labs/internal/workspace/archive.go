@@ -1,4 +1,4 @@
-// The files of the reference: a clone uses the files that git tracks, a workspace uses its archive.
+// The reference's files: a clone uses the files that git tracks, and a workspace uses its archive.
 
 package workspace
 
@@ -20,11 +20,12 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// tidbBuild is all that a workspace has of nested modules: what "make sql" needs to build TiDB.
+// tidbBuild lists the only nested-module files in a workspace, apart from [overlay.ZstdModule]:
+// what "make sql" needs to build TiDB.
 var tidbBuild = []string{"kv/tests/tidb/build.sh", "kv/tests/tidb/go.mod", "kv/tests/tidb/go.sum"}
 
-// tracked returns the files of the tree at root that git tracks, as they are on disk; or all source
-// files if the tree is not a repository or git is not installed.
+// tracked returns the files that git tracks in the tree at root, as they are on disk. If the tree
+// is not a repository or git is not installed, it returns all source files.
 func tracked(root string) (overlay.Files, error) {
 	output, err := repository{ctx: context.Background(), root: root}.git("ls-files", "-z", "--cached")
 	names := splitNames(output)
@@ -43,8 +44,8 @@ func tracked(root string) (overlay.Files, error) {
 	return overlay.ReadFiles(root, append(names, tidbBuild...))
 }
 
-// pack makes an archive. Files are sorted and have no times or owners, so that equal files give
-// equal archives.
+// pack creates an archive. Files are sorted and have no times or owners, so that identical files
+// produce identical archives.
 func pack(files overlay.Files) ([]byte, error) {
 	var out bytes.Buffer
 	zip, err := gzip.NewWriterLevel(&out, gzip.BestCompression)
@@ -69,7 +70,7 @@ func pack(files overlay.Files) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// unpack reads an archive made by pack. Its name is relative to root.
+// unpack reads an archive created by pack. name is relative to root.
 func unpack(root, name string) (overlay.Files, error) {
 	damaged := func(err error) error {
 		return fmt.Errorf("read the workspace: %s is corrupt (%w): restore it with git checkout %s", name, err, name)
@@ -111,25 +112,25 @@ func unpack(root, name string) (overlay.Files, error) {
 	return files, nil
 }
 
-// inside reports whether p is dir or below it once symbolic links are resolved. p need not exist.
+// inside reports whether p is dir or is under it, after resolving symbolic links. p need not exist.
 func inside(p, dir string) bool {
 	rel, err := filepath.Rel(resolved(dir), resolved(p))
 	return err == nil && (rel == "." || filepath.IsLocal(rel))
 }
 
-// resolved resolves the symbolic links of the part of a path that exists.
+// resolved resolves the symbolic links in the part of a path that exists.
 func resolved(p string) string {
 	abs, err := filepath.Abs(p)
 	if err != nil {
 		return p
 	}
-	// Walk up the path to a directory that exists. Then append the part that lies below it.
+	// Walk up the path to a directory that exists, then append the rest of the path.
 	rest := ""
 	for dir := abs; ; dir = filepath.Dir(dir) {
 		if real, err := filepath.EvalSymlinks(dir); err == nil {
 			return filepath.Join(real, rest)
 		}
-		if filepath.Dir(dir) == dir { // the root of the file system
+		if filepath.Dir(dir) == dir { // the file system root
 			return abs
 		}
 		rest = filepath.Join(filepath.Base(dir), rest)

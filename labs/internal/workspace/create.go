@@ -26,15 +26,15 @@ import (
 //go:embed template
 var templates embed.FS
 
-// Setup is what the student has chosen for a workspace.
+// Setup holds the student's choices for a workspace.
 type Setup struct {
 	From   string `json:"from"`             // the id of the first stage that has stubs
-	Guided bool   `json:"guided,omitempty"` // the stubs of all projects contain their walkthroughs
+	Guided bool   `json:"guided,omitempty"` // the stubs in every project contain their walkthroughs
 }
 
-// Files returns the files of a workspace. The stage setup.From and all later ones have stubs;
-// earlier stages keep the reference's code. The files include recordFile, and the archives of
-// the reference and of the starter itself.
+// Files returns a workspace's files. Stage setup.From and all later stages have stubs; earlier
+// stages keep the reference's code. The files include recordFile and the archives of the reference
+// and of the starter itself.
 func Files(reference overlay.Files, stages []course.Stage, setup Setup) (overlay.Files, error) {
 	rest := course.From(stages, setup.From)
 	if len(rest) == 0 {
@@ -60,8 +60,8 @@ func Files(reference overlay.Files, stages []course.Stage, setup Setup) (overlay
 	}
 	files[recordFile] = append(text, '\n')
 
-	// Some templates have another name than their file, so that git, editors and assistants don't
-	// apply them to the clone.
+	// Some templates are named differently from the files they produce, so that git, editors and
+	// assistants don't apply them to the clone.
 	fileOfTemplate := map[string]string{
 		"Makefile":    "Makefile",
 		"README.md":   "README.md",
@@ -77,7 +77,7 @@ func Files(reference overlay.Files, stages []course.Stage, setup Setup) (overlay
 	}
 	removeDeadLinks(files)
 
-	// The archives come last, so that the starter's archive has all other files.
+	// The archives come last, so that the starter's archive includes all the other files.
 	if files[starterFile], err = pack(files); err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func Files(reference overlay.Files, stages []course.Stage, setup Setup) (overlay
 	return files, nil
 }
 
-// Stubs returns the files of the stages as a workspace with this setup has them. See
+// Stubs returns the stages' files as they appear in a workspace with this setup. See
 // [starter.Stubs].
 func (setup Setup) Stubs(reference overlay.Files, stages ...course.Stage) (overlay.Files, error) {
 	all := overlay.Files{}
@@ -105,7 +105,7 @@ func (setup Setup) Stubs(reference overlay.Files, stages ...course.Stage) (overl
 	return all, nil
 }
 
-// EditorFile is the name of a file that a workspace has in each package with exercises.
+// EditorFile is the name of a file added to each workspace package that has exercises.
 const EditorFile = "editor_test.go"
 
 const editorSource = `package %s
@@ -115,8 +115,8 @@ import _ "tinykv/internal/editor"
 `
 
 // addEditorFiles adds an EditorFile to the packages of the stages that are part of the database.
-// Their code calls other stages, which may still be stubs. The file's import makes a student's own
-// tests rebuild themselves with the reference's code in place of those stubs.
+// Their code calls into other stages, which may still be stubs. The import in that file makes a
+// student's own tests rebuild themselves with the reference's code in place of those stubs.
 func addEditorFiles(files overlay.Files, stages []course.Stage) {
 	for _, s := range stages {
 		for _, f := range s.Functions {
@@ -136,7 +136,7 @@ func render(name string, stages []course.Stage) ([]byte, error) {
 		return nil, err
 	}
 	data := struct {
-		First, Second course.Stage // the same if there is only one
+		First, Second course.Stage // identical if there is only one stage
 		Stages        []course.Stage
 	}{
 		First:  stages[0],
@@ -182,7 +182,8 @@ func (t *Tree) Create(ctx context.Context, dir string, setup Setup, logf func(fo
 	return commit(ctx, dir, setup.From, logf)
 }
 
-// checkTarget reports whether the directory exists. It is an error if it can't become a workspace.
+// checkTarget reports whether the directory exists. It returns an error if the directory can't be
+// used for a workspace.
 func (t *Tree) checkTarget(dir string) (existed bool, err error) {
 	if inside(dir, t.Root) {
 		return false, fmt.Errorf("%s is inside %s: choose a directory next to it, such as ../my-tinykv", dir, t.Root)
@@ -212,10 +213,10 @@ func clean(dir string, existed bool) {
 	}
 }
 
-// download downloads the modules that the workspace needs, unless the module cache has them.
+// download downloads the modules that the workspace needs, unless they are in the module cache.
 func download(ctx context.Context, dir string, logf func(string, ...any)) error {
-	// list lists all dependencies, which makes the go command download the missing modules unless
-	// GOPROXY is off. It returns the command's messages.
+	// list lists all dependencies, which makes the go command download any missing modules unless
+	// GOPROXY is off. It returns the command's stderr output.
 	list := func(env ...string) ([]byte, error) {
 		cmd := exec.CommandContext(ctx, "go", "list", "-deps", "-test", "-f", "{{.ImportPath}}", "./...")
 		cmd.Dir = dir
@@ -225,7 +226,7 @@ func download(ctx context.Context, dir string, logf func(string, ...any)) error 
 		err := cmd.Run()
 		return stderr.Bytes(), err
 	}
-	const readOnly = "GOFLAGS=-mod=readonly -buildvcs=false" // git may refuse a folder above dir
+	const readOnly = "GOFLAGS=-mod=readonly -buildvcs=false" // git may reject a directory above dir
 	if _, err := list("GOPROXY=off", readOnly); err == nil {
 		logf("all modules are on this machine: the workspace works offline")
 		return nil

@@ -1,8 +1,8 @@
-// Package workspace lays out and reads the directory in which a student works: the code of TinyKV
-// with stubs in place of the functions to implement, the handouts and the graded tests.
+// Package workspace lays out and reads a student's working directory: the TinyKV code with stubs in
+// place of the functions to implement, the handouts and the graded tests.
 //
-// Create makes a workspace from the reference: a clone of TinyKV, which has all solutions. Update
-// merges the starter of a later clone into the student's work. A workspace has:
+// Create builds a workspace from the reference, which is a clone of TinyKV with all the solutions.
+// Update merges the starter from a later clone into the student's work. A workspace contains:
 //
 //	the starter               the code with stubs (package starter), the handouts, the graded tests
 //	Makefile, README.md       in versions for a student
@@ -15,18 +15,19 @@
 //
 // Invariants:
 //
-//  1. Create writes only to a directory outside the clone that is empty or does not exist. If it
-//     fails, it removes what it wrote.
-//  2. Nothing in a workspace names the machine or the clone: it can be copied, pushed and cloned.
-//  3. A search of a workspace finds no answer by accident. The solutions, the walkthroughs and the
-//     mutants, which quote the solutions, are only in the archive. A build unpacks what it needs
-//     into the user's cache directory. The exceptions are asked for: guided stubs, which project 1
-//     always has, and the scratch copy of a hunt. The handouts have their hints folded. This is
-//     courtesy and not secrecy: the reference is public.
-//  4. After Create, everything works without a network.
-//  5. The same tree gives the same archive, byte for byte.
-//  6. No command replaces code that the student has written, unless it has asked. This holds
-//     whatever the student has done to the git history.
+//  1. Create writes only to a directory that is outside the clone and is empty or does not exist.
+//     If it fails, it removes what it wrote.
+//  2. Nothing in a workspace refers to the machine or the clone, so it can be copied, pushed and
+//     cloned.
+//  3. Searching a workspace doesn't reveal an answer by accident. The solutions, the walkthroughs
+//     and the mutants, which quote the solutions, are only in the archive. A build unpacks what it
+//     needs into the user's cache directory. The exceptions are made on request: guided stubs,
+//     which project 1 always has, and the scratch copy for a hunt. Hints in the handouts are
+//     collapsed. This is a courtesy, not secrecy: the reference is public.
+//  4. After Create, everything works offline.
+//  5. The same tree produces the same archive, byte for byte.
+//  6. Unless it asks first, no command replaces code that the student has written. This holds no
+//     matter what the student has done to the git history.
 //
 // Example:
 //
@@ -34,9 +35,10 @@
 //	reference, err := tree.Reference()    // from the archive, or the files that git tracks
 //	changes, err := tree.Overlay("2ab")   // what is compiled in place of the student's files when 2ab is tested
 //
-// A workspace has no tests but the graded ones, and no commands for authors (handed_out.go).
+// The only tests in a workspace are the graded ones, and it has no commands for authors
+// (handed_out.go).
 //
-// The reference is what git tracks. Without git, it is all source files. Nested modules
-// (benchmarks, the interop tests) are left out, except for [overlay.ZstdModule] and the files that
-// build TiDB. Only "make sql" downloads TiDB.
+// The reference consists of the files that git tracks or, without git, all source files. Nested
+// modules (benchmarks, the interop tests) are left out, except for [overlay.ZstdModule] and the
+// files that build TiDB. Only "make sql" downloads TiDB.
 package workspace

@@ -1,4 +1,4 @@
-// The git repository of a workspace.
+// A workspace's git repository.
 
 package workspace
 
@@ -18,7 +18,7 @@ const (
 	courseEmail = "course@tinykv.invalid"
 )
 
-// repository is the git repository of a workspace.
+// repository is a workspace's git repository.
 type repository struct {
 	ctx  context.Context
 	root string
@@ -27,10 +27,10 @@ type repository struct {
 // git runs git and returns its output.
 func (r repository) git(args ...string) (string, error) { return r.gitWith(nil, args...) }
 
-// gitWith is like git, with more variables in the environment.
+// gitWith is like git, but with extra environment variables.
 func (r repository) gitWith(env []string, args ...string) (string, error) {
-	// Many of a user's settings would change what we commit, or make a command fail: line endings,
-	// ignored files, signing, hooks. So git gets a home directory of its own.
+	// Many user settings would change what we commit or make a command fail: line endings, ignored
+	// files, signing, hooks. So git gets its own home directory.
 	home, err := os.MkdirTemp("", "labs-git-")
 	if err != nil {
 		return "", err
@@ -53,17 +53,17 @@ func (r repository) gitWith(env []string, args ...string) (string, error) {
 	return strings.TrimSpace(string(output)), nil
 }
 
-// splitNames returns the file names in the output of a git command with the flag -z.
+// splitNames returns the file names in the output of a git command run with -z.
 func splitNames(output string) []string {
 	return strings.FieldsFunc(output, func(r rune) bool { return r == 0 })
 }
 
-// globalConfig lets git work in a directory of another user, as is usual in a container. Git
-// refuses that because the directory could make it run programs. But the user has already run the
-// Makefile of this directory.
+// globalConfig lets git work in a directory owned by another user, which is common in a container.
+// Git normally refuses, because the directory could make it run programs, but the user has already
+// run this directory's Makefile.
 const globalConfig = "[safe]\n\tdirectory = *\n"
 
-// overrides are the settings that must hold even if the repository's own configuration differs.
+// overrides are the settings that must apply even if the repository's own configuration differs.
 var overrides = []string{
 	"-c", "user.name=" + courseName,
 	"-c", "user.email=" + courseEmail,
@@ -73,8 +73,9 @@ var overrides = []string{
 	"-c", "merge.verifySignatures=false",
 }
 
-// withoutGit removes git's variables from an environment. They could name another repository, as
-// they do in a hook, or another author or configuration. Only the path of git's own programs stays.
+// withoutGit removes git's variables from an environment. They could specify another repository, as
+// they do in a hook, or another author or configuration. Only the path to git's own programs is
+// kept.
 func withoutGit(env []string) []string {
 	return slices.DeleteFunc(slices.Clone(env), func(variable string) bool {
 		return strings.HasPrefix(variable, "GIT_") && !strings.HasPrefix(variable, "GIT_EXEC_PATH=")

@@ -1,5 +1,5 @@
-// Which files of the reference a workspace gets. The other files are only in the workspace's
-// archive of the reference.
+// Which of the reference's files a workspace gets. The rest are only in the workspace's archive of
+// the reference.
 
 package workspace
 
@@ -14,12 +14,12 @@ import (
 	"tinykv/labs/internal/translation"
 )
 
-// leftOut lists the beginnings of the paths that a workspace lacks.
+// leftOut lists the path prefixes that a workspace doesn't include.
 var leftOut = []string{
 	// These contain solutions.
 	"labs/bugs/", "labs/mutants/", "labs/variants/", "labs/walkthroughs/",
 
-	// These belong to the clone's README and to contributors.
+	// These are for the clone's README and for contributors.
 	".ci/", ".github/", "README.", "CONTRIBUTING.", "labs/README.", "internal/repocheck/", "proto/generate/",
 
 	// These are the commands for authors and instructors, and the packages that only they use.
@@ -28,14 +28,15 @@ var leftOut = []string{
 	"labs/cmd/labs/command_start.go", "labs/cmd/labs/command_update.go",
 	"labs/internal/proof/", "labs/internal/typecheck/", "labs/internal/xref/",
 
-	// Only tests that no stage grades use these.
+	// These are used only by tests that no stage grades.
 	"internal/browser/", "internal/prerequisite/", "kv/sim/workload/",
 }
 
-// gradedTests matches the files with the tests of a stage, or of course.Together.
+// gradedTests matches the test files for a stage or for course.Together.
 var gradedTests = regexp.MustCompile(`^labs/(tests/[0-9]|together/)`)
 
-// IsHandedOut reports whether a workspace gets the file. Of all tests, it gets the graded ones.
+// IsHandedOut reports whether a workspace gets the file. The only tests it gets are the graded
+// ones.
 func IsHandedOut(name string) bool {
 	if strings.HasSuffix(name, "_test.go") || strings.Contains("/"+name, "/testdata/") {
 		return gradedTests.MatchString(name)
@@ -44,20 +45,22 @@ func IsHandedOut(name string) bool {
 }
 
 // link matches a Markdown link to a file or directory, such as "[log](../raft/log.go#L1)". Its
-// groups are the text and the path without the anchor. A URL doesn't match, because it has a colon.
+// groups capture the text and the path without the anchor. A URL doesn't match because it contains
+// a colon.
 var link = regexp.MustCompile(`\[([^\[\]]*)\]\(([^)#:\s]+)(?:#[^)]*)?\)`)
 
 // removeDeadLinks turns a link into plain text if its target is not among the files. The guide
-// links to many tests that a workspace lacks, and one dead link would make the book fail to build.
+// links to many tests that aren't in a workspace, and a single dead link would break the book's
+// build.
 func removeDeadLinks(files overlay.Files) {
 	exists := map[string]bool{}
 	for name := range files {
-		for !exists[name] { // the file, and each directory above it
+		for !exists[name] { // the file and each directory above it
 			exists[name] = true
 			name = path.Dir(name)
 		}
 	}
-	var versions []string // of each page that changes: before and after
+	var versions []string // before and after, for each page that changes
 	for page, text := range files {
 		if path.Ext(page) != ".md" || strings.HasPrefix(page, "labs/internal/") {
 			continue
@@ -75,7 +78,7 @@ func removeDeadLinks(files overlay.Files) {
 		}
 	}
 
-	// A translation has lost the same links as its original, so it is as up to date as before.
+	// A translation loses the same links as its original, so it is just as up to date as before.
 	newVersions := strings.NewReplacer(versions...)
 	for page, text := range files {
 		if followed := translation.Followed(text); followed != "" {

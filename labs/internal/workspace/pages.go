@@ -1,4 +1,4 @@
-// The files from which the book is made.
+// The files that the book is built from.
 
 package workspace
 
@@ -13,8 +13,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Pages returns the tree's files, together with the pages that aren't on disk: the given code of
-// each stage, and the walkthroughs of the reference. Directories don't list these pages.
+// Pages returns the tree's files, together with the pages that aren't on disk: each stage's given
+// code and the reference's walkthroughs. These pages don't appear in directory listings.
 func (t *Tree) Pages() (fs.FS, error) {
 	reference, err := t.Reference()
 	if err != nil {
@@ -24,13 +24,13 @@ func (t *Tree) Pages() (fs.FS, error) {
 	if err != nil {
 		return nil, err
 	}
-	onDisk, err := overlay.Read(t.Root) // a student's lines are not the reference's
+	onDisk, err := overlay.Read(t.Root) // a student's line numbers differ from the reference's
 	if err != nil {
 		return nil, err
 	}
-	// Generated code gets no links: it is large, and tells a reader no more than the page.
+	// Don't link to generated code: it is large and tells a reader no more than the page does.
 	maps.DeleteFunc(onDisk, func(name string, _ []byte) bool { return strings.HasSuffix(name, ".pb.go") })
-	// Outside a workspace, the files of the stages have the solutions.
+	// Outside a workspace, the stages' files contain the solutions.
 	if !t.Student {
 		for _, s := range t.stages {
 			for _, file := range s.Files() {

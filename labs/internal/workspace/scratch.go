@@ -1,4 +1,4 @@
-// A scratch copy of the course. The command "labs hunt" puts a bug into it for the student to find.
+// A scratch copy of the course, in which "labs hunt" plants a bug for the student to find.
 
 package workspace
 
@@ -13,11 +13,11 @@ import (
 	"tinykv/labs/course"
 )
 
-// ScratchDir is where a tree has its scratch copy. Git and the go command ignore it there.
+// ScratchDir is where a tree keeps its scratch copy. Git and the go command ignore it there.
 const ScratchDir = ".labs/hunt"
 
-// ScratchHasWork reports whether the scratch copy may contain changes of the student, which Scratch
-// would remove. It reports true if git can't tell.
+// ScratchHasWork reports whether the scratch copy may contain student changes, which Scratch would
+// remove. It returns true if git can't tell.
 func (t *Tree) ScratchHasWork(ctx context.Context) bool {
 	root := filepath.Join(t.Root, filepath.FromSlash(ScratchDir))
 	if _, err := os.Stat(root); errors.Is(err, fs.ErrNotExist) {
@@ -31,8 +31,8 @@ func (t *Tree) ScratchHasWork(ctx context.Context) bool {
 	return statusErr != nil || listErr != nil || uncommitted != "" || commits != "1"
 }
 
-// Scratch replaces the scratch copy by a new workspace that begins at the stage. The caller writes
-// the stage's files, and then calls Commit. Later stages are stubs, so the copy doesn't show their
+// Scratch replaces the scratch copy with a new workspace that starts at stage s. The caller writes
+// the stage's files and then calls Commit. Later stages are stubs, so the copy doesn't reveal their
 // solutions.
 func (t *Tree) Scratch(s course.Stage) (*Tree, error) {
 	reference, err := t.Reference()
@@ -54,8 +54,8 @@ func (t *Tree) Scratch(s course.Stage) (*Tree, error) {
 	return &Tree{Root: root, Student: true, Setup: setup, stages: t.stages, reference: reference}, nil
 }
 
-// Commit makes the current files of a scratch copy its first commit, so that git diff shows later
-// changes only.
+// Commit records a scratch copy's current files as its first commit, so that git diff shows only
+// later changes.
 func (t *Tree) Commit(ctx context.Context) error {
 	return commit(ctx, t.Root, t.From, func(string, ...any) {})
 }

@@ -1,4 +1,4 @@
-// What a workspace takes from the reference: the code of the stages that are not the student's.
+// What a workspace takes from the reference: the code for stages that are not the student's.
 
 package workspace
 
@@ -16,9 +16,9 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// Overlay returns the files of the reference that are compiled in place of the student's when the
-// given stage is tested. If stage is "", they are the files for a build of the student's program.
-// See [starter.Supplied] and [Written].
+// Overlay returns the reference files that are compiled in place of the student's when the given
+// stage is tested. If stage is "", it returns the files for building the student's program. See
+// [starter.Supplied] and [Written].
 func (t *Tree) Overlay(stage string) (overlay.Files, error) {
 	if !t.Student {
 		return overlay.Files{}, nil
@@ -34,8 +34,8 @@ func (t *Tree) Overlay(stage string) (overlay.Files, error) {
 	return starter.Replace(student, reference, t.supplied(student, stage))
 }
 
-// Written can take the place of a stage's id. It selects the code for a student's own tests: all
-// finished stages, and the last stage that is begun and not finished, with its stubs.
+// Written can be used in place of a stage ID. It selects the code for a student's own tests: all
+// finished stages, plus the last partly written stage, including its stubs.
 const Written = "written"
 
 // supplied is like [starter.Supplied], but also accepts Written.
@@ -52,7 +52,7 @@ func (t *Tree) supplied(student overlay.Files, stage string) []course.Stage {
 	return unfinished
 }
 
-// Own returns the stages whose code is the student's when Overlay(stage) is laid over the
+// Own returns the stages that use the student's code when Overlay(stage) is applied to the
 // workspace: their files differ from the reference, and the overlay doesn't replace them.
 func (t *Tree) Own(stage string) ([]course.Stage, error) {
 	if !t.Student {
@@ -78,14 +78,14 @@ func (t *Tree) Own(stage string) ([]course.Stage, error) {
 	return own, nil
 }
 
-// plainTestFile is a file for tests that plain "go test" has built, as an editor does. Its code
-// builds the tests again with the overlay. That overlay (see OverlayFile) deletes the file, so that
-// the rebuilt tests don't rebuild themselves once more.
+// plainTestFile is for tests built by plain "go test", as in an editor. Its code rebuilds the tests
+// with the overlay. That overlay (see OverlayFile) deletes the file, so that the rebuilt tests
+// don't rebuild themselves again.
 const plainTestFile = "internal/editor/rebuild.go"
 
-// OverlayFile returns the path of a JSON file for the go command's flag -overlay, with the result
-// of Overlay. Each call replaces the file of the last one for the same stage. The reference's files
-// are in the user's cache directory, where an editor's search doesn't come across them.
+// OverlayFile returns the path of a JSON file that holds the result of Overlay, for the go
+// command's -overlay flag. Each call replaces the previous file for the same stage. The reference
+// files are kept in the user's cache directory, where an editor's search won't find them.
 func (t *Tree) OverlayFile(stage string) (string, error) {
 	changes, err := t.Overlay(stage)
 	if err != nil {
@@ -100,7 +100,7 @@ func (t *Tree) OverlayFile(stage string) (string, error) {
 	return file, overlay.MountCached(file, filepath.Join(cache, "tinykv", "reference"), t.Root, changes)
 }
 
-// Unimplemented returns those functions of a stage that are still stubs.
+// Unimplemented returns the stage's functions that are still stubs.
 func (t *Tree) Unimplemented(stage course.Stage) ([]course.Function, error) {
 	files, err := starter.Read(t.Root, stage)
 	if err != nil {
@@ -109,7 +109,8 @@ func (t *Tree) Unimplemented(stage course.Stage) ([]course.Function, error) {
 	return starter.Unimplemented(files, stage), nil
 }
 
-// Redeclared returns the given declarations that the student has changed. See [starter.Redeclared].
+// Redeclared returns the provided declarations that the student has changed. See
+// [starter.Redeclared].
 func (t *Tree) Redeclared() ([]course.Function, error) {
 	if !t.Student {
 		return nil, nil
@@ -129,7 +130,7 @@ func (t *Tree) Redeclared() ([]course.Function, error) {
 	return starter.Redeclared(student, handedOut, reference, t.stages), nil
 }
 
-// Solution is the solution of some stages, not yet written to the student's files.
+// Solution is the solution to a set of stages, not yet written to the student's files.
 type Solution struct {
 	Changes overlay.Files // see starter.Replace
 
@@ -169,8 +170,8 @@ func (t *Tree) Solution(stages ...course.Stage) (*Solution, error) {
 	return &Solution{Changes: changes, tree: t, name: strings.Join(ids, "-")}, nil
 }
 
-// Write copies the student's versions of the files to a new directory in .labs/backup, replaces
-// them, and returns the directory relative to the workspace.
+// Write copies the student's versions of the files to a new directory in .labs/backup, replaces the
+// originals, and returns the directory's path relative to the workspace.
 func (s *Solution) Write() (backup string, err error) {
 	old, err := overlay.ReadFiles(s.tree.Root, s.Changes.Paths())
 	if err != nil {
@@ -188,7 +189,7 @@ func (s *Solution) Write() (backup string, err error) {
 	return backup, nil
 }
 
-// newBackup makes the first directory of .labs/backup/1a-1, 1a-2, ... that does not exist.
+// newBackup creates the first of .labs/backup/1a-1, 1a-2, ... that doesn't exist yet.
 func (s *Solution) newBackup() (string, error) {
 	if err := os.MkdirAll(filepath.Join(s.tree.Root, backupDir), 0o755); err != nil {
 		return "", err

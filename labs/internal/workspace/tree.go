@@ -1,4 +1,4 @@
-// Tree: the workspace or clone around a directory.
+// Tree: the workspace or clone containing a directory.
 
 package workspace
 
@@ -23,17 +23,17 @@ const (
 	overlayDir    = ".labs/overlay"
 )
 
-// format is the version of workspace.json and of the archive.
+// format is the version of workspace.json and the archive.
 const format = 2
 
 // Tree is the root directory of a student's workspace or of the reference.
 type Tree struct {
 	Root    string
-	Student bool // it is a workspace
+	Student bool // true for a workspace
 	Setup        // zero in the reference
 
 	stages    []course.Stage
-	reference overlay.Files // nil until it is read
+	reference overlay.Files // nil until first read
 }
 
 // record is the content of workspace.json.
@@ -45,7 +45,7 @@ type record struct {
 // Find returns the tree that contains dir.
 func Find(dir string) (*Tree, error) { return FindFor(dir, course.Stages()) }
 
-// FindFor is like Find with another table of stages.
+// FindFor is like Find but uses the given stage table.
 func FindFor(dir string, stages []course.Stage) (*Tree, error) {
 	start, err := filepath.Abs(dir)
 	if err != nil {
@@ -63,7 +63,8 @@ func FindFor(dir string, stages []course.Stage) (*Tree, error) {
 	}
 }
 
-// isRoot reports whether dir is a module, of any name, that contains the course or is a workspace.
+// isRoot reports whether dir is a module (with any name) that contains the course or is a
+// workspace.
 func isRoot(dir string) bool {
 	has := func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))
@@ -72,8 +73,8 @@ func isRoot(dir string) bool {
 	return has("go.mod") && (has("labs/tests") || has(Dir))
 }
 
-// open returns the tree at root. The tree is a workspace if it has a recordFile, and otherwise the
-// reference.
+// open returns the tree at root. It is a workspace if it has a recordFile, and the reference
+// otherwise.
 func open(root string, stages []course.Stage) (*Tree, error) {
 	var r record
 	found, err := jsonfile.Read(filepath.Join(root, recordFile), &r)
@@ -96,7 +97,7 @@ func open(root string, stages []course.Stage) (*Tree, error) {
 	return &Tree{Root: root, Student: true, Setup: r.Setup, stages: stages}, nil
 }
 
-// hasEditorFile reports whether the tree at root has an EditorFile, as only a workspace does.
+// hasEditorFile reports whether the tree at root has an EditorFile, which only workspaces have.
 func hasEditorFile(root string, stages []course.Stage) bool {
 	for _, s := range stages {
 		for _, file := range s.Files() {
@@ -108,7 +109,7 @@ func hasEditorFile(root string, stages []course.Stage) bool {
 	return false
 }
 
-// Reference returns the files of the reference. Callers must not change them.
+// Reference returns the reference files. Callers must not modify them.
 func (t *Tree) Reference() (overlay.Files, error) {
 	if t.reference != nil {
 		return t.reference, nil

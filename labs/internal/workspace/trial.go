@@ -1,4 +1,4 @@
-// The trial of an update: what a merge would do to the stages that the student has worked on.
+// An update's trial run: what a merge would do to the stages the student has worked on.
 
 package workspace
 
@@ -18,13 +18,13 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// shownLines limits the lines that explain one problem, such as the compiler's messages.
+// shownLines limits the number of lines shown per problem, such as compiler messages.
 const shownLines = 8
 
-// tryMerged examines the merged copy of the workspace in dir, and changes its files meanwhile. It
-// returns a text for each file that would lose lines of the student, and for each stage that would
-// no longer compile or would have stubs again. The argument edited has the files in which the
-// workspace differs from the previous starter; only their stages are tried.
+// tryMerged examines the merged copy of the workspace in dir, modifying its files in the process.
+// It returns a message for each file that would lose lines the student wrote, and for each stage
+// that would no longer compile or would have stubs again. edited lists the workspace files that
+// differ from the previous starter; only their stages are tried.
 func (t *Tree) tryMerged(ctx context.Context, dir string, previous overlay.Files, edited []string,
 	logf func(string, ...any)) ([]string, error) {
 	merged, err := open(dir, t.stages)
@@ -49,7 +49,7 @@ func (t *Tree) tryMerged(ctx context.Context, dir string, previous overlay.Files
 		}
 		broken = append(broken, problem)
 
-		// Later stages are built on this one, and must not repeat its errors.
+		// Later stages build on this one and must not repeat its errors.
 		solution, err := merged.Solution(s)
 		if err != nil {
 			return nil, err
@@ -61,8 +61,8 @@ func (t *Tree) tryMerged(ctx context.Context, dir string, previous overlay.Files
 	return broken, nil
 }
 
-// lostWork returns a text for each edited file in which the merged copy of t lacks lines that the
-// student has written. It looks only at the files, so it doesn't rely on how git has merged them.
+// lostWork returns a message for each edited file in which the merged copy of t is missing lines
+// the student wrote. It looks only at the files, so it doesn't depend on how git merged them.
 func (t *Tree) lostWork(merged *Tree, previous overlay.Files, edited []string) (problems []string, err error) {
 	for _, file := range edited {
 		if info, err := os.Lstat(filepath.Join(t.Root, file)); err == nil && !info.Mode().IsRegular() {
@@ -85,7 +85,7 @@ func (t *Tree) lostWork(merged *Tree, previous overlay.Files, edited []string) (
 	return problems, nil
 }
 
-// trimmedLines returns the lines of a file that are not blank, without their indentation.
+// trimmedLines returns a file's non-blank lines, without their indentation.
 func trimmedLines(content []byte) (lines []string) {
 	for line := range strings.Lines(string(content)) {
 		if line = strings.TrimSpace(line); line != "" {
@@ -95,7 +95,8 @@ func trimmedLines(content []byte) (lines []string) {
 	return lines
 }
 
-// withoutLines returns the lines that remain if each element of removed takes away one equal line.
+// withoutLines returns what is left of lines after deleting one matching line per element of
+// removed.
 func withoutLines(lines, removed []string) (rest []string) {
 	counts := map[string]int{}
 	for _, line := range removed {
@@ -110,8 +111,7 @@ func withoutLines(lines, removed []string) (rest []string) {
 	return rest
 }
 
-// copyTo clones the repository into an empty directory, and adds the Go files that git doesn't
-// track yet.
+// copyTo clones the repository into an empty directory and adds any untracked Go files.
 func (r repository) copyTo(dir string) error {
 	if _, err := r.git("clone", "--quiet", "--shared", ".", dir); err != nil {
 		return err
@@ -127,8 +127,7 @@ func (r repository) copyTo(dir string) error {
 	return untracked.WriteTo(dir)
 }
 
-// tryStage returns what the update would break in a stage, or "". The argument merged is the merged
-// copy of t.
+// tryStage returns what the update would break in a stage, or "". merged is the merged copy of t.
 func (t *Tree) tryStage(ctx context.Context, merged *Tree, s course.Stage,
 	logf func(string, ...any)) (problem string, err error) {
 	changes, err := merged.Overlay(s.ID)
@@ -168,10 +167,11 @@ func (t *Tree) tryStage(ctx context.Context, merged *Tree, s course.Stage,
 	return problem, nil
 }
 
-// position matches the line and the column in a message of the compiler.
+// position matches the line and column in a compiler message.
 var position = regexp.MustCompile(`(:\d+)+`)
 
-// newMessages removes the messages that are among the old ones, whose lines an update may move.
+// newMessages removes the messages that also appear in old, ignoring positions, which an update may
+// shift.
 func newMessages(messages, old []string) []string {
 	known := map[string]bool{}
 	for _, message := range old {
@@ -180,8 +180,8 @@ func newMessages(messages, old []string) []string {
 	return slices.DeleteFunc(messages, func(m string) bool { return known[position.ReplaceAllString(m, "")] })
 }
 
-// compile compiles the tests of a stage with an overlay, but doesn't link them. It returns the
-// compiler's messages.
+// compile compiles a stage's tests with an overlay but doesn't link them. It returns the compiler's
+// messages.
 func (t *Tree) compile(ctx context.Context, s course.Stage, changes overlay.Files) (messages []string, err error) {
 	mounted, err := overlay.Mount(t.Root, changes)
 	if err != nil {

@@ -1,7 +1,7 @@
-// Update: brings what the course has changed into an existing workspace.
+// Update: brings the course's changes into an existing workspace.
 //
 // An update is a three-way merge. Its base is the starter that the workspace keeps in an archive.
-// The history can't supply that base, because students amend, squash and rebase their commits.
+// The base can't come from the history, because students amend, squash and rebase their commits.
 //
 //	the previous starter ──► the starter of today ──┐
 //	         │                                      ▼
@@ -22,19 +22,19 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// starterRef names the commit of the newest starter, so that a student can compare files with it.
+// starterRef points to the latest starter's commit, so that a student can diff files against it.
 const starterRef = "refs/course/starter"
 
-// Update makes a new starter from t, which must be a clone of the course, and merges that starter
-// into the workspace that contains dir. This brings new stages, tests and handouts, and all else
-// that the course has changed. The student's changes stay, also where the course has changed the
-// same lines. Update logs what is new, and which files both sides have changed.
+// Update generates a new starter from t, which must be a clone of the course, and merges it into
+// the workspace containing dir. This brings in new stages, tests and handouts, and all other
+// changes to the course. The student's changes are kept, even where the course has changed the same
+// lines. Update logs what is new and which files both sides have changed.
 //
-// Update first merges in a copy. If that takes lines of the student out of a file, or breaks stages
-// which the student has worked on, Update logs the reasons, and calls proceed. So it does if the
-// clone lacks stages of the workspace.
+// Update first tries the merge in a copy. If that drops lines the student wrote or breaks stages
+// the student has worked on, Update logs the reasons and calls proceed. It does the same if the
+// clone is missing stages that the workspace has.
 //
-// It returns an error and leaves the workspace unchanged if proceed reports false, if there are
+// It returns an error and leaves the workspace unchanged if proceed returns false, if there are
 // uncommitted changes, or if git can't merge, for example because the student has removed a file
 // that the course has changed.
 func (t *Tree) Update(ctx context.Context, dir string, logf func(string, ...any), proceed func() bool) error {
@@ -56,7 +56,7 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(string, ...any)
 		return fmt.Errorf("update the workspace: %w", err)
 	}
 
-	// Without this check, git would use a repository that contains the workspace.
+	// Without this check, git would use an enclosing repository.
 	if _, err := os.Stat(filepath.Join(w.Root, ".git")); errors.Is(err, fs.ErrNotExist) {
 		return errors.New(
 			"the workspace has no .git folder, and must be its own repository to be updated: move it out of any " +
@@ -91,7 +91,7 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(string, ...any)
 	return w.merge(repo, previous, next, logf, proceed)
 }
 
-// stagesIn returns the ids of the stages whose tests a starter has.
+// stagesIn returns the IDs of the stages that have tests in starter.
 func stagesIn(starter overlay.Files) (ids []string) {
 	for _, name := range starter.Under("labs/tests").Paths() {
 		if gradedTests.MatchString(name) {
@@ -101,7 +101,7 @@ func stagesIn(starter overlay.Files) (ids []string) {
 	return slices.Compact(ids)
 }
 
-// starter returns the files that the course has handed out to this workspace most recently.
+// starter returns the files the course most recently handed out to this workspace.
 func (t *Tree) starter() (overlay.Files, error) {
 	files, err := unpack(t.Root, starterFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -160,8 +160,8 @@ func (t *Tree) merge(r repository, previous, next overlay.Files, logf func(strin
 }
 
 // applyChanges commits the changes between two starters on top of HEAD. Where the student has
-// changed the same lines, the student's lines stay. It returns the files in which the student's
-// work differs from the previous starter.
+// changed the same lines, the student's version is kept. It returns the files in which the
+// student's work differs from the previous starter.
 func (r repository) applyChanges(previous, next overlay.Files) (edited []string, err error) {
 	base, err := r.commitFiles(previous, "-m", "The starter of the TinyKV course")
 	if err != nil {
@@ -184,8 +184,8 @@ func (r repository) applyChanges(previous, next overlay.Files) (edited []string,
 	return splitNames(names), nil
 }
 
-// commitFiles commits the files, and returns the new commit. No branch changes. The flags are for
-// git commit-tree.
+// commitFiles commits the files and returns the new commit, without moving any branch. The flags
+// are passed to git commit-tree.
 func (r repository) commitFiles(files overlay.Files, flags ...string) (string, error) {
 	dir, err := os.MkdirTemp("", "labs-update-")
 	if err != nil {
@@ -210,7 +210,7 @@ func (r repository) commitFiles(files overlay.Files, flags ...string) (string, e
 	return r.gitWith(env, append([]string{"commit-tree", hash}, flags...)...)
 }
 
-// fastForward moves the student's branch to the last commit of the copy in dir. So the workspace
+// fastForward moves the student's branch to the last commit of the copy in dir, so the workspace
 // gets exactly the result that was tried.
 func (r repository) fastForward(dir string) error {
 	if _, err := r.git("fetch", "--quiet", "--no-tags", dir, "+"+starterRef+":"+starterRef); err != nil {
@@ -219,7 +219,7 @@ func (r repository) fastForward(dir string) error {
 	if _, err := r.git("fetch", "--quiet", "--no-tags", dir, "HEAD"); err != nil {
 		return fmt.Errorf("fetch the merged files: %w", err)
 	}
-	// By default git overwrites an ignored file of the student without a word.
+	// By default, git silently overwrites the student's ignored files.
 	if _, err := r.git("merge", "--ff-only", "--no-overwrite-ignore", "FETCH_HEAD"); err != nil {
 		return cannotMerge(err)
 	}

@@ -1,4 +1,4 @@
-// Declarations: what a tree has, for the lookup of paths and qualified names.
+// Declarations: what a tree contains, for looking up paths and qualified names.
 
 package xref
 
@@ -18,25 +18,25 @@ import (
 )
 
 var (
-	// pathWord matches a path, such as "./raft/" or "raft/log.go:12". Its group is the path without
-	// "./" and without the line number.
+	// pathWord matches a path, such as "./raft/" or "raft/log.go:12". It captures the path without
+	// the "./" or the line number.
 	pathWord = regexp.MustCompile(`^(?:\./)?([\w.-]+(?:/[\w.-]+)*/?)(?::\d+)?$`)
-	// nameWord matches a qualified name, such as "badger.Open" or "(*snapshot).Get(key)". Its
-	// groups are the names before and after the dot.
+	// nameWord matches a qualified name, such as "badger.Open" or "(*snapshot).Get(key)". It
+	// captures the names before and after the dot.
 	nameWord = regexp.MustCompile(`^\(?\*?([A-Za-z_]\w*)\)?\.([A-Za-z_]\w*)(?:\(.*\))?$`)
 	// callWord matches a call without arguments, such as "Open()". It captures the name.
 	callWord = regexp.MustCompile(`^([A-Za-z_]\w*)\(\)$`)
 )
 
-// Declarations has the files of a tree, and the names that they declare.
+// Declarations holds a tree's files and the names they declare.
 type Declarations struct {
 	tree      overlay.Files
 	module    string // the path in go.mod
 	dirs      map[string]bool
-	bases     map[string]bool            // the names of files, without directory
+	bases     map[string]bool            // file names, without the directory
 	packages  map[string]map[string]bool // by package: its top-level names
 	members   map[string]map[string]bool // by type: its methods and fields, and "*" if it embeds a type
-	all       map[string]bool            // the names of declarations, methods and fields, without package and type
+	all       map[string]bool            // unqualified names of declarations, methods and fields
 	libraries map[string]bool            // the names of imported packages outside the module: badger, context
 }
 
@@ -94,7 +94,7 @@ func (t *Declarations) addFile(file *ast.File) {
 	}
 }
 
-// addSpec records the names of a constant, a variable or a type, and the members of a type.
+// addSpec records the names in a constant, variable or type spec, including a type's members.
 func (t *Declarations) addSpec(pkg string, s ast.Spec) {
 	switch s := s.(type) {
 	case *ast.ValueSpec:
@@ -128,7 +128,7 @@ func (t *Declarations) addSpec(pkg string, s ast.Spec) {
 	}
 }
 
-// receiverName returns the name of a method's type, without a star or type parameters.
+// receiverName returns the name of a method's receiver type, without a star or type parameters.
 func receiverName(d *ast.FuncDecl) string {
 	t := d.Recv.List[0].Type
 	for {
@@ -147,9 +147,9 @@ func receiverName(d *ast.FuncDecl) string {
 	}
 }
 
-// Unknown returns a problem if text seems to name something of the tree, but the tree doesn't have
-// it. It recognizes paths, qualified names and calls. For any other text, such as a value, a key or
-// a name of the standard library, it returns "".
+// Unknown returns a problem if text appears to name something in the tree that doesn't exist. It
+// recognizes paths, qualified names and calls. For any other text, such as a value, a key or a
+// standard library name, it returns "".
 func (t *Declarations) Unknown(text string) string {
 	// A path or a file name. If no case applies, the text may still be a qualified name.
 	if m := pathWord.FindStringSubmatch(text); m != nil {
@@ -160,8 +160,8 @@ func (t *Declarations) Unknown(text string) string {
 		switch {
 		case isPath || isFileName:
 			return ""
-		case hasSlash && (t.dirs[top] || top == "cmd"): // the path begins like one of ours
-			// A package's path may end in one of its names, as in "kv/engine.Batch".
+		case hasSlash && (t.dirs[top] || top == "cmd"): // the path starts like one of ours
+			// A package path may be followed by a symbol, as in "kv/engine.Batch".
 			if dir, symbol, ok := cutSymbol(name); ok && t.dirs[dir] {
 				return t.Unknown(path.Base(dir) + "." + symbol)
 			}
@@ -202,7 +202,7 @@ func cutSymbol(name string) (dir, symbol string, ok bool) {
 	return name[:i], name[i+1:], true
 }
 
-// builtin has the functions that a text may name although the tree doesn't declare them.
+// builtin lists the functions that may be mentioned even though the tree doesn't declare them.
 var builtin = map[string]bool{
 	"append": true, "cap": true, "clear": true, "close": true, "copy": true, "delete": true, "len": true, "make": true,
 	"max": true, "min": true, "new": true, "panic": true, "print": true, "println": true, "recover": true, "main": true,

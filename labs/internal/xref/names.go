@@ -1,4 +1,4 @@
-// The check of names: each name of the code that a text mentions exists.
+// The name check: every name from the code that a text mentions must exist.
 
 package xref
 
@@ -14,22 +14,22 @@ import (
 	"tinykv/labs/course"
 )
 
-// ForeignFile lists the words that look like names of our code, and belong to other projects.
+// ForeignFile lists words that look like names from our code but belong to other projects.
 const ForeignFile = "labs/internal/xref/foreign.txt"
 
-// vocabulary is what the tree offers to the lookup of a name.
+// vocabulary indexes the tree for name lookups.
 type vocabulary struct {
 	*Declarations
-	names    map[string]bool // identifiers, and strings that are a single word
-	words    map[string]bool // the words of strings and scripts, in lower case
-	tests    []string        // the names of tests and benchmarks
-	suffixes map[string]bool // the paths of all files, and each end of them: "raft/log.go", "log.go"
-	foreign  map[string]bool // the words of ForeignFile; true once a text has needed the word
+	names    map[string]bool // identifiers and single-word strings
+	words    map[string]bool // the words in strings and scripts, lowercased
+	tests    []string        // test and benchmark names
+	suffixes map[string]bool // all file paths and their suffixes: "raft/log.go", "log.go"
+	foreign  map[string]bool // the words in ForeignFile; true once some text has needed the word
 }
 
 var testName = regexp.MustCompile(`^(Test|Benchmark|Fuzz)[A-Z]`)
 
-// vocabulary collects the names of the tree. Its argument has the passages of each file.
+// vocabulary collects the names in the tree. parts holds each file's passages.
 func (t Tree) vocabulary(parts map[string][]passage) *vocabulary {
 	v := &vocabulary{
 		Declarations: DeclarationsOf(t.Files), names: map[string]bool{}, words: map[string]bool{},
@@ -58,9 +58,9 @@ func (t Tree) vocabulary(parts map[string][]passage) *vocabulary {
 	return v
 }
 
-// add records the names and words in the passages of a file.
+// add records the names and words in a file's passages.
 func (v *vocabulary) add(file string, parts []passage) {
-	// A string in the product may define a name, such as a key of JSON or a command. A string below
+	// A string in the product may define a name, such as a JSON key or a command. A string under
 	// labs only refers to names, so it doesn't prove that a name exists.
 	stringsAreNames := !strings.HasPrefix(file, "labs/")
 	for _, p := range parts {
@@ -78,10 +78,10 @@ func (v *vocabulary) add(file string, parts []passage) {
 	}
 }
 
-// reporter records a problem at an offset of the file that is being checked.
+// reporter records a problem at an offset in the file being checked.
 type reporter func(offset int, problem string)
 
-// checkNames returns a problem for each mention of a name or a file that the tree doesn't have.
+// checkNames returns a problem for each mention of a name or file that isn't in the tree.
 func (t Tree) checkNames() (problems []string) {
 	parts := map[string][]passage{} // by file
 	for file, text := range t.Files {
@@ -98,7 +98,7 @@ func (t Tree) checkNames() (problems []string) {
 			problems = append(problems, fmt.Sprintf("%s:%d: %s", file, lineOf(text, offset), problem))
 		}
 		for _, p := range parts[file] {
-			// The failure messages of graded tests tell students which function to look at.
+			// Failure messages in graded tests tell students which function to look at.
 			grades := strings.HasPrefix(file, "labs/tests/") || strings.HasPrefix(file, "internal/explain/")
 			isMessage := p.kind == literal && grades
 			isForReaders := p.kind == prose || p.kind == inline || p.kind == block
@@ -116,7 +116,7 @@ func (t Tree) checkNames() (problems []string) {
 		}
 	}
 
-	// The checks above have marked each word of ForeignFile that a text needs. Report the others.
+	// The checks above marked every word in ForeignFile that some text needs. Report the rest.
 	for _, name := range slices.Sorted(maps.Keys(v.foreign)) {
 		if !v.foreign[name] {
 			problems = append(problems, fmt.Sprintf("%s: no text needs %s: remove it", ForeignFile, name))
@@ -125,30 +125,30 @@ func (t Tree) checkNames() (problems []string) {
 	return slices.Compact(problems)
 }
 
-// describesThePresentCode reports false for the changelog, which names what is gone, for the data
-// of tests, and for generated code.
+// describesThePresentCode returns false for the changelog (which mentions removed code), test data
+// and generated code.
 func describesThePresentCode(file string) bool {
 	return file != "CHANGELOG.md" && !strings.Contains(file, "/testdata/") && !strings.HasSuffix(file, ".pb.go")
 }
 
-// isTranslation reports whether a page is a translation. It may be out of date without failing a
-// check.
+// isTranslation reports whether a page is a translation. Translations may be out of date without
+// failing a check.
 func isTranslation(file string) bool { return strings.HasSuffix(file, ".zh.md") }
 
 var (
 	// goFile matches the path of a Go file.
 	goFile = regexp.MustCompile(`[\w./*-]*\w\.go\b`)
-	// placeholder matches a path that stands for several: "stage*.go", "labs/tests/ID".
+	// placeholder matches a path that stands for several paths: "stage*.go", "labs/tests/ID".
 	placeholder = regexp.MustCompile(`\*.*\.go|[/_](ID|NAME)\b`)
-	// bareName matches inline code that is one word, or a call: "seek" or "seek(key)".
+	// bareName matches inline code that is a single word or a call: "seek" or "seek(key)".
 	bareName = regexp.MustCompile(`^([A-Za-z][a-z0-9]*)(\(.*\))?$`)
-	// selectsTests matches the text before a pattern for the names of tests: "-run " or "RUN=".
+	// selectsTests matches the text before a test name pattern: "-run " or "RUN=".
 	selectsTests = regexp.MustCompile(`(-run|-bench|RUN|^test)[ =].*$`)
 )
 
 // checkPassage reports the unknown names in one passage of a file's text.
 func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
-	// reportUnlisted reports a name that the tree lacks, unless ForeignFile lists the name.
+	// reportUnlisted reports a name missing from the tree, unless ForeignFile lists it.
 	reportUnlisted := func(offset int, name, problem string) {
 		if _, listed := v.foreign[name]; listed {
 			v.foreign[name] = true
@@ -157,7 +157,7 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
 		}
 	}
 
-	// Check camel-case words and members of types.
+	// Check camel-case words and type members.
 	for _, w := range p.words() {
 		if isCamelCase(w.text) && !v.knows(w, text) {
 			reportUnlisted(w.offset, w.text, noSuchName(w.text))
@@ -172,7 +172,7 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
 		}
 	}
 
-	// Check the paths of Go files.
+	// Check Go file paths.
 	if strings.Contains(p.text, ".go") {
 		for _, match := range goFile.FindAllStringIndex(p.text, -1) {
 			file := strings.TrimLeft(p.text[match[0]:match[1]], "./")
@@ -183,7 +183,7 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
 		}
 	}
 
-	// Check inline code as a whole. There, even an ordinary word must be a name.
+	// Check inline code as a whole. Here even an ordinary word must be a name.
 	if p.kind != inline || strings.HasSuffix(p.text, ".go") || placeholder.MatchString(p.text) {
 		return
 	}
@@ -200,13 +200,13 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
 	}
 }
 
-// typeBefore matches the name of a type and a dot at the end of a text, such as "RawNode.". It
-// doesn't match a name in lower case, which may be a variable. Nor does it match a name after
-// another dot, which may be a field.
+// typeBefore matches a type name and a dot at the end of a text, such as "RawNode.". It doesn't
+// match a lowercase name, which may be a variable, or a name after another dot, which may be a
+// field.
 var typeBefore = regexp.MustCompile(`(?:^|[^\w.])([a-z]*[A-Z][A-Za-z0-9]*\.)$`)
 
-// qualifiedName returns a name such as "RawNode.Step" if the word w follows the name of a type and
-// a dot in text. Otherwise it returns "".
+// qualifiedName returns a name such as "RawNode.Step" if w follows a type name and a dot in text.
+// Otherwise it returns "".
 func qualifiedName(w word, text []byte) string {
 	if w.offset > 0 && text[w.offset-1] == '.' {
 		if match := typeBefore.FindSubmatch(lineUpTo(text, w.offset)); match != nil {
@@ -220,34 +220,35 @@ func noSuchName(name string) string {
 	return fmt.Sprintf("names %s, which is not in the code", name)
 }
 
-// knows reports whether a camel-case word of text stands for something that exists.
+// knows reports whether a camel-case word in text refers to something that exists.
 func (v *vocabulary) knows(w word, text []byte) bool {
-	// A text may use the plural, an error's name on the wire, or a benchmark's name in its results.
+	// The word may be a plural, an error's name on the wire, or a benchmark's name as shown in its
+	// results.
 	for _, name := range []string{w.text, strings.TrimSuffix(w.text, "s"), w.text + "Error", "Benchmark" + w.text} {
 		if v.names[name] {
 			return true
 		}
 	}
 
-	// The word may be a flag of a command, or a name in an imported library.
+	// The word may be a command-line flag or a name from an imported library.
 	before := lineUpTo(text, w.offset)
 	isFlag := bytes.HasSuffix(before, []byte(" -"))
 	if isFlag || v.libraries[qualifier(before)] {
 		return true
 	}
 
-	// A pattern that selects tests, or a name that ends with "…", is only a part of a test's name.
+	// A pattern that selects tests, or a name ending in "…", is only part of a test name.
 	isPartOfName := selectsTests.Match(before) || bytes.HasPrefix(text[w.offset+len(w.text):], []byte("…"))
 	return isPartOfName &&
 		slices.ContainsFunc(v.tests, func(test string) bool { return strings.Contains(test, w.text) })
 }
 
-// place matches "`raftLog.term` in `raft/log.go`", even if the file is the text of a link.
+// place matches "`raftLog.term` in `raft/log.go`", even if the file name is link text.
 var place = regexp.MustCompile("`(?:\\w+\\.)?(\\w+)(?:\\(\\))?`\\s+in\\s+\\[?`([\\w/]+\\.go)`")
 
-// checkPlaces reports each phrase "NAME in FILE" of a page where FILE doesn't have NAME. A lookup
-// in the whole tree would miss two cases: a function that has moved to another file, and a removed
-// name that other files have too.
+// checkPlaces reports each "NAME in FILE" phrase on a page where FILE doesn't contain NAME. A
+// tree-wide lookup would miss two cases: a function that has moved to another file, and a removed
+// name that also occurs in other files.
 func (t Tree) checkPlaces(text []byte, report reporter) {
 	for _, match := range place.FindAllSubmatchIndex(text, -1) {
 		name := string(text[match[2]:match[3]]) // the first group
@@ -259,12 +260,13 @@ func (t Tree) checkPlaces(text []byte, report reporter) {
 	}
 }
 
-// checkPrivateNames reports each private name in a page that the stage's packages lack, even if
-// another package has it. Graded tests often declare the same names as the solution. So after a
-// rename in the solution, a lookup in the whole tree would still find the old name. A name is
-// exempt if the path of a Go file follows it in the same line: it may belong to another package.
+// checkPrivateNames reports each unexported name on a page that is missing from the stage's
+// packages, even if another package has it. Graded tests often declare the same names as the
+// solution, so after a rename in the solution, a tree-wide lookup would still find the old name. A
+// name is exempt if a Go file path follows it on the same line, since it may belong to another
+// package.
 func (v *vocabulary) checkPrivateNames(s course.Stage, parts map[string][]passage, page string, report reporter) {
-	inStage := map[string]bool{} // the passages of the stage's packages, which include all identifiers
+	inStage := map[string]bool{} // the passages in the stage's packages, including all identifiers
 	dirs := packagesOf(s)
 	for file := range parts {
 		if slices.Contains(dirs, path.Dir(file)) {

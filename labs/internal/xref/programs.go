@@ -1,5 +1,5 @@
-// Programs that are stored as changes to the tree. Their edits quote the code, so a change of the
-// code can break them.
+// Programs stored as changes to the tree. Their edits quote the code, so changing the code can
+// break them.
 
 package xref
 
@@ -17,7 +17,7 @@ import (
 // Tree is a clone of TinyKV.
 type Tree struct {
 	Root   string        // an absolute path
-	Files  overlay.Files // all files below Root, also in nested modules
+	Files  overlay.Files // all files under Root, including nested modules
 	Stages []course.Stage
 }
 
@@ -40,13 +40,14 @@ func (t Tree) Check(ctx context.Context) (problems []string, err error) {
 	return append(problems, t.checkNames()...), nil
 }
 
-// program is a mutant, a variant, a known bug, or the starter of a stage.
+// program is a mutant, a variant, a known bug or a stage's starter.
 type program struct {
-	name    string // says where to find it
+	name    string // where to find it
 	changes overlay.Files
 }
 
-// programs returns all programs whose edits fit the tree, and a problem for each other one.
+// programs returns all programs whose edits apply to the tree, and a problem for each of the
+// others.
 func (t Tree) programs() (programs []program, problems []string) {
 	add := func(name string, changes overlay.Files, err error) {
 		if err != nil {

@@ -14,18 +14,18 @@ import (
 	"tinykv/labs/scene"
 )
 
-// Player implements scene.Player. It runs the commands of several clients on one store, and has a
-// row for each client and for each key.
+// Player implements scene.Player. It runs commands from several clients on one store and has a row
+// for each client and each key.
 type Player struct {
 	Store *scripttest.Store
-	// Observe is called after each command that the store has run; it may be nil.
+	// Observe is called after each command the store runs; it may be nil.
 	Observe func(client, command string, keys []string, result string)
 
 	clients  []*client
-	keys     map[string]bool // every key that a command has named
+	keys     map[string]bool // every key named in a command so far
 	queue    *lockwait.Queue
 	requests []request       // the requests that have waited; a request's id in the queue is its index plus 1
-	sent     []scene.Message // the messages of the current command
+	sent     []scene.Message // the current command's messages
 }
 
 // client is the state of a client's row.
@@ -36,14 +36,14 @@ type client struct {
 	shown   bool // State has shown the results, so the next result replaces them
 }
 
-// request is a command and the name of its client. The name is empty if the figure doesn't show the
+// request is a command and its client's name. The name is empty if the figure doesn't show the
 // client.
 type request struct{ client, command string }
 
 // New returns a player with an empty store.
 func New(t testing.TB) *Player {
 	p := &Player{Store: scripttest.New(t), keys: map[string]bool{}, queue: lockwait.New()}
-	p.Store.Quick = true // without Quick, a command that writes is run a second time
+	p.Store.Quick = true // without Quick, each write command runs twice
 	return p
 }
 
@@ -66,8 +66,8 @@ func (p *Player) Do(line string) []scene.Message {
 	return p.sent
 }
 
-// keysOf returns the keys that a command names, and adds them to p.keys. If the command names no
-// key, keysOf returns all of p.keys.
+// keysOf returns the keys named in a command and adds them to p.keys. If the command doesn't name
+// any, keysOf returns all of p.keys.
 func (p *Player) keysOf(command string) (keys []string) {
 	for _, word := range strings.Fields(command)[1:] {
 		// Cut the key out of a mutation such as a=1, -a, =a, +a=1, !a or a?=1.
@@ -86,15 +86,15 @@ func (p *Player) keysOf(command string) (keys []string) {
 	return keys
 }
 
-// run runs a request, and sends the result to its client. A request for a pessimistic lock may have
-// to wait instead. At the end, run wakes the requests that wait for keys which are now free.
+// run executes a request and sends the result to its client. A pessimistic lock request may have to
+// wait instead. Finally, run wakes the requests waiting for keys that are now free.
 func (p *Player) run(r request) {
 	keys := p.keysOf(r.command)
 	words := strings.Fields(r.command)
 	result := cmp.Or(p.Store.Do(r.command), "nothing")
 
-	// If the command "lock START FORUPDATE KEY" meets a lock, it joins the queue. The queue refuses
-	// a request that would cause a deadlock.
+	// If the command "lock START FORUPDATE KEY" encounters a lock, it joins the queue. The queue
+	// rejects a request that would cause a deadlock.
 	waits := false
 	locksOneKey := words[0] == "lock" && len(keys) == 1
 	if locksOneKey && strings.HasPrefix(result, "KeyIsLocked") {
@@ -126,15 +126,15 @@ func (p *Player) run(r request) {
 	p.wake(keys)
 }
 
-// Wake runs the next request that waits for a key, if the key is free, and returns the messages.
-// Call it after a write to Store that has bypassed Do.
+// Wake runs the next request waiting for a key, if the key is free, and returns the messages. Call
+// it after a write to Store that bypassed Do.
 func (p *Player) Wake(key string) []scene.Message {
 	p.sent = nil
 	p.wake([]string{key})
 	return p.sent
 }
 
-// wake runs the next waiting request of each key that has no lock.
+// wake runs the next waiting request for each unlocked key.
 func (p *Player) wake(keys []string) {
 	for _, key := range keys {
 		if p.lock(key) != nil {
@@ -147,7 +147,7 @@ func (p *Player) wake(keys []string) {
 	}
 }
 
-// client returns the client with this name. It adds the client if the name is new.
+// client returns the client with the given name, adding it if the name is new.
 func (p *Player) client(name string) *client {
 	i := slices.IndexFunc(p.clients, func(c *client) bool { return c.name == name })
 	if i < 0 {
@@ -157,10 +157,10 @@ func (p *Player) client(name string) *client {
 	return p.clients[i]
 }
 
-// Keys returns the keys that commands have named, in order.
+// Keys returns the keys named in commands so far, in sorted order.
 func (p *Player) Keys() []string { return slices.Sorted(maps.Keys(p.keys)) }
 
-// Clients returns the names of all clients, in the order of their rows.
+// Clients returns the names of all clients, in row order.
 func (p *Player) Clients() (names []string) {
 	for _, c := range p.clients {
 		names = append(names, c.name)
@@ -171,12 +171,12 @@ func (p *Player) Clients() (names []string) {
 // IsDead reports whether a client has died.
 func (p *Player) IsDead(name string) bool { return p.client(name).dead }
 
-// IsWaiting reports whether a request of a client waits for a lock.
+// IsWaiting reports whether a client has a request waiting for a lock.
 func (p *Player) IsWaiting(name string) bool {
 	return slices.ContainsFunc(p.queue.Waits(), func(w lockwait.Wait) bool { return p.requests[w.ID-1].client == name })
 }
 
-// Tell shows a result in the row of a client.
+// Tell shows a result in a client's row.
 func (p *Player) Tell(name, result string) {
 	c := p.client(name)
 	if c.shown {
@@ -186,7 +186,7 @@ func (p *Player) Tell(name, result string) {
 	c.results = append(c.results, result)
 }
 
-// Records returns the lock of a key or nil, and the key's versions, the newest first.
+// Records returns a key's lock (or nil) and its versions, newest first.
 func (p *Player) Records(name string) (lock *mvcc.Lock, versions []mvcc.Version) {
 	snap, err := p.Store.Engine.Snapshot()
 	must(err)
@@ -216,11 +216,11 @@ func must(err error) {
 	}
 }
 
-// The colours of the boxes.
+// Box colours.
 const versionColour, lockColour = 1, 2
 
-// State implements scene.Player. The versions of a key are in the order of their commits, and its
-// lock is the last box.
+// State implements scene.Player. A key's versions appear in commit order, and its lock is the last
+// box.
 func (p *Player) State() (s scene.State) {
 	for _, c := range p.clients {
 		row := scene.Row{Name: c.name, Note: strings.Join(c.results, "; ")}
@@ -232,7 +232,7 @@ func (p *Player) State() (s scene.State) {
 	}
 	for _, key := range p.Keys() {
 		row := scene.Row{Name: "key " + key}
-		// add puts a box into the next free column.
+		// add puts a box in the next free column.
 		add := func(look scene.Look, colour uint64, lines ...string) {
 			n := len(row.Boxes)
 			row.Boxes = append(row.Boxes, scene.Box{From: n, To: n + 1, Lines: lines, Look: look, Colour: colour})
@@ -262,8 +262,8 @@ func (p *Player) State() (s scene.State) {
 	return s
 }
 
-// valueOf returns the first line of a box: the value of a put, or else the first word of the kind,
-// such as "delete" or "pessimistic".
+// valueOf returns the first line of a box: the value for a put, and otherwise the first word of the
+// kind, such as "delete" or "pessimistic".
 func valueOf(kind mvcc.Kind, value []byte) string {
 	if kind == mvcc.KindPut && value != nil {
 		return string(value)

@@ -1,5 +1,5 @@
-// What a move has done to a row, in words: the method Changes of each scene.Game. A phrase
-// continues the name of its row, as in "Node 1" and "commits 3/2".
+// What a move did to a row, in words: the Changes method of each scene.Game. A phrase follows its
+// row's name, as "commits 3/2" follows "Node 1".
 
 package main
 
@@ -42,7 +42,7 @@ func (*clientPlayer) Changes(old, now scene.Row, messages []scene.Message) []str
 		return append(keyChanges(old, now), reports(now.Name, messages)...)
 	}
 	phrases := append(statusChanges(old, now), answers(old, now)...)
-	if len(phrases) == 0 { // the reply has only moved the call to its next request
+	if len(phrases) == 0 { // the reply only advanced the call to its next request
 		for _, m := range messages {
 			if m.To == now.Name && m.From != m.To && m.Fate == "" {
 				phrases = append(phrases, fmt.Sprintf("gets “%s”", m.Text))
@@ -52,7 +52,7 @@ func (*clientPlayer) Changes(old, now scene.Row, messages []scene.Message) []str
 	return append(phrases, reports(now.Name, messages)...)
 }
 
-// statusChanges describes the fault, the role, the term and the votes that a row has got.
+// statusChanges describes changes to a row's fault, role, term and votes.
 func statusChanges(old, now scene.Row) (phrases []string) {
 	switch {
 	case old.Fault == now.Fault:
@@ -76,7 +76,7 @@ func statusChanges(old, now scene.Row) (phrases []string) {
 	return phrases
 }
 
-// voteChanges describes a node's vote for another node, and what a restart has left of a vote.
+// voteChanges describes a node's vote for another node, and whether a vote survived a restart.
 func voteChanges(old, now scene.Row) []string {
 	candidate, hasVoted := strings.CutPrefix(now.Note, votedFor)
 	isNew := old.Note != now.Note || old.Term != now.Term
@@ -91,7 +91,7 @@ func voteChanges(old, now scene.Row) []string {
 	return nil
 }
 
-// matchChanges describes what a leader has learned about the logs of its followers.
+// matchChanges describes what a leader has learned about its followers' logs.
 func matchChanges(old, now scene.Row) (phrases []string) {
 	oldList, led := strings.CutPrefix(old.Note, matchByNode)
 	newList, leads := strings.CutPrefix(now.Note, matchByNode)
@@ -107,7 +107,7 @@ func matchChanges(old, now scene.Row) (phrases []string) {
 	return phrases
 }
 
-// logChanges describes the entries that a log has lost, got and committed.
+// logChanges describes the entries that a log has lost, gained and committed.
 func logChanges(old, now scene.Row) (phrases []string) {
 	var lost, appended, committed []string
 	compacted := 0 // the first index that isn't compacted
@@ -143,7 +143,7 @@ func phrase(verb string, objects []string) []string {
 	return []string{verb + " " + scene.List(objects)}
 }
 
-// boxNamed returns the box of a row that has this first line.
+// boxNamed returns the row's box whose first line is name.
 func boxNamed(r scene.Row, name string) (box scene.Box, ok bool) {
 	i := slices.IndexFunc(r.Boxes, func(b scene.Box) bool { return b.Lines[0] == name })
 	if i < 0 {
@@ -152,10 +152,10 @@ func boxNamed(r scene.Row, name string) (box scene.Box, ok bool) {
 	return r.Boxes[i], true
 }
 
-// dataInNote matches the data in the note of a store. Its group is the pairs.
+// dataInNote matches the data in a store's note. Its group captures the pairs.
 var dataInNote = regexp.MustCompile(`data: ([^;]*)`)
 
-// dataChanges describes the data of a store in the view of logs.
+// dataChanges describes a store's data in the logs view.
 func dataChanges(old, now scene.Row) []string {
 	before, after := dataInNote.FindStringSubmatch(old.Note), dataInNote.FindStringSubmatch(now.Note)
 	if before == nil || after == nil || before[1] == after[1] {
@@ -164,12 +164,12 @@ func dataChanges(old, now scene.Row) []string {
 	return []string{"now holds " + after[1]}
 }
 
-// regionRoles has the role of a peer for each look of a region's box.
+// regionRoles maps the look of a region's box to the peer's role.
 var regionRoles = map[scene.Look]string{
 	scene.Filled: "leads", scene.Outlined: "follows in", scene.Dashed: "is a learner in", scene.Faint: "knows",
 }
 
-// regionChanges describes the regions of a store, or those that the scheduler knows.
+// regionChanges describes the regions on a store, or those known to the scheduler.
 func regionChanges(old, now scene.Row) (phrases []string) {
 	const epochLine, dataLine = 1, 2
 	for _, b := range now.Boxes {
@@ -199,7 +199,7 @@ func regionChanges(old, now scene.Row) (phrases []string) {
 	return phrases
 }
 
-// keysInWords returns the words for a range such as ["g", end).
+// keysInWords describes a range such as ["g", end) in words.
 func keysInWords(place string) string {
 	start, end, _ := strings.Cut(strings.Trim(strings.ReplaceAll(place, `"`, ""), "[)"), ", ")
 	switch {
@@ -213,7 +213,7 @@ func keysInWords(place string) string {
 	return fmt.Sprintf("the keys from %s up to but excluding %s", start, end)
 }
 
-// keyChanges describes the versions and the lock of a key.
+// keyChanges describes a key's versions and lock.
 func keyChanges(old, now scene.Row) (phrases []string) {
 	has := func(r scene.Row, b scene.Box) bool {
 		return slices.ContainsFunc(r.Boxes, func(other scene.Box) bool { return slices.Equal(other.Lines, b.Lines) })
@@ -236,7 +236,7 @@ func keyChanges(old, now scene.Row) (phrases []string) {
 	return phrases
 }
 
-// answers describes the new results in the note of a client, such as "put a=1 → ok".
+// answers describes the new results in a client's note, such as "put a=1 → ok".
 func answers(old, now scene.Row) (phrases []string) {
 	known := strings.Split(old.Note, "; ")
 	for result := range strings.SplitSeq(now.Note, "; ") {
@@ -262,7 +262,7 @@ func answers(old, now scene.Row) (phrases []string) {
 	return phrases
 }
 
-// saidAlready matches the events that only repeat the move, a change of the row, or a violation.
+// saidAlready matches events that only restate the move, a change to the row, or a violation.
 var saidAlready = regexp.MustCompile(`^(crash|restart|propose|read \d+$|times out|the power fails|starts|log sync|` +
 	`dies|begins|waits for|invalid message)`)
 

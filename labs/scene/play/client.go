@@ -1,4 +1,4 @@
-// Scenes with the real client of transactions.
+// Scenes that use the real transaction client.
 
 package main
 
@@ -13,8 +13,8 @@ import (
 	"tinykv/labs/tests/smallworld"
 )
 
-// clientPlayer adds calls of package percolator to the commands of package keys. Each of the first
-// four is a new transaction.
+// clientPlayer extends the commands in package keys with calls to package percolator. Each of the
+// first four starts a new transaction.
 //
 //	T1: Read KEY...
 //	T1: Commit VALUE KEY...
@@ -28,7 +28,7 @@ import (
 //	--until=COMMAND    pauses the call before it sends this command; with "begin", before it begins
 //	--lose=COMMAND     loses the replies to this command
 //
-// The other commands are the reader's:
+// The remaining commands are for the reader:
 //
 //	T1: Step [--lose=request|reply]    resumes the call for one request
 //	T1: Duplicate                      puts a copy of the call's next request into the network
@@ -40,14 +40,14 @@ type clientPlayer struct {
 	*keys.Player
 	network
 	violations
-	calls        map[string]*call // the unfinished call of each client, by the client's name
+	calls        map[string]*call // each client's unfinished call, by client name
 	copies       []requestCopy
 	transactions []*transaction
 	clock        uint64 // the highest timestamp so far
-	fixed        bool   // see the command fixed
+	fixed        bool   // see the fixed command
 }
 
-// requestCopy is a duplicate in the network. No client waits for its reply.
+// requestCopy is a duplicate request in the network. No client is waiting for its reply.
 type requestCopy struct {
 	client string
 	smallworld.Request
@@ -65,7 +65,7 @@ func (p *clientPlayer) Do(line string) []scene.Message {
 	name, command, _ := strings.Cut(line, ": ")
 	verb, argument, _ := strings.Cut(line, " ")
 	switch {
-	case command != "" && command < "a": // the commands of package keys begin with a small letter
+	case command != "" && command < "a": // commands in package keys begin with a lowercase letter
 		p.onCall(name, command)
 	case verb == "deliver":
 		p.takeCopy(int(number(argument))-1, "")
@@ -88,7 +88,7 @@ func (p *clientPlayer) Do(line string) []scene.Message {
 	return p.sent
 }
 
-// onCall runs a command that starts or continues the call of a client.
+// onCall runs a command that starts or resumes a client's call.
 func (p *clientPlayer) onCall(name, command string) {
 	words, options := parse(command)
 	switch words[0] {
@@ -109,7 +109,7 @@ func (p *clientPlayer) onCall(name, command string) {
 	}
 }
 
-// runnable returns the unfinished calls of the clients that are alive.
+// runnable returns the unfinished calls of live clients.
 func (p *clientPlayer) runnable() (calls []*call) {
 	for _, name := range p.Clients() {
 		if c := p.calls[name]; c != nil && !p.IsDead(name) {
@@ -128,7 +128,7 @@ func (p *clientPlayer) settle() {
 	}
 }
 
-// takeCopy delivers or loses the copy with index i.
+// takeCopy delivers or drops the copy at index i.
 func (p *clientPlayer) takeCopy(i int, fate string) {
 	c := p.copies[i]
 	p.copies = slices.Delete(p.copies, i, i+1)
@@ -138,7 +138,7 @@ func (p *clientPlayer) takeCopy(i int, fate string) {
 	}
 }
 
-// deliver executes a request on the store, and shows its reply with the given fate.
+// deliver executes a request on the store and shows its reply with the given fate.
 func (p *clientPlayer) deliver(client string, r smallworld.Request, fate string) (reply smallworld.Reply) {
 	execute(p.Store.Engine, func(snap engine.Snapshot) (batch *engine.Batch) {
 		reply, batch = r.Execute(snap)
@@ -149,10 +149,11 @@ func (p *clientPlayer) deliver(client string, r smallworld.Request, fate string)
 	return reply
 }
 
-// textOf returns the command of a request without its options.
+// textOf returns a request's command without its options.
 func textOf(r smallworld.Request) string { return strings.Split(r.Text, " --")[0] }
 
-// nextTimestamp returns a timestamp above all others, whose logical counter is a multiple of 10.
+// nextTimestamp returns a timestamp that is higher than all others and whose logical counter is a
+// multiple of 10.
 func (p *clientPlayer) nextTimestamp() uint64 { return p.clock - p.clock%10 + 10 }
 
 // Close implements scene.Game.
@@ -162,7 +163,7 @@ func (p *clientPlayer) Close() {
 	}
 }
 
-// execute runs a command on a snapshot, and writes its batch.
+// execute runs a command on a snapshot and writes its batch.
 func execute(e engine.Engine, command func(engine.Snapshot) *engine.Batch) {
 	snap, err := e.Snapshot()
 	must(err)

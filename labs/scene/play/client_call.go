@@ -1,4 +1,4 @@
-// A call of the real client, which can pause before each of its requests.
+// A call into the real client that can pause before each request.
 
 package main
 
@@ -18,22 +18,22 @@ import (
 	"tinykv/labs/tests/smallworld/percolatorworld"
 )
 
-// anyCommand is the value of the option --until that pauses a call before its next request.
+// anyCommand is the --until value that pauses a call before its next request.
 const anyCommand = "any"
 
-// inCommit is the note of a client whose Commit has not returned yet.
+// inCommit is the note shown for a client whose Commit has not returned yet.
 const inCommit = "in Commit"
 
 // errStopped is the panic that unwinds a paused call when its player is closed.
 var errStopped = errors.New("the scene has ended")
 
-// call runs as a coroutine (see iter.Pull), so that it can pause in one step of a scene and
-// continue in a later step. It implements smallworld.Network for its transaction.
+// call runs as a coroutine (see iter.Pull), so that it can pause in one step of a scene and resume
+// in a later one. It implements smallworld.Network for its transaction.
 type call struct {
 	*clientPlayer
-	name    string              // the name of the client
-	options map[string]string   // the options of the command that has started or resumed the call
-	next    *smallworld.Request // the request before which the call has paused; nil before it begins
+	name    string              // the client's name
+	options map[string]string   // the options of the command that started or resumed the call
+	next    *smallworld.Request // the request the paused call is about to send; nil until the call begins
 	waited  bool                // the call has waited since it was last resumed
 
 	yield  func(struct{}) bool
@@ -41,7 +41,7 @@ type call struct {
 	stop   func()
 }
 
-// startCall returns a call that has done nothing yet.
+// startCall returns a call that hasn't done anything yet.
 func (p *clientPlayer) startCall(name string, words []string) *call {
 	c := &call{clientPlayer: p, name: name}
 	c.resume, c.stop = iter.Pull(func(yield func(struct{}) bool) {
@@ -57,7 +57,7 @@ func (p *clientPlayer) startCall(name string, words []string) *call {
 	return c
 }
 
-// proceed runs the call until it pauses or ends.
+// proceed runs the call until it pauses or completes.
 func (c *call) proceed(options map[string]string) {
 	c.options = options
 	c.waited = false
@@ -72,7 +72,7 @@ func (c *call) pause() {
 	}
 }
 
-// run runs the call, and shows its results in the client's row.
+// run executes the call and shows its results in the client's row.
 func (c *call) run(verb string, args []string) {
 	cluster := percolatorworld.NewCluster(c)
 	cluster.FormatTS = scripttest.FormatTS
@@ -115,7 +115,7 @@ func (c *call) run(verb string, args []string) {
 	}
 }
 
-// add runs the transaction of the command Add.
+// add runs the transaction for the Add command.
 func (c *call) add(t *percolator.Transaction, pairs []string) {
 	for _, pair := range pairs {
 		key, digits, _ := strings.Cut(pair, "=")
@@ -131,10 +131,10 @@ func (c *call) add(t *percolator.Transaction, pairs []string) {
 	c.commit(t)
 }
 
-// batchGet is the method BatchGet of a transaction or of a snapshot.
+// batchGet is the BatchGet method of a transaction or snapshot.
 type batchGet func(context.Context, [][]byte) (map[string][]byte, error)
 
-// read reads keys for the transaction that began at startTS. ok is false if the read has failed.
+// read reads keys for the transaction that began at startTS. ok is false if the read failed.
 func (c *call) read(get batchGet, startTS uint64, names []string) (values map[string][]byte, ok bool) {
 	var keys [][]byte
 	for _, name := range names {
@@ -169,7 +169,7 @@ func (c *call) commit(t *percolator.Transaction) {
 	}
 	c.transactionAt(t.TS, c.name).result = result
 	c.Tell(c.name, "Commit → "+result)
-	_ = t.Finish(context.Background()) // after an error, other clients resolve the remaining locks
+	_ = t.Finish(context.Background()) // on error, other clients resolve the remaining locks
 }
 
 // Timestamp returns 10, 20, 30, and so on.
@@ -178,8 +178,8 @@ func (c *call) Timestamp() uint64 {
 	return c.clock
 }
 
-// Wait lets the call try again only if it will pause first. Otherwise no other client could run
-// meanwhile, so waiting would change nothing.
+// Wait lets the call retry only if it will pause first. Otherwise no other client could run in the
+// meantime, so waiting wouldn't change anything.
 func (c *call) Wait() error {
 	if c.options["until"] != anyCommand || c.waited {
 		return smallworld.ErrTimeout
@@ -189,7 +189,7 @@ func (c *call) Wait() error {
 	return nil
 }
 
-// Send executes a request on the store, and shows the request and its reply as messages.
+// Send executes a request on the store and shows the request and its reply as messages.
 func (c *call) Send(r smallworld.Request) (smallworld.Reply, error) {
 	verb, _, _ := strings.Cut(r.Text, " ")
 	if until := c.options["until"]; until == verb || until == anyCommand {

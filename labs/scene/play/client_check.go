@@ -1,5 +1,5 @@
-// The history of transactions, and its invariants. Package isolation finds the anomalies, such as a
-// lost update. The player adds three invariants of package smallworld:
+// The transaction history and its invariants. Package isolation finds anomalies such as lost
+// updates. The player adds three invariants from package smallworld:
 //
 //	ends           a read fails only by a timeout
 //	atomic         no transaction is committed on one key, and rolled back on another
@@ -19,31 +19,31 @@ import (
 	"tinykv/labs/scene"
 )
 
-// The results of a read without a value, and of a Commit whose outcome is known.
+// The results of a read that finds no value and of a Commit whose outcome is known.
 const (
 	noValue   = "none"
 	committed = "committed"
 	failed    = "failed"
 )
 
-// pair is a key and the value that a read has returned.
+// pair is a key and the value a read returned for it.
 type pair struct{ key, value string }
 
-// transaction is what a client knows of its transaction.
+// transaction is what a client knows about its transaction.
 type transaction struct {
 	client  string
 	startTS uint64
 	reads   []pair
 	result  string // the result of the real client's Commit
 
-	// The other fields are for a transaction that consists of single commands.
+	// The remaining fields are for a transaction made up of individual commands.
 	scripted    bool
-	wanted      []string // the keys that it has tried to lock or to prewrite
-	locked      []string // the keys whose locks it has got and not released; the primary is the first
+	wanted      []string // the keys it has tried to lock or prewrite
+	locked      []string // the keys it has locked and not released, primary first
 	prewritten  []string
 	forUpdateTS uint64 // 0 in an optimistic transaction
 	commitTS    uint64
-	ended       bool // it has begun to commit or to roll back
+	ended       bool // it has started to commit or roll back
 }
 
 func timestamp(word string) uint64 {
@@ -52,7 +52,8 @@ func timestamp(word string) uint64 {
 	return ts
 }
 
-// transactionAt returns the transaction with a start timestamp. A new one belongs to the client.
+// transactionAt returns the transaction with the given start timestamp, creating one for client if
+// there is none.
 func (p *clientPlayer) transactionAt(startTS uint64, client string) *transaction {
 	i := slices.IndexFunc(p.transactions, func(t *transaction) bool { return t.startTS == startTS })
 	if i < 0 {
@@ -62,7 +63,7 @@ func (p *clientPlayer) transactionAt(startTS uint64, client string) *transaction
 	return p.transactions[i]
 }
 
-// newestOf returns the last transaction of a client, or nil.
+// newestOf returns a client's most recent transaction, or nil.
 func (p *clientPlayer) newestOf(client string) *transaction {
 	for _, t := range slices.Backward(p.transactions) {
 		if t.client == client {
@@ -105,7 +106,7 @@ func (p *clientPlayer) observe(client, command string, keys []string, result str
 	p.clock = max(p.clock, t.startTS, t.forUpdateTS, t.commitTS)
 }
 
-// observeLocks notes which of the keys a lock or a prewrite has got.
+// observeLocks records which of the keys a lock or prewrite command has locked.
 func (p *clientPlayer) observeLocks(t *transaction, keys []string) {
 	for _, key := range keys {
 		t.wanted = with(t.wanted, key)
@@ -126,7 +127,7 @@ func with(keys []string, key string) []string {
 	return append(keys, key)
 }
 
-// Violations implements scene.Game. The reads come from the clients, and the writes from the store.
+// Violations implements scene.Game. The reads come from the clients and the writes from the store.
 func (p *clientPlayer) Violations() []scene.Violation {
 	var history []isolation.Transaction
 	for _, t := range p.transactions {
@@ -147,8 +148,8 @@ func (p *clientPlayer) Violations() []scene.Violation {
 	return p.found
 }
 
-// checkOutcome checks the records of a transaction, and returns it for package isolation. That
-// package needs unique values, so the start timestamp of its writer stands for each value.
+// checkOutcome checks a transaction's records and converts it for package isolation. That package
+// needs unique values, so each value is represented by its writer's start timestamp.
 func (p *clientPlayer) checkOutcome(t *transaction) isolation.Transaction {
 	h := isolation.Transaction{Name: t.client, Begin: int64(t.startTS), End: math.MaxInt64, Outcome: isolation.Aborted}
 	for _, r := range t.reads {
@@ -185,8 +186,9 @@ func (p *clientPlayer) checkOutcome(t *transaction) isolation.Transaction {
 
 func isChange(kind mvcc.Kind) bool { return kind == mvcc.KindPut || kind == mvcc.KindDelete }
 
-// writerOf returns the start timestamp of the version that a read at ts has returned, or nothing if
-// the key had no version. Among equal values it takes the newest one that the read may see.
+// writerOf returns the start timestamp of the version returned by a read at ts, or nothing if the
+// key had no version. Among versions with equal values, it picks the newest one visible to the
+// read.
 func (p *clientPlayer) writerOf(read pair, ts uint64) []int {
 	_, versions := p.Records(read.key)
 	for _, v := range versions {

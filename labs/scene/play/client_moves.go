@@ -1,5 +1,5 @@
-// The moves on transactions. A call of the real client chooses its own next request. A transaction
-// that a script has begun with single commands has no program, so the reader chooses among the
+// Moves for transactions. A call into the real client chooses its own next request. A transaction
+// that a script started with individual commands has no program, so the reader chooses from the
 // commands that the protocol allows.
 
 package main
@@ -14,7 +14,7 @@ import (
 	"tinykv/labs/tests/smallworld"
 )
 
-// maxClients keeps the lanes of the message panel apart.
+// maxClients keeps the lanes in the message panel from overlapping.
 const maxClients = 6
 
 // Moves implements scene.Game.
@@ -60,7 +60,7 @@ func (p *clientPlayer) hasLiveLock(key string) bool {
 	return lock != nil && p.clock < lock.StartTS+scripttest.Hour
 }
 
-// offerCall offers the moves on a paused call. Its next request is shown as a message in flight.
+// offerCall offers the moves for a paused call. Its next request is shown as a message in flight.
 func offerCall(m *menu, c *call) {
 	step := c.name + ": Step"
 	if c.next == nil {
@@ -75,8 +75,8 @@ func offerCall(m *menu, c *call) {
 	m.offer("Duplicate", c.name+": Duplicate", "The network duplicates %s.", request)
 }
 
-// flightOf returns a client's request as a message in flight. Its name is its command. Its
-// timestamps get the words that they have in the boxes of a key.
+// flightOf returns a client's request as a message in flight, named after its command. Its
+// timestamps are labelled as they are in a key's boxes.
 func flightOf(client string, r smallworld.Request) scene.Flight {
 	words := strings.Fields(textOf(r))
 	var keys, timestamps []string
@@ -95,7 +95,7 @@ func flightOf(client string, r smallworld.Request) scene.Flight {
 	return scene.Flight{From: client, To: "key " + r.Key, Name: words[0], Detail: detail}
 }
 
-// offerNewClient offers transactions of the real client.
+// offerNewClient offers transactions that use the real client.
 func (p *clientPlayer) offerNewClient(m *menu) {
 	if p.fixed || len(p.Clients()) >= maxClients {
 		return
@@ -110,7 +110,7 @@ func (p *clientPlayer) offerNewClient(m *menu) {
 		"%s is about to write its name to all keys.", name)
 }
 
-// offerCommands offers the next commands of a scripted transaction.
+// offerCommands offers the next commands for a scripted transaction.
 func (p *clientPlayer) offerCommands(m *menu, t *transaction) {
 	name, start := t.client, scripttest.FormatTS(t.startTS)
 	if t.commitTS > 0 {
@@ -136,7 +136,8 @@ func (p *clientPlayer) offerCommands(m *menu, t *transaction) {
 	m.offer("Roll back", line(name+": rollback", start, strings.Join(t.locked, " ")), "%s rolls back.", name)
 }
 
-// offerKey offers what an undecided transaction may do with a key. A client writes its own name.
+// offerKey offers what an undecided transaction may do with a key. A client writes its own name as
+// the value.
 func (p *clientPlayer) offerKey(m *menu, t *transaction, key string) {
 	name, start := t.client, scripttest.FormatTS(t.startTS)
 	primary := "--primary=" + key

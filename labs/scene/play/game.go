@@ -1,4 +1,4 @@
-// What the players share that implement scene.Game, and how a page reaches them.
+// Code shared by the players that implement scene.Game, and how a page reaches them.
 
 package main
 
@@ -11,10 +11,10 @@ import (
 	"tinykv/labs/scene"
 )
 
-// serve answers each scene.Request on the standard input with a scene.Response. Both are JSON.
+// serve responds to each scene.Request on standard input with a scene.Response. Both are JSON.
 func serve() {
 	requests, responses := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
-	os.Stdout = os.Stderr // a student's prints must not get between the responses
+	os.Stdout = os.Stderr // a student's output must not be mixed with the responses
 	session := scene.Session{NewGame: newGame}
 	for requests.More() {
 		var req scene.Request
@@ -23,7 +23,7 @@ func serve() {
 	}
 }
 
-// newGame returns a new player, or nil if no player of that name offers moves.
+// newGame returns a new player, or nil if no player with that name offers moves.
 func newGame(player string) scene.Game {
 	if players[player] == nil {
 		return nil
@@ -32,8 +32,8 @@ func newGame(player string) scene.Game {
 	return game
 }
 
-// nameToTakeOver returns the value for Figure.Name. The script of a test has no title. It may
-// invent logs and messages, so the invariants don't apply to it.
+// nameToTakeOver returns the value for Figure.Name. A test script has no title. It may fabricate
+// logs and messages, so the invariants don't apply to it.
 func nameToTakeOver(file string, script scene.Script) string {
 	if script.Title == "" || newGame(script.Player) == nil {
 		return ""
@@ -48,28 +48,28 @@ type menu struct {
 	flight scene.Flight
 }
 
-// about begins the moves on a row. With an empty name it begins the moves on the whole scene.
+// about starts the moves for a row, or for the whole scene if the name is empty.
 func (m *menu) about(row string) { m.row, m.flight = row, scene.Flight{} }
 
-// aboutMessage begins the moves on a message in flight.
+// aboutMessage starts the moves for a message in flight.
 func (m *menu) aboutMessage(f scene.Flight) {
 	f.Serial = len(m.moves)
 	m.row, m.flight = "", f
 }
 
-// offer adds a move. The format and its arguments give the move's sentence.
+// offer adds a move. format and args produce the move's sentence.
 func (m *menu) offer(label, command, format string, args ...any) {
 	sentence := fmt.Sprintf(format, args...)
 	move := scene.Move{Flight: m.flight, Row: m.row, Label: label, Sentence: sentence, Command: command}
 	m.moves = append(m.moves, move)
 }
 
-// message returns the words for the current message in a sentence.
+// message describes the current message for use in a sentence.
 func (m *menu) message() string {
 	return fmt.Sprintf("“%s” from %s to %s", m.flight.Name, m.flight.From, m.flight.To)
 }
 
-// line returns a command with these words.
+// line joins words into a command.
 func line(words ...any) string {
 	text := fmt.Sprintln(words...)
 	return text[:len(text)-1]

@@ -17,10 +17,10 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// sceneTimeout ends a scene in which a student's code loops forever. A scene takes milliseconds.
+// sceneTimeout stops a scene in which a student's code loops forever. A scene takes milliseconds.
 const sceneTimeout = 20 * time.Second
 
-// players has a constructor for each name that the line "player:" of a script may have.
+// players has a constructor for each name allowed on a script's "player:" line.
 var players = map[string]func() scene.Player{
 	"raft":    newRaftPlayer,
 	"logs":    func() scene.Player { return &storePlayer{showLogs: true} },
@@ -50,8 +50,8 @@ func main() {
 			log.Fatal(err)
 		}
 		timer := time.AfterFunc(sceneTimeout, func() { log.Fatalf("%s hangs: your code seems to be looping", file) })
-		// Only figures_test.go passes -wrong. It has built this program with mutants, and reads the
-		// steps of the wrong branch as JSON.
+		// Only figures_test.go passes -wrong. It builds this program with mutants and reads the
+		// steps of the "wrong" branch as JSON.
 		if page == "-wrong" {
 			_ = json.NewEncoder(os.Stdout).Encode(play(script, "wrong").Steps)
 			return
@@ -81,7 +81,7 @@ func main() {
 	os.Exit(status)
 }
 
-// playAndCheck plays a scene, and prints whether it goes as expected.
+// playAndCheck plays a scene and prints whether it went as expected.
 func playAndCheck(file, text string, script scene.Script) (figure scene.Figure, ok bool) {
 	figure, difference := check(file, text, play(script, "right"))
 	if difference != "" {
@@ -92,7 +92,7 @@ func playAndCheck(file, text string, script scene.Script) (figure scene.Figure, 
 	return figure, true
 }
 
-// replay plays a saved run, and prints whether it keeps the invariants.
+// replay plays a saved run and prints whether the invariants held.
 func replay(script scene.Script) (figure scene.Figure, ok bool) {
 	game := newGame(script.Player)
 	defer game.Close()
@@ -112,7 +112,7 @@ func replay(script scene.Script) (figure scene.Figure, ok bool) {
 
 func indent(text string) string { return strings.ReplaceAll(text, "\n", "\n    ") }
 
-// load reads and parses a script. It also returns the text of the file.
+// load reads and parses a script. It also returns the file's text.
 func load(file string) (script scene.Script, text string, err error) {
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -129,15 +129,15 @@ func load(file string) (script scene.Script, text string, err error) {
 	return script, string(content), err
 }
 
-// play runs the branch "wrong" or "right" of a script on a new player.
+// play runs a script's "wrong" or "right" branch on a new player.
 func play(script scene.Script, branch string) scene.Figure {
 	p := players[script.Player]()
 	return scene.Figure{Title: script.Title, Legend: p.Legend(), Steps: script.Play(p, branch)}
 }
 
-// check compares a run with what is expected. For a scene, that is the figure in the file beside
-// the script. For the script of a Raft test, it is the output that the script lists below each
-// command. check returns the figure to show, and the first difference or "".
+// check compares a run with the expected result. For a scene, that is the figure in the file next
+// to the script. For a Raft test script, it is the output listed below each command. check returns
+// the figure to show and the first difference, or "" if there is none.
 func check(file, text string, run scene.Figure) (scene.Figure, string) {
 	picture, _ := os.ReadFile(pictureOf(file)) // a student's own script has none
 	if reference, ok := scene.Read(picture); ok {
@@ -164,11 +164,11 @@ func check(file, text string, run scene.Figure) (scene.Figure, string) {
 	return run, ""
 }
 
-// pictureOf returns the path of the figure that belongs to a script.
+// pictureOf returns the path of a script's figure.
 func pictureOf(script string) string { return strings.TrimSuffix(script, ".txt") + ".svg" }
 
 // harness is a testing.TB for use outside a test, because packages storetest and scripttest need
-// one. A failure is a panic, which ends the scene.
+// one. A failure causes a panic, which ends the scene.
 type harness struct{ testing.TB }
 
 func (harness) Helper()                           {}
@@ -192,8 +192,8 @@ func number(word string) uint64 {
 	return n
 }
 
-// parse returns the words of a command, and its options, which look like --name or --name=value. An
-// option without a value gets the value "1".
+// parse returns a command's words and its options, which have the form --name or --name=value. An
+// option without a value is set to "1".
 func parse(command string) (words []string, options map[string]string) {
 	options = map[string]string{}
 	for word := range strings.FieldsSeq(command) {
@@ -207,7 +207,7 @@ func parse(command string) (words []string, options map[string]string) {
 	return words, options
 }
 
-// network collects the messages of a command.
+// network collects a command's messages.
 type network struct{ sent []scene.Message }
 
 // send records a message. fate is "lost" or "delayed", or empty if the message arrives.
@@ -218,7 +218,7 @@ func (n *network) send(from, to, text, fate string) {
 // event records something that one row does by itself.
 func (n *network) event(at, text string) { n.send(at, at, text, "") }
 
-// sample returns an entry of a legend.
+// sample returns a legend entry.
 func sample(look scene.Look, meaning string) scene.Box {
 	return scene.Box{Look: look, Colour: 1, Lines: []string{meaning}}
 }

@@ -1,4 +1,4 @@
-// Raft messages: their names, and the votes that they carry.
+// Raft messages: their names and the votes they carry.
 
 package main
 
@@ -11,8 +11,8 @@ import (
 	"tinykv/labs/scene"
 )
 
-// messageNames has the name of a message for its type. A reply's name depends on whether it says
-// no. A type that is missing here is its own name.
+// messageNames maps message types to names. A reply's name depends on whether it says no. A type
+// not listed here is used as its own name.
 var messageNames = map[string]string{
 	"Vote": "Vote request", "VoteResp": "Vote granted", "VoteResp no": "Vote refused",
 	"PreVote": "PreVote request", "PreVoteResp": "PreVote granted", "PreVoteResp no": "PreVote refused",
@@ -20,14 +20,14 @@ var messageNames = map[string]string{
 	"HeartbeatResp": "Heartbeat reply", "ReadIndexResp": "ReadIndex reply", "Snap": "Snapshot",
 }
 
-// notation matches a message as package rafttest writes it, such as "AppResp t2 no 3, try 2/2". Its
-// groups are the type, the term, the word no, and the rest.
+// notation matches a message as printed by package rafttest, such as "AppResp t2 no 3, try 2/2".
+// Its groups are the type, the term, the word "no", and the rest.
 var notation = regexp.MustCompile(`^(\w+)(?: t(\d+))?(?: yes|( no))? ?(.*)`)
 
-// raftMessage is a message as figures and boards show it.
+// raftMessage is a message as shown in figures and on boards.
 type raftMessage struct{ name, term, rest string }
 
-// parseMessage parses the notation of package rafttest, without the sender and the receiver.
+// parseMessage parses a message in rafttest notation, without the sender and receiver.
 func parseMessage(text string) raftMessage {
 	match := notation.FindStringSubmatch(text)
 	kind, no := match[1], match[3]
@@ -35,7 +35,7 @@ func parseMessage(text string) raftMessage {
 	return raftMessage{name: name, term: match[2], rest: strings.ReplaceAll(match[4], `"`, "")}
 }
 
-// detail returns all that the message says besides its name.
+// detail returns everything in the message except its name.
 func (m raftMessage) detail() string {
 	if m.term == "" {
 		return m.rest
@@ -43,17 +43,17 @@ func (m raftMessage) detail() string {
 	return strings.TrimSuffix("term "+m.term+", "+m.rest, ", ")
 }
 
-// String returns a text such as "Vote request: term 2, log ends 1/1".
+// String returns a string such as "Vote request: term 2, log ends 1/1".
 func (m raftMessage) String() string { return strings.TrimSuffix(m.name+": "+m.detail(), ": ") }
 
-// campaign is the attempt of a node to win a term.
+// campaign is a node's attempt to win a term.
 type campaign struct{ candidate, term uint64 }
 
-// ballotBox has the other nodes whose votes have reached each candidate. It only watches the
-// network, so a figure shows the true votes even if a wrong program miscounts them.
+// ballotBox records, for each candidate, the other nodes whose votes have reached it. It only
+// watches the network, so a figure shows the actual votes even if a mutant miscounts them.
 type ballotBox map[campaign][]uint64
 
-// arrive notes a message that has reached its receiver.
+// arrive records that a message has reached its receiver.
 func (b ballotBox) arrive(from, to uint64, m raftMessage) {
 	if m.name != messageNames["VoteResp"] {
 		return
@@ -64,13 +64,13 @@ func (b ballotBox) arrive(from, to uint64, m raftMessage) {
 	}
 }
 
-// show adds the votes to the row of a candidate, or of a leader whose election was watched.
+// show adds the votes to the row of a candidate, or of a leader whose election was observed.
 func (b ballotBox) show(row *scene.Row, id uint64, voters int) {
 	others := b[campaign{candidate: id, term: row.Term}]
 	if row.Role == "candidate" || row.Role == "leader" && len(others) > 0 {
 		row.Quorum = voters/2 + 1
 		row.Votes = append([]uint64{id}, others...)
-		if row.Role == "leader" { // later votes have decided nothing
+		if row.Role == "leader" { // later votes made no difference
 			row.Votes = row.Votes[:min(len(row.Votes), row.Quorum)]
 		}
 	}

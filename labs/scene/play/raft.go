@@ -1,4 +1,4 @@
-// The view of Raft: nodes with role, term and log.
+// The Raft view: each node's role, term and log.
 
 package main
 
@@ -15,7 +15,7 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// raftPlayer runs the commands of a rafttest.Script, and two more:
+// raftPlayer runs the rafttest.Script commands, plus two more:
 //
 //	write ID    proposes a new value
 //	read ID     asks for a read index, with a new request id
@@ -23,8 +23,8 @@ type raftPlayer struct {
 	violations
 	script        rafttest.Script
 	votes         ballotBox
-	inFlight      []packet // as of the last call of Moves
-	writes, reads int      // count these commands
+	inFlight      []packet // as of the last call to Moves
+	writes, reads int      // counts of these commands
 }
 
 func newRaftPlayer() scene.Player {
@@ -33,7 +33,7 @@ func newRaftPlayer() scene.Player {
 	return p
 }
 
-// expand returns a command in the notation of package rafttest.
+// expand translates a command into the notation of package rafttest.
 func (p *raftPlayer) expand(command string) string {
 	switch words := strings.Fields(command); {
 	case words[0] == "write":
@@ -48,7 +48,7 @@ func (p *raftPlayer) expand(command string) string {
 
 // Patterns in the output of a rafttest.Script.
 var (
-	// messageLine matches "1->2 VoteResp t2 yes", which may have "lost " before it.
+	// messageLine matches "1->2 VoteResp t2 yes", optionally preceded by "lost ".
 	messageLine = regexp.MustCompile(`^(lost)? ?(\d+)->(\d+) (.*)`)
 	// nodeLine matches a node's Ready or error, such as "n1: term 2 vote 1 commit 1".
 	nodeLine = regexp.MustCompile(`^n(\d+): (.*)`)
@@ -58,7 +58,7 @@ var (
 	readState = regexp.MustCompile(`(read \d+) at (\d+)`)
 )
 
-// Do implements scene.Player. It finds the messages in the output of the command.
+// Do implements scene.Player. It extracts the messages from the command's output.
 func (p *raftPlayer) Do(command string) []scene.Message {
 	var n network
 	command = p.expand(command)
@@ -88,7 +88,7 @@ func (p *raftPlayer) Do(command string) []scene.Message {
 	return n.sent
 }
 
-// showMessage adds the message in a match of messageLine. A message to a node that is down is lost.
+// showMessage adds the message that messageLine matched. A message to a node that is down is lost.
 func (p *raftPlayer) showMessage(n *network, match []string) {
 	fate := match[1]
 	from, to := match[2], match[3]
@@ -103,7 +103,7 @@ func (p *raftPlayer) showMessage(n *network, match []string) {
 	n.send("node "+from, "node "+to, message.String(), fate)
 }
 
-// State implements scene.Player. For a node that is down, it shows the state on the disk.
+// State implements scene.Player. For a node that is down, it shows the state on disk.
 func (p *raftPlayer) State() (s scene.State) {
 	for _, n := range p.script.Nodes() {
 		hard, _, err := n.Disk.InitialState()
@@ -121,7 +121,7 @@ func (p *raftPlayer) State() (s scene.State) {
 		row.Note = noteOf(status, hard.Vote, len(p.script.Nodes()))
 		first, _ := n.Disk.FirstIndex()
 		last, _ := n.Disk.LastIndex()
-		entries, _ := n.Disk.Entries(first, last+1, math.MaxUint64) // an error only means an empty log
+		entries, _ := n.Disk.Entries(first, last+1, math.MaxUint64) // an error just means the log is empty
 		const initialSnapshot = 1                                   // its index
 		row.Boxes = logBoxes(initialSnapshot, first-1, hard.Commit, entries, rafttest.FormatEntry)
 		s.Rows = append(s.Rows, row)
@@ -129,14 +129,14 @@ func (p *raftPlayer) State() (s scene.State) {
 	return s
 }
 
-// The beginnings of a node's note.
+// Prefixes of a node's note.
 const (
 	matchByNode = "match, by node: "
 	votedFor    = "voted for "
 )
 
-// noteOf returns the note in a node's row. If not all nodes are voters, the note lists the voters.
-// Otherwise it has a leader's match indexes, or another node's vote.
+// noteOf returns the note for a node's row. If not all nodes are voters, the note lists the voters.
+// Otherwise it shows a leader's match indexes or a non-leader's vote.
 func noteOf(status raft.Status, vote uint64, nodes int) string {
 	var parts []string
 	if conf := status.ConfState; len(conf.Voters) > 0 && len(conf.Voters) != nodes {
@@ -165,14 +165,14 @@ func fault(down, cut bool) string {
 	return ""
 }
 
-// logBoxes returns the boxes of a log. Each entry is in the column of its index. Every log begins
-// with an initial snapshot, which is not shown. The argument start is both its index and its term.
-// The compacted entries share one box, and the argument compacted is the index of the last of them.
-// The function format returns the position of an entry, a space, and its content.
+// logBoxes returns the boxes for a log, with each entry in the column for its index. Every log
+// begins with an initial snapshot, which is not shown; start is both its index and its term. The
+// compacted entries share one box, and compacted is the index of the last one. format returns an
+// entry's position and content, separated by a space.
 func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*raft.Entry) string) (boxes []scene.Box) {
 	if compacted > start {
 		label := "compacted"
-		if start == 1 { // a log of package rafttest; the log of a store starts later
+		if start == 1 { // a rafttest log; a store's log starts at a higher index
 			label = "snapshot"
 		}
 		boxes = append(boxes, scene.Box{
@@ -183,7 +183,7 @@ func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*ra
 		})
 	}
 
-	// A box is narrow, so the content of an entry loses its quotes, braces and spaces.
+	// Boxes are narrow, so strip quotes, braces and spaces from the entry's content.
 	short := strings.NewReplacer(`"`, "", "{", "", "}", "", " ", "")
 	for _, e := range log {
 		position, content, _ := strings.Cut(format(&e), " ")

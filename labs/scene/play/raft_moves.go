@@ -1,4 +1,4 @@
-// The moves on Raft nodes, and on Raft messages in flight.
+// Moves on Raft nodes and on Raft messages in flight.
 
 package main
 
@@ -29,7 +29,7 @@ func (p *raftPlayer) Moves() []scene.Move {
 		} else {
 			m.offer("Cut off", line("cut", n.ID), "A partition cuts node %d off from all the others.", n.ID)
 		}
-		if n.Node != nil { // these moves come and go, so they are the last
+		if n.Node != nil { // these moves aren't always offered, so list them last
 			offerRole(&m, n.Node.Status())
 		}
 	}
@@ -58,7 +58,7 @@ func (*raftPlayer) Close() {}
 
 func nodeName(id uint64) string { return fmt.Sprint("node ", id) }
 
-// offerRole offers the moves that depend on the role of a running node.
+// offerRole offers the moves that depend on a running node's role.
 func offerRole(m *menu, status raft.Status) {
 	id := status.ID
 	if status.SoftState.State != raft.StateLeader {
@@ -71,7 +71,7 @@ func offerRole(m *menu, status raft.Status) {
 	m.offer("Read", line("read", id), "A client sends a read to node %d.", id)
 	m.offer("Heartbeat", line("tick", id, 1), "A tick passes on node %d, so its heartbeats are due.", id)
 	for _, follower := range status.Progress {
-		if follower.State == raft.ProgressSnapshot { // without this report, a lost snapshot is never sent again
+		if follower.State == raft.ProgressSnapshot { // without this report, a lost snapshot is never resent
 			m.offer(fmt.Sprint("Fail snapshot to ", follower.ID), line("report", id, follower.ID, "failed"),
 				"Node %d is told that its snapshot to node %d has failed.", id, follower.ID)
 		}
@@ -98,8 +98,9 @@ func obstacle(down, cut bool) string {
 	return ""
 }
 
-// offerPackets offers the moves on messages. A command names a message by link, type and rank, not
-// by its content. So the same move delivers a wrong program's yes, and the correct program's no.
+// offerPackets offers the moves on messages. A command identifies a message by link, type and rank
+// rather than by content, so the same move delivers a buggy solution's yes and the correct
+// solution's no.
 func offerPackets(m *menu, packets []packet) {
 	if len(packets) == 0 {
 		return

@@ -1,4 +1,5 @@
-// Why a node has refused its vote. The reply doesn't say, so the board compares the two nodes.
+// Why a node refused to vote for a candidate. The reply doesn't say, so the board compares the two
+// nodes.
 
 package main
 
@@ -10,16 +11,16 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// voter is the state of a node that decides its vote.
+// voter is the state that determines how a node votes.
 type voter struct {
 	term                uint64
-	votedFor            string // "itself" or the name of a row; empty if the vote is free
+	votedFor            string // "itself" or a row name; empty if it hasn't voted
 	lastIndex, lastTerm uint64
 	knowsLeader         bool
 }
 
-// whyRefuses returns the rule that keeps v from voting for a candidate, as a phrase that continues
-// the name of v. It returns "" if it finds none, as when a wrong program refuses.
+// whyRefuses returns the rule that keeps v from voting for a candidate, as a phrase to follow v's
+// name. It returns "" if no rule applies, as when a buggy solution refuses.
 func (v voter) whyRefuses(reply raft.MessageType, candidate voter, name string) string {
 	isAhead := cmp.Or(cmp.Compare(v.lastTerm, candidate.lastTerm), cmp.Compare(v.lastIndex, candidate.lastIndex)) > 0
 	switch {
@@ -40,8 +41,8 @@ func isRefusal(m *raft.Message) bool {
 	return m.Reject && (m.Type == raft.MsgVoteResp || m.Type == raft.MsgPreVoteResp)
 }
 
-// keepReasons gives each packet that was in flight before the reason that it had then, because its
-// sender may have changed since. It returns the packets.
+// keepReasons restores the original reason of each packet that was already in flight, because the
+// sender's state may have changed since. It returns the packets.
 func keepReasons(packets, before []packet) []packet {
 	for i, p := range packets {
 		for _, old := range before {
@@ -53,7 +54,7 @@ func keepReasons(packets, before []packet) []packet {
 	return packets
 }
 
-// whyRefused returns the value of packet.reason for the message m between two nodes.
+// whyRefused returns packet.reason for a message m between two nodes.
 func whyRefused(m *raft.Message, from, to rafttest.ScriptNode) string {
 	if !isRefusal(m) {
 		return ""
@@ -61,7 +62,7 @@ func whyRefused(m *raft.Message, from, to rafttest.ScriptNode) string {
 	return voterOf(from).whyRefuses(m.Type, voterOf(to), nodeName(to.ID))
 }
 
-// voterOf returns the state of a node. It reads the disk, which a node has even if it is down.
+// voterOf returns a node's state. It reads the disk, which is available even if the node is down.
 func voterOf(n rafttest.ScriptNode) voter {
 	hard, _, err := n.Disk.InitialState()
 	must(err)
@@ -80,7 +81,7 @@ func voterOf(n rafttest.ScriptNode) voter {
 	return v
 }
 
-// whyRefused returns the value of packet.reason for a message between two stores.
+// whyRefused returns packet.reason for a message between two stores.
 func (p *storePlayer) whyRefused(m *replica.Message) string {
 	if !isRefusal(&m.Raft) {
 		return ""
@@ -93,7 +94,7 @@ func (p *storePlayer) whyRefused(m *replica.Message) string {
 	return from.whyRefuses(m.Raft.Type, to, storeName(m.To.StoreID))
 }
 
-// voterOf returns the state of a store's peer of a region, or false if no such peer runs.
+// voterOf returns the state of a region's peer on a store, or false if no such peer is running.
 func (p *storePlayer) voterOf(storeID, regionID uint64) (v voter, runs bool) {
 	s := p.Store(storeID)
 	view, exists := s.Views[regionID]

@@ -1,4 +1,4 @@
-// The two views of a cluster of stores: the logs of region 1, or all regions along the keys.
+// The two views of a cluster of stores: region 1's logs, or all regions across the key space.
 
 package main
 
@@ -16,13 +16,13 @@ import (
 	"tinykv/labs/scene"
 )
 
-// details matches the parts of a message that the view of regions leaves out: terms, log positions,
+// details matches the parts of a message that the region view omits: terms, log positions,
 // heartbeat rounds, and the details of splits and merges. For example, "Vote t7 log ends 6/6"
 // becomes "Vote".
 var details = regexp.MustCompile(
 	` t\d+| after \S+| round \d+| log ends \S+|: region \d+| at epoch [\d/]+|, prepared at [\d/]+`)
 
-// label returns a message as the view shows it. In the view of regions it is shorter, and names its
+// label returns a message as the view shows it. In the region view, it is shorter and names its
 // region, as in "Append: region 2, [8/6 no-op]".
 func (p *storePlayer) label(m *replica.Message) raftMessage {
 	_, text, _ := strings.Cut(storetest.FormatMessage(m), ": ")
@@ -30,7 +30,7 @@ func (p *storePlayer) label(m *replica.Message) raftMessage {
 		return parseMessage(text)
 	}
 	text = details.ReplaceAllString(text, "")
-	// An append with entries also loses its commit index.
+	// For an append with entries, omit the commit index too.
 	if entries, _, ok := strings.Cut(text, "] commit"); ok && len(m.Raft.Entries) > 0 {
 		text = entries + "]"
 	}
@@ -39,8 +39,8 @@ func (p *storePlayer) label(m *replica.Message) raftMessage {
 	return message
 }
 
-// State implements scene.Player. It has a row for each store. The client and the scheduler get
-// their rows when the scene first uses them.
+// State implements scene.Player. There is one row per store. Rows for the client and the scheduler
+// appear when the scene first uses them.
 func (p *storePlayer) State() (s scene.State) {
 	if len(p.requests)+len(p.cache) > 0 {
 		client := scene.Row{Name: "client"}
@@ -82,7 +82,7 @@ func (p *storePlayer) State() (s scene.State) {
 	return s
 }
 
-// addLog fills a store's row with the role, the log and the data of its peer of region 1.
+// addLog fills a store's row with the role, log and data of its peer in region 1.
 func (p *storePlayer) addLog(row *scene.Row, s *storetest.Store) {
 	log := s.LogState()
 	row.Role = s.View().State.String()
@@ -96,7 +96,7 @@ func (p *storePlayer) addLog(row *scene.Row, s *storetest.Store) {
 	}
 }
 
-// addRegions fills a store's row with a box for each of its regions, in the order of their keys.
+// addRegions fills a store's row with a box for each of its regions, in key order.
 func (p *storePlayer) addRegions(row *scene.Row, s *storetest.Store) {
 	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
 		v := s.Views[id]
@@ -122,7 +122,7 @@ func (p *storePlayer) addRegions(row *scene.Row, s *storetest.Store) {
 	}
 }
 
-// pairsOf returns the pairs that a store has in a range.
+// pairsOf returns a store's key-value pairs in a range.
 func pairsOf(s *storetest.Store, keys region.Range) string {
 	pairs := strings.Fields(strings.TrimPrefix(s.Pairs(), "default:"))
 	pairs = slices.DeleteFunc(pairs, func(pair string) bool {
@@ -132,9 +132,8 @@ func pairsOf(s *storetest.Store, keys region.Range) string {
 	return strings.Join(pairs, " ")
 }
 
-// bounds returns the keys that separate the columns. These are the keys at which the bootstrapped
-// regions 2, 3, ... start ("b", "c", ...), and then the key in the option --splits of the command
-// cluster.
+// bounds returns the keys that separate the columns: the start keys of the bootstrapped regions 2,
+// 3, ... ("b", "c", ...), followed by the key in the cluster command's --splits option.
 func (p *storePlayer) bounds() (keys []string) {
 	regions := number(cmp.Or(p.options["regions"], "1"))
 	for i := range regions - 1 {
@@ -143,11 +142,11 @@ func (p *storePlayer) bounds() (keys []string) {
 	return append(keys, strings.Fields(p.options["splits"])...)
 }
 
-// regionBox returns the box of a region, which covers the columns of the region's keys. content is
-// an optional last line.
+// regionBox returns a region's box, which spans the columns for the region's keys. content is an
+// optional last line.
 func (p *storePlayer) regionBox(r region.Region, look scene.Look, content string) scene.Box {
-	// column returns the column that begins at a key. An empty key is the start or the end of all
-	// keys, and the result is then the argument unbounded.
+	// column returns the column that begins at a key. For an empty key, which means the start or
+	// end of the key space, it returns unbounded.
 	column := func(key []byte, unbounded int) int {
 		if len(key) == 0 {
 			return unbounded

@@ -1,4 +1,4 @@
-// The commands report and balance of storePlayer. They run the scheduler's logic beside the stores.
+// storePlayer's report and balance commands, which run the scheduler's logic alongside the stores.
 
 package main
 
@@ -13,18 +13,18 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Each region claims to have the same size, and each store the same capacity.
+// All regions report the same size, and all stores report the same capacity.
 const regionBytes, storeBytes = 96 << 20, 1 << 40
 
-// scheduler is the state of the scheduler. It exists from the first heartbeat on.
+// scheduler is the scheduler's state. It is created on the first heartbeat.
 type scheduler struct {
 	view     *cluster.Cluster // what the scheduler knows about stores and regions
 	balancer *balance.Balancer
 	now      int64                // in milliseconds; each report takes a second
-	late     []cluster.RegionInfo // the delayed heartbeats of regions
+	late     []cluster.RegionInfo // delayed region heartbeats
 }
 
-// startScheduler creates the scheduler's view of the cluster, and registers all stores in it.
+// startScheduler creates the scheduler's cluster view and registers all stores in it.
 func (p *storePlayer) startScheduler() {
 	var err error
 	p.view, err = cluster.New(cluster.Meta{ClusterID: storetest.ClusterID, Bootstrapped: true}, nil)
@@ -36,8 +36,8 @@ func (p *storePlayer) startScheduler() {
 	}
 }
 
-// report sends the heartbeats of a store, and of the regions that it leads. With --region=R, only
-// the region R sends a heartbeat. With --late, the heartbeats of regions are delayed.
+// report sends heartbeats for a store and the regions it leads. With --region=R, R is the only
+// region that sends one. With --late, region heartbeats are delayed.
 func (p *storePlayer) report(s *storetest.Store, options map[string]string) {
 	if p.view == nil { // this is the first report
 		p.startScheduler()
@@ -65,8 +65,8 @@ func (p *storePlayer) report(s *storetest.Store, options map[string]string) {
 	}
 }
 
-// sendReport shows the heartbeat of a region as a message. If fate is empty, the heartbeat arrives,
-// and the scheduler handles it.
+// sendReport shows a region heartbeat as a message. If fate is empty, the heartbeat arrives and the
+// scheduler handles it.
 func (p *storePlayer) sendReport(info cluster.RegionInfo, fate string) {
 	r := info.Region
 	p.send(storeName(info.Leader.StoreID), "scheduler", fmt.Sprintf("region %d has epoch %v", r.ID, r.Epoch), fate)
@@ -85,7 +85,7 @@ func (p *storePlayer) deliverReports() {
 	p.late = nil
 }
 
-// balance lets all stores report, and executes the next order of each operator.
+// balance makes all stores report and then executes each operator's next order.
 func (p *storePlayer) balance() {
 	for _, s := range p.Stores {
 		p.report(s, nil)
@@ -96,7 +96,8 @@ func (p *storePlayer) balance() {
 	}
 	p.balancer.Patrol(p.view, p.now)
 	for _, o := range p.balancer.Operators() {
-		// The scheduler may not have heard of a merge yet. No store could carry out such an order.
+		// The scheduler may not know yet that the region was merged. No store could carry out such
+		// an order.
 		if !slices.ContainsFunc(p.Regions(), func(r region.Region) bool { return r.ID == o.RegionID }) {
 			continue
 		}

@@ -18,8 +18,8 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// storePlayer drives a storetest.Cluster with the verbs of rafttest.Script. Messages wait in the
-// network until a command delivers them. S is a store, and R a region.
+// storePlayer drives a storetest.Cluster with the rafttest.Script verbs. Messages wait in the
+// network until a command delivers them. S is a store and R is a region.
 //
 //	cluster N [--extra=N --regions=N --compact=ENTRIES --splits=KEY --syncs --no-prevote --no-checkquorum]
 //	elect S                            makes S the leader, and delivers the messages of the election
@@ -47,17 +47,17 @@ type storePlayer struct {
 	*storetest.Cluster
 	scheduler
 	storeChecker
-	showLogs bool              // the rows show the logs of region 1, instead of all regions
-	options  map[string]string // the options of the command cluster
+	showLogs bool              // the rows show region 1's logs instead of all regions
+	options  map[string]string // the cluster command's options
 	cut      uint64            // the id of the store that is cut off from the network, or 0
-	delayed  []replica.Message // the messages that wait for the command late
-	syncs    map[uint64]int    // by store id: the syncs of the log since the last command elect
-	votes    ballotBox         // in the view of logs
-	inFlight []packet          // as of the last call of Moves
-	lastPeer uint64            // the id of the peer that was added last
+	delayed  []replica.Message // messages waiting for the late command
+	syncs    map[uint64]int    // log syncs since the last elect command, by store id
+	votes    ballotBox         // for the log view
+	inFlight []packet          // as of the last call to Moves
+	lastPeer uint64            // the id of the last peer added
 
-	cache    []region.Region // the regions as the client knows them
-	requests []*request      // all requests of the client
+	cache    []region.Region // the client's region cache
+	requests []*request      // all the client's requests
 }
 
 func storeName(id uint64) string { return fmt.Sprint("store ", id) }
@@ -97,13 +97,13 @@ func (p *storePlayer) Do(command string) []scene.Message {
 	return p.sent
 }
 
-// start runs the command cluster.
+// start runs the cluster command.
 func (p *storePlayer) start(stores int, options map[string]string) {
 	option := func(name string) uint64 { return number(cmp.Or(options[name], "0")) }
 	p.options = options
 	p.votes = ballotBox{}
 	p.syncs = map[uint64]int{}
-	p.lastPeer = 100 // above the ids of the bootstrapped peers, which are 10*region + store
+	p.lastPeer = 100 // above the bootstrapped peers' ids, which are 10*region + store
 	p.Cluster = storetest.New(harness{}, storetest.Options{
 		Stores: stores, Extra: int(option("extra")), Regions: int(option("regions")),
 		Quiet: true,
@@ -116,7 +116,7 @@ func (p *storePlayer) start(stores int, options map[string]string) {
 	})
 
 	// Messages wait in p.Held until a command delivers them. Snapshots can't wait, because a stream
-	// fails unless each of its chunks is delivered at once.
+	// fails unless each chunk is delivered immediately.
 	p.Network = func(m *replica.Message) storetest.Delivery {
 		if m.Raft.Type != raft.MsgSnap {
 			return storetest.Hold
@@ -132,12 +132,12 @@ func (p *storePlayer) start(stores int, options map[string]string) {
 	p.storeChecker = newStoreChecker(p.Regions())
 }
 
-// onStore runs a command whose first argument is the store s. args are the remaining arguments.
+// onStore runs a command whose first argument is store s. args holds the remaining arguments.
 func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, options map[string]string) {
 	name := storeName(s.ID)
 	switch verb {
 	case "elect":
-		// The election runs on a network that holds no messages, and the figure shows only its
+		// The election runs on a network that doesn't hold messages, and the figure shows only the
 		// result.
 		holdingNetwork := p.Network
 		p.Network = nil
@@ -189,7 +189,7 @@ func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, op
 	case "write":
 		p.request(s, "put", args[0]+"="+p.newValue(args[0]))
 	case "split":
-		p.options["splits"] = cmp.Or(p.options["splits"], args[1]) // the key begins a column
+		p.options["splits"] = cmp.Or(p.options["splits"], args[1]) // the key starts a column
 		p.event(name, "proposes a split at "+args[1])
 		p.showRefusal(s.Split(number(args[0]), args[1]))
 	case "merge":
@@ -204,7 +204,7 @@ func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, op
 	}
 }
 
-// timeOut gives a store ticks until one of its peers asks for votes.
+// timeOut ticks a store until one of its peers requests votes.
 func (p *storePlayer) timeOut(s *storetest.Store) {
 	const longestTimeoutTicks = 20
 	isCampaign := func(m replica.Message) bool { return m.Raft.Type == raft.MsgVote || m.Raft.Type == raft.MsgPreVote }
@@ -214,7 +214,7 @@ func (p *storePlayer) timeOut(s *storetest.Store) {
 	}
 }
 
-// showRefusal lets a store handle an operator's request, and shows the error if it refuses.
+// showRefusal has a store handle an operator's request and shows the error if it refuses.
 func (p *storePlayer) showRefusal(r *storetest.Request) {
 	p.Run()
 	if r.Err() != nil {
@@ -237,8 +237,8 @@ func (p *storePlayer) change(leader *storetest.Store, regionID uint64, sign byte
 	return leader.ChangePeer(changeOfSign[sign], peer, regionID)
 }
 
-// after is the hook that the cluster calls when a store has executed an effect. It shows the syncs
-// of the log, and the answers to the client.
+// after is the hook the cluster calls after a store executes an effect. It shows log syncs and the
+// answers sent to the client.
 func (p *storePlayer) after(s *storetest.Store, e store.Effect) {
 	if w, ok := e.(store.WriteLog); ok && w.Durability == engine.Synced {
 		p.syncs[s.ID]++
@@ -248,22 +248,22 @@ func (p *storePlayer) after(s *storetest.Store, e store.Effect) {
 	p.showAnswers(s)
 }
 
-// reaches reports whether a message can arrive: neither of its stores is cut off, and the receiver
-// is running.
+// reaches reports whether a message can arrive: neither store is cut off, and the receiver is
+// running.
 func (p *storePlayer) reaches(m *replica.Message) bool {
 	return m.From.StoreID != p.cut && m.To.StoreID != p.cut && p.Store(m.To.StoreID).Running()
 }
 
-// settle delivers the waiting messages, and the messages that they cause, until none is left.
+// settle delivers the waiting messages, and any messages they trigger, until none are left.
 func (p *storePlayer) settle() {
-	const maxRounds = 100 // ends an exchange that would never stop
+	const maxRounds = 100 // stops an endless exchange
 	for i := 0; len(p.Held) > 0 && i < maxRounds; i++ {
 		p.take("deliver", nil)
 		p.Run()
 	}
 }
 
-// take delivers, drops or delays the waiting messages that match all words of a filter.
+// take delivers, drops or delays the waiting messages that match every word in a filter.
 func (p *storePlayer) take(verb string, filter []string) {
 	var taken []replica.Message
 	taken, p.Held = rafttest.Select(p.Held, filter, filterWords)

@@ -1,5 +1,5 @@
-// The invariants of a cluster of stores. Package regionmodel judges leaders, applied entries and
-// data. This file adds what the client can see:
+// The invariants of a cluster of stores. Package regionmodel checks leaders, applied entries and
+// data. This file adds what the client can observe:
 //
 //	acknowledged        a put that has succeeded was applied
 //	range               it was applied by the region that owned its key
@@ -21,12 +21,12 @@ import (
 	"tinykv/raft"
 )
 
-// storeChecker is the state of the checks.
+// storeChecker holds the state for the checks.
 type storeChecker struct {
 	violations
 	model   *regionmodel.Model
-	writers map[string]region.Region // by KEY=VALUE: the region as it was when it applied that put
-	instant int                      // orders the beginnings and ends of requests
+	writers map[string]region.Region // by KEY=VALUE: the region as it was when it applied the put
+	instant int                      // orders the start and end times of requests
 }
 
 func newStoreChecker(regions []region.Region) storeChecker {
@@ -48,7 +48,7 @@ func (c *storeChecker) require(s *storetest.Store, v *regionmodel.Violation) {
 func (c *storeChecker) checkEffect(s *storetest.Store, e store.Effect) {
 	switch e.(type) {
 	case store.WriteData:
-		for i := 0; i < len(c.model.All); i++ { // a split makes the list longer
+		for i := 0; i < len(c.model.All); i++ { // a split extends the list
 			c.checkApplied(s, c.model.All[i])
 		}
 	case store.Publish:
@@ -60,7 +60,7 @@ func (c *storeChecker) checkEffect(s *storetest.Store, e store.Effect) {
 	}
 }
 
-// checkApplied gives the model the entries that a peer has applied since its last view.
+// checkApplied feeds the model the entries a peer has applied since its last view.
 func (c *storeChecker) checkApplied(s *storetest.Store, h *regionmodel.History) {
 	log := s.LogState(h.ID)
 	checked := max(log.Truncated.Index, min(s.View(h.ID).Applied.Index, h.Last().Entry.Index))
@@ -78,9 +78,9 @@ func (c *storeChecker) checkApplied(s *storetest.Store, h *regionmodel.History) 
 	}
 }
 
-// notePuts records the puts in the data of an entry that the region r has applied.
+// notePuts records the puts in the data of an entry that region r has applied.
 func (c *storeChecker) notePuts(data []byte, r region.Region) {
-	decoded, _ := command.Decode(data) // the model has reported an entry that is invalid
+	decoded, _ := command.Decode(data) // the model has already reported any invalid entry
 	if write, ok := decoded.(command.Write); ok {
 		for op := range write.Batch.Ops() {
 			c.writers[string(op.Key)+"="+string(op.Value)] = r
@@ -108,7 +108,7 @@ func (p *storePlayer) checkPairs() {
 	}
 }
 
-// checkAnswer checks a request that has just got its answer.
+// checkAnswer checks a request that has just been answered.
 func (p *storePlayer) checkAnswer(r *request) {
 	if !r.OK() {
 		return
@@ -128,8 +128,8 @@ func (p *storePlayer) checkAnswer(r *request) {
 	}
 }
 
-// checkRead looks for a request that has written or read another value, after the value of the get
-// was in place, and before the get began.
+// checkRead looks for a request that wrote or read a different value after the get's value was in
+// place but before the get began.
 func (p *storePlayer) checkRead(get *request) {
 	succeeded := slices.DeleteFunc(slices.Clone(p.requests), func(r *request) bool {
 		return r.key != get.key || r.ended == 0

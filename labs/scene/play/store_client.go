@@ -1,4 +1,4 @@
-// The client of a cluster of stores.
+// The client for a cluster of stores.
 
 package main
 
@@ -15,19 +15,19 @@ import (
 	"tinykv/kv/region"
 )
 
-// request is a put or a get of the client. Its result is "waits" until the store answers.
+// request is a client's put or get. Its result is "waits" until the store answers.
 type request struct {
 	*storetest.Request
 	text, result string
 
-	key, value   string // the value of a get is known after its answer
+	key, value   string // a get's value is known once it is answered
 	isPut        bool
-	began, ended int // on the clock of storeChecker; ended is 0 unless the request has succeeded
+	began, ended int // on storeChecker's clock; ended is 0 unless the request succeeded
 }
 
-// request sends the client's put or get to the store s. pair is KEY=VALUE for a put, and KEY for a
-// get. If the client has cached the region of the key, a put names the cached region and epoch,
-// which may be stale.
+// request sends the client's put or get to store s. pair is KEY=VALUE for a put and KEY for a get.
+// If the client has cached the key's region, a put uses the cached region and epoch, which may be
+// stale.
 func (p *storePlayer) request(s *storetest.Store, verb, pair string) {
 	key, value, _ := strings.Cut(pair, "=")
 	r := &request{text: verb + " " + pair, result: "waits", key: key, value: value, isPut: verb == "put"}
@@ -57,7 +57,8 @@ func (p *storePlayer) showAnswers(s *storetest.Store) {
 			continue
 		}
 		r.result = cmp.Or(strings.Join(r.Values, " "), "ok")
-		// The result of a failure is the type of the innermost error: a student's code may wrap it.
+		// On failure, the result is the type of the innermost error, since a student's code may
+		// wrap it.
 		for err := r.Err(); err != nil; err = errors.Unwrap(err) {
 			errorType := reflect.Indirect(reflect.ValueOf(err)).Type()
 			r.result = strings.TrimSuffix(errorType.Name(), "Error")
@@ -71,7 +72,8 @@ func (p *storePlayer) showAnswers(s *storetest.Store) {
 	}
 }
 
-// newValue returns the lowest number that no put has sent for a key. So a value identifies its put.
+// newValue returns the lowest number that no put has sent for a key, so each value identifies its
+// put.
 func (p *storePlayer) newValue(key string) string {
 	for n := 1; ; n++ {
 		value := fmt.Sprint(n)
@@ -81,7 +83,7 @@ func (p *storePlayer) newValue(key string) string {
 	}
 }
 
-// abandonRequests ends the wait for the answers of a store that has crashed.
+// abandonRequests stops waiting for answers from a crashed store.
 func (p *storePlayer) abandonRequests(s *storetest.Store) {
 	for _, r := range p.requests {
 		if r.Store == s && r.result == "waits" {

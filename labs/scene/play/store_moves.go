@@ -1,4 +1,4 @@
-// The moves on a cluster of stores.
+// Moves on a cluster of stores.
 
 package main
 
@@ -14,7 +14,7 @@ import (
 	"tinykv/labs/scene"
 )
 
-// splitKey is where the reader can split a region. It lies between the keys a and k of the client.
+// splitKey is where the reader can split a region. It lies between the client's keys a and k.
 const splitKey = "g"
 
 // Moves implements scene.Game.
@@ -23,7 +23,7 @@ func (p *storePlayer) Moves() []scene.Move {
 	for _, s := range p.Stores {
 		p.offerStore(&m, s)
 	}
-	if !p.showLogs { // the view of logs shows only one region, with fixed members
+	if !p.showLogs { // the log view shows only one region, with fixed membership
 		for _, s := range p.Stores {
 			for _, v := range peersOf(s) {
 				p.offerRegion(&m, &v)
@@ -56,7 +56,7 @@ func (p *storePlayer) Moves() []scene.Move {
 // Close implements scene.Game.
 func (*storePlayer) Close() {}
 
-// peersOf returns the views of a store's running peers that have data, by region id.
+// peersOf returns the views of a store's running peers that have data, sorted by region id.
 func peersOf(s *storetest.Store) (views []replica.View) {
 	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
 		if v := s.Views[id]; s.Running() && !v.Removed && len(v.Region.Peers) > 0 {
@@ -80,7 +80,7 @@ func (p *storePlayer) offerStore(m *menu, s *storetest.Store) {
 		m.offer("Reconnect", "heal", "Store %d is reconnected.", s.ID)
 	}
 
-	// The other moves come and go, so they are the last.
+	// The other moves aren't always offered, so list them last.
 	var leads, follows bool
 	for _, v := range peersOf(s) {
 		if v.Leads() {
@@ -102,13 +102,13 @@ func (p *storePlayer) offerStore(m *menu, s *storetest.Store) {
 	}
 }
 
-// offerRequests offers the client's requests to a peer that believes that it leads.
+// offerRequests offers client requests to a peer that believes it is the leader.
 func (p *storePlayer) offerRequests(m *menu, v *replica.View) {
 	keys := []string{"a", "k"}
 	if p.showLogs {
 		keys = []string{"a"}
 		if len(p.requests) > 0 {
-			keys[0] = p.requests[0].key // the key that the scene is about
+			keys[0] = p.requests[0].key // the key the scene is about
 		}
 	}
 	at := v.Peer.StoreID
@@ -120,7 +120,7 @@ func (p *storePlayer) offerRequests(m *menu, v *replica.View) {
 	}
 }
 
-// offerRegion offers an operator's requests to a leader that knows the newest state of its region.
+// offerRegion offers an operator's requests to a leader that knows its region's latest state.
 func (p *storePlayer) offerRegion(m *menu, v *replica.View) {
 	r, at := v.Region, v.Peer.StoreID
 	history := p.model.Region(r.ID)
@@ -144,7 +144,7 @@ func (p *storePlayer) offerRegion(m *menu, v *replica.View) {
 	}
 }
 
-// offerPlacement offers the steps by which a region moves to another store, or away from it.
+// offerPlacement offers the steps that move a region to or from another store.
 func offerPlacement(m *menu, v *replica.View, other uint64) {
 	id, at := v.Region.ID, v.Peer.StoreID
 	change := func(label, sign, action string) {
@@ -165,7 +165,7 @@ func offerPlacement(m *menu, v *replica.View, other uint64) {
 	change("remove from", "-", "remove the peer")
 }
 
-// offerScheduler offers the moves of a scene that has a scheduler.
+// offerScheduler offers the moves for a scene with a scheduler.
 func (p *storePlayer) offerScheduler(m *menu) {
 	if p.view == nil {
 		return

@@ -1,5 +1,5 @@
-// Scenes of project 6. There the student designs the messages and the stored data, so the scenes
-// show only what is visible through the interfaces of labs/textbook.
+// Scenes for project 6. In that project the student designs the messages and the stored data, so
+// the scenes show only what is visible through the labs/textbook interfaces.
 
 package main
 
@@ -17,12 +17,12 @@ import (
 	"tinykv/labs/textbook/raft"
 )
 
-// textbookRaft drives nodes of stage 6a. Time passes only on the node that a command names.
+// textbookRaft drives stage 6a nodes. Time passes only on the node named in a command.
 //
 //	cluster N | campaign ID | propose ID TEXT | heartbeat ID | crash ID | restart ID
 type textbookRaft struct {
 	network
-	hosts     []*host  // the host of node n is hosts[n-1]
+	hosts     []*host  // node n's host is hosts[n-1]
 	inTransit []func() // each function delivers one message
 }
 
@@ -30,7 +30,7 @@ type textbookRaft struct {
 type host struct {
 	*textbookRaft
 	id      int
-	node    raft.Node // nil while it is down
+	node    raft.Node // nil while the node is down
 	saved   []byte
 	applied []string
 }
@@ -39,7 +39,7 @@ type host struct {
 func (p *textbookRaft) Do(command string) []scene.Message {
 	p.sent = nil
 	words := strings.Fields(command)
-	n := int(number(words[1])) // the number of nodes for cluster, otherwise the id of a node
+	n := int(number(words[1])) // the node count for cluster, otherwise a node id
 	if words[0] == "cluster" {
 		for id := range n {
 			p.hosts = append(p.hosts, &host{textbookRaft: p, id: id + 1})
@@ -64,7 +64,7 @@ func (p *textbookRaft) Do(command string) []scene.Message {
 	default:
 		panic("unknown command " + words[0])
 	}
-	return slices.Compact(p.sent) // equal messages in a row are shown once
+	return slices.Compact(p.sent) // consecutive identical messages are shown once
 }
 
 func (h *host) name() string { return fmt.Sprint("node ", h.id) }
@@ -74,7 +74,7 @@ func (h *host) leads() bool {
 	return leads
 }
 
-// othersHaveCaughtUp reports whether each running node has applied as much as this one.
+// othersHaveCaughtUp reports whether every running node has applied as much as this one.
 func (h *host) othersHaveCaughtUp() bool {
 	lags := func(other *host) bool { return other.node != nil && len(other.applied) < len(h.applied) }
 	return !slices.ContainsFunc(h.hosts, lags)
@@ -85,11 +85,11 @@ func (h *host) start() {
 	h.node = raft.New(raft.Config{ID: h.id, Size: len(h.hosts), Saved: h.saved, Rand: random, Host: h})
 }
 
-// tickUntil gives this node ticks until done returns true, for at most two election timeouts. It
-// delivers all messages before each call of done.
+// tickUntil ticks this node until done returns true, for at most two election timeouts. It delivers
+// all messages before each call to done.
 func (h *host) tickUntil(done func() bool) {
 	for range 2 * raft.MaxElectionTicks {
-		// A delivery may send more messages. The limit ends an exchange that would never stop.
+		// A delivery may send more messages. The limit stops an endless exchange.
 		for i := 0; i < min(len(h.inTransit), 1000); i++ {
 			h.inTransit[i]()
 		}
@@ -127,7 +127,7 @@ func (*host) Restore(string) { panic("Restore was called, but no node has called
 // State implements scene.Player.
 func (p *textbookRaft) State() (s scene.State) {
 	for _, h := range p.hosts {
-		const cutOff = false // this player has no command that cuts a node off
+		const cutOff = false // this player has no command to cut off a node
 		row := scene.Row{Name: h.name(), Fault: fault(h.node == nil, cutOff)}
 		if h.node != nil {
 			term, leads := h.node.Status()
@@ -156,16 +156,16 @@ func (*textbookRaft) Legend() []scene.Box {
 	return []scene.Box{sample(scene.Filled, "a command in the state machine")}
 }
 
-// textbookPercolator drives transactions of stage 6b, and implements percolator.Cluster for them.
+// textbookPercolator drives stage 6b transactions and implements percolator.Cluster for them.
 //
 //	T1: Begin | T1: Get KEY | T1: Commit KEY=VALUE...
 type textbookPercolator struct {
 	network
 	engine       engine.Engine
-	clock        uint64                            // the last timestamp that was allocated
+	clock        uint64                            // the last timestamp allocated
 	client       string                            // the name of the client whose command is running
-	transactions map[string]percolator.Transaction // by the name of the client
-	rows         []scene.Row                       // one for each client, with the result of its last command
+	transactions map[string]percolator.Transaction // by client name
+	rows         []scene.Row                       // one per client, with the result of its last command
 }
 
 func newTextbookPercolator() scene.Player {
@@ -176,10 +176,10 @@ func newTextbookPercolator() scene.Player {
 }
 
 // Do implements scene.Player. Each command begins at the next multiple of ten on the clock, so the
-// timestamps in a figure don't depend on how many the student's code takes.
+// timestamps in a figure don't depend on how many the student's code allocates.
 func (p *textbookPercolator) Do(line string) []scene.Message {
 	name, command, _ := strings.Cut(line, ": ")
-	first := p.clock/10*10 + 10 // the first timestamp of this command
+	first := p.clock/10*10 + 10 // this command's first timestamp
 	p.sent = nil
 	p.client = name
 	p.clock = first - 1
@@ -206,7 +206,7 @@ func (p *textbookPercolator) Do(line string) []scene.Message {
 	default:
 		panic("unknown command " + words[0])
 	}
-	p.clock = max(p.clock, first) // a command without a timestamp also uses up its ten
+	p.clock = max(p.clock, first) // a command uses up its ten even if it allocates none
 
 	i := slices.IndexFunc(p.rows, func(r scene.Row) bool { return r.Name == name })
 	if i < 0 {
@@ -235,14 +235,14 @@ func (p *textbookPercolator) Send(key string, request []byte) (reply []byte, err
 }
 
 // State implements scene.Player. The format of the stored data is unknown, so State finds the
-// versions of the keys a and b by reading them at past timestamps.
+// versions of keys a and b by reading them at past timestamps.
 func (p *textbookPercolator) State() scene.State {
-	// The first client has only prepared the keys, so it gets no row.
+	// The first client only sets up the keys, so it has no row.
 	shownClients := p.rows[min(1, len(p.rows)):]
 	s := scene.State{Rows: slices.Clone(shownClients)}
 	for _, key := range []string{"a", "b"} {
 		row := scene.Row{Name: "key " + key}
-		// Read at the last of the ten timestamps of each command.
+		// Read at the last of each command's ten timestamps.
 		for ts := uint64(9); ts < p.clock+10; ts += 10 {
 			value, found, err := percolator.Begin(p, ts).Get(key)
 			must(err)

@@ -4,13 +4,13 @@ package chart
 
 import "math"
 
-// BarRow has a value for each column. NaN stands for no value.
+// BarRow holds one value per column. NaN means no value.
 type BarRow struct {
 	Name   string
 	Values []float64
 }
 
-// Bars draws all values on one scale. The columns alternate between two colours.
+// Bars draws all values on the same scale. The columns alternate between two colours.
 func Bars(title, caption string, columns []string, rows []BarRow) *Picture {
 	const left = 130
 	p := newPicture(title, caption)

@@ -1,4 +1,4 @@
-// Predicted gains beside measured ones.
+// Predicted gains next to measured ones.
 
 package chart
 
@@ -6,16 +6,16 @@ import "math"
 
 // Gain is the factor by which an optimization improves a figure.
 type Gain struct {
-	Simulated       float64 // NaN: the simulator has no prediction
+	Simulated       float64 // NaN if the simulator has no prediction
 	Real            float64
-	Lowest, Highest float64 // the range of the real pairs of runs
+	Lowest, Highest float64 // the range over the pairs of real runs
 	Missed          bool    // the prediction is too far from the measurement
 }
 
-// GainRow has a gain for each panel.
+// GainRow holds one gain per panel.
 type GainRow struct {
 	Name    string
-	Further bool // the row has another figure of the optimization above it
+	Further bool // another figure for the optimization in the row above
 	Gains   []Gain
 }
 
@@ -60,7 +60,7 @@ func Gains(title, caption string, panels []string, rows []GainRow) *Picture {
 	return p
 }
 
-// gain draws the marks of a gain at the positions that x returns, and its numbers up to right.
+// gain draws a gain's marks at the positions that x returns, with its numbers ending at right.
 func (p *Picture) gain(g Gain, x func(float64) int, right, baseline int) {
 	y := baseline - 4
 	if !math.IsNaN(g.Simulated) {

@@ -7,11 +7,11 @@ import (
 	"slices"
 )
 
-// Rung is a line of a ladder.
+// Rung is one row of a ladder.
 type Rung struct {
 	Name       string
 	Throughput float64
-	Millis     []float64 // the parts of the latency
+	Millis     []float64 // the latency components
 }
 
 // The columns of a ladder, in pixels.
@@ -21,12 +21,12 @@ const (
 	barHeight             = 12
 )
 
-// outlier is the factor above the median latency from which a bar is broken. With such a bar to
-// scale, the others would be too short to compare.
+// outlier is the multiple of the median latency above which a bar is drawn with a break. If such a
+// bar were drawn to scale, the others would be too short to compare.
 const outlier = 3
 
-// Ladder draws two bars for each rung: its throughput, and the named parts of its latency. Each
-// kind of bar has one scale.
+// Ladder draws two bars per rung: its throughput and the named components of its latency. Bars of
+// the same kind share a scale.
 func Ladder(title, caption string, parts []string, rungs []Rung) *Picture {
 	pixelsPerMilli, breaks := scaleOf(rungs)
 	if breaks {
@@ -53,8 +53,8 @@ func Ladder(title, caption string, parts []string, rungs []Rung) *Picture {
 	return p
 }
 
-// scaleOf returns the pixels of a millisecond, and reports whether some bars will be broken. Then
-// the scale leaves room for these to be the longest.
+// scaleOf returns the pixels per millisecond and reports whether any bars will be broken. If so,
+// the scale leaves room for them to be the longest.
 func scaleOf(rungs []Rung) (pixelsPerMilli float64, breaks bool) {
 	var totals []float64
 	for _, r := range rungs {
@@ -69,8 +69,8 @@ func scaleOf(rungs []Rung) (pixelsPerMilli float64, breaks bool) {
 	return partsWidth / slices.Max(whole), false
 }
 
-// stack draws the parts of a latency in a row. If they don't fit, it shortens the longest ones, and
-// marks each of these with a break.
+// stack draws the components of a latency in a row. If they don't fit, it shortens the longest ones
+// and marks each of those with a break.
 func (p *Picture) stack(top int, millis []float64, pixelsPerMilli float64) {
 	lengths := make([]float64, len(millis))
 	longest := partsWidth + 1
@@ -99,6 +99,6 @@ func sum(values []float64) (total float64) {
 	return total
 }
 
-// round returns the nearest pixel. Processors differ in the last bit of a result, so the offset
-// keeps exact halves away from the boundary.
+// round returns the nearest pixel. CPUs differ in the last bit of a result, so the offset keeps
+// exact halves away from the rounding boundary.
 func round(x float64) int { return int(math.Round(x + 1e-6)) }

@@ -1,4 +1,4 @@
-// Pictures, their colours, and the shapes that all of them use.
+// Pictures, their colours, and the shapes they all use.
 
 package chart
 
@@ -19,8 +19,8 @@ const (
 	charWidth  = 7 // a generous average
 )
 
-// styles has the colours of package style, and three more for series. The classes c0 to c5 are the
-// colours of series, in order. It has no CSS variables, because only browsers know them.
+// styles holds the colours from package style, plus three more for series. Classes c0 to c5 are the
+// series colours, in order. It avoids CSS variables because only browsers support them.
 const styles = `<style>
 svg { color: #1b2430; fill: currentColor; font: 12px Helvetica, Arial, sans-serif }
 text, rect, circle, polygon { fill: currentColor }
@@ -38,13 +38,13 @@ polyline { fill: none; stroke: currentColor; stroke-linejoin: round }
 }
 </style>`
 
-// Picture is a part of an SVG file.
+// Picture is one part of an SVG file.
 type Picture struct {
 	elements []string
 	height   int
 }
 
-// SVG returns a file with the pictures, one below the other.
+// SVG returns a file with the pictures stacked vertically.
 func SVG(pictures ...*Picture) string {
 	var body strings.Builder
 	height := 0
@@ -60,7 +60,7 @@ func SVG(pictures ...*Picture) string {
 	return fmt.Sprintf(file, width, height, styles, body.String())
 }
 
-// newPicture returns a picture with a title, and a caption that is wrapped into lines.
+// newPicture returns a picture with a title and a word-wrapped caption.
 func newPicture(title, caption string) *Picture {
 	const captionColumns = 86
 	p := &Picture{height: margin + lineHeight}
@@ -72,7 +72,7 @@ func newPicture(title, caption string) *Picture {
 	return p
 }
 
-// legend adds a line that names the series, from the position x on.
+// legend adds a line naming the series, starting at x.
 func (p *Picture) legend(x int, names ...string) {
 	p.height += lineHeight + 4
 	for i, name := range names {
@@ -104,7 +104,7 @@ func (p *Picture) line(class string, points ...int) {
 	p.add(`<polyline points="%s" class="%s"/>`, strings.Trim(fmt.Sprint(points), "[]"), class)
 }
 
-// Number formats a measured value with about three digits.
+// Number formats a measured value to about three digits.
 func Number(x float64) string {
 	switch {
 	case x == 0 || x >= 99.95:

@@ -1,4 +1,4 @@
-// Curves, and their axes.
+// Curves and their axes.
 
 package chart
 
@@ -8,16 +8,16 @@ import (
 	"slices"
 )
 
-// Plot is one coordinate system with a curve for each series.
+// Plot is a coordinate system with one curve per series.
 type Plot struct {
 	X, Y   Axis
 	Curves []Curve
 }
 
-// Curve has the coordinates of its points.
+// Curve holds the coordinates of a curve's points.
 type Curve struct{ X, Y []float64 }
 
-// Axis reaches from its first tick to its last one. An axis without ticks is fitted to the curves.
+// Axis runs from its first tick to its last. An axis without ticks is fitted to the curves.
 type Axis struct {
 	Name  string
 	Log   bool // if false, a fitted axis is logarithmic only if its values are far apart
@@ -31,8 +31,8 @@ type Tick struct {
 }
 
 const (
-	plotHeight = 120 // pixels, without the labels
-	maxDots    = 12  // a curve with more points is only a line
+	plotHeight = 120 // in pixels, excluding labels
+	maxDots    = 12  // a curve with more points has no dots
 	logRatio   = 30  // an axis whose values differ by more than this factor is logarithmic
 )
 
@@ -81,7 +81,7 @@ func (p *Picture) plot(plot Plot, left, top, w int) {
 
 	for series, c := range plot.Curves {
 		if len(c.X) == 0 {
-			continue // this plot lacks the series
+			continue // the series is not in this plot
 		}
 		var points []int
 		for i := range c.X {
@@ -92,13 +92,13 @@ func (p *Picture) plot(plot Plot, left, top, w int) {
 		}
 		class := "thick " + colour(series)
 		if series == 0 {
-			class += " dashed" // two series must differ without colours, too
+			class += " dashed" // two series must differ even without colour
 		}
 		p.line(class, points...)
 	}
 }
 
-// pixel returns the position of a value on an axis of this length.
+// pixel returns the position of v on an axis of the given length.
 func (a *Axis) pixel(v float64, length int) int {
 	low, high := a.Ticks[0].Value, a.Ticks[len(a.Ticks)-1].Value
 	share := (v - low) / (high - low)
@@ -108,8 +108,8 @@ func (a *Axis) pixel(v float64, length int) int {
 	return round(share * float64(length))
 }
 
-// fit chooses round ticks that include all values, unless the axis has ticks. A linear axis starts
-// at zero.
+// fit chooses ticks at round numbers that cover all values, unless the axis already has ticks. A
+// linear axis starts at zero.
 func (a *Axis) fit(values []float64) {
 	if a.Ticks != nil {
 		return
@@ -138,10 +138,10 @@ func (a *Axis) fit(values []float64) {
 	}
 }
 
-// powerOfTen returns the greatest power of ten that is at most x.
+// powerOfTen returns the largest power of ten that is at most x.
 func powerOfTen(x float64) float64 { return math.Pow10(int(math.Floor(math.Log10(x) + 1e-9))) }
 
-// roundStep returns the first of the numbers 1, 2, 5, 10, 20 and so on that is at least x.
+// roundStep returns the first number in the sequence 1, 2, 5, 10, 20, ... that is at least x.
 func roundStep(x float64) float64 {
 	unit := powerOfTen(x)
 	for _, factor := range []float64{1, 2, 5} {

@@ -1,6 +1,5 @@
-// Sequence diagrams. Time runs down. The diagrams of a row share their time axis, so what is lower
-// happens later, in either one. The axis is not linear: each moment gets the room that its labels
-// need.
+// Sequence diagrams. Time runs downward. The diagrams in a row share a time axis, so lower means
+// later across both. The axis is not linear: each moment gets as much space as its labels need.
 
 package chart
 
@@ -16,25 +15,25 @@ type Shape uint8
 
 // The shapes.
 const (
-	Call    Shape = iota // an arrow from or to a client
-	Get                  // a Call of the one get that the picture is about
+	Call    Shape = iota // an arrow to or from a client
+	Get                  // a Call for the get that the picture is about
 	Message              // an arrow between stores
 	Lost                 // an arrow that ends halfway
 	Sync                 // a bar on a lane
 	Apply                // a bar on a lane
-	Note                 // a text on a lane
-	Fault                // a text across all lanes
+	Note                 // text on a lane
+	Fault                // text across all lanes
 )
 
-// Event is a part of a sequence diagram.
+// Event is an element of a sequence diagram.
 type Event struct {
 	Shape      Shape
 	Start, End time.Duration
-	From, To   int // lanes, counted from 0
+	From, To   int // lanes, numbered from 0
 	Labels     []string
 }
 
-// Sizes of the diagrams, in pixels.
+// Diagram sizes, in pixels.
 const (
 	timesWidth  = 38
 	panelWidth  = (width - timesWidth) / 2
@@ -43,7 +42,7 @@ const (
 	momentGap   = 7
 )
 
-// Diagram is a sequence diagram. It needs two or more lanes.
+// Diagram is a sequence diagram. It needs at least two lanes.
 type Diagram struct {
 	Name   string
 	Lanes  []string
@@ -77,11 +76,11 @@ func Sequences(title, caption string, diagrams ...Diagram) *Picture {
 	return p
 }
 
-// moment is the room of one time. Events end at its top, and bars begin at its bottom. Between
-// these, arrows and notes begin one below the other.
+// moment is the space for one point in time. Events end at its top, and bars begin at its bottom.
+// In between, arrows and notes begin one below the other.
 type moment struct{ top, bottom int }
 
-// timeAxis gives each time of the events its room from the position top on, and labels the times.
+// timeAxis allocates space for each event time, starting at top, and labels the times.
 func (p *Picture) timeAxis(top int, row []Diagram) map[time.Duration]moment {
 	lines := map[time.Duration]int{}
 	for _, d := range row {
@@ -126,7 +125,7 @@ func (p *panel) draw(name string, top int, events []Event) {
 		p.text(p.x(i), top-6, "middle", lane)
 		p.line("grid thick", p.x(i), top, p.x(i), p.height)
 	}
-	var labels Picture // they are added last, so that no line covers them
+	var labels Picture // added last, so that no line covers them
 	used := map[time.Duration]int{}
 	for _, e := range events {
 		above := p.moments[e.Start].top + used[e.Start]*labelHeight
@@ -139,8 +138,8 @@ func (p *panel) draw(name string, top int, events []Event) {
 	p.elements = append(p.elements, labels.elements...)
 }
 
-// shape draws an event that begins at the height y. It returns the position and the class of the
-// event's labels.
+// shape draws an event that begins at height y. It returns the position and class of the event's
+// labels.
 func (p *panel) shape(e Event, y int) (x int, class string) {
 	const barWidth, labelGap = 5, 8
 	x = p.x(e.From)

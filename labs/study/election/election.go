@@ -11,7 +11,7 @@ import (
 	"tinykv/raft"
 )
 
-// Timeout is the downtime at which a trial ends without a leader.
+// Timeout is the downtime after which a trial ends without a leader.
 const Timeout = 10 * time.Second
 
 const (
@@ -23,28 +23,28 @@ const (
 type Setting struct {
 	Min, Max  time.Duration // the range of the election timeout; Max is at most twice Min
 	RoundTrip time.Duration
-	Sync      time.Duration // how long a node needs to make its term and vote durable, on average
+	Sync      time.Duration // the average time a node takes to persist its term and vote
 
-	// PaperTimer replaces the election timer of package raft by the timer of the paper's figure 2,
-	// which restarts only when its node campaigns or grants a vote. The timer of package raft also
-	// restarts when the node sees a higher term, and when a majority rejects it.
+	// PaperTimer replaces package raft's election timer with the one from the paper's figure 2,
+	// which resets only when its node campaigns or grants a vote. Package raft's timer also resets
+	// when the node sees a higher term or is rejected by a majority.
 	PaperTimer bool
 	// PreVote lets a node campaign only if a majority would vote for it, as on our stores.
 	PreVote bool
 }
 
-// trial is a run in progress. Its times count from the last heartbeat.
+// trial is a run in progress. Its times are relative to the last heartbeat.
 type trial struct {
 	Setting
 	rnd      *rand.Rand
 	now      time.Duration
 	nodes    [followers]*raft.RawNode
-	durable  [followers]time.Duration // when each node's last write is durable
+	durable  [followers]time.Duration // when each node's last write becomes durable
 	timeouts [followers]time.Duration // with PaperTimer: when each node campaigns
 	arrivals map[time.Duration][]raft.Message
 }
 
-// Downtime runs one trial, and returns at most Timeout. Errors come from package raft.
+// Downtime runs one trial and returns at most Timeout. Errors come from package raft.
 func Downtime(s Setting, seed uint64) (downtime time.Duration, err error) {
 	t := &trial{Setting: s, rnd: rand.New(rand.NewPCG(seed, 0)), arrivals: map[time.Duration][]raft.Message{}}
 	if panicked := simkit.Catch(func() { downtime, err = t.run() }); panicked != nil {
@@ -121,8 +121,8 @@ func (t *trial) start(i int) (err error) {
 	return err
 }
 
-// takeReady sends the messages of the i-th node. A candidate asks for votes while it syncs its own
-// vote. A response waits for the sync. No node restarts, so the writes themselves are left out.
+// takeReady sends the i-th node's messages. A candidate requests votes while syncing its own vote,
+// but a response waits for the sync. Nodes never restart, so the writes themselves are skipped.
 func (t *trial) takeReady(i int) error {
 	node := t.nodes[i]
 	if !node.HasReady() {
@@ -152,20 +152,20 @@ func (t *trial) takeReady(i int) error {
 	return nil
 }
 
-// around returns a random time from 0.5 to 1.5 times d.
+// around returns a random duration between 0.5 and 1.5 times d.
 func (t *trial) around(d time.Duration) time.Duration {
 	return d/2 + time.Duration(t.rnd.Int64N(int64(d)+1))
 }
 
-// lowChoices is a random source that narrows the range of the election timeout. Package raft adds
-// one of ElectionTicks choices to the timeout. With this source it gets one of the first few.
+// lowChoices is a random source that narrows the election timeout's range. Package raft adds one of
+// ElectionTicks possible values to the timeout. With this source, it picks one of the first few.
 type lowChoices struct {
 	rnd        *rand.Rand
 	first, all uint64
 }
 
-// Uint64 implements rand.Source. The number gives the same choice whether it is scaled to the
-// range, as by rand.IntN, or taken modulo the range.
+// Uint64 implements rand.Source. The result yields the same choice whether it is scaled to the
+// range, as rand.IntN does, or taken modulo the range.
 func (s lowChoices) Uint64() uint64 {
 	choice := s.rnd.Uint64N(s.first)
 	share := math.MaxUint64 / s.all

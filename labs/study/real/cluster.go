@@ -1,4 +1,4 @@
-// Clusters of processes that are arranged like the simulator's.
+// Clusters of processes, laid out like the simulator's.
 
 package main
 
@@ -23,16 +23,16 @@ import (
 )
 
 const (
-	// A measurement lasts for at least minLength, and for at least so many injected round trips
-	// and syncs. A warm-up of a fifth of its length comes first.
+	// A measurement lasts at least minLength, and at least this many injected round trips and
+	// syncs. It is preceded by a warm-up one fifth as long.
 	minLength    = time.Second
 	delaysInARun = 50
 
 	idleTime       = 5 * time.Second // long enough for idle regions to hibernate
-	measureTimeout = 5 * time.Minute // for one call of measureClusters
+	measureTimeout = 5 * time.Minute // per call to measureClusters
 )
 
-// measureClusters starts a cluster for each variant, and then measures one after the other.
+// measureClusters starts a cluster for each variant, then measures them one at a time.
 func measureClusters(ctx context.Context, server, dir string, variants []study.Variant) ([]study.Figures, error) {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
@@ -67,25 +67,25 @@ func measureClusters(ctx context.Context, server, dir string, variants []study.V
 	return all, nil
 }
 
-// cluster is three stores, a scheduler, and their clients.
+// cluster consists of three stores, a scheduler, and their clients.
 type cluster struct {
 	load
 	processes *play.Cluster
 }
 
-// storeFlags returns the flags of tinykv serve for a variant.
+// storeFlags returns the tinykv serve flags for a variant.
 func storeFlags(v *study.Variant) []string {
 	flags := append(study.ServeFlags(&v.Workload),
 		"--sync-delay="+v.Sync.String(),
-		"--region-split-qps=0") // the workload says how many regions there are
+		"--region-split-qps=0") // the workload sets the number of regions
 	if v.Experiment == segmentedLog.Name && !v.On {
 		flags = append(flags, "--without="+v.Experiment)
 	}
 	return flags
 }
 
-// start returns when the cluster is ready for a measurement. The caller must call close, even after
-// an error.
+// start returns once the cluster is ready to be measured. The caller must call close, even after an
+// error.
 func (c *cluster) start(ctx context.Context, server, dir string, v *study.Variant) (err error) {
 	c.Workload = &v.Workload
 	c.processes, err = play.Start(ctx, play.Config{
@@ -141,8 +141,8 @@ func (c *cluster) close() {
 	}
 }
 
-// prepare splits the regions, lets the stores lead them in turn, and writes the keys that clients
-// read. It returns when the stores have come to rest.
+// prepare splits the regions, assigns their leaders to stores round-robin, and writes the keys that
+// clients read. It returns once the stores have settled.
 func (l *load) prepare(ctx context.Context, stores []uint64) error {
 	if err := l.split(ctx); err != nil {
 		return err
@@ -150,7 +150,8 @@ func (l *load) prepare(ctx context.Context, stores []uint64) error {
 	var regions errgroup.Group
 	for i := range l.Regions {
 		regions.Go(func() error {
-			// Both steps can fail while a new region changes its leader, and both can be repeated.
+			// Both steps may fail while a new region is changing leaders, and both are safe to
+			// retry.
 			return launcher.Poll(ctx, func() error {
 				if err := l.placeLeader(ctx, key(i, 0), stores[i%len(stores)]); err != nil {
 					return fmt.Errorf("place a leader: %w", err)
@@ -173,7 +174,7 @@ func (l *load) prepare(ctx context.Context, stores []uint64) error {
 	return ctx.Err()
 }
 
-// placeLeader makes a store the leader of the region with this key.
+// placeLeader makes store the leader of the region containing key.
 func (l *load) placeLeader(ctx context.Context, key []byte, store uint64) error {
 	info, found, err := l.client.Scheduler().Region(ctx, key)
 	switch {
@@ -187,13 +188,13 @@ func (l *load) placeLeader(ctx context.Context, key []byte, store uint64) error 
 	return admin.Regions{Scheduler: l.client.Scheduler()}.TransferLeader(ctx, info.Region.ID, store)
 }
 
-// split divides the first region into the regions of the workload.
+// split divides the first region into the workload's regions.
 func (l *load) split(ctx context.Context) error {
 	var boundaries [][]byte
 	for i := 1; i < l.Regions; i++ {
 		boundaries = append(boundaries, memcomparable.Encode(fmt.Appendf(nil, "%02d", i)))
 	}
-	// Repeat the request until the scheduler reports that all splits are done.
+	// Retry until the scheduler reports that all splits are done.
 	isSplit := len(boundaries) == 0
 	for !isSplit {
 		_, percent, err := l.client.Scheduler().SplitRegions(ctx, boundaries)

@@ -1,4 +1,4 @@
-// The counters of real stores.
+// Counters from real stores.
 
 package main
 
@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	storeCPU   study.Metric = "CPU µs/op"         // the time of all stores
-	busiestCPU study.Metric = "busiest CPU µs/op" // the time of the store that uses most
+	storeCPU   study.Metric = "CPU µs/op"         // summed over all stores
+	busiestCPU study.Metric = "busiest CPU µs/op" // on the store that uses the most
 )
 
-// settleTime is how long a store may take to show its work: it updates its counters every 200 ms.
+// settleTime is how long a store may take to report its work: it updates its counters every 200 ms.
 const settleTime = 250 * time.Millisecond
 
-// counters returns the counters of each store, by its id.
+// counters returns each store's counters, keyed by store id.
 func (l *load) counters(ctx context.Context) (map[uint64]study.Figures, error) {
 	stores, err := l.client.Scheduler().Stores(ctx)
 	if err != nil {
@@ -38,8 +38,8 @@ func (l *load) counters(ctx context.Context) (map[uint64]study.Figures, error) {
 	return all, nil
 }
 
-// series are the counters of a store, by their names in /metrics. A name without labels stands for
-// the sum over all labels.
+// series lists a store's counters by their names in /metrics. A name without labels means the sum
+// over all labels.
 var series = map[string]study.Metric{
 	`process_cpu_seconds_total`:                    storeCPU,
 	`tinykv_transport_messages_total{type="sent"}`: study.Messages,
@@ -50,8 +50,8 @@ var series = map[string]study.Metric{
 	`tinykv_store_data_writes_total`:               study.DataWrites,
 }
 
-// scrape reads the counters that the map series lists from a store's /metrics, where a line has a
-// name, a space and a value. It is an error if a counter is missing.
+// scrape reads the counters listed in series from a store's /metrics, where each line holds a name,
+// a space and a value. It returns an error if a counter is missing.
 func scrape(ctx context.Context, addr string) (study.Figures, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/metrics", nil)
 	if err != nil {
@@ -62,7 +62,7 @@ func scrape(ctx context.Context, addr string) (study.Figures, error) {
 		return nil, err
 	}
 	defer res.Body.Close()
-	found := study.Figures{study.Requests: 0} // this counter appears with the first request
+	found := study.Figures{study.Requests: 0} // this counter is absent until the first request
 	for lines := bufio.NewScanner(res.Body); lines.Scan(); {
 		name, text, _ := strings.Cut(lines.Text(), " ")
 		family, _, _ := strings.Cut(name, "{")

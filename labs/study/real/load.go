@@ -1,4 +1,4 @@
-// The clients of a workload, and what they measure.
+// A workload's clients and what they measure.
 
 package main
 
@@ -17,27 +17,26 @@ import (
 	"tinykv/labs/study"
 )
 
-// load runs the clients of a workload. They are goroutines that share one client.Client.
+// load runs a workload's clients, which are goroutines sharing one client.Client.
 type load struct {
 	*sim.Workload
 	client *client.Client
 	aborts atomic.Int64
-	begun  atomic.Int64 // counts the operations of a workload with gets
+	begun  atomic.Int64 // counts operations in a workload with gets
 }
 
-// key returns the n-th key of the i-th region, such as "03/0000000000000007". Transactions encode
-// their keys, and the region boundaries are encoded too. Raw requests use the key as it is. In both
-// forms the key falls into the i-th region, because the encoding keeps the first eight bytes as
-// they are.
+// key returns the n-th key in the i-th region, such as "03/0000000000000007". Transactions encode
+// their keys, and region boundaries are encoded too. Raw requests use the key as is. Either way,
+// the key falls in the i-th region, because the encoding leaves the first eight bytes unchanged.
 func key(i int, n uint64) []byte { return fmt.Appendf(nil, "%02d/%016d", i, n) }
 
 func (l *load) value() []byte { return make([]byte, l.ValueBytes) }
 
-// isIdle reports whether the workload is about regions that get few requests or none.
+// isIdle reports whether the workload studies regions that receive few or no requests.
 func (l *load) isIdle() bool { return l.Duration > 0 }
 
-// measure runs the clients for a warm-up, and then for a length of time. It returns their timings
-// in that time, and by how much the counters of the stores have grown per operation.
+// measure runs the clients for a warm-up and then for length. It returns their timings for that
+// period, and how much the stores' counters grew per operation.
 func (l *load) measure(ctx context.Context, warmUp, length time.Duration) (study.Figures, error) {
 	before, err := l.counters(ctx)
 	if err != nil {
@@ -48,7 +47,7 @@ func (l *load) measure(ctx context.Context, warmUp, length time.Duration) (study
 	if err != nil {
 		return nil, err
 	}
-	if !l.isIdle() { // idle stores would add many heartbeats meanwhile
+	if !l.isIdle() { // idle stores would add many heartbeats during the wait
 		time.Sleep(settleTime)
 	}
 	result[study.Aborts] = float64(l.aborts.Load()) / float64(operations)
@@ -68,11 +67,12 @@ func (l *load) measure(ctx context.Context, warmUp, length time.Duration) (study
 	return result, nil
 }
 
-// run lets each client pause and operate in turn, as in the simulator. It returns the timings of
-// the turns that begin within length after the warm-up, and the number of all operations.
+// run makes each client alternate between pausing and operating, as in the simulator. It returns
+// the timings of the turns that begin within length after the warm-up, and the total number of
+// operations.
 //
-// Each client times at least one turn, and only whole turns. It goes on until the other clients
-// have timed theirs. So neither the start nor the end of the load distorts a short run.
+// Each client times at least one turn, and only whole turns. It keeps running until the other
+// clients have timed theirs, so neither the start nor the end of the load distorts a short run.
 func (l *load) run(
 	ctx context.Context, warmUp, length time.Duration, operate func(ctx context.Context, client int) error,
 ) (timings study.Figures, operations int64, err error) {
@@ -84,7 +84,7 @@ func (l *load) run(
 	clients, ctx := errgroup.WithContext(ctx)
 	for i := range l.Clients {
 		clients.Go(func() error {
-			random := rand.New(rand.NewPCG(l.Seed, uint64(i))) // both runs of a pair pause alike
+			random := rand.New(rand.NewPCG(l.Seed, uint64(i))) // same pauses in both runs of a pair
 			isFinished := false
 			for finished.Load() < int64(l.Clients) {
 				turn := time.Now()
@@ -116,7 +116,7 @@ func (l *load) run(
 	return study.Timings(sorted, meanElapsed), all.Load(), nil
 }
 
-// operate runs one operation of the i-th client.
+// operate runs one operation for the i-th client.
 func (l *load) operate(ctx context.Context, i int) error {
 	switch l.Operation {
 	case sim.OpPut:
@@ -138,7 +138,7 @@ func (l *load) operate(ctx context.Context, i int) error {
 	})
 }
 
-// getOrPut runs the next operation of a workload with gets.
+// getOrPut runs the next operation in a workload with gets.
 func (l *load) getOrPut(ctx context.Context, key []byte) error {
 	n := int(l.begun.Add(1)) - 1
 	switch {
@@ -151,8 +151,8 @@ func (l *load) getOrPut(ctx context.Context, key []byte) error {
 	return err
 }
 
-// update reads and writes one hot key in each region, until a transaction commits. It repeats the
-// transaction itself, as the simulator does, because Run would change to pessimistic locks.
+// update reads and writes one hot key in each region until a transaction commits. Like the
+// simulator, it does its own retries, because Run would switch to pessimistic locks.
 func (l *load) update(ctx context.Context) error {
 	var keys [][]byte
 	for region := range l.Regions {

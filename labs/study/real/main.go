@@ -1,5 +1,5 @@
-// Command real runs the experiments of package study on three processes of tinykv serve, and
-// reports their CPU time. "labs study --real" builds and starts it.
+// Command real runs the experiments in package study on three tinykv serve processes and reports
+// their CPU time. "labs study --real" builds and starts it.
 package main
 
 import (
@@ -14,15 +14,15 @@ import (
 
 func main() { realMode().Main() }
 
-// pairs is the number of pairs of runs. If an optimization changes nothing, all six pairs still
-// agree on a direction in one comparison of 32.
+// pairs is the number of pairs of runs. Even if an optimization changes nothing, all six pairs
+// agree on a direction in one comparison out of 32.
 const pairs = 6
 
-// clustersAtOnce is how many clusters start together. A start takes longer than a measurement, but
-// consists mostly of waiting. Only one cluster at a time gets a load.
+// clustersAtOnce is how many clusters start concurrently. Startup takes longer than a measurement
+// but is mostly spent waiting. Only one cluster is under load at a time.
 const clustersAtOnce = 6
 
-// realMode has the experiments of package study, and two that exist only here.
+// realMode has the experiments from package study, plus two that exist only here.
 func realMode() study.Mode {
 	return study.Mode{
 		Experiments: append(study.RealExperiments(), segmentedLog, separation),
@@ -38,18 +38,18 @@ func realMode() study.Mode {
 	}
 }
 
-// segmentedLog has no counterpart in virtual time, because the simulator does not model the CPU
-// time of a log.
+// segmentedLog has no counterpart in virtual time, because the simulator does not model a log's CPU
+// time.
 var segmentedLog = study.Experiment{
 	Name: "segmented-log", What: "puts to 16 regions",
 	Workload: sim.Workload{Operation: sim.OpPut, Clients: 64, Regions: 16, ValueBytes: 256},
 	Off:      switchedByMeasure,
 }
 
-// switchedByMeasure stands for a switch that is no part of a workload.
+// switchedByMeasure is a placeholder for a switch that is not part of a workload.
 func switchedByMeasure(*sim.Workload) {}
 
-// measure runs each variant once, in an empty directory. The variants are of one experiment.
+// measure runs each variant once, in an empty directory. All variants belong to one experiment.
 func measure(ctx context.Context, r *request.Request, variants []study.Variant) (_ []study.Figures, err error) {
 	dir, err := os.MkdirTemp("", "tinykv-study")
 	if err != nil {

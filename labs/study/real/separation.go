@@ -1,6 +1,6 @@
-// The experiment on key-value separation: the engine stores large values in separate files, so that
-// compactions need not rewrite them. That concerns only the engine, so the experiment uses pebble
-// directly.
+// The key-value separation experiment: the engine stores large values in separate files so that
+// compactions don't have to rewrite them. This affects only the engine, so the experiment uses
+// pebble directly.
 
 package main
 
@@ -22,7 +22,7 @@ const (
 	stored  study.Metric = "stored/live byte"  // at the end
 
 	valueBytes = 4 << 10
-	totalBytes = 128 << 20                   // the values of all puts together
+	totalBytes = 128 << 20                   // the total size of all values written
 	keyCount   = totalBytes / valueBytes / 2 // so each key is written twice on average
 )
 
@@ -34,18 +34,18 @@ var separation = study.Experiment{
 	Better: []study.Metric{written}, Worse: []study.Metric{stored},
 }
 
-// quiet is a logger for errors only.
+// quiet is a logger that logs only errors.
 type quiet struct{ pebble.Logger }
 
 // Infof implements pebble.Logger.
 func (quiet) Infof(string, ...any) {}
 
-// measureEngine puts random values into a new engine in dir, and returns two metrics, named by the
-// constants written and stored. The argument separate turns key-value separation on.
+// measureEngine puts random values into a new engine in dir and returns two metrics, named by the
+// constants written and stored. If separate is true, key-value separation is on.
 func measureEngine(ctx context.Context, dir string, separate bool) (_ study.Figures, err error) {
 	disk := &countingDisk{FS: vfs.Default}
-	// Small sizes give a tree of several levels with little data. Writes wait for compactions, so
-	// few compactions are pending at the end.
+	// Small sizes produce a multi-level tree from little data. Writes wait for compactions, so few
+	// compactions are pending at the end.
 	o := &pebble.Options{
 		FS:                    disk,
 		DisableWAL:            true,
@@ -72,7 +72,7 @@ func measureEngine(ctx context.Context, dir string, separate bool) (_ study.Figu
 
 	random := rand.NewChaCha8([32]byte{})
 	value := make([]byte, valueBytes)
-	live := map[uint64]bool{} // the numbers of the keys that have a value
+	live := map[uint64]bool{} // the key numbers that have a value
 	for range totalBytes / valueBytes {
 		n := random.Uint64() % keyCount
 		live[n] = true
@@ -96,7 +96,7 @@ func measureEngine(ctx context.Context, dir string, separate bool) (_ study.Figu
 	}, nil
 }
 
-// countingDisk counts the bytes that are written to new files.
+// countingDisk counts the bytes written to new files.
 type countingDisk struct {
 	vfs.FS
 	written atomic.Int64

@@ -1,5 +1,5 @@
-// Package request holds the options of "labs study". The command passes them to the program that it
-// builds. The package imports nothing of the product, so the command can import it even when a
+// Package request holds the options for "labs study". The command passes them to the program it
+// builds. The package doesn't import any product code, so the command can import it even when a
 // student's code doesn't compile.
 package request
 
@@ -13,35 +13,35 @@ import (
 	"strings"
 )
 
-// Request says which experiments run, and in which form the results are wanted.
+// Request specifies which experiments to run and how to present the results.
 type Request struct {
 	Names []string // the experiments to run; empty means all
 	Setting
 	Sweep    Sweep
 	Replicas []string // for geo: the data centre of each replica
-	Runs     int      // how often each workload is measured; 0: the default
+	Runs     int      // runs per workload; 0 means the default
 
-	Real   bool   // processes instead of virtual time
-	Server string // for Real: the path of the program tinykv
+	Real   bool   // use processes instead of virtual time
+	Server string // for Real: the path to the tinykv binary
 
-	// Reference is a file with the result of the same ladder on the reference's code, as --json
-	// prints it. If it is set, the ladder shows those figures beside its own.
+	// Reference is a file with the result of the same ladder on the reference's code, as printed by
+	// --json. If it is set, the ladder shows those figures next to its own.
 	Reference string
 
 	JSON, CSV bool   // instead of tables
 	SVG       string // a file for the pictures
 	HTML      string // a file for the pictures and the tables
-	Prints    string // a file for what the measured code prints
+	Prints    string // a file for the measured code's output
 }
 
-// HasLadder reports whether the request measures the rungs of the ladder, or sweeps over its ends.
+// HasLadder reports whether the request measures the ladder's rungs or sweeps over its ends.
 func (r *Request) HasLadder() bool {
 	isDefault := len(r.Names) == 0 && len(r.Replicas) == 0 && r.Sweep.Name != ""
 	isLadder := func(name string) bool { return strings.EqualFold(name, "ladder") }
 	return isDefault || slices.ContainsFunc(r.Names, isLadder)
 }
 
-// SetRuns parses the flag --runs.
+// SetRuns parses the --runs flag.
 func (r *Request) SetRuns(text string) (err error) {
 	r.Runs, err = parseCount(text, maxRuns)
 	return err
@@ -69,7 +69,7 @@ func (r *Request) Flags() (names []string) {
 	return names
 }
 
-// Check returns an error if flags contradict each other, or name a file that can't be created.
+// Check returns an error if flags conflict or name a file that can't be created.
 func (r *Request) Check() error {
 	flags := r.Flags()
 	fixed := &Request{Setting: r.Setting}
@@ -89,7 +89,7 @@ func (r *Request) Check() error {
 	return errors.Join(r.checkInjected(), checkOutput(r.SVG), checkOutput(r.HTML))
 }
 
-// checkInjected returns an error if real processes can't keep a delay of the request.
+// checkInjected returns an error if real processes can't reproduce a requested delay.
 func (r *Request) checkInjected() error {
 	if !r.Real {
 		return nil
@@ -107,7 +107,7 @@ func (r *Request) checkInjected() error {
 	return nil
 }
 
-// checkOutput finds a wrong path before the measurements, which may take minutes.
+// checkOutput catches a bad path before the measurements, which may take minutes.
 func checkOutput(file string) error {
 	if info, err := os.Stat(filepath.Dir(file)); err != nil || !info.IsDir() {
 		return fmt.Errorf("%s: name a file in an existing directory", file)
@@ -118,13 +118,13 @@ func checkOutput(file string) error {
 	return nil
 }
 
-// Encode returns the request as one argument of a program.
+// Encode returns the request as a single command-line argument.
 func (r *Request) Encode() string {
 	text, _ := json.Marshal(r) // all fields can be encoded
 	return string(text)
 }
 
-// Decode returns the request in the arguments of a program.
+// Decode parses the request from a program's arguments.
 func Decode(args []string) (r Request, err error) {
 	const usage = "run this program with: make study"
 	if len(args) != 1 {

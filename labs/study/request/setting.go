@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Setting replaces parts of an experiment's workload. Zero fields replace nothing.
+// Setting overrides parts of an experiment's workload. Fields left at zero have no effect.
 type Setting struct {
 	Network    time.Duration // a round trip
 	Disk       time.Duration // a sync
@@ -21,10 +21,10 @@ type Setting struct {
 	Writes     int // the percentage of puts among gets
 	Stores     int // each has a replica of every region, except in scale-out
 
-	With, Without []string // the names of optimizations
+	With, Without []string // optimization names
 }
 
-// Limits of a request. Longer delays would need a longer election timeout.
+// Limits on a request. Longer delays would need a longer election timeout.
 const (
 	maxNetwork    = 200 * time.Millisecond
 	maxDisk       = 20 * time.Millisecond
@@ -34,13 +34,13 @@ const (
 	minStores     = 3
 	maxStores     = 256
 	maxRuns       = 99
-	maxPoints     = 12 // in a sweep
+	maxPoints     = 12 // per sweep
 )
 
-// minTimer is the shortest wait that is injected into real processes.
+// minTimer is the shortest delay injected into real processes.
 const minTimer = 5 * time.Millisecond
 
-// Parameter is a number of a Setting, with its flag.
+// Parameter is a numeric field of Setting, with its flag.
 type Parameter struct {
 	Name, Usage string
 
@@ -88,7 +88,7 @@ var Parameters = []Parameter{
 	},
 }
 
-// Set parses a value of the parameter into s. The error says which values are valid.
+// Set parses a value for the parameter into s. The error says which values are valid.
 func (p Parameter) Set(s *Setting, text string) error {
 	n, err := p.parse(text)
 	if err == nil {
@@ -153,11 +153,11 @@ type Sweep struct {
 
 // Point is one value of a sweep.
 type Point struct {
-	Text  string // as the user has written it
+	Text  string // as the user typed it
 	Value int
 }
 
-// Set parses a text such as "clients=1,4,16".
+// Set parses a string such as "clients=1,4,16".
 func (w *Sweep) Set(text string) error {
 	if w.Name != "" {
 		return errors.New("use one sweep at a time")

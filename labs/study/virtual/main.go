@@ -1,4 +1,4 @@
-// Command virtual runs the experiments of package study in virtual time. "labs study" builds and
+// Command virtual runs the experiments in package study in virtual time. "labs study" builds and
 // starts it.
 package main
 
@@ -11,14 +11,15 @@ import (
 	"tinykv/labs/study/request"
 )
 
-// The study scale-out keeps about 10 MiB alive for each store, so its large clusters raise the
-// garbage collector's limit, and the limit at which the program ends.
+// The scale-out study keeps about 10 MiB live per store, so its large clusters raise both the
+// garbage collector's limit and the limit at which the program exits.
 const softMiBPerStore, hardMiBPerStore = 12, 16
 
 func main() {
 	r, _ := request.Decode(os.Args[1:]) // Main reports the error
 
-	// Most runs have a small heap and make much garbage, so fewer collections save time.
+	// Most runs have a small heap and produce a lot of garbage, so collecting less often saves
+	// time.
 	debug.SetGCPercent(800)
 	debug.SetMemoryLimit(int64(max(memlimit.DefaultMiB, softMiBPerStore*r.Stores)) << 20)
 	memlimit.Enforce(max(2*memlimit.DefaultMiB, hardMiBPerStore*r.Stores), nil)

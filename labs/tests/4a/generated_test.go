@@ -196,7 +196,7 @@ func TestGeneratedHistories(t *testing.T) {
 		// first is the timestamp at which the history begins. Some choices make the history's
 		// timestamps cross 2^8, 2^32 or 2^63.
 		first := explain.Pick[uint64](c, 10, 1, 250, 1<<32-9, 1<<63-9)
-		model := map[string][]record{} // the newest first
+		model := map[string][]record{} // newest first
 		for range c.Steps(c.IntN(12) + explain.Grows(c, 6)) {
 			key := explain.Pick(c, keys[0], keys[0], keys[1], keys[2])
 			model[key] = h.addRecords(c, key, model[key], first)

@@ -38,8 +38,8 @@ type Rules struct {
 // keyState is everything stored for a key.
 type keyState struct {
 	Lock    *mvcc.Lock
-	Records []mvcc.Version // the newest first
-	Values  []longValue    // the newest first
+	Records []mvcc.Version // newest first
+	Values  []longValue    // newest first
 }
 
 // longValue is a value that is too long for a lock or a record and is therefore stored separately.

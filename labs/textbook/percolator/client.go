@@ -1,4 +1,4 @@
-// The client: reads, the two phases of a commit, and how it resolves other transactions' locks.
+// The client: reads, the two commit phases, and resolving other transactions' locks.
 
 package percolator
 
@@ -10,18 +10,17 @@ import (
 	"slices"
 )
 
-// Begin returns a new transaction with the start timestamp startTS. The transaction reads the data
-// as they were at startTS, and reaches the stores only through cluster. Begin itself makes no call
-// to cluster.
+// Begin returns a new transaction with start timestamp startTS. The transaction reads the data as
+// of startTS and accesses the stores only through cluster. Begin itself does not call cluster.
 //
-// The result is a value of your own type. The interface Transaction in api.go says what its methods
-// must do.
+// The result is a value of your own type. The Transaction interface in api.go specifies what its
+// methods must do.
 //
 // You may assume:
 //   - If the transaction writes, startTS comes from Cluster.Timestamp, and no other transaction
 //     that writes has the same startTS.
-//   - If the transaction only reads, startTS can be any timestamp of the past. So it can equal a
-//     timestamp of another transaction.
+//   - If the transaction is read-only, startTS may be any past timestamp, so it may equal one of
+//     another transaction's timestamps.
 func Begin(cluster Cluster, startTS uint64) Transaction {
 	return &transaction{cluster: cluster, startTS: startTS, writes: map[string]*string{}}
 }
@@ -30,7 +29,7 @@ func Begin(cluster Cluster, startTS uint64) Transaction {
 type transaction struct {
 	cluster Cluster
 	startTS uint64
-	writes  map[string]*string // the buffered writes, by key; nil stands for a delete
+	writes  map[string]*string // buffered writes, by key; nil means a delete
 }
 
 var errAborted = errors.New("the transaction was aborted by a conflict: retry it")
@@ -59,7 +58,7 @@ func (t *transaction) Get(key string) (string, bool, error) {
 
 // Commit implements Transaction (figure 6 of the paper).
 func (t *transaction) Commit() (uint64, error) {
-	keys := slices.Sorted(maps.Keys(t.writes)) // all clients lock in one order, so their waits can't form a cycle
+	keys := slices.Sorted(maps.Keys(t.writes)) // all clients lock in the same order, so their waits can't form a cycle
 	if len(keys) == 0 {
 		return t.startTS, nil
 	}
@@ -80,13 +79,13 @@ func (t *transaction) Commit() (uint64, error) {
 			return 0, err
 		}
 	}
-	// All keys are locked. A reader that has read a key without seeing its lock got its start
-	// timestamp before now. So that timestamp is below commitTS, and the reader was right not to
-	// see these writes.
+	// All keys are locked. Any reader that read a key without seeing its lock already has its start
+	// timestamp. That timestamp is therefore below commitTS, so the reader was right not to see
+	// these writes.
 	commitTS := t.cluster.Timestamp()
 	res, err := t.send(command{Op: opCommit, Key: primary, StartTS: t.startTS, CommitTS: commitTS})
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w", ErrUndetermined, err) // the locks stay, until another client asks the primary
+		return 0, fmt.Errorf("%w: %w", ErrUndetermined, err) // the locks remain until another client checks the primary
 	}
 	if res.Aborted {
 		t.finish(secondaries, 0)
@@ -97,14 +96,15 @@ func (t *transaction) Commit() (uint64, error) {
 }
 
 // finish releases the transaction's locks once its outcome is certain. It commits the keys, or
-// rolls them back if commitTS is 0. Errors don't matter: other clients resolve the remaining locks.
+// rolls them back if commitTS is 0. Errors are ignored because other clients resolve any remaining
+// locks.
 func (t *transaction) finish(keys []string, commitTS uint64) {
 	for _, key := range keys {
 		_ = t.release(key, t.startTS, commitTS)
 	}
 }
 
-// release commits a key of any transaction, or rolls it back if commitTS is 0.
+// release commits a key for any transaction, or rolls it back if commitTS is 0.
 func (t *transaction) release(key string, startTS, commitTS uint64) error {
 	c := command{Op: opCommit, Key: key, StartTS: startTS, CommitTS: commitTS}
 	if commitTS == 0 {
@@ -114,8 +114,8 @@ func (t *transaction) release(key string, startTS, commitTS uint64) error {
 	return err
 }
 
-// sendPastLocks repeats a command until no lock of another transaction is in its way. It waits for
-// a lock that is alive, and resolves a lock that has expired.
+// sendPastLocks retries a command until it is no longer blocked by another transaction's lock. It
+// waits for live locks and resolves expired ones.
 func (t *transaction) sendPastLocks(c command) (result, error) {
 	for {
 		res, err := t.send(c)
@@ -133,10 +133,10 @@ func (t *transaction) sendPastLocks(c command) (result, error) {
 	}
 }
 
-// resolve removes the expired lock l from key. The lock's owner may be slow and not dead. If
-// resolve only read the primary key, the owner could still commit afterwards. Therefore resolve
-// tries to roll the primary back. Either that succeeds, or the reply has the commit timestamp. Then
-// key gets the same outcome.
+// resolve removes the expired lock l from key. The lock's owner may be slow rather than dead. If
+// resolve only read the primary key, the owner could still commit afterwards, so resolve tries to
+// roll back the primary. Either that succeeds, or the reply carries the commit timestamp. The same
+// outcome is then applied to key.
 func (t *transaction) resolve(key string, l lock) error {
 	res, err := t.send(command{Op: opRollback, Key: l.Primary, StartTS: l.StartTS})
 	if err != nil || key == l.Primary {

@@ -1,4 +1,4 @@
-// The store: its commands, and its layout in the engine.
+// The store: its commands and its data layout in the engine.
 
 package percolator
 
@@ -13,20 +13,20 @@ import (
 )
 
 // Execute runs one request on a store. You choose the format of requests and replies.
-//   - The argument "snapshot" shows the data in the store's engine.
-//   - The argument "request" has the bytes that your transaction has passed to Cluster.Send.
-//   - The result "reply" has the bytes that Cluster.Send returns to your transaction.
-//   - The result "writes" is a batch that the store writes to its engine. The batch can be nil.
+//   - "snapshot" is a view of the data in the store's engine.
+//   - "request" holds the bytes that the transaction passed to Cluster.Send.
+//   - The "reply" result holds the bytes that Cluster.Send returns to the transaction.
+//   - The "writes" result is a batch that the store writes to its engine. It may be nil.
 //
 // You may assume:
-//   - The store writes the batch atomically and durably. Only then does it send the reply, or
+//   - The store writes the batch atomically and durably. Only then does it send the reply or
 //     execute the next request.
-//   - The engine is empty at first, and you can use all of its column families.
+//   - The engine starts out empty, and all of its column families are available.
 //
-// The engine is the store's only memory: Execute must keep no state anywhere else.
+// The engine is the store's only memory: Execute must not keep state anywhere else.
 //
-// If a read of the snapshot or of one of its iterators fails, Execute must return that error. The
-// store then writes nothing and doesn't reply.
+// If a read from the snapshot or from one of its iterators fails, Execute must return that error.
+// The store then writes nothing and doesn't reply.
 func Execute(snapshot engine.Snapshot, request []byte) (reply []byte, writes *engine.Batch, err error) {
 	r := row{snapshot: snapshot, writes: &engine.Batch{}}
 	if err := json.Unmarshal(request, &r.command); err != nil {
@@ -51,13 +51,13 @@ func Execute(snapshot engine.Snapshot, request []byte) (reply []byte, writes *en
 	return encode(res), r.writes, err
 }
 
-// command is a request. StartTS names the transaction.
+// command is a request. StartTS identifies the transaction.
 type command struct {
 	Op       string
 	Key      string
 	StartTS  uint64
 	Primary  string  `json:",omitzero"` // only in a prewrite
-	Value    *string `json:",omitzero"` // only in a prewrite; nil stands for a delete
+	Value    *string `json:",omitzero"` // only in a prewrite; nil means a delete
 	CommitTS uint64  `json:",omitzero"` // only in a commit
 }
 
@@ -71,12 +71,12 @@ const (
 // result is a reply. At most one field is set.
 type result struct {
 	Lock     *lock   `json:",omitzero"` // another transaction's lock, which blocks a get or a prewrite
-	Value    *string `json:",omitzero"` // the value that a get has found
-	Aborted  bool    `json:",omitzero"` // a prewrite or a commit is refused for good
-	CommitTS uint64  `json:",omitzero"` // a rollback is refused, because the transaction has committed
+	Value    *string `json:",omitzero"` // the value found by a get
+	Aborted  bool    `json:",omitzero"` // a prewrite or commit was permanently rejected
+	CommitTS uint64  `json:",omitzero"` // a rollback was rejected because the transaction has committed
 }
 
-// The layout is the paper's three columns (figure 5):
+// The layout follows the paper's three columns (figure 5):
 //
 //	engine.Default  (key, start timestamp)  → the value; nothing for a delete
 //	engine.Lock     key                     → lock
@@ -84,7 +84,7 @@ type result struct {
 type (
 	lock struct {
 		StartTS uint64
-		Primary string // the key whose record decides the transaction
+		Primary string // the key whose record decides the outcome
 	}
 	record struct {
 		TS       uint64 // the timestamp in the record's key
@@ -93,9 +93,9 @@ type (
 	}
 )
 
-// versionKey encodes a key and a timestamp so that the versions of a key sort together. The
-// timestamp is inverted (^ts), so that the newest version comes first. The encoding begins with the
-// key's length, so that the versions of a longer key can't fall in between.
+// versionKey encodes a key and a timestamp so that a key's versions sort together. The timestamp is
+// inverted (^ts) so that the newest version comes first. The encoding begins with the key's length,
+// which keeps the versions of a longer key from falling in between.
 func versionKey(key string, ts uint64) []byte {
 	encoded := binary.AppendUvarint(nil, uint64(len(key)))
 	encoded = append(encoded, key...)
@@ -107,13 +107,13 @@ type row struct {
 	command
 	snapshot engine.Snapshot
 	writes   *engine.Batch
-	lock     *lock    // nil: there is none
-	records  []record // the newest first
+	lock     *lock    // nil if there is none
+	records  []record // newest first
 }
 
-// get returns the newest value that was committed at or before r.StartTS. A commit record without a
-// value in engine.Default is a delete. If an older transaction has locked the key, get returns that
-// lock: its owner may still commit below r.StartTS.
+// get returns the newest value committed at or before r.StartTS. A commit record without a value in
+// engine.Default is a delete. If an older transaction has locked the key, get returns that lock,
+// because its owner may still commit below r.StartTS.
 func (r *row) get() (result, error) {
 	if r.lock != nil && r.lock.StartTS <= r.StartTS {
 		return result{Lock: r.lock}, nil
@@ -133,7 +133,7 @@ func (r *row) get() (result, error) {
 // prewrite locks the key and stores the value. The first committer wins: if another transaction has
 // committed the key after r.StartTS, this transaction is aborted.
 func (r *row) prewrite() result {
-	if r.outcome() != nil { // the request is late, and must not revive the lock
+	if r.outcome() != nil { // the request is late and must not recreate the lock
 		return result{Aborted: true}
 	}
 	for _, w := range r.records {
@@ -151,11 +151,11 @@ func (r *row) prewrite() result {
 	return result{}
 }
 
-// commit replaces the lock by a record. On the primary, this is the instant at which the
+// commit replaces the lock with a record. On the primary, this is the instant at which the
 // transaction commits.
 func (r *row) commit() result {
 	if !r.ownsLock() {
-		w := r.outcome() // the command may be a repetition
+		w := r.outcome() // the command may be a duplicate
 		return result{Aborted: w == nil || w.Rollback}
 	}
 	r.writes.Delete(engine.Lock, []byte(r.Key))
@@ -163,9 +163,9 @@ func (r *row) commit() result {
 	return result{}
 }
 
-// rollback rolls the transaction back on this key. If the transaction has committed there, rollback
-// changes nothing and returns the commit timestamp. On the primary, rollback competes with commit,
-// and only one of the two can win.
+// rollback rolls back the transaction on this key. If the transaction has committed there, rollback
+// changes nothing and returns the commit timestamp. On the primary, rollback races with commit, and
+// only one of them can win.
 func (r *row) rollback() result {
 	if w := r.outcome(); w != nil && !w.Rollback {
 		return result{CommitTS: w.TS}
@@ -174,14 +174,14 @@ func (r *row) rollback() result {
 		r.writes.Delete(engine.Lock, []byte(r.Key))
 		r.writes.Delete(engine.Default, versionKey(r.Key, r.StartTS))
 	}
-	// The record is needed without a lock too: the prewrite may be on its way.
+	// The record is needed even without a lock, because the prewrite may be in flight.
 	r.write(record{TS: r.StartTS, StartTS: r.StartTS, Rollback: true})
 	return result{}
 }
 
 func (r *row) ownsLock() bool { return r.lock != nil && r.lock.StartTS == r.StartTS }
 
-// outcome returns the record with which the transaction has ended on this key, or nil.
+// outcome returns the record that ended the transaction on this key, or nil.
 func (r *row) outcome() *record {
 	for _, w := range r.records {
 		if w.StartTS == r.StartTS {
@@ -193,7 +193,7 @@ func (r *row) outcome() *record {
 
 func (r *row) write(w record) { r.writes.Put(engine.Write, versionKey(r.Key, w.TS), encode(w)) }
 
-// load reads the lock and all records of the key.
+// load reads the lock and all records for the key.
 func (r *row) load() error {
 	data, err := r.snapshot.Get(engine.Lock, []byte(r.Key))
 	if err == nil {
@@ -215,8 +215,8 @@ func (r *row) load() error {
 	return errors.Join(err, it.Close())
 }
 
-// encode uses JSON, so that people can read the requests and the engine.
+// encode uses JSON so that requests and engine contents are human-readable.
 func encode(v any) []byte {
-	data, _ := json.Marshal(v) // numbers and strings can't fail
+	data, _ := json.Marshal(v) // can't fail for numbers and strings
 	return data
 }

@@ -8,13 +8,13 @@ import (
 	"slices"
 )
 
-// New starts a node as a follower, with the state in config.Saved. At the first start config.Saved
-// is empty.
+// New starts a node as a follower, with the state in config.Saved. On first start, config.Saved is
+// empty.
 //
-// If the saved state has a snapshot, the node passes that snapshot to Host.Restore before the node
-// applies any command.
+// If the saved state contains a snapshot, the node passes it to Host.Restore before applying any
+// command.
 //
-// The package's documentation and the handout of stage 6a list the rules that the node must keep.
+// The package documentation and the stage 6a handout list the rules the node must follow.
 func New(config Config) Node {
 	n := &node{Config: config}
 	if len(config.Saved) > 0 {
@@ -28,8 +28,8 @@ func New(config Config) Node {
 }
 
 const (
-	electionTicks  = 10 // the shortest timeout; the longest is twice that
-	heartbeatTicks = 3  // so that one lost heartbeat causes no election
+	electionTicks  = 10 // the shortest timeout; the longest is almost twice that
+	heartbeatTicks = 3  // so one lost heartbeat doesn't trigger an election
 )
 
 // node implements Node.
@@ -38,24 +38,24 @@ type node struct {
 	durable
 
 	role    role
-	commit  int // the last index that is known to be committed
-	applied int // the last index that the state machine has
+	commit  int // the last index known to be committed
+	applied int // the last index applied to the state machine
 	timer   int // ticks until the next election or, on the leader, the next heartbeat
 
 	votes map[int]bool // on a candidate: the nodes that have voted for it in this term
 
-	// Only a leader uses these two. They are indexed by the ID of a node, so element 0 is unused.
+	// Only a leader uses these two. They are indexed by node ID, so element 0 is unused.
 	next  []int // the first index to send to that node
-	match []int // the last index that the node is known to have
+	match []int // the last index that node is known to have
 }
 
-// durable is what survives a crash. It is saved before any message that depends on it is sent
-// (figure 2).
+// durable is the state that survives a crash. It is saved before the node sends any message that
+// depends on it (figure 2).
 type durable struct {
 	Term     uint64
-	Vote     int      // the node that this node has voted for in Term; 0 is none
+	Vote     int      // the node this one voted for in Term; 0 means none
 	Snapshot snapshot `json:",omitzero"`
-	Log      []entry  // the entries after the snapshot; the very first has index 1
+	Log      []entry  // the entries after the snapshot; log indexes start at 1
 }
 
 type entry struct {
@@ -84,8 +84,8 @@ type message struct {
 	Term uint64 // the sender's term
 
 	// The meaning of Index and LogTerm depends on Kind:
-	//   - requestVote: they name the candidate's last entry.
-	//   - appendEntries: they name the entry before Entries.
+	//   - requestVote: they identify the candidate's last entry.
+	//   - appendEntries: they identify the entry before Entries.
 	//   - appendReply with OK: the follower's log matches the leader's up to Index.
 	//   - appendReply without OK: the two logs can match at most up to Index.
 	Index    int      `json:",omitzero"`
@@ -101,7 +101,7 @@ const (
 	voteReply       = "VoteReply"
 	appendEntries   = "AppendEntries"
 	installSnapshot = "InstallSnapshot"
-	appendReply     = "AppendReply" // also answers an installSnapshot
+	appendReply     = "AppendReply" // also the reply to installSnapshot
 )
 
 // Status implements Node.
@@ -120,7 +120,7 @@ func (n *node) Tick() {
 	}
 }
 
-// Step implements Node. The rules about terms come first, so each handler sees only messages of the
+// Step implements Node. The term rules come first, so each handler sees only messages from the
 // current term (§5.1).
 func (n *node) Step(from int, data []byte) {
 	var m message
@@ -136,7 +136,7 @@ func (n *node) Step(from int, data []byte) {
 	}
 	if m.Term < n.Term {
 		if m.Kind != voteReply && m.Kind != appendReply {
-			n.send(from, message{Kind: voteReply}) // any refusal tells the sender the term
+			n.send(from, message{Kind: voteReply}) // any rejection tells the sender the term
 		}
 		return
 	}
@@ -160,10 +160,10 @@ func (n *node) Step(from int, data []byte) {
 	}
 }
 
-// resetTimer draws a new timeout each time, so that a split vote doesn't repeat (§5.2).
+// resetTimer picks a new timeout each time so that a split vote doesn't repeat (§5.2).
 func (n *node) resetTimer() { n.timer = electionTicks + n.Rand.IntN(electionTicks) }
 
-// follow notes that the current term has a leader, and that it is alive.
+// follow records that the current term has a live leader.
 func (n *node) follow() {
 	n.role = follower
 	n.resetTimer()
@@ -183,9 +183,9 @@ func (n *node) campaign() {
 	n.countVote(n.ID)
 }
 
-// onRequestVote grants one vote in a term, to a candidate whose log is at least as up to date as
-// this node's log. A majority has each committed entry, and a majority votes for the winner. So
-// some voter has the entry, and therefore the winner has it too (§5.4.1).
+// onRequestVote grants one vote per term, to a candidate whose log is at least as up to date as
+// this node's. Every committed entry is on a majority, and a majority votes for the winner, so some
+// voter has the entry. The winner therefore has it too (§5.4.1).
 func (n *node) onRequestVote(from int, m message) {
 	lastTerm := n.termAt(n.last())
 	upToDate := m.LogTerm > lastTerm || m.LogTerm == lastTerm && m.Index >= n.last()
@@ -204,8 +204,8 @@ func (n *node) countVote(from int) {
 	if !n.isMajority(len(n.votes)) {
 		return
 	}
-	// What this node learned as an earlier leader is void: other leaders may have replaced those
-	// entries.
+	// Anything this node learned as leader in an earlier term is stale: other leaders may have
+	// replaced those entries.
 	n.role = leader
 	n.next = slices.Repeat([]int{n.last() + 1}, n.Size+1)
 	n.match = make([]int, n.Size+1)
@@ -224,8 +224,8 @@ func (n *node) Propose(command string) bool {
 	return true
 }
 
-// broadcast sends each follower the entries that it lacks. These messages also serve as heartbeats,
-// and they replace messages that were lost.
+// broadcast sends each follower the entries it is missing. These messages also serve as heartbeats
+// and make up for lost messages.
 func (n *node) broadcast() {
 	n.timer = heartbeatTicks
 	for _, peer := range n.peers() {
@@ -233,8 +233,8 @@ func (n *node) broadcast() {
 	}
 }
 
-// replicate sends a follower the entries from its next index on. If the first of these entries has
-// been compacted, replicate sends the snapshot instead.
+// replicate sends a follower the entries starting at its next index. If the first of them has been
+// compacted, it sends the snapshot instead.
 func (n *node) replicate(to int) {
 	prev := n.next[to] - 1
 	if prev < n.Snapshot.Index {
@@ -250,29 +250,29 @@ func (n *node) replicate(to int) {
 	})
 }
 
-// onAppendEntries accepts entries if the one before them matches. By induction, the logs then match
-// up to there (§5.3).
+// onAppendEntries accepts entries if the preceding entry matches. By induction, the logs then match
+// up to that point (§5.3).
 func (n *node) onAppendEntries(from int, m message) {
 	if !n.has(m.Index, m.LogTerm) {
 		n.send(from, message{Kind: appendReply, Index: min(m.Index-1, n.last())})
 		return
 	}
 	for i, e := range m.Entries {
-		// Only a conflict truncates the log. A late message may end before entries that this node
-		// has acknowledged since.
+		// Only a conflict truncates the log. A delayed message may stop short of entries that this
+		// node has since acknowledged.
 		if index := m.Index + 1 + i; !n.has(index, e.Term) {
 			n.Log = append(n.Log[:index-n.Snapshot.Index-1], m.Entries[i:]...)
 			n.save()
 			break
 		}
 	}
-	matched := m.Index + len(m.Entries) // later entries may be left from another leader
+	matched := m.Index + len(m.Entries) // later entries may be left over from another leader
 	n.commitTo(min(m.Commit, matched))
 	n.send(from, message{Kind: appendReply, OK: true, Index: matched})
 }
 
-// onAppendReply updates what the leader knows about a follower's log. Replies may be late, so
-// n.match never falls.
+// onAppendReply updates what the leader knows about a follower's log. Replies may arrive late, so
+// n.match is never decreased.
 func (n *node) onAppendReply(from int, m message) {
 	if m.OK {
 		n.match[from] = max(n.match[from], m.Index)
@@ -281,15 +281,15 @@ func (n *node) onAppendReply(from int, m message) {
 		return
 	}
 	next := max(m.Index, n.match[from]) + 1
-	if next < n.next[from] { // otherwise the refusal is an old one
+	if next < n.next[from] { // otherwise the rejection is stale
 		n.next[from] = next
 		n.replicate(from)
 	}
 }
 
-// advanceCommit commits the last entry of this term that a majority has, and so all entries before
-// it. An entry of an earlier term isn't safe even if a majority has it: a node whose last entry has
-// a higher term can still win an election, and replace that entry (figure 8).
+// advanceCommit commits the last entry from this term that a majority has, and with it all earlier
+// entries. An entry from an earlier term isn't safe even if a majority has it: a node whose last
+// entry has a higher term can still win an election and replace that entry (figure 8).
 func (n *node) advanceCommit() {
 	for index := n.last(); index > n.commit && n.termAt(index) == n.Term; index-- {
 		replicas := 1
@@ -304,7 +304,7 @@ func (n *node) advanceCommit() {
 	}
 }
 
-// commitTo raises the commit index, and applies the entries up to it.
+// commitTo advances the commit index and applies the entries up to it.
 func (n *node) commitTo(index int) {
 	n.commit = max(n.commit, index)
 	for n.applied < n.commit {
@@ -321,12 +321,12 @@ func (n *node) Compact(data string) {
 	n.save()
 }
 
-// onInstallSnapshot replaces the state machine by the leader's snapshot (§7, figure 13).
+// onInstallSnapshot replaces the state machine with the leader's snapshot (§7, figure 13).
 func (n *node) onInstallSnapshot(from int, s snapshot) {
-	if s.Index > n.commit { // an older snapshot would take the state machine back
+	if s.Index > n.commit { // an older snapshot would roll back the state machine
 		var rest []entry
 		if n.has(s.Index, s.Term) {
-			rest = n.after(s.Index) // keep these entries: the leader may have counted them for a commit
+			rest = n.after(s.Index) // keep these: the leader may have counted them toward a commit
 		}
 		n.Snapshot, n.Log = s, rest
 		n.save()
@@ -335,7 +335,7 @@ func (n *node) onInstallSnapshot(from int, s snapshot) {
 	n.send(from, message{Kind: appendReply, OK: true, Index: s.Index})
 }
 
-// restore makes n.Snapshot the state of the state machine.
+// restore resets the state machine to n.Snapshot.
 func (n *node) restore() {
 	n.commit, n.applied = n.Snapshot.Index, n.Snapshot.Index
 	n.Host.Restore(n.Snapshot.Data)
@@ -354,8 +354,8 @@ func (n *node) termAt(index int) uint64 {
 	return n.after(index - 1)[0].Term
 }
 
-// has reports whether this node has the entry that the current leader has at this index, with this
-// term. Entries in the snapshot are committed, so they always match the leader's.
+// has reports whether this node has the current leader's entry with the given index and term.
+// Entries in the snapshot are committed, so they always match the leader's.
 func (n *node) has(index int, term uint64) bool {
 	return index <= n.Snapshot.Index || index <= n.last() && n.termAt(index) == term
 }
@@ -378,9 +378,9 @@ func (n *node) send(to int, m message) {
 
 func (n *node) save() { n.Host.Save(encode(n.durable)) }
 
-// encode uses JSON, so that people can read the messages and the disk.
+// encode uses JSON so that messages and on-disk state are human-readable.
 func encode(v any) []byte {
-	data, _ := json.Marshal(v) // numbers and strings can't fail
+	data, _ := json.Marshal(v) // can't fail for numbers and strings
 	return data
 }
 

@@ -1,5 +1,5 @@
-// Command raftkv is a key-value service on the Raft of stage 6a, and its client. Package service
-// has the design.
+// Command raftkv is a key-value service built on the stage 6a Raft, along with its client. See
+// package service for the design.
 package main
 
 import (
@@ -37,8 +37,8 @@ func main() {
 	}
 }
 
-// run executes the command line. A service.Client is the list of all servers' addresses, so the
-// verb serve uses the argument client too.
+// run executes the command line. A service.Client is a list of all the server addresses, so the
+// serve verb uses client too.
 func run(client service.Client, dir string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

@@ -1,4 +1,4 @@
-// The client: it finds the leader, and knows which requests it may repeat.
+// The client, which finds the leader and knows which requests it may retry.
 
 package service
 
@@ -14,26 +14,27 @@ import (
 	"time"
 )
 
-// Client is a client of the service. It consists of the addresses of all servers, in the order of
-// their ids. It is safe for concurrent use.
+// Client is a client for the service. It consists of all the server addresses, in ID order. It is
+// safe for concurrent use.
 type Client []string
 
-// ErrUndetermined says that a put got no answer. It may have been executed, or be executed later.
+// ErrUndetermined means that a put went unanswered. It may have been executed, or may be executed
+// later.
 var ErrUndetermined = errors.New("the put may or may not take effect")
 
-// Get returns the value of a key, which is empty if it has none. It tries until ctx ends.
+// Get returns the value of a key, or an empty string if it has none. It retries until ctx is done.
 func (c Client) Get(ctx context.Context, key string) (string, error) {
 	return c.execute(ctx, http.MethodGet, key, "")
 }
 
-// Put sets the value of a key. It looks for the leader until ctx ends. After an error other than
-// ErrUndetermined, nothing has changed.
+// Put sets the value of a key. It looks for the leader until ctx is done. If it returns an error
+// other than ErrUndetermined, the call had no effect.
 func (c Client) Put(ctx context.Context, key, value string) error {
 	_, err := c.execute(ctx, http.MethodPut, key, value)
 	return err
 }
 
-// Status returns a line about server number id, such as "term=2 leader=true keys=1", or "down".
+// Status returns a status line for server id, such as "term=2 leader=true keys=1" or "down".
 func (c Client) Status(ctx context.Context, id int) string {
 	if _, text, err := request(ctx, http.MethodGet, "http://"+c[id-1]+"/status", ""); err == nil {
 		return text
@@ -41,16 +42,16 @@ func (c Client) Status(ctx context.Context, id int) string {
 	return "down"
 }
 
-// execute tries the servers in turn until one executes the request. It repeats a put only if the
-// last attempt has certainly not been proposed.
+// execute tries the servers in turn until one executes the request. It retries a put only if the
+// previous attempt was definitely not proposed.
 func (c Client) execute(ctx context.Context, method, key, value string) (string, error) {
 	for i := 0; ctx.Err() == nil; i++ {
 		server := i % len(c)
 		target := "http://" + c[server] + "/kv?key=" + url.QueryEscape(key)
 		status, text, err := request(ctx, method, target, value)
 
-		// A server has certainly not proposed the request if the client couldn't connect, or if the
-		// server has answered that it is not the leader.
+		// The request was definitely not proposed if the client couldn't connect, or if the server
+		// responded that it is not the leader.
 		netErr, _ := errors.AsType[*net.OpError](err)
 		notConnected := netErr != nil && netErr.Op == "dial"
 		notProposed := notConnected || status == http.StatusMisdirectedRequest
@@ -61,17 +62,17 @@ func (c Client) execute(ctx context.Context, method, key, value string) (string,
 			return "", errors.New(strings.TrimSpace(text))
 		case method == http.MethodPut && !notProposed:
 			return "", ErrUndetermined
-		case server == len(c)-1: // no server leads, so wait for an election
+		case server == len(c)-1: // no leader, so wait for an election
 			time.Sleep(tick)
 		}
 	}
 	return "", fmt.Errorf("no response from a leader: is a majority of the servers running? %w", ctx.Err())
 }
 
-// direct is an HTTP client that uses no proxy, whatever the environment says.
+// direct is an HTTP client that never uses a proxy, regardless of the environment.
 var direct = &http.Client{Transport: &http.Transport{}}
 
-// request returns the status and the body of the response, or status 0 and an error.
+// request returns the response status and body, or status 0 and an error.
 func request(ctx context.Context, method, url, body string) (status int, text string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()

@@ -1,4 +1,4 @@
-// The server: a host for a node, made of a ticker, HTTP and a file.
+// The server: a host for a node, built from a ticker, HTTP and a file.
 
 package service
 
@@ -30,38 +30,38 @@ import (
 )
 
 const (
-	tick           = 30 * time.Millisecond // longer than a message and a sync take
+	tick           = 30 * time.Millisecond // longer than a message plus a sync
 	requestTimeout = 2 * time.Second
-	snapshotEvery  = 20 // in commands; a low number, so that even a short session has snapshots
+	snapshotEvery  = 20 // in commands; low, so that even a short session takes snapshots
 )
 
 // server implements raft.Host.
 type server struct {
 	file     string        // holds the node's durable state
-	outboxes []chan []byte // outboxes[id-1] has the messages that wait to be sent to server id
+	outboxes []chan []byte // outboxes[id-1] holds messages waiting to be sent to server id
 
-	mu       sync.Mutex // guards the node, and what its calls of the host change
+	mu       sync.Mutex // guards the node and the state changed by its calls to the host
 	node     raft.Node
 	pairs    map[string]string
 	commands int                    // the number of commands applied since the last snapshot
 	waiting  map[string]chan string // by command.ID: where Apply sends the result for a waiting request
 }
 
-// command is an entry of the log.
+// command is a log entry.
 type command struct {
-	ID         string // identifies the request that waits for this command
+	ID         string // identifies the request waiting for this command
 	Put        bool   // false for a get
 	Key, Value string
 }
 
-// Serve runs server number id of a group; addrs lists servers 1, 2, and so on. It keeps its state
-// in a file in dir. It returns only with an error, and then the process must end.
+// Serve runs server id in a group; addrs lists servers 1, 2, and so on. It keeps its state in a
+// file in dir. It returns only on error, and the process must then exit.
 func Serve(id int, addrs []string, dir string) error {
 	if id < 1 || id > len(addrs) {
 		return fmt.Errorf("there is no server %d: use 1 to %d", id, len(addrs))
 	}
 
-	// Listen first. A second server with this id then fails before it touches the file.
+	// Listen first, so that a second server with this id fails before it touches the file.
 	lis, err := net.Listen("tcp", addrs[id-1])
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func Serve(id int, addrs []string, dir string) error {
 		return err
 	}
 
-	// Start one sender for each server, then the node, and then its clock.
+	// Start one sender per server, then the node, then its clock.
 	for _, addr := range addrs {
 		outbox := make(chan []byte, 64)
 		s.outboxes = append(s.outboxes, outbox)
@@ -93,7 +93,7 @@ func Serve(id int, addrs []string, dir string) error {
 		}
 	}()
 
-	host, _, _ := net.SplitHostPort(addrs[id-1]) // Listen has checked it
+	host, _, _ := net.SplitHostPort(addrs[id-1]) // already validated by Listen
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /raft", s.step)
 	mux.HandleFunc("GET /kv", s.execute)
@@ -102,9 +102,9 @@ func Serve(id int, addrs []string, dir string) error {
 	return listener.NewHTTPServer(mux, nil, host).Serve(lis)
 }
 
-// call runs a method of the node under s.mu, and then takes a snapshot if one is due. The method
-// runs in a goroutine of its own, so that a panic ends the process. In the goroutine of a handler,
-// net/http would recover from the panic, and the server would go on with a corrupt node.
+// call runs a node method under s.mu and then takes a snapshot if one is due. The method runs in
+// its own goroutine so that a panic crashes the process. In a handler's goroutine, net/http would
+// recover from the panic, and the server would keep running with a corrupt node.
 func (s *server) call(method func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,7 +112,7 @@ func (s *server) call(method func()) {
 	go func() {
 		method()
 		if s.commands >= snapshotEvery {
-			snapshot, _ := json.Marshal(s.pairs) // strings can't fail
+			snapshot, _ := json.Marshal(s.pairs) // can't fail for strings
 			s.commands = 0
 			s.node.Compact(string(snapshot))
 		}
@@ -132,8 +132,8 @@ func (s *server) step(w http.ResponseWriter, r *http.Request) {
 	s.call(func() { s.node.Step(from, message) })
 }
 
-// execute handles GET /kv and PUT /kv. It proposes the request as a command, and answers when Apply
-// has executed that command.
+// execute handles GET /kv and PUT /kv. It proposes the request as a command and responds once Apply
+// has executed it.
 func (s *server) execute(w http.ResponseWriter, r *http.Request) {
 	value, err := io.ReadAll(r.Body)
 	c := command{ID: rand.Text(), Put: r.Method == http.MethodPut, Key: r.URL.Query().Get("key"), Value: string(value)}
@@ -141,7 +141,7 @@ func (s *server) execute(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "keys and values must be UTF-8 text", http.StatusBadRequest)
 		return
 	}
-	text, _ := json.Marshal(c) // strings can't fail
+	text, _ := json.Marshal(c) // can't fail for strings
 	result := make(chan string, 1)
 	accepted := false
 	s.call(func() {
@@ -155,7 +155,7 @@ func (s *server) execute(w http.ResponseWriter, r *http.Request) {
 	}
 	select {
 	case value := <-result:
-		_, _ = io.WriteString(w, value) // the client may have gone
+		_, _ = io.WriteString(w, value) // the client may be gone
 	case <-time.After(requestTimeout):
 		http.Error(w, "the command was not committed in time", http.StatusGatewayTimeout)
 	}
@@ -167,19 +167,19 @@ func (s *server) status(w http.ResponseWriter, _ *http.Request) {
 		term, leader := s.node.Status()
 		text = fmt.Sprintf("term=%d leader=%t keys=%d", term, leader, len(s.pairs))
 	})
-	_, _ = io.WriteString(w, text) // the client may have gone
+	_, _ = io.WriteString(w, text) // the client may be gone
 }
 
-// Save implements raft.Host. If the write fails, the process ends: the node must not go on as if
-// its state were durable.
+// Save implements raft.Host. If the write fails, the process exits: the node must not continue as
+// if its state were durable.
 func (s *server) Save(state []byte) {
 	if err := atomicfile.Write(vfs.Default, s.file, state); err != nil {
 		log.Fatalf("cannot save the Raft state: %v", err)
 	}
 }
 
-// Send implements raft.Host. It never waits. If the outbox is full, it drops the message: Raft
-// repeats what is lost.
+// Send implements raft.Host. It never blocks. If the outbox is full, it drops the message, since
+// Raft resends whatever is lost.
 func (s *server) Send(to int, message []byte) {
 	select {
 	case s.outboxes[to-1] <- bytes.Clone(message):
@@ -187,10 +187,10 @@ func (s *server) Send(to int, message []byte) {
 	}
 }
 
-// transmit posts the messages of an outbox to one server, one after the other.
+// transmit posts the messages in an outbox to one server, one at a time.
 func transmit(outbox <-chan []byte, url string) {
 	for message := range outbox {
-		_, _, _ = request(context.Background(), http.MethodPost, url, string(message)) // an error is a lost message
+		_, _, _ = request(context.Background(), http.MethodPost, url, string(message)) // an error means a lost message
 	}
 }
 
