@@ -14,8 +14,8 @@
 //
 // They also use messages from these packages:
 //
-//	kvrpcpb  requests, answers, errors of keys
-//	errorpb  errors of regions ("I do not lead it")
+//	kvrpcpb  requests, responses, key errors
+//	errorpb  region errors ("I do not lead it")
 //	metapb   stores, regions, peers, epochs
 //
 // In TinyKV, the scheduler acts as PD. storepb is our own internal protocol. Requests in package
@@ -32,8 +32,8 @@
 //	response, err := tikvpb.NewTikvClient(connection).RawPut(ctx, request)
 //	switch {
 //	case err != nil:                            // the network, or a store that does not know the method
-//	case response.RegionError != nil:           // not executed: find the right place and send again
-//	case response.Error != "":                  // refused: look at the request
+//	case response.RegionError != nil:           // not executed: find the right place and resend
+//	case response.Error != "":                  // rejected: check the request
 //	}
 //
 // # Invariants

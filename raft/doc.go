@@ -50,7 +50,7 @@
 //	for {
 //		// Tick, Step, Propose, ... as events arrive
 //		for node.HasReady() {
-//			rd, err := node.Ready()       // an error comes from Storage
+//			rd, err := node.Ready()       // any error comes from Storage
 //			send(rd.Immediate())
 //			write(rd.Snapshot, rd.HardState, rd.Entries) // one atomic write; sync if rd.MustSync
 //			send(rd.Deferred())

@@ -100,9 +100,9 @@ func (s StateType) String() string {
 //
 //	Voters          the voters; in a joint configuration, the new voters
 //	VotersOutgoing  only in a joint configuration: the old voters; a quorum
-//	                then has a majority of each list (§6)
-//	Learners        receive the log and count in no quorum (dissertation
-//	                §4.2.1)
+//	                then needs a majority of each list (§6)
+//	Learners        receive the log but never count toward a quorum
+//	                (dissertation §4.2.1)
 //	LearnersNext    still vote in VotersOutgoing, and become learners when
 //	                the joint configuration ends
 //	AutoLeave       the leader ends the joint configuration by itself once it

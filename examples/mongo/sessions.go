@@ -2,7 +2,7 @@
 //
 //	a command with startTransaction      Begin
 //	other commands with its txnNumber    reads and writes of that Txn
-//	commitTransaction                    Commit; when it is repeated, the remembered result
+//	commitTransaction                    Commit; a retry gets the saved result
 //	abortTransaction, or any error       Rollback
 
 package main

@@ -1,6 +1,6 @@
 // MongoDB's wire protocol. Numbers are little-endian, and a length includes its own four bytes.
 //
-//	message    length, request id, id that it answers, opcode, then one of:
+//	message    length, request id, id being answered, opcode, then one of:
 //	OP_MSG     flags, sections, optional checksum
 //	OP_QUERY   flags, collection, skip, limit, the command
 //

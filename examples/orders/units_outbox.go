@@ -1,7 +1,7 @@
 // Transfers between units. No transaction spans two units, so a transfer takes three transactions:
 //
-//	the sender's unit     debit the account, and put the transfer into the outbox
-//	the receiver's unit   credit the account, unless that was done before
+//	the sender's unit     debit the account and put the transfer in the outbox
+//	the receiver's unit   credit the account, unless this transfer was already credited
 //	the sender's unit     remove the transfer from the outbox
 //
 // The outbox consists of a unit's records under "outbox/". It lists the transfers that have been

@@ -72,8 +72,8 @@ func (c *call) membersReply(members []member, withScores, paired bool) reply {
 //
 //	nx, xx   only add new members; only update existing members
 //	gt, lt   update a score only if the new one is greater; only if it is less
-//	ch       count the changed members in the reply, and not only the new ones
-//	incr     add to the score, and reply with the new score
+//	ch       count changed members in the reply, not just new ones
+//	incr     add to the score and reply with the new score
 func (c *call) zaddArguments() (has map[string]bool, scores []float64, names []string) {
 	has = map[string]bool{"incr": c.name == "zincrby"}
 	args := c.args[1:]

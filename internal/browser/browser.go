@@ -3,7 +3,7 @@
 // the test fails.
 //
 //	b := browser.Start(t)
-//	b.Open(server.URL, 390, 844) // the screen of a phone
+//	b.Open(server.URL, 390, 844) // a phone screen
 //	b.Click("button")
 //	b.Await(`document.title === "done"`)
 package browser

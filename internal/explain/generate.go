@@ -22,10 +22,10 @@ const maxReportLines = 300
 // and uses c in place of t:
 //
 //	explain.Generate(t, "3ca", 500, func(c *explain.Case) {
-//		h := newHarness(c, rule) // the harness of the direct tests, so a failure has their notation
+//		h := newHarness(c, rule) // the direct tests' harness, so failures use their notation
 //		for range c.Steps(20) {
 //			key := explain.Pick(c, "a", "", "a\x00")
-//			// Call the code, and compare all that is observable with a model.
+//			// Call the code and compare everything observable against a model.
 //		}
 //	})
 //

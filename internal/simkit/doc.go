@@ -19,7 +19,7 @@
 // A test binary that imports this package has these flags:
 //
 //	-seed N           run this seed only; with -v, print its event log even if it passes
-//	-seeds N          run N seeds instead of the test's default, and print the progress
+//	-seeds N          run N seeds instead of the test's default, and report progress
 //	-seed A -seeds N  run the seeds A, A+1, ... A+N-1
 //	-replay FILE      replay a trace as far as it still applies; shrink and draw it if it fails
 //

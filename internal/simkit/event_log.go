@@ -3,10 +3,10 @@
 // Each line has a time, a lane and text. The lane says where the event happens: n1 is node 1, and
 // s1 is store 1. Client events and cluster-wide events have no lane:
 //
-//	12.031  s1 sends region 2: 1->2 PreVote t6          a message leaves
+//	12.031  s1 sends region 2: 1->2 PreVote t6          a message is sent
 //	12.140  s2 receives region 2: 1->2 PreVote t6       the same message arrives
 //	12.500  s1 region 2 is leader t6 commit 5 log ...   a state, which a page draws
-//	13.000  client 1 calls store 1: request 7: get a    a request leaves
+//	13.000  client 1 calls store 1: request 7: get a    a request is sent
 //	14.000  ! store 1 is killed                         a fault
 //
 // Any other text is shown as is.

@@ -5,7 +5,7 @@
 //	                                /status has the checksums
 //	POST /faults/partition?store=2  with Config.Faults: cut the connection to store 2
 //	POST /faults/heal?store=2       with Config.Faults: restore it
-//	GET /fail, PUT /fail/NAME       with Config.Faults: list the fail points, give one an action (package failpoint)
+//	GET /fail, PUT /fail/NAME       with Config.Faults: list the fail points, set one's action (package failpoint)
 //
 // None of these requests changes a region, its members or its leader. A store makes such changes
 // when the scheduler orders them (replicas.go).

@@ -8,16 +8,16 @@
 // writers; checkSpace is the check behind each rejection:
 //
 //	writer                                  is limited by               has yet to write
-//	puts, and the ingestion of imports      checkPut, on the leader     memtables
+//	puts and import ingestion               checkPut, on the leader     memtables
 //	the same on a follower                  checkMajorityHasRoom only   memtables
 //	compactions of tables and blob files    nothing                     a copy of their input
 //	received snapshots                      diskSpaceGuard              a copy in the engine
-//	temporary files of imports              checkSpace
+//	temporary import files                  checkSpace
 //	the raft log                            reportRoomForLogs           (uses the reserve)
 //	deletes, locks, commits                 nothing                     (use the reserve)
 //	puts that the client allows when full   nothing                     (use the reserve)
 //	IDENTITY, PROBE, RECOVERY               their small size            (use the reserve)
-//	the scheduler of a standalone store     etcd's compaction           (uses the reserve)
+//	a standalone store's scheduler          etcd's compaction           (uses the reserve)
 //	BALLAST                                 keepBallast
 //
 // A backup directory belongs to the user and is treated like another program's files. Only pebble

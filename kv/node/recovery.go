@@ -2,9 +2,9 @@
 // remove-failed-stores" command (package admin) sends the requests below. A stopped store doesn't
 // run any replicas and serves only these requests.
 //
-//	GET  /recovery          lists its replicas. While the store runs, that is only a preview
-//	POST /recovery/stop     saves the file RECOVERY, and restarts as a stopped store
-//	POST /recovery/resume   adds the plan to that file, and restarts
+//	GET  /recovery          lists its replicas. On a running store, this is only a preview
+//	POST /recovery/stop     saves the RECOVERY file and restarts as a stopped store
+//	POST /recovery/resume   adds the plan to that file and restarts
 //
 // The store checks the file on every start. If the file has no plan, the store stays stopped. If it
 // has one, the store executes the plan and then removes the file. As a result, a stopped store

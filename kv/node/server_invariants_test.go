@@ -2,8 +2,8 @@
 // client would notice a violation only if another request hit the same key in a short window. These
 // checks fail as soon as a server takes the unsafe step.
 //
-//	read-term    a command's write carries the term of the snapshot that the command has read
-//	fast-commit  a fast commit's timestamp is above the timestamps of all reads that have missed it
+//	read-term    a command's write carries the term of the snapshot that the command read
+//	fast-commit  a fast commit's timestamp is above the timestamps of all reads that missed it
 //
 // A command is a request that reads and then writes, such as a prewrite. A fast commit is an async
 // commit or a one-phase commit: the store chooses the commit timestamp.

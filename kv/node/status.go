@@ -1,8 +1,8 @@
 // The status page.
 //
 //	/metrics       for Prometheus
-//	/debug/pprof   profiles of the Go runtime
-//	/healthz       the problems of the store; 503 if one is critical
+//	/debug/pprof   Go runtime profiles
+//	/healthz       the store's problems; 503 if one is critical
 //	/status        statusapi.Status, as JSON
 //	/config        what TiKV's tools ask a store for, as JSON
 //

@@ -2,7 +2,7 @@
 //
 //	requests   from clients          above the limit: region.BusyError
 //	messages   from other stores     above the limit: their stream waits
-//	results    of background jobs    always accepted; the number of jobs is bounded
+//	results    from background jobs  always accepted; the number of jobs is bounded
 //
 // Each kind has its own limit, so messages can't displace requests, and requests can't displace the
 // leader's heartbeats.

@@ -3,7 +3,7 @@
 // Write amplification: the bytes that a store writes to its disks for each byte that its clients
 // write.
 //
-//	raft log   writes each entry once, and the zeros with which new files grow
+//	raft log   writes each entry once, plus the zeros used to extend new files
 //	data       writes each pair when the memtable is flushed, and again with each compaction
 //
 // The race detector makes this test very slow.

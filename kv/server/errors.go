@@ -1,14 +1,14 @@
 // The one place where errors are translated for clients.
 //
-//	error of a handler           in the response                    what the client does
+//	handler error                in the response                    what the client does
 //	errors from package region   region_error of that kind          updates its cache or waits, then retries
 //	engine.ErrClosed             a region_error                     the same
 //	engine.ErrTooLarge           region_error raft_entry_too_large  reports it: write less at once
 //	region.UndeterminedError     error, "undetermined: " and text   reports it: the write may have happened
-//	  in a transaction's command also region_error stale_command    repeats the command
-//	errors from package txn      error, a key error                 resolves locks, or begins the transaction again
-//	all others                   error, a text                      reports an invalid request, or a failed disk
-//	a gRPC status, or ctx ended  no response but a gRPC status      has left already, or reports it
+//	  in a transaction's command also region_error stale_command    retries the command
+//	errors from package txn      error, a key error                 resolves locks, or restarts the transaction
+//	all others                   error, a message                   reports an invalid request or a failed disk
+//	a gRPC status, or ctx ended  no response but a gRPC status      has already left, or reports it
 //
 // The last row applies only to unary calls. On a BatchCommands stream, a gRPC status would end the
 // stream and all other requests on it, so there these errors are returned as text instead.

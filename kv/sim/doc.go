@@ -2,7 +2,7 @@
 // injects faults and checks after every step that the replicated store keeps its promises. This
 // technique is called deterministic simulation testing.
 //
-//	seed ───► decisions: crashes, pauses, partitions, full disks, membership changes, splits, merges, calls of clients
+//	seed ───► decisions: crashes, pauses, partitions, full disks, membership changes, splits, merges, client calls
 //	            │
 //	            ▼
 //	clients ⇄ store 1 ... store n     each a store.Store, as in a real server (package simstore)
@@ -23,7 +23,7 @@
 // The seeds, flags, traces and coverage points come from package simkit:
 //
 //	res := sim.Run(17, sim.Options{Bias: sim.BiasSnapshots})    // one run
-//	sim.RunSeeds(t, sim.Scenario{...})                          // a test: many runs; a failure prints how to repeat it
+//	sim.RunSeeds(t, sim.Scenario{...})                          // a test: many runs; a failure prints how to replay it
 //	m, err := sim.Measure(sim.Workload{...})                    // chosen delays and faults: latencies and counts
 //
 // # Words
@@ -42,62 +42,62 @@
 //
 // Each invariant has one name. Package regionmodel and the graded tests use the names in this list.
 //
-//	one-answer            every request is answered exactly once, and soon after it was cancelled
+//	one-answer            every request is answered exactly once, and soon after being cancelled
 //	answers               errors are documented; reads and writes are not mixed up
 //	acknowledged-applied  an acknowledged write is applied on the store that acknowledges it
-//	refused-applied       a write that was refused is never applied
+//	refused-applied       a rejected write is never applied
 //	applied-once          no write is applied twice
 //	apply-order           entries are applied in order and without gaps
 //	state-machine-safety  no two stores apply different entries at the same index (Raft §5.4.3)
-//	election-safety       a region has at most one leader in a term, and a peer one vote (§5.2)
-//	election-quorum       a leader has the votes of a majority of its region's voters
+//	election-safety       a region has at most one leader per term, and a peer at most one vote (§5.2)
+//	election-quorum       a leader has votes from a majority of its region's voters
 //	valid-entry           a committed entry is possible: its keys are in the region, the ids of new peers and regions
 //	                      were never used, and a merge is prepared, and then either committed or rolled back
 //	epoch                 published epochs never decrease, and the scheduler accepts every report
 //	joint                 a change of several voters goes through a joint configuration, which needs both majorities
 //	                      (§6)
 //	checksum              a consistency check gives the same checksum on all replicas
-//	replicas-equal        the data and the region on a store equal the model at its applied position
-//	coverage              the regions partition the key space, also while they are split and merged; on one store they
+//	replicas-equal        the data and the region on a store match the model at its applied position
+//	coverage              the regions partition the key space, even during splits and merges; on one store they
 //	                      never overlap
 //	range                 a store has no data outside the ranges of its peers
 //	swap-atomic           no write comes between the read and the write of a swap
-//	atomic-batch          a batch is visible completely or not at all
+//	atomic-batch          a batch is either fully visible or not visible at all
 //	fresh                 a lease, and every read, covers all acknowledged writes, and all writes that an earlier read
 //	                      has seen; no lease outlives a split or merge
 //	isolation             transactions see snapshots and lose no updates: see package isolation
-//	safe-point            a store has the safe point of every collection in its data, also after a snapshot, split,
+//	safe-point            a store has the safe point of every collection in its data, even after a snapshot, split,
 //	                      merge or restart
-//	locks                 the locks of dead clients can be ended
+//	locks                 locks left by dead clients can be resolved
 //	linearizable          the calls on each key are linearizable (porcupine)
 //	history-undecided     the checker has reached its time limit: make the run shorter
 //	persist-before-send   votes, acknowledgements and terms are durable before they are sent
 //	durable-quorum        an applied entry was durable on a majority of its region's voters
 //	copies                each majority of a region's voters has one that can compute the region's newest state from
-//	                      its own disks, also after splits and merges
+//	                      its own disks, even after splits and merges
 //	durable               a restart finds what was durable: term, vote, log, data; no write empties a log
 //	log-kept              the log contains every entry that the data engine may lose
 //	monotone              terms and applied positions never decrease
 //	published-applied     a view claims no more than is applied
 //	one-lease             a region has at most one valid lease
 //	fail-stop             after a disk has failed, nothing is written, sent or acknowledged
-//	data-removed          a destroyed peer leaves no data, and doesn't come back
-//	removed-peer          a peer whose log was removed never has a live record or sends a message, also after a restart
-//	install-alone         no installation runs while another peer of the store has keys of its range, or would have them
+//	data-removed          a destroyed peer leaves no data and doesn't come back
+//	removed-peer          a peer whose log was removed never has a live record or sends a message, even after a restart
+//	install-alone         no installation runs while another peer on the store has keys in its range, or would have them
 //	                      after a crash
 //	view-withdrawn        a store deletes or replaces keys only when no reader can rely on a lease for them
-//	snapshot              valid snapshots are accepted and installed, invalid ones are refused
+//	snapshot              valid snapshots are accepted and installed; invalid ones are rejected
 //	snapshots-closed      no engine snapshot stays open
 //	disk                  a read returns what was written
 //	rest                  an idle store has nothing to do
 //	bounded               waiting requests, snapshots, snapshot files and logs stay within their limits
 //	ticks                 a store asks for its next tick
-//	address               messages go to other stores of the cluster, and concern regions that exist
-//	stop                  a store only stops when it is asked to, or when a disk fails
+//	address               messages go to other stores in the cluster and refer to regions that exist
+//	stop                  a store stops only when it is asked to or when a disk fails
 //	restart               a store with intact disks starts
-//	flood                 no request repeats without end (rafttest.Flood)
-//	liveness              after the faults each region serves within a time limit, even if some stores stay down, as
-//	                      long as a majority of its voters runs; doc/architecture/fault-model.md has rare
+//	flood                 no request repeats forever (rafttest.Flood)
+//	liveness              after the faults, each region serves within a time limit, even if some stores stay down, as
+//	                      long as a majority of its voters is running; doc/architecture/fault-model.md has rare
 //	                      exceptions, which are reported too
 //	converge              then all replicas reach the same state, all requests are answered, and destroyed peers leave
 //	                      no log

@@ -16,7 +16,7 @@
 //	Prewrite a ──────────────► lock a                                                 first phase: all keys, in parallel
 //	Prewrite b ──────────────────────────────────────────────────► lock b
 //	commit = 15
-//	Commit a ────────────────► lock a becomes version a@15                             this is the instant of the commit
+//	Commit a ────────────────► lock a becomes version a@15                             this is the commit point
 //	Commit b ────────────────────────────────────────────────────► b@15               second phase, in the background
 //
 // A reader at 20 that finds the lock on b can't tell what to read, so it asks the primary:

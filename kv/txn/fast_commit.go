@@ -5,7 +5,7 @@
 // when it locks a key, it can tell at which timestamps the transaction may commit.
 //
 //	async commit   The transaction is committed as soon as all of its keys are locked, at the greatest of the timestamps
-//	               that the stores have returned. The client answers at once and sends Commit in the background. If it
+//	               that the stores returned. The client returns immediately and sends Commit in the background. If it
 //	               dies, others find the same timestamp with CheckSecondaryLocks, since the primary lists all other
 //	               keys.
 //	one-phase      All keys are in one region. Prewrite writes versions instead of locks.

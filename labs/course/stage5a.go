@@ -19,7 +19,7 @@ var stage5a = Stage{
 			if r.log.committed > oldCommit {
 				r.broadcastCommit()
 			}`,
-		"raft.maybeSendProposal": `_ = r.sendAppends() // Ready repeats a read that fails here, and returns its error`,
+		"raft.maybeSendProposal": `_ = r.sendAppends() // if a read fails here, Ready retries it and returns the error`,
 		"raft.forwardProposal": `
 			if r.lead == None {
 				return fmt.Errorf("%w: node %d is not the leader of term %d", ErrProposalDropped, r.id, r.term)

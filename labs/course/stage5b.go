@@ -30,7 +30,7 @@ var stage5b = Stage{
 			}`,
 		"unstable.clipWrites": `
 			for i := range u.writes {
-				u.writes[i].last = 0 // all entries wait for the write of the replacements
+				u.writes[i].last = 0 // all entries wait until the replacements are written
 			}`,
 	},
 	Tests: []Test{

@@ -40,7 +40,7 @@ var stage5c = Stage{
 				return
 			}
 			r.send(Message{Type: MsgReadIndexResp, To: req.from, Index: req.index, Context: req.id})`,
-		"Replica.ReplicaRead":         `return r.Read(id, rc) // a follower sends the client to the leader`,
+		"Replica.ReplicaRead":         `return r.Read(id, rc) // a follower redirects the client to the leader`,
 		"Replica.servesFollowerReads": `return false`,
 		"Replica.followersMayShow":    `return false`,
 	},

@@ -14,7 +14,7 @@ var stage5d = Stage{
 	Slow: map[string]string{
 		"Replica.countForTask": `return 0 // the loop applies all entries`,
 		"Store.startApply":     `return effects`,
-		"Store.applied":        `// No job starts, so none ends.`,
+		"Store.applied":        `// No job is ever started, so none completes.`,
 		"Replica.finishApply":  `// The peer never has a task.`,
 		"Store.delaySnapshot":  `return false`,
 	},

@@ -11,11 +11,11 @@
 // follow it. The other kinds of lines are:
 //
 //	title: A split vote
-//	player: raft           the notation of the commands: see the program in directory play
-//	hide: Heartbeat|Vote   leaves out the messages that match, until the next such line
-//	wrong: 2aa/NAME WHAT   the following steps run on the mutant NAME, a wrong solution of stage 2aa;
+//	player: raft           the command notation: see the program in the play directory
+//	hide: Heartbeat|Vote   omits matching messages, until the next such line
+//	wrong: 2aa/NAME WHAT   the following steps run on the mutant NAME, a wrong solution to stage 2aa;
 //	                       WHAT says what it does wrong
-//	right:                 the following steps run on the correct solution, and continue from the
+//	right:                 the following steps run on the correct solution and continue from the
 //	                       state before "wrong:"
 //
 // # Taking over
@@ -30,11 +30,11 @@
 // Saved runs and Challenges are scripts with additional kinds of lines:
 //
 //	move: COMMAND          a move after the last step; it is skipped if the game doesn't offer it
-//	goal: INVARIANT WHAT   makes a script of one step a challenge: to break INVARIANT on the program
-//	                       of the line "wrong:". The moves are then a solution
+//	goal: INVARIANT WHAT   turns a one-step script into a challenge: break INVARIANT in the program
+//	                       on the "wrong:" line. The moves are then a solution
 //	hint: TEXT             the same for "harm:", "solution:" and "lesson:"; see Challenge
 //	offer: Crash|Restart   shows only the buttons that match, until the reader asks for all moves
-//	milestone: TEXT = RE   a step towards the goal; a move passes it if its outcome matches RE
+//	milestone: TEXT = RE   a step towards the goal; a move reaches it if its outcome matches RE
 //
 // # Invariants
 //

@@ -9,11 +9,11 @@
 // The protocol is internal, so it differs from TiKV's. Messages are compact, and each stream starts
 // with the ids of the cluster and both stores.
 //
-//	store 1 ── Raft ────────▶ store 2      one stream for each direction of a pair, for all regions of both
+//	store 1 ── Raft ────────▶ store 2      one stream per direction for each pair, shared by all their regions
 //	        ◀──────── Raft ──
-//	        ── Snapshot ────▶              one call for each snapshot, on a connection of its own
+//	        ── Snapshot ────▶              one call per snapshot, on its own connection
 //
-//	        ── Detect ──────▶              one call for each long wait for a lock, to the store that leads the first region
+//	        ── Detect ──────▶              one call per long lock wait, to the store that leads the first region
 //
 // Raft tolerates message loss, so a stream has no acknowledgements or retransmission. Messages
 // between two stores stay in order. Many small messages share a frame, because the frame itself

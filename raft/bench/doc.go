@@ -11,7 +11,7 @@
 //	one             one proposal at a time until it is applied; all proposals share a payload
 //	one-allocated   the same, but each proposal allocates its payload, as in a server
 //	64-calls        64 proposals before the first Ready
-//	batch-of-64     the same, but etcd gets one message with 64 entries, its fastest way
+//	batch-of-64     the same, but etcd gets one message with 64 entries, its fastest path
 //	ReadIndex       1 and 64 concurrent reads
 //
 // # The minimal cost

@@ -19,7 +19,7 @@
 //	log-matching          entries with the same index and term are equal, and so are their predecessors (§5.3)
 //	leader-completeness   a leader has every entry that was committed in earlier terms (§5.4)
 //	state-machine-safety  no two nodes apply different entries at the same index (§5.4.3)
-//	monotone              the term and the commit index of a node never fall
+//	monotone              a node's term and commit index never decrease
 //	persist-before-send   votes, acknowledgements and new terms are durable before they are sent (package raft)
 //	durable-quorum        committed entries are durable on a majority (while the configuration is fixed)
 //	one-change-behind     a restarted node has at most one uncommitted configuration change (dissertation §4.1)
@@ -27,7 +27,7 @@
 //	one-answer            a node answers a read at most once
 //	ready                 RawNode.Ready returns no error
 //	liveness              after the faults, clients make progress within a bounded number of ticks
-//	flood, rest           no request repeats without end (Flood), and a node without input becomes idle
+//	flood, rest           no request repeats forever (Flood), and a node without input becomes idle
 //
 // # Traces
 //

@@ -25,17 +25,17 @@ import (
 //	cluster N [switch ...]       start voters 1 to N; switches: no-prevote no-checkquorum eager-commit lease linear
 //	                             window=N apply-bytes=N message-bytes=N
 //	join ID                      start a node with an empty log and no configuration
-//	log ID TERM ...              restart a node whose log has entries of these terms
+//	log ID TERM ...              restart a node whose log has entries with these terms
 //	campaign ID | tick ID|all N | propose ID TEXT ... | read ID REQUEST | transfer ID TO
 //	change ID [explicit] [+N ~N -N ...]        +N adds a voter, ~N adds a learner, -N removes a node; with none
 //	                                           of these, the group leaves the joint configuration
-//	settle                       deliver messages until none is left
-//	deliver [FROM->TO] [TYPE]    deliver the matching messages that wait now
-//	drop [FROM->TO] [TYPE]       lose them
-//	duplicate [FROM->TO] [TYPE]  add a copy of each; in these three commands, a last word #N selects only the
+//	settle                       deliver messages until none are left
+//	deliver [FROM->TO] [TYPE]    deliver the matching messages currently waiting
+//	drop [FROM->TO] [TYPE]       drop them
+//	duplicate [FROM->TO] [TYPE]  add a copy of each; in these three commands, a trailing #N selects only the
 //	                             Nth matching message
 //	show                         list the messages in the network
-//	cut ID ... | heal [ID]       lose all messages to and from these nodes
+//	cut ID ... | heal [ID]       drop all messages to and from these nodes
 //	crash ID | restart ID        the disk loses nothing
 //	compact ID INDEX             create a snapshot at the index and compact the log up to it
 //	report ID TO ok|failed | unreachable ID TO

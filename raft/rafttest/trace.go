@@ -4,9 +4,9 @@
 //	0.000 start 1 rand 8271
 //	10.310 tick 1
 //	10.521 deliver 1->2 PreVote
-//	10.5215 deliver 1->3 PreVote ~1             the second newest such message in transit
+//	10.5215 deliver 1->3 PreVote ~1             the second newest such message in flight
 //	10.6031 synced 2 ! crash at 3 keep 1 torn   node 2 crashes at the third point between its effects (doc.go);
-//	                                            its disk keeps one unsynced write, and part of the next
+//	                                            its disk keeps one unsynced write and part of the next
 //	12.000 change 2 explicit +4 -1 ~3           see render.go
 
 package rafttest

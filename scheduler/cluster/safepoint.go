@@ -21,7 +21,7 @@ const RestoreService = "restore"
 // advances.
 //
 //	backup      ────────────────● 20
-//	gc_worker   ──────────────────────● 30         the collector wants to go to 30, and may go to 20
+//	gc_worker   ──────────────────────● 30         the collector asks for 30 but may only advance to 20
 //	safe point  ────────● 10                       versions that were replaced before 10 may be deleted
 type SafePoints struct {
 	Bound    uint64 // the safe point

@@ -1,10 +1,10 @@
 // How a scheduler finds its place in a group.
 //
 //	its directory   the other schedulers      what it does
-//	has data                                  continues as the member that it was
+//	has data                                  resumes as the same member
 //	is empty        don't answer              waits
-//	is empty        have never had a leader   founds the group, if it and they are a majority
-//	is empty        have a group              joins it, in the place of members that are gone
+//	is empty        have never had a leader   creates the group, if together they form a majority
+//	is empty        have a group              joins it, replacing members that are gone
 //	either          are lost                  if Config.Recover is set: becomes a group of one, which others can join
 //
 // The same command line therefore works for the first start, for restarts and for a replacement.

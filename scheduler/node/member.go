@@ -1,6 +1,6 @@
 // member: the scheduler's records and leader election, backed by etcd.
 //
-//	/tinykv/scheduler/leader       the id of the member that leads; deleted when its lease expires
+//	/tinykv/scheduler/leader       the leader's member id; deleted when its lease expires
 //	/tinykv/scheduler/record/NAME  the records of package server, in JSON
 
 package node

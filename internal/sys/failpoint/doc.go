@@ -9,9 +9,9 @@
 // and at most N times.
 //
 //	crash      end the process immediately, as kill -9 does
-//	pause      wait until the point gets another action
-//	sleep(MS)  wait for MS milliseconds, or until the point gets another action
-//	fail       return ErrInjected, which the code treats like an error of its disk
+//	pause      wait until the point is given a new action
+//	sleep(MS)  wait for MS milliseconds, or until the point is given a new action
+//	fail       return ErrInjected, which the code treats like a disk error
 //	off        nothing
 //
 // Fail points are always compiled in. A nil Set has none, in which case a hit costs one comparison.

@@ -15,8 +15,8 @@ const maxActionBytes = 100
 
 // Register adds these routes to mux:
 //
-//	GET /fail           all points, as a list of State in JSON
-//	PUT /fail/NAME      give a point the action in the body
+//	GET /fail           all points, as a JSON list of State
+//	PUT /fail/NAME      set a point's action from the body
 //	DELETE /fail/NAME   turn a point off
 func (s *Set) Register(mux *http.ServeMux) {
 	enable := func(w http.ResponseWriter, r *http.Request, action string) {

@@ -8,7 +8,7 @@
 //	the latest keys are equal                     batches are atomic
 //	n >= the last acknowledged write              no acknowledged write is lost
 //	n <= the last write that was sent             nothing else was written
-//	the slots have the last 16 numbers up to n    no earlier write is lost, repeated or reordered
+//	the slots hold the last 16 numbers up to n    no earlier write is lost, repeated or reordered
 //
 //	go test ./kv/cmd/tinykv -run '^TestKilled' -kills 300 -seed 7
 

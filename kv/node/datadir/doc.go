@@ -2,13 +2,13 @@
 //
 //	DIR/
 //	  IDENTITY     format, engine, cluster and store: see identity.go
-//	  PROBE        written every few seconds, to see whether the disk works
+//	  PROBE        written every few seconds, to check that the disk works
 //	  BALLAST      the ballast file, which the store deletes to start on a full disk
 //	  engine/      the data
-//	  scheduler/   standalone store: the data of its scheduler
+//	  scheduler/   standalone store: its scheduler's data
 //	  raft/        replicated store: the raft log
-//	  snapshots/   replicated store: snapshots that it receives or installs
-//	  RECOVERY     replicated store: only during the removal of failed stores
+//	  snapshots/   replicated store: snapshots being received or installed
+//	  RECOVERY     replicated store: only while removing failed stores
 //
 // A store that opened another store's directory would vote twice or serve another cluster's data.
 // IDENTITY prevents this: Open compares it with what the caller expects.

@@ -3,7 +3,7 @@
 //
 //	record    key                        value
 //	state     's' region u64             version u8, term, vote, commit, truncated index,
-//	                                     truncated term, owner (left out if 0), crc32c u32
+//	                                     truncated term, owner (omitted if 0), crc32c u32
 //	install   'i' region u64             version u8, length of the file name, file name, header,
 //	                                     crc32c u32
 //	entry     'e' region u64 index u64   type u8, term, data, crc32c u32

@@ -4,7 +4,7 @@
 //
 // All surviving stores are stopped first, so nothing changes while the plan is being made:
 //
-//	each store    raftstore.Inspect   applies what is known to be committed, and lists its replicas
+//	each store    raftstore.Inspect   applies what is known to be committed and lists its replicas
 //	once          NewPlan             a pure function: which regions stay, and which replica has the best copy of each
 //	                                  other key
 //	each store    raftstore.Rebuild   applies the rest of the logs, creates the new regions, and keeps the other copies

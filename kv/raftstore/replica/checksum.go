@@ -3,7 +3,7 @@
 //
 //	leader         proposes command.ComputeChecksum
 //	each replica   applies it: the batch for the data engine ends here
-//	each store     takes an engine snapshot right after that batch, and computes the checksum in the background
+//	each store     takes an engine snapshot right after that batch and computes the checksum in the background
 //	package admin  collects the checksums and compares them
 //
 // The region keeps serving requests during the check. A replica that receives a snapshot instead of

@@ -3,7 +3,7 @@
 //
 //	leader         the log is too long ──► proposes CompactLog{Index, Term}
 //	each replica   1. applies the command: target = Index              (the log stays as it is)
-//	               2. asks for a sync of the data: durable = applied   (NeedsDataSync, DataSynced)
+//	               2. requests a data sync: durable = applied          (NeedsDataSync, DataSynced)
 //	               3. truncates the log as far as both allow
 //
 // The log serves as the redo log for the data engine, which does not sync its writes. An entry must

@@ -1,11 +1,11 @@
 // Hibernation: the peers of an idle region get no ticks, so they send no heartbeats and use no CPU
 // time. Package store decides when a peer hibernates.
 //
-//	the leader    has had no request for HibernateTicks, and every member has the whole log
-//	                ──► it hibernates, and sends a last append with the incarnation of its store (Hibernate)
+//	the leader    has had no requests for HibernateTicks, and every member has the whole log
+//	                ──► it hibernates and sends a final append with its store's incarnation (Hibernate)
 //	a follower    gets that append, has the same log, and has applied all of it (CanFollow)
 //	                ──► it hibernates
-//	any peer      gets a request, or another message
+//	any peer      gets a request or another message
 //	                ──► it wakes up (Wake)
 //
 // The leader doesn't have to wait for a member whose whole store is down (canHibernateWithout).

@@ -4,9 +4,9 @@
 //	received    the file is complete and durable; raft is asked whether it wants the snapshot (MsgSnap)
 //	   │          if not, the file is deleted
 //	accepted    one synced write drops the log and records the file to install, with the new hard state
-//	   │          from here on there is no way back; a restart installs the file again
-//	installing  the data is replaced in the background; the peer votes and accepts entries, but applies and serves
-//	            nothing
+//	   │          this step can't be undone; a restart installs the file again
+//	installing  the data is replaced in the background; the peer votes and accepts entries, but doesn't apply or
+//	            serve anything
 //	   │
 //	installed   the data and the applied position are durable; the install record is cleared and the file deleted
 

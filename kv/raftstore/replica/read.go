@@ -21,8 +21,8 @@ type readBatch struct {
 // pendingReads holds reads as they move through three queues:
 //
 //	queued ─────► requested   Ready calls ReadIndex for a batch of reads
-//	requested ──► confirmed   raft returns the ReadState of the batch
-//	confirmed ──► answered    the replica has applied the index of the batch
+//	requested ──► confirmed   raft returns the batch's ReadState
+//	confirmed ──► answered    the replica has applied the batch's index
 type pendingReads struct {
 	queued    []uint64 // the client request ids
 	requested []readBatch

@@ -1,7 +1,7 @@
 // What a store records about its peers: up to four keys per region in engine.Meta.
 //
 //	'a' region id (8 bytes)   the position up to which the data engine has applied the region's log
-//	'o' region id (8 bytes)   the split that has created the region, if a snapshot has named it (origin.go)
+//	'o' region id (8 bytes)   the split that created the region, if a snapshot named it (origin.go)
 //	'r' region id (8 bytes)   this store's peer, the region, the configuration, and whether the peer was removed
 //	's' region id (8 bytes)   the region's last split, if it was ever split (last_split.go)
 //

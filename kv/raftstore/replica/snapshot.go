@@ -4,7 +4,7 @@
 //	raft: a follower needs an entry that the log no longer has
 //	  ──► Storage.Snapshot: opens an engine snapshot; raft gets its position, its configuration and its id
 //	  ──► Ready: MsgSnap with that id ──► Work.Streams
-//	  ──► the driver streams it and reports the end: SnapshotSent ──► raft continues with that follower
+//	  ──► the driver streams it and reports back: SnapshotSent ──► raft continues with that follower
 
 package replica
 

@@ -5,7 +5,7 @@
 //	       │ version u8│ kind u8│ number  u32│ length  u32│ body          │ crc32c  u32│
 //	       └───────────┴────────┴────────────┴────────────┴───────────────┴────────────┘
 //	                     1 header 0                         an encoded Header
-//	                     2 pairs  1, 2, ...                 column family u8, then pairs in ascending order of keys:
+//	                     2 pairs  1, 2, ...                 column family u8, then pairs in ascending key order:
 //	                                                        key length, value length: uvarint; key, value
 //	                     3 end    the last                  pairs u64, bytes u64, crc64 u64; safe point u64, unless it
 //	                                                        is 0

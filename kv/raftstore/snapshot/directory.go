@@ -1,6 +1,6 @@
 // Directory: snapshot files for a real store.
 //
-//	name.tmp   a file that is being written
+//	name.tmp   a file being written
 //	name       a committed file
 //
 // Commit makes a file durable in this order:

@@ -25,7 +25,7 @@
 //
 // Sending:
 //
-//	source := snapshot.NewSource(snap, header, 0) // 0: the default size of chunks
+//	source := snapshot.NewSource(snap, header, 0) // 0: the default chunk size
 //	for {
 //		chunk, err := source.Next()
 //		if err == io.EOF {
@@ -45,7 +45,7 @@
 //
 // Installing:
 //
-//	in := snapshot.NewInstaller(file, header, records, 0) // 0: the default size of batches
+//	in := snapshot.NewInstaller(file, header, records, 0) // 0: the default batch size
 //	for {
 //		batch, err := in.Next()
 //		if err == io.EOF {

@@ -6,7 +6,7 @@
 // job, so batches grow with the load.
 //
 //	peers wait ──► a turn returns the effect Apply: a job with a task of each peer ──► the job runs
-//	           ──► event Applied ──► the next turn of each peer answers its clients
+//	           ──► event Applied ──► each peer's next turn answers its clients
 //
 // Nothing may delete or replace data that the job might still write, so a peer is not destroyed
 // during its task (Replica.Applying), and received snapshots wait for the job to finish

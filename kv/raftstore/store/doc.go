@@ -65,7 +65,7 @@
 //	each store     applier.applySplit: the region shrinks; one batch has the records of all regions
 //	               createLog: the logs of the new regions
 //	               runPeer: their peers run. On the leader's store they campaign; elsewhere they handle the vote
-//	               requests that came too early (keepEarlyVote)
+//	               requests that arrived too early (keepEarlyVote)
 //	client         EpochNotMatchError names all new regions (nameNeighbours)
 //
 // A lagging store refuses messages for the new regions until it has applied the split
@@ -81,8 +81,8 @@
 //	source's leader   Replica.Merge: revokes the lease, proposes command.PrepareMerge
 //	each store        applyPrepareMerge: the source no longer serves anything
 //	target's leader   advanceMerge: proposes command.CommitMerge
-//	each store        applyCommitMerge: the target takes over range and data, without a copy
-//	                  removeMerged: the source's peer ends
+//	each store        applyCommitMerge: the target takes over the range and data in place
+//	                  removeMerged: the source's peer is destroyed
 //
 // If the target has changed in the meantime, the source's leader proposes command.RollbackMerge,
 // and the source resumes serving. See merge.go, here and in package replica, for what can go wrong.

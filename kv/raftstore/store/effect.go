@@ -10,7 +10,7 @@
 //	Answer      answers to requests
 //	Publish     new views
 //	SyncData, Stream, Install, Discard    start work in the background
-//	Stopped     the last effect of a store
+//	Stopped     a store's last effect
 //
 // Config.AsyncApply adds Apply, and Config.AsyncLogWrites adds SyncLog. Both come as early in the
 // turn as they can.

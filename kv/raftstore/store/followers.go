@@ -4,8 +4,8 @@
 //
 //	the other store                         the leaders with a follower there
 //	is silent for an election timeout       wake up, and step down if they have no majority
-//	is down: silent for five timeouts       report the follower as down, and hibernate without it
-//	responds again, or has restarted        wake up, and bring the follower up to date
+//	is down: silent for five timeouts       report the follower as down and hibernate without it
+//	responds again, or has restarted        wake up and bring the follower up to date
 //
 // The store keeps sending heartbeats to a store that is down, so it notices when that store is
 // back.

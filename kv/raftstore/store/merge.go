@@ -8,7 +8,7 @@
 //	                   └──► the target has a newer epoch, and has not taken over this source:
 //	                        the source's leader proposes RollbackMerge
 //
-//	target: CommitMerge applied ──► removeMerged: the source's peer ends
+//	target: CommitMerge applied ──► removeMerged: the source's peer is destroyed
 //	                                  └─► sync of the data ──► gcLogs: its log is removed
 //
 // The source and target leaders may be on different stores. The source's peer on the target

@@ -101,7 +101,7 @@ func (s *Store) openRegions() error {
 //	record             log                             state
 //	live               some                            normal
 //	live               none                            corrupt: the log is lost
-//	none or tombstone  a snapshot for a later peer     normal: its first installation starts again
+//	none or tombstone  a snapshot for a later peer     normal: its first installation restarts
 //	none or tombstone  none, or only a term and vote   absent: the next message creates the peer again (targetPeer)
 //	none               any other                       waiting. If no split can come, corrupt: the data is lost
 //	                                                   (checkWaiting)

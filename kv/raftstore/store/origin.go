@@ -1,8 +1,8 @@
 // Split notices. A leader or a candidate may not know that a split in its log is committed. It
 // normally finds out when it commits an entry of its own, but in this example it can't:
 //
-//	store 1   [ region 1 )[ region 2 )   has applied the split, and has failed
-//	store 2   [ region 1             )   has the split in its log, and doesn't know of the commit
+//	store 1   [ region 1 )[ region 2 )   applied the split and then failed
+//	store 2   [ region 1             )   has the split in its log, unaware that it is committed
 //	store 3               [ region 2 )   needs a snapshot of region 1
 //
 // Store 2 can't commit anything until store 3 has that snapshot, but store 3 refuses the snapshot

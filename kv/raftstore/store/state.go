@@ -45,11 +45,11 @@ type peerState uint8
 //	absent         no    as before                            none, or only a term and a vote
 //	uninitialized  yes   as before                            as for absent; a written log names this peer as its owner
 //	creating       no    written by this turn                 created by this turn, and synced before the record
-//	waiting        no    none: a crash has undone the split   as the peer has left it
+//	waiting        no    none: a crash has undone the split   as the peer left it
 //	normal         yes   live; during the first installation  entries, or a snapshot to install
 //	                     as before
-//	destroyed      no    a tombstone that a crash may undo    as the peer has left it
-//	tombstone      no    a durable tombstone                  as the peer has left it
+//	destroyed      no    a tombstone that a crash may undo    as the peer left it
+//	tombstone      no    a durable tombstone                  as the peer left it
 //	logRemoved     no    a durable tombstone                  removed by this turn
 const (
 	absent peerState = iota

@@ -4,8 +4,8 @@
 // A request holds its latches from before it reads until its write completes. Latches live in
 // memory and last for milliseconds. They are not transaction locks, which are stored with the data.
 //
-//	shared      writes that read nothing: put, delete, delete-range. They don't exclude each other, so one sync of the
-//	            disk can serve several of them.
+//	shared      writes that read nothing: put, delete, delete-range. They don't exclude each other, so a single disk
+//	            sync can serve several of them.
 //	exclusive   writes that depend on a read: compare-and-swap
 //
 // A request waits for every earlier request whose keys overlap its own, unless both are shared.

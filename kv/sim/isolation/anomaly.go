@@ -2,9 +2,9 @@
 //
 // Many anomalies are dependency cycles between transactions. Transaction A comes before B if:
 //
-//	ww  B has overwritten what A wrote
-//	wr  B has read what A wrote
-//	rw  B has overwritten what A read
+//	ww  B overwrote what A wrote
+//	wr  B read what A wrote
+//	rw  B overwrote what A read
 //	rt  A was committed before B began, in real time
 
 package isolation

@@ -13,7 +13,7 @@
 //	Deliver                      adds an event to the inbox
 //	Turn                         lets the core handle the
 //	                             inbox, and fills Effects
-//	Step, once for each effect   writes a disk, or               WroteLog, WroteData
+//	Step, once for each effect   writes to disk, or              WroteLog, WroteData
 //	                             passes something on, or         Publish, Send, Answer, ...
 //	                             prepares background work        StartJob, StartStream
 //	EndTurn                      calls the core's Done

@@ -17,8 +17,8 @@ import (
 // any two of them:
 //
 //	SyncData, SyncLog, Discard   one step
-//	Apply                        one step for each batch
-//	Install                      one step for each batch, and one for the final sync
+//	Apply                        one step per batch
+//	Install                      one step per batch, and one for the final sync
 type Job struct {
 	Effect store.Effect // the effect that started the job
 	Err    error        // the error from the last step

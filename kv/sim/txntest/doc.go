@@ -4,7 +4,7 @@
 //
 //	clients            run transactions with package percolator; they may crash or pause
 //	   ▼
-//	network            loses, delays and repeats requests; loses responses
+//	network            loses, delays and duplicates requests; loses responses
 //	   ▼
 //	a region's leader  runs the command with txn.Timestamps and package txn, or fails
 //	   ▼
@@ -32,10 +32,10 @@
 //
 // After each command:
 //
-//	overwritten    a commit record is never replaced by a record of another transaction
-//	too old        a read below the safe point of a collection fails
+//	overwritten    a commit record is never replaced by another transaction's record
+//	too old        a read below a collection's safe point fails
 //	safe point     once there is a safe point, nothing commits at or below it
-//	errors         a command returns documented errors only
+//	errors         a command returns only documented errors
 //
 // At the end:
 //
@@ -43,7 +43,7 @@
 //	atomic         a transaction is committed on all of its keys at one timestamp, or on none
 //	lost update    no transaction commits a key between another writer's read and commit of that key
 //	acknowledged   what a client was told about its transaction is true, and transactions that begin afterwards see it
-//	locks          all locks that are left can be resolved
+//	locks          all remaining locks can be resolved
 //
 // # What it leaves out
 //

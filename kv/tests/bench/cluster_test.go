@@ -141,8 +141,8 @@ var (
 // systems, one at a time, so that an idle system doesn't disturb the one being measured:
 //
 //	system   what it is                                                 operations
-//	etcd     three members of etcd; a get asks a quorum                 put, get, stale, large
-//	unary    our stores with leases; one gRPC call for each request     put, get, log
+//	etcd     three etcd members; a get asks a quorum                    put, get, stale, large
+//	unary    our stores with leases; one gRPC call per request          put, get, log
 //	batched  the same stores; batched RPCs, the client's default        put, get, large
 //	index    like batched, but without leases; a get asks a quorum      get
 //

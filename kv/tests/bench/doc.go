@@ -47,9 +47,9 @@
 //
 // # What the columns say
 //
-//	ops/s           operations per second, of all clients together
-//	p50-µs, p99-µs  median and 99th percentile of the latency
-//	servers-cpu-µs  CPU time of all three stores, or members of etcd, per operation
+//	ops/s           operations per second, across all clients
+//	p50-µs, p99-µs  median and 99th percentile latency
+//	servers-cpu-µs  CPU time of all three stores or etcd members per operation
 //	server-cpu-µs   CPU time of the server per operation
 //	client-cpu-µs   CPU time of this process per operation: the load generator and the client; for Engine
 //	                also the engine, and with three stores also their scheduler

@@ -59,8 +59,8 @@ type largeCluster struct {
 //	event-s         how long the event took
 //	healthy-s       the time from the end of the event until the health report stayed ok
 //	cpu-s           the CPU time of the busiest store; for a restarted store, since its start
-//	peak-MiB        the highest resident memory of such a store
-//	settled-cores   the CPU time of the busiest store for each second, once nothing changes any more
+//	peak-MiB        the peak resident memory of such a store
+//	settled-cores   the busiest store's CPU time per second, once the cluster has settled
 //
 // The benchmark fails if the cluster doesn't become healthy, or has lost an acknowledged key.
 func BenchmarkIdleRegions(b *testing.B) {

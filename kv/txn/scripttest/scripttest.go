@@ -26,7 +26,7 @@
 //	resolve-keys START COMMIT KEY...   txn.ResolveKeys
 //	locks TS                           txn.ScanLocks
 //	gc SAFEPOINT                       txn.FindGarbage, then txn.CollectGarbage
-//	lock START FORUPDATE KEY...        txn.LockKeys; !a demands that a doesn't exist
+//	lock START FORUPDATE KEY...        txn.LockKeys; !a requires that a not exist
 //	unlock START FORUPDATE KEY...      txn.UnlockKeys
 //	records KEY                        the lock and the write records; 15:put@10 began at 10 and committed at 15
 //	long-values                        the number of values in the default column family

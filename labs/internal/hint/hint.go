@@ -6,7 +6,7 @@
 //	### Hint 1a.1: a question that students have
 //
 //	<details><summary>Nudge</summary>
-//	A question back, or the place to look at.
+//	A question in return, or where to look.
 //	</details>
 //
 //	<details><summary>Idea</summary> ... </details>

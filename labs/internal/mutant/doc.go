@@ -14,7 +14,7 @@
 //	bug = "each operation is committed in its own transaction"
 //	consequence = "a reader or a crash sees half a batch"
 //	survives = "why no test can kill it"     # optional
-//	arbitrary = true                         # optional: no person makes this mistake; see Huntable
+//	arbitrary = true                         # optional: nobody makes this mistake; see Huntable
 //	variant = "sorted_batch"                 # optional: the edits change this variant
 //	  [[mutant.edit]]
 //	  file = "kv/engine/badger/commit.go"

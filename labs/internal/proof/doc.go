@@ -12,19 +12,19 @@
 //
 //	table       the table lists exactly the Test functions of the stage's directory; each stub has a contract; except
 //	            in project 1 and in optimizations, no stub is called by the stage's own functions alone
-//	handout     the handout names each stub, and has the usual sections and hints; what it names exists in the starter,
+//	handout     the handout names each stub and has the usual sections and hints; what it names exists in the starter,
 //	            and so does what the walkthroughs, the starter's comments and the graded tests' messages name
-//	guided      each walkthrough belongs to a stub, and changes only comments in a guided workspace
+//	guided      each walkthrough belongs to a stub and changes only comments in a guided workspace
 //	secret      no file of the stage's workspace contains the solution of one of the stage's functions
-//	starter     the stages' packages pass go vet with stubs, and compile with the outlines; runs once for all stages
+//	starter     the stages' packages pass go vet with stubs and compile with the outlines; runs once for all stages
 //	red         with stubs for this stage alone, each of its tests fails at a stub; in an optimization, the slow stubs
-//	            miss each budget, and pass all other tests
+//	            miss each budget and pass all other tests
 //	empty       with functions that do nothing and return zero values, no test passes or hangs; not for project 5
 //	first       the handout's first test needs only the functions that the handout names before that test
-//	steps       a test that the handout promises after a step or a task needs only the functions up to there;
+//	steps       a test that the handout promises after a step or a task needs only the functions up to that point;
 //	            except in project 6, each task but the last ends with such a promise
 //	green       on the reference, the stage's tests pass, and it costs what the tests with a budget say it costs
-//	commands    in a workspace, each command of the handout does what the handout says
+//	commands    in a workspace, each command in the handout does what the handout says
 //	play        in a workspace where the stages up to this one are solved, make play prints what the handout shows
 //	failures    in a workspace with up to three mutants, the failing run prints at most 60 lines; each path in them
 //	            exists, and each command runs and shows the same failure

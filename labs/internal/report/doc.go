@@ -1,8 +1,8 @@
 // Package report presents the results of graded tests to people and to programs.
 //
 //	input           written by        output
-//	grade.Event     Progress          results in the order of the course
-//	grade.Report    Summary, Board    functions that are still stubs, points of each stage
+//	grade.Event     Progress          results in course order
+//	grade.Report    Summary, Board    functions that are still stubs, points per stage
 //	grade.Report    JSON              see schema/report.schema.json
 //	grade.Report    JUnit             XML for CI systems
 //	grade.Report    Gradescope        results.json; see schema/gradescope.schema.json

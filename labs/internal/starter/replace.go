@@ -5,8 +5,8 @@
 //
 //	the student's remaining code                 what happens
 //	uses a name from a replaced file             its declaration is added to the reference's file
-//	has the name of a helper of the reference    the helper is renamed
-//	has a declaration of a replaced file         the student's copy is renamed to _
+//	shares a name with a reference helper        the helper is renamed
+//	has a declaration from a replaced file       the student's copy is renamed to _
 //
 // Uses are recognized by spelling alone. This may keep too much, but that doesn't affect behaviour.
 

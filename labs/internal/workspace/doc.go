@@ -5,12 +5,12 @@
 // Update merges the starter from a later clone into the student's work. A workspace contains:
 //
 //	the starter               the code with stubs (package starter), the handouts, the graded tests
-//	Makefile, README.md       in versions for a student
+//	Makefile, README.md       the student versions
 //	AGENTS.md                 asks a coding assistant to be a tutor
-//	.vscode, .run             settings for the test button of VS Code and GoLand
+//	.vscode, .run             settings for the test button in VS Code and GoLand
 //	.labs/workspace.json      the first stage that has stubs, and whether they are guided
 //	.labs/reference.tar.gz    the archive, which holds the reference
-//	.labs/starter.tar.gz      the starter as it was handed out: the base of the next update
+//	.labs/starter.tar.gz      the starter as it was handed out: the base for the next update
 //	.git                      one commit, so that git diff shows the student's work
 //
 // Invariants:

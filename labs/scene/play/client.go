@@ -18,15 +18,15 @@ import (
 //
 //	T1: Read KEY...
 //	T1: Commit VALUE KEY...
-//	T1: Add KEY=NUMBER...    reads the keys, and adds a number to each
-//	T1: Leave OWN OTHER      sets OWN to off, if OTHER is on
-//	T1: Get TS KEY           reads at a timestamp, and pauses before its second request
+//	T1: Add KEY=NUMBER...    reads the keys and adds a number to each
+//	T1: Leave OWN OTHER      sets OWN to off if OTHER is on
+//	T1: Get TS KEY           reads at a timestamp and pauses before its second request
 //	T1: Continue             resumes the client's paused call
 //
 // A call takes these options:
 //
 //	--until=COMMAND    pauses the call before it sends this command; with "begin", before it begins
-//	--lose=COMMAND     loses the replies to this command
+//	--lose=COMMAND     drops the replies to this command
 //
 // The remaining commands are for the reader:
 //
@@ -34,7 +34,7 @@ import (
 //	T1: Duplicate                      puts a copy of the call's next request into the network
 //	deliver N | drop N                 the Nth of these copies
 //	expire                             lets an hour pass
-//	settle                             runs each call to its end, and then delivers the copies
+//	settle                             runs each call to completion, then delivers the copies
 //	fixed                              the reader can't add clients
 type clientPlayer struct {
 	*keys.Player

@@ -1,9 +1,9 @@
 // The transaction history and its invariants. Package isolation finds anomalies such as lost
 // updates. The player adds three invariants from package smallworld:
 //
-//	ends           a read fails only by a timeout
-//	atomic         no transaction is committed on one key, and rolled back on another
-//	acknowledged   what Commit has told a client is true
+//	ends           a read fails only by timing out
+//	atomic         no transaction is committed on one key and rolled back on another
+//	acknowledged   what Commit told a client is true
 
 package main
 

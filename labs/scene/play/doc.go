@@ -3,14 +3,14 @@
 // for the handouts.
 //
 //	play PAGE SCRIPT...    compares each run with the figure beside its script, if there is one
-//	play -serve            answers the requests of a page on which the reader has taken over
+//	play -serve            answers requests from a page where the reader has taken over
 //
 // A script names one of these players. Each type's comment lists its commands.
 //
 //	raft           raftPlayer: the scripts of package rafttest
 //	logs, regions  storePlayer: a cluster of package storetest; shows the logs of region 1, or all regions
 //	keys           clientPlayer: the scripts of package scripttest, and the client of package percolator
-//	6a, 6b         textbookRaft and textbookPercolator: any design of project 6, through its interface
+//	6a, 6b         textbookRaft and textbookPercolator: any project 6 design, through its interface
 //
 // All but 6a and 6b implement scene.Game: a player's moves are in a file such as store_moves.go,
 // and its invariants in store_check.go. changes.go describes in words what a move did.

@@ -22,23 +22,23 @@ import (
 // network until a command delivers them. S is a store and R is a region.
 //
 //	cluster N [--extra=N --regions=N --compact=ENTRIES --splits=KEY --syncs --no-prevote --no-checkquorum]
-//	elect S                            makes S the leader, and delivers the messages of the election
+//	elect S                            makes S the leader and delivers the election messages
 //	tick S N [--hold]                  gives S N ticks; without --hold, settle runs after each tick
 //	timeout S                          gives S ticks until it campaigns
-//	transfer S R TO                    asks S to transfer the leadership of R to the store TO
-//	settle                             delivers messages until none is left
+//	transfer S R TO                    asks S to transfer leadership of R to store TO
+//	settle                             delivers messages until none are left
 //	deliver [FROM->TO] [TYPE] [r1]     delivers the waiting messages that match; r1 means region 1
-//	drop ... | delay ...               like deliver, but loses or delays the messages
-//	duplicate ...                      adds a copy of each; in all four, a last word #N selects the Nth match
+//	drop ... | delay ...               like deliver, but drops or delays the messages
+//	duplicate ...                      adds a copy of each; in all four, a trailing #N selects the Nth match
 //	late                               delivers the delayed messages, and the waiting messages too
-//	cut S | heal                       cuts S off from the network, or connects it again
+//	cut S | heal                       cuts S off from the network, or reconnects it
 //	crash S | restart S                a crash loses the unsynced writes
 //	hold S EFFECT                      holds the store's jobs of this kind
 //	job S N                            advances the store's oldest job by N steps
 //	put S KEY=VALUE... | get S KEY     sends the client's requests to S
-//	write S KEY                        is a put of a new value
+//	write S KEY                        puts a new value
 //	locate                             the client caches the regions as they are now
-//	split S R KEY | merge S R TARGET   asks S to split or to merge R
+//	split S R KEY | merge S R TARGET   asks S to split or merge R
 //	change S R ~S|+S|-S                adds a learner (~), promotes it (+), or removes a peer (-)
 //	report S [--late --region=R]       sends heartbeats to the scheduler
 //	balance N                          executes the scheduler's orders for N heartbeat rounds

@@ -1,9 +1,9 @@
 // The invariants of a cluster of stores. Package regionmodel checks leaders, applied entries and
 // data. This file adds what the client can observe:
 //
-//	acknowledged        a put that has succeeded was applied
+//	acknowledged        a successful put was applied
 //	range               it was applied by the region that owned its key
-//	linearizable-read   a get returns no value that was known to be overwritten when the get began
+//	linearizable-read   a get never returns a value known to be overwritten when the get began
 
 package main
 

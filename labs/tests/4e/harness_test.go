@@ -2,12 +2,12 @@
 // timestamp. When a lock is released, the queue wakes one request and reserves the key for that
 // request's transaction. The commands are:
 //
-//	add 1 20 a 10    request 1, of transaction 20, waits for the key a, which transaction 10 has
+//	add 1 20 a 10    request 1, from transaction 20, waits for key a, which transaction 10 holds
 //	locked a 30      transaction 30 has locked a
-//	released a       the lock on the key a is released
+//	released a       the lock on key a is released
 //	remove 1         request 1 leaves
-//	reserved a       for which transaction is the key a reserved? 0 means none
-//	waits            which requests wait? "20>10:a" says that transaction 20 waits for 10 on the key a
+//	reserved a       which transaction is key a reserved for? 0 means none
+//	waits            which requests are waiting? "20>10:a" means transaction 20 waits for 10 on key a
 //
 // The word "first" at the end of an add means that the transaction doesn't hold any locks yet.
 

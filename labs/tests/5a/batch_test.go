@@ -6,7 +6,7 @@
 //	app(from, term, prevIndex, prevTerm, commit, entries...)
 //	ack(from, term, index)
 //	heartbeat(from, term, commit)
-//	entries(after, terms...)    one entry for each term, from the index after+1 on
+//	entries(after, terms...)    one entry per term, starting at index after+1
 //
 // A round is the number in Message.Context. The leader sets it in an append, and the follower
 // returns it in the acknowledgement.

@@ -6,7 +6,7 @@
 //	app(from, term, prevIndex, prevTerm, commit, entries...)
 //	ack(from, term, index)
 //	Heartbeat(from, term, commit)
-//	entries(after, terms...)    one entry for each term, from the index after+1 on
+//	entries(after, terms...)    one entry per term, starting at index after+1
 
 package stage5b_test
 

@@ -3,7 +3,7 @@
 // term 7.
 //
 //	l := logtest.New(t, rule, 1<<20)          // regions 1 and 2, with empty logs after 5/5
-//	l.Append(1, 6, 6, 6, 7)                   // region 1, from index 6, with the terms 6, 6, 7: 6/6, 7/6, 8/7
+//	l.Append(1, 6, 6, 6, 7)                   // region 1, from index 6, with terms 6, 6, 7: 6/6, 7/6, 8/7
 //	l.Reopen(storetest.LoseUnsynced)
 //	l.CheckLog(1, logtest.Start, logtest.Entries(6, 6, 6, 7))
 package logtest

@@ -17,7 +17,7 @@
 //	atomic        a transaction is committed on all of its keys at one timestamp above its start, or on none
 //	acknowledged  what a client was told about its transaction is true
 //	lost update   two transactions that write a key don't overlap in time
-//	snapshot      a transaction reads the values at its start, which include each commit that was acknowledged before
+//	snapshot      a transaction reads the values as of its start, including every commit acknowledged before then
 //
 // The code under test is behind the Protocol interface, which package percolatorworld implements.
 // The search knows nothing about that code's records or requests and doesn't need to copy its

@@ -1,11 +1,11 @@
 // Package storemodel is the property-based test for the store's stages. It runs short random
 // scripts on a storetest cluster and compares every effect with the model in package regionmodel.
 //
-//	script.go, world.go        a case: draw the options, and run the events
-//	events_*.go                the events: requests, faults, and what comes late or again
+//	script.go, world.go        a case: draw the options and run the events
+//	events_*.go                the events: requests, faults, and late or repeated arrivals
 //	large.go                   one case in twenty: hundreds of requests or keys, or dozens of regions
 //	node.go, check_*.go        what must hold after each effect, and whenever the stores are idle
-//	finish.go, hibernate.go    end all faults, and demand progress
+//	finish.go, hibernate.go    end all faults and require progress
 //
 // Invariants:
 //

@@ -6,9 +6,9 @@
 //
 // Invariants:
 //
-//	orders   an order can be executed, and leaves a region with a majority of voters that are alive.
-//	         No patrol removes or moves a voter that is alive, and keeps one that is known to be dead
-//	rest     a cluster that doesn't change comes to rest
+//	orders   an order can be executed and leaves a region with a majority of voters that are alive.
+//	         No patrol removes or moves a live voter while keeping one that is known to be dead
+//	rest     a cluster that doesn't change eventually settles
 //
 // The same seed produces the same run.
 package balancetest
