@@ -15,9 +15,9 @@ func snapshotAt(index, term uint64, conf raft.ConfState) *raft.Snapshot {
 	return &raft.Snapshot{Data: []byte("state"), Metadata: meta}
 }
 
-// A message that no correct node sends returns an error and has no effect. The receiver is node
-// 1 of the voters 1, 2 and 3. It is in term 1, and has three entries of that term. Most messages
-// have the term 9, so that a node which accepted them would change its hard state.
+// A message that no correct node would send returns an error and has no effect. The receiver is
+// node 1, and the voters are 1, 2 and 3. It is in term 1 and has three entries from that term. Most
+// messages carry term 9, so a node that accepted them would change its hard state.
 func TestBadInputHasNoEffect(t *testing.T) {
 	tests := []struct {
 		name string
@@ -209,17 +209,17 @@ func TestBadInputHasNoEffect(t *testing.T) {
 func TestCommittedEntriesAreNotReplaced(t *testing.T) {
 	p := startPeer(t, 1, logOf(voters(1, 2, 3), 1, 1, 1))
 
-	// The log has three entries of term 1. Node 2, the leader of that term, commits entry 1.
-	// The arguments of app are: sender, term, previous index, previous term, commit index.
+	// The log has three entries from term 1. Node 2, that term's leader, commits entry 1. The
+	// arguments to app are sender, term, previous index, previous term and commit index.
 	p.step(app(2, 1, 3, 1, 1))
 
-	// Node 3 sends an entry 1 of term 2. The append begins below the commit index, so the node only
+	// Node 3 sends entry 1 with term 2. The append starts below the commit index, so the node only
 	// acknowledges its commit index.
 	m := app(3, 2, 0, 0, 0, entries(0, 2)...)
 	m.To = 1
 	p.step(m)
 
-	// Node 3 sends an entry 2 of term 2, which replaces the uncommitted entries 2 and 3.
+	// Node 3 sends entry 2 with term 2, which replaces uncommitted entries 2 and 3.
 	m = app(3, 2, 1, 1, 0, entries(1, 2)...)
 	p.step(m)
 
@@ -229,11 +229,11 @@ func TestCommittedEntriesAreNotReplaced(t *testing.T) {
 	require.Equal(t, uint64(2), got[1])
 }
 
-// Random messages cause no panic and never lower the term or the commit index.
+// Random messages never cause a panic or lower the term or the commit index.
 func TestRandomMessagesAreSafe(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
-	// small usually returns a number below 6, which fits the ids, terms and indexes of the cluster.
-	// Now and then it returns any number, or a power of two.
+	// small usually returns a number below 6, which is in the range of the cluster's ids, terms and
+	// indexes. Occasionally it returns an arbitrary number or a power of two.
 	small := func() uint64 {
 		switch rnd.IntN(12) {
 		case 0:

@@ -10,17 +10,17 @@ import (
 	"tinykv/raft"
 )
 
-// trio is three nodes in one loop without any faults, to measure the cost of the library.
+// trio runs three nodes in one loop, with no faults, to measure the cost of the library.
 type trio struct {
 	nodes    [3]*raft.RawNode
 	disks    [3]*raft.MemoryStorage
-	queue    []raft.Message // the messages in transit
-	messages int            // counts the sent messages
-	applied  [3]int         // counts the entries that each node has applied
-	reads    int            // counts the answered reads
+	queue    []raft.Message // messages in flight
+	messages int            // number of messages sent
+	applied  [3]int         // number of entries each node has applied
+	reads    int            // number of reads answered
 }
 
-// newTrio starts three nodes, and makes nodes[0], which has the id 1, their leader.
+// newTrio starts three nodes and makes nodes[0], which has id 1, the leader.
 func newTrio(tb testing.TB, opts ...option) *trio {
 	tb.Helper()
 	c := &trio{}
@@ -41,7 +41,7 @@ func newTrio(tb testing.TB, opts ...option) *trio {
 	return c
 }
 
-// pump processes Readies and delivers messages until there are none.
+// pump processes Readies and delivers messages until none are left.
 func (c *trio) pump() {
 	for {
 		for i, rn := range c.nodes {
@@ -59,7 +59,7 @@ func (c *trio) pump() {
 	}
 }
 
-// do processes one Ready of rn, which is c.nodes[i].
+// do processes one Ready from rn, which is c.nodes[i].
 func (c *trio) do(i int, rn *raft.RawNode) {
 	rd, err := rn.Ready()
 	if err != nil {
@@ -78,7 +78,7 @@ func (c *trio) do(i int, rn *raft.RawNode) {
 	rn.Advance()
 }
 
-// compact limits the logs, as a server does. Once a node has applied more than 1000 entries and
+// compact bounds the logs, as a server would. Once a node has applied more than 1000 entries and
 // nearly its whole log, it keeps only the last 100 applied entries.
 func (c *trio) compact() {
 	for i, d := range c.disks {
@@ -91,8 +91,8 @@ func (c *trio) compact() {
 	}
 }
 
-// BenchmarkPropose measures an entry from its proposal until the leader applies it. The variable
-// batch is the number of proposals that share a Ready.
+// BenchmarkPropose measures the time from proposing an entry until the leader applies it. batch is
+// the number of proposals that share a Ready.
 func BenchmarkPropose(b *testing.B) {
 	for _, size := range []int{16, 256, 4096} {
 		for _, batch := range []int{1, 64} {
@@ -120,8 +120,8 @@ func BenchmarkPropose(b *testing.B) {
 	}
 }
 
-// BenchmarkReadIndex measures a read on the leader. The variable batch is the number of reads that
-// share a Ready.
+// BenchmarkReadIndex measures a read on the leader. batch is the number of reads that share a
+// Ready.
 func BenchmarkReadIndex(b *testing.B) {
 	for _, mode := range []raft.ReadMode{raft.ReadQuorum, raft.ReadLease} {
 		for _, batch := range []int{1, 64} {
@@ -145,7 +145,7 @@ func BenchmarkReadIndex(b *testing.B) {
 	}
 }
 
-// BenchmarkIdle measures a tick of all three nodes of an idle group.
+// BenchmarkIdle measures one tick on all three nodes in an idle group.
 func BenchmarkIdle(b *testing.B) {
 	c := newTrio(b, func(cfg *raft.Config) { cfg.HeartbeatTicks = 2 })
 	b.ReportAllocs()

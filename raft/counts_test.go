@@ -11,11 +11,11 @@ import (
 	"tinykv/raft"
 )
 
-// The cost of an entry and of a read in messages and allocations. These numbers don't depend on the
+// The cost of entries and reads, in messages and allocations. These numbers don't depend on the
 // machine, so tests can check them.
 
-// propose proposes the given number of entries at the leader, and then runs the group until it is
-// idle. The type trio is in bench_test.go.
+// propose proposes the given number of entries on the leader and then runs the group until it is
+// idle. The trio type is defined in bench_test.go.
 func (c *trio) propose(tb testing.TB, batch int, data []byte) {
 	for range batch {
 		require.NoError(tb, c.nodes[0].Propose(data))
@@ -23,7 +23,7 @@ func (c *trio) propose(tb testing.TB, batch int, data []byte) {
 	c.pump()
 }
 
-// An entry costs an append and an acknowledgement for each follower. So do 64 entries in one Ready.
+// An entry costs one append and one acknowledgement per follower. So do 64 entries in one Ready.
 func TestMessagesPerEntry(t *testing.T) {
 	tests := []struct {
 		name  string
@@ -33,9 +33,9 @@ func TestMessagesPerEntry(t *testing.T) {
 	}{
 		{name: "one", batch: 1, opt: func(*raft.Config) {}, want: 4},
 		{name: "sixty-four", batch: 64, opt: func(*raft.Config) {}, want: 4},
-		// The commit index needs a second append and acknowledgement for each follower.
+		// Sending the commit index takes a second append and acknowledgement per follower.
 		{name: "one, eager commit", batch: 1, opt: func(c *raft.Config) { c.EagerCommit = true }, want: 8},
-		// Each of the two followers gets 64 appends, and answers them with one acknowledgement.
+		// Each of the two followers receives 64 appends and responds with one acknowledgement.
 		{
 			name:  "sixty-four, eager append",
 			batch: 64,
@@ -55,7 +55,7 @@ func TestMessagesPerEntry(t *testing.T) {
 	}
 }
 
-// An entry needs few allocations. The count includes all three nodes and their storage.
+// An entry takes few allocations. The count includes all three nodes and their storage.
 func TestAllocationsPerEntry(t *testing.T) {
 	for _, tt := range []struct {
 		batch int
@@ -75,7 +75,7 @@ func TestAllocationsPerEntry(t *testing.T) {
 	}
 }
 
-// The followers apply the client's payload without a copy.
+// The followers apply the client's payload without copying it.
 func TestPayloadIsNotCopied(t *testing.T) {
 	c := newCluster(t, 3)
 	data := []byte("payload")
@@ -87,7 +87,7 @@ func TestPayloadIsNotCopied(t *testing.T) {
 	}
 }
 
-// 64 reads share one round: two heartbeats and two responses. With a lease they need no message.
+// 64 reads share one round: two heartbeats and two responses. With a lease, they need no messages.
 func TestMessagesPerRead(t *testing.T) {
 	for _, tt := range []struct {
 		mode raft.ReadMode
@@ -106,7 +106,7 @@ func TestMessagesPerRead(t *testing.T) {
 	}
 }
 
-// An idle group sends a heartbeat and a response for each follower every HeartbeatTicks.
+// An idle group sends one heartbeat and one response per follower every HeartbeatTicks.
 func TestIdleGroup(t *testing.T) {
 	c := newTrio(t, func(cfg *raft.Config) { cfg.HeartbeatTicks = 2 })
 	c.messages = 0
@@ -119,8 +119,8 @@ func TestIdleGroup(t *testing.T) {
 	assert.Equal(t, 50*4, c.messages) // 50 rounds, each with two heartbeats and two responses
 }
 
-// Fail-over takes little more than one election timeout, because split votes are rare: of two
-// simultaneous pre-candidates with equal logs, the one with the larger id has priority.
+// Failover takes little more than one election timeout because split votes are rare: when two
+// simultaneous pre-candidates have equal logs, the one with the higher id has priority.
 func TestFailOverTicks(t *testing.T) {
 	var ticks []int
 	for seed := range uint64(300) {
@@ -133,9 +133,9 @@ func TestFailOverTicks(t *testing.T) {
 	assert.LessOrEqual(t, p99, 25)
 }
 
-// failOver returns the number of ticks from the leader's failure to the next leader. The leader is
-// nodes[0], with the id 1. It fails by getting no more ticks or messages. The messages between the
-// other two nodes arrive within a tick.
+// failOver returns the number of ticks from the leader's failure until a new one is elected. The
+// leader is nodes[0], with id 1. To simulate its failure, it gets no more ticks or messages.
+// Messages between the other two nodes arrive within a tick.
 func failOver(t *testing.T, seed uint64) int {
 	c := newTrio(t, seeded(seed))
 	for n := 1; n < 1000; n++ {
@@ -151,7 +151,7 @@ func failOver(t *testing.T, seed uint64) int {
 	return 0
 }
 
-// pumpWithoutNode1 is like pump, but skips the Readies of node 1 and drops the messages to it.
+// pumpWithoutNode1 is like pump, but skips node 1's Readies and drops messages sent to it.
 func (c *trio) pumpWithoutNode1() {
 	for busy := true; busy; {
 		busy = false

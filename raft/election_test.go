@@ -12,7 +12,7 @@ import (
 func noPreVote(c *raft.Config)     { c.DisablePreVote = true }
 func noCheckQuorum(c *raft.Config) { c.DisableCheckQuorum = true }
 
-// logOf returns a disk whose log has entries of these terms, with a matching hard state.
+// logOf returns a disk whose log has entries with the given terms, and a matching hard state.
 func logOf(conf raft.ConfState, terms ...uint64) *raft.MemoryStorage {
 	disk := raft.NewMemoryStorage()
 	disk.SetConfState(conf)
@@ -29,19 +29,19 @@ func logOf(conf raft.ConfState, terms ...uint64) *raft.MemoryStorage {
 	return disk
 }
 
-// A leader without a quorum steps down after an election timeout, in the same term
+// A leader without a quorum steps down after an election timeout, without changing its term
 // (dissertation §6.2).
 func TestCheckQuorum(t *testing.T) {
 	c := newCluster(t, 3)
 	p := c.elect(1)
 	c.isolate(1)
-	// Only node 1 ticks. Its check after 10 ticks still counts the responses from before the
-	// isolation, and its check after 20 ticks fails.
+	// Only node 1 ticks. Its check after 10 ticks still counts responses from before it was
+	// isolated, but its check after 20 ticks fails.
 	c.tick(21, 1)
 	assert.NotEqual(t, raft.StateLeader, p.role())
 	assert.Equal(t, uint64(1), p.Term())
 
-	// Without the quorum check, the isolated leader stays in office.
+	// Without the quorum check, the isolated node remains leader.
 	c = newCluster(t, 3, noCheckQuorum)
 	p = c.elect(1)
 	c.isolate(1)
@@ -49,8 +49,8 @@ func TestCheckQuorum(t *testing.T) {
 	assert.Equal(t, raft.StateLeader, p.role())
 }
 
-// Without pre-vote an isolated node returns with a higher term. The cluster then elects a leader of
-// a new term.
+// Without pre-vote, an isolated node rejoins with a higher term. The cluster then elects a leader
+// in a new term.
 func TestReturningNodeWithoutPreVote(t *testing.T) {
 	c := newCluster(t, 3, noPreVote)
 	c.elect(1)
@@ -68,7 +68,7 @@ func TestReturningNodeWithoutPreVote(t *testing.T) {
 	assert.Equal(t, 1, leaders)
 }
 
-// Of two nodes that request pre-votes at the same time, one has priority, so they don't split the
+// When two nodes request pre-votes at the same time, one has priority, so they don't split the
 // vote.
 func TestSimultaneousPreCandidatesDoNotSplit(t *testing.T) {
 	c := newCluster(t, 3)
@@ -76,12 +76,12 @@ func TestSimultaneousPreCandidatesDoNotSplit(t *testing.T) {
 	c.peers[1].must(c.peers[1].Campaign())
 	c.peers[2].must(c.peers[2].Campaign())
 	c.settle()
-	require.Equal(t, raft.StateLeader, c.peers[2].role()) // node 3, which has the larger id
+	require.Equal(t, raft.StateLeader, c.peers[2].role()) // node 3, which has the higher id
 	assert.Equal(t, uint64(1), c.peers[2].Term())
 }
 
-// Node 1 has the smallest id, and is the only one of four that reaches a quorum. Nodes 2 and 3
-// reject it at first, because their own campaigns have priority, and grant its next request.
+// Node 1 has the lowest id and is the only one of the four that can reach a quorum. Nodes 2 and 3
+// reject it at first because their own campaigns have priority, but grant its next request.
 func TestPriorityOfPreCandidateEnds(t *testing.T) {
 	c := newCluster(t, 4)
 	c.cut = func(m raft.Message) bool {
@@ -94,7 +94,7 @@ func TestPriorityOfPreCandidateEnds(t *testing.T) {
 		require.NotEqual(t, raft.StateLeader, c.peer(id).role(), "node %d", id)
 	}
 
-	// The priority lasts for HeartbeatTicks, which is 1. Let the nodes 2 and 3 tick twice.
+	// The priority lasts for HeartbeatTicks, which is 1. Tick nodes 2 and 3 twice.
 	c.tick(2, 2, 3)
 	c.elect(1)
 }

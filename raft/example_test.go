@@ -7,8 +7,8 @@ import (
 	"tinykv/raft"
 )
 
-// A single node elects itself, commits a command and serves a read. A server runs the same loop
-// with a disk instead of MemoryStorage, and sends the messages.
+// A single node elects itself, commits a command and serves a read. A server runs the same loop,
+// but uses a disk instead of MemoryStorage and also sends the messages.
 func Example() {
 	disk := raft.NewMemoryStorage()
 	disk.Bootstrap(raft.ConfState{Voters: []uint64{1}})
@@ -37,7 +37,7 @@ func Example() {
 	}
 	check(node.Propose([]byte("x=1")))
 	work()
-	const requestID = 7 // any number; the ReadState returns it
+	const requestID = 7 // any number; the ReadState echoes it
 	check(node.ReadIndex(requestID))
 	work()
 	// Output:
@@ -46,8 +46,8 @@ func Example() {
 	// read 7 may be served at 3
 }
 
-// Three nodes elect a leader and replicate a command. The loop keeps the order that the package's
-// documentation requires.
+// Three nodes elect a leader and replicate a command. The loop follows the order required by the
+// package documentation.
 func Example_group() {
 	ids := []uint64{1, 2, 3}
 	nodes := map[uint64]*raft.RawNode{}
@@ -79,7 +79,7 @@ func Example_group() {
 			node.Advance()
 		}
 	}
-	// run lets node 1 act, and delivers messages until none is left.
+	// run handles node 1's Readies and delivers messages until none are left.
 	run := func() {
 		handleReady(1)
 		for len(network) > 0 {

@@ -1,5 +1,5 @@
-// The helpers of this package's tests: a single node (peer), and nodes with a network (cluster).
-// Unless a test sets other values, ElectionTicks is 10, HeartbeatTicks is 1, and LeaseTicks is 8.
+// Test helpers for this package: a single node (peer) and a network of nodes (cluster). Unless a
+// test overrides them, ElectionTicks is 10, HeartbeatTicks is 1, and LeaseTicks is 8.
 
 package raft_test
 
@@ -23,15 +23,15 @@ type peer struct {
 	disk  *raft.MemoryStorage
 	done  []raft.Entry     // the entries applied since the last snapshot
 	reads []raft.ReadState // the answers to ReadIndex so far
-	last  raft.Ready       // the last Ready, for the message of a failure
+	last  raft.Ready       // the last Ready, for failure messages
 }
 
-// option changes the configuration of a node.
+// option modifies a node's configuration.
 type option func(*raft.Config)
 
 func voters(ids ...uint64) raft.ConfState { return raft.ConfState{Voters: ids} }
 
-// seeded seeds the randomness of a node with seed and its id.
+// seeded seeds a node's random source with seed and the node's id.
 func seeded(seed uint64) option {
 	return func(c *raft.Config) { c.Rand = rand.New(rand.NewPCG(seed, c.ID)) }
 }
@@ -44,7 +44,7 @@ func newPeer(t testing.TB, id uint64, conf raft.ConfState, opts ...option) *peer
 	return startPeer(t, id, disk, opts...)
 }
 
-// startPeer starts or restarts a node on a disk.
+// startPeer starts or restarts a node from a disk.
 func startPeer(t testing.TB, id uint64, disk *raft.MemoryStorage, opts ...option) *peer {
 	t.Helper()
 	cfg := raft.Config{ID: id, Storage: disk, Rand: rand.New(rand.NewPCG(id, 7))}
@@ -105,8 +105,8 @@ func (p *peer) drain() []raft.Message {
 	return out
 }
 
-// step delivers messages to this node, whatever their field To says. It then processes all Readies,
-// and returns the messages that the node sends.
+// step delivers messages to this node, regardless of their To field. It then processes all Readies
+// and returns the messages the node sends.
 func (p *peer) step(ms ...raft.Message) []raft.Message {
 	p.t.Helper()
 	for _, m := range ms {
@@ -150,7 +150,7 @@ func (p *peer) payloads() []string {
 	return out
 }
 
-// find returns the messages of a type.
+// find returns the messages of the given type.
 func find(ms []raft.Message, t raft.MessageType) []raft.Message {
 	var out []raft.Message
 	for _, m := range ms {
@@ -161,7 +161,7 @@ func find(ms []raft.Message, t raft.MessageType) []raft.Message {
 	return out
 }
 
-// one returns the only message of a type.
+// one returns the only message of the given type.
 func one(t testing.TB, ms []raft.Message, typ raft.MessageType) raft.Message {
 	t.Helper()
 	got := find(ms, typ)
@@ -169,7 +169,7 @@ func one(t testing.TB, ms []raft.Message, typ raft.MessageType) raft.Message {
 	return got[0]
 }
 
-// brief formats messages for a failure. The letters stand for term, index, log term, number of
+// brief formats messages for failure output. The letters stand for term, index, log term, number of
 // entries, and commit index.
 func brief(ms []raft.Message) []string {
 	var out []string
@@ -183,11 +183,11 @@ func brief(ms []raft.Message) []string {
 // cluster delivers messages between peers immediately and in order, unless cut drops them.
 type cluster struct {
 	t     testing.TB
-	peers []*peer                   // peers[i] has the id i+1
-	cut   func(m raft.Message) bool // reports whether the network loses a message; may be nil
+	peers []*peer                   // peers[i] has id i+1
+	cut   func(m raft.Message) bool // reports whether the network drops a message; may be nil
 }
 
-// newCluster starts the voters 1 to n, with empty logs and without a leader.
+// newCluster starts voters 1 to n, with empty logs and no leader.
 func newCluster(t testing.TB, n int, opts ...option) *cluster {
 	t.Helper()
 	c := &cluster{t: t}
@@ -210,7 +210,7 @@ func (c *cluster) peer(id uint64) *peer {
 	return nil
 }
 
-// settle delivers messages until there are none.
+// settle delivers messages until none are left.
 func (c *cluster) settle() {
 	c.t.Helper()
 	for range 10000 {
@@ -233,8 +233,8 @@ func (c *cluster) settle() {
 	c.t.Fatal("the cluster does not settle")
 }
 
-// elect lets a node campaign, and requires that it wins. In a new cluster it then leads term 1, and
-// has committed its empty entry at index 1.
+// elect makes a node campaign and requires it to win. In a new cluster, the node is then the leader
+// for term 1 and has committed its empty entry at index 1.
 func (c *cluster) elect(id uint64) *peer {
 	c.t.Helper()
 	p := c.peer(id)
@@ -244,8 +244,8 @@ func (c *cluster) elect(id uint64) *peer {
 	return p
 }
 
-// tick ticks n times, and delivers all messages after each tick. It ticks the nodes with the given
-// ids, or all nodes if there are no ids.
+// tick ticks n times, delivering all messages after each tick. It ticks the nodes with the given
+// ids, or all nodes if none are given.
 func (c *cluster) tick(n int, ids ...uint64) {
 	c.t.Helper()
 	for range n {

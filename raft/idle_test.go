@@ -9,17 +9,17 @@ import (
 	"tinykv/raft"
 )
 
-// An idle leader that got no ticks stays the leader, without its lease, and steps down if no quorum
-// responds.
+// An idle leader that has skipped ticks remains leader but loses its lease. It steps down if no
+// quorum responds.
 func TestLeaderSkipsTicks(t *testing.T) {
 	c := newCluster(t, 3, leaseReads)
 	p := c.elect(1)
 	c.tick(2)
 	require.True(t, p.InLease())
-	p.SkipTicks(8) // the length of a lease
+	p.SkipTicks(8) // the lease duration
 	assert.False(t, p.InLease())
 
-	// However long the pause was, the quorum check comes 10 ticks after it. Only node 1 ticks.
+	// However long the pause was, the quorum check comes 10 ticks after it ends. Only node 1 ticks.
 	p.SkipTicks(1000)
 	c.isolate(1)
 	c.tick(9, 1)
@@ -28,8 +28,8 @@ func TestLeaderSkipsTicks(t *testing.T) {
 	assert.Equal(t, raft.StateFollower, p.role())
 }
 
-// After a follower has heard from its leader, it grants no vote until an election timeout has
-// passed. Skipped ticks count towards that time, and towards the follower's own campaign.
+// After hearing from its leader, a follower doesn't grant any votes until an election timeout has
+// passed. Skipped ticks count towards that timeout and towards the follower's own campaign.
 func TestFollowerSkipsTicks(t *testing.T) {
 	c := newCluster(t, 3)
 	c.elect(1)
@@ -50,7 +50,7 @@ func TestMissedTicksEndTheLease(t *testing.T) {
 	p := c.elect(1)
 	c.tick(2)
 	require.True(t, p.InLease())
-	for range 8 { // the length of a lease
+	for range 8 { // the lease duration
 		p.MissTick()
 	}
 	assert.False(t, p.InLease())
@@ -68,7 +68,7 @@ func TestMissedTicksCauseNoHeartbeatAndNoElection(t *testing.T) {
 	assert.Equal(t, raft.StateFollower, follower.role())
 }
 
-// The leader's heartbeats may be waiting in the queue of the overloaded caller.
+// The leader's heartbeats may be waiting in the overloaded caller's queue.
 func TestFollowerSticksToItsLeaderAfterMissedTicks(t *testing.T) {
 	c := newCluster(t, 3)
 	c.elect(1)
@@ -79,7 +79,7 @@ func TestFollowerSticksToItsLeaderAfterMissedTicks(t *testing.T) {
 	assert.Empty(t, p.step(raft.Message{Type: raft.MsgVote, From: 3, Term: 9, Index: 9, LogTerm: 8}))
 }
 
-// A tick releases the memory of durable entries, but a group may become idle before its next tick.
+// A tick frees the memory held by durable entries, but a group may go idle before its next tick.
 func TestIdleGroupReleasesEntriesWithoutATick(t *testing.T) {
 	c := newCluster(t, 3)
 	leader := c.elect(1)

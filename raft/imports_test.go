@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Package raft imports only the standard library, and no package that would make it depend on time,
+// Package raft imports only the standard library, and nothing that would make it depend on time,
 // other goroutines or the machine.
 func TestImports(t *testing.T) {
 	forbidden := []string{"time", "os", "io", "net", "sync", "context", "log", "math/rand"}

@@ -12,7 +12,7 @@ import (
 // quorumValue returns the highest match index that a quorum has reached (§5.3, figure 2; for joint
 // configurations, §6).
 func TestQuorumValue(t *testing.T) {
-	match := map[uint64]uint64{1: 10, 2: 5, 3: 7, 4: 2, 5: 9} // by node id; all other nodes have 0
+	match := map[uint64]uint64{1: 10, 2: 5, 3: 7, 4: 2, 5: 9} // by node id; all other nodes are at 0
 	tests := []struct {
 		voters, outgoing []uint64
 		want             uint64
@@ -34,7 +34,7 @@ func TestQuorumValue(t *testing.T) {
 	}
 }
 
-// tally decides whether an election is won, lost or still open (§5.2; for joint configurations,
+// tally decides whether an election is won, lost or still pending (§5.2; for joint configurations,
 // §6).
 func TestTally(t *testing.T) {
 	yes := func(id uint64) ballot { return ballot{id, true} }
@@ -62,8 +62,8 @@ func TestTally(t *testing.T) {
 	}
 }
 
-// inflights behaves like a plain list. The test applies the same random operations to both, and
-// compares them after each operation.
+// inflights behaves like a plain list. The test applies the same random operations to both and
+// compares them after each one.
 func TestInflights(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range 200 {
@@ -101,8 +101,8 @@ func TestInflights(t *testing.T) {
 	}
 }
 
-// An acknowledgement or a rejection changes a follower's progress. Each row has the progress before
-// the response as fresh(state, match, next), the response, and then the expected match, next and
+// An acknowledgement or a rejection updates a follower's progress. Each row gives the initial
+// progress as fresh(state, match, next), then the response, and then the expected match, next and
 // state.
 func TestProgress(t *testing.T) {
 	fresh := func(s ProgressState, match, next uint64) *progress {
@@ -142,7 +142,7 @@ func TestProgress(t *testing.T) {
 		assert.Equal(t, tt.state, tt.p.state, tt.name)
 	}
 
-	// A snapshot at index 8 is pending. Only an acknowledgement that reaches 8 ends that state.
+	// A snapshot at index 8 is pending. Only an acknowledgement of at least 8 ends that state.
 	p := fresh(ProgressSnapshot, 0, 1)
 	p.pendingSnapshot = 8
 	p.acked(5)
@@ -152,22 +152,22 @@ func TestProgress(t *testing.T) {
 	assert.Equal(t, uint64(9), p.next)
 }
 
-// unstable behaves like a plain log, and entries that it has returned never change.
+// unstable behaves like a plain log, and entries it has returned never change.
 func TestUnstableEntriesAreImmutable(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(5, 6))
 	for range 300 {
 		u := unstable{offset: 1}
 		var plain []Entry // the whole log
-		// handed is a slice that takeEntries has returned, and a copy from that time.
+		// handed holds a slice returned by takeEntries and a copy made at that time.
 		type handed struct{ slice, copy []Entry }
 		var out []handed
 		for step := range uint64(200) {
 			switch rnd.IntN(6) {
-			case 0, 1, 2: // append an entry; its term is unique
+			case 0, 1, 2: // append an entry with a unique term
 				e := Entry{Index: u.last() + 1, Term: step, Data: make([]byte, rnd.IntN(3000))}
 				u.push(e)
 				plain = append(plain, e)
-			case 3: // remove the entries from a random index on
+			case 3: // truncate the log at a random index
 				if u.last() == 0 {
 					continue
 				}
@@ -178,7 +178,7 @@ func TestUnstableEntriesAreImmutable(t *testing.T) {
 				if e := u.takeEntries(); len(e) > 0 {
 					out = append(out, handed{e, slices.Clone(e)})
 				}
-			case 5: // some of the entries that are being written become durable
+			case 5: // some of the entries being written become durable
 				if u.inProgress >= u.offset {
 					beingWritten := u.inProgress - u.offset + 1
 					u.stableTo(u.offset + rnd.Uint64N(beingWritten))
@@ -194,8 +194,7 @@ func TestUnstableEntriesAreImmutable(t *testing.T) {
 
 func sameEntry(a, b Entry) bool { return a.Index == b.Index && a.Term == b.Term }
 
-// checkUnstable checks the bounds of u, and that u has the last entries of the whole log, which is
-// the argument plain.
+// checkUnstable checks u's bounds, and that u holds the last entries of plain, the whole log.
 func checkUnstable(t *testing.T, u *unstable, plain []Entry) {
 	t.Helper()
 	require.Equal(t, uint64(len(plain)), u.last())
@@ -206,10 +205,10 @@ func checkUnstable(t *testing.T, u *unstable, plain []Entry) {
 }
 
 // findConflictByTerm finds the last index up to which two logs can match (end of §5.3). In each
-// row, the first two fields are its arguments, and the other two fields are its results.
+// row, the first two fields are its arguments and the last two are its results.
 func TestFindConflictByTerm(t *testing.T) {
 	s := NewMemoryStorage()
-	terms := []uint64{1, 1, 2, 2, 5, 5, 7} // the entries 1 to 7
+	terms := []uint64{1, 1, 2, 2, 5, 5, 7} // entries 1 to 7
 	for i, term := range terms {
 		require.NoError(t, s.Append([]Entry{{Index: uint64(i) + 1, Term: term}}))
 	}
@@ -230,7 +229,7 @@ func TestFindConflictByTerm(t *testing.T) {
 	}
 }
 
-// MemoryStorage implements the contract of Storage.
+// MemoryStorage satisfies the Storage contract.
 func TestMemoryStorage(t *testing.T) {
 	s := NewMemoryStorage()
 	must := func(err error) {
@@ -238,19 +237,19 @@ func TestMemoryStorage(t *testing.T) {
 		require.NoError(t, err)
 	}
 
-	// Replacing entry 3 doesn't change a slice that Entries has returned before.
+	// Replacing entry 3 doesn't change a slice that Entries returned earlier.
 	must(s.Append([]Entry{{Index: 1, Term: 1}, {Index: 2, Term: 1}, {Index: 3, Term: 1}}))
 	held, err := s.Entries(2, 4, ^uint64(0))
 	must(err)
 	must(s.Append([]Entry{{Index: 3, Term: 2}}))
 	assert.Equal(t, uint64(1), held[1].Term, "returned entries have changed")
 
-	// An empty entry counts as 16 bytes, so only one fits into 20. An append must leave no gap.
+	// An empty entry counts as 16 bytes, so only one fits in 20. An append must not leave a gap.
 	got, _ := s.Entries(1, 4, 20)
 	assert.Len(t, got, 1)
 	assert.ErrorIs(t, s.Append([]Entry{{Index: 9, Term: 2}}), ErrUnavailable)
 
-	// After a compaction up to 2, the log has only entry 3, and the term of entry 2.
+	// After compacting up to 2, the log has only entry 3 and the term of entry 2.
 	must(s.CreateSnapshot(2, ConfState{Voters: []uint64{1}}, nil))
 	must(s.Compact(2))
 	term, err := s.Term(2)
@@ -264,7 +263,7 @@ func TestMemoryStorage(t *testing.T) {
 	assert.Equal(t, ErrUnavailable, err)
 	assert.Error(t, s.Compact(3), "compacted entries that no snapshot covers")
 
-	// Append skips the compacted entries, and replaces entry 3.
+	// Append skips the compacted entries and replaces entry 3.
 	must(s.Append([]Entry{{Index: 1, Term: 1}, {Index: 2, Term: 1}, {Index: 3, Term: 3}}))
 	term, _ = s.Term(3)
 	assert.Equal(t, uint64(3), term)

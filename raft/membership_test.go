@@ -23,7 +23,7 @@ func removal(id uint64) raft.ConfChangeSingle {
 
 func change(cs ...raft.ConfChangeSingle) raft.ConfChange { return raft.ConfChange{Changes: cs} }
 
-// Encode and DecodeConfChange are inverse. Other bytes are rejected.
+// Encode and DecodeConfChange are inverses. Other input is rejected.
 func TestConfChangeEncoding(t *testing.T) {
 	for _, cc := range []raft.ConfChange{
 		{},
@@ -37,22 +37,22 @@ func TestConfChangeEncoding(t *testing.T) {
 		assert.Equal(t, cc, got)
 	}
 
-	// An encoding has the transition, the number of changes, and a type and a node id for each.
+	// An encoding holds the transition, the number of changes, and a type and node id per change.
 	for _, b := range [][]byte{
-		{9},                   // an unknown transition, and no number of changes
-		{0},                   // no number of changes
+		{9},                   // an unknown transition and no change count
+		{0},                   // no change count
 		{0, 5, 1},             // five changes in one byte
 		{0, 1, 1},             // a change without a node id
-		{0, 1, 1, 0x80},       // the node id is cut off
-		{0, 0xff, 0xff, 0xff}, // the number of changes is cut off
+		{0, 1, 1, 0x80},       // a truncated node id
+		{0, 0xff, 0xff, 0xff}, // a truncated change count
 	} {
 		_, err := raft.DecodeConfChange(b)
 		assert.ErrorIs(t, err, raft.ErrBadConfChange, "%v", b)
 	}
 }
 
-// A node with a committed configuration change to apply doesn't campaign, because its configuration
-// is outdated.
+// A node that has yet to apply a committed configuration change doesn't campaign, because its
+// configuration is stale.
 func TestNoCampaignWithUnappliedChange(t *testing.T) {
 	p := newPeer(t, 1, voters(1, 2, 3))
 	cc := change(removal(1))
@@ -61,8 +61,8 @@ func TestNoCampaignWithUnappliedChange(t *testing.T) {
 	assert.ErrorIs(t, p.Campaign(), raft.ErrNotPromotable)
 }
 
-// A removed node with the longest log must campaign, because the others don't know of the removal
-// and can't win without its vote. It replicates its log and transfers leadership
+// A removed node with the longest log must campaign, because the others don't know about the
+// removal and can't win without its vote. It replicates its log and transfers leadership
 // (dissertation §4.2.2, figure 4.6).
 func TestRemovedNodeCampaigns(t *testing.T) {
 	c := newCluster(t, 2)
@@ -73,7 +73,7 @@ func TestRemovedNodeCampaigns(t *testing.T) {
 	removed.must(removed.ProposeConfChange(change(removal(1))))
 	removed.must(removed.Propose([]byte("tail")))
 
-	// The survivor receives the change, but doesn't learn that it is committed.
+	// The survivor receives the change but doesn't learn that it is committed.
 	c.cut = func(m raft.Message) bool {
 		revealsCommit := m.Commit > 1
 		carriesTail := len(m.Entries) > 1
@@ -84,7 +84,7 @@ func TestRemovedNodeCampaigns(t *testing.T) {
 	changeOnly.Entries = changeOnly.Entries[:1]
 	ack := one(t, survivor.step(changeOnly), raft.MsgAppResp)
 	removed.step(ack)
-	c.tick(21) // two election timeouts, after which no leader remains
+	c.tick(21) // two election timeouts, after which there is no leader
 	require.NotEqual(t, raft.StateLeader, removed.role())
 	require.Equal(t, uint64(1), survivor.Status().HardState.Commit)
 

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// storageWithSnapshot returns the entries 1 to 5, each with its index as its term, and a snapshot
-// at 3.
+// storageWithSnapshot returns a storage with entries 1 to 5, each with a term equal to its index,
+// and a snapshot at 3.
 func storageWithSnapshot(t *testing.T) *MemoryStorage {
 	s := NewMemoryStorage()
 	for i := uint64(1); i <= 5; i++ {
@@ -57,7 +57,7 @@ func TestInvalidCompactionChangesNothing(t *testing.T) {
 }
 
 func TestApplySnapshotReplacesLog(t *testing.T) {
-	for _, index := range []uint64{4, 9} { // within the log, and beyond its end
+	for _, index := range []uint64{4, 9} { // within the log and past its end
 		s := storageWithSnapshot(t)
 		snap := Snapshot{Data: []byte("state"), Metadata: SnapshotMetadata{Index: index, Term: 7}}
 		require.NoError(t, s.ApplySnapshot(snap))

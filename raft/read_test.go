@@ -19,7 +19,7 @@ func ids(reads []raft.ReadState) []uint64 {
 	return out
 }
 
-// The leader serves reads after a quorum has responded. One round serves all waiting reads
+// The leader serves reads once a quorum has responded. One round serves all pending reads
 // (dissertation §6.4).
 func TestReadIndexAsksQuorum(t *testing.T) {
 	c := newCluster(t, 3)
@@ -50,20 +50,21 @@ func TestReadNeedsALaterRound(t *testing.T) {
 	assert.Empty(t, p.reads)
 }
 
-// Reads wait until the leader has committed an entry of its own term (§8).
+// Reads wait until the leader has committed an entry from its own term (§8).
 func TestReadWaitsForCommitInTerm(t *testing.T) {
 	p := newPeer(t, 1, voters(1, 2, 3), noPreVote)
 	p.must(p.Campaign())
 	p.drain()
 	p.step(raft.Message{Type: raft.MsgVoteResp, From: 2, Term: 1})
 
-	// The new leader's empty entry isn't committed, so a response to a heartbeat serves no read.
+	// The new leader's empty entry isn't committed, so a heartbeat response doesn't confirm the
+	// read.
 	p.must(p.ReadIndex(1))
 	p.drain()
 	p.step(raft.Message{Type: raft.MsgHeartbeatResp, From: 2, Term: 1, Context: 1})
 	require.Empty(t, p.reads)
 
-	// Node 2 acknowledges the entry. Only now does the leader begin a round for the read.
+	// Node 2 acknowledges the entry. Only now does the leader start a round for the read.
 	ms := p.step(raft.Message{Type: raft.MsgAppResp, From: 2, Term: 1, Index: 1})
 	hb := find(ms, raft.MsgHeartbeat)
 	p.step(raft.Message{Type: raft.MsgHeartbeatResp, From: 2, Term: 1, Context: hb[0].Context})
@@ -71,12 +72,12 @@ func TestReadWaitsForCommitInTerm(t *testing.T) {
 	assert.Equal(t, uint64(1), p.reads[0].Index)
 }
 
-// A leader that doesn't know that it is deposed serves no read (§8).
+// A leader that doesn't know it has been deposed doesn't serve reads (§8).
 func TestDeposedLeaderServesNoRead(t *testing.T) {
 	c := newCluster(t, 3)
 	p := c.elect(1)
 	c.isolate(1)
-	c.tick(30, 2, 3) // only the nodes 2 and 3 tick, and elect a new leader
+	c.tick(30, 2, 3) // only nodes 2 and 3 tick, and they elect a new leader
 	p.must(p.ReadIndex(1))
 	c.tick(5, 1)
 	require.Empty(t, p.reads)
@@ -86,7 +87,7 @@ func TestDeposedLeaderServesNoRead(t *testing.T) {
 	assert.GreaterOrEqual(t, p.reads[0].Index, uint64(2)) // the new leader's empty entry is at 2
 }
 
-// A follower sends one request for all its reads, and learns the commit index with the response.
+// A follower sends one request for all its reads and learns the commit index from the response.
 func TestFollowerRead(t *testing.T) {
 	c := newCluster(t, 3)
 	p := c.elect(1)
@@ -103,12 +104,12 @@ func TestFollowerRead(t *testing.T) {
 	assert.Equal(t, uint64(2), follower.reads[0].Index) // "x" follows the leader's empty entry
 	assert.Equal(t, uint64(2), follower.Status().Applied)
 
-	// A node that knows no leader refuses a read.
+	// A node with no known leader rejects reads.
 	lonely := newPeer(t, 2, voters(1, 2, 3))
 	assert.ErrorIs(t, lonely.ReadIndex(1), raft.ErrNoLeader)
 }
 
-// A follower resends a request whose response doesn't come.
+// A follower resends a request if no response arrives.
 func TestFollowerReadIsResent(t *testing.T) {
 	c := newCluster(t, 3)
 	c.elect(1)
@@ -121,7 +122,7 @@ func TestFollowerReadIsResent(t *testing.T) {
 	assert.Equal(t, []uint64{7}, ids(follower.reads))
 }
 
-// A single node serves reads without messages.
+// A single node serves reads without sending messages.
 func TestReadOfSingleNode(t *testing.T) {
 	p := newPeer(t, 1, voters(1))
 	p.must(p.Campaign())
@@ -132,8 +133,8 @@ func TestReadOfSingleNode(t *testing.T) {
 	assert.Equal(t, uint64(1), p.reads[0].Index)
 }
 
-// A restarted voter may have heard from a leader just before, so it grants no vote until an
-// election timeout has passed.
+// A restarted voter may have heard from a leader just before the restart, so it doesn't grant any
+// votes until an election timeout has passed.
 func TestRestartedVoterRespectsLease(t *testing.T) {
 	disk := logOf(voters(1, 2, 3), 1)
 	p := startPeer(t, 1, disk, leaseReads)
@@ -145,8 +146,8 @@ func TestRestartedVoterRespectsLease(t *testing.T) {
 	assert.False(t, one(t, p.step(vote), raft.MsgVoteResp).Reject, "the vote is rejected after an election timeout")
 }
 
-// A voter that has heard from a leader grants no vote until an election timeout has passed, even if
-// a response takes it to a later term meanwhile.
+// A voter that has heard from a leader doesn't grant any votes until an election timeout has
+// passed, even if a response moves it to a later term in the meantime.
 func TestVoterRespectsLeaseInLaterTerm(t *testing.T) {
 	c := newCluster(t, 3, leaseReads)
 	c.elect(1)
@@ -161,11 +162,12 @@ func TestVoterRespectsLeaseInLaterTerm(t *testing.T) {
 	assert.False(t, one(t, p.step(vote), raft.MsgVoteResp).Reject)
 }
 
-// A confirmed round grants a lease, which counts from the start of the round (dissertation §6.4.1).
+// A confirmed round grants a lease, measured from the start of the round (dissertation §6.4.1).
 func TestLeaseRead(t *testing.T) {
 	c := newCluster(t, 3, leaseReads)
 	p := c.elect(1)
-	// read requests a read, and reports whether the leader answers it without any message arriving.
+	// read requests a read and reports whether the leader answers it without receiving any
+	// messages.
 	read := func(id uint64) bool {
 		n := len(p.reads)
 		p.must(p.ReadIndex(id))
@@ -176,7 +178,8 @@ func TestLeaseRead(t *testing.T) {
 	require.True(t, read(1), "no lease after a round")
 	require.True(t, p.InLease(), "no lease after a round")
 
-	// The lease lasts 8 ticks, and the isolated leader can't renew it. The loop leaves one tick.
+	// The lease lasts 8 ticks, and the isolated leader can't renew it. One tick is left after the
+	// loop.
 	c.isolate(1)
 	for left := 8; left > 1; left-- {
 		assert.Equal(t, left, p.LeaseTicks())

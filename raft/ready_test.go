@@ -11,7 +11,7 @@ import (
 	"tinykv/raft"
 )
 
-// faultyStorage is a Storage whose methods Entries and Term fail while the field of that name is
+// faultyStorage is a Storage whose Entries and Term methods fail while the corresponding field is
 // set.
 type faultyStorage struct {
 	raft.Storage
@@ -32,7 +32,7 @@ func (s *faultyStorage) Term(i uint64) (uint64, error) {
 	return s.Storage.Term(i)
 }
 
-// panics returns the value with which f panics.
+// panics returns the value that f panics with.
 func panics(f func()) (v any) {
 	defer func() { v = recover() }()
 	f()
@@ -57,7 +57,7 @@ func TestBadConfigs(t *testing.T) {
 	}
 }
 
-// PauseApply holds back committed entries, and nothing else.
+// PauseApply holds back committed entries and nothing else.
 func TestPauseApply(t *testing.T) {
 	p := newPeer(t, 1, voters(1))
 	p.must(p.Campaign())
@@ -76,7 +76,7 @@ func TestPauseApply(t *testing.T) {
 	assert.Equal(t, applied+1, p.Status().Applied)
 }
 
-// An entry is written, truncated, and appended again. The end of its first write doesn't make it
+// An entry is written, truncated, and appended again. Completing its first write doesn't make it
 // durable.
 func TestAsyncStorageRewrittenEntry(t *testing.T) {
 	p := newPeer(t, 1, voters(1, 2, 3), func(c *raft.Config) { c.AsyncStorage = true })
@@ -91,13 +91,13 @@ func TestAsyncStorageRewrittenEntry(t *testing.T) {
 		p.must(p.Step(m))
 	}
 
-	// The arguments of app are: sender, term, previous index, previous term, commit index.
-	// The arguments of entries are the previous index, and then the term of each entry.
+	// The arguments to app are sender, term, previous index, previous term and commit index. The
+	// arguments to entries are the previous index followed by the term of each entry.
 	receive(app(2, 2, 0, 0, 0, entries(0, 2)...)) // entry 1 has term 2
 	first := take()
-	receive(app(3, 3, 0, 0, 0, entries(0, 3)...)) // an entry of term 3 replaces it
+	receive(app(3, 3, 0, 0, 0, entries(0, 3)...)) // an entry from term 3 replaces it
 	take()
-	receive(app(2, 4, 0, 0, 1, entries(0, 2, 4)...)) // the first entry returns, and is committed
+	receive(app(2, 4, 0, 0, 1, entries(0, 2, 4)...)) // the first entry comes back and is committed
 	take()
 	p.Persisted(first.Number)
 	for p.HasReady() {
@@ -105,7 +105,8 @@ func TestAsyncStorageRewrittenEntry(t *testing.T) {
 	}
 }
 
-// The caller gets errors of Storage. They change nothing, and the node continues afterwards.
+// Storage errors are returned to the caller. They have no effect, and the node continues
+// afterwards.
 func TestStorageErrorsAreReturned(t *testing.T) {
 	broken := errors.New("disk failure")
 	disk := logOf(voters(1, 2, 3), 1, 1, 1)
@@ -120,7 +121,8 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 	require.NoError(t, err)
 	p := &peer{RawNode: rn, t: t, cfg: cfg, disk: disk}
 
-	// Step reads the term of entry 2, for an empty append that follows that entry and commits it.
+	// Step reads the term of entry 2 to handle an empty append that follows that entry and commits
+	// it.
 	st.term = broken
 	m := app(2, 1, 2, 1, 2)
 	m.To = 1
@@ -137,7 +139,7 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 	assert.Len(t, p.done, 2)
 }
 
-// With AsyncStorage Readies overlap. An entry counts when its own write is durable, and is applied
+// With AsyncStorage, Readies overlap. An entry counts once its own write is durable, and is applied
 // after that.
 func TestAsyncStorage(t *testing.T) {
 	p := newPeer(t, 1, voters(1), func(c *raft.Config) { c.AsyncStorage = true })
@@ -152,7 +154,7 @@ func TestAsyncStorage(t *testing.T) {
 		}
 	}
 
-	// Three Readies have the entries 1 (the empty one), 2 and 3. None is written yet.
+	// Three Readies carry entries 1 (the empty one), 2 and 3. None has been written yet.
 	take()
 	p.must(p.Propose([]byte("a")))
 	take()
@@ -161,13 +163,13 @@ func TestAsyncStorage(t *testing.T) {
 	require.Zero(t, p.Status().HardState.Commit)
 	require.Len(t, taken, 3)
 
-	// The first two writes end, which commits two entries.
+	// The first two writes complete, which commits two entries.
 	p.write(taken[0])
 	p.write(taken[1])
 	p.Persisted(taken[1].Number)
 	require.Equal(t, uint64(2), p.Status().HardState.Commit)
 
-	// The next Ready returns both entries. They count as applied only after the call of Applied.
+	// The next Ready returns both entries. They count as applied only after Applied is called.
 	taken = nil
 	take()
 	assert.Len(t, taken[0].CommittedEntries, 2)
@@ -175,7 +177,7 @@ func TestAsyncStorage(t *testing.T) {
 	p.Applied(2)
 	assert.Equal(t, uint64(2), p.Status().Applied)
 
-	// The caller must not report an entry or a Ready that it has not got.
+	// The caller must not report an entry or a Ready that it hasn't received.
 	assert.Equal(t, raft.ErrAckOutOfRange, panics(func() { p.Applied(3) }))
 	assert.Equal(t, raft.ErrAckOutOfRange, panics(func() { p.Persisted(99) }))
 }

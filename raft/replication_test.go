@@ -10,7 +10,7 @@ import (
 	"tinykv/raft"
 )
 
-// entries returns one entry for each of the terms. They follow the entry at the given index.
+// entries returns one entry for each of the given terms, starting just after index.
 func entries(index uint64, terms ...uint64) []raft.Entry {
 	var out []raft.Entry
 	for i, term := range terms {
@@ -21,14 +21,14 @@ func entries(index uint64, terms ...uint64) []raft.Entry {
 	return out
 }
 
-// app returns an append of ents after the entry (index, logTerm).
+// app returns a message that appends ents after the entry (index, logTerm).
 func app(from, term, index, logTerm, commit uint64, ents ...raft.Entry) raft.Message {
 	return raft.Message{
 		Type: raft.MsgApp, From: from, Term: term, Index: index, LogTerm: logTerm, Commit: commit, Entries: ents,
 	}
 }
 
-// All proposals since the last Ready travel in one append for each follower.
+// All proposals since the last Ready are sent in one append per follower.
 func TestOneAppendPerFollowerPerReady(t *testing.T) {
 	c := newCluster(t, 3)
 	p := c.elect(1)
@@ -49,9 +49,10 @@ func TestOneAppendPerFollowerPerReady(t *testing.T) {
 	assert.Len(t, find(p.ready().Messages, raft.MsgApp), 16)
 }
 
-// Followers learn the commit index from the next append or heartbeat, and with EagerCommit at once.
+// Followers learn the commit index from the next append or heartbeat, or immediately with
+// EagerCommit.
 func TestEagerCommit(t *testing.T) {
-	// run commits a proposal at index 2, and returns a follower's commit index before any tick.
+	// run commits a proposal at index 2 and returns a follower's commit index before any tick.
 	run := func(opt option) (commit uint64) {
 		c := newCluster(t, 3, opt)
 		p := c.elect(1)
@@ -78,7 +79,7 @@ func TestForwarding(t *testing.T) {
 	c.tick(2)
 	assert.Equal(t, []string{"a", "b", "c"}, c.peers[2].payloads())
 
-	// A node that knows no leader drops a proposal.
+	// A node with no known leader drops proposals.
 	leaderless := newPeer(t, 1, voters(1, 2, 3))
 	assert.ErrorIs(t, leaderless.Propose(nil), raft.ErrProposalDropped)
 }

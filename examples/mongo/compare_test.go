@@ -1,4 +1,4 @@
-// Generated commands go to the front and to mongod, and the results must be the same.
+// These tests send generated commands to the front and to mongod. The results must match.
 
 package main
 
@@ -27,8 +27,8 @@ var (
 	seed         = flag.Uint64("seed", 1, "of the generated commands")
 )
 
-// generator draws random commands. It has few names and values, so that filters often match. The
-// numbers in its methods only set how often each form occurs.
+// generator generates random commands. It uses few names and values so that filters often match.
+// The numbers in its methods only control how often each form occurs.
 type generator struct{ *rand.Rand }
 
 func pick[T any](g generator, items ...T) T { return items[g.IntN(len(items))] }
@@ -45,7 +45,7 @@ func (g generator) scalar() any {
 		bson.Binary{Data: []byte("aaa")}, bson.Timestamp{T: 1})
 }
 
-// value returns any value. Documents and arrays in it are nested at most depth levels deep.
+// value returns an arbitrary value, with documents and arrays nested at most depth levels deep.
 func (g generator) value(depth int) any {
 	switch kind := g.IntN(5); {
 	case depth > 0 && kind == 0:
@@ -65,7 +65,7 @@ func (g generator) list(least int, item func() any) bson.A {
 	return list
 }
 
-// document returns a document with some of the fields a, b and c, in a random order.
+// document returns a document with some of the fields a, b and c, in random order.
 func (g generator) document(depth int) bson.D {
 	names := [...]string{"a", "b", "c"}
 	shuffled := g.Perm(len(names))
@@ -81,8 +81,8 @@ func (g generator) id() any {
 	if g.IntN(4) > 0 {
 		return int32(g.IntN(12))
 	}
-	// No _id is a fraction, such as 2.5. If such an _id is inserted twice into a clustered
-	// collection, mongod 8 fails with an internal error.
+	// An _id is never a fraction such as 2.5. If a fractional _id is inserted twice into a
+	// clustered collection, mongod 8 fails with an internal error.
 	return pick[any](g, 1.0, int64(2), "a", "ab", nil, true, document("a", int32(1)),
 		bson.ObjectID{1}, bson.DateTime(7))
 }
@@ -172,8 +172,8 @@ func (g generator) projection() bson.D {
 	)
 }
 
-// target returns a filter for an update, and whether the update is an upsert. The filter of an
-// upsert always has an _id. Otherwise the two servers would give the new document different random
+// target returns a filter for an update and reports whether the update is an upsert. An upsert's
+// filter always has an _id. Otherwise, the two servers would give the new document different random
 // ids.
 func (g generator) target() (bson.D, bool) {
 	if g.IntN(4) > 0 {
@@ -209,7 +209,7 @@ func (g generator) command() bson.D {
 }
 
 func asJSON(doc any) string {
-	const canonical, escapeHTML = true, false // the canonical form shows the type of each number
+	const canonical, escapeHTML = true, false // the canonical form shows each number's type
 	text, err := bson.MarshalExtJSON(doc, canonical, escapeHTML)
 	if err != nil {
 		return err.Error()
@@ -217,7 +217,7 @@ func asJSON(doc any) string {
 	return string(text)
 }
 
-// result runs a command, and describes its result without the texts of errors.
+// result runs a command and describes its result, omitting error messages.
 func result(ctx context.Context, db *mongo.Database, command bson.D) (lines []string) {
 	var reply bson.Raw
 	var err error
@@ -240,8 +240,8 @@ func result(ctx context.Context, db *mongo.Database, command bson.D) (lines []st
 	return lines
 }
 
-// foundDocuments runs a find command, and returns its documents as JSON. After an error it returns
-// the documents that came before the error.
+// foundDocuments runs a find command and returns its documents as JSON. On error, it returns the
+// documents received so far.
 func foundDocuments(ctx context.Context, db *mongo.Database, command bson.D) (docs []string, err error) {
 	cursor, err := db.RunCommandCursor(ctx, command)
 	if err != nil {
@@ -254,10 +254,11 @@ func foundDocuments(ctx context.Context, db *mongo.Database, command bson.D) (do
 	return docs, cursor.Err()
 }
 
-// Several streams of commands run at once, each in its own database and with its own generator.
+// Several command streams run concurrently, each with its own database and generator.
 func TestGeneratedCommandsGetTheResultsOfMongoDB(t *testing.T) {
 	const streamCount = 8
-	// Debian has no mongod, so CI can't require it. The summary of CI says when it is missing.
+	// Debian doesn't package mongod, so CI can't require it. The CI summary says when it is
+	// missing.
 	if _, err := exec.LookPath("mongod"); err != nil {
 		t.Skip("needs mongod in the PATH")
 	}
@@ -277,9 +278,9 @@ func TestGeneratedCommandsGetTheResultsOfMongoDB(t *testing.T) {
 	streams.Wait()
 }
 
-// inStoredOrder returns the command with a hint that makes mongod scan the collection from its
-// start. MongoDB leaves open which of several matches an update or a delete picks. Without the hint
-// it may look up each branch of an $or separately.
+// inStoredOrder returns the command with a hint that makes mongod scan the collection from the
+// start. MongoDB doesn't specify which of several matches an update or delete picks. Without the
+// hint, it may look up each branch of an $or separately.
 func inStoredOrder(command bson.D) bson.D {
 	if name := command[0].Key; name != "update" && name != "delete" {
 		return command
@@ -290,13 +291,12 @@ func inStoredOrder(command bson.D) bson.D {
 }
 
 // compareStream sends generated commands to the front (ours) and to mongod (theirs). It compares
-// the results, and after each write also the documents of the collection.
+// the results and, after each write, the documents in the collection.
 func compareStream(t *testing.T, ours, theirs *mongo.Database, g generator, commands int) {
 	ctx := t.Context()
 	findAll := document("find", "c", "sort", document("_id", 1))
-	// mongod stores a clustered collection in the order of _id, as the front stores every
-	// collection. So an update of the first matching document picks the same document on both
-	// servers.
+	// mongod stores a clustered collection in _id order, as the front does for every collection, so
+	// updating the first matching document picks the same one on both servers.
 	clustered := document("key", document("_id", 1), "unique", true)
 	require.Empty(t, result(ctx, theirs, document("create", "c", "clusteredIndex", clustered)))
 
@@ -317,8 +317,8 @@ func compareStream(t *testing.T, ours, theirs *mongo.Database, g generator, comm
 		}
 		failed := slices.ContainsFunc(want, func(s string) bool { return strings.HasPrefix(s, "error") })
 		if failed && strings.Contains(story, `"multi":true`) {
-			// When an update of many documents fails, MongoDB keeps the changes before the error,
-			// and the front keeps none. Empty both collections, so that they are equal again.
+			// When a multi-document update fails, MongoDB keeps the changes made before the error,
+			// but the front keeps none. Empty both collections so that they match again.
 			for _, db := range []*mongo.Database{ours, theirs} {
 				_, err := db.Collection("c").DeleteMany(ctx, bson.D{})
 				require.NoError(t, err)

@@ -1,4 +1,4 @@
-// Fuzz targets for what the front parses itself.
+// Fuzz targets for the input that the front parses itself.
 
 package main
 
@@ -13,21 +13,21 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// No message body may make parseMessage panic. Every command that it accepts must have a sort key:
-// sortKey panics at an unknown type.
+// parseMessage must not panic on any message body. Every command it accepts must have a sort key
+// (sortKey panics on an unknown type).
 func FuzzMessage(f *testing.F) {
 	g := generator{rand.New(rand.NewPCG(1, 1))}
 	for range 20 {
-		// In OP_MSG a request has the same form as a reply.
+		// In OP_MSG, requests and replies have the same format.
 		message := encodeReply(opMsg, 0, g.command())
 		f.Add(message[headerBytes:], false)
 	}
-	// An OP_MSG whose only section is an array "d" of one empty document.
+	// An OP_MSG whose only section is an array "d" holding one empty document.
 	f.Add([]byte("\x00\x00\x00\x00\x01\x0b\x00\x00\x00d\x00\x05\x00\x00\x00\x00"), false)
-	// An OP_QUERY on "admin.$cmd" with an empty command. The last argument of Add selects OP_QUERY.
+	// An OP_QUERY on "admin.$cmd" with an empty command. The last argument to Add selects OP_QUERY.
 	f.Add([]byte("\x00\x00\x00\x00admin.$cmd\x00\x00\x00\x00\x00\x01\x00\x00\x00\x05\x00\x00\x00\x00"), true)
 	f.Fuzz(func(t *testing.T, body []byte, query bool) {
-		if len(body) >= 4 { // parseMessage assumes the four bytes of flags
+		if len(body) >= 4 { // parseMessage expects the four flag bytes
 			opcode := uint32(opMsg)
 			if query {
 				opcode = opQuery
@@ -39,8 +39,8 @@ func FuzzMessage(f *testing.F) {
 	})
 }
 
-// For any valid document, filter and update: nothing panics, a matching document is within the
-// filter's range of ids, and the update changes neither the _id nor its input.
+// For any valid document, filter and update, nothing panics, a matching document is within the
+// filter's id range, and the update changes neither the _id nor its input.
 func FuzzFilterAndUpdate(f *testing.F) {
 	g := generator{rand.New(rand.NewPCG(1, 1))}
 	raw := func(doc bson.D) []byte {
@@ -73,8 +73,8 @@ func FuzzFilterAndUpdate(f *testing.F) {
 	})
 }
 
-// The sort keys of an int64 and a float64 must be ordered as the exact numbers are. The seeds are
-// integers that a conversion to float64 would round to the other number.
+// The sort keys of an int64 and a float64 must have the same order as the exact numbers. The seeds
+// are integers that would round to the other number if converted to float64.
 func FuzzNumbersOfBothTypesAreOrdered(f *testing.F) {
 	f.Add(int64(1<<53+1), float64(1<<53))
 	f.Add(int64(math.MaxInt64), float64(1<<63))

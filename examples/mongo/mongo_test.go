@@ -1,5 +1,5 @@
-// Tests of the front's transactions, its cursors, and its answers to bad input. Some tests use
-// MongoDB's official driver, and others pass commands directly to server.handle.
+// Tests of the front's transactions, cursors, and responses to bad input. Some tests use the
+// official MongoDB driver, and others pass commands directly to server.handle.
 
 package main
 
@@ -38,11 +38,11 @@ func startFront(t *testing.T, cluster testcluster.Cluster) string {
 func connect(t *testing.T, addr string) *mongo.Client {
 	c, err := mongo.Connect(options.Client().SetHosts([]string{addr}).SetServerSelectionTimeout(testcluster.Timeout))
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = c.Disconnect(t.Context()) }) // the context has ended, so this doesn't wait for the server
+	t.Cleanup(func() { _ = c.Disconnect(t.Context()) }) // the context is done, so this doesn't wait for the server
 	return c
 }
 
-// newCollection starts a standalone store and a front, and returns the empty collection test.c.
+// newCollection starts a standalone store and a front and returns the empty collection test.c.
 func newCollection(t *testing.T) *mongo.Collection {
 	return connect(t, startFront(t, testcluster.Start(t, 1))).Database("test").Collection("c")
 }
@@ -54,13 +54,13 @@ func countAll(t *testing.T, c *mongo.Collection) int {
 }
 
 // Several tellers move money between accounts. Each transfer is a transaction that also inserts one
-// entry into a journal. Halfway through, the leader's store is killed. Every audit must see the
-// same total, and the journal must have one entry for each committed transfer.
+// journal entry. Halfway through, the leader's store is killed. Every audit must see the same
+// total, and the journal must have one entry per committed transfer.
 func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
 	const (
 		accountCount = 10
 		tellers      = 8
-		opening      = 100 // the first balance of each account
+		opening      = 100 // each account's initial balance
 	)
 	cluster := testcluster.Start(t, 3)
 	c := connect(t, startFront(t, cluster))
@@ -71,7 +71,8 @@ func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
 		require.NoError(t, err)
 	}
 
-	// checkTotal is the audit. Its small batches make it read the accounts with several commands.
+	// checkTotal is the audit. It uses small batches, so reading the accounts takes several
+	// commands.
 	checkTotal := func(ctx context.Context) (any, error) {
 		var found []struct{ Balance int }
 		cursor, err := accounts.Find(ctx, bson.D{}, options.Find().SetBatchSize(3))
@@ -148,7 +149,7 @@ func hasLabel(err error, label string) bool {
 	return errors.As(err, &labeled) && labeled.HasErrorLabel(label)
 }
 
-// inTransaction returns a command as a driver sends it in the only transaction of a session.
+// inTransaction returns a command as a driver would send it in a session's only transaction.
 func inTransaction(session string, pairs ...any) bson.D {
 	general := document("$db", "test", "lsid", document("id", session), "txnNumber", int64(1), "autocommit", false)
 	return append(document(pairs...), general...)
@@ -161,7 +162,7 @@ func startWithInsert(session string, id any) bson.D {
 
 func commit(session string) bson.D { return inTransaction(session, "commitTransaction", 1) }
 
-// assertError checks that a reply is an error with the code want and with exactly these labels.
+// assertError checks that a reply is an error with code want and exactly the given labels.
 func assertError(t *testing.T, reply bson.D, want code, labels ...any) {
 	t.Helper()
 	assert.Equal(t, want, field(reply, "code"), "%v", reply)
@@ -169,8 +170,8 @@ func assertError(t *testing.T, reply bson.D, want code, labels ...any) {
 	assert.Equal(t, labels, []any(got))
 }
 
-// Each subtest ends a MongoDB transaction in another way, and checks the answer to its commit. Each
-// uses its own sessions and its own document.
+// Each subtest ends a MongoDB transaction in a different way and checks the response to its commit.
+// Each uses its own sessions and document.
 func TestTransactionsMapOntoOurs(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	s := newServer(cluster.Client)
@@ -193,8 +194,8 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 		assert.Equal(t, success, s.handle(ctx, commit("first")))
 		assertError(t, s.handle(ctx, commit("second")), writeConflict, labelTransient)
 	})
-	// The name of a case is also the id of its session and of its document. So the "failed
-	// statement" inserts the same _id a second time.
+	// Each case's name is also its session id and document id, so the "failed statement" inserts
+	// the same _id a second time.
 	for name, end := range map[string]func(id string){
 		"an abort":          func(id string) { s.handle(ctx, inTransaction(id, "abortTransaction", 1)) },
 		"a refused command": func(id string) { s.handle(ctx, inTransaction(id, "nosuch", 1)) },
@@ -210,14 +211,14 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 			assert.False(t, exists(name))
 		})
 	}
-	// A new front doesn't know the committed transaction. Its error must not have labelTransient,
-	// or the driver would run the transaction again.
+	// A new front doesn't know about the committed transaction. Its error must not carry
+	// labelTransient, or the driver would rerun the transaction.
 	t.Run("a restarted front doesn't invite a second run", func(t *testing.T) {
 		s.handle(ctx, startWithInsert("restart", "f"))
 		assert.Equal(t, success, s.handle(ctx, commit("restart")))
 		assertError(t, newServer(cluster.Client).handle(ctx, commit("restart")), noSuchTransaction)
 	})
-	// The commit takes effect, but its reply is lost. At that moment the test cancels the commit's
+	// The commit takes effect, but its reply is lost. At that point the test cancels the commit's
 	// context, so the front can't find out what happened.
 	t.Run("an unknown outcome is reported and not repeated", func(t *testing.T) {
 		hurried, giveUp := context.WithCancel(ctx)
@@ -230,7 +231,7 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 	})
 }
 
-// The front refuses a snapshot read outside of a transaction, and serves it inside of one.
+// The front rejects a snapshot read outside a transaction but serves it inside one.
 func TestSnapshotIsReadOnlyInATransaction(t *testing.T) {
 	c := newCollection(t)
 	count := func(ctx context.Context) (any, error) { return c.CountDocuments(ctx, bson.D{}) }
@@ -246,8 +247,8 @@ func TestSnapshotIsReadOnlyInATransaction(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-// A transaction opens a cursor, and then stays open or ends in one of three ways. In each case a
-// getMore outside of the transaction must not find the cursor.
+// A transaction opens a cursor and then either stays open or ends in one of three ways. In each
+// case, a getMore outside the transaction must not find the cursor.
 func TestCursorServesOnlyItsTransaction(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	ctx := t.Context()
@@ -259,7 +260,7 @@ func TestCursorServesOnlyItsTransaction(t *testing.T) {
 		{"open", func(*server, string) {}, 1},
 		{"aborted", func(s *server, id string) { s.handle(ctx, inTransaction(id, "abortTransaction", 1)) }, 0},
 		{"committed", func(s *server, id string) { s.handle(ctx, commit(id)) }, 0},
-		// The cursor has a lifetime of its own, which is longer than the transaction's.
+		// The cursor has its own lifetime, which is longer than the transaction's.
 		{"expired", func(s *server, _ string) { s.expire(time.Now().Add(2 * transactionTTL)) }, 1},
 	}
 	for _, c := range cases {
@@ -267,7 +268,7 @@ func TestCursorServesOnlyItsTransaction(t *testing.T) {
 			s := newServer(cluster.Client)
 			session := c.name
 			s.handle(ctx, startWithInsert(session, c.name))
-			// With a first batch of size 0 the cursor stays open. The sort makes it read all
+			// A first batch size of 0 keeps the cursor open. The sort makes it read all the
 			// documents now.
 			find := inTransaction(session, "find", "c", "batchSize", int32(0), "sort", document("a", int32(1)))
 			id := field(field(s.handle(ctx, find), "cursor").(bson.D), "id")
@@ -284,7 +285,7 @@ func TestRefusedGetMoreLeavesTheCursorToItsOwner(t *testing.T) {
 	s := newServer(testcluster.Start(t, 1).Client)
 	ctx := t.Context()
 	s.handle(ctx, startWithInsert("owner", "document"))
-	// With a first batch of size 0, the one document stays in the cursor.
+	// With a first batch size of 0, the only document stays in the cursor.
 	reply := s.handle(ctx, inTransaction("owner", "find", "c", "batchSize", int32(0)))
 	id := field(field(reply, "cursor").(bson.D), "id")
 
@@ -297,7 +298,7 @@ func TestRefusedGetMoreLeavesTheCursorToItsOwner(t *testing.T) {
 	assert.Len(t, field(cursor, "nextBatch"), 1)
 }
 
-// Each document takes half of maxBatchBytes, so a batch is full after two of the four documents.
+// Each document takes up half of maxBatchBytes, so two of the four documents fill a batch.
 func TestCursorReturnsMoreThanFitsIntoAMessage(t *testing.T) {
 	const count = 4
 	c := newCollection(t)
@@ -331,7 +332,7 @@ func TestCollectionExistsWhileItHasDocuments(t *testing.T) {
 	assert.Empty(t, names())
 }
 
-// The counts are those of mongod 8.3.
+// The expected counts match mongod 8.3.
 func TestUpdateWithoutEffectCountsAsInMongoDB(t *testing.T) {
 	c := newCollection(t)
 	doc := document("_id", 1, "a", bson.A{nil, document("b", nil)}, "n", math.NaN(), "i", 1)
@@ -362,8 +363,8 @@ func TestUpdateWithoutEffectCountsAsInMongoDB(t *testing.T) {
 	}
 }
 
-// Each command of the list is invalid, exceeds a limit, or needs a feature that the front lacks.
-// The front must answer each with an error, and leave the collection as it was.
+// Each command in the list is invalid, exceeds a limit, or needs a feature the front doesn't have.
+// The front must return an error for each one and leave the collection unchanged.
 func TestWhatIsNotImplementedIsRefused(t *testing.T) {
 	c := newCollection(t)
 	_, err := c.InsertOne(t.Context(), document("_id", 1, "a", 1))
@@ -375,7 +376,7 @@ func TestWhatIsNotImplementedIsRefused(t *testing.T) {
 	updateAll := func(update any) bson.D {
 		return document("update", "c", "updates", bson.A{document("q", bson.D{}, "u", update)})
 	}
-	// nested has one level more than a stored document may have.
+	// nested is one level deeper than a stored document may be.
 	nested := bson.D{}
 	for range maxDepth {
 		nested = document("a", nested)
@@ -418,16 +419,17 @@ func TestWhatIsNotImplementedIsRefused(t *testing.T) {
 }
 
 // A message with a valid header and a bad body gets an error. The next message on the same
-// connection must still be answered. No command here reads data, so the server needs no client.
+// connection must still get a reply. None of these commands reads data, so the server doesn't need
+// a client.
 func TestConnectionSurvivesAMalformedMessage(t *testing.T) {
 	conn, err := net.Dial("tcp", testcluster.Serve(t, newServer(nil)))
 	require.NoError(t, err)
 	defer conn.Close()
 	require.NoError(t, conn.SetDeadline(time.Now().Add(testcluster.Timeout)))
 
-	// send sends an OP_MSG with this body, and returns the reply. A request has the same form as a
-	// reply, so encodeReply can build the header. Only its first field, the length, has to be
-	// corrected.
+	// send sends an OP_MSG with the given body and returns the reply. Requests and replies have the
+	// same format, so encodeReply can build the header. Only its first field, the length, needs
+	// fixing.
 	send := func(body []byte) bson.D {
 		header := encodeReply(opMsg, 0, bson.D{})[:headerBytes]
 		little.PutUint32(header, uint32(headerBytes+len(body)))

@@ -1,4 +1,4 @@
-// What both designs promise, and their comparison.
+// Tests of what both designs guarantee and of the comparison between them.
 
 package main
 
@@ -20,7 +20,7 @@ import (
 
 var realTime = flag.Bool("real-time", false, "also run the comparison as make orders does")
 
-// inBothDesigns runs a test on three units, and again on the design "cluster" with a standalone
+// inBothDesigns runs a test on three units and again on the "cluster" design with a standalone
 // store.
 func inBothDesigns(t *testing.T, test func(t *testing.T, s Service)) {
 	t.Run("units", func(t *testing.T) { test(t, newFixture(t, 3).Units) })
@@ -39,8 +39,8 @@ func TestOrderGoesThroughItsStates(t *testing.T) {
 	})
 }
 
-// Ten orders are each paid and closed at the same time. One call must fail with ErrState, and the
-// order must have the state of the call that succeeded.
+// Each of ten orders is paid and closed concurrently. One call must fail with ErrState, and the
+// order must be in the state set by the call that succeeded.
 func TestOfARacingPaymentAndClosingOneWins(t *testing.T) {
 	inBothDesigns(t, func(t *testing.T, s Service) {
 		for _, number := range create(t, s, 10) {
@@ -65,8 +65,8 @@ func TestInvalidRequestsChangeNothing(t *testing.T) {
 		require.NoError(t, s.Open(ctx, 0, 100))
 		require.NoError(t, s.Open(ctx, 1, 100))
 		require.NoError(t, s.Open(ctx, 1, 500)) // has no effect: the account exists
-		// With units a number is VERSION-UNIT-TIMESTAMP. The last three numbers name a missing
-		// order of unit 1, and the missing units 99 and -1.
+		// With units, an order number is VERSION-UNIT-TIMESTAMP. The last three numbers refer to a
+		// missing order in unit 1 and to the missing units 99 and -1.
 		for _, number := range []string{"", "x", "1-1-5", "1-99-5", "1--1-5"} {
 			assert.ErrorIs(t, s.Change(ctx, number, Paid), ErrNotFound, number)
 		}
@@ -94,13 +94,13 @@ func TestRepeatedTransferMovesMoneyOnce(t *testing.T) {
 	})
 }
 
-// The test runs the whole schedule of faults on both designs, and checks the counts. No count
-// depends on time: the callers have a very long timeout, and a call to a unit that is down fails at
-// once.
+// The test runs the whole fault schedule on both designs and checks the counts. None of them
+// depends on timing: the callers have a very long timeout, and a call to a unit that is down fails
+// immediately.
 func TestCountsOfTheComparison(t *testing.T) {
 	const (
 		rate         = 8
-		lossySeconds = 3 // the length of the phase lostReplies in the schedule
+		lossySeconds = 3 // the length of the schedule's lostReplies phase
 	)
 	f := newFixture(t, machineCount+2) // plus the unit added later and the cold storage
 	cluster := testcluster.Start(t, machineCount)
@@ -120,9 +120,9 @@ func TestCountsOfTheComparison(t *testing.T) {
 	t.Log(&report)
 	assertInvariants(t, outcomes)
 
-	// While replies are lost, every fourth payment and every fourth creation loses one. A buyer
-	// whose payment reports an error checks out again. With units that makes a second order, which
-	// is also paid.
+	// While replies are being lost, every fourth payment and every fourth creation loses one. A
+	// buyer whose payment returns an error checks out again. With units, that creates a second
+	// order, which is also paid.
 	inUnits, inCluster := outcomes[0], outcomes[1]
 	lostPayments := lossySeconds * rate / 4
 	assert.Equal(t, counts{payments: lostPayments}, inCluster.failed,
@@ -131,7 +131,7 @@ func TestCountsOfTheComparison(t *testing.T) {
 	assert.Equal(t, lostPayments, inUnits.doublePayments)
 	assert.GreaterOrEqual(t, inUnits.duplicates, 2*lostPayments, "one for each lost reply")
 
-	// A query fails while the unit of its order is down.
+	// A query fails while its order's unit is down.
 	failedQueries := map[phase]int{}
 	for second, failed := range inUnits.seconds {
 		failedQueries[schedule[second]] += failed.queries
@@ -151,8 +151,8 @@ func TestComparisonInRealTime(t *testing.T) {
 	assertInvariants(t, outcomes)
 }
 
-// assertInvariants checks that neither design has lost or made money, and that the cluster, whose
-// outcome is outcomes[1], has shown no anomaly.
+// assertInvariants checks that neither design lost or created money and that the cluster, whose
+// outcome is outcomes[1], showed no anomalies.
 func assertInvariants(t *testing.T, outcomes [2]outcome) {
 	for _, o := range outcomes {
 		assert.EqualValues(t, accountCount*openingBalance, o.cents)

@@ -1,4 +1,4 @@
-// One test for each mechanism of the design "units".
+// One test for each mechanism in the "units" design.
 
 package main
 
@@ -16,14 +16,14 @@ import (
 	"tinykv/kv/client"
 )
 
-// link is the connection to a unit's database. It counts the transactions, and lets a test inject
+// link is the connection to a unit's database. It counts transactions and lets a test inject
 // faults.
 type link struct {
 	db           Database
 	down         atomic.Bool
 	calls        atomic.Int64
-	before       func() error // if not nil, it runs first, and may fail the call
-	beforeCommit func()       // if not nil, it runs once, between the body of a transaction and its commit
+	before       func() error // if not nil, runs first and may fail the call
+	beforeCommit func()       // if not nil, runs once, between a transaction's body and its commit
 }
 
 var errDown = errors.New("the unit is down")
@@ -49,10 +49,10 @@ func (l *link) Run(ctx context.Context, f func(*client.Txn) error) error {
 }
 
 // fixture is a service with three units of weight 10. Unit n uses links[n-1]. A test may ask for
-// two more links: links[3] for a unit that it adds, and links[4] for cold storage.
+// two more links: links[3] for a unit it adds and links[4] for cold storage.
 //
-// Each unit has its own key prefix, so all units share one store. Cold storage has a second store:
-// a moved unit keeps its prefix, so in the same store the copy would be the original.
+// Each unit has its own key prefix, so all units share one store. Cold storage uses a second store
+// because a moved unit keeps its prefix: in the same store, the copy would be the original.
 type fixture struct {
 	*Units
 	store testcluster.Cluster
@@ -74,8 +74,8 @@ func newFixture(t *testing.T, links int) fixture {
 	return f
 }
 
-// calls returns the number of transactions of each link, and resets these counts. A test that
-// ignores the result only wants the reset.
+// calls returns each link's transaction count and resets the counts. A test that ignores the result
+// only needs the reset.
 func (f fixture) calls() (counts []int64) {
 	for _, l := range f.links {
 		counts = append(counts, l.calls.Swap(0))
@@ -83,8 +83,8 @@ func (f fixture) calls() (counts []int64) {
 	return counts
 }
 
-// createFor creates n orders for a merchant, and returns their numbers. In a new fixture the orders
-// go to the units 1, 2, 3, 1, and so on.
+// createFor creates n orders for a merchant and returns their numbers. In a new fixture, the orders
+// go to units 1, 2, 3, 1, and so on.
 func createFor(t *testing.T, s Service, merchant string, n int) (numbers []string) {
 	for i := range n {
 		number, err := s.Create(t.Context(), Cart{ID: fmt.Sprint(i), Merchant: merchant, Cents: 100})
@@ -96,7 +96,7 @@ func createFor(t *testing.T, s Service, merchant string, n int) (numbers []strin
 
 func create(t *testing.T, s Service, n int) []string { return createFor(t, s, "shop", n) }
 
-// byUnit counts the orders of each unit.
+// byUnit counts the orders in each unit.
 func byUnit(numbers []string) map[int]int {
 	counts := map[int]int{}
 	for _, number := range numbers {
@@ -128,7 +128,7 @@ func TestNumberNamesTheOnlyUnitThatIsAsked(t *testing.T) {
 	numbers := create(t, f, 6)
 	assert.Equal(t, map[int]int{1: 2, 2: 2, 3: 2}, byUnit(numbers), "one merchant is spread evenly")
 	f.calls()
-	// The second order is in unit 2. Its payment and its query must use only that unit's link.
+	// The second order is in unit 2. Paying and querying it must use only that unit's link.
 	require.NoError(t, f.Change(t.Context(), numbers[1], Paid))
 	assert.Equal(t, Paid, stateOf(t, f, numbers[1]))
 	assert.Equal(t, []int64{0, 2, 0}, f.calls())
@@ -151,7 +151,7 @@ func TestFailedCreationIsTriedOnAnotherUnit(t *testing.T) {
 	assert.NoError(t, f.Change(t.Context(), old[1], Paid), "an order of another unit")
 }
 
-// Four units are down. A creation tries createAttempts of them, which is three, and gives up.
+// Four units are down. A creation tries createAttempts (three) of them and gives up.
 func TestCreationHasABoundedNumberOfAttempts(t *testing.T) {
 	f := newFixture(t, 4)
 	f.routes.Add(Route{DB: f.links[3], Weight: 10})
@@ -163,8 +163,8 @@ func TestCreationHasABoundedNumberOfAttempts(t *testing.T) {
 	assert.ElementsMatch(t, []int64{1, 1, 1, 0}, f.calls())
 }
 
-// The first attempt of a creation commits, but its reply is lost. Units try another unit, and end
-// with two orders. The cluster's second attempt finds the first order.
+// The first attempt to create an order commits, but its reply is lost. The units design tries
+// another unit and ends up with two orders. The cluster's second attempt finds the first order.
 func TestLostReplyLeavesADuplicateOnlyWithUnits(t *testing.T) {
 	f := newFixture(t, 3)
 	cluster := Cluster{DB: lossyDatabase{f.store.Client}, Prefix: "cluster/"}
@@ -215,8 +215,8 @@ func TestImportantMerchantHasItsOwnPartition(t *testing.T) {
 	assert.Equal(t, map[int]int{1: 2, 2: 2}, byUnit(create(t, f, 4)))
 }
 
-// Unit 3 runs a new release, so it gets a small weight. With the weights 10, 10 and 1 it takes
-// one of 21 orders. When it breaks, only that order's payment fails.
+// Unit 3 is running a new release, so it gets a small weight. With weights 10, 10 and 1, it takes
+// one in 21 orders. When it breaks, only that order's payment fails.
 func TestBrokenReleaseHarmsOnlyItsShare(t *testing.T) {
 	f := newFixture(t, 3)
 	f.routes.Edit(3, func(r *Route) { r.Weight = 1 })
@@ -243,9 +243,9 @@ func TestGrowthMovesNoOrder(t *testing.T) {
 	assert.Equal(t, []int64{3, 3, 3, 2}, f.calls(), "the creations and the queries, and nothing else")
 }
 
-// Unit 1 moves to cold storage. The first attempt fails because the cold storage is down, and the
-// second succeeds. Then an old order can be refunded without the old database, and the unit gets no
-// new orders.
+// Unit 1 moves to cold storage. The first attempt fails because cold storage is down, and the
+// second succeeds. After that, an old order can be refunded without the old database, and the unit
+// receives no new orders.
 func TestOrdersKeepTheirNumbersInColdStorage(t *testing.T) {
 	f := newFixture(t, 5)
 	number := create(t, f, 3)[0]
@@ -259,8 +259,8 @@ func TestOrdersKeepTheirNumbersInColdStorage(t *testing.T) {
 	assert.NotContains(t, byUnit(create(t, f, 4)), 1)
 }
 
-// A service with an old route table pays an order of unit 1. The whole move happens just before
-// that payment commits. The payment must fail, because it would go to the old database after the
+// A service with a stale route table pays an order in unit 1. The whole move happens just before
+// that payment commits. The payment must fail, because it would reach the old database after the
 // copy.
 func TestMoveToColdStorageLosesNoPayment(t *testing.T) {
 	f := newFixture(t, 5)
@@ -271,10 +271,10 @@ func TestMoveToColdStorageLosesNoPayment(t *testing.T) {
 	assert.Equal(t, Created, stateOf(t, f, number))
 }
 
-// The service crashes during a transfer of 30 cents between two units, after 1, 2 or 3 of its
-// transactions. These are the check of the receiver, the debit and the credit. Only a crash between
-// the debit and the credit leaves the 30 cents missing from the sum. In every case Relay must leave
-// the sum at 200.
+// The service crashes while transferring 30 cents between two units, after 1, 2 or 3 of the
+// transfer's transactions: the receiver check, the debit and the credit. Only a crash between the
+// debit and the credit leaves the sum 30 cents short. In every case, Relay must leave the sum
+// at 200.
 func TestCrashWithinATransferLosesAndDoublesNothing(t *testing.T) {
 	for steps, sumAfterCrash := range map[int]int64{1: 200, 2: 170, 3: 200} {
 		f := newFixture(t, 3)
@@ -293,7 +293,7 @@ func TestCrashWithinATransferLosesAndDoublesNothing(t *testing.T) {
 		f.links[0].before, f.links[1].before = nil, nil
 		assert.Equal(t, sumAfterCrash, sum(t, f), "after %d steps", steps)
 		require.NoError(t, f.Relay(t.Context()))
-		require.NoError(t, f.Relay(t.Context())) // a second relay credits nothing twice
+		require.NoError(t, f.Relay(t.Context())) // a second relay doesn't credit anything twice
 		assert.EqualValues(t, 200, sum(t, f), "after %d steps and the relay", steps)
 	}
 }

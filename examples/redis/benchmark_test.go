@@ -1,5 +1,5 @@
-// This measurement prints the table of doc/applications/redis.md. It runs redis-benchmark against
-// our Redis front on three stores, and against redis-server.
+// This measurement prints the table in doc/applications/redis.md. It runs redis-benchmark against
+// our Redis front on three stores and against redis-server.
 
 package main
 
@@ -25,14 +25,15 @@ func TestBenchmarkTable(t *testing.T) {
 	if !*printTable {
 		t.Skip("a measurement: make bench NAME=redis runs it")
 	}
-	// For a fair comparison, redis-server syncs every write to its disk, as the stores do.
+	// For a fair comparison, redis-server syncs every write to disk, as the stores do.
 	original := testcluster.StartOriginal(t, "redis-server", "--dir", "--bind", "127.0.0.1", "--save", "",
 		"--appendonly", "yes", "--appendfsync", "always")
 	_, ours := startFrontProcess(t, testcluster.Start(t, 3))
 	fmt.Println("| command | keys | clients | TinyKV: per second | p99, ms | Redis: per second | p99, ms |\n" +
 		"|---|---|--:|--:|--:|--:|--:|")
 
-	// redis-benchmark replaces __rand_int__ with a random number below the value of its flag -r.
+	// redis-benchmark replaces __rand_int__ with a random number less than the value of its -r
+	// flag.
 	for _, row := range []struct {
 		command, keys     string
 		clients, requests int
@@ -56,7 +57,7 @@ func TestBenchmarkTable(t *testing.T) {
 			output, err := exec.CommandContext(t.Context(), "redis-benchmark", append(args, words...)...).Output()
 			require.NoError(t, err, "%s", output)
 
-			// The output has two lines: the names of the figures, and their values.
+			// The output has two lines: the metric names and their values.
 			records, err := csv.NewReader(bytes.NewReader(output)).ReadAll()
 			require.NoError(t, err, "%s", output)
 			figures := map[string]float64{}

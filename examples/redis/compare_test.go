@@ -1,4 +1,4 @@
-// Generated commands go to the front and to redis-server, and the replies must be the same.
+// These tests send generated commands to the front and to redis-server. The replies must match.
 
 package main
 
@@ -27,9 +27,9 @@ var (
 	seed         = flag.Uint64("seed", 1, "of the generated commands")
 )
 
-// templates has one string for each line below. Semicolons separate the templates of commands
-// within a line. A word in capitals is replaced by one of its choices, which may be several words
-// or none. A repeated template or choice is drawn more often.
+// templates has one string per line below. Within a line, command templates are separated by
+// semicolons. An uppercase word is replaced by one of its choices, which may be several words or
+// none. A repeated template or choice is picked more often.
 var templates = strings.Split(
 	`del KEY MAYBEKEY; unlink KEY; exists KEY MAYBEKEY; type KEY; rename KEY KEY; renamenx KEY KEY
 expire KEY SECONDS WHEN WHEN; pexpire KEY MILLIS WHEN; expireat KEY ATSECONDS WHEN WHEN; pexpireat KEY ATMILLIS WHEN
@@ -60,10 +60,10 @@ zadd lex 7 NAME 7 NAME 7 NAME; zlexcount LEXSET LEX LEX; zrange LEXSET LEX LEX b
 zrangebylex LEXSET LEX LEX RANGEOPTION; zrevrangebylex LEXSET LEX LEX RANGEOPTION; zremrangebylex LEXSET LEX LEX
 hello PROTOCOL; hello PROTOCOL setname name; client getname; config get databases`, "\n")
 
-// choices maps a word in capitals to its replacements, separated by "|". A replacement may have
-// further words in capitals. generator.expand handles three words itself: EMPTY is the empty
-// string, LATER is a long time to live, and PATTERN is a random pattern. Every expiry is in the
-// past or far in the future, so no key expires while the test uses it.
+// choices maps an uppercase word to its replacements, separated by "|". A replacement may contain
+// more uppercase words. generator.expand handles three words itself: EMPTY is the empty string,
+// LATER is a long time to live, and PATTERN is a random pattern. Every expiry is in the past or far
+// in the future, so no key expires while the test is using it.
 var choices = map[string]string{
 	"STR":         "s1|s2|s3|s1|s2|s3|KEY",
 	"HASH":        "h1|h2|h1|h2|h1|KEY",
@@ -100,21 +100,21 @@ var choices = map[string]string{
 }
 
 func init() {
-	// INEXACT stands for operands of INCRBYFLOAT whose sums get rounded. Redis rounds to the long
-	// double of its processor, and the front always rounds to the long double of x86. The results
-	// are equal only on amd64, so other processors get an operand that needs no rounding.
+	// INEXACT stands for INCRBYFLOAT operands whose sums are rounded. Redis rounds to its CPU's
+	// long double, while the front always rounds to the x86 long double. The results match only on
+	// amd64, so other CPUs use an operand that needs no rounding.
 	choices["INEXACT"] = "0.25"
 	if runtime.GOARCH == "amd64" {
 		choices["INEXACT"] = "0.1|1e-18|-1e-30|123456789.123456789|1e25"
 	}
 }
 
-// generator draws commands.
+// generator generates commands.
 type generator struct{ *rand.Rand }
 
 func (g generator) pick(items []string) string { return items[g.IntN(len(items))] }
 
-// expand returns the words of a template, with each word in capitals replaced by a random choice.
+// expand returns the words of a template, with each uppercase word replaced by a random choice.
 func (g generator) expand(template string) (words []string) {
 	for word := range strings.SplitSeq(template, " ") {
 		switch options, known := choices[word]; {
@@ -122,8 +122,8 @@ func (g generator) expand(template string) (words []string) {
 		case word == "EMPTY":
 			words = append(words, "")
 		case word == "LATER":
-			// Two such times differ by at least 1e7, if at all. So the time that passes between two
-			// commands doesn't decide which expiry is later for the options GT and LT.
+			// Two such times are either equal or at least 1e7 apart, so the delay between two
+			// commands doesn't affect which expiry is later for the GT and LT options.
 			words = append(words, strconv.Itoa(1e8+1e7*g.IntN(1e6)))
 		case word == "PATTERN":
 			pattern := ""
@@ -141,17 +141,17 @@ func (g generator) expand(template string) (words []string) {
 	return words
 }
 
-// command returns a random command. One in eight is invalid: it lacks its last argument, has a
-// wrong argument, or has one argument too many.
+// command returns a random command. One in eight is invalid: it is missing its last argument, has a
+// bad argument, or has an extra one.
 func (g generator) command(templates []string) []string {
 	words := g.expand(g.pick(templates))
 	junk := g.pick([]string{"junk", "", "nx", " 1"})
 	last := len(words) - 1
 	switch {
 	case slices.Contains([]string{"hello", "client", "config"}, words[0]):
-		return words // the front implements only a part of these commands, so its errors differ
+		return words // the front only partly implements these commands, so its errors differ
 	case strings.HasSuffix(words[0], "scan"):
-		return words // with a damaged COUNT, each server might return a different part
+		return words // with a corrupt COUNT, each server might return a different subset
 	case g.IntN(8) > 0:
 		return words
 	case g.IntN(3) == 0 && last > 0:
@@ -166,27 +166,27 @@ func (g generator) command(templates []string) []string {
 
 func allTemplates() []string { return strings.Split(strings.Join(templates, "; "), "; ") }
 
-// comparison has a connection to the front (ours), and one to redis-server (theirs).
+// comparison holds a connection to the front (ours) and one to redis-server (theirs).
 type comparison struct {
 	ours, theirs *connection
-	queued       []string // names of the commands in the open MULTI block; nil: there is none
+	queued       []string // names of the commands in the open MULTI block; nil if none is open
 }
 
-// run sends a command to both servers, and returns the front's reply as got and Redis's reply as
-// want. It removes the differences that are allowed: see normalize.
+// run sends a command to both servers and returns the front's reply as got and Redis's reply as
+// want. It removes the allowed differences (see normalize).
 func (c *comparison) run(words []string) (got, want any) {
 	name := words[0]
 	got = c.ours.do(words...)
 	if name == "spop" {
 		return got, c.popTheSame(words, got)
 	}
-	if slices.Equal(words, []string{"dbsize"}) { // Redis also counts the expired keys that it has not deleted yet
+	if slices.Equal(words, []string{"dbsize"}) { // Redis also counts expired keys it hasn't deleted yet
 		words = []string{"eval", "return #redis.call('keys', '*')", "0"}
 	}
 	want = c.theirs.do(words...)
 
-	// EXEC returns the replies of all commands in its block. Remember the names of these commands,
-	// so that each reply can be normalized.
+	// EXEC returns the replies to all the commands in its block. Remember their names so that each
+	// reply can be normalized.
 	switch {
 	case name == "multi" && want == "+OK":
 		c.queued = []string{}
@@ -205,11 +205,11 @@ func (c *comparison) run(words []string) (got, want any) {
 	return normalize(name, got, want)
 }
 
-// popTheSame handles SPOP, for which the two servers would choose different members. Instead of
-// sending SPOP to Redis, it removes from Redis's set the members in got, the front's reply. It
-// returns the reply to expect: got itself if Redis could have given that reply.
+// popTheSame handles SPOP, where the two servers would choose different members. Instead of sending
+// SPOP to Redis, it removes the members in got, the front's reply, from Redis's set. It returns the
+// expected reply, which is got itself if Redis could have given that reply.
 func (c *comparison) popTheSame(words []string, got any) any {
-	// With a count the reply is an array, or a set in RESP3. Without a count it is one string.
+	// With a count, the reply is an array (a set in RESP3). Without one, it is a single string.
 	popped, counted := got.([]any)
 	if set, isSet := got.(container); isSet {
 		popped, counted = set.items, true
@@ -237,9 +237,8 @@ func (c *comparison) popTheSame(words []string, got any) any {
 	return got
 }
 
-// normalize removes the allowed differences between two replies to the named command: an arbitrary
-// order, the id of the connection, and the time that passed between the requests to the two
-// servers.
+// normalize removes the allowed differences between two replies to the named command: arbitrary
+// ordering, the connection id, and the delay between the requests to the two servers.
 func normalize(name string, got, want any) (any, any) {
 	switch name {
 	case "keys", "hkeys", "hvals", "smembers", "sunion", "sinter", "sdiff", "scan", "sscan":
@@ -257,18 +256,18 @@ func normalize(name string, got, want any) (any, any) {
 }
 
 // differOnlyByDelay reports whether the replies to TTL or a similar command differ only because the
-// two servers got their requests at different times.
+// two servers received their requests at different times.
 func differOnlyByDelay(name string, got, want any) bool {
 	var ours, theirs int64
 	fmt.Sscanf(fmt.Sprint(got, " ", want), ":%d :%d", &ours, &theirs)
 	slack := int64(testcluster.Timeout.Seconds())
-	fixedTime := int64(9e9) // the first of the choices for ATSECONDS
-	if name[0] == 'p' {     // PTTL and PEXPIRETIME answer in milliseconds
+	fixedTime := int64(9e9) // the first choice for ATSECONDS
+	if name[0] == 'p' {     // PTTL and PEXPIRETIME return milliseconds
 		slack *= 1000
 		fixedTime *= 1000
 	}
 	if strings.HasSuffix(name, "time") && theirs/slack == fixedTime/slack {
-		return false // an expiry that was given as an absolute time must be exact
+		return false // an expiry given as an absolute time must match exactly
 	}
 	bothAreTimes := ours > 0 && theirs > 0 // and not -1 (no expiry) or -2 (no key)
 	distance := max(ours-theirs, theirs-ours)
@@ -280,8 +279,8 @@ var connectionID = regexp.MustCompile(`"\$id", ":\d+"`)
 
 func withoutID(hello any) string { return connectionID.ReplaceAllString(fmt.Sprintf("%#v", hello), "") }
 
-// sorted sorts the items of an array, of a container, or of the page in a scan's reply. It keeps
-// groups of groupSize items together, such as a field and its value.
+// sorted sorts the items in an array, a container, or the page in a scan reply. It keeps groups of
+// groupSize items together, such as a field and its value.
 func sorted(answer any, groupSize int) any {
 	if c, isContainer := answer.(container); isContainer {
 		return []any{c.kind, sorted(c.items, groupSize)}
@@ -303,8 +302,8 @@ func sorted(answer any, groupSize int) any {
 	return groups
 }
 
-// One stream of commands runs in each of Redis's numbered databases, all at once. Afterwards
-// FLUSHALL and the sweeper must free all stored data.
+// Command streams run concurrently, one in each of Redis's numbered databases. Afterwards, FLUSHALL
+// and the sweeper must free all stored data.
 func TestGeneratedCommandsGetTheRepliesOfRedis(t *testing.T) {
 	original := testcluster.StartOriginal(t, "redis-server", "--dir", "--bind", "127.0.0.1", "--save", "")
 	if info := dial(t, original).do("info", "server").(string); !strings.Contains(info, "redis_version:7.0.") {
@@ -322,7 +321,7 @@ func TestGeneratedCommandsGetTheRepliesOfRedis(t *testing.T) {
 	}
 	streams.Wait()
 
-	// WATCH stores a placeholder for a missing key. FLUSHALL leaves placeholders to their expiry.
+	// WATCH stores a placeholder for a missing key. FLUSHALL leaves placeholders to expire.
 	require.Equal(t, "+OK", dial(t, addr).do("flushall"))
 	sweepAll(t, cluster.Client)
 	assert.Empty(t, storedPairs(t, cluster.Client, elementPrefix), "elements after FLUSHALL and a sweep")
@@ -330,12 +329,12 @@ func TestGeneratedCommandsGetTheRepliesOfRedis(t *testing.T) {
 		"only placeholders are left, each with one expiry")
 }
 
-// compareStream sends generated commands to one database of both servers, and compares the replies.
+// compareStream sends generated commands to one database on both servers and compares the replies.
 func compareStream(t *testing.T, c comparison, db int) {
 	g := generator{rand.New(rand.NewPCG(*seed, uint64(db)))}
 	all := allTemplates()
 	c.run([]string{"select", strconv.Itoa(db)})
-	var recent []string // the last commands, for the message of a failure
+	var recent []string // the latest commands, for the failure message
 	for sent := 0; sent < *commandCount/databases; {
 		words := g.command(all)
 		if words[0] == "spop" && c.queued != nil {

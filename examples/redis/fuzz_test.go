@@ -1,4 +1,4 @@
-// Fuzz targets for what the front parses itself.
+// Fuzz targets for the input that the front parses itself.
 
 package main
 
@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// No input may make the parser panic. A command that it accepts must give the same words when it is
-// encoded as an array and read again.
+// The parser must not panic on any input. Any command it accepts must yield the same words when
+// encoded as an array and read back.
 func FuzzReadCommand(f *testing.F) {
 	for _, seed := range []string{
 		"*2\r\n$3\r\nget\r\n$1\r\na\r\n", "set 'a b' \"c\\n\"\r\n", "*-1\r\n", "$3 abc\r\n", "*1\r\n$7000000\r\n",
@@ -41,8 +41,8 @@ func FuzzPattern(f *testing.F) {
 	f.Add(`[^\]a-`, "b")
 	f.Fuzz(func(t *testing.T, pattern, name string) {
 		got := matches(pattern, name)
-		// path.Match has other rules for characters beyond ASCII, for "/", for classes, and for the
-		// empty name.
+		// path.Match has different rules for non-ASCII characters, "/", classes, and the empty
+		// name.
 		special := func(r rune) bool { return r > '~' || r == '/' || r == '[' }
 		want, err := path.Match(pattern, name)
 		if err == nil && name != "" && !strings.ContainsFunc(pattern+name, special) {
@@ -51,8 +51,8 @@ func FuzzPattern(f *testing.F) {
 	})
 }
 
-// No text may make the arithmetic of INCRBYFLOAT panic. Texts that are valid scores must keep their
-// order and their value when they are encoded.
+// INCRBYFLOAT arithmetic must not panic on any string. Strings that are valid scores must keep
+// their order and value when encoded.
 func FuzzNumbers(f *testing.F) {
 	f.Add("1.5", "-0x1p-3")
 	f.Add("-inf", "1e4932")
@@ -60,7 +60,7 @@ func FuzzNumbers(f *testing.F) {
 		c := &call{}
 		c.addFloats(c.longDouble(a, errNotFloat), c.longDouble(b, errNotFloat))
 
-		c = &call{} // without the refusal that the first call may have
+		c = &call{} // discard any refusal from the first call
 		if x, y := c.score(a), c.score(b); c.refusal == "" {
 			require.False(t, math.IsNaN(x))
 			require.Equal(t, x < y, encodeScore(x) < encodeScore(y), "the order of the index")

@@ -1,4 +1,4 @@
-// A client that shows replies exactly as they were sent, and fronts for tests.
+// Test fronts and a client that shows replies exactly as they were sent.
 
 package main
 
@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// startFrontProcess starts a front in its own process, so that a test can kill it. It also returns
+// startFrontProcess starts a front in its own process so that a test can kill it. It also returns
 // the front's address.
 func startFrontProcess(t *testing.T, cluster testcluster.Cluster) (*launcher.Process, string) {
 	process, err := launcher.Start(launcher.Program{Env: []string{beFront + "=1"}}, filepath.Join(t.TempDir(), "log"),
@@ -43,12 +43,12 @@ func startFrontProcess(t *testing.T, cluster testcluster.Cluster) (*launcher.Pro
 	return process, ready["addr"]
 }
 
-// startFront runs a front inside the test's process, and returns its address.
+// startFront runs a front in the test process and returns its address.
 func startFront(t *testing.T, cluster testcluster.Cluster) string {
 	return testcluster.Serve(t, newServer(cluster.Client))
 }
 
-// connection is a minimal Redis client. Any error of the network fails the test.
+// connection is a minimal Redis client. Any network error fails the test.
 type connection struct {
 	t    *testing.T
 	conn net.Conn
@@ -62,13 +62,13 @@ func dial(t *testing.T, addr string) *connection {
 	return &connection{t, conn, bufio.NewReader(conn)}
 }
 
-// A container is a set or a map of RESP3. The items of a map are its keys and values in turn.
+// A container is a RESP3 set or map. A map's items alternate between keys and values.
 type container struct {
 	kind  byte // '~' for a set, '%' for a map
 	items []any
 }
 
-// do sends a command, and returns its reply in one of these forms:
+// do sends a command and returns its reply in one of these forms:
 //
 //	[]any                an array of replies
 //	container            a set or a map
@@ -79,7 +79,7 @@ func (c *connection) do(words ...string) any {
 	return c.receive()
 }
 
-// doAll sends commands that are separated by semicolons, and returns the last reply.
+// doAll sends semicolon-separated commands and returns the last reply.
 func (c *connection) doAll(commands string) (last any) {
 	for command := range strings.SplitSeq(commands, ";") {
 		last = c.do(strings.Fields(command)...)
@@ -93,12 +93,12 @@ func (c *connection) send(data string) {
 	require.NoError(c.t, err)
 }
 
-// receive reads one reply, and returns it in the same form as connection.do.
+// receive reads one reply and returns it in the same form as connection.do.
 func (c *connection) receive() any {
 	line, err := c.in.ReadString('\n')
 	require.NoError(c.t, err)
 	line = strings.TrimSuffix(line, "\r\n")
-	n, _ := strconv.Atoi(line[1:]) // the length, for the types that have one
+	n, _ := strconv.Atoi(line[1:]) // the length, for types that have one
 	switch {
 	case line == "$-1":
 		return "nil"
@@ -111,7 +111,7 @@ func (c *connection) receive() any {
 		return line[:1] + string(data[:n])
 	case line[0] == '*', line[0] == '~', line[0] == '%': // an array, a set or a map
 		if line[0] == '%' {
-			n *= 2 // the length of a map counts pairs
+			n *= 2 // a map's length counts pairs
 		}
 		items := make([]any, n)
 		for i := range items {
@@ -125,7 +125,7 @@ func (c *connection) receive() any {
 	return line
 }
 
-// storedPairs returns the pairs of the cluster whose keys have a prefix.
+// storedPairs returns the pairs in the cluster whose keys have the given prefix.
 func storedPairs(t *testing.T, c *client.Client, prefix string) (pairs []client.Pair) {
 	require.NoError(t, newServer(c).transact(t.Context(), nil, func(t *transaction) {
 		pairs = t.scan(withPrefix(prefix), ascending, 1<<30)

@@ -1,5 +1,5 @@
-// Concurrent clients on several fronts: their history must be linearizable even if a store and a
-// front are killed, and WATCH must lose no update.
+// Tests of concurrent clients on several fronts. Their history must be linearizable even if a store
+// and a front are killed, and WATCH must not lose any updates.
 
 package main
 
@@ -26,7 +26,7 @@ import (
 
 var operationCount = flag.Int64("operations", 600, "length of the history that is checked for linearizability")
 
-// operation acts on a pair of keys. It reads the key that the field side selects, and returns that
+// operation acts on a pair of keys. It reads the key selected by the side field and returns that
 // key's old value. What it writes depends on its kind:
 //
 //	get      changes nothing
@@ -39,7 +39,7 @@ type operation struct {
 	value      int64
 }
 
-// apply is the model of an operation. It returns the reply and the next state.
+// apply models an operation. It returns the reply and the next state.
 func (op operation) apply(pair [2]int64) (int64, [2]int64) {
 	seen := pair[op.side]
 	switch op.kind {
@@ -53,7 +53,7 @@ func (op operation) apply(pair [2]int64) (int64, [2]int64) {
 	return seen, pair
 }
 
-// send runs the operation on a front, and returns the value that its key had before.
+// send runs the operation on a front and returns its key's previous value.
 func (op operation) send(ctx context.Context, c *redis.Client) (seen int64, err error) {
 	key := fmt.Sprint(op.pair, "/", op.side)
 	other := fmt.Sprint(op.pair, "/", 1-op.side)
@@ -75,16 +75,16 @@ func (op operation) send(ctx context.Context, c *redis.Client) (seen int64, err 
 	return c.Get(ctx, key).Int64()
 }
 
-// connect returns a client that never repeats a command.
+// connect returns a client that never retries a command.
 func connect(t *testing.T, addr string) *redis.Client {
 	c := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: testcluster.Timeout})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
-// Two fronts each serve half of the clients. After a third of the operations the leader's store is
-// killed. After two thirds, one front is killed, and its clients move to the other. No operation
-// spans two pairs of keys, so porcupine checks the history of each pair by itself.
+// Two fronts each serve half the clients. After a third of the operations, the leader's store is
+// killed. After two thirds, one front is killed and its clients move to the other. No operation
+// spans two key pairs, so porcupine checks each pair's history separately.
 func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 	const clients, pairs = 8, 3
 	cluster := testcluster.Start(t, 3)
@@ -95,10 +95,10 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 	var (
 		mu         sync.Mutex // guards histories
 		histories  [pairs][]porcupine.Operation
-		clock      atomic.Int64 // a logical clock for the calls and returns
+		clock      atomic.Int64 // a logical clock for calls and returns
 		started    atomic.Int64 // counts all operations
-		unknown    atomic.Int64 // counts the operations with an unknown outcome
-		afterKills atomic.Int64 // counts the operations that succeeded after both kills
+		unknown    atomic.Int64 // counts operations with an unknown outcome
+		afterKills atomic.Int64 // counts operations that succeeded after both kills
 		all        sync.WaitGroup
 	)
 	addrs := []string{victimAddr, survivorAddr}
@@ -127,8 +127,8 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 				case err != nil && strings.HasPrefix(err.Error(), "ERR nothing was written"):
 					continue
 				case err != nil:
-					// The outcome is unknown, and the operation may take effect at any later time.
-					// So it has no output, and never returns.
+					// The outcome is unknown, and the operation may take effect at any later time,
+					// so it has no output and never returns.
 					record.Output, record.Return = nil, math.MaxInt64
 					unknown.Add(1)
 					c = connect(t, survivorAddr)
@@ -159,8 +159,8 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 	}
 }
 
-// Each client has its own front, and increments one counter with WATCH, GET and a MULTI block. It
-// repeats an increment whose EXEC fails. In the end the counter must have all increments.
+// Each client has its own front and increments a shared counter with WATCH, GET and a MULTI block,
+// retrying if EXEC fails. At the end, the counter must reflect every increment.
 func TestWatchLosesNoUpdateBetweenFronts(t *testing.T) {
 	const clients, each = 4, 10
 	cluster := testcluster.Start(t, 1)

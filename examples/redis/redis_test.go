@@ -1,4 +1,5 @@
-// What a comparison with Redis can't show: several fronts, the sweeper, limits, and lost replies.
+// Tests of what a comparison with Redis can't show: multiple fronts, the sweeper, limits, and lost
+// replies.
 
 package main
 
@@ -19,15 +20,15 @@ import (
 	"tinykv/examples/internal/testcluster"
 )
 
-// Two fronts run MULTI blocks at the same time. Each block reads the key that the other one writes.
-// Under snapshot isolation alone both could see an empty database, which is write skew. In a serial
-// order exactly one block sees the other's write.
+// Two fronts run MULTI blocks concurrently. Each block reads the key that the other writes. Under
+// snapshot isolation alone, both could see an empty database, which is write skew. In a serial
+// order, exactly one block sees the other's write.
 func TestMirroredBlocksNeverBothSeeTheOldState(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	first := dial(t, startFront(t, cluster))
 	second := dial(t, startFront(t, cluster))
 	for _, block := range []string{"exists OTHER; set OWN 1", "hlen OTHER; hset OWN f 1", "dbsize; set OWN 1"} {
-		for range 30 { // the two transactions don't overlap every time
+		for range 30 { // the two transactions don't always overlap
 			first.doAll("flushall; multi; " + strings.NewReplacer("OWN", "x", "OTHER", "y").Replace(block))
 			second.doAll("multi; " + strings.NewReplacer("OWN", "y", "OTHER", "x").Replace(block))
 			first.send("exec\r\n")
@@ -39,8 +40,8 @@ func TestMirroredBlocksNeverBothSeeTheOldState(t *testing.T) {
 	}
 }
 
-// Many clients of one front increment the same key at once. The front's latch makes them take
-// turns, so no transaction conflicts and runs again. The test counts the runs of the handler.
+// Many clients of one front increment the same key concurrently. The front's latch serializes them,
+// so no transaction conflicts and has to retry. The test counts how often the handler runs.
 func TestCommandsOnAHotKeyNeedOneAttemptEach(t *testing.T) {
 	const clients = 32
 	s := newServer(testcluster.Start(t, 1).Client)
@@ -63,8 +64,8 @@ func TestCommandsOnAHotKeyNeedOneAttemptEach(t *testing.T) {
 	assert.EqualValues(t, clients, attempts.Load())
 }
 
-// In each case another client changes the watched key, and leaves it with the same content as
-// before. EXEC must fail all the same, which it reports with a nil array.
+// In each case, another client modifies the watched key but leaves it with the same contents as
+// before. EXEC must still fail, which it reports with a nil array.
 func TestWatchNoticesChangesThatLeaveNoTrace(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	watcher := dial(t, startFront(t, cluster))
@@ -82,7 +83,8 @@ func TestWatchNoticesChangesThatLeaveNoTrace(t *testing.T) {
 
 func TestWatchNoticesExpiry(t *testing.T) {
 	c := dial(t, testcluster.Serve(t, unswept{newServer(testcluster.Start(t, 1).Client)}))
-	// The key must exist when it is watched. On a slow machine it may expire first: then try again.
+	// The key must exist when it is watched. On a slow machine it may expire first; if so, try
+	// again.
 	for existed := false; !existed; {
 		existed = c.doAll("unwatch; set k 1 px 300; watch k; exists k") == ":1"
 	}
@@ -95,7 +97,7 @@ type unswept struct{ *server }
 
 func (unswept) Sweep(context.Context) (bool, error) { return false, nil }
 
-// numbered appends the arguments "0" to n-1 to a command.
+// numbered appends the arguments "0" through n-1 to a command.
 func numbered(command []string, n int) []string {
 	for i := range n {
 		command = append(command, fmt.Sprint(i))
@@ -114,8 +116,8 @@ func TestDeleteLeavesTheElementsToTheSweeper(t *testing.T) {
 	assert.Len(t, storedPairs(t, cluster.Client, "redis/"), 2, "after the sweep: the new set and its member")
 }
 
-// A string and a renamed sorted set expire after a millisecond. A third key loses its expiry. In
-// the end only the third key's meta pair may be left.
+// A string and a renamed sorted set expire after a millisecond. A third key has its expiry removed.
+// At the end, only the third key's meta pair may remain.
 func TestSweeperFreesExpiredKeys(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	c := dial(t, startFront(t, cluster))
@@ -125,7 +127,7 @@ func TestSweeperFreesExpiredKeys(t *testing.T) {
 	assert.Equal(t, []any{"$kept"}, c.do("keys", "*"))
 }
 
-// The pages of one SSCAN come from two fronts in turn, and must add up to the whole set.
+// The pages of one SSCAN come from two fronts alternately and must add up to the whole set.
 func TestAnyFrontContinuesAScan(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	fronts := []*connection{dial(t, startFront(t, cluster)), dial(t, startFront(t, cluster))}
@@ -180,7 +182,7 @@ func TestMalformedMessageClosesOnlyItsConnection(t *testing.T) {
 	}
 }
 
-// A web page can make a browser post a request to the front, with a command in its body. The front
+// A web page can make a browser post a request to the front with a command in the body. The front
 // must close the connection before it reaches the body.
 func TestWebPageCannotSendCommands(t *testing.T) {
 	addr := startFront(t, testcluster.Start(t, 1))
@@ -190,9 +192,8 @@ func TestWebPageCannotSendCommands(t *testing.T) {
 	assert.Equal(t, "nil", dial(t, addr).do("get", "a"))
 }
 
-// The commit of INCR takes effect, but its reply is lost. At that moment the test cancels the
-// command's context, so the front can't find out what happened. It must say so, and must not
-// increment again.
+// The INCR commits, but the commit's reply is lost. At that point the test cancels the command's
+// context, so the front can't find out what happened. It must say so and must not increment again.
 func TestUnknownOutcomeIsReportedAndNotRepeated(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	ctx, giveUp := context.WithCancel(t.Context())

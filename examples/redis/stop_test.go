@@ -1,4 +1,4 @@
-// A planned stop of a front. The MongoDB front shares this code: see package front.
+// Tests of a front's planned shutdown. The MongoDB front shares this code (see package front).
 
 package main
 
@@ -43,7 +43,7 @@ func TestStoppingFrontAnswersWhatItHasRead(t *testing.T) {
 	assert.Equal(t, ":1", dial(t, listener.Addr().String()).do("incr", "a"))
 }
 
-// The reader of the front's output has ended, as tee does at ctrl-C.
+// The process reading the front's output has exited, as tee does on ctrl-C.
 func TestFrontStopsInOrderWithoutAReaderOfItsOutput(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	addr, err := launcher.Reserve()

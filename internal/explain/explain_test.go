@@ -11,7 +11,7 @@ import (
 
 func TestMessageHasFourPartsAndItsNotes(t *testing.T) {
 	rule := Rule{ID: "INV-0.1", Says: "water is wet"}
-	notes := []string{"", "replay: go test", "check the tap"} // empty, with a label, without a label
+	notes := []string{"", "replay: go test", "check the tap"} // empty, labelled, unlabelled
 	got := rule.Message("pour", "wet\nand cold", "dry", notes...)
 	want := strings.Join([]string{
 		"A step fails in a test of INV-0.1: water is wet.",

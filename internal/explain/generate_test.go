@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// smallest returns the shrunk case of the first seed that fails. The argument budget limits how
-// often shrinking runs the test.
+// smallest returns the shrunk case for the first failing seed. budget limits how many times the
+// shrinker runs the test.
 func smallest(t *testing.T, budget int, test func(*Case)) *Case {
 	t.Helper()
 	for seed := range uint64(100) {
@@ -41,8 +41,8 @@ func TestFailureIsShrunkToItsStepsAndPlainestChoices(t *testing.T) {
 }
 
 // The generated test has two loops, each followed by one more choice. It fails if the last step
-// draws 4 and the last choice is 1. Shrinking must remove steps without moving a choice into a loop
-// or out of a loop.
+// draws 4 and the last choice is 1. Shrinking must remove steps without moving a choice into or out
+// of a loop.
 func TestChoicesAroundLoopsKeepTheirPlace(t *testing.T) {
 	c := smallest(t, 500, func(c *Case) {
 		h := History{T: c}
@@ -77,7 +77,7 @@ func TestShrinkingStopsAtItsBudgetAndCleansUp(t *testing.T) {
 		c.Cleanup(func() { cleaned++ })
 		putThenDelete(c)
 	})
-	require.Equal(t, 1+budget, cleaned) // the first run, and the runs of the shrinker
+	require.Equal(t, 1+budget, cleaned) // the first run plus the shrinker's runs
 }
 
 func TestShrinkingAbandonsACaseWithALivelock(t *testing.T) {
@@ -108,7 +108,7 @@ func TestLongReportKeepsItsEnds(t *testing.T) {
 	const seed = 7
 	failure := "rule\n" + strings.Repeat("step\n", 500) + "got"
 	lines := strings.Split(report(failure, t, "1a", seed), "\n")
-	require.Len(t, lines, maxReportLines+1) // the replay command is one more line
+	require.Len(t, lines, maxReportLines+1) // the replay command adds one line
 	require.Equal(t, "rule", lines[0])
 	require.Equal(t, "got", lines[maxReportLines-1])
 	require.Contains(t, lines[maxReportLines], "SEED=7")

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// grown runs the cases of n seeds, and returns the result of Grows in each case.
+// grown runs the cases for n seeds and returns the result of Grows for each case.
 func grown(t *testing.T, n int) (all []string) {
 	t.Helper()
 	if testing.Short() {
@@ -16,8 +16,7 @@ func grown(t *testing.T, n int) (all []string) {
 	return all
 }
 
-// Among the seeds 1 to 57, the seeds 1, 20 and 39 have a large case too. So 3 of 60 cases are
-// large.
+// Of seeds 1 to 57, seeds 1, 20 and 39 also have a large case, so 3 of the 60 cases are large.
 func TestOneCaseInTwentyIsLargeAndComesLast(t *testing.T) {
 	small := make([]string, 57) // nothing grows in a small case
 	want := append(small, "keys", "log", "keys")
@@ -39,8 +38,8 @@ func TestLargeCaseShrinksToTheSmallestSizeThatFails(t *testing.T) {
 			h.Check(n <= 64, "ok", "lost")
 		}
 	}
-	// Scale(1, 1100) returns 1, 69, 276 or 1101 for the choices 0 to 3. So the first step appends
-	// 1, and the second one 1101. The smallest size above 64 is 69.
+	// Scale(1, 1100) returns 1, 69, 276 or 1101 for choices 0 to 3, so the first step appends 1 and
+	// the second 1101. The smallest size above 64 is 69.
 	given := []choices{{}, {step: true, values: []int{0}}, {step: true, values: []int{3}}}
 	c := &Case{TB: t, large: 1, given: given}
 	require.True(t, c.fails(atMost64))

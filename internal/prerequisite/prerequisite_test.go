@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// recorder is a test that only notes how it ends.
+// recorder is a fake test that only records its verdict.
 type recorder struct {
 	testing.TB
 	verdict string
@@ -33,7 +33,7 @@ func TestCISetsTheVariable(t *testing.T) {
 	assert.Contains(t, string(setup), "\nexport "+variable+"=1\n")
 }
 
-// setFlag changes a flag until the test ends.
+// setFlag sets a flag for the duration of the test.
 func setFlag(t *testing.T, name, value string) {
 	before := flag.Lookup(name).Value.String()
 	require.NoError(t, flag.Set(name, value))

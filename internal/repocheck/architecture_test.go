@@ -1,5 +1,5 @@
-// This test draws doc/pictures/folders.svg from the code's imports, and fails if the saved picture
-// differs. The picture shows which top folders, such as raft or kv/txn, import which others.
+// This test draws doc/pictures/folders.svg from the code's imports and fails if the saved picture
+// differs. The picture shows the imports between top-level directories, such as raft and kv/txn.
 
 package repocheck
 
@@ -32,11 +32,11 @@ func TestFolderGraphShowsTheImports(t *testing.T) {
 		"%s is out of date: run go test ./internal/repocheck -run FolderGraph -update", file)
 }
 
-// graph maps each top folder to the top folders that it imports.
+// graph maps each top-level directory to the ones it imports.
 type graph map[string][]string
 
-// topFolder returns the folder that stands for a package in the graph. That is the first element of
-// the package's path, or the first two below kv: raft for raft/rafttest, kv/txn for kv/txn/mvcc.
+// topFolder returns the directory that represents a package in the graph. This is the first element
+// of the package's path, or the first two under kv: raft for raft/rafttest, kv/txn for kv/txn/mvcc.
 func topFolder(pkg string) string {
 	parts := strings.Split(pkg, "/")
 	if parts[0] == "kv" && len(parts) > 1 {
@@ -45,9 +45,9 @@ func topFolder(pkg string) string {
 	return parts[0]
 }
 
-// folderImports returns the imports between the top folders of the product. It leaves out the
-// course, internal, the generated code of proto, and test helpers. It fails the test if the
-// imports form a cycle.
+// folderImports returns the imports between the product's top-level directories. It omits the
+// course, internal, the generated code in proto, and test helpers. It fails the test if the imports
+// form a cycle.
 func folderImports(t *testing.T) graph {
 	t.Helper()
 	shown := func(folder string) bool {
@@ -75,12 +75,12 @@ func folderImports(t *testing.T) graph {
 	return g
 }
 
-// reaches reports whether a chain of one or more imports leads from one folder to the other.
+// reaches reports whether a chain of one or more imports leads from one directory to the other.
 func (g graph) reaches(from, to string) bool {
 	return slices.ContainsFunc(g[from], func(next string) bool { return next == to || g.reaches(next, to) })
 }
 
-// depth returns the length of the longest chain of imports that starts at a folder.
+// depth returns the length of the longest import chain starting at a directory.
 func (g graph) depth(folder string) (n int) {
 	for _, next := range g[folder] {
 		n = max(n, 1+g.depth(next))
@@ -88,22 +88,22 @@ func (g graph) depth(folder string) (n int) {
 	return n
 }
 
-// draw returns the graph as an SVG picture. Each folder is a box in its own row, above the folders
-// that it imports. Each row begins further right than the row above. A line runs down from each
-// box, and an arrow branches off to the right for each import. So no line crosses a name. An import
-// that also follows from a chain of other imports gets no arrow.
+// draw renders the graph as SVG. Each directory is a box in its own row, above the directories it
+// imports. Each row starts further right than the one above. A line runs down from each box, and an
+// arrow branches off to the right for each import, so no line crosses a name. An import that is
+// implied by a chain of other imports gets no arrow.
 func (g graph) draw() string {
 	const (
 		stepX, stepY        = 19, 32 // from one box to the next
 		boxWidth, boxHeight = 132, 24
-		nameX, nameY        = 7, 17 // where the name begins within its box
+		nameX, nameY        = 7, 17 // offset of the name within its box
 		lineX               = 6     // where the line leaves the bottom of a box
 		margin              = 12
 	)
 	folders := slices.SortedFunc(maps.Keys(g), func(a, b string) int {
 		return cmp.Or(g.depth(b)-g.depth(a), cmp.Compare(a, b))
 	})
-	// x and y return the top left corner of the box in a row.
+	// x and y return the top-left corner of the box in the given row.
 	x := func(row int) int { return margin + row*stepX }
 	y := func(row int) int { return margin + row*stepY }
 	var b strings.Builder
@@ -118,7 +118,7 @@ rect { fill: #e8f1fa } text { fill: #1b2430 } circle { fill: #1f6bb0 } path { fi
   rect { fill: #1d2f43 } text { fill: #e0e6ee } circle { fill: #6cb2f0 } path { stroke: #6cb2f0 }
 }
 </style>
-`, width, height, width*6/5) // a browser shows the picture at 120% of its size
+`, width, height, width*6/5) // browsers show the picture at 120% scale
 
 	for i, from := range folders {
 		fmt.Fprintf(&b, `<rect x="%d" y="%d" width="%d" height="%d" rx="5"/><text x="%d" y="%d">%s</text>`+"\n",
@@ -126,7 +126,7 @@ rect { fill: #e8f1fa } text { fill: #1b2430 } circle { fill: #1f6bb0 } path { fi
 		for j, to := range folders {
 			implied := slices.ContainsFunc(g[from], func(via string) bool { return g.reaches(via, to) })
 			if slices.Contains(g[from], to) && !implied {
-				// The path goes down (V), goes right (H), and ends in an arrowhead. The circle
+				// The path goes down (V), then right (H), and ends in an arrowhead. The circle
 				// marks the corner.
 				fmt.Fprintf(&b,
 					`<path d="M%[1]d %[2]dV%[3]dH%[4]dm-5-4l5 4l-5 4"/><circle cx="%[1]d" cy="%[3]d" r="3"/>`+"\n",

@@ -15,16 +15,16 @@ import (
 )
 
 var (
-	// shellCommand recognizes a command outside an "sh" block by its program. The line may be part
-	// of a Go comment's code block.
+	// shellCommand recognizes a command outside an "sh" block by its program name. The line may be
+	// part of a code block in a Go comment.
 	shellCommand = regexp.MustCompile(`^(?://\t)?\s*(?:\$ )?(?:[A-Z_]+=\S* )*` +
 		`(?:make|go (?:build|run|test|tool|vet)|git|cd|docker|curl|etcdctl|tinykv|(?:\./|bin/|\.ci/)\S+) `)
 	quoted = regexp.MustCompile(`'[^']*'|"[^"]*"`)
-	// remark matches a shell comment, or an explanation in a second column.
+	// remark matches a shell comment or an explanation in a second column.
 	remark = regexp.MustCompile(`(?:^|\s)#|\S  +[\pL(]`)
 )
 
-// commentedCommands returns the commands in a page or a Go file that have a comment.
+// commentedCommands searches a page or Go file and returns the commands that have a comment.
 func commentedCommands(text string) (found []string) {
 	inShellBlock := false
 	for line := range strings.SplitSeq(text, "\n") {
@@ -54,7 +54,7 @@ func TestStyleOfCommands(t *testing.T) {
 			return nil
 		}
 		for _, line := range commentedCommands(readFile(t, path)) {
-			// This page requires Bash, and each of its blocks begins by naming its machines.
+			// This page requires Bash, and each block starts by naming the machines it runs on.
 			namesMachines := path == "doc/operations/deployment.md" && strings.HasPrefix(line, "# on ")
 			assert.True(t, namesMachines, "%s: move the comment into the text around the command: %s", path, line)
 		}

@@ -1,6 +1,6 @@
 // The core of a store (kv/raftstore/store) does no I/O. It returns effects, which a driver carries
-// out. These tests check that there are only two drivers, the real one and the simulated one, and
-// that both handle every effect.
+// out. These tests check that there are only two drivers, real and simulated, and that both handle
+// every effect.
 
 package repocheck
 
@@ -17,12 +17,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// driverFiles are the files of the two drivers. Each has a function carryOut with a case for each
-// type of effect.
+// driverFiles lists the two drivers' files. Each has a carryOut function with a case for each
+// effect type.
 var driverFiles = []string{"kv/raftstore/loop.go", "kv/sim/simstore/loop.go"}
 
-// A driver panics at an unknown effect, but only when some test produces that effect. This test
-// reads the source instead, so it finds every missing case.
+// A driver panics on an unknown effect, but only if some test produces that effect. This test reads
+// the source instead, so it finds every missing case.
 func TestBothDriversKnowEveryEffect(t *testing.T) {
 	t.Chdir(treeRoot)
 	text, err := os.ReadFile("kv/raftstore/store/effect.go")
@@ -38,8 +38,8 @@ func TestBothDriversKnowEveryEffect(t *testing.T) {
 	}
 }
 
-// Every driver must call store.Open and the core's method Done. So a file that has one of these
-// calls outside of the two drivers' folders is a third driver.
+// Every driver must call store.Open and the core's Done method, so a file that makes either call
+// outside the two drivers' directories is a third driver.
 func TestOnlyTheTwoDriversRunAStore(t *testing.T) {
 	t.Chdir(treeRoot)
 	drives := regexp.MustCompile(`\bstore\.Open\(|\b[cC]ore\.Done\(`)
@@ -58,7 +58,7 @@ func TestOnlyTheTwoDriversRunAStore(t *testing.T) {
 	}
 }
 
-// casesOfCarryOut returns the types of package store that the function carryOut has a case for.
+// casesOfCarryOut returns the types from package store that carryOut has a case for.
 func casesOfCarryOut(t *testing.T, file string) (names []string) {
 	t.Helper()
 	parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)

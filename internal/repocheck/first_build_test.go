@@ -1,6 +1,6 @@
-// What make does before the first Go program exists: it chooses the version of Go, and downloads
-// the modules. The tests run the Makefile of the clone and that of a workspace, with a script in
-// place of Go where they need another version.
+// Tests of what make does before the first Go program is built: choosing the Go version and
+// downloading the modules. They run both the clone's Makefile and a workspace's, replacing Go with
+// a script when they need a different version.
 
 package repocheck
 
@@ -16,9 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fakeGo is the format of a script that stands in for a version of Go, which is its argument. In
-// place of a build it prints the settings that make has given it. OLD=1 makes it fail on go.mod, as
-// Go 1.20 does.
+// fakeGo is the format string for a script that stands in for Go. Its argument is the Go version.
+// Instead of building, the script prints the settings make passed to it. OLD=1 makes it fail on
+// go.mod, as Go 1.20 does.
 const fakeGo = `#!/bin/sh
 case $1 in
 version) echo "go version %s linux/amd64" ;;
@@ -55,14 +55,14 @@ func (f freshTree) write(name, content string) {
 	require.NoError(f.t, os.WriteFile(file, []byte(content), 0o755))
 }
 
-// makeWith builds the tools of the course with a fake Go of that version.
+// makeWith builds the course tools with a fake Go of the given version.
 func (f freshTree) makeWith(version string, env ...string) (string, error) {
 	f.write("fake/go", fmt.Sprintf(fakeGo, version))
 	path := filepath.Join(f.dir, "fake") + ":" + os.Getenv("PATH")
 	return f.make(append(env, "PATH="+path)...)
 }
 
-// makeWithoutGo runs make with a PATH that has only the other programs that it needs.
+// makeWithoutGo runs make with a PATH containing only the other programs it needs.
 func (f freshTree) makeWithoutGo() (string, error) {
 	bin := f.t.TempDir()
 	for _, name := range []string{"sh", "sed", "grep"} {
@@ -73,7 +73,7 @@ func (f freshTree) makeWithoutGo() (string, error) {
 	return f.make("PATH=" + bin)
 }
 
-// make builds the tools of the course, and returns the output without make's own lines.
+// make builds the course tools and returns the output, minus make's own lines.
 func (f freshTree) make(env ...string) (output string, err error) {
 	cmd := exec.CommandContext(f.t.Context(), "make", "labs")
 	cmd.Dir = f.dir
@@ -121,7 +121,7 @@ func TestUsersOwnToolchainWins(t *testing.T) {
 		require.NoError(t, err, output)
 		assert.Contains(t, output, "toolchain=local ")
 
-		tree.write("go.env", "GOTOOLCHAIN=local\n") // as go env -w writes it
+		tree.write("go.env", "GOTOOLCHAIN=local\n") // as written by go env -w
 		output, err = tree.makeWith("go1.99.0")
 		require.NoError(t, err, output)
 		assert.Contains(t, output, "toolchain= ")
@@ -159,7 +159,7 @@ func TestMissingOrOldGoPointsToTheReadme(t *testing.T) {
 
 func TestBlockedProxyIsOneLineWithTheRemedy(t *testing.T) {
 	eachMakefile(t, func(t *testing.T, tree freshTree) {
-		// No server listens on port 1.
+		// Nothing is listening on port 1.
 		output, err := tree.make("GOPROXY=http://127.0.0.1:1", "GOMODCACHE="+t.TempDir(), "GOTOOLCHAIN=local")
 		assert.Error(t, err)
 		assert.Regexp(t, `^downloading .*\nthe download failed: .*refused.*GOPROXY.*`+seeReadme+`\)\n$`, output)
@@ -186,7 +186,7 @@ func TestCheckoutHasNoCarriageReturns(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec",
 		fmt.Sprintf("%[1]s init -q; %[1]s add -f .; rm build.sh; %[1]s checkout -q build.sh; cat build.sh", git))
 	cmd.Dir = tree.dir
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH")} // without the user's settings, or the variables of a hook
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")} // exclude the user's settings and any hook variables
 	output, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	assert.Equal(t, "one\ntwo\n", string(output))

@@ -1,4 +1,4 @@
-// The IDs of rules in the handouts and in the graded tests.
+// Checks the rule IDs in the handouts and the graded tests.
 
 package repocheck
 
@@ -16,8 +16,8 @@ var (
 	idInHandout = regexp.MustCompile(`(?m)^- \*\*(INV-[0-9a-z.]+)\*\*`) // - **INV-1a.3**
 )
 
-// The tests of a stage and its handout have the same rules. So a student who sees the id of a rule
-// in a failure finds that rule in the handout, and each rule of a handout appears in a test.
+// A stage's tests and its handout must have the same rules, so that a student who sees a rule ID in
+// a failure can find it in the handout, and every rule in a handout appears in a test.
 func TestRulesOfTestsAndHandoutsAreTheSame(t *testing.T) {
 	t.Chdir(treeRoot)
 	stages, err := filepath.Glob(gradedTests + "[0-9]*")
@@ -45,8 +45,8 @@ func TestRulesOfTestsAndHandoutsAreTheSame(t *testing.T) {
 	}
 }
 
-// rules returns the ids of rules in the files that a glob pattern names. The first group of the
-// regular expression id matches an id.
+// rules returns the rule IDs in the files matching a glob pattern. The first group of the regular
+// expression id captures the ID.
 func rules(t *testing.T, files string, id *regexp.Regexp) map[string]bool {
 	t.Helper()
 	paths, err := filepath.Glob(files)

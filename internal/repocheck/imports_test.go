@@ -1,4 +1,4 @@
-// The allowed directions between our packages, and the test that enforces them.
+// The allowed import directions between our packages, and the test that enforces them.
 
 package repocheck
 
@@ -19,12 +19,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// directions says which of our packages a package may import, by its path below the module. A name
-// that ends in "/..." stands for the package and everything below it. A package that is listed with
-// nothing imports nothing of ours.
+// directions lists which of our packages each package may import, by path relative to the module. A
+// name ending in "/..." matches the package and everything under it. A package with an empty list
+// imports none of our packages.
 //
-// The basic packages (raft, kv/engine, kv/region, scheduler/tso) import nothing of ours. Packages
-// with network and disk I/O build on them. The main programs import everything that they connect.
+// The base packages (raft, kv/engine, kv/region, scheduler/tso) import none of our packages.
+// Packages that do network and disk I/O build on them. The main programs import everything they
+// wire together.
 var directions = map[string][]string{
 	"internal/browser":         {"internal/prerequisite"},
 	"internal/editor":          {},
@@ -237,15 +238,15 @@ var standardOnly = []string{
 
 const (
 	thisPackage = "internal/repocheck"
-	treeRoot    = "../.." // seen from this package
+	treeRoot    = "../.." // relative to this package
 )
 
 // module is the prefix of our import paths.
 var module = strings.TrimSuffix(reflect.TypeFor[graph]().PkgPath(), thisPackage)
 
-// Only the main program tinykv, the course and the tools themselves may import a package below
-// kv/tools. This test checks the table and not the code, because a name such as "kv/..." would
-// allow these imports by accident.
+// Only the main program tinykv, the course and the tools themselves may import a package under
+// kv/tools. This test checks the table rather than the code, because a name such as "kv/..." would
+// accidentally allow these imports.
 func TestDatabaseMayNotImportTheTools(t *testing.T) {
 	for pkg, allowed := range directions {
 		if pkg == "kv/cmd/tinykv" || strings.HasPrefix(pkg, "kv/tools/") || strings.HasPrefix(pkg, "labs/") {
@@ -260,8 +261,8 @@ func TestDatabaseMayNotImportTheTools(t *testing.T) {
 	}
 }
 
-// The shared packages are below all top folders, Raft is below the database, and the course is
-// above it. This test keeps exceptions out of the table.
+// The shared packages are below all top-level directories, Raft is below the database, and the
+// course is above it. This test keeps exceptions out of the table.
 func TestSharedPackagesAndTopFoldersImportOnlyDownwards(t *testing.T) {
 	below := map[string][]string{
 		"internal":  {"internal/..."},
@@ -301,9 +302,9 @@ func TestImportsFollowTheDirections(t *testing.T) {
 	}
 }
 
-// All network connections and HTTP servers must come from the helpers of internal/sys and
-// kv/security. The libraries' defaults are wrong for a cluster: a connection would go through the
-// proxy in HTTPS_PROXY, and a server would accept requests from any website that the user has open.
+// All network connections and HTTP servers must be created by the helpers in internal/sys and
+// kv/security. The library defaults are wrong for a cluster: a connection would go through the
+// proxy in HTTPS_PROXY, and a server would accept requests from any website the user has open.
 func TestConnectionsAndServersAreMadeInOnePlace(t *testing.T) {
 	t.Chdir(treeRoot)
 	// instead maps each forbidden piece of code to the helper that replaces it.
@@ -332,8 +333,8 @@ func TestConnectionsAndServersAreMadeInOnePlace(t *testing.T) {
 	}
 }
 
-// A test that calls synctest.Test directly can crash the race detector, but so seldom that its
-// author wouldn't see it. virtualtime.Test prevents the crash, so all tests must use it.
+// A test that calls synctest.Test directly can crash the race detector, but so rarely that its
+// author wouldn't notice. virtualtime.Test prevents the crash, so all tests must use it.
 func TestVirtualTimeIsStartedInOnePlace(t *testing.T) {
 	t.Chdir(treeRoot)
 	for _, f := range goFiles(t) {
@@ -346,7 +347,7 @@ func TestVirtualTimeIsStartedInOnePlace(t *testing.T) {
 	}
 }
 
-// checkImport fails the test if a file of package pkg has an import that the tables forbid. allowed
+// checkImport fails the test if a file in package pkg has an import that the tables forbid. allowed
 // is the package's entry in directions.
 func checkImport(t *testing.T, file, pkg, imported string, allowed []string) {
 	t.Helper()
@@ -359,14 +360,14 @@ func checkImport(t *testing.T, file, pkg, imported string, allowed []string) {
 	}
 }
 
-// sourceFiles lists the Go files of this module without tests: tests may import what they like.
+// sourceFiles lists this module's non-test Go files. Tests may import anything.
 func sourceFiles(t *testing.T) []string {
 	t.Helper()
 	return slices.DeleteFunc(goFiles(t), func(f string) bool { return strings.HasSuffix(f, "_test.go") })
 }
 
-// goFiles lists the Go files of this module, with tests. It leaves out this package, hidden
-// folders, testdata, and nested modules.
+// goFiles lists this module's Go files, including tests. It skips this package, hidden directories,
+// testdata and nested modules.
 func goFiles(t *testing.T) []string {
 	t.Helper()
 	var files []string
@@ -390,7 +391,7 @@ func goFiles(t *testing.T) []string {
 		return nil
 	})
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, len(files), 20) // a walk that finds next to nothing would check nothing
+	require.GreaterOrEqual(t, len(files), 20) // a walk that finds almost no files would check nothing
 	return files
 }
 
@@ -413,7 +414,7 @@ func importsOf(t *testing.T, file string) []string {
 }
 
 // entryOf returns the key in directions that applies to a package, and whether there is one. The
-// key is the package's own path, or else the nearest enclosing name that ends in "/...".
+// key is the package's own path, or else the nearest enclosing name ending in "/...".
 func entryOf(pkg string) (string, bool) {
 	if _, ok := directions[pkg]; ok {
 		return pkg, true
@@ -426,7 +427,7 @@ func entryOf(pkg string) (string, bool) {
 	return "", false
 }
 
-// matches reports whether one of the allowed names stands for pkg.
+// matches reports whether any of the allowed names matches pkg.
 func matches(allowed []string, pkg string) bool {
 	for _, name := range allowed {
 		prefix, isTree := strings.CutSuffix(name, "/...")
@@ -438,8 +439,8 @@ func matches(allowed []string, pkg string) bool {
 	return false
 }
 
-// isLibrary reports whether an import is outside the standard library: the first element of its
-// path has a dot.
+// isLibrary reports whether an import is outside the standard library, that is, whether its first
+// path element contains a dot.
 func isLibrary(imported string) bool {
 	first, _, _ := strings.Cut(imported, "/")
 	return strings.Contains(first, ".")

@@ -1,4 +1,4 @@
-// Links: every file that a page links to exists.
+// Checks that every file a page links to exists.
 
 package repocheck
 
@@ -17,10 +17,10 @@ import (
 // "[Raft](doc/raft.md#log)".
 var link = regexp.MustCompile(`\]\(([^)#\s]+)[^)]*\)`)
 
-// readPages returns the text of each page of the guide and of the course, by its path.
+// readPages returns the text of each page in the guide and the course, keyed by path.
 //
-// It leaves out translations. "labs check" verifies that an up-to-date translation has the same
-// links and commands as its English page. An outdated translation must not fail a test.
+// It skips translations. "labs check" verifies that an up-to-date translation has the same links
+// and commands as its English page. An outdated translation must not cause a test to fail.
 func readPages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
@@ -54,12 +54,12 @@ func TestLinksHaveTargets(t *testing.T) {
 		for _, found := range link.FindAllStringSubmatch(text, -1) {
 			target := found[1]
 			if strings.Contains(target, "://") {
-				continue // another site
+				continue // external link
 			}
 			checked++
 			_, err := os.Stat(resolve(page, target))
 			assert.NoError(t, err, "%s links to %s, which doesn't exist", page, target)
 		}
 	}
-	require.GreaterOrEqual(t, checked, 10) // fewer would mean that the pattern misses the links
+	require.GreaterOrEqual(t, checked, 10) // fewer would mean the pattern is missing links
 }

@@ -1,5 +1,5 @@
-// Tests of the Makefile. A verb is a target that people type, such as "make test". The list of
-// verbs must be short and readable, pages may name only verbs that exist, and CI must run every
+// Tests for the Makefile. A verb is a target that people type, such as "make test". The list of
+// verbs must be short and readable, pages may mention only verbs that exist, and CI must run every
 // verb that checks the code.
 
 package repocheck
@@ -21,15 +21,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// filesOfMake lists the Makefile, the files that it includes, and its scripts.
+// filesOfMake lists the Makefile, the files it includes, and its scripts.
 var filesOfMake = []string{
 	"Makefile", ".ci/checks.mk", "labs/go-test.sh", "labs/go.mk", "labs/go.sh", "labs/help.awk",
 }
 
-// runMake runs make as a person would, and returns what it prints.
+// runMake runs make as a user would and returns its output.
 func runMake(t *testing.T, args ...string) (string, error) {
-	// The cache of go test notices a change only in the files that this process reads. So read
-	// the files that make will use, or an edit of them would leave the cached result valid.
+	// The go test cache only notices changes to files that this process reads. Read the files make
+	// will use, so that editing them invalidates the cached result.
 	for _, name := range filesOfMake {
 		readFile(t, name)
 	}
@@ -40,7 +40,7 @@ func runMake(t *testing.T, args ...string) (string, error) {
 	return string(output), err
 }
 
-// readMakefiles returns the rules of the clone and of a workspace.
+// readMakefiles returns the make rules for the clone and for a workspace.
 func readMakefiles(t *testing.T) string {
 	clone := readFile(t, "Makefile") + readFile(t, ".ci/checks.mk")
 	return clone + readFile(t, "labs/internal/workspace/template/Makefile")
@@ -50,7 +50,7 @@ func TestMakeListsFewVerbs(t *testing.T) {
 	t.Chdir(treeRoot)
 	help, err := runMake(t)
 	require.NoError(t, err, help)
-	const maxVerbs = 15 // a limit that keeps the list from growing unnoticed
+	const maxVerbs = 15 // keeps the list from growing unnoticed
 	verbs := findAll(t, `(?m)^  make `, help)
 	assert.LessOrEqual(t, len(verbs), maxVerbs, "put a verb for contributors into .ci/checks.mk")
 }
@@ -74,9 +74,9 @@ func TestUnknownNameFailsAndListsTheNames(t *testing.T) {
 	assert.Contains(t, output, "\n  chaos ")
 }
 
-// command finds "make VERB" or "make VERB NAME=name", and captures the verb and the name. It looks
-// only where "make" can't be the English word: after a backtick, in an indented block of a Go
-// comment, and in the reason for skipping a test, as in t.Skip("slow: run make stress NAME=chaos").
+// command matches "make VERB" or "make VERB NAME=name" and captures the verb and the name. It
+// matches only where "make" can't be the English word: after a backtick, in an indented block in a
+// Go comment, and in a test's skip message, as in t.Skip("slow: run make stress NAME=chaos").
 var command = regexp.MustCompile("(?m)(?:`|^//\t|Skip\\(\".*[:,] (?:run )?|Long\\(t, \")" +
 	"make ([a-z-]+)(?: NAME=([\\w-]+))?[ `\"\n,]")
 
@@ -84,7 +84,7 @@ func TestTextsNameRulesThatMakeHas(t *testing.T) {
 	t.Chdir(treeRoot)
 	makefiles := readMakefiles(t)
 	texts := readPages(t)
-	delete(texts, "CHANGELOG.md") // it also names verbs that were removed
+	delete(texts, "CHANGELOG.md") // it also mentions removed verbs
 	for _, file := range goFiles(t) {
 		texts[file] = readFile(t, file)
 	}
@@ -100,8 +100,8 @@ func TestTextsNameRulesThatMakeHas(t *testing.T) {
 	}
 }
 
-// labsCommand finds a student's command that is written without make, such as "bin/labs hint" or
-// "go run ./labs/cmd/labs test".
+// labsCommand matches a student command written without make, such as "bin/labs hint" or "go run
+// ./labs/cmd/labs test".
 var labsCommand = regexp.MustCompile(`(bin/|cmd/|\b)labs (test|read|hint|watch|status|soak|replay|hunt|` +
 	`outline|solution|catchup|study|overlay|book|start|update)\b`)
 
@@ -119,7 +119,7 @@ func TestHandoutsUseOnlyMake(t *testing.T) {
 	}
 }
 
-// No string literal that a student may see tells the student to run labs directly. Students see the
+// String literals that students may see must not tell them to run labs directly. Students see the
 // output of the programs and of the graded tests in labs/tests.
 func TestToolsPrintOnlyMakeCommands(t *testing.T) {
 	t.Chdir(treeRoot)
@@ -136,8 +136,8 @@ func TestToolsPrintOnlyMakeCommands(t *testing.T) {
 		ast.Inspect(syntax, func(node ast.Node) bool {
 			switch node := node.(type) {
 			case *ast.KeyValueExpr:
-				// Skip the help texts of a cobra.Command. Only a user who already calls labs
-				// directly sees them.
+				// Skip a cobra.Command's help text. Only users who already run labs directly see
+				// it.
 				return !slices.Contains([]string{"Short", "Long", "Example"}, types.ExprString(node.Key))
 			case *ast.BasicLit:
 				assert.Empty(t, labsCommand.FindString(node.Value), "%s: print a verb of make", file)
@@ -147,21 +147,21 @@ func TestToolsPrintOnlyMakeCommands(t *testing.T) {
 	}
 }
 
-// The scripts of CI must call every verb that checks the code, and every stress test.
+// The CI scripts must run every verb that checks the code, and every stress test.
 func TestCIRunsEveryCheck(t *testing.T) {
 	t.Chdir(treeRoot)
 	makefile := readFile(t, ".ci/checks.mk")
 	scripts := readFile(t, ".ci/run") + readFile(t, ".ci/long")
 
-	// The verbs to look for stand between these two headings of that file. The rule of a verb
-	// has a help text, as in "race: ## run the concurrent tests".
+	// The verbs to look for are between these two headings in that file. A verb's rule has help
+	// text, as in "race: ## run the concurrent tests".
 	checks := findAll(t, `(?s)## Code checks\n.*## Changing the tree\n`, makefile)[0][0]
 	for _, match := range findAll(t, `(?m)^([\w-]+):.* ## `, checks) {
 		verb := match[1]
 		if verb == "bench" {
-			continue // a measurement has no verdict
+			continue // a benchmark doesn't pass or fail
 		}
-		// A call of make with this verb, outside of a comment.
+		// Matches a make invocation with this verb, outside a comment.
 		callsVerb := `(?m)^[^#]*make ` + verb + `\b`
 		assert.Regexp(t, callsVerb, scripts, "add it to .ci/run or to .ci/long")
 	}
@@ -181,11 +181,11 @@ func TestIgnoredFlagIsRefused(t *testing.T) {
 	}
 }
 
-// commandWithFlags finds a command such as "make soak STAGE=2aa SEEDS=100". It captures the verb
+// commandWithFlags matches a command such as "make soak STAGE=2aa SEEDS=100". It captures the verb
 // and the flags.
 var commandWithFlags = regexp.MustCompile(`\bmake ([a-z][a-z0-9]*)((?: [A-Z]+=(?:"[^"\n]*"|'[^'\n]*'|[\w./$]*))+)`)
 
-// A command refuses the flags that its rule doesn't show: see labs/go.mk.
+// A command rejects flags that its rule doesn't list; see labs/go.mk.
 func TestTextsUseFlagsThatMakeTakes(t *testing.T) {
 	t.Chdir(treeRoot)
 	makefiles := readMakefiles(t)
@@ -211,8 +211,8 @@ func TestTextsUseFlagsThatMakeTakes(t *testing.T) {
 	}
 }
 
-// enterModule changes to a new module with the given files and our Makefile. Each of the folders
-// that make test names has a package without tests.
+// enterModule changes into a new module containing the given files and our Makefile. Each directory
+// that make test refers to holds a package with no tests.
 func enterModule(t *testing.T, files map[string]string) {
 	t.Chdir(treeRoot)
 	files["go.mod"] = "module tiny\n"
@@ -262,7 +262,7 @@ func TestB(t *testing.T) { t.Run("sub", record) }
 func TestFails(t *testing.T) { record(t); t.Fail() }
 `
 
-// These targets pass RUN to go test or Delve. It must mean what it means to make project.
+// These targets pass RUN to go test or Delve. It must mean the same as it does for make project.
 func TestRunSelectsTheSameTestsInEachTarget(t *testing.T) {
 	workspace := readFile(t, filepath.Join(treeRoot, "labs/internal/workspace/template/Makefile"))
 	enterModule(t, map[string]string{
@@ -297,7 +297,7 @@ func TestRunSelectsTheSameTestsInEachTarget(t *testing.T) {
 		{"TestFails,TestA", "TestA TestFails", false},
 		{",", "", false},
 	}
-	// The targets share one script, so only one of them needs all cases.
+	// The targets share a script, so only one of them needs to run every case.
 	const inWorkspace = " PKG=./raft -f workspace.mk --assume-old=labs"
 	for target, count := range map[string]int{
 		"unit" + inWorkspace: len(cases), "debug" + inWorkspace: 3, "interop": 4, "tidb TIDB=unused": 4,

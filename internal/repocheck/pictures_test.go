@@ -18,7 +18,7 @@ import (
 	"tinykv/internal/prerequisite"
 )
 
-// pictures lists the SVG files of the guide and of the course.
+// pictures lists the SVG files in the guide and the course.
 func pictures(t *testing.T) (files []string) {
 	t.Helper()
 	for _, dir := range []string{"doc", "labs"} {
@@ -58,7 +58,8 @@ func TestLibrsvgDrawsEachPictureDarkOnLight(t *testing.T) {
 	}
 }
 
-// inkOf draws a picture on white paper, and returns the share of its pixels that are dark.
+// inkOf renders a picture on a white background and returns the fraction of its pixels that are
+// dark.
 func inkOf(t *testing.T, file string) float64 {
 	t.Helper()
 	const darkBelow = 160 // of 255

@@ -1,4 +1,4 @@
-// The README's commands and its client code, run as a reader would run them: in a copy of the tree.
+// Runs the README's commands and client code as a reader would, in a copy of the tree.
 //
 //	make readme
 
@@ -24,8 +24,8 @@ import (
 	"tinykv/internal/prerequisite"
 )
 
-// commandTimeout only catches a command that hangs. The first build on a busy machine takes many
-// minutes.
+// commandTimeout is only meant to catch a hung command. The first build takes many minutes on a
+// busy machine.
 const commandTimeout = 20 * time.Minute
 
 // script returns a command that runs shell code in dir. Its process group is killed when the test
@@ -42,7 +42,7 @@ func script(t *testing.T, dir, code string) *exec.Cmd {
 	return cmd
 }
 
-// newClone copies the tracked files as they are now, and returns the directory.
+// newClone copies the tracked files in their current state and returns the directory.
 func newClone(t *testing.T) string {
 	t.Helper()
 	prerequisite.Long(t, "make readme")
@@ -52,7 +52,7 @@ func newClone(t *testing.T) string {
 	return dir
 }
 
-// blocks returns the content of each fenced code block of the README that is marked with a
+// blocks returns the contents of each fenced code block in the README that is tagged with the given
 // language, such as "sh".
 func blocks(t *testing.T, language string) (found []string) {
 	t.Helper()
@@ -62,15 +62,15 @@ func blocks(t *testing.T, language string) (found []string) {
 	return found
 }
 
-// The test runs each line of the README's "sh" blocks, in order. Each command must succeed, except
-// for the tests of a stage, which the student has yet to solve.
+// The test runs each line of the README's "sh" blocks in order. Every command must succeed, except
+// the tests for a stage, which the student has yet to solve.
 func TestReadmeCommandsRun(t *testing.T) {
 	t.Chdir(treeRoot)
 	dir := newClone(t)
 	typed, printed := consoleSession(t)
 
-	// The README's commands end in a student's new workspace. There the test also exports the book,
-	// because that command fails if a page links to a file that the workspace lacks.
+	// The README's commands finish in a new student workspace. The test also exports the book
+	// there, because the export fails if a page links to a file missing from the workspace.
 	commands := append(blocks(t, "sh"), "bin/labs book --export site")
 	for command := range strings.SplitSeq(strings.Join(commands, "\n"), "\n") {
 		t.Log(command)
@@ -99,7 +99,7 @@ func TestReadmeCommandsRun(t *testing.T) {
 }
 
 // consoleSession returns what the user types and what the shell prints in the README's "console"
-// block. That block shows a session in the shell of "make play".
+// block, which shows a "make play" shell session.
 func consoleSession(t *testing.T) (typed, printed string) {
 	t.Helper()
 	var input, output strings.Builder
@@ -113,8 +113,8 @@ func consoleSession(t *testing.T) (typed, printed string) {
 	return input.String(), output.String()
 }
 
-// clientProgram is the format of a program around the README's Go code. Its arguments are the
-// import path of the client and that code.
+// clientProgram is the format string for a program that wraps the README's Go code. Its arguments
+// are the client's import path and that code.
 const clientProgram = `package main
 
 import ("context"; "errors"; "log"; %q)
@@ -130,15 +130,15 @@ func run(ctx context.Context) error {
 }
 `
 
-// The README's Go code writes two keys, each with the other key as its value. The test runs that
-// code against a server, and reads both keys back with the shell.
+// The README's Go code writes two keys, each with the other as its value. The test runs the code
+// against a server and reads both keys back with the shell.
 func TestReadmeClientCodeWritesBothKeys(t *testing.T) {
 	t.Chdir(treeRoot)
 	dir := newClone(t)
 
-	// Start the server with the README's command. It first prints the scheduler's address.
+	// Start the server with the README's command. It prints the scheduler's address first.
 	serve := findAll(t, "`(go run ./kv/cmd/tinykv serve[^`]*)`", readFile(t, "README.md"))[0][1]
-	// The usual ports may be taken. With port 0 the system chooses free ones.
+	// The usual ports may be in use. Port 0 makes the OS pick free ones.
 	server := script(t, dir, serve+" --addr 127.0.0.1:0 --scheduler-addr 127.0.0.1:0 --status-addr 127.0.0.1:0")
 	server.Stderr = t.Output()
 	stdout, err := server.StdoutPipe()
@@ -149,7 +149,7 @@ func TestReadmeClientCodeWritesBothKeys(t *testing.T) {
 	require.NoError(t, err)
 	scheduler := findAll(t, `scheduler=(\S+)`, ready)[0][1]
 
-	// Run the README's code against that address, and then the shell.
+	// Run the README's code against that address, then run the shell.
 	code := strings.Join(blocks(t, "go"), "\n")
 	code = strings.ReplaceAll(code, "127.0.0.1:2379", scheduler)
 	program := fmt.Appendf(nil, clientProgram, module+"kv/client", code)
@@ -161,7 +161,8 @@ func TestReadmeClientCodeWritesBothKeys(t *testing.T) {
 	assert.Contains(t, string(output), "\nmail/ada@example.com\nname/ada\n")
 }
 
-// runInOwnModule runs a program in a new module in dir, which finds the clone as the README says.
+// runInOwnModule runs a program in a new module in dir. The module refers to the clone as the
+// README describes.
 func runInOwnModule(t *testing.T, dir string, program []byte) {
 	t.Helper()
 	replace := findAll(t, "`(replace [^`]*)`", readFile(t, "README.md"))[0][1]
@@ -170,7 +171,7 @@ func runInOwnModule(t *testing.T, dir string, program []byte) {
 	outputOf(t, dir, fmt.Sprintf("go mod init example.com/app; echo %q >>go.mod; go mod tidy; go run .", replace))
 }
 
-// outputOf runs shell code in dir, which must succeed, and returns its output.
+// outputOf runs shell code in dir and returns its output. The code must succeed.
 func outputOf(t *testing.T, dir, code string) string {
 	t.Helper()
 	output, err := script(t, dir, code).CombinedOutput()

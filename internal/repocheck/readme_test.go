@@ -1,4 +1,4 @@
-// The figures of the README agree with the tree.
+// Checks that the numbers in the README match the tree.
 
 package repocheck
 
@@ -26,7 +26,7 @@ func readFile(t *testing.T, name string) string {
 	return string(text)
 }
 
-// findAll returns the submatches of all matches of a pattern, of which there must be at least one.
+// findAll returns the submatches for every match of pattern. There must be at least one match.
 func findAll(t *testing.T, pattern, text string) [][]string {
 	t.Helper()
 	found := regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1)
@@ -34,14 +34,14 @@ func findAll(t *testing.T, pattern, text string) [][]string {
 	return found
 }
 
-// The README has a table of folders with their lines of code, and the guide has one of the
-// harnesses. Each figure must be near the true one.
+// The README has a table of lines of code per directory, and the guide has one for the harnesses.
+// Each number must be close to the actual count.
 func TestReadmeHasTheSizesOfFolders(t *testing.T) {
 	t.Chdir(treeRoot)
-	const tolerance = 0.1 // so that few changes of the code need a change of the README
+	const tolerance = 0.1 // so that few code changes require a README update
 
 	// A row looks like "| [`raft`](raft/doc.go) | one Raft group | 4,800 |". The pattern captures
-	// the folder and the figure.
+	// the directory and the number.
 	claimed := map[string]int{}
 	tables := readFile(t, "README.md") + readFile(t, "doc/testing/which-test.md")
 	for _, row := range findAll(t, "(?m)^\\| \\[`([a-z/]+)`\\].* \\| ([\\d,]+) \\|$", tables) {
@@ -50,8 +50,8 @@ func TestReadmeHasTheSizesOfFolders(t *testing.T) {
 		claimed[row[1]] = lines
 	}
 
-	// A file counts only for the innermost folder that has a row. So the lines of a test harness,
-	// such as raft/rafttest, are not added to the folder around it.
+	// A file counts only towards the innermost directory that has a row, so the lines in a test
+	// harness, such as raft/rafttest, aren't added to the enclosing directory.
 	counted := map[string]int{}
 	for _, file := range sourceFiles(t) {
 		folder := path.Dir(filepath.ToSlash(file))
@@ -67,11 +67,11 @@ func TestReadmeHasTheSizesOfFolders(t *testing.T) {
 	}
 }
 
-// Each handout estimates the hours of its stage. The hours of a project in the README, and the
-// totals in the overview of the handouts, must be the sums of these estimates.
+// Each handout estimates how many hours its stage takes. The hours per project in the README and
+// the totals in the handout overview must be the sums of these estimates.
 func TestReadmeHasTheHoursOfTheHandouts(t *testing.T) {
 	t.Chdir(treeRoot)
-	// Handouts spell their numbers out. The index of a word is its value.
+	// Handouts spell out their numbers. A word's index is its value.
 	numbers := []string{
 		"zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten", "eleven", "twelve",
 	}
@@ -96,7 +96,7 @@ func TestReadmeHasTheHoursOfTheHandouts(t *testing.T) {
 		assert.Equal(t, fmt.Sprintf("%d–%d", sum.least, sum.most), row[1], "the hours of project %d", project)
 	}
 
-	// There are two ways through the course: the whole system is projects 1 to 4, and the short
+	// There are two paths through the course: the whole system is projects 1 to 4, and the short
 	// course is project 6.
 	var whole span
 	for project := 1; project <= 4; project++ {
@@ -130,12 +130,12 @@ func TestReadmeHasTheSizeOfTheTree(t *testing.T) {
 			counted += strings.Count(readFile(t, file), "\n")
 		}
 	}
-	// The examples are another module, and so are not counted here. They are a twentieth of the
-	// tree.
+	// The examples are a separate module, so they aren't counted here. They make up a twentieth of
+	// the tree.
 	assert.InEpsilon(t, counted, claimed, 0.15, "put the number of lines into README.md")
 }
 
-// The README quotes the row without batched RPCs, because etcd's client doesn't have them.
+// The README quotes the row without batched RPCs because etcd's client doesn't support them.
 func TestReadmeHasTheRatiosOfTheBenchmarks(t *testing.T) {
 	t.Chdir(treeRoot)
 	benchmarks := readFile(t, "doc/reference/benchmarks.md")

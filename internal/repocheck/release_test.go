@@ -1,5 +1,5 @@
-// The checks before a release: CONTRIBUTING's commands, run in a copy of the tree, and the grade of
-// the last release's solutions.
+// Pre-release checks: run CONTRIBUTING's commands in a copy of the tree, and grade the last
+// release's solutions.
 //
 //	make stress NAME=release
 
@@ -20,7 +20,7 @@ import (
 	"tinykv/labs/course"
 )
 
-// newestRelease returns the first version that is a heading of the changelog.
+// newestRelease returns the version in the changelog's first version heading.
 func newestRelease(t *testing.T) string {
 	return findAll(t, `(?m)^## (\d\S*)`, readFile(t, "CHANGELOG.md"))[0][1]
 }
@@ -45,8 +45,8 @@ func TestPublishedTreeWorks(t *testing.T) {
 	}
 	assert.Regexp(t, `^\w+\.[\w.]+/`, outputOf(t, dir, "go list -m"), "a public path begins with a host")
 
-	// An operator builds in a shell, where -buildvcs=auto is Go's default. The flags of make, which
-	// runs this test, or those of go env -w may leave the commit out.
+	// An operator builds from a shell, where Go defaults to -buildvcs=auto. Flags set by make,
+	// which runs this test, or by go env -w may cause the commit to be omitted.
 	version := outputOf(t, dir, "go build -trimpath -buildvcs=auto -o bin/ ./kv/cmd/tinykv; bin/tinykv --version")
 	tagged := strings.TrimSpace(outputOf(t, dir, "git rev-list --tags --max-count=1"))
 	assert.Contains(t, version, newestRelease(t)+" (commit "+tagged[:12]+",")
@@ -64,8 +64,8 @@ func TestPublishedTreeWorks(t *testing.T) {
 	}
 }
 
-// A class may update in mid-term, so a solution of the last release must keep its points after make
-// update. That command also brings the changes of given code into the student's files.
+// A class may update mid-term, so a solution written for the last release must keep its points
+// after make update. That command also merges changes to the given code into the student's files.
 func TestSolutionsOfTheLastReleaseEarnAllPoints(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=release")
 	t.Chdir(treeRoot)
@@ -82,7 +82,7 @@ func TestSolutionsOfTheLastReleaseEarnAllPoints(t *testing.T) {
 	outputOf(t, ".", fmt.Sprintf("go build -o %q ./labs/cmd/labs", labs))
 	t.Log(outputOf(t, ".", fmt.Sprintf("%q update --yes --dir %q", labs, workspace)))
 	for _, s := range stages {
-		// Each stage is handed in alone. Otherwise an earlier stage could take the blame.
+		// Submit each stage separately. Otherwise an earlier stage could be blamed.
 		t.Run(s.ID, func(t *testing.T) {
 			submission := filepath.Join(t.TempDir(), "solution.zip")
 			outputOf(t, workspace, fmt.Sprintf("git archive -o %q HEAD %s", submission, strings.Join(s.Files(), " ")))
@@ -91,7 +91,8 @@ func TestSolutionsOfTheLastReleaseEarnAllPoints(t *testing.T) {
 	}
 }
 
-// solvedWorkspace returns a workspace of a release, with that release's solutions of the stages.
+// solvedWorkspace returns a workspace created from a release, with that release's solutions to the
+// stages.
 func solvedWorkspace(t *testing.T, tag string, stages []course.Stage) string {
 	dir := t.TempDir()
 	outputOf(t, ".", fmt.Sprintf("git clone --branch %s . %q", tag, filepath.Join(dir, "release")))

@@ -1,4 +1,4 @@
-// A rule of a stage is written twice: in the handout, and in the test that prints it.
+// Each stage rule is written twice: in the handout and in the test that prints it.
 
 package repocheck
 
@@ -16,16 +16,17 @@ import (
 )
 
 var (
-	// ruleInHandout matches an item of a handout's section "Rules", with its ID and its text.
+	// ruleInHandout matches an item in a handout's "Rules" section, capturing its ID and text.
 	ruleInHandout = regexp.MustCompile(`(?m)^- \*\*(INV-[\w.]+)\*\* (.*(?:\n  +.*)*)`)
 
-	// ruleInCode matches an explain.Rule, with its ID and the string literals of its text.
+	// ruleInCode matches an explain.Rule, capturing its ID and the string literals that form its
+	// text.
 	ruleInCode = regexp.MustCompile(`ID: +"(INV-[\w.]+)",\s*Says: +((?:"(?:[^"\\]|\\.)*"[\s+]*)+)`)
 
 	word = regexp.MustCompile(`[a-z0-9]+`)
 )
 
-// A handout can add details after the words that a failed test prints.
+// A handout may add details after the text that a failing test prints.
 func TestFailedTestsPrintTheRulesOfTheHandouts(t *testing.T) {
 	t.Chdir(treeRoot)
 	printed := printedRules(t)
@@ -42,7 +43,7 @@ func TestFailedTestsPrintTheRulesOfTheHandouts(t *testing.T) {
 	}
 }
 
-// printedRules returns the text of each explain.Rule in the tree, by its ID.
+// printedRules returns the text of each explain.Rule in the tree, keyed by ID.
 func printedRules(t *testing.T) map[string]string {
 	rules := map[string]string{}
 	for _, root := range []string{gradedTests, "internal/explain", "kv"} {
@@ -60,7 +61,7 @@ func printedRules(t *testing.T) map[string]string {
 	return rules
 }
 
-// onlyWords drops what differs between Markdown and Go: capitals, punctuation and line breaks.
+// onlyWords strips what differs between Markdown and Go: case, punctuation and line breaks.
 func onlyWords(text string) string {
 	return strings.Join(word.FindAllString(strings.ToLower(text), -1), " ")
 }

@@ -1,4 +1,4 @@
-// The style rules that a program can check. CONTRIBUTING.md has the other rules.
+// The style rules that can be checked automatically. See CONTRIBUTING.md for the rest.
 
 package repocheck
 
@@ -15,17 +15,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The limits of a line, in columns. The pictures, tables and examples in a comment count as code.
+// Line length limits, in columns. Diagrams, tables and examples in comments count as code.
 const (
 	codeColumns    = 120
 	commentColumns = 100
 	tabColumns     = 4
 )
 
-// gradedTests is the folder of the tests that students run.
+// gradedTests is the directory containing the tests that students run.
 const gradedTests = "labs/tests/"
 
-// fault is a line that breaks a style rule, and what to do about it.
+// fault is a line that breaks a style rule, with advice on fixing it.
 type fault struct {
 	line   int
 	advice string
@@ -57,11 +57,11 @@ func TestStyleOfAllGoFiles(t *testing.T) {
 
 // The table maps a line of code to the number of faults that the check must find in it.
 func TestStyleCheckFindsEachFault(t *testing.T) {
-	// words returns a text of exactly this width.
+	// words returns text of exactly the given width.
 	words := func(columns int) string { return strings.Repeat("x ", columns)[:columns-1] + "." }
 
-	// The code gets one tab of 4 columns before it. The first three pairs of cases are a line that
-	// just fits and a line that is one column wider: 4+3+93 = 100 for a comment, 4+4+112 = 120 for
+	// The code is indented by one 4-column tab. Each of the first three pairs of cases has a line
+	// that just fits and one that is a column wider: 4+3+93 = 100 for a comment, 4+4+112 = 120 for
 	// an indented block in a comment, and 4+5+110+1 = 120 for code.
 	for code, faults := range map[string]int{
 		"// " + words(93):              0,
@@ -89,12 +89,12 @@ func TestOnlyGradedTestsMustWalkTheirTablesInOrder(t *testing.T) {
 	assert.Empty(t, styleFaults(t, "kv/p_test.go", inMapOrder))
 }
 
-// fileWith returns the text of a Go file that has one function with this code.
+// fileWith returns the source of a Go file with a single function containing the given code.
 func fileWith(code string) string {
 	return "package p\nfunc f() {\n\t" + code + "\n}\n"
 }
 
-// styleFaults returns the faults of a Go file, or none if a program has generated it.
+// styleFaults returns the faults in a Go file, or none if the file is generated.
 func styleFaults(t *testing.T, path, source string) (faults []fault) {
 	t.Helper()
 	positions := token.NewFileSet()
@@ -106,8 +106,8 @@ func styleFaults(t *testing.T, path, source string) (faults []fault) {
 	lineOf := func(p token.Pos) int { return positions.Position(p).Line }
 	report := func(n ast.Node, advice string) { faults = append(faults, fault{lineOf(n.Pos()), advice}) }
 
-	// Check the statements and expressions. Also note the lines that continue a raw string: they
-	// have no limit on their width, because wrapping them would change the string.
+	// Check the statements and expressions. Also record the continuation lines of raw strings. They
+	// have no width limit because wrapping them would change the string.
 	inRawString := map[int]bool{}
 	for node := range ast.Preorder(file) {
 		switch n := node.(type) {
@@ -139,7 +139,7 @@ func styleFaults(t *testing.T, path, source string) (faults []fault) {
 	return faults
 }
 
-// isMapOfBools reports whether e is a literal of a map whose keys are bools.
+// isMapOfBools reports whether e is a map literal with bool keys.
 func isMapOfBools(e ast.Expr) bool {
 	mapType := mapLiteralType(e)
 	if mapType == nil {
@@ -149,7 +149,7 @@ func isMapOfBools(e ast.Expr) bool {
 	return ok && key.Name == "bool"
 }
 
-// mapLiteralType returns the type of e if e is a literal of a map, and nil otherwise.
+// mapLiteralType returns the type of e if it is a map literal, and nil otherwise.
 func mapLiteralType(e ast.Expr) *ast.MapType {
 	literal, ok := e.(*ast.CompositeLit)
 	if !ok {
@@ -159,7 +159,7 @@ func mapLiteralType(e ast.Expr) *ast.MapType {
 	return mapType
 }
 
-// adviceOnWidth says what to do about a line that is too wide. Otherwise it returns "".
+// adviceOnWidth returns advice for a line that is too wide, or "" if the line fits.
 func adviceOnWidth(line string) string {
 	columns := 0
 	for _, r := range line {

@@ -12,12 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The calls are pebble's. It panics if the result is not in its own buffer.
+// These are the calls pebble makes. It panics if the result isn't in the buffer it supplied.
 func TestZstdWorksInTheCallersBuffers(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{})
 	for _, size := range []int{0, 1, 100, 4 << 10, 64 << 10, 1 << 20} {
 		noise := make([]byte, size)
-		_, _ = random.Read(noise) // it never fails
+		_, _ = random.Read(noise) // never fails
 		for _, plain := range [][]byte{noise, bytes.Repeat([]byte("a"), size)} {
 			for _, level := range []int{1, 3, 7, 22} {
 				buffer := make([]byte, zstd.CompressBound(size))
@@ -34,7 +34,7 @@ func TestZstdWorksInTheCallersBuffers(t *testing.T) {
 	}
 }
 
-// The calls are badger's.
+// These are the calls badger makes.
 func TestZstdShrinksAndRestores(t *testing.T) {
 	plain := bytes.Repeat([]byte("key=value "), 1000)
 	packed, err := zstd.Compress(nil, plain)

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// shrinkNumbers shrinks the list 0, 1, ... 99. A list fails if it has 17 and 80. Only numbers in
-// the group may be removed, and the shrinker stops after the given number of replays.
+// shrinkNumbers shrinks the list 0, 1, ... 99. A list fails if it contains 17 and 80. Only numbers
+// in the group may be removed, and the shrinker stops after the given number of replays.
 func shrinkNumbers(group func(int) bool, replays int) []int {
 	var list []int
 	for i := range 100 {
@@ -24,7 +24,7 @@ func shrinkNumbers(group func(int) bool, replays int) []int {
 	}.Shrink(list)
 }
 
-// enoughReplays lets the shrinker of these tests finish.
+// enoughReplays is enough for the shrinker to finish in these tests.
 const enoughReplays = 100
 
 func anyNumber(int) bool { return true }
@@ -38,8 +38,8 @@ func TestShrinkKeepsDecisionsOutsideTheGroups(t *testing.T) {
 }
 
 func TestStoppedShrinkReturnsAFailingList(t *testing.T) {
-	// The six replays try to remove the whole list, each half, and then the fourth, the third and
-	// the second quarter. Only the third and the second quarter can go, so 50 numbers remain.
+	// The six replays try to remove the whole list, each half, and then the fourth, third and
+	// second quarters. Only the third and second quarters can be removed, so 50 numbers remain.
 	list := shrinkNumbers(anyNumber, 6)
 	assert.Subset(t, list, []int{17, 80})
 	assert.Len(t, list, 50)

@@ -1,4 +1,4 @@
-// These tests run RunSeeds on tiny fake simulators, and look at what it reports.
+// These tests run RunSeeds on tiny fake simulators and check what it reports.
 
 package simkit
 
@@ -29,7 +29,7 @@ func (c *complaints) Fatal(args ...any) { panic(Failure{Text: fmt.Sprint(args...
 
 func (c *complaints) Fatalf(format string, args ...any) { c.Fatal(fmt.Sprintf(format, args...)) }
 
-// setFlag changes a flag for the rest of a test.
+// setFlag sets a flag for the rest of the test.
 func setFlag[T any](t *testing.T, flag *T, value T) {
 	old := *flag
 	*flag = value
@@ -61,7 +61,7 @@ func TestMoreSeedsRunUntilACoveragePointIsReached(t *testing.T) {
 		test := &complaints{TB: t}
 		runs := 0
 		run := func(seed uint64, _ any, _ bool) (out Outcome) {
-			runs = int(seed) // the first seeds run twice, and count once
+			runs = int(seed) // the first seeds run twice but count once
 			if runs == c.reachedBy {
 				out.Coverage = map[string]int{"rare": 1}
 			}
@@ -73,8 +73,8 @@ func TestMoreSeedsRunUntilACoveragePointIsReached(t *testing.T) {
 	}
 }
 
-// picking is a minimal simulator. Its option is one bad number. Seed n picks the numbers below n,
-// one in each decision, and fails if it picks the bad number.
+// picking is a minimal simulator whose only option is a bad number. Seed n picks the numbers below
+// n, one per decision, and fails if it picks the bad number.
 var picking = Simulator[uint64]{
 	Run: func(seed, bad uint64, _ bool) Outcome {
 		var numbers []uint64
@@ -114,19 +114,19 @@ func pick(seed uint64, numbers []uint64, bad uint64) Outcome {
 
 func parsePick(_ Time, words *Words) uint64 { return words.NumberAfter("pick") }
 
-// runPicking returns the report of a test, or nil if the test passes.
+// runPicking returns the test's report, or nil if it passes.
 func runPicking(t *testing.T, scenario Scenario[uint64]) error {
 	return Catch(func() { picking.RunSeeds(&complaints{TB: t}, scenario) })
 }
 
-// traceOf returns the file that a report names in its line "trace: FILE".
+// traceOf returns the file named in a report's "trace: FILE" line.
 func traceOf(t *testing.T, report error) string {
 	require.Error(t, report)
 	return firstGroup(regexp.MustCompile(`trace: +(\S+)`), report.Error())
 }
 
-// The bad number is 6, so seed 7 is the first seed that fails. It picks the seven numbers 0 to 6,
-// and shrinking leaves only "pick 6".
+// The bad number is 6, so seed 7 is the first to fail. It picks the seven numbers 0 to 6, and
+// shrinking leaves only "pick 6".
 func TestTraceOfAFailureReplaysAndShrinks(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	scenario := Scenario[uint64]{Name: "six", Options: 6}

@@ -1,4 +1,4 @@
-// Tests of which lines the report about a failure keeps.
+// Tests of which lines a failure report keeps.
 
 package simkit
 
@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// Every part of the outcome is far too long for one screen. The report must be short, and must
-// still have the early fault and the split that concern the failure's store and region.
+// Every part of the outcome is far too long for one screen. The report must be short but still
+// include the early fault and the split, which involve the store and region named in the failure.
 func TestReportOfALongRunFitsOneScreen(t *testing.T) {
 	out := Outcome{
 		Err:      Failure{Invariant: "durable", Text: "store 2, region 7: lost" + strings.Repeat("\nmore", 100)},
@@ -36,7 +36,8 @@ func TestExpectedResultIsAPartOfItsOwn(t *testing.T) {
 	assert.Contains(t, new(reporter).failureText(out, "now"), "    expected: a=1\n    got:      equal: store 2: a=2\n")
 }
 
-// The story has 20 lines. That is more than storyLines, but it fits the screen, so nothing is cut.
+// The story has 20 lines. That is more than storyLines, but it fits on the screen, so nothing is
+// cut.
 func TestShrunkStoryIsWhole(t *testing.T) {
 	out := Outcome{Err: Failure{Invariant: "durable", Text: "lost"}, State: strings.Repeat("a node\n", 9)}
 	for i := range 20 {

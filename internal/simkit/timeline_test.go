@@ -1,5 +1,5 @@
-// A page shows only the last maxRows events in full. The tests of long timelines begin with two
-// events, and add maxRows later events to see which of the two the page keeps.
+// A page shows only the last maxRows events in full. The tests for long timelines start with two
+// events and append maxRows more to see which of the two the page keeps.
 
 package simkit
 
@@ -31,5 +31,5 @@ func TestLongTimelineKeepsEarlyFaults(t *testing.T) {
 func TestTextCannotEndTheScript(t *testing.T) {
 	timeline := Timeline{Failure: "</script>"}
 	page := string(timeline.HTML())
-	assert.Equal(t, 1, strings.Count(page, "</script>")) // only the page's own end tag
+	assert.Equal(t, 1, strings.Count(page, "</script>")) // only the page's own closing tag
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The second lines of the event and of the failure look like a decision and like a header, and
-// ParseTrace must ignore them. The header takes lines 1 to 4, and the event takes lines 6 and 7.
+// The event's second line looks like a decision, and the failure's looks like a header. ParseTrace
+// must ignore both. The header occupies lines 1 to 4, and the event lines 6 and 7.
 func TestTraceSurvivesItsText(t *testing.T) {
 	trace := Trace{Test: "./kv/sim TestSeeds/three", Scenario: "three: stores", Seed: 17, Steps: []Step{
 		{At: 0, Decision: "start 1", EventLog: []string{"an event\n3.0 in two lines"}},
@@ -28,7 +28,7 @@ func TestDecisionWithoutATimeFollowsTheOneBefore(t *testing.T) {
 	assert.Equal(t, Step{At: Tick * 5 / 2, Decision: "heal", line: 4}, trace.Steps[1])
 }
 
-// The trace shows the event once, whether only the outcome has it or the step has it too.
+// The trace shows the event once, whether it is only in the outcome or also in the step.
 func TestTraceHasEachEventOnce(t *testing.T) {
 	out := Outcome{EventLog: []string{"an event"}, Steps: []Step{{Decision: "heal"}}}
 	const end = "# seed: 0\n0.000 heal\n#   an event\n"

@@ -1,4 +1,4 @@
-// Tests of the data file: a Reader returns what a Writer wrote, and notices all damage.
+// Tests for the data file: a Reader returns what a Writer wrote and detects all corruption.
 
 package backup_test
 
@@ -18,8 +18,8 @@ import (
 	"tinykv/kv/backup"
 )
 
-// generatedPairs returns n pairs with ascending keys, and with values shorter than maxValue bytes.
-// The random shifts give the numbers every possible length as varints.
+// generatedPairs returns n pairs with ascending keys and values shorter than maxValue bytes. The
+// random shifts produce numbers of every possible varint length.
 func generatedPairs(seed uint64, n, maxValue int) []backup.Pair {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var pairs []backup.Pair
@@ -35,7 +35,7 @@ func generatedPairs(seed uint64, n, maxValue int) []backup.Pair {
 	return pairs
 }
 
-// write returns the data file with these pairs, and its summary.
+// write returns a data file containing pairs, and its summary.
 func write(t testing.TB, pairs []backup.Pair) ([]byte, backup.Summary) {
 	var file bytes.Buffer
 	w := backup.NewWriter(&file)
@@ -47,7 +47,7 @@ func write(t testing.TB, pairs []backup.Pair) ([]byte, backup.Summary) {
 	return file.Bytes(), summary
 }
 
-// read reads pairs until the first error. That error is io.EOF for a complete file.
+// read reads pairs until the first error, which is io.EOF for a complete file.
 func read(file io.Reader) (pairs []backup.Pair, _ backup.Summary, _ error) {
 	r := backup.NewReader(file)
 	for {
@@ -79,8 +79,8 @@ func TestChecksumIsTheCRC64OfKeyAndValue(t *testing.T) {
 	assert.Equal(t, backup.Checksum{XOR: check, Pairs: 1, Bytes: 9}, summary.Checksum)
 }
 
-// The corrupt files are the file with one byte too many, every prefix of the file, and the file
-// with any one bit flipped. Each must give ErrDamaged, and only correct pairs before that.
+// The corrupt files are the original with one extra byte, every prefix of it, and the original with
+// any single bit flipped. Each must yield ErrDamaged, and only correct pairs before that.
 func TestReaderNoticesEveryFlippedBitAndEveryCut(t *testing.T) {
 	pairs := generatedPairs(1, 4, 8)
 	file, _ := write(t, pairs)
@@ -102,7 +102,7 @@ func TestReaderNoticesEveryFlippedBitAndEveryCut(t *testing.T) {
 	}
 }
 
-// Wherever in the file a read fails, the Reader must return that error and not ErrDamaged.
+// No matter where in the file a read fails, the Reader must return that error, not ErrDamaged.
 func TestAnErrorOfTheDiskIsNotDamage(t *testing.T) {
 	file, _ := write(t, generatedPairs(1, 4, 8))
 	broken := errors.New("input/output error")
@@ -119,7 +119,7 @@ func TestWriterRefusesKeysThatDoNotAscend(t *testing.T) {
 	assert.Error(t, w.Add(backup.Pair{Key: []byte("a")}))
 }
 
-// Any input is either corrupt, or a complete file whose checksum agrees with its pairs.
+// Every input is either corrupt or a complete file whose checksum matches its pairs.
 func FuzzReader(f *testing.F) {
 	for n := range 3 {
 		file, _ := write(f, generatedPairs(1, n, 8))

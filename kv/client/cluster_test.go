@@ -1,5 +1,5 @@
-// A test cluster in memory: a fake scheduler, and fake stores that keep pairs in a map and return
-// errors on request.
+// An in-memory test cluster: a fake scheduler, and fake stores that keep pairs in a map and return
+// errors on demand.
 
 package client_test
 
@@ -32,29 +32,29 @@ import (
 
 const clusterID = 42
 
-// testingT is what a cluster needs of a test. Examples have no testing.T.
+// testingT is what a cluster needs from a test. Examples have no testing.T.
 type testingT interface {
 	require.TestingT
 	Helper()
 	Cleanup(func())
 }
 
-// testCluster has the regions, the pairs, and the servers by address.
+// testCluster holds the regions, the pairs, and the servers by address.
 type testCluster struct {
 	mu               sync.Mutex
 	regions          []region.Region
-	leaders          map[uint64]uint64 // region -> store that leads
-	schedulerRegions []region.Region   // the scheduler's outdated view of regions; nil: it is up to date
-	schedulerLeaders map[uint64]uint64 // the leaders in that outdated view
+	leaders          map[uint64]uint64 // region -> leader's store
+	schedulerRegions []region.Region   // the scheduler's stale view of regions; nil means it is up to date
+	schedulerLeaders map[uint64]uint64 // the leaders in that stale view
 	pairs            map[string]string
 	listeners        map[string]*bufconn.Listener
-	stop             map[string]func() // by address: stops the server
+	stop             map[string]func() // stops the server at each address
 	lookups          int               // region requests to the scheduler
 
-	// fail, if set, is called before a store executes a request. If it returns an error, that is
-	// the response.
+	// fail, if set, is called before a store executes a request. Any error it returns becomes the
+	// response.
 	fail func(store uint64, call string, kv *kvrpcpb.Context) (*errorpb.Error, error)
-	// maxPairs, if set, limits the pairs of a response. A larger response fails as too large.
+	// maxPairs, if set, limits the pairs per response. A larger response fails as too large.
 	maxPairs int
 	// undetermined makes each put and batch put return an undetermined result.
 	undetermined bool
@@ -66,9 +66,9 @@ type testCluster struct {
 	timestamps func(count uint32) *pdpb.Timestamp
 }
 
-// newTestCluster returns a cluster with stores 1 to 3, and with regions 1, 2, ... that are divided
-// at the keys in bounds. Each region has a peer on each store, and store 1 leads. The scheduler has
-// the address "pd:1".
+// newTestCluster returns a cluster with stores 1 to 3 and regions 1, 2, ..., split at the keys in
+// bounds. Each region has a peer on every store, and store 1 is the leader. The scheduler's address
+// is "pd:1".
 func newTestCluster(t testingT, bounds ...string) *testCluster {
 	t.Helper()
 	cluster := &testCluster{
@@ -95,7 +95,7 @@ func newTestCluster(t testingT, bounds ...string) *testCluster {
 
 func storeAddr(id uint64) string { return fmt.Sprintf("kv%d:1", id) }
 
-// addRegion adds a region that store 1 leads. Its peer on store s has the id id*10+s.
+// addRegion adds a region led by store 1. The id of its peer on store s is id*10+s.
 func (cluster *testCluster) addRegion(id uint64, keys region.Range) {
 	r := region.Region{ID: id, Range: keys, Epoch: region.Epoch{ConfVer: 1, Version: 1}}
 	for store := uint64(1); store <= 3; store++ {
@@ -105,7 +105,7 @@ func (cluster *testCluster) addRegion(id uint64, keys region.Range) {
 	cluster.leaders[id] = 1
 }
 
-// serve runs a gRPC server at addr until the test ends. Its connections are in memory.
+// serve runs a gRPC server at addr until the test ends. It uses in-memory connections.
 func (cluster *testCluster) serve(t testingT, addr string, register func(*grpc.Server), opts ...grpc.ServerOption) {
 	g := grpc.NewServer(opts...)
 	register(g)
@@ -118,7 +118,7 @@ func (cluster *testCluster) serve(t testingT, addr string, register func(*grpc.S
 	t.Cleanup(g.Stop)
 }
 
-// client returns a client of the cluster. If a test deletes an address from cluster.listeners, new
+// client returns a client for the cluster. If a test deletes an address from cluster.listeners, new
 // connections to that address are refused.
 func (cluster *testCluster) client(t testingT, opts client.Options) *client.Client {
 	t.Helper()
@@ -140,7 +140,7 @@ func (cluster *testCluster) client(t testingT, opts client.Options) *client.Clie
 	return c
 }
 
-// split splits the region that contains key. The right half starts at key, and gets the id newID.
+// split splits the region containing key. The right half starts at key and has id newID.
 func (cluster *testCluster) split(key string, newID uint64) {
 	cluster.mu.Lock()
 	defer cluster.mu.Unlock()
@@ -180,7 +180,7 @@ func (cluster *testCluster) set(f func()) {
 	f()
 }
 
-// count returns how many requests with this name the stores have received.
+// count returns how many requests with the given name the stores have received.
 func (cluster *testCluster) count(call string) int {
 	cluster.mu.Lock()
 	defer cluster.mu.Unlock()
@@ -191,7 +191,7 @@ func (cluster *testCluster) count(call string) int {
 type fakePD struct {
 	pdpb.UnimplementedPDServer
 	cluster *testCluster
-	held    uint64 // the highest safe point that garbage collection has requested
+	held    uint64 // the highest safe point requested by garbage collection
 }
 
 func header() *pdpb.ResponseHeader { return &pdpb.ResponseHeader{ClusterId: clusterID} }
@@ -238,7 +238,7 @@ func (f *fakePD) GetRegion(_ context.Context, q *pdpb.GetRegionRequest) (*pdpb.G
 }
 
 func (f *fakePD) GetPrevRegion(_ context.Context, q *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
-	// The client asks only with the start key of a region, so the previous region ends at that key.
+	// The client only ever passes a region's start key, so the previous region ends at that key.
 	return f.find(func(r region.Region) bool { return bytes.Equal(r.Range.End, q.RegionKey) })
 }
 
@@ -255,16 +255,16 @@ func (f *fakePD) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoRe
 	}
 }
 
-// fakeStore implements the protocol of a store.
+// fakeStore implements the store protocol.
 type fakeStore struct {
 	tikvpb.UnimplementedTikvServer
 	cluster *testCluster
 	id      uint64
 }
 
-// check counts a request. It returns the error that the test has set, or a region error if the
-// request has a wrong region, leader or epoch. A wrong cluster id, or a key outside of the region,
-// is a bug of the client and gets a gRPC error. The caller must hold mu.
+// check counts a request. It returns the error set by the test, or a region error if the request
+// has the wrong region, leader or epoch. A wrong cluster id or a key outside the region is a client
+// bug and results in a gRPC error. The caller must hold mu.
 func (f *fakeStore) check(call string, kv *kvrpcpb.Context, keys ...[]byte) (*errorpb.Error, error) {
 	f.cluster.calls[call]++
 	if f.cluster.fail != nil {
@@ -299,7 +299,7 @@ func (f *fakeStore) check(call string, kv *kvrpcpb.Context, keys ...[]byte) (*er
 	return nil, nil
 }
 
-// lock locks the cluster, and returns the function that unlocks it. So "defer f.lock()()" holds the
+// lock locks the cluster and returns a function that unlocks it, so "defer f.lock()()" holds the
 // lock until the caller returns.
 func (f *fakeStore) lock() (unlock func()) {
 	f.cluster.mu.Lock()
@@ -323,7 +323,7 @@ func (f *fakeStore) RawPut(_ context.Context, r *kvrpcpb.RawPutRequest) (*kvrpcp
 	if f.cluster.undetermined {
 		return &kvrpcpb.RawPutResponse{Error: regionpb.FromUndetermined(&region.UndeterminedError{})}, nil
 	}
-	if len(r.Value) > 100 { // a small limit, so that tests can provoke a refusal
+	if len(r.Value) > 100 { // a low limit, so that tests can trigger a rejection
 		return &kvrpcpb.RawPutResponse{Error: "the value is too large"}, nil
 	}
 	f.cluster.pairs[string(r.Key)] = string(r.Value)
@@ -358,7 +358,7 @@ func (f *fakeStore) RawBatchGet(
 	return res, nil
 }
 
-// tooLarge returns the error of a store if there are more than maxPairs pairs.
+// tooLarge returns a store's error if there are more than maxPairs pairs.
 func (cluster *testCluster) tooLarge(pairs []*kvrpcpb.KvPair) *errorpb.Error {
 	if cluster.maxPairs == 0 || len(pairs) <= cluster.maxPairs {
 		return nil
@@ -399,8 +399,8 @@ func (f *fakeStore) RawBatchDelete(
 	return &kvrpcpb.RawBatchDeleteResponse{}, nil
 }
 
-// inRange returns the keys of a range in order. A range beyond the region is an error, because the
-// client must clip it.
+// inRange returns the keys in a range, in order. A range that extends beyond the region is an
+// error, because the client must clip it.
 func (f *fakeStore) inRange(call string, kv *kvrpcpb.Context, keys region.Range) ([]string, *errorpb.Error, error) {
 	if e, err := f.check(call, kv); e != nil || err != nil {
 		return nil, e, err
@@ -489,7 +489,7 @@ func (f *fakeStore) RawGetKeyTTL(
 		return &kvrpcpb.RawGetKeyTTLResponse{RegionError: e}, err
 	}
 	_, ok := f.cluster.pairs[string(r.Key)]
-	return &kvrpcpb.RawGetKeyTTLResponse{NotFound: !ok, Ttl: 7}, nil // the fake keeps no times to live
+	return &kvrpcpb.RawGetKeyTTLResponse{NotFound: !ok, Ttl: 7}, nil // the fake doesn't store TTLs
 }
 
 func (f *fakeStore) RawCompareAndSwap(_ context.Context, r *kvrpcpb.RawCASRequest) (*kvrpcpb.RawCASResponse, error) {
@@ -510,8 +510,8 @@ func (f *fakeStore) RawCompareAndSwap(_ context.Context, r *kvrpcpb.RawCASReques
 	return res, nil
 }
 
-// BatchCommands returns the responses of a frame in reverse order, so that the client has to match
-// them by their ids.
+// BatchCommands returns a frame's responses in reverse order, so the client has to match them by
+// id.
 func (f *fakeStore) BatchCommands(stream tikvpb.Tikv_BatchCommandsServer) error {
 	for {
 		frame, err := stream.Recv()
@@ -537,7 +537,7 @@ func (f *fakeStore) BatchCommands(stream tikvpb.Tikv_BatchCommandsServer) error 
 // answer is a response in a frame.
 type answer = tikvpb.BatchCommandsResponse_Response
 
-// dispatch executes one request of a frame.
+// dispatch executes one request from a frame.
 func (f *fakeStore) dispatch(
 	ctx context.Context, req *tikvpb.BatchCommandsRequest_Request,
 ) (*answer, error) {

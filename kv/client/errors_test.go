@@ -1,4 +1,4 @@
-// Errors of stores and connections, one kind at a time.
+// Store and connection errors, one kind at a time.
 
 package client_test
 
@@ -22,7 +22,7 @@ import (
 	"tinykv/proto/metapb"
 )
 
-// regionErrors are the errors after which a client retries.
+// regionErrors are the errors that make a client retry.
 var regionErrors = map[string]*errorpb.Error{
 	"not_leader without a hint":         {NotLeader: &errorpb.NotLeader{}},
 	"not_leader with an unknown leader": {NotLeader: &errorpb.NotLeader{Leader: &metapb.Peer{Id: 999, StoreId: 9}}},
@@ -45,7 +45,7 @@ var regionErrors = map[string]*errorpb.Error{
 // failFunc is the type of testCluster.fail.
 type failFunc = func(store uint64, call string, kv *kvrpcpb.Context) (*errorpb.Error, error)
 
-// failTimes makes the first n requests fail, with a region error or with a gRPC error.
+// failTimes makes the first n requests fail with a region error or a gRPC error.
 func failTimes(n int, regionErr *errorpb.Error, err error) failFunc {
 	return func(uint64, string, *kvrpcpb.Context) (*errorpb.Error, error) {
 		if n == 0 {
@@ -60,7 +60,7 @@ func TestTransientRegionErrorsAreRetried(t *testing.T) {
 	for name, regionErr := range regionErrors {
 		for _, batch := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/frames=%v", name, batch), func(t *testing.T) {
-				t.Parallel() // backoffs take most of the time
+				t.Parallel() // most of the time is spent in backoff
 				cluster := newTestCluster(t, "m")
 				c := cluster.client(t, client.Options{Unary: !batch})
 				kv := c.Raw()
@@ -88,8 +88,8 @@ func TestTransientRegionErrorsAreRetried(t *testing.T) {
 	}
 }
 
-// The leadership moves from store 1 to store 3. The old leader's error names the new one, so the
-// client needs no lookup.
+// Leadership moves from store 1 to store 3. The old leader's error names the new one, so the client
+// doesn't need a lookup.
 func TestNotLeaderHintAvoidsTheScheduler(t *testing.T) {
 	cluster := newTestCluster(t)
 	c := cluster.client(t, client.Options{})
@@ -106,11 +106,11 @@ func TestNotLeaderHintAvoidsTheScheduler(t *testing.T) {
 	put()
 	put()
 	assert.Zero(t, cluster.lookups)
-	assert.Equal(t, 3, cluster.count("RawPut")) // one refusal, and the two puts
+	assert.Equal(t, 3, cluster.count("RawPut")) // one rejection plus the two puts
 }
 
-// The cached region splits twice. The store's error has the new regions, so the client needs no
-// lookup.
+// The cached region splits twice. The store's error lists the new regions, so the client doesn't
+// need a lookup.
 func TestEpochNotMatchUpdatesTheCache(t *testing.T) {
 	cluster := newTestCluster(t)
 	c := cluster.client(t, client.Options{})
@@ -144,9 +144,9 @@ func TestScanAcrossASplitReturnsEachPairOnce(t *testing.T) {
 			require.NoError(t, err)
 			n++
 			if n%1000 == 500 {
-				// Split at the keys 500, 1500 and 2500 in turn. A forward scan has just reached the
-				// key each time. A reverse scan has not reached the first key yet, has just reached
-				// the second, and has passed the third.
+				// Split at keys 500, 1500 and 2500 in turn. Each time, a forward scan has just
+				// reached the key. A reverse scan hasn't reached the first key yet, has just
+				// reached the second, and has passed the third.
 				splitKey := fmt.Sprintf("%05d", n*7%3000)
 				newRegionID := uint64(n)
 				cluster.split(splitKey, newRegionID)
@@ -222,8 +222,8 @@ func TestWriteToAMalformedAddressIsRetriedOnAnotherStore(t *testing.T) {
 	assert.NoError(t, c.Raw().Put(t.Context(), []byte("a"), []byte("2")))
 }
 
-// When a store dies, a client makes one failed attempt for each region that the store has led. The
-// retry on another store must follow at once, or the delays of all these regions would add up.
+// When a store dies, a client makes one failed attempt for each region the store was leading. The
+// retry on another store must follow immediately, or the delays for all these regions would add up.
 func TestFirstAttemptOnAnotherStoreHasNoDelay(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		cluster := newTestCluster(t)
@@ -238,7 +238,8 @@ func TestFirstAttemptOnAnotherStoreHasNoDelay(t *testing.T) {
 	})
 }
 
-// During an election the other peers first name the dead leader, then none, and then the new one.
+// During an election, the other peers first report the dead leader, then no leader, and then the
+// new one.
 func TestWriteIsRetriedUntilALeaderIsElected(t *testing.T) {
 	cluster := newTestCluster(t)
 	c := cluster.client(t, client.Options{})
@@ -263,8 +264,8 @@ func TestWriteIsRetriedUntilALeaderIsElected(t *testing.T) {
 	assert.LessOrEqual(t, attempts, 12, "attempts, of which 8 found no leader")
 }
 
-// The scheduler and the leader's store both stop, and for a while the other stores know no leader.
-// The client must keep using its cached region, and find the new leader among its peers.
+// The scheduler and the leader's store both stop, and for a while the other stores don't know of a
+// leader. The client must keep using its cached region and find the new leader among its peers.
 func TestClientFollowsAnElectionWithoutTheScheduler(t *testing.T) {
 	cluster := newTestCluster(t)
 	kv := cluster.client(t, client.Options{}).Raw()
@@ -276,8 +277,8 @@ func TestClientFollowsAnElectionWithoutTheScheduler(t *testing.T) {
 		cluster.leaders[1] = 3
 		cluster.fail = func(uint64, string, *kvrpcpb.Context) (*errorpb.Error, error) {
 			attempts++
-			// Fail often enough that the client has tried all three peers. It then takes the region
-			// for outdated, and asks the scheduler in vain.
+			// Fail enough times for the client to try all three peers. It then assumes the region
+			// is stale and tries to ask the scheduler, which fails.
 			if attempts <= 4 {
 				return &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1}}, nil
 			}
@@ -331,7 +332,7 @@ func TestLostResponseIsUndeterminedForWritesAndRetriedForReads(t *testing.T) {
 		cluster.set(func() { cluster.fail = failTimes(3, nil, reset) })
 		_, _, err := kv.Get(t.Context(), []byte("a"))
 		require.NoError(t, err)
-		assert.Equal(t, 4, cluster.count("RawGet")) // three lost responses, and the success
+		assert.Equal(t, 4, cluster.count("RawGet")) // three lost responses plus the success
 	})
 }
 
@@ -349,7 +350,8 @@ func TestPermanentErrorsAreNotRetried(t *testing.T) {
 		{name: "raft_entry_too_large", batch: true, fail: tooLarge},
 		{name: "Unimplemented", batch: false, fail: unimplemented},
 		{name: "Unimplemented", batch: true, fail: unimplemented},
-		// No case with frames: there this status would end the whole stream, and not one request.
+		// There is no case for frames, where this status would end the whole stream, not just one
+		// request.
 		{name: "InvalidArgument", batch: false, fail: invalid},
 	} {
 		cluster := newTestCluster(t)
@@ -383,16 +385,16 @@ func TestHangingStoreTimesOutAtTheDeadline(t *testing.T) {
 	})
 }
 
-// withHangingStore runs f in virtual time, by unary calls and in frames, with a store that never
-// responds.
+// withHangingStore runs f in virtual time against a store that never responds, both with unary
+// calls and with frames.
 func withHangingStore(t *testing.T, f func(t *testing.T, c *client.Client)) {
 	for _, batch := range []bool{false, true} {
 		virtualtime.Test(t, func(t *testing.T) {
 			t.Logf("frames=%v", batch)
 			cluster := newTestCluster(t)
 			cluster.fail = func(uint64, string, *kvrpcpb.Context) (*errorpb.Error, error) {
-				// The store holds the mutex while it calls this function. Release the mutex while
-				// this request hangs.
+				// The store calls this function with the mutex held. Release it while this request
+				// hangs.
 				cluster.mu.Unlock()
 				defer cluster.mu.Lock()
 				<-t.Context().Done()
@@ -403,7 +405,8 @@ func withHangingStore(t *testing.T, f func(t *testing.T, c *client.Client)) {
 	}
 }
 
-// No other store leads, so the put has nowhere else to go, and its response may still come.
+// No other store is the leader, so the put has nowhere else to go, and its response may still
+// arrive.
 func TestWriteToAHangingStoreEndsAtTheDeadline(t *testing.T) {
 	withHangingStore(t, func(t *testing.T, c *client.Client) {
 		begun := time.Now()

@@ -1,4 +1,4 @@
-// Examples of the first steps: a connection, raw pairs, a transaction.
+// Introductory examples: connecting, raw pairs and a transaction.
 
 package client_test
 
@@ -11,7 +11,7 @@ import (
 	"tinykv/kv/client"
 )
 
-// A client needs only the address of the scheduler. This one is where "tinykv serve" listens by
+// A client needs only the scheduler's address. The one below is where "tinykv serve" listens by
 // default.
 func ExampleNew() {
 	c, err := client.New(client.Options{Scheduler: []string{"127.0.0.1:2379"}})
@@ -21,9 +21,9 @@ func ExampleNew() {
 	defer c.Close()
 }
 
-// Raw pairs have no versions and no transactions: each call on one key is atomic.
+// Raw pairs have no versions or transactions: each single-key call is atomic.
 func ExampleRaw() {
-	// The example uses a cluster in memory. A real program calls client.New, and then Raw.
+	// This example uses an in-memory cluster. A real program calls client.New and then Raw.
 	t := &exampleT{}
 	defer t.stop()
 	ctx := context.Background()
@@ -44,10 +44,10 @@ func ExampleRaw() {
 	// b=2
 }
 
-// A book changes its owner. Both keys change or neither does, even if they are on different stores.
-// After a conflict, Run calls the function again.
+// A book changes owners. Either both keys change or neither does, even if they are on different
+// stores. After a conflict, Run calls the function again.
 func ExampleClient_Run() {
-	c, stop := connect("alice", "Moby-Dick") // a cluster in memory that has this pair
+	c, stop := connect("alice", "Moby-Dick") // an in-memory cluster containing this pair
 	defer stop()
 	ctx := context.Background()
 

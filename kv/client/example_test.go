@@ -1,4 +1,4 @@
-// Examples of transactions, on a cluster in memory.
+// Transaction examples, using an in-memory cluster.
 
 package client_test
 
@@ -39,9 +39,8 @@ func ExampleTxn_LockAtCommit() {
 	// bob conflicts: true
 }
 
-// Two editors open a page, and save it much later. No transaction stays open in between. Instead, a
-// save compares the page's commit timestamp with the timestamp that the editors saw when they
-// opened it.
+// Two editors open a page and save it much later. No transaction stays open in between. Instead,
+// each save compares the page's commit timestamp with the one the editors saw when they opened it.
 func ExampleTxn_GetCommitted() {
 	c, stop := connect("page", "draft")
 	defer stop()
@@ -72,7 +71,7 @@ func ExampleTxn_GetCommitted() {
 	// the page has changed to "first edit"
 }
 
-// The two newest entries of a log.
+// Read the two newest entries in a log.
 func ExampleTxn_Scan() {
 	c, stop := connect("log/1", "created", "log/2", "paid", "log/3", "shipped")
 	defer stop()
@@ -81,8 +80,8 @@ func ExampleTxn_Scan() {
 	txn, err := c.Begin(ctx)
 	check(err)
 	defer txn.Rollback()
-	// A reverse scan starts at its upper bound. "0" is the byte after "/", so "log0" is above all
-	// keys of the log.
+	// A reverse scan starts at its upper bound. "0" is the byte after "/", so "log0" sorts after
+	// every key in the log.
 	newestFirst := client.ScanOptions{Start: []byte("log0"), End: []byte("log/"), Reverse: true}
 	pairs, err := txn.Scan(ctx, newestFirst, 2)
 	check(err)
@@ -94,7 +93,8 @@ func ExampleTxn_Scan() {
 	// log/2 paid
 }
 
-// Five clients increment one counter. They wait for each other, so each needs one attempt.
+// Five clients increment the same counter. They wait for each other, so each needs only one
+// attempt.
 func ExampleClient_RunWith() {
 	c, stop := connect("visits", "0")
 	defer stop()
@@ -126,8 +126,8 @@ func ExampleClient_RunWith() {
 	// Output: 5
 }
 
-// connect returns a client of a new cluster in memory that has some pairs. The arguments alternate:
-// key, value, key, value.
+// connect returns a client for a new in-memory cluster containing the given pairs. The arguments
+// alternate: key, value, key, value.
 func connect(pairs ...string) (c *client.Client, stop func()) {
 	t := &exampleT{}
 	c = newTxnCluster(t, nil).client(t, client.Options{})
@@ -149,7 +149,7 @@ func (*exampleT) Errorf(format string, args ...any) { log.Panicf(format, args...
 func (*exampleT) FailNow()                          {}
 func (*exampleT) Helper()                           {}
 
-// stop runs the cleanups, the newest first.
+// stop runs the cleanups, newest first.
 func (t *exampleT) stop() {
 	for i := len(t.cleanups) - 1; i >= 0; i-- {
 		t.cleanups[i]()

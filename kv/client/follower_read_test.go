@@ -16,12 +16,12 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// Store 1 leads. The client puts a key and reads it ten times.
+// Store 1 is the leader. The client puts a key and reads it ten times.
 func TestFollowerReads(t *testing.T) {
 	for name, tt := range map[string]struct {
-		regionErr         *errorpb.Error // the followers answer with this region error
+		regionErr         *errorpb.Error // the followers respond with this region error
 		err               error          // or with this gRPC error
-		leader, followers int            // how many requests the leader and the followers must get, with the put
+		leader, followers int            // expected requests to the leader and the followers, including the put
 	}{
 		"followers serve the reads": {leader: 1, followers: 10},
 		"the leader serves what they refuse": {

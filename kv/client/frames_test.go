@@ -1,4 +1,4 @@
-// The frames that the writer builds, on a fake stream.
+// The frames the writer builds, tested on a fake stream.
 
 package client
 
@@ -23,12 +23,12 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// silentStore is a store and its stream. It takes a second to connect, and never responds.
+// silentStore is both a store and its stream. It takes a second to connect and never responds.
 type silentStore struct {
 	tikvpb.TikvClient
 	tikvpb.Tikv_BatchCommandsClient
 	ctx  context.Context
-	sent chan *tikvpb.BatchCommandsRequest // Send waits until the test takes the frame
+	sent chan *tikvpb.BatchCommandsRequest // Send blocks until the test receives the frame
 }
 
 func (s *silentStore) BatchCommands(
@@ -52,7 +52,7 @@ func (s *silentStore) Recv() (*tikvpb.BatchCommandsResponse, error) {
 	return nil, s.ctx.Err()
 }
 
-// withSilentStore runs a test in virtual time. The function put sends a value to the store, and
+// withSilentStore runs a test in virtual time. The put function sends a value to the store and
 // gives up after the timeout.
 func withSilentStore(t *testing.T, test func(t *testing.T, s *silentStore, put func([]byte, time.Duration) error)) {
 	virtualtime.Test(t, func(t *testing.T) {

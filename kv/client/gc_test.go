@@ -1,4 +1,4 @@
-// Tests of CollectGarbage, and the calls of the fake scheduler that it needs.
+// Tests for CollectGarbage, and the fake scheduler methods it needs.
 
 package client_test
 
@@ -15,8 +15,8 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// UpdateServiceGCSafePoint returns the highest safe point that was requested so far. No other
-// service holds the safe point back.
+// UpdateServiceGCSafePoint returns the highest safe point requested so far. No other service holds
+// the safe point back.
 func (f *fakePD) UpdateServiceGCSafePoint(
 	_ context.Context, q *pdpb.UpdateServiceGCSafePointRequest,
 ) (*pdpb.UpdateServiceGCSafePointResponse, error) {
@@ -30,9 +30,9 @@ func (f *fakePD) UpdateGCSafePoint(
 	return &pdpb.UpdateGCSafePointResponse{Header: header(), NewSafePoint: q.SafePoint}, nil
 }
 
-// Two old transactions have locks. The dead one has committed its primary key a, but not x. The
-// live one holds a lock on b. The collection must commit x, leave b alone, and stay below the live
-// transaction until that ends.
+// Two old transactions hold locks. The dead one has committed its primary key a, but not x. The
+// live one holds a lock on b. Garbage collection must commit x, leave b alone, and stay below the
+// live transaction until that transaction ends.
 func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		others := cluster.connect(&link{})
@@ -40,7 +40,7 @@ func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 		dead := begin(t, cluster.connect(l))
 		dead.Mode = client.TwoPhase
 		require.NoError(t, set(dead, "a", "new", "x", "new"))
-		l.arrives = func(req any) bool { // every request arrives, except the commit of x
+		l.arrives = func(req any) bool { // every request arrives except the commit for x
 			commit, ok := req.(*kvrpcpb.CommitRequest)
 			return !ok || string(commit.Keys[0]) == "a"
 		}
@@ -57,9 +57,9 @@ func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 		assert.Equal(t, "b", string(cluster.locks()[0].Key))
 		assert.Equal(t, "new", get(t, begin(t, others), "x"))
 
-		// Collect up to an earlier timestamp. The scheduler answers with the higher timestamp of
-		// the first request. The client must not make that the safe point: its scan looks only for
-		// locks up to the earlier timestamp, and so misses the lock of the live transaction.
+		// Collect up to an earlier timestamp. The scheduler responds with the higher timestamp from
+		// the first request. The client must not use that as the safe point: its scan only looks
+		// for locks up to the earlier timestamp, so it misses the live transaction's lock.
 		safePoint, err = others.CollectGarbage(t.Context(), dead.StartTS())
 		require.NoError(t, err)
 		assert.Less(t, safePoint, live.StartTS(),

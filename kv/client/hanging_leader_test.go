@@ -1,4 +1,4 @@
-// A leader that neither answers nor closes its connections, and a leader that is only slow.
+// A leader that neither responds nor closes its connections, and a leader that is just slow.
 
 package client_test
 
@@ -18,11 +18,12 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// Every request to store 1 hangs, and the caller waits only a second, less than the timeout of an
-// attempt. After store 3 has become the leader, the very next call must find it within that second.
+// Every request to store 1 hangs, and the caller waits only one second, which is less than the
+// attempt timeout. Once store 3 becomes the leader, the very next call must find it within that
+// second.
 func TestImpatientCallerLeavesAHangingLeader(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
-		// hang is an interceptor that blocks each request to store 1 until its context ends.
+		// hang is an interceptor that blocks each request to store 1 until its context is done.
 		hang := func(ctx context.Context, rpc client.RPC) (client.Response, error) {
 			if rpc.Request.GetContext().GetPeer().GetStoreId() == 1 {
 				<-ctx.Done()
@@ -42,7 +43,7 @@ func TestImpatientCallerLeavesAHangingLeader(t *testing.T) {
 	})
 }
 
-// delaying returns an interceptor that delays the first request with this method.
+// delaying returns an interceptor that delays the first request for the given method.
 func delaying(method string, delay time.Duration) client.Interceptor {
 	var delayed atomic.Bool
 	return func(ctx context.Context, rpc client.RPC) (client.Response, error) {
@@ -67,7 +68,7 @@ func TestAttemptOfAReadEndsBeforeTheDeadline(t *testing.T) {
 	})
 }
 
-// A raw write can't be repeated. So it must wait for a slow leader, beyond the limit of an attempt.
+// A raw write isn't safe to repeat, so it must wait for a slow leader beyond the attempt timeout.
 func TestRawWritesWaitForASlowLeader(t *testing.T) {
 	key := []byte("a")
 	for method, write := range map[string]func(context.Context, client.Raw) error{
@@ -94,7 +95,8 @@ func TestRawWritesWaitForASlowLeader(t *testing.T) {
 	}
 }
 
-// Store 1 never ends the put, as if its disk hung. It answers the probes, with "not leader".
+// Store 1 never completes the put, as if its disk were hung. It responds to probes with "not
+// leader".
 func TestWriteLeavesAHangingStoreThatAnswersProbes(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.client(t, client.Options{Interceptor: delaying("RawPut", time.Hour)})
@@ -103,11 +105,12 @@ func TestWriteLeavesAHangingStoreThatAnswersProbes(t *testing.T) {
 		err := c.Raw().Put(t.Context(), []byte("a"), nil)
 		assert.ErrorIs(t, err, client.ErrUndetermined)
 		assert.ErrorContains(t, err, "the region now has a different leader")
-		assert.Equal(t, 5*time.Second, time.Since(begun)) // attemptTimeout, and not DefaultTimeout
+		assert.Equal(t, 5*time.Second, time.Since(begun)) // attemptTimeout, not DefaultTimeout
 	})
 }
 
-// The client has cached the region when it had fewer peers. Then store 1 hangs, and store 3 leads.
+// The client cached the region when it had fewer peers. Then store 1 hangs and store 3 becomes the
+// leader.
 func TestWriteLeavesAHangingLeaderForAPeerThatItDoesNotKnow(t *testing.T) {
 	for _, cachedPeers := range []int{1, 2} {
 		inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
@@ -139,7 +142,8 @@ func TestWriteLeavesAHangingLeaderForAPeerThatItDoesNotKnow(t *testing.T) {
 	}
 }
 
-// Store 1 is starting, so it misses the first probe. It gets the put just before that probe ends.
+// Store 1 is starting up, so it misses the first probe. It receives the put just before that probe
+// ends.
 func TestWriteWaitsForAStoreThatHasComeUpDuringAProbe(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		missProbe := delaying("RawScan", time.Hour)
@@ -148,7 +152,7 @@ func TestWriteWaitsForAStoreThatHasComeUpDuringAProbe(t *testing.T) {
 				return missProbe(ctx, rpc)
 			}
 			if rpc.Request.GetContext().GetPeer().GetStoreId() == 3 {
-				return &kvrpcpb.RawPutResponse{}, nil // a txnCluster takes no write without a term
+				return &kvrpcpb.RawPutResponse{}, nil // a txnCluster rejects writes without a term
 			}
 			cluster.transfer("a", 3)
 			time.Sleep(900 * time.Millisecond)

@@ -22,8 +22,8 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// A region boundary is an encoded key of a transaction, so it can be longer than any raw key. A raw
-// scan or checksum must still be able to continue at that boundary.
+// A region boundary is an encoded transactional key, so it can be longer than any raw key. A raw
+// scan or checksum must still be able to resume at that boundary.
 func TestRawRangesCrossTheLongestBoundary(t *testing.T) {
 	inVirtualTime(t, []string{strings.Repeat("m", txn.MaxKeySize)}, func(t *testing.T, cluster *txnCluster) {
 		kv := cluster.connect(&link{}).Raw()
@@ -55,7 +55,7 @@ func TestLockKeysWithLargeValues(t *testing.T) {
 		c := cluster.connect(&link{})
 		value := strings.Repeat("v", txn.MaxValueSize)
 		var keys [][]byte
-		for i := range 12 { // together the values don't fit into one message
+		for i := range 12 { // together, the values don't fit in one message
 			keys = append(keys, fmt.Append(nil, i))
 			put(t, c, string(keys[i]), value)
 		}
@@ -66,9 +66,9 @@ func TestLockKeysWithLargeValues(t *testing.T) {
 	})
 }
 
-// Many large gets queue at a slow store, so most of them wait much longer than the timeout of a
-// first attempt. All must be answered in the end. TestLargeReadsTakeBoundedMemory in cmd/tinykv has
-// such a load with real processes.
+// Many large gets queue up at a slow store, so most of them wait much longer than the first
+// attempt's timeout. All must eventually get a response. TestLargeReadsTakeBoundedMemory in
+// cmd/tinykv runs a similar load against real processes.
 func TestAllLargeReadsOfASlowStoreAreAnswered(t *testing.T) {
 	const gets, valueBytes = 200, 65 << 10
 	for _, batch := range []bool{false, true} {
@@ -91,14 +91,14 @@ func TestAllLargeReadsOfASlowStoreAreAnswered(t *testing.T) {
 				})
 			}
 			wait.Wait()
-			time.Sleep(time.Minute) // lets the store finish the attempts that the client gave up
+			time.Sleep(time.Minute) // let the store finish the attempts the client abandoned
 			assert.EqualValues(t, gets, answered.Load(), "frames=%v", batch)
 		})
 	}
 }
 
-// Six locks of 6 MiB each don't fit into one response. The lock with the last key belongs to the
-// oldest transaction. So the safe point is right only if the scan reaches all locks.
+// Six locks of 6 MiB each don't fit in one response. The lock on the last key belongs to the oldest
+// transaction, so the safe point is correct only if the scan reaches every lock.
 func TestGarbageCollectionScansLargeLocksInParts(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		start := cluster.timestamp(1)
@@ -109,7 +109,7 @@ func TestGarbageCollectionScansLargeLocksInParts(t *testing.T) {
 				Kind:        mvcc.KindDelete,
 				Primary:     key,
 				StartTS:     start + 6 - uint64(i), // from start+6 down to start+1
-				TTL:         1 << 30,               // it doesn't expire during the test
+				TTL:         1 << 30,               // doesn't expire during the test
 				AsyncCommit: true,
 				Secondaries: [][]byte{make([]byte, txn.MaxValueSize)}, // makes the lock large
 			}
@@ -124,8 +124,8 @@ func TestGarbageCollectionScansLargeLocksInParts(t *testing.T) {
 	})
 }
 
-// If the values of a scan don't fit into one response, the store returns only the keys. The client
-// must not mistake the missing values for empty ones.
+// If a scan's values don't fit in one response, the store returns only the keys. The client must
+// not mistake the missing values for empty ones.
 func TestScanReturnsValuesThatExceedOneResponse(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})

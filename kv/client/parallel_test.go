@@ -1,5 +1,5 @@
-// Calls on many regions run in parallel, within a limit. In virtual time each request takes one
-// roundTrip.
+// Calls that span many regions run in parallel, up to a limit. Each request takes one roundTrip of
+// virtual time.
 
 package client
 
@@ -20,13 +20,14 @@ import (
 
 const roundTrip = 100 * time.Millisecond
 
-// slowTransport answers each request after a roundTrip, as if its region were empty. The exception
-// is a checksum, which reports one pair, so that the test can count the regions in the sum.
+// slowTransport responds to each request after one roundTrip, as if the region were empty. The
+// exception is a checksum, which reports one pair so that the test can count the regions in the
+// sum.
 type slowTransport struct {
 	mu       sync.Mutex
 	requests int // the warnings so far
-	running  int // requests that have no answer yet
-	most     int // the highest value of running
+	running  int // requests in flight
+	most     int // peak value of running
 }
 
 func (s *slowTransport) send(_ context.Context, _ string, req request) (Response, error) {
@@ -57,8 +58,8 @@ func (s *slowTransport) send(_ context.Context, _ string, req request) (Response
 func (s *slowTransport) close() error { return nil }
 
 // Each call sends one request to each of 24 regions. With maxGroupsAtOnce = 8 requests at a time,
-// that takes three round trips. A scan may take five, because it begins with one region and reads
-// further ahead only gradually.
+// that takes three round trips. A scan may take five because it starts with one region and
+// increases its read-ahead only gradually.
 func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 	const regions = 24
 	var keys [][]byte
@@ -98,8 +99,8 @@ func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 				defer c.Close()
 				s := &slowTransport{}
 				c.stores = s
-				// Cache one region for each letter, so that the client needs no scheduler. For
-				// example, "1 a-b 2" is region 1 with the keys from a to b, at version 2.
+				// Cache one region per letter so that the client doesn't need a scheduler. For
+				// example, "1 a-b 2" is region 1, covering the keys from a to b, at version 2.
 				for i := range regions {
 					r := reg(fmt.Sprintf("%d %c-%c 2", i+1, 'a'+i, 'a'+i+1))
 					if i == 0 {

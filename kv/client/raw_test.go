@@ -1,4 +1,4 @@
-// Every operation of the raw API, with one region and with several, as unary calls and in frames.
+// Tests of every raw API operation, with one region and with several, as unary calls and in frames.
 
 package client_test
 
@@ -19,8 +19,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// eachWay runs a test with unary calls and with frames, over one region and over three. The three
-// regions are divided at the keys "b" and "d".
+// eachWay runs a test with unary calls and with frames, on one region and on three. The three
+// regions are split at the keys "b" and "d".
 func eachWay(t *testing.T, test func(t *testing.T, cluster *testCluster, c *client.Client)) {
 	for _, batch := range []bool{false, true} {
 		for _, bounds := range [][]string{nil, {"b", "d"}} {
@@ -59,7 +59,7 @@ func TestBatchesAreSplitByRegion(t *testing.T) {
 		kv := c.Raw()
 		ctx := t.Context()
 		var pairs []client.Pair
-		// The keys are a0000, b0001, ... e1499. Most regions need more than one request for them.
+		// The keys are a0000, b0001, ... e1499. For most regions, they don't fit in one request.
 		for i := range 1500 {
 			pairs = append(pairs, client.Pair{Key: fmt.Appendf(nil, "%c%04d", 'a'+i%5, i), Value: fmt.Append(nil, i)})
 		}
@@ -76,12 +76,12 @@ func TestBatchesAreSplitByRegion(t *testing.T) {
 		assert.Equal(t, []byte{}, got[3], "an empty value")
 		assert.Equal(t, "last", string(got[4]))
 		require.NoError(t, kv.BatchDelete(ctx, [][]byte{[]byte("a0000"), []byte("e1499"), []byte("nothing")}))
-		assert.Len(t, cluster.pairs, 1499) // the 1500 keys and "e", without the two deleted keys
+		assert.Len(t, cluster.pairs, 1499) // the 1500 keys plus "e", minus the two deleted keys
 		assert.NoError(t, kv.BatchPut(ctx, nil))
 	})
 }
 
-// fill stores a pair for each letter of keys. The value is the letter in upper case.
+// fill stores one pair for each letter in keys. The value is the uppercase letter.
 func fill(cluster *testCluster, keys string) {
 	cluster.set(func() {
 		for _, k := range keys {
@@ -107,7 +107,7 @@ func TestScanCrossesRegionsInBothDirections(t *testing.T) {
 			{reverse: true, limit: 0, want: ""},
 			{start: "b", end: "e", limit: 100, want: "bcd"},
 			{start: "e", end: "b", reverse: true, limit: 100, want: "dcb"},
-			{start: "b", end: "d", limit: 100, want: "bc"}, // the bounds of a region
+			{start: "b", end: "d", limit: 100, want: "bc"}, // exactly a region's bounds
 			{start: "d", end: "b", reverse: true, limit: 100, want: "cb"},
 			{start: "aa", end: "bb", limit: 100, want: "b"},
 			{start: "bb", end: "aa", reverse: true, limit: 100, want: "b"},
@@ -142,8 +142,8 @@ func TestScanCrossesRegionsInBothDirections(t *testing.T) {
 	})
 }
 
-// One region has more pairs than the first page of a scan, which holds 1024. The scan must return
-// all of them in order, and must keep to a limit that lies beyond the first page.
+// One region has more pairs than fit in a scan's first page, which holds 1024. The scan must return
+// all of them in order and must respect a limit that falls beyond the first page.
 func TestScanSpansPages(t *testing.T) {
 	eachWay(t, func(t *testing.T, cluster *testCluster, c *client.Client) {
 		cluster.set(func() {
@@ -189,7 +189,7 @@ func TestReadsOfLargePairsUseSmallerPages(t *testing.T) {
 		for i, value := range values {
 			assert.NotNil(t, value, "no value for %s", keys[i])
 		}
-		cluster.set(func() { cluster.maxPairs = -1 }) // no pair at all
+		cluster.set(func() { cluster.maxPairs = -1 }) // not even one pair fits
 		_, err = c.Raw().Scan(t.Context(), client.ScanOptions{}, 100)
 		assert.ErrorIs(t, err, client.ErrTooLarge, "a single pair that is too large")
 		_, err = c.Raw().BatchGet(t.Context(), keys)
@@ -238,7 +238,7 @@ func TestCompareAndSwapAndTTL(t *testing.T) {
 		ttl, found, err := kv.TTL(ctx, []byte("c"))
 		require.NoError(t, err)
 		assert.True(t, found)
-		assert.Equal(t, 7*time.Second, ttl) // the fake store's answer for every key
+		assert.Equal(t, 7*time.Second, ttl) // the fake store returns this for every key
 		_, found, err = kv.TTL(ctx, []byte("none"))
 		if assert.NoError(t, err) {
 			assert.False(t, found)
@@ -249,7 +249,7 @@ func TestCompareAndSwapAndTTL(t *testing.T) {
 
 func TestErrorTextIsNotRetried(t *testing.T) {
 	eachWay(t, func(t *testing.T, cluster *testCluster, c *client.Client) {
-		err := c.Raw().Put(t.Context(), []byte("a"), make([]byte, 200)) // the fake store accepts 100 bytes
+		err := c.Raw().Put(t.Context(), []byte("a"), make([]byte, 200)) // the fake store's limit is 100 bytes
 		assert.ErrorIs(t, err, client.ErrRefused)
 		assert.ErrorContains(t, err, "too large")
 		assert.NotErrorIs(t, err, client.ErrUndetermined)
@@ -275,7 +275,7 @@ func TestConcurrentCallersShareFrames(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	const requests = callers * each * 2 // a put and a get each time
+	const requests = callers * each * 2 // one put and one get per iteration
 	assert.Less(t, cluster.count("frame"), requests)
 }
 

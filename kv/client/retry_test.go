@@ -1,5 +1,5 @@
-// Tests of backoff, of the classification of region errors, and of retries. They need no I/O: a
-// scripted transport replaces the stores, and retries run in virtual time.
+// Tests of backoff, region error classification, and retries. They need no I/O: a scripted
+// transport replaces the stores, and retries run in virtual time.
 
 package client
 
@@ -23,8 +23,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// reg parses a region from "id start-end version", where "." means no bound. For example, "1 .-. 1"
-// is region 1 with all keys, at version 1. The region has peers on stores 1 to 3, with the IDs
+// reg parses a region from "id start-end version", where "." means unbounded. For example, "1 .-.
+// 1" is region 1, covering all keys, at version 1. The region has peers on stores 1 to 3, with IDs
 // id*10+1 to id*10+3.
 func reg(text string) region.Region {
 	var bounds string
@@ -53,7 +53,7 @@ func TestBackoffDoublesWithinBoundsAndIsSeeded(t *testing.T) {
 		}
 	}
 
-	// The hint of a store may exceed the bounds.
+	// A store's hint may exceed the bounds.
 	assert.Equal(t, time.Minute, newBackoff(1).next(staleRegion, time.Minute))
 }
 
@@ -92,7 +92,7 @@ func TestEveryRegionErrorIsClassified(t *testing.T) {
 			want: errorAction{reason: noLeader},
 		},
 		{
-			err:  &errorpb.Error{Message: "new"}, // a kind that the client doesn't know
+			err:  &errorpb.Error{Message: "new"}, // a kind the client doesn't recognize
 			want: errorAction{cause: errRegionMoved, reason: staleRegion},
 		},
 	} {
@@ -100,10 +100,10 @@ func TestEveryRegionErrorIsClassified(t *testing.T) {
 	}
 }
 
-// scriptedTransport is a transport that returns the next region error for each attempt.
+// scriptedTransport is a transport that responds to each attempt with the next region error.
 type scriptedTransport struct {
-	answers []*errorpb.Error // nil is a success; the last answer is repeated forever
-	sent    []time.Duration  // when each attempt was sent, counted from began
+	answers []*errorpb.Error // nil means success; the last answer repeats forever
+	sent    []time.Duration  // when each attempt was sent, relative to began
 	began   time.Time
 }
 
@@ -118,9 +118,9 @@ func (s *scriptedTransport) send(context.Context, string, request) (Response, er
 
 func (s *scriptedTransport) close() error { return nil }
 
-// newScriptedClient returns a client with a filled cache and a scripted transport.
+// newScriptedClient returns a client with a populated cache and a scripted transport.
 func newScriptedClient(t *testing.T, answers ...*errorpb.Error) (*Client, *scriptedTransport) {
-	// The scheduler is down. Virtual time must not touch the real network or its resolver.
+	// The scheduler is down. A test in virtual time must not use the real network or resolver.
 	refuse := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed })
 	c, err := New(Options{Scheduler: []string{"127.0.0.1:1"}, DialOptions: []grpc.DialOption{refuse}, Seed: 3})
 	require.NoError(t, err)
@@ -141,14 +141,14 @@ func TestServerIsBusyBackoffIsKept(t *testing.T) {
 		defer c.Close()
 		require.NoError(t, c.Raw().Put(t.Context(), []byte("a"), nil))
 		require.Len(t, s.sent, 3)
-		// This client's scheduler doesn't respond. Only the first retry waits for it, for a moment.
+		// This client's scheduler isn't responding. Only the first retry waits for it, briefly.
 		assert.Equal(t, 1550*time.Millisecond, s.sent[1])
 		assert.Equal(t, 1500*time.Millisecond, s.sent[2]-s.sent[1])
 	})
 }
 
-// A round is the requests that one call sends concurrently. They may fail for several reasons, but
-// are all sent again together, after one backoff.
+// A round is the set of requests that one call sends concurrently. They may fail for different
+// reasons, but they are all retried together after a single backoff.
 func TestBusyStoreDeterminesTheBackoffOfItsRound(t *testing.T) {
 	busyStore := outcome{err: errors.New("busy"), reason: busy}
 	for reason := range numReasons {
@@ -166,7 +166,7 @@ func TestBusyStoreDeterminesTheBackoffOfItsRound(t *testing.T) {
 func TestFirstLeaderHintIsFollowedWithoutBackoff(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		r := reg("1 .-. 1")
-		// moved returns the error that names the peer on a store as the leader.
+		// moved returns an error that names the peer on the given store as the leader.
 		moved := func(store int) *errorpb.Error {
 			p := r.Peers[store-1]
 			return &errorpb.Error{NotLeader: &errorpb.NotLeader{Leader: regionpb.FromPeer(p)}}
@@ -175,15 +175,15 @@ func TestFirstLeaderHintIsFollowedWithoutBackoff(t *testing.T) {
 		defer c.Close()
 		require.NoError(t, c.Raw().Put(t.Context(), []byte("a"), nil))
 		require.Len(t, s.sent, 4)
-		// Only the first retry has no delay.
+		// Only the first retry is immediate.
 		assert.Zero(t, s.sent[1])
 		assert.NotZero(t, s.sent[2])
 		assert.Greater(t, s.sent[3], s.sent[2])
 	})
 }
 
-// A job sends two keys, one after the other. The first key fails four times, so its delays grow
-// (attempts 0 to 4). The second key fails once (attempts 5 and 6), and gets the shortest delay.
+// A job sends two keys in sequence. The first key fails four times, so its delays grow (attempts 0
+// to 4). The second key fails once (attempts 5 and 6) and is retried after the shortest delay.
 func TestBackoffStartsAgainAfterProgress(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		electing := &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}}
@@ -192,7 +192,7 @@ func TestBackoffStartsAgainAfterProgress(t *testing.T) {
 		put := job[[]byte]{
 			ordered: true,
 			key:     func(key []byte) []byte { return key },
-			size:    func([]byte) int { return maxGroupBytes }, // each key needs a request of its own
+			size:    func([]byte) int { return maxGroupBytes }, // each key needs its own request
 			build: func([][]byte) builder {
 				return func(regionLocation, *kvrpcpb.Context) request { return request{} }
 			},
@@ -211,7 +211,7 @@ func TestCallWithoutDeadlineUsesDefaultTimeout(t *testing.T) {
 		err := c.Raw().Put(t.Context(), []byte("a"), nil)
 		assert.ErrorIs(t, err, context.DeadlineExceeded)
 		assert.Equal(t, DefaultTimeout, time.Since(s.began))
-		// The client has kept trying, but with delays.
+		// The client kept retrying, but with backoff.
 		attempts := len(s.sent)
 		assert.GreaterOrEqual(t, attempts, 20)
 		assert.LessOrEqual(t, attempts, 200)

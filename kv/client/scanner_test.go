@@ -1,4 +1,4 @@
-// A test of how the scanner chooses the sizes of its pages.
+// A test of how the scanner chooses its page sizes.
 
 package client
 
@@ -28,8 +28,8 @@ func (r endlessRegion) page(_ context.Context, _ ScanOptions, limit int) ([]Pair
 func TestPagesOfAScanGrowWhileTheyAreSmall(t *testing.T) {
 	c, _ := newScriptedClient(t)
 	defer c.Close()
-	// The map goes from the size of a value to the numbers of pairs in the first pages. The number
-	// doubles until it reaches maxPagePairs, or until a page is larger than smallPageBytes (1 MiB).
+	// The map gives, for each value size, the number of pairs in each of the first pages. The
+	// number doubles until it reaches maxPagePairs or a page exceeds smallPageBytes (1 MiB).
 	for valueBytes, want := range map[int][]int{
 		1:    {1024, 2048, 4096, 8192, 16384, 32768, 65536, 65536},
 		500:  {1024, 2048, 4096, 4096},

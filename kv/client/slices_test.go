@@ -1,4 +1,4 @@
-// The caller owns every slice that it passes to the client or gets from it.
+// The caller owns every slice it passes to or receives from the client.
 
 package client_test
 
@@ -13,13 +13,13 @@ import (
 	"tinykv/kv/client"
 )
 
-// manyPairs is more than the first page of a scan holds.
+// manyPairs is more pairs than fit in a scan's first page.
 const manyPairs = 1100
 
 // scanFunc is Raw.All or Txn.All.
 type scanFunc func(client.ScanOptions) iter.Seq2[client.Pair, error]
 
-// withManyPairs runs a test with raw pairs, and with those of a transaction. The keys begin with k.
+// withManyPairs runs a test on raw pairs and on transactional pairs. The keys start with k.
 func withManyPairs(t *testing.T, test func(t *testing.T, all scanFunc)) {
 	var pairs []client.Pair
 	var words []string
@@ -43,7 +43,7 @@ func withManyPairs(t *testing.T, test func(t *testing.T, all scanFunc)) {
 	})
 }
 
-// scribble returns the pairs of a scan as text. It overwrites each pair that it has read.
+// scribble returns a scan's pairs as text. It overwrites each pair after reading it.
 func scribble(t *testing.T, scan iter.Seq2[client.Pair, error]) (pairs []string) {
 	for pair, err := range scan {
 		require.NoError(t, err)

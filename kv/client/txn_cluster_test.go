@@ -1,6 +1,6 @@
-// The cluster on which the tests of transactions run, in memory and in virtual time. Its three
-// stores are real servers that share one engine, without Raft. Each client reaches them through a
-// link, which adds a latency and can simulate the death of the client.
+// The cluster for the transaction tests, which runs in memory and in virtual time. Its three stores
+// are real servers that share one engine, without Raft. Each client reaches them through a link,
+// which adds latency and can simulate the client dying.
 
 package client_test
 
@@ -32,31 +32,31 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// latency is the time of one round trip to a store. The scheduler answers at once. So a call that
+// latency is the round-trip time to a store. The scheduler responds immediately, so a call that
 // takes n*latency has made n round trips.
 const latency = 10 * time.Millisecond
 
-// logicalBits is how many low bits of a timestamp are a counter. The other bits are Unix time in
-// milliseconds.
+// logicalBits is the number of low bits in a timestamp that hold a counter. The remaining bits hold
+// Unix time in milliseconds.
 const logicalBits = 18
 
-// txnCluster is a testCluster whose stores have transactions.
+// txnCluster is a testCluster whose stores support transactions.
 type txnCluster struct {
 	*testCluster
 	t       testingT
 	engine  engine.Engine
-	lastTS  uint64 // the newest timestamp that was allocated
-	allTS   int    // counts the timestamps that clients got
-	entries int    // counts the batches that the stores wrote
-	// terms counts the changes of leader, by region ID. The Raft term of a region is its count + 1.
+	lastTS  uint64 // the last timestamp allocated
+	allTS   int    // number of timestamps given to clients
+	entries int    // number of batches written by the stores
+	// terms counts leader changes by region ID. A region's Raft term is its count + 1.
 	terms map[uint64]uint64
 
-	beforeGet  func(engine.CF) // if not nil, it runs before each Get of a snapshot
-	afterWrite func() error    // if not nil, it gives the result of a write that has taken effect
+	beforeGet  func(engine.CF) // if not nil, runs before each Get on a snapshot
+	afterWrite func() error    // if not nil, supplies the result of a write that has taken effect
 }
 
-// inVirtualTime runs a test with a new cluster. bounds are the keys at which one region ends and
-// the next one begins. With nil, the cluster has one region.
+// inVirtualTime runs a test on a new cluster. bounds lists the keys at which one region ends and
+// the next begins. If it is nil, the cluster has one region.
 func inVirtualTime(t *testing.T, bounds []string, test func(t *testing.T, cluster *txnCluster)) {
 	t.Helper()
 	virtualtime.Test(t, func(t *testing.T) { test(t, newTxnCluster(t, bounds)) })
@@ -73,7 +73,7 @@ func newTxnCluster(t testingT, bounds []string) *txnCluster {
 	cluster.timestamps = cluster.allocate
 	timestamp := func(context.Context) (uint64, error) { return cluster.timestamp(1), nil }
 
-	// Replace the fake stores of testCluster by real servers.
+	// Replace testCluster's fake stores with real servers.
 	for id := uint64(1); id <= 3; id++ {
 		s := server.New(storeStorage{cluster, id}, server.Options{Timestamp: timestamp})
 		cluster.stop[storeAddr(id)]()
@@ -97,7 +97,7 @@ func (cluster *txnCluster) allocate(count uint32) *pdpb.Timestamp {
 	return &pdpb.Timestamp{Physical: int64(ts >> logicalBits), Logical: int64(ts & (1<<logicalBits - 1))}
 }
 
-// transfer makes another store the leader of the region of a key.
+// transfer makes another store the leader of the region containing key.
 func (cluster *txnCluster) transfer(key string, store uint64) {
 	cluster.mu.Lock()
 	defer cluster.mu.Unlock()
@@ -109,7 +109,7 @@ func (cluster *txnCluster) transfer(key string, store uint64) {
 	}
 }
 
-// storeStorage is the storage of one store.
+// storeStorage is one store's storage.
 type storeStorage struct {
 	*txnCluster
 	id uint64
@@ -151,10 +151,10 @@ func (s storeStorage) Write(_ context.Context, rc *kvrpcpb.Context, batch *engin
 	if err != nil {
 		return err
 	}
-	if rc.GetTerm() != s.terms[r.ID]+1 { // the leader has changed since the request's snapshot
+	if rc.GetTerm() != s.terms[r.ID]+1 { // the leader has changed since the request took its snapshot
 		return &region.StaleCommandError{}
 	}
-	if batch.Size() > command.MaxSize { // it must fit into a log entry
+	if batch.Size() > command.MaxSize { // it must fit in a log entry
 		return engine.ErrTooLarge
 	}
 	for op := range batch.Ops() {
@@ -172,7 +172,7 @@ func (s storeStorage) Write(_ context.Context, rc *kvrpcpb.Context, batch *engin
 	return nil
 }
 
-// region returns the region of a request, if this store leads it. The caller must hold mu.
+// region returns the request's region if this store leads it. The caller must hold mu.
 func (s storeStorage) region(rc *kvrpcpb.Context) (region.Region, error) {
 	i := slices.IndexFunc(s.regions, func(r region.Region) bool { return r.ID == rc.GetRegionId() })
 	if i < 0 {
@@ -191,17 +191,17 @@ func (s storeStorage) region(rc *kvrpcpb.Context) (region.Region, error) {
 
 // link is the network between one client and the stores.
 type link struct {
-	sent atomic.Int64 // counts the requests to stores; the first request has the number 1
-	// last is the number of the last request before the client dies, or 0 if the client lives. The
+	sent atomic.Int64 // counts requests to stores; the first request is number 1
+	// last is the number of the last request before the client dies, or 0 if it never dies. The
 	// store executes that request, but the response is lost. If dropsLast is set, the request
 	// itself is lost.
 	last      int64
 	dropsLast bool
 	// arrives, if not nil, is called before a request is sent. If it returns false, the request is
-	// lost. Tests also use it to count, delay or change requests.
+	// lost. Tests also use it to count, delay or modify requests.
 	arrives func(req any) bool
 
-	// answer, if not nil, may change a response, or lose it by returning an error.
+	// answer, if not nil, may modify a response or drop it by returning an error.
 	answer func(reply any) error
 
 	at    int64 // event is called before the request with this number
@@ -237,7 +237,7 @@ func (l *link) intercept(ctx context.Context, rpc client.RPC) (client.Response, 
 	return res, err
 }
 
-// connect returns a client on a link of its own.
+// connect returns a client with its own link.
 func (cluster *txnCluster) connect(l *link) *client.Client {
 	cluster.t.Helper()
 	return cluster.client(cluster.t, client.Options{Interceptor: l.intercept})
@@ -266,7 +266,7 @@ func begin(t *testing.T, c *client.Client) *client.Txn {
 	return txn
 }
 
-// get returns the value of a key, or "none".
+// get returns the value of key, or "none".
 func get(t *testing.T, txn *client.Txn, key string) string {
 	t.Helper()
 	value, found, err := txn.Get(t.Context(), []byte(key))
@@ -277,10 +277,10 @@ func get(t *testing.T, txn *client.Txn, key string) string {
 	return string(value)
 }
 
-// txnKey returns a key in the encoding that the stores and the region boundaries use.
+// txnKey returns key in the encoding used by the stores and for region boundaries.
 func txnKey(key string) []byte { return mvcc.NewKey([]byte(key)) }
 
-// locks returns all locks that are in the engine.
+// locks returns all locks in the engine.
 func (cluster *txnCluster) locks() []*txn.KeyIsLockedError {
 	snap, err := cluster.engine.Snapshot()
 	require.NoError(cluster.t, err)

@@ -1,5 +1,5 @@
 // Tests of transactions under faults. A client dies in the middle of a commit while other clients
-// use its keys, or regions split and leaders change during a commit.
+// are using its keys, or regions split and leaders change during a commit.
 
 package client_test
 
@@ -20,10 +20,10 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// crashKeys are in three regions of the cluster of eachRequest, which is split at g and p.
+// crashKeys span the three regions of eachRequest's cluster, which is split at g and p.
 var crashKeys = []string{"a", "b", "h", "x"}
 
-// setAll gives all crashKeys the same value.
+// setAll sets all crashKeys to the same value.
 func setAll(t *testing.T, txn *client.Txn, value string) {
 	t.Helper()
 	for _, key := range crashKeys {
@@ -31,7 +31,7 @@ func setAll(t *testing.T, txn *client.Txn, value string) {
 	}
 }
 
-// readAll returns the value of all crashKeys, which must be the same.
+// readAll returns the value of the crashKeys, which must all have the same value.
 func readAll(t *testing.T, txn *client.Txn) string {
 	t.Helper()
 	value := get(t, txn, crashKeys[0])
@@ -42,9 +42,9 @@ func readAll(t *testing.T, txn *client.Txn) string {
 	return value
 }
 
-// eachRequest calls the function test in each commit mode with request = 1, 2, ..., each time on a
-// new cluster. The function injects a fault at that request of a commit, and reports whether the
-// commit has sent so many requests. When it reports false, eachRequest goes on to the next mode.
+// eachRequest calls test in each commit mode with request = 1, 2, ..., each time on a new cluster.
+// test injects a fault at that request in a commit and reports whether the commit sent that many
+// requests. When it reports false, eachRequest moves on to the next mode.
 func eachRequest(
 	t *testing.T, test func(t *testing.T, cluster *txnCluster, mode client.CommitMode, request int64) (reached bool),
 ) {
@@ -59,8 +59,8 @@ func eachRequest(
 	}
 }
 
-// A client changes all keys from "old" to "new", and dies at one of its requests. Other clients
-// must always see the same value on all keys, and must be able to write the keys afterwards.
+// A client changes all keys from "old" to "new" and dies at one of its requests. Other clients must
+// always see the same value for all keys and must be able to write them afterwards.
 func TestOthersFinishTheTransactionOfADeadClient(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprintf("request lost=%v", lost), func(t *testing.T) {
@@ -70,7 +70,7 @@ func TestOthersFinishTheTransactionOfADeadClient(t *testing.T) {
 				setAll(t, first, "old")
 				require.NoError(t, first.Commit(t.Context()))
 
-				// The client dies during its commit, while other clients read.
+				// The client dies during its commit while other clients are reading.
 				l := &link{last: request, dropsLast: lost}
 				txn := begin(t, cluster.connect(l))
 				txn.Mode = mode
@@ -86,7 +86,7 @@ func TestOthersFinishTheTransactionOfADeadClient(t *testing.T) {
 				err := txn.Commit(ctx)
 				readers.Wait()
 
-				// The keys agree with the result of Commit. ErrUndetermined allows either value.
+				// The values match the result of Commit. ErrUndetermined allows either value.
 				value := readAll(t, begin(t, others))
 				what := fmt.Sprintf("%s, request %d, error %v", nameOf(mode), request, err)
 				switch {
@@ -96,7 +96,7 @@ func TestOthersFinishTheTransactionOfADeadClient(t *testing.T) {
 					assert.Equal(t, "old", value, what)
 				}
 
-				// The locks of the dead client don't block a later transaction.
+				// The dead client's locks don't block a later transaction.
 				last := begin(t, others)
 				setAll(t, last, "last")
 				require.NoError(t, last.Commit(t.Context()), what)
@@ -124,7 +124,7 @@ func TestOutcomeDependsOnTheLastStepOfADeadClient(t *testing.T) {
 	kinds := []string{"optimistic", "async", "pessimistic"}
 	for _, dies := range []struct {
 		after   string
-		arrives func(req any) bool // selects the requests that the client sends before it dies
+		arrives func(req any) bool // selects the requests the client sends before it dies
 		want    []string           // what other clients read afterwards, for each element of kinds
 	}{
 		{
@@ -162,7 +162,7 @@ func TestOutcomeDependsOnTheLastStepOfADeadClient(t *testing.T) {
 					l.arrives = dies.arrives
 					ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 					defer cancel()
-					_ = txn.Commit(ctx) // the dead client learns nothing
+					_ = txn.Commit(ctx) // the dead client never learns the outcome
 
 					reader := begin(t, others)
 					assert.Equal(t, dies.want[i], get(t, reader, "x"))
@@ -174,7 +174,7 @@ func TestOutcomeDependsOnTheLastStepOfADeadClient(t *testing.T) {
 	}
 }
 
-// isA reports whether value has the type T.
+// isA reports whether value has type T.
 func isA[T any](value any) bool {
 	_, ok := value.(T)
 	return ok
@@ -188,7 +188,7 @@ func TestCommitSurvivesASplitAndANewLeaderAtEachRequest(t *testing.T) {
 		before := l.sent.Load()
 		l.at = before + request
 		l.event = func() {
-			// The new regions get the IDs 10 and 11. Then stores 2 and 3 become leaders.
+			// The new regions get IDs 10 and 11. Then stores 2 and 3 become leaders.
 			cluster.split(string(txnKey("aa")), 10)
 			cluster.split(string(txnKey("j")), 11)
 			cluster.transfer("b", 2)
@@ -213,7 +213,8 @@ func TestLongTransactionKeepsItsLocksAndADeadOneLosesThem(t *testing.T) {
 		txn := begin(t, cluster.connect(&link{arrives: func(any) bool { return !dead.Load() }}))
 		require.NoError(t, txn.LockKeys(t.Context(), []byte("a"), []byte("z")))
 
-		// While the client lives, its heartbeats keep the locks, so another transaction times out.
+		// While the client is running, its heartbeats keep the locks alive, so another transaction
+		// times out.
 		time.Sleep(10 * time.Minute)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -229,7 +230,7 @@ func TestLongTransactionKeepsItsLocksAndADeadOneLosesThem(t *testing.T) {
 		assert.Less(t, time.Since(start), 15*time.Second)
 		next.Rollback()
 
-		// The client was only cut off. It comes back, but can't commit without its locks.
+		// The client was only cut off. It comes back but can't commit without its locks.
 		dead.Store(false)
 		require.NoError(t, set(txn, "a", "late", "z", "late"))
 		err := txn.Commit(t.Context())
@@ -238,8 +239,8 @@ func TestLongTransactionKeepsItsLocksAndADeadOneLosesThem(t *testing.T) {
 	})
 }
 
-// The client's heartbeats are lost. In the first run, another client waits until the lock expires,
-// and writes 10. So the first run can't commit, and a later run increments 10 to 11.
+// The client's heartbeats are lost. During the first run, another client waits for the lock to
+// expire and writes 10. The first run therefore can't commit, and a later run increments 10 to 11.
 func TestRunBeginsAgainAfterItsLockHasExpired(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{arrives: func(req any) bool { return !isA[*kvrpcpb.TxnHeartBeatRequest](req) }})
@@ -259,7 +260,7 @@ func TestRunBeginsAgainAfterItsLockHasExpired(t *testing.T) {
 func TestCommitIsUndeterminedIfItsLeaderStepsDown(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		cluster.afterWrite = func() error {
-			clear(cluster.leaders) // no store leads any more, so no retry can learn the outcome
+			clear(cluster.leaders) // there is no leader now, so no retry can learn the outcome
 			return &region.UndeterminedError{}
 		}
 		txn := begin(t, cluster.connect(&link{}))
@@ -268,8 +269,8 @@ func TestCommitIsUndeterminedIfItsLeaderStepsDown(t *testing.T) {
 	})
 }
 
-// The commit of the primary succeeds, but its response is lost. The client sends the commit again,
-// and gets an error. The client must not roll back the other keys because of that error.
+// Committing the primary succeeds, but the response is lost. The client retries the commit and gets
+// an error. It must not roll back the other keys because of that error.
 func TestTransactionStaysAtomicIfARepeatedCommitFails(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		commits := 0
@@ -289,16 +290,16 @@ func TestTransactionStaysAtomicIfARepeatedCommitFails(t *testing.T) {
 		txn.Mode = client.TwoPhase
 		setAll(t, txn, "new")
 		assert.ErrorIs(t, txn.Commit(t.Context()), client.ErrUndetermined)
-		require.NoError(t, writer.Close()) // Close waits for the background work of the transaction
+		require.NoError(t, writer.Close()) // Close waits for the transaction's background work
 		assert.Equal(t, "new", readAll(t, begin(t, cluster.connect(&link{}))))
 	})
 }
 
-// A client reads keys at a timestamp in the future. In a fast commit (async, or in one phase), a
-// store chooses a commit timestamp above all reads of the key. That would be in the future too,
-// where the next transaction would miss the write. So the key's store refuses the fast commit.
-// Whether one store refuses or both, the commit must fall back to two phases, and the next reader
-// must see both writes. The key a is the primary.
+// A client reads keys at a future timestamp. In a fast commit (async or one-phase), a store chooses
+// a commit timestamp above all reads of the key. That timestamp would also be in the future, and
+// the next transaction would miss the write, so the key's store refuses the fast commit. Whether
+// one store refuses or both do, the commit must fall back to two phases, and the next reader must
+// see both writes. Key a is the primary.
 func TestFallbackToTwoPhasesCommitsAboveAReadOfTheFuture(t *testing.T) {
 	for _, readAhead := range [][]string{{"a"}, {"x"}, {"a", "x"}} {
 		inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {

@@ -1,5 +1,5 @@
-// Tests of the optional features of transactions: LockAtCommit, GetCommitted, the limit of Scan,
-// and the options of RunWith.
+// Tests of optional transaction features: LockAtCommit, GetCommitted, the Scan limit, and the
+// RunWith options.
 
 package client_test
 
@@ -16,8 +16,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// Two transactions run at the same time. The first one depends on a and writes z. The second one
-// depends on z and writes a. They write different keys, so only LockAtCommit makes them conflict.
+// Two transactions run concurrently. The first depends on a and writes z. The second depends on z
+// and writes a. They write different keys, so only LockAtCommit makes them conflict.
 func TestLockAtCommitPreventsWriteSkew(t *testing.T) {
 	for name, mode := range modes {
 		for _, withLockKeys := range []bool{false, true} {
@@ -47,7 +47,7 @@ func TestLockAtCommitPreventsWriteSkew(t *testing.T) {
 	}
 }
 
-// Two transactions scan the bookings of a room, and each adds a booking of its own.
+// Two transactions scan a room's bookings, and each adds its own booking.
 func TestPhantomsNeedAKeyForTheRange(t *testing.T) {
 	for name, test := range map[string]struct {
 		alsoLocks [][]byte
@@ -101,8 +101,8 @@ func TestCommitTimestampIsThatOfTheLastWrite(t *testing.T) {
 		}
 		assert.Zero(t, commitTS("a"), "before the first write")
 
-		// The writer dies after three requests: two prewrites and the commit of its primary a. So
-		// the reader meets a lock on z.
+		// The writer dies after three requests: two prewrites and the commit of its primary, a. The
+		// reader therefore encounters a lock on z.
 		writer := begin(t, cluster.connect(&link{last: 3}))
 		writer.Mode = client.TwoPhase
 		require.NoError(t, set(writer, "a", "1", "z", "1"))
@@ -181,8 +181,8 @@ func TestRunWithStopsAfterItsAttempts(t *testing.T) {
 	})
 }
 
-// Eight transactions write the same two keys at once. They wait for each other instead of
-// conflicting, even on the key that they write without reading it.
+// Eight transactions write the same two keys concurrently. They wait for each other instead of
+// conflicting, even on the key they write without reading.
 func TestPessimisticRunNeedsOneAttempt(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -202,8 +202,8 @@ func TestPessimisticRunNeedsOneAttempt(t *testing.T) {
 	})
 }
 
-// Scan locks nothing, so another transaction can write a after the scan. The commit must fail,
-// because its new value is computed from the outdated one.
+// Scan doesn't lock anything, so another transaction can write a after the scan. The commit must
+// fail because its new value was computed from the stale one.
 func TestPessimisticRunLosesNoUpdateOfAScannedKey(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})

@@ -1,4 +1,4 @@
-// What Commit says about a transaction is true, and names its reason.
+// Commit reports a transaction's outcome correctly and gives the reason for it.
 
 package client_test
 
@@ -19,7 +19,7 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// TiKV's client would get no response here, and so no reason.
+// TiKV's client would get no response here, and therefore no reason.
 func TestUndeterminedCommitNamesTheErrorOfTheStore(t *testing.T) {
 	for _, unary := range []bool{false, true} {
 		inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
@@ -39,7 +39,8 @@ func TestUndeterminedCommitNamesTheErrorOfTheStore(t *testing.T) {
 	}
 }
 
-// The request loses its mark, so the store withholds the response as it does for TiKV's client.
+// The request's marker is removed, so the store withholds the response, as it does for TiKV's
+// client.
 func TestWithheldResponseCountsAsLost(t *testing.T) {
 	for _, unary := range []bool{false, true} {
 		inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
@@ -57,9 +58,10 @@ func TestWithheldResponseCountsAsLost(t *testing.T) {
 	}
 }
 
-// A transaction sets and deletes a key that is alone in its region, and fails on that key. Its
-// client dies before the rollback. With TiKV's client such an async commit can succeed after all
-// (see the fault model). Our client locks the key like any other, so other clients miss that lock.
+// A transaction sets and deletes a key that is alone in its region, then fails on that key. Its
+// client dies before the rollback. With TiKV's client, such an async commit can still succeed (see
+// the fault model). Our client locks the key like any other, so other clients find that lock
+// missing.
 func TestAsyncCommitThatFailsOnADeletedKeyIsRolledBack(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		other := cluster.connect(&link{})
@@ -81,7 +83,7 @@ func TestAsyncCommitThatFailsOnADeletedKeyIsRolledBack(t *testing.T) {
 	})
 }
 
-// The response to the first prewrite is lost, and the region splits. So the client repeats the
+// The response to the first prewrite is lost and the region splits, so the client retries the
 // prewrite in two parts. Then the scheduler fails, which prevents a second phase.
 func TestCommitThatIsRepeatedInPartsFailsOnlyIfItHasNotCommitted(t *testing.T) {
 	for _, keys := range []int{256, 257, 512, 513} {

@@ -20,7 +20,7 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// modes has all commit modes, by the names of their subtests.
+// modes holds all commit modes, keyed by subtest name.
 var modes = map[string]client.CommitMode{
 	"one phase":    client.OnePhase,
 	"async commit": client.AsyncCommit,
@@ -82,7 +82,7 @@ func TestRunRepeatsConflictingTransactions(t *testing.T) {
 	})
 }
 
-// increment adds 1 to the number under a key.
+// increment adds 1 to the number stored under key.
 func increment(t *testing.T, txn *client.Txn, key string) error {
 	value, _, err := txn.Get(t.Context(), []byte(key))
 	if err != nil {
@@ -108,8 +108,8 @@ func TestRunReturnsTheErrorOfItsFunctionAndWritesNothing(t *testing.T) {
 	})
 }
 
-// The costs of a transaction that only writes: round trips that its client waits for, requests to
-// stores (background requests included), timestamps, and log entries.
+// The costs of a write-only transaction: round trips the client waits for, requests to stores
+// (including background requests), timestamps, and log entries.
 func TestCostsOfATransaction(t *testing.T) {
 	oneKey := []string{"a"}
 	oneRegion := []string{"a", "b", "c", "d"}
@@ -136,8 +136,8 @@ func TestCostsOfATransaction(t *testing.T) {
 				l := &link{}
 				kv := cluster.connect(l)
 
-				// Warm up, so that the client and the stores know the regions. Wait until the locks
-				// are released, and reset the counters.
+				// Warm up so that the client and the stores know the regions. Wait for the locks to
+				// be released, then reset the counters.
 				put(t, kv, "a", "old", "x", "old")
 				time.Sleep(time.Second)
 				cluster.set(func() { cluster.allTS, cluster.entries = 0, 0 })
@@ -205,8 +205,9 @@ func TestAllMergesTheTransactionsOwnWrites(t *testing.T) {
 	})
 }
 
-// The prewrite of the primary a is delayed. A reader meets the lock on x, and finds no trace of the
-// transaction on a. The lock on x has not expired, so the reader must not roll the writer back.
+// The prewrite of the primary, a, is delayed. A reader encounters the lock on x and finds no trace
+// of the transaction on a. The lock on x has not expired, so the reader must not roll the writer
+// back.
 func TestReaderWaitsForAPrimaryThatIsNotLockedYet(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		slow := &link{arrives: func(req any) bool {
@@ -225,9 +226,8 @@ func TestReaderWaitsForAPrimaryThatIsNotLockedYet(t *testing.T) {
 	})
 }
 
-// Two transactions lock a. The transaction late begins first, but asks for the lock second. It
-// waits until early has committed, then sees the value that early wrote, and commits without a
-// conflict.
+// Two transactions lock a. Transaction late begins first but requests the lock second. It waits
+// until early has committed, then sees the value early wrote and commits without a conflict.
 func TestLockedKeyCannotConflict(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -242,7 +242,7 @@ func TestLockedKeyCannotConflict(t *testing.T) {
 			waitEnded.Store(true)
 			locked <- err
 		}()
-		time.Sleep(15 * time.Second) // heartbeats keep the locks
+		time.Sleep(15 * time.Second) // heartbeats keep the locks alive
 		assert.False(t, waitEnded.Load())
 		require.NoError(t, early.Commit(t.Context()))
 		require.NoError(t, <-locked)
@@ -253,8 +253,9 @@ func TestLockedKeyCannotConflict(t *testing.T) {
 	})
 }
 
-// The holder has locked a, and the writer has locked b. The writer tries to commit a write of a,
-// while the holder waits for b. The writer must fail, and the holder must get b and commit.
+// The holder has locked a, and the writer has locked b. The writer tries to commit a write to a
+// while the holder is waiting for b. The writer must fail, and the holder must acquire b and
+// commit.
 func TestCommitDoesNotTakeTheLockOfALiveTransaction(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -277,7 +278,7 @@ func TestDeadlockEndsOneTransaction(t *testing.T) {
 		require.NoError(t, one.LockKeys(t.Context(), []byte("a")))
 		require.NoError(t, two.LockKeys(t.Context(), []byte("b")))
 
-		// Each transaction asks for the key that the other one has locked.
+		// Each transaction requests the key that the other has locked.
 		done := make(chan error)
 		for txn, key := range map[*client.Txn]string{one: "b", two: "a"} {
 			go func() {

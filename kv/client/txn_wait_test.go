@@ -1,5 +1,5 @@
-// Tests of requests that wait in a store for the lock of another transaction. The tests count the
-// requests, and measure the waits exactly in virtual time.
+// Tests of requests that wait in a store for another transaction's lock. The tests count requests
+// and use virtual time to measure the waits exactly.
 
 package client_test
 
@@ -21,12 +21,12 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// Many transactions ask for the same lock. Each one increments a counter, which shows that they get
-// the lock in the order in which they began.
+// Many transactions request the same lock. Each increments a counter, which shows that they acquire
+// the lock in the order they began.
 //
-// Each transaction keeps the lock for a round trip, so the last one waits for about two seconds. A
-// store ends a wait after one second, but only if the holder has stayed the same. Here the holder
-// keeps changing, so each transaction must get the lock with its first request.
+// Each transaction holds the lock for one round trip, so the last one waits about two seconds. A
+// store ends a wait after one second, but only if the holder hasn't changed. Here the holder keeps
+// changing, so each transaction must acquire the lock with its first request.
 func TestLockIsGrantedByAgeWithOneRequest(t *testing.T) {
 	const waiters = 200
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
@@ -46,8 +46,8 @@ func TestLockIsGrantedByAgeWithOneRequest(t *testing.T) {
 			txn := begin(t, c)
 			done.Go(func() {
 				defer txn.Rollback()
-				// Shuffle the order of arrival. 7 and waiters have no common factor, so the delays
-				// are all different.
+				// Shuffle the arrival order. 7 and waiters have no common factor, so the delays are
+				// all different.
 				time.Sleep(time.Duration(rank*7%waiters) * time.Millisecond)
 				if assert.NoError(t, txn.LockKeys(t.Context(), key)) {
 					assert.Equal(t, strconv.Itoa(rank), get(t, txn, "counter"), "the transactions before this one")
@@ -56,15 +56,15 @@ func TestLockIsGrantedByAgeWithOneRequest(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(2 * waiters * time.Millisecond) // until all waiters are in the queue
+		time.Sleep(2 * waiters * time.Millisecond) // until all waiters are queued
 		require.NoError(t, first.Commit(t.Context()))
 		done.Wait()
 		assert.EqualValues(t, 1+waiters, requests.Load())
 	})
 }
 
-// Twelve transactions hold the same lock in turn, each for half a second. The last ones wait for
-// longer than the 3 seconds that a lock lives. Yet each new lock must have most of that time left.
+// Twelve transactions hold the same lock in turn, each for half a second. The last ones wait longer
+// than a lock's TTL of 3 seconds, yet each new lock must have most of that time left.
 func TestLockThatWasLongAwaitedHasItsFullTimeToLive(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -106,13 +106,13 @@ func TestWaitForTheFirstLockSendsNoHeartbeat(t *testing.T) {
 	})
 }
 
-// meetLock lets f send a request that meets the lock of an older transaction on the key a. The
-// argument held says how long the request is in the store before the older transaction commits.
-// meetLock returns how many requests f has sent.
+// meetLock has f send a request that encounters an older transaction's lock on key a. held is how
+// long the request spends in the store before the older transaction commits. meetLock returns the
+// number of requests f sent.
 func meetLock(
 	t *testing.T, cluster *txnCluster, mode client.CommitMode, held time.Duration, f func(*client.Txn),
 ) int64 {
-	// The writer prewrites a. Its first commit request is then delayed, so the lock stays.
+	// The writer prewrites a. Its first commit request is then delayed, so the lock remains.
 	prewritten := make(chan struct{})
 	hold := sync.OnceFunc(func() {
 		close(prewritten)
@@ -164,8 +164,8 @@ func TestRequestThatMeetsAShortLockNeedsOneRoundTrip(t *testing.T) {
 	}
 }
 
-// A store lets a read wait for a lock for 150 ms. This lock stays 5 ms longer, so the store returns
-// the lock to the client.
+// A store lets a read wait 150 ms for a lock. This lock is held 5 ms longer, so the store returns
+// it to the client.
 func TestReadThatMeetsALongLockAsksThePrimary(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		sent := meetLock(t, cluster, client.AsyncCommit, 155*time.Millisecond, func(txn *client.Txn) {
@@ -188,7 +188,7 @@ func TestReadPassesALongCommitInTwoPhases(t *testing.T) {
 }
 
 // A store doesn't let a read wait for a commit of 256 or more keys in one region, because such a
-// commit takes long. So the reader checks the status at once, and then ignores the lock.
+// commit is slow. The reader therefore checks the status immediately and then ignores the lock.
 func TestReadPassesALargeCommitAtOnce(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -205,8 +205,8 @@ func TestReadPassesALargeCommitAtOnce(t *testing.T) {
 }
 
 // A rival transaction writes a and b during the first attempt, so that attempt conflicts. The
-// second attempt locks a first. While it waits for that lock, the transaction late writes a and b.
-// The second attempt must see both writes of late, although it has locked only a.
+// second attempt locks a first. While it is waiting for that lock, transaction late writes a and b.
+// The second attempt must see both of late's writes, even though it locked only a.
 func TestRunLocksFirstAfterAConflictAndStillReadsOneSnapshot(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -257,7 +257,7 @@ func TestRolledBackLocksAreNoConflictForTheNextTransaction(t *testing.T) {
 	})
 }
 
-// The deadline can end before the store's first response, between two requests, or during one.
+// The deadline may expire before the store's first response, between two requests, or during one.
 func TestWaitThatTimesOutNamesTheKeyAndItsHolder(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -278,8 +278,8 @@ func TestWaitThatTimesOutNamesTheKeyAndItsHolder(t *testing.T) {
 	})
 }
 
-// A client has died after its prewrite, and its lock has not expired yet. A client hears of such
-// a lock only after the store's brief wait, so the shortest timeout is longer than that wait.
+// A client died after its prewrite, and its lock has not expired yet. Other clients learn of such a
+// lock only after the store's brief wait, so the shortest timeout is longer than that wait.
 func TestReadOrCommitThatTimesOutNamesTheKeyAndItsHolder(t *testing.T) {
 	key := []byte("wanted")
 	for name, call := range map[string]func(context.Context, *client.Txn) error{
@@ -310,7 +310,7 @@ func TestReadOrCommitThatTimesOutNamesTheKeyAndItsHolder(t *testing.T) {
 	}
 }
 
-// Each attempt writes the key "always" and a key of its own, on which a rival makes it conflict.
+// Each attempt writes the key "always" and a key of its own, on which a rival causes a conflict.
 // Each attempt also locks a key without writing it.
 func TestRunLocksOnlyTheKeysOfItsLastAttempt(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {

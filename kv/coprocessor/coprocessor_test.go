@@ -1,4 +1,4 @@
-// Tests that run plans on a table in memory. The file begins with helpers that store the table and
+// Tests that run plans on an in-memory table. The file begins with helpers that store the table and
 // build plans as TiDB would send them.
 
 package coprocessor
@@ -28,19 +28,19 @@ import (
 	"tinykv/proto/tipb"
 )
 
-// readTS is the timestamp of all reads. The records are written by a transaction that starts at 10
-// and commits at 11.
+// readTS is the timestamp used for all reads. The records are written by a transaction that starts
+// at 10 and commits at 11.
 const readTS = 20
 
 // The positions of the table's columns.
 const idColumn, nColumn, sColumn = 0, 1, 2
 
-// The directions of scanStep.
+// Scan directions for scanStep.
 const forward, backward = false, true
 
 const (
 	tableID     = 7
-	typeVarchar = 15 // MySQL's code of the type
+	typeVarchar = 15 // MySQL's type code
 )
 
 // record is a row of the table: (id BIGINT PRIMARY KEY, n BIGINT, s VARCHAR).
@@ -55,15 +55,15 @@ var columns = []*tipb.ColumnInfo{
 	{ColumnId: 3, Tp: typeVarchar},
 }
 
-// sortable encodes an integer as keys have it: big-endian, with the sign bit flipped.
+// sortable encodes an integer in key format: big-endian, with the sign bit flipped.
 func sortable(i int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(i)^(1<<63)) }
 
-// keyOf returns the key of the row with an id.
+// keyOf returns the key of the row with the given id.
 func keyOf(id int64) []byte {
 	return slices.Concat([]byte("t"), sortable(tableID), []byte("_r"), sortable(id))
 }
 
-// value returns the stored row: the column ID 2, n, the column ID 3, and s. The id is in the key.
+// value returns the stored row: column ID 2, n, column ID 3, and s. The id is in the key.
 func (r record) value() (b []byte) {
 	for _, d := range []table.Datum{table.NewInt(2), table.NewInt(r.n), table.NewInt(3), table.NewString(r.s)} {
 		b = d.Append(b)
@@ -72,7 +72,7 @@ func (r record) value() (b []byte) {
 }
 
 // snapshotOf returns a snapshot in which the records are committed before readTS. Each function in
-// the argument more fills a further batch, for example with a lock.
+// more fills an additional batch, for example with a lock.
 func snapshotOf(t testing.TB, records []record, more ...func(*engine.Batch)) engine.Snapshot {
 	t.Helper()
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
@@ -95,9 +95,9 @@ func snapshotOf(t testing.TB, records []record, more ...func(*engine.Batch)) eng
 	return snap
 }
 
-// sequence returns count records with the ids 0, 1, 2 and so on. The column n is id % 10. The
-// column s is different in each record: the encoded id, followed by zero bytes. The argument
-// padding says how many.
+// sequence returns count records with ids 0, 1, 2 and so on. Column n is id % 10. Column s is
+// unique to each record: it holds the encoded id followed by zero bytes, as many as padding
+// specifies.
 func sequence(count, padding int) (records []record) {
 	for id := range int64(count) {
 		s := append(sortable(id), make([]byte, padding)...)
@@ -106,13 +106,13 @@ func sequence(count, padding int) (records []record) {
 	return records
 }
 
-// column returns the expression that reads the column at position i.
+// column returns an expression that reads the column at position i.
 func column(i int64) *tipb.Expr {
 	return &tipb.Expr{Tp: tipb.ExprType_ColumnRef, Val: sortable(i), FieldType: &tipb.FieldType{Tp: columns[i].Tp}}
 }
 
-// function returns the call of a function on the expression a and the constant b. sig is the
-// function's signature: its number in TiDB's protocol.
+// function returns a function call with the expression a and the constant b as arguments. sig is
+// the function's signature, which is its number in TiDB's protocol.
 func function(sig int32, a *tipb.Expr, b int64) *tipb.Expr {
 	return &tipb.Expr{
 		Tp:       tipb.ExprType_ScalarFunc,
@@ -121,7 +121,7 @@ func function(sig int32, a *tipb.Expr, b int64) *tipb.Expr {
 	}
 }
 
-const greater, plus = 120, 203 // the signatures of > and + for integers
+const greater, plus = 120, 203 // the signatures of integer > and +
 
 func scanStep(descending bool) *tipb.Executor {
 	return &tipb.Executor{TblScan: &tipb.TableScan{Columns: columns, Desc: descending}}
@@ -134,12 +134,12 @@ func where(condition *tipb.Expr) *tipb.Executor {
 	}
 }
 
-// first returns the step LIMIT n.
+// first returns a LIMIT n step.
 func first(n int) *tipb.Executor {
 	return &tipb.Executor{Tp: tipb.ExecType_TypeLimit, Limit: &tipb.Limit{Limit: uint64(n)}}
 }
 
-// largest returns the step ORDER BY <by> DESC LIMIT <n>.
+// largest returns an ORDER BY <by> DESC LIMIT <n> step.
 func largest(n int, by *tipb.Expr) *tipb.Executor {
 	return &tipb.Executor{
 		Tp:   tipb.ExecType_TypeTopN,
@@ -147,21 +147,21 @@ func largest(n int, by *tipb.Expr) *tipb.Executor {
 	}
 }
 
-// grouped returns the step SELECT <f>(<of>), <by> GROUP BY <by>.
+// grouped returns a SELECT <f>(<of>), <by> GROUP BY <by> step.
 func grouped(f tipb.ExprType, of *tipb.Expr, by ...*tipb.Expr) *tipb.Executor {
 	return &tipb.Executor{Tp: tipb.ExecType_TypeAggregation, Aggregation: &tipb.Aggregation{
 		GroupBy: by, AggFunc: []*tipb.Expr{{Tp: f, Children: []*tipb.Expr{of}}},
 	}}
 }
 
-// request returns a request that runs a plan on all keys at readTS.
+// request returns a request that runs a plan over all keys at readTS.
 func request(t testing.TB, kind int64, plan proto.Message) Request {
 	data, err := proto.Marshal(plan)
 	require.NoError(t, err)
 	return Request{Kind: kind, Plan: data, Read: txn.Read{TS: readTS}, Ranges: []region.Range{{}}}
 }
 
-// selecting returns a request that runs the steps, and outputs the first width columns of the last
+// selecting returns a request that runs the steps and outputs the first width columns of the last
 // step.
 func selecting(t testing.TB, width int, steps ...*tipb.Executor) Request {
 	offsets := []uint32{0, 1, 2}
@@ -172,7 +172,7 @@ func selecting(t testing.TB, width int, steps ...*tipb.Executor) Request {
 	})
 }
 
-// run runs a request that must succeed, and decodes the response into resp.
+// run runs a request that must succeed and decodes the response into resp.
 func run(t *testing.T, snap engine.Snapshot, req Request, resp proto.Message) Result {
 	t.Helper()
 	result, err := Run(snap, req)
@@ -181,7 +181,7 @@ func run(t *testing.T, snap engine.Snapshot, req Request, resp proto.Message) Re
 	return result
 }
 
-// decodeRows decodes the data of a chunk as rows of width integers.
+// decodeRows decodes a chunk's data into rows of width integers.
 func decodeRows(t *testing.T, data []byte, width int) (rows [][]int64) {
 	t.Helper()
 	for len(data) > 0 {
@@ -197,8 +197,8 @@ func decodeRows(t *testing.T, data []byte, width int) (rows [][]int64) {
 	return rows
 }
 
-// pages runs req, and asks for further pages until the result is complete, as TiDB does. It returns
-// the rows of all pages, each as width integers, and the size of each response in bytes.
+// pages runs req and keeps requesting pages until the result is complete, as TiDB does. It returns
+// the rows from all pages, each as width integers, and the size of each response in bytes.
 func pages(t *testing.T, snap engine.Snapshot, req Request, width int) (rows [][]int64, sizes []int) {
 	t.Helper()
 	for {
@@ -213,7 +213,7 @@ func pages(t *testing.T, snap engine.Snapshot, req Request, width int) (rows [][
 			return rows, sizes
 		}
 
-		// Ask for the parts of the ranges that were not read.
+		// Request the unread parts of the ranges.
 		rest := region.Range{Start: result.Rest}
 		if result.Descending {
 			rest = region.Range{End: result.Rest}
@@ -228,12 +228,12 @@ func pages(t *testing.T, snap engine.Snapshot, req Request, width int) (rows [][
 	}
 }
 
-// The test runs random plans on random ranges with random page sizes. It combines the pages as TiDB
-// would, and compares the result with rows that it computes directly from the records.
+// The test runs random plans over random ranges with random page sizes. It combines the pages as
+// TiDB would and compares the result with rows computed directly from the records.
 func TestPagesOfGeneratedPlansAddUpToTheResult(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	var records []record
-	for id := range int64(60) { // the even ids below 120, so that a range may also end between two rows
+	for id := range int64(60) { // even ids below 120, so that a range can also end between two rows
 		records = append(records, record{id: 2 * id, n: random.Int64N(8)})
 	}
 	snap := snapshotOf(t, records)
@@ -242,7 +242,7 @@ func TestPagesOfGeneratedPlansAddUpToTheResult(t *testing.T) {
 		threshold := random.Int64N(8) - 1 // the plan has WHERE n > threshold
 		n := random.IntN(20)              // the LIMIT, if the plan has one
 
-		// Choose ascending ranges, and collect the rows in them that pass the condition.
+		// Choose ascending ranges and collect the rows in them that satisfy the condition.
 		var ranges []region.Range
 		var want [][]int64
 		for start := random.Int64N(20); start < 120; start += random.Int64N(10) {
@@ -260,9 +260,9 @@ func TestPagesOfGeneratedPlansAddUpToTheResult(t *testing.T) {
 			slices.Reverse(want)
 		}
 
-		// Build one of four plans. In the rows of each plan, element 0 is id and element 1 is n.
+		// Build one of four plans. Each returns rows in which element 0 is id and element 1 is n.
 		steps := []*tipb.Executor{scanStep(descending), where(function(greater, column(nColumn), threshold))}
-		finish := func(rows [][]int64) [][]int64 { return rows } // what TiDB does with the rows of all pages
+		finish := func(rows [][]int64) [][]int64 { return rows } // what TiDB does with the rows from all pages
 		switch i % 4 {
 		case 1: // LIMIT
 			steps = append(steps, first(n))
@@ -276,7 +276,7 @@ func TestPagesOfGeneratedPlansAddUpToTheResult(t *testing.T) {
 		case 3: // SELECT MAX(id), n GROUP BY n
 			steps = append(steps, grouped(tipb.ExprType_Max, column(idColumn), column(nColumn)))
 			finish = func(rows [][]int64) [][]int64 {
-				// Sort by n, with the greatest id first, and keep the first row of each n.
+				// Sort by n, largest id first, and keep the first row for each n.
 				slices.SortFunc(rows, func(a, b []int64) int {
 					return cmp.Or(cmp.Compare(a[1], b[1]), cmp.Compare(b[0], a[0]))
 				})
@@ -288,10 +288,10 @@ func TestPagesOfGeneratedPlansAddUpToTheResult(t *testing.T) {
 		req.Ranges = ranges
 		req.PageRows = uint64(random.IntN(12))
 		got, sizes := pages(t, snap, req, 2)
-		if len(sizes) == 1 { // with a single page, nothing is left for TiDB to do
+		if len(sizes) == 1 { // with a single page, TiDB has nothing left to do
 			require.Len(t, got, len(finish(slices.Clone(want))), "plan %d returns more than it has to", i)
 		}
-		if i%4 == 0 && req.PageRows > 0 { // this plan only selects, so each page has at most PageRows rows
+		if i%4 == 0 && req.PageRows > 0 { // this plan only filters, so each page has at most PageRows rows
 			require.GreaterOrEqual(t, len(sizes), len(want)/int(req.PageRows), "the pages of plan %d", i)
 		}
 		require.Equal(t, fmt.Sprint(finish(want)), fmt.Sprint(finish(got)), "plan %d", i)
@@ -313,15 +313,15 @@ func TestSummariesCountTheRowsOfEachExecutor(t *testing.T) {
 	for _, s := range resp.ExecutionSummaries {
 		rows = append(rows, s.GetNumProducedRows())
 	}
-	// The first three rows with n > 7 have the ids 8, 9 and 18. So the scan reads 19 rows.
+	// The first three rows with n > 7 have ids 8, 9 and 18, so the scan reads 19 rows.
 	assert.Equal(t, []uint64{19, 3, 3}, rows)
 }
 
-// watched is a snapshot that measures the live memory at every 16th call of Get.
+// watched is a snapshot that measures live memory on every 16th call to Get.
 type watched struct {
 	engine.Snapshot
-	values int    // counts the calls of Get
-	most   uint64 // the greatest measurement, in bytes
+	values int    // counts calls to Get
+	most   uint64 // the peak measurement, in bytes
 }
 
 func liveBytes() uint64 {
@@ -339,7 +339,7 @@ func (w *watched) Get(cf engine.CF, key []byte) ([]byte, error) {
 	return w.Snapshot.Get(cf, key)
 }
 
-// The table is eight times as large as executorBytes. Executors that collect rows must pass them on
+// The table is eight times the size of executorBytes. Executors that collect rows must emit them
 // early, and a plain scan must return the table in pages.
 func TestMemoryDoesNotGrowWithTheTable(t *testing.T) {
 	const rows, rowBytes = 512, 64 << 10 // 32 MiB
@@ -351,7 +351,7 @@ func TestMemoryDoesNotGrowWithTheTable(t *testing.T) {
 	} {
 		w := &watched{Snapshot: snap}
 		before := liveBytes()
-		req := selecting(t, 0, scanStep(forward), step) // without columns, so that the response is small
+		req := selecting(t, 0, scanStep(forward), step) // no output columns, to keep the response small
 		var resp tipb.SelectResponse
 		run(t, w, req, &resp)
 		assert.EqualValues(t, rows, resp.ExecutionSummaries[1].GetNumProducedRows(), name)
@@ -360,29 +360,29 @@ func TestMemoryDoesNotGrowWithTheTable(t *testing.T) {
 	}
 
 	req := selecting(t, 3, scanStep(backward))
-	req.PageRows = 1 << 20 // more than the table has, so only pageBytes ends a page
+	req.PageRows = 1 << 20 // more rows than the table has, so only pageBytes ends a page
 	got, sizes := pages(t, snap, req, 3)
 	assert.Len(t, got, rows)
 	assert.Less(t, slices.Max(sizes), pageBytes+2*rowBytes, "the largest page")
 }
 
-// costlyCount returns a table with the given number of rows, and a request that counts them. The
-// request has conditions that are always true, and that cost the given work (see expr.Env.Work) for
-// each row.
+// costlyCount returns a table with the given number of rows and a request that counts them. The
+// request's conditions are always true and cost the given amount of work (see expr.Env.Work) per
+// row.
 func costlyCount(t *testing.T, rows, work int) (engine.Snapshot, Request) {
 	const isNull = 3116 // the signature of IS NULL for strings
 	const rowBytes = 1 << 20
 	const workOfCondition = rowBytes / 16 // a condition reads the row's string, at 16 bytes per unit of work
 	stringIsNull := &tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: isNull, Children: []*tipb.Expr{column(sColumn)}}
-	alwaysTrue := function(greater, stringIsNull, -1) // IS NULL gives 0 or 1
+	alwaysTrue := function(greater, stringIsNull, -1) // IS NULL returns 0 or 1
 	conditions := slices.Repeat([]*tipb.Expr{alwaysTrue}, work/workOfCondition)
 	selection := &tipb.Executor{Tp: tipb.ExecType_TypeSelection, Selection: &tipb.Selection{Conditions: conditions}}
 	req := selecting(t, 1, scanStep(forward), selection, grouped(tipb.ExprType_Count, column(idColumn)))
 	return snapshotOf(t, sequence(rows, rowBytes)), req
 }
 
-// Each row costs half of pageWork. The scan checks the work before the conditions run on its row,
-// so it notices the limit at the third row, which is the last row of the page.
+// Each row costs half of pageWork. The scan checks the work done before the conditions run on the
+// current row, so it notices the limit at the third row, which becomes the last on the page.
 func TestPageEndsByTheWorkDone(t *testing.T) {
 	snap, req := costlyCount(t, 9, pageWork/2)
 	req.PageRows = 1000
@@ -395,8 +395,8 @@ func TestTooMuchWorkWithoutPagesIsRefused(t *testing.T) {
 	assert.ErrorIs(t, err, ErrTooLarge)
 }
 
-// The transaction with the start timestamp 15 deletes row 5, and still has its lock there. A scan
-// that ends after rows 0 to 4 succeeds, but a full scan fails.
+// A transaction with start timestamp 15 is deleting row 5 and still holds its lock. A scan that
+// stops after rows 0 to 4 succeeds, but a full scan fails.
 func TestOnlyALockThatTheScanReachesBlocksIt(t *testing.T) {
 	snap := snapshotOf(t, sequence(10, 0), func(b *engine.Batch) {
 		mvcc.PutLock(b, mvcc.NewKey(keyOf(5)), mvcc.Lock{Kind: mvcc.KindDelete, Primary: keyOf(5), StartTS: 15})
@@ -433,12 +433,12 @@ func TestLockBlocksAScanInAnyRowOfAnyRange(t *testing.T) {
 	}
 }
 
-// The store can't compare strings in an unknown collation. So MAX returns each of the two distinct
-// strings, and top N returns all three rows.
+// The store can't compare strings in an unknown collation, so MAX returns both distinct strings and
+// top N returns all three rows.
 func TestMaxInAnUnknownCollationLeavesTheChoiceToTiDB(t *testing.T) {
 	snap := snapshotOf(t, []record{{id: 1, s: []byte("a")}, {id: 2, s: []byte("B")}, {id: 3, s: []byte("a")}})
 	caseless := column(sColumn)
-	caseless.FieldType.Collate = -2048 // the ID of a collation that we don't implement
+	caseless.FieldType.Collate = -2048 // the ID of a collation we don't implement
 	rows, _ := pages(t, snap, selecting(t, 1, scanStep(forward), grouped(tipb.ExprType_Max, caseless)), 1)
 	assert.Len(t, rows, 2, "MAX")
 	rows, _ = pages(t, snap, selecting(t, 1, scanStep(forward), largest(1, caseless)), 1)
@@ -448,7 +448,7 @@ func TestMaxInAnUnknownCollationLeavesTheChoiceToTiDB(t *testing.T) {
 func TestOverflowIsAnErrorOfSQLWithoutRows(t *testing.T) {
 	var resp tipb.SelectResponse
 	const codeOutOfRange = 1690 // MySQL's error code
-	// The sum overflows an int64 from id 5 on, after five rows have passed the condition.
+	// The sum overflows an int64 starting at id 5, after five rows have satisfied the condition.
 	req := selecting(t, 1, scanStep(forward), where(function(plus, column(idColumn), 1<<63-5)))
 	run(t, snapshotOf(t, sequence(10, 0)), req, &resp)
 	assert.EqualValues(t, codeOutOfRange, resp.Error.GetCode())
@@ -469,9 +469,9 @@ func TestRangesInAnyOrderAreReadWithoutPages(t *testing.T) {
 }
 
 func TestBadRequestsAreRefused(t *testing.T) {
-	const md5, bitXor = 4504, 3010 // TiDB's numbers of two functions that we don't implement
+	const md5, bitXor = 4504, 3010 // TiDB's numbers for two functions we don't implement
 	count := grouped(tipb.ExprType_Count, column(idColumn))
-	// The key of each request is a part of the error that it must cause.
+	// Each map key is a substring of the error that its request must cause.
 	for want, req := range map[string]Request{
 		"requests of type 7":   {Kind: 7},
 		"0 executors":          selecting(t, 1),
@@ -502,7 +502,7 @@ func TestChecksumHashesKeysWithTheirOldPrefix(t *testing.T) {
 	assert.True(t, proto.Equal(want, &got), "want %v, got %v", want, &got)
 }
 
-// TiDB stops reading at the first response without data.
+// TiDB stops reading at the first response that has no data.
 func TestEmptyRegionHasAResponseWithData(t *testing.T) {
 	for _, req := range []Request{
 		request(t, Checksum, &tipb.ChecksumRequest{}),
@@ -516,7 +516,7 @@ func TestEmptyRegionHasAResponseWithData(t *testing.T) {
 }
 
 // analyzing returns an Analyze request that keeps size samples. If size is 0, it samples each row
-// with the probability rate. The request also asks for statistics of the group of columns (n, id).
+// with probability rate. The request also asks for statistics on the column group (n, id).
 func analyzing(t testing.TB, tp tipb.AnalyzeType, size int64, rate float64) Request {
 	return request(t, Analyze, &tipb.AnalyzeReq{
 		Tp: tp, IdxReq: &tipb.AnalyzeIndexReq{NumColumns: 1, CmsketchDepth: 2, CmsketchWidth: 8},
@@ -548,8 +548,8 @@ func TestAnalyzeSamplesEvenlyAndEstimatesDistinctValues(t *testing.T) {
 		}
 		assert.InEpsilon(t, rows/2, sum/int64(len(got.Samples)), 0.1, "the mean id of the samples")
 
-		// Check the numbers of distinct values of id, n, s, and the group (n, id). A sketch keeps
-		// one in Mask+1 hashes, and at most the SketchSize of the request.
+		// Check the distinct value counts for id, n, s, and the group (n, id). A sketch keeps one
+		// in Mask+1 hashes, and no more than the request's SketchSize.
 		for i, want := range []int{rows, 10, rows, rows} {
 			sketch := got.FmSketch[i]
 			assert.LessOrEqual(t, len(sketch.Hashset), 256)
@@ -558,7 +558,7 @@ func TestAnalyzeSamplesEvenlyAndEstimatesDistinctValues(t *testing.T) {
 	}
 }
 
-// With version 1 of its statistics, TiDB takes the table's number of rows from this histogram.
+// With version 1 statistics, TiDB takes the table's row count from this histogram.
 func TestHistogramOfTheIntegerHandleCountsEachRowOnce(t *testing.T) {
 	const rows = 100
 	var resp tipb.AnalyzeColumnsResp
@@ -568,8 +568,8 @@ func TestHistogramOfTheIntegerHandleCountsEachRowOnce(t *testing.T) {
 	assert.EqualValues(t, rows, buckets[len(buckets)-1].Count, "the rows up to the last bound")
 }
 
-// The values are sorted random bytes. So the position of a value in the slice is the number of
-// values before it, which the test compares with the counts of the buckets.
+// The values are sorted random bytes, so a value's position in the slice is the number of values
+// before it. The test compares this with the bucket counts.
 func TestHistogramCountsTheValuesUpToEachBound(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	for range 200 {
@@ -595,7 +595,7 @@ func TestHistogramCountsTheValuesUpToEachBound(t *testing.T) {
 	}
 }
 
-// FuzzRun runs arbitrary plans on a table with one arbitrary pair. Run must not panic, and may fail
+// FuzzRun runs arbitrary plans on a table with one arbitrary pair. Run must not panic and may fail
 // only with ErrInvalid, ErrUnsupported or ErrMalformed.
 func FuzzRun(f *testing.F) {
 	project := &tipb.Executor{

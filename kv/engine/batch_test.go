@@ -1,4 +1,4 @@
-// Tests of Batch and of ParseCF. They need no engine.
+// Tests for Batch and ParseCF. They don't need an engine.
 
 package engine
 
@@ -52,7 +52,7 @@ func TestBatchCheck(t *testing.T) {
 		{"largest value", func(b *Batch) { b.Put(Default, []byte("k"), make([]byte, MaxValueSize)) }, nil},
 		{"value too large", func(b *Batch) { b.Put(Default, []byte("k"), make([]byte, MaxValueSize+1)) }, ErrTooLarge},
 		{"batch too large", func(b *Batch) {
-			for range 3 { // each value is valid, but keys and overhead take the sum over the limit
+			for range 3 { // each value is valid, but keys and overhead push the total over the limit
 				b.Put(Default, []byte("k"), make([]byte, MaxBatchSize/3))
 			}
 		}, ErrTooLarge},
@@ -73,7 +73,7 @@ func TestParseCF(t *testing.T) {
 		require.NoError(t, err, "ParseCF(%q)", name)
 		assert.Equal(t, want, got, "ParseCF(%q)", name)
 	}
-	// A misspelled name is refused, and clients can't name the store's own column family.
+	// A misspelled name is rejected, and clients can't name the store's own column family.
 	for _, name := range []string{"defualt", Meta.String()} {
 		_, err := ParseCF(name)
 		assert.ErrorIs(t, err, ErrUnknownCF, "ParseCF(%q)", name)

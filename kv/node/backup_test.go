@@ -1,5 +1,5 @@
-// Tests of backup and restore (package backup) on whole nodes in virtual time. Each test restores
-// into the cluster that it has backed up, after deleting all pairs there.
+// Tests for backup and restore (package backup) on complete nodes in virtual time. Each test
+// restores into the same cluster it backed up, after deleting all of its pairs.
 
 package node
 
@@ -31,19 +31,19 @@ import (
 
 var rawCFs = []string{"default", "lock", "write"}
 
-// backupCluster is a cluster of one store with generated pairs of all kinds in several regions.
+// backupCluster is a single-store cluster with generated pairs of all kinds in several regions.
 type backupCluster struct {
 	*virtualCluster
 	kv     *client.Client // the test's own client
 	random *rand.Rand
-	job    backup.Job // has another client, whose calls pass through the method count
+	job    backup.Job // has a separate client, whose calls pass through the count method
 
-	callsLeft atomic.Int64                       // how many more calls job may make to stores before it is interrupted
-	writes    atomic.Int64                       // counts the requests of job that write
+	callsLeft atomic.Int64                       // store calls that job can still make before it is interrupted
+	writes    atomic.Int64                       // counts job's write requests
 	interrupt atomic.Pointer[context.CancelFunc] // cancels the running job
 }
 
-// withBackupCluster runs a test on a new backupCluster. The backup's files are only 2 KiB large, so
+// withBackupCluster runs a test on a new backupCluster. The backup files are only 2 KiB each so
 // that there are many of them.
 func withBackupCluster(t *testing.T, seed uint64, test func(c *backupCluster)) {
 	dir := filepath.Join(t.TempDir(), "backup")
@@ -61,7 +61,7 @@ func withBackupCluster(t *testing.T, seed uint64, test func(c *backupCluster)) {
 	})
 }
 
-// count is an interceptor that counts the writes of the job, and interrupts the job after its last
+// count is an interceptor that counts the job's writes and interrupts the job after its last
 // permitted call.
 func (c *backupCluster) count(ctx context.Context, rpc client.RPC) (client.Response, error) {
 	if strings.HasSuffix(rpc.Method, "Put") || strings.HasSuffix(rpc.Method, "Prewrite") {
@@ -70,7 +70,7 @@ func (c *backupCluster) count(ctx context.Context, rpc client.RPC) (client.Respo
 	left := c.callsLeft.Add(-1) // negative if no interruption is planned
 	if left == 0 {
 		interrupt := *c.interrupt.Load()
-		defer interrupt() // after this call has returned
+		defer interrupt() // after this call returns
 	}
 	return rpc.Send(ctx)
 }
@@ -94,7 +94,7 @@ func (c *backupCluster) randomKey() (key []byte) {
 	return key
 }
 
-// write sets random keys of all kinds. Some raw pairs have a time to live.
+// write sets random keys of all kinds. Some raw pairs have a TTL.
 func (c *backupCluster) write() {
 	pairs := func() (pairs []client.Pair) {
 		for range 60 {
@@ -123,8 +123,8 @@ func (c *backupCluster) setAll(pairs []client.Pair) {
 	}))
 }
 
-// content returns all pairs by kind: "txn", or the name of a raw column family. A time to live
-// shrinks between two calls. So the field TTL holds the time of the expiry instead, rounded to ten
+// content returns all pairs by kind: "txn" or the name of a raw column family. The remaining time
+// to live shrinks between calls, so the TTL field holds the expiry time instead, rounded to ten
 // minutes.
 func (c *backupCluster) content() map[string][]client.Pair {
 	all := map[string][]client.Pair{}
@@ -148,7 +148,7 @@ func (c *backupCluster) content() map[string][]client.Pair {
 	return all
 }
 
-// deleteAll empties the cluster. The deletes of transactions stay, as versions.
+// deleteAll empties the cluster. Transactional deletes remain as versions.
 func (c *backupCluster) deleteAll() {
 	pairs := c.content()["txn"]
 	require.NoError(c.t, c.kv.Run(c.ctx, func(t *client.Txn) error {
@@ -162,8 +162,8 @@ func (c *backupCluster) deleteAll() {
 	}
 }
 
-// interrupted starts the given function, c.job.Backup or c.job.Restore, and cancels it after the
-// given number of calls to stores. It returns nil if the job has finished before that.
+// interrupted starts run, which is c.job.Backup or c.job.Restore, and cancels it after the given
+// number of calls to stores. It returns nil if the job finishes first.
 func (c *backupCluster) interrupted(calls int, run func(context.Context) (*backup.Manifest, error)) error {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
@@ -180,8 +180,8 @@ func (c *backupCluster) mustBackUp() *backup.Manifest {
 	return m
 }
 
-// assertRestoreIsRefused checks that a restore fails with an error that contains the given text,
-// and writes nothing.
+// assertRestoreIsRefused checks that a restore writes nothing and fails with an error containing
+// the given text.
 func (c *backupCluster) assertRestoreIsRefused(says string) {
 	c.t.Helper()
 	before := c.writes.Load()
@@ -190,10 +190,10 @@ func (c *backupCluster) assertRestoreIsRefused(says string) {
 	assert.Equal(c.t, before, c.writes.Load(), "writes")
 }
 
-// A backup is interrupted and continued, and so is its restore. The result must be the content from
-// the time when the backup began.
+// A backup is interrupted and resumed, and so is its restore. The result must match the contents at
+// the time the backup began.
 func TestInterruptedBackupAndRestoreContinue(t *testing.T) {
-	const farFuture = 1 << 62 // asks the garbage collection to go as far as it may
+	const farFuture = 1 << 62 // asks garbage collection to go as far as allowed
 	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			withBackupCluster(t, seed, func(c *backupCluster) {
@@ -201,8 +201,8 @@ func TestInterruptedBackupAndRestoreContinue(t *testing.T) {
 				require.ErrorIs(c.t, c.interrupted(2+c.random.IntN(12), c.job.Backup), context.Canceled)
 				c.assertRestoreIsRefused("incomplete")
 
-				// Overwrite keys, and collect garbage. The unfinished backup must hold back the
-				// safe point, or it would lose the old versions.
+				// Overwrite keys and collect garbage. The unfinished backup must hold back the safe
+				// point, or it would lose the old versions.
 				c.setAll([]client.Pair{
 					{Key: want["txn"][0].Key},
 					{Key: want["txn"][len(want["txn"])-1].Key},
@@ -210,21 +210,21 @@ func TestInterruptedBackupAndRestoreContinue(t *testing.T) {
 				})
 				_, err := c.kv.CollectGarbage(c.ctx, farFuture)
 				require.NoError(c.t, err)
-				time.Sleep(20 * time.Second) // the store collects
+				time.Sleep(20 * time.Second) // let the store collect garbage
 				m := c.mustBackUp()
 				safePoint, err := c.kv.CollectGarbage(c.ctx, farFuture)
 				require.NoError(c.t, err)
 				assert.Greater(c.t, safePoint, m.TS, "the backup has ended its hold")
 
-				// Run the restore again and again, with more calls each time, until it finishes.
+				// Rerun the restore, allowing more calls each time, until it finishes.
 				c.deleteAll()
 				calls := 1
 				for c.interrupted(calls, c.job.Restore) != nil {
 					require.Less(c.t, calls, 1000)
-					// A restore keeps a mark under this key until it has finished.
+					// A restore keeps a mark under this key until it finishes.
 					_, marked, _ := c.kv.Raw().CF("lock").Get(c.ctx, []byte("\xff\xffunfinished restore"))
 					if !marked && len(c.content()["txn"]) > 0 {
-						break // the restore has finished, and was interrupted only after removing its mark
+						break // the restore finished and was interrupted only after removing its mark
 					}
 					calls += 1 + c.random.IntN(40)
 				}
@@ -240,11 +240,11 @@ func TestContinuedRestoreWritesOnlyWhatIsMissing(t *testing.T) {
 		m := c.mustBackUp()
 		c.deleteAll()
 
-		// Interrupt the restore until it has reached the column family write, which comes last.
+		// Keep interrupting the restore until it reaches the write column family, which comes last.
 		for calls := 1; len(c.content()["write"]) == 0; calls += 20 {
 			_ = c.interrupted(calls, c.job.Restore)
 		}
-		// If each run began again at the first file, there would be far more writes than files.
+		// If each run restarted from the first file, there would be far more writes than files.
 		assert.Less(c.t, c.writes.Load(), int64(2*len(m.Files)+20))
 	})
 }
@@ -270,8 +270,8 @@ func TestBadBackupOrClusterIsRefusedBeforeAnyWrite(t *testing.T) {
 		c.assertRestoreIsRefused("not empty")
 		c.deleteAll()
 
-		// Damage the manifest and two data files in turn: flip a bit, cut off the end, empty the
-		// file, replace it by another file of the backup, and remove it.
+		// Corrupt the manifest and two data files in turn: flip a bit, truncate the file, empty it,
+		// replace it with another file from the backup, and remove it.
 		other, err := os.ReadFile(filepath.Join(c.job.Dir, m.Files[0].Name))
 		require.NoError(c.t, err)
 		for _, name := range []string{"backup.json", m.Files[1].Name, m.Files[len(m.Files)-1].Name} {
@@ -289,7 +289,7 @@ func TestBadBackupOrClusterIsRefusedBeforeAnyWrite(t *testing.T) {
 			require.NoError(c.t, os.WriteFile(path, good, 0o600))
 		}
 
-		// A single pair of any kind makes the cluster not empty.
+		// A single pair of any kind makes the cluster non-empty.
 		for _, cf := range rawCFs {
 			require.NoError(c.t, c.kv.Raw().CF(cf).Put(c.ctx, []byte("x"), nil))
 			c.assertRestoreIsRefused("not empty")
@@ -300,9 +300,9 @@ func TestBadBackupOrClusterIsRefusedBeforeAnyWrite(t *testing.T) {
 	})
 }
 
-// The backup has 4 MiB of random bytes, and 4 MiB of zeros that compress to almost nothing. The
-// log and the memtables take 16 MiB, the tables 4, and their copy in a compaction 4 more. So it
-// doesn't fit into 22 MiB, but it fits into 27 MiB.
+// The backup has 4 MiB of random bytes, plus 4 MiB of zeros that compress to almost nothing. The
+// log and the memtables take 16 MiB, the tables 4, and their copy during compaction another 4. The
+// backup therefore fits in 27 MiB but not in 22 MiB.
 func TestBackupThatDoesNotFitIsRefusedBeforeAnyWrite(t *testing.T) {
 	withBackupCluster(t, 1, func(c *backupCluster) {
 		noise := make([]byte, 4<<20)
@@ -312,15 +312,15 @@ func TestBackupThatDoesNotFitIsRefusedBeforeAnyWrite(t *testing.T) {
 		c.mustBackUp()
 		c.deleteAll()
 
-		// leaveRoom sets the free space of the disk so that mib MiB are left for a restore. The
-		// store subtracts its reserve and what its engine needs, so leaveRoom first measures that.
+		// leaveRoom sets the free disk space so that mib MiB are left for a restore. The store
+		// subtracts its reserve and the space its engine needs, so leaveRoom measures that first.
 		leaveRoom := func(mib uint64) {
 			const plentyMiB = 500
 			c.machines[0].setFree(plentyMiB)
-			time.Sleep(noticeTimeout) // the engine compacts
+			time.Sleep(noticeTimeout) // let the engine compact
 			const reserveMiB = 64
 			availableMiB := c.machines[0].node().space.last.Load().Available >> 20
-			neededMiB := plentyMiB - availableMiB // by the engine, for the data that it has accepted
+			neededMiB := plentyMiB - availableMiB // needed by the engine for the data it has accepted
 			c.machines[0].setFree(neededMiB + reserveMiB + mib)
 			time.Sleep(5 * time.Second)
 		}
@@ -328,14 +328,14 @@ func TestBackupThatDoesNotFitIsRefusedBeforeAnyWrite(t *testing.T) {
 		c.assertRestoreIsRefused("free up space or add stores; nothing was written")
 		assert.False(c.t, c.health().Has(cluster.UnfinishedRestore))
 
-		// Now the restore begins, and runs until the test interrupts it.
+		// Now the restore starts and runs until the test interrupts it.
 		leaveRoom(27)
 		err := c.interrupted(20, c.job.Restore)
 		assert.ErrorIs(c.t, err, context.Canceled, "zeros take no room")
 	})
 }
 
-// A restore is interrupted. Before it continues, another client writes a key that is not in the
+// A restore is interrupted. Before it resumes, another client writes a key that is not in the
 // backup. The restore must fail until that key is deleted.
 func TestRestoreThatMeetsAForeignKeySaysToDeleteIt(t *testing.T) {
 	withBackupCluster(t, 1, func(c *backupCluster) {
@@ -345,7 +345,7 @@ func TestRestoreThatMeetsAForeignKeySaysToDeleteIt(t *testing.T) {
 			require.Error(c.t, c.interrupted(calls, c.job.Restore))
 		}
 		at := slices.IndexFunc(m.Files, func(f backup.File) bool { return f.Kind == backup.RawDefault && f.Pairs > 1 })
-		// The key is in the range of that file, and longer than any result of randomKey.
+		// The key is in that file's range and is longer than any key from randomKey.
 		foreign := append(m.Files[at].First, make([]byte, 11)...)
 		require.NoError(c.t, c.kv.Raw().Put(c.ctx, foreign, nil))
 		_, err := c.job.Restore(c.ctx)

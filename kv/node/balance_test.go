@@ -1,5 +1,5 @@
-// Tests that stores execute what the scheduler's balancer decides about merges, leaders and hot
-// regions. They run in real time.
+// Tests that check that stores carry out the scheduler's balancing decisions on merges, leaders and
+// hot regions. They run in real time.
 
 package node
 
@@ -21,16 +21,16 @@ import (
 
 var hotFlag = flag.Bool("hot", false, "run the tests of hot regions, which wait for several heartbeats")
 
-// balanceTimeout bounds the wait for the balancer. It includes the minute for which the balancer
-// leaves a region alone after an election.
+// balanceTimeout bounds the wait for the balancer. It includes the minute after an election during
+// which the balancer leaves a region alone.
 const balanceTimeout = 5 * time.Minute
 
-// balancedCluster is a scheduler with its balancer, and the stores that a test adds.
+// balancedCluster is a scheduler, its balancer, and the stores a test adds.
 type balancedCluster struct {
 	t      *testing.T
 	cfg    Config
 	server *scheduler.Server
-	pd     *client.Client // a client of the scheduler
+	pd     *client.Client // a scheduler client
 }
 
 // startBalanced starts a scheduler and one store with the given number of regions. The regions are
@@ -53,7 +53,7 @@ func startBalanced(t *testing.T, opts balance.Options, regions int) *balancedClu
 	return c
 }
 
-// addStore starts one more store, and returns its ID.
+// addStore starts another store and returns its ID.
 func (c *balancedCluster) addStore() uint64 {
 	c.cfg.DataDir = c.t.TempDir()
 	return start(c.t, c.cfg).StoreID()
@@ -68,7 +68,7 @@ func (c *balancedCluster) await(what string, isDone func([]client.RegionInfo) bo
 	}, balanceTimeout, 50*time.Millisecond, what)
 }
 
-// keyOfRegion returns a key in region i of startBalanced, counted from 0.
+// keyOfRegion returns a key in region i created by startBalanced, counting from 0.
 func keyOfRegion(i int) []byte { return fmt.Appendf(nil, "%d-key", i) }
 
 func TestSmallRegionsOfTwoStoresMerge(t *testing.T) {
@@ -80,7 +80,7 @@ func TestSmallRegionsOfTwoStoresMerge(t *testing.T) {
 			stepTimeout, time.Millisecond)
 	}
 	c.await("one region", func(regions []client.RegionInfo) bool {
-		return regions[0].Region.Range.Equal(region.Range{}) // the range of all keys
+		return regions[0].Region.Range.Equal(region.Range{}) // the entire key range
 	})
 	for i := range 4 {
 		value, _, err := kv.Get(step(t), keyOfRegion(i))
@@ -103,9 +103,9 @@ func TestLeadersFollowThePolicyOfAStore(t *testing.T) {
 	})
 }
 
-// Two regions start on the same store, and both get heavy load. With only two regions, the balancer
-// has no reason to even out bytes or numbers of leaders. So if the leaders end up on different
-// stores, the load has caused that.
+// Two regions start on the same store, and both come under heavy load. With only two regions, the
+// balancer has no reason to even out bytes or leader counts, so if the leaders end up on different
+// stores, the load is the cause.
 func TestHotRegionsMoveApart(t *testing.T) {
 	if !*hotFlag {
 		t.Skip("takes a minute: make stress NAME=placement")
@@ -121,7 +121,7 @@ func TestHotRegionsMoveApart(t *testing.T) {
 			c.addStore()
 			c.addStore()
 			c.await("different leaders", func(r []client.RegionInfo) bool {
-				// Each check also makes the load that keeps both regions hot.
+				// Each check also generates the load that keeps both regions hot.
 				for i := range 2 {
 					if name == "reads" {
 						_, _, _ = kv.Get(step(t), keyOfRegion(i))

@@ -1,5 +1,5 @@
-// What contention costs: 32 clients transfer between nine accounts in three regions. The tests run
-// whole nodes and the real client in virtual time.
+// The cost of contention: 32 clients make transfers between nine accounts in three regions. The
+// tests run full nodes and the real client in virtual time.
 
 package node
 
@@ -24,14 +24,14 @@ import (
 
 const (
 	bankClients   = 32
-	bankTransfers = 10 // for each client
+	bankTransfers = 10 // per client
 )
 
 var bankAccounts = []string{"a1", "a2", "a3", "h1", "h2", "h3", "p1", "p2", "p3"}
 
 // bank is a mix of clients.
 type bank struct {
-	pessimistic int  // the number of clients that are pessimistic
+	pessimistic int  // the number of pessimistic clients
 	sorted      bool // a transfer reads the lower account first; if false, the order is random
 }
 
@@ -39,7 +39,7 @@ type bank struct {
 type bankCosts struct {
 	rate                           float64 // commits per second
 	slowest                        time.Duration
-	requests, timestamps, attempts float64 // for each commit
+	requests, timestamps, attempts float64 // per commit
 }
 
 func (b bank) run(c *virtualCluster) bankCosts {
@@ -86,14 +86,14 @@ func (b bank) run(c *virtualCluster) bankCosts {
 	}
 }
 
-// updateBoth reads two keys, one after the other, and writes them.
+// updateBoth reads two keys, one after the other, and then writes both.
 func updateBoth(ctx context.Context, x *client.Txn, first, second string) error {
 	_, _, firstErr := x.Get(ctx, []byte(first))
 	_, _, secondErr := x.Get(ctx, []byte(second))
 	return cmp.Or(firstErr, secondErr, x.Set([]byte(first), nil), x.Set([]byte(second), nil))
 }
 
-// countTimestamps makes a client count the timestamps for which it asks the scheduler.
+// countTimestamps makes a client count the timestamps it requests from the scheduler.
 func countTimestamps(count *atomic.Int64) grpc.DialOption {
 	return grpc.WithChainStreamInterceptor(func(
 		ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer,
@@ -116,8 +116,8 @@ func (s timestampCounter) SendMsg(m any) error {
 	return s.ClientStream.SendMsg(m)
 }
 
-// Whatever the mix of clients, a bank wastes few requests, reaches half of the rate of purely
-// optimistic clients, and no transfer takes as long as a lock lives.
+// For any mix of clients, a bank wastes few requests and reaches half the rate of purely optimistic
+// clients, and no transfer takes as long as a lock's TTL.
 func TestBankInEachMixOfModesAndOrders(t *testing.T) {
 	banks := []bank{{pessimistic: 0}, {pessimistic: bankClients}, {pessimistic: bankClients / 2}}
 	if prerequisite.HasTime() {
@@ -147,7 +147,7 @@ func TestBankInEachMixOfModesAndOrders(t *testing.T) {
 	}
 }
 
-// Six clients each lock a key of their own, and then the hot key. So the hot key's queue always has
+// Six clients each lock their own key and then the hot key, so the hot key's queue always contains
 // a transaction that holds a lock.
 func TestFirstLockYieldsToLockHoldersButDoesNotStarve(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {

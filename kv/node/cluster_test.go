@@ -20,13 +20,13 @@ import (
 	"tinykv/proto/storepb"
 )
 
-// startCluster starts stores 1, 2, 3 and so on, and waits until each has a replica.
+// startCluster starts stores 1, 2, 3 and so on and waits until each has a replica.
 func startCluster(t *testing.T, stores int) []*Node {
 	t.Helper()
 	return startStores(t, startScheduler(t), stores)
 }
 
-// startStores is startCluster for a scheduler that already runs at the given address.
+// startStores is like startCluster but uses a scheduler already running at the given address.
 func startStores(t *testing.T, scheduler string, stores int) (nodes []*Node) {
 	t.Helper()
 	cfg := config(t)
@@ -48,7 +48,7 @@ func transferLeader(t *testing.T, to *Node) {
 }
 
 // Store 3 loses its data. A new store joins, and the operator drains store 3. The new store must
-// then have all data and a vote.
+// then have all the data and be a voter.
 func TestLostStoreIsReplaced(t *testing.T) {
 	nodes := startCluster(t, 3)
 	kv := connect(t, nodes[0].SchedulerAddr())
@@ -65,7 +65,7 @@ func TestLostStoreIsReplaced(t *testing.T) {
 	require.NoError(t, schedulerClient(t, nodes[0].SchedulerAddr()).DrainStore(step(t), 3))
 	awaitReplicas(t, nodes...)
 
-	// Without the second store, the quorum needs the new one.
+	// With the second store down, a quorum requires the new one.
 	require.NoError(t, nodes[1].Close(step(t)))
 	assert.True(t, hasJointChange(t, nodes[1]), "the scheduler has moved the vote in one step")
 	put(t, kv, "k", "v")
@@ -103,17 +103,17 @@ func TestDamagedLogSaysHowToReplaceTheStore(t *testing.T) {
 	segment := filepath.Join(n.dir.Raft(), "0000000001.raftlog")
 	content, err := os.ReadFile(segment)
 	require.NoError(t, err)
-	content[200]++ // in an early record, so that the damage can't pass for a torn last write
+	content[200]++ // in an early record, so that the corruption can't be mistaken for a torn final write
 	require.NoError(t, os.WriteFile(segment, content, 0o644))
 	_, err = Start(step(t), n.cfg)
 	assert.ErrorContains(t, err, segment+" is corrupt")
 	assert.ErrorContains(t, err, ReplaceAdvice)
 }
 
-// counter returns the value of a metric of n. name includes the labels.
+// counter returns the value of one of n's metrics. name includes the labels.
 func counter(t *testing.T, n *Node, name string) float64 {
 	t.Helper()
-	// The metric has a line such as: tinykv_store_refused_total{reason="bad_message"} 3
+	// A metric line looks like this: tinykv_store_refused_total{reason="bad_message"} 3
 	line := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(name) + ` (\S+)$`)
 	found := line.FindStringSubmatch(get(t, n, "/metrics"))
 	require.NotNil(t, found, name)
@@ -122,9 +122,9 @@ func counter(t *testing.T, n *Node, name string) float64 {
 	return value
 }
 
-// The test connects to a follower as if it were store 9, and sends forged Raft messages. Each case
-// changes the template below. The follower must count the message in the case's metric of refusals,
-// and must not adopt a forged term.
+// The test connects to a follower as store 9 and sends forged Raft messages. Each case modifies the
+// template below. The follower must count the message in that case's refusal metric and must not
+// adopt a forged term.
 func TestMessagesThatNoPeerSentAreRefused(t *testing.T) {
 	nodes := startCluster(t, 3)
 	n := nodes[1]
@@ -151,7 +151,7 @@ func TestMessagesThatNoPeerSentAreRefused(t *testing.T) {
 				m.Term += 1000
 			}},
 	} {
-		// The template is a heartbeat in the name of peer 1, the leader of region 1.
+		// The template is a heartbeat that claims to be from peer 1, the leader of region 1.
 		const protocolVersion = 5
 		hello := &storepb.Hello{ClusterId: n.ClusterID(), FromStore: 9, ToStore: n.StoreID(), Version: protocolVersion}
 		message := &storepb.Message{

@@ -14,17 +14,17 @@ import (
 	"tinykv/scheduler/balance"
 )
 
-// traffic is the bytes that stores have sent to each other in each phase of measureTraffic.
+// traffic is the number of bytes sent between stores in each phase of measureTraffic.
 type traffic struct{ idle, puts, snapshot int }
 
-// measureTraffic runs a cluster of three stores through three phases. First the cluster is idle.
-// Then a client puts JSON values, which compress well, while one store is down. Finally that store
-// returns. It needs a snapshot, because the others keep only 16 log entries.
+// measureTraffic runs a three-store cluster through three phases. First the cluster is idle. Then a
+// client puts JSON values, which compress well, while one store is down. Finally that store comes
+// back. It needs a snapshot because the others keep only 16 log entries.
 func measureTraffic(t *testing.T, compression string) (sent traffic) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.start(3, Config{Compression: compression, LogEntries: 16}, balance.Options{})
 		kv, _ := c.connect("10.0.2.1", client.Options{})
-		// during returns the bytes that the stores send to each other while f runs.
+		// during returns the number of bytes sent between stores while f runs.
 		during := func(f func()) int {
 			const stores = "10.0.1." // the prefix of their addresses
 			before := c.network.bytesBetween(stores)

@@ -1,4 +1,4 @@
-// Tests of Config, and of the errors that Start returns.
+// Tests of Config and of the errors that Start returns.
 
 package node
 
@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Each case changes a valid configuration that listens on 127.0.0.1. Start must fail with an error
-// that contains the case's second string, before it creates the data directory.
+// Each case modifies a valid configuration that listens on 127.0.0.1. Start must fail before
+// creating the data directory, with an error that contains the case's second string.
 func TestConfigThatCannotWorkIsRefused(t *testing.T) {
 	for _, c := range []struct {
 		name, says string
@@ -86,8 +86,8 @@ func TestOtherAddressesFollowTheHostOfTheFirst(t *testing.T) {
 	assert.Equal(t, "0.0.0.0:2379", cfg.SchedulerAddr)
 }
 
-// The data directory is a newly formatted volume, which has only lost+found. Start is canceled
-// before it can reach a scheduler. It must remove the files that it has created, and nothing else.
+// The data directory is a freshly formatted volume that contains only lost+found. Start is
+// cancelled before it can reach a scheduler. It must remove the files it created and nothing else.
 func TestFailedStartLeavesANewVolumeAsItWas(t *testing.T) {
 	cfg := config(t)
 	cfg.Schedulers = []string{"127.0.0.1:1"}

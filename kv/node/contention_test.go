@@ -1,6 +1,6 @@
-// A test of what transactions on hot keys cost, in virtual time. With brief lock waits, a request
-// that meets a lock waits in the store for a moment, instead of returning the lock to its client.
-// doc/optimizations/brief-lock-waits.md has the figures.
+// A test of the cost of transactions on hot keys, in virtual time. With brief lock waits, a request
+// that encounters a lock waits in the store for a moment instead of returning the lock to the
+// client. See doc/optimizations/brief-lock-waits.md for the numbers.
 
 package node
 
@@ -35,11 +35,11 @@ func TestBriefWaitsSaveRequests(t *testing.T) {
 	assert.Less(t, on["requests"], off["requests"], "requests")
 }
 
-// updateHotKeys lets 64 clients run transactions that each update four keys in two regions, as
-// BenchmarkTransactions does. The keys have a Zipf distribution, so a few of them are hot. The
+// updateHotKeys has 64 clients run transactions that each update four keys in two regions, as
+// BenchmarkTransactions does. The keys follow a Zipf distribution, so a few of them are hot. The
 // arguments after t are the optimizations to turn off.
 //
-// updateHotKeys returns the requests by method, the aborts, the log entries and the milliseconds,
+// updateHotKeys returns the number of requests (by method), aborts, log entries and milliseconds,
 // each divided by the number of commits.
 func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 	var mu sync.Mutex
@@ -56,14 +56,15 @@ func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 	}
 
 	inVirtualTime(t, 1, func(c *virtualCluster) {
-		// Start three stores with two regions: keys that begin with a, and keys that begin with b.
+		// Start three stores with two regions: one for keys starting with a, one for keys starting
+		// with b.
 		c.network.maxDelay = 4 * time.Millisecond
 		c.start(3, Config{ReadMode: raft.ReadLease, Without: without}, balance.Options{})
 		kv, _ := c.connect("10.0.2.1", client.Options{Interceptor: countRequest})
 		created, _, err := kv.Scheduler().SplitRegions(c.ctx, [][]byte{mvcc.NewKey([]byte("b"))})
 		require.NoError(c.t, err)
 		require.Len(c.t, created, 1)
-		// entries returns how many entries were appended to the logs of both regions so far.
+		// entries returns the number of entries appended to the two regions' logs so far.
 		entries := func() (n int64) {
 			for _, v := range c.machines[0].store().Views() {
 				n += int64(v.Last)
@@ -71,7 +72,7 @@ func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 			return n
 		}
 
-		// Let the cluster settle, and warm up with one transaction on both regions.
+		// Let the cluster settle, then warm up with one transaction that spans both regions.
 		time.Sleep(5 * time.Second)
 		require.NoError(c.t, kv.Run(c.ctx, func(x *client.Txn) error {
 			require.NoError(c.t, x.Set([]byte("a"), nil))

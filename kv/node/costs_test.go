@@ -1,5 +1,5 @@
-// A fault must cost nothing after it has passed. The checkers of histories can't see such a cost,
-// because all answers are right. So these tests count the work of a get and a put.
+// A fault must not cost anything once it is over. The history checkers can't detect such a cost
+// because all results are correct, so these tests count the work done for a get and a put.
 
 package node
 
@@ -23,8 +23,8 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// A store is lost, so it leads nothing, and the balancer wants to send it leaders. A transfer would
-// block the writes of a region that the fault has spared, and revoke its lease.
+// A lost store leads no regions, so the balancer wants to move leaders to it. A transfer would
+// block writes to a region that the fault didn't affect and revoke its lease.
 func TestLostStoreGetsNoLeader(t *testing.T) {
 	faults := map[string]func(*machine){
 		"killed": func(m *machine) { m.takeDown(time.Hour, (*process).kill) },
@@ -36,7 +36,7 @@ func TestLostStoreGetsNoLeader(t *testing.T) {
 			log := inScene(t, 3, Config{ReadMode: raft.ReadLease}, balance.Options{}, func(s *scene) {
 				costs := s.newCostMeter()
 				s.splitAt("b", "c", "d", "e", "f")
-				time.Sleep(15 * time.Second) // the leaders spread, and their regions hibernate
+				time.Sleep(15 * time.Second) // the leaders spread out and their regions hibernate
 				fault(s.leader)
 				time.Sleep(12 * time.Second)
 				for _, r := range s.regions() {
@@ -48,11 +48,11 @@ func TestLostStoreGetsNoLeader(t *testing.T) {
 	}
 }
 
-// No leader has heard from a new store, but it is not silent.
+// A new store is not silent, even though no leader has heard from it.
 func TestNewStoreGetsALeader(t *testing.T) {
 	log := inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.splitAt("b", "c", "d", "e", "f")
-		time.Sleep(15 * time.Second) // the leaders spread, and their regions hibernate
+		time.Sleep(15 * time.Second) // the leaders spread out and their regions hibernate
 		added := s.awaitStart(s.addStore())
 		s.await(noticeTimeout, func() error {
 			if !slices.ContainsFunc(added.store().Views(), func(v replica.View) bool { return v.Leads() }) {
@@ -64,7 +64,7 @@ func TestNewStoreGetsALeader(t *testing.T) {
 	assert.NotContains(t, log, errSilentTarget.Error())
 }
 
-// The stores of a hibernating region exchange few messages, but they are not silent.
+// The stores hosting a hibernating region exchange few messages, but they are not silent.
 func TestHibernatingRegionGetsALeaderOverASlowLink(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.network.setDistant(s.follower.ip)
@@ -78,8 +78,8 @@ func TestHibernatingRegionGetsALeaderOverASlowLink(t *testing.T) {
 	})
 }
 
-// A follower catches up just after a transfer, so only the old leader has seen it lag. While the
-// scheduler takes it for pending, it can't become the leader, and the health report is not ok.
+// A follower catches up just after a transfer, so only the old leader saw it lag. As long as the
+// scheduler considers it pending, it can't become the leader and the health report is not ok.
 func TestFollowerThatCatchesUpUnderANewLeaderIsNotPending(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		const isolation = 3 * time.Second
@@ -98,11 +98,12 @@ func TestFollowerThatCatchesUpUnderANewLeaderIsNotPending(t *testing.T) {
 	})
 }
 
-// cost is the work for three calls: a get, a put, and a get while the leader applies that put.
+// cost is the work done for three calls: a get, a put, and a get while the leader is applying that
+// put.
 type cost struct {
 	requests int // from the client to the stores
 	entries  int // in the region's log
-	// An index read is a read that the lease doesn't serve, so it waits for the store's loop.
+	// An index read is a read that isn't served under the lease, so it waits for the store's loop.
 	indexReads, indexReadsBesidePut int
 }
 
@@ -111,7 +112,7 @@ func (c cost) exceeds(limit cost) bool {
 		c.indexReads > limit.indexReads || c.indexReadsBesidePut > limit.indexReadsBesidePut
 }
 
-// costMeter measures costs with a client of its own.
+// costMeter measures costs using its own client.
 type costMeter struct {
 	*virtualCluster
 	raw      client.Raw
@@ -119,7 +120,7 @@ type costMeter struct {
 	usual    cost
 }
 
-// newCostMeter returns a meter for a cluster that has had no fault yet.
+// newCostMeter returns a meter for a cluster that hasn't had a fault yet.
 func (c *virtualCluster) newCostMeter() *costMeter {
 	m := &costMeter{virtualCluster: c, usual: cost{requests: 3, entries: 1}}
 	if c.machines[0].cfg.ReadMode != raft.ReadLease {
@@ -142,13 +143,13 @@ func (m *costMeter) awaitUsual(start []byte) {
 	m.awaitAtMost(start, func(*replica.View) cost { return m.usual })
 }
 
-// awaitAtMost is like awaitUsual, with a limit that depends on the leader. It measures repeatedly,
-// because a move of the balancer or a garbage collection can add to one measurement.
+// awaitAtMost is like awaitUsual, but the limit depends on the leader. It measures repeatedly
+// because a balancer move or garbage collection can inflate a single measurement.
 func (m *costMeter) awaitAtMost(start []byte, limit func(*replica.View) cost) {
 	m.t.Helper()
 	key := append(slices.Clone(start), 0)
 	m.await(noticeTimeout, func() error {
-		// This get fills the region cache, and wakes the leader, which then renews its lease.
+		// This get fills the region cache and wakes the leader, which then renews its lease.
 		if _, _, err := m.raw.Get(m.ctx, key); err != nil {
 			return err
 		}
@@ -166,7 +167,7 @@ func (m *costMeter) awaitAtMost(start []byte, limit func(*replica.View) cost) {
 
 var errLeaderChanges = errors.New("the region's leader is changing")
 
-// measure returns the cost of a key. before is the view of the key's leader, or nil.
+// measure returns the cost for a key. before is the view of the key's leader, or nil.
 func (m *costMeter) measure(leader *machine, before *replica.View, key []byte) (c cost, err error) {
 	if before == nil {
 		return c, errLeaderChanges
@@ -198,7 +199,7 @@ func (m *costMeter) measure(leader *machine, before *replica.View, key []byte) (
 	return c, err
 }
 
-// indexReads returns how many reads the machine's store has not served by a lease.
+// indexReads returns the number of reads that the machine's store didn't serve under a lease.
 func (m *machine) indexReads() int {
 	families, err := m.node().registry.Gather()
 	require.NoError(m.c.t, err)
@@ -213,7 +214,7 @@ func (m *machine) indexReads() int {
 	return 0
 }
 
-// leaderOf returns the machine that leads the region of a key, and its view. Both may be nil.
+// leaderOf returns the machine that leads the key's region, and its view. Both may be nil.
 func (c *virtualCluster) leaderOf(key []byte) (*machine, *replica.View) {
 	for _, m := range c.machines {
 		store := m.store()
@@ -229,12 +230,12 @@ func (c *virtualCluster) leaderOf(key []byte) (*machine, *replica.View) {
 	return nil, nil
 }
 
-// hasBegunTransfer reports whether a leader has begun a transfer in its current term.
+// hasBegunTransfer reports whether a leader has started a transfer in its current term.
 func (c *virtualCluster) hasBegunTransfer(v *replica.View) bool {
 	return strings.Contains(c.logText.String(), fmt.Sprintf(" region=%d term=%d to_store=", v.Region.ID, v.Term))
 }
 
-// transferDuringReads gives the region of a key another leader. The old leader has a pending read
+// transferDuringReads transfers leadership of the key's region. The old leader has a pending read
 // when it steps down.
 func (c *virtualCluster) transferDuringReads(key []byte) error {
 	leader, v := c.leaderOf(key)

@@ -1,5 +1,5 @@
-// A test that each query of the Grafana dashboard doc/operations/grafana.json uses metrics and
-// labels that a running cluster really exports.
+// A test that every query in the Grafana dashboard doc/operations/grafana.json uses metrics and
+// labels that a running cluster actually exports.
 
 package node
 
@@ -21,17 +21,17 @@ import (
 
 var (
 	// selector matches a metric in a query, such as a_total{type="get"}. Group 1 is the name, and
-	// group 2 has the label matchers, if any. A name before a parenthesis is a function, and
+	// group 2 holds the label matchers, if any. A name followed by a parenthesis is a function and
 	// doesn't match.
 	selector = regexp.MustCompile(`\b([a-z]+_\w+)(\{.*?\}|[^\w(]|$)`)
 	// labelMatcher matches type="get" or type=~"get|put". The groups are the label and the value.
 	labelMatcher = regexp.MustCompile(`(\w+)=~?"(.*?)"`)
-	// legendLabel matches {{type}} in the legend of a panel. The group is the label.
+	// legendLabel matches {{type}} in a panel's legend. The group is the label.
 	legendLabel = regexp.MustCompile(`\{\{(\w+)\}\}`)
 )
 
-// clusterMetrics returns the lines of /metrics of a scheduler and of three stores that have served
-// a write.
+// clusterMetrics returns the /metrics lines from a scheduler and three stores that have served a
+// write.
 func clusterMetrics(t *testing.T) []string {
 	lis, err := net.Listen("tcp", anyPort)
 	require.NoError(t, err)
@@ -65,7 +65,7 @@ func TestDashboardShowsMetricsThatExist(t *testing.T) {
 	require.NotEmpty(t, dashboard.Panels)
 	all := clusterMetrics(t)
 	for _, panel := range dashboard.Panels {
-		// A row is a heading, and has no queries. Every other panel must have some.
+		// A row is a heading and has no queries. Every other panel must have at least one.
 		assert.Equal(t, panel.Type == "row", len(panel.Targets) == 0, panel.Title)
 		for _, query := range panel.Targets {
 			metrics := selector.FindAllStringSubmatch(query.Expr, -1)
@@ -80,8 +80,8 @@ func TestDashboardShowsMetricsThatExist(t *testing.T) {
 	}
 }
 
-// seriesOf returns the lines of a metric that fit the label matchers, and have the labels that the
-// legend shows.
+// seriesOf returns a metric's lines that satisfy the label matchers and have the labels shown in
+// the legend.
 func seriesOf(lines []string, metric, matchers, legend string) []string {
 	// A line looks like `a_total{type="get"} 3`, or like `a_total 3` without labels.
 	series := matching(lines, "^"+metric+"[{ ]")

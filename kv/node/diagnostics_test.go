@@ -1,5 +1,5 @@
-// Tests of the rule that only the scheduler changes regions. In particular, the status address has
-// no request that changes one.
+// Tests of the rule that only the scheduler changes regions. In particular, no endpoint on the
+// status address changes one.
 
 package node
 
@@ -39,14 +39,14 @@ func TestStatusAddressTakesOnlyDiagnostics(t *testing.T) {
 	}
 }
 
-// The test above tries a fixed list of paths, so it would miss a new request that changes a region.
-// This test parses the source of the package instead. It finds every function that uses a method
-// that changes a region, and compares these functions with the permitted ones.
+// The test above tries a fixed list of paths, so it would miss a new endpoint that changes a
+// region. This test parses the package's source instead. It finds every function that uses a
+// region-changing method and compares the result with the list of allowed functions.
 func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
-	want := map[string][]string{ // for each method: the functions that may use it, sorted
+	want := map[string][]string{ // maps each method to the sorted list of functions that may use it
 		"ChangePeer":     {"executeOnce"},
 		"ReplaceVoter":   {"executeOnce"},
-		"TransferLeader": {"executeOnce", "transferLeader"}, // the first one names the kind of order
+		"TransferLeader": {"executeOnce", "transferLeader"}, // the first one names the order kind
 		"transferLeader": {"executeOnce"},
 		"MergeRegion":    {"executeOnce"},
 		"executeOnce":    {"execute"},
@@ -63,7 +63,7 @@ func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
 		require.NoError(t, err)
 		for _, decl := range file.Decls {
-			user := name // outside of a function, the file counts as the user
+			user := name // outside a function, the file counts as the user
 			if f, ok := decl.(*ast.FuncDecl); ok {
 				user = f.Name.Name
 			}

@@ -21,8 +21,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// fill leaves the machines less free space than their reserve, and waits until heartbeats have told
-// all stores.
+// fill leaves the machines with less free space than their reserve and waits until heartbeats have
+// informed all stores.
 func (s *scene) fill(machines ...*machine) {
 	for _, m := range machines {
 		m.setFree(outOfSpaceMiB)
@@ -59,7 +59,7 @@ func TestPutsNeedAMajorityWithRoom(t *testing.T) {
 		s.fill(s.leader)
 		assert.NoError(s.t, s.put("k"), "another store leads")
 
-		// Now only s.other has room, and one store of three is no majority.
+		// Now only s.other has room, and one store out of three is not a majority.
 		s.fill(s.follower)
 		require.NoError(s.t, s.checkLeadsNothing(s.follower))
 		assert.ErrorContains(s.t, s.put("k"), "the disk is full", "the only store with room leads")
@@ -69,15 +69,15 @@ func TestPutsNeedAMajorityWithRoom(t *testing.T) {
 	})
 }
 
-// putMiB writes a value of 1 MiB to each key.
+// putMiB writes a 1 MiB value to each key.
 func (s *scene) putMiB(keys ...string) {
 	for _, key := range keys {
 		require.NoError(s.t, s.kv.Raw().Put(s.ctx, []byte(key), make([]byte, 1<<20)))
 	}
 }
 
-// leaveFullFollowerBehind lets the follower, whose disk is full, miss more puts than the leader's
-// log keeps. It needs a snapshot then, and refuses it because of the new large key "x".
+// leaveFullFollowerBehind makes the follower, whose disk is full, miss more puts than the leader's
+// log retains. It then needs a snapshot, which it refuses because of the large new key "x".
 func (s *scene) leaveFullFollowerBehind() {
 	s.awaitConvergence()
 	s.follower.setFree(outOfSpaceMiB)
@@ -123,14 +123,14 @@ func TestSpaceForInstallingASnapshotIsNotAvailable(t *testing.T) {
 	})
 }
 
-// A store restarts in ten seconds. Meanwhile its eight regions get 128 MiB of writes. The leaders
-// keep these entries for it, unless a disk needs the space.
+// A store takes ten seconds to restart. Meanwhile, its eight regions receive 128 MiB of writes. The
+// leaders keep these entries for it unless a disk needs the space.
 func TestRestartNeedsSnapshotsOnlyIfADiskLacksRoom(t *testing.T) {
 	skipUnlessAsked(t)
 	const plentyMiB, nearlyFullMiB = 90 << 10, 1000
 	for name, test := range map[string]struct {
-		runningMiB, stoppedMiB uint64 // the free space of the two running stores, and of the third
-		schedulerRestarts      bool   // and so forgets the disks
+		runningMiB, stoppedMiB uint64 // free space on the two running stores and on the third
+		schedulerRestarts      bool   // and so forgets about the disks
 		needsSnapshots         bool
 	}{
 		"large disks":             {plentyMiB, plentyMiB, false, false},
@@ -172,7 +172,7 @@ func TestRestartNeedsSnapshotsOnlyIfADiskLacksRoom(t *testing.T) {
 	}
 }
 
-// leaveBehind stops the follower of a cluster with large disks, and writes to eight regions.
+// leaveBehind stops the follower in a cluster with large disks and writes to eight regions.
 func (s *scene) leaveBehind(downtime time.Duration, missedMiB int) {
 	s.splitAt("b", "c", "d", "e", "f", "g", "h")
 	for _, m := range s.machines {
@@ -186,7 +186,7 @@ func (s *scene) leaveBehind(downtime time.Duration, missedMiB int) {
 	}
 }
 
-// The returning store catches up over a slow link, and meanwhile its region gets a new leader.
+// While the returning store is catching up over a slow link, its region gets a new leader.
 func TestStoreThatCatchesUpStaysPendingUnderANewLeader(t *testing.T) {
 	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -210,7 +210,7 @@ func TestStoreThatCatchesUpStaysPendingUnderANewLeader(t *testing.T) {
 	})
 }
 
-// A full disk refuses writes, so the logs that were kept for a store must shrink without any.
+// A full disk refuses writes, so the logs kept for a store must shrink without new writes.
 func TestKeptLogsLeaveADiskThatHasFilled(t *testing.T) {
 	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {

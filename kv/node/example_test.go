@@ -10,7 +10,8 @@ import (
 	"tinykv/kv/node"
 )
 
-// A standalone store in the program's own process, and a client of it. Port 0 means any free port.
+// A standalone store running in the program's own process, and a client for it. Port 0 means any
+// free port.
 func Example() {
 	ctx := context.Background()
 	dir, err := os.MkdirTemp("", "tinykv-example")

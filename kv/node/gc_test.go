@@ -27,7 +27,7 @@ func TestSafePointIsTenMinutesOld(t *testing.T) {
 
 func TestSafePointIsLeftToTiDB(t *testing.T) {
 	n := start(t, config(t))
-	// Pretend that TiDB has started: it writes this key to the etcd of the scheduler.
+	// Pretend that TiDB has started: it writes this key to the scheduler's etcd.
 	etcd, err := clientv3.NewFromURL(n.SchedulerAddr())
 	require.NoError(t, err)
 	defer etcd.Close()

@@ -1,5 +1,5 @@
-// How long clients need to leave a leader that hangs. The test pauses the leader by isolating its
-// machine: clients and peers can't tell a paused process from a process whose packets don't arrive.
+// How long clients take to leave a hung leader. The test pauses the leader by isolating its
+// machine, since clients and peers can't tell a paused process from one whose packets don't arrive.
 
 package node
 
@@ -20,9 +20,9 @@ import (
 	"tinykv/scheduler/balance"
 )
 
-// There is one client for each combination of call, deadline and batching. Each client calls the
-// leader just after the leader has been paused. Every client must succeed soon after the followers
-// have elected a new leader.
+// There is one client for each combination of call, deadline and batching. Just after the leader is
+// paused, each client calls it. Every client must succeed soon after the followers elect a new
+// leader.
 func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 	key := []byte("k")
 	calls := map[string]func(context.Context, *client.Client) error{
@@ -40,7 +40,7 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 		c.start(3, Config{}, balance.Options{})
 		pause := time.Now().Add(5 * time.Second) // when the leader will be paused
 
-		// Start the clients. Their first call puts the current leader into their caches.
+		// Start the clients. Each client's first call caches the current leader.
 		succeeded := make(chan time.Time)
 		clients := 0
 		for name, call := range calls {
@@ -60,7 +60,7 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 			}
 		}
 
-		// Pause the leader, and wait for the election.
+		// Pause the leader and wait for the election.
 		time.Sleep(time.Until(pause))
 		leader, followers := c.roles()
 		c.network.isolate(leader.ip, time.Hour)
@@ -81,8 +81,8 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 	})
 }
 
-// The leader's disk hangs, and puts fill the store's queue. From then on the store answers "busy"
-// at once, and never learns that another store leads.
+// The leader's disk hangs, and puts fill the store's queue. From then on, the store immediately
+// responds "busy" and never learns that another store is the leader.
 func TestClientLeavesABusyStoreThatNoLongerLeads(t *testing.T) {
 	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -98,14 +98,14 @@ func TestClientLeavesABusyStoreThatNoLongerLeads(t *testing.T) {
 			case err := <-answer:
 				require.ErrorAs(s.t, err, new(*region.BusyError))
 				size /= 2
-			case <-time.After(time.Millisecond): // the put waits in the queue
+			case <-time.After(time.Millisecond): // the put is waiting in the queue
 			}
 		}
 		assert.NoError(s.t, s.put("k"))
 	})
 }
 
-// repeatUntilSuccess repeats a call until it succeeds, or until end. Each attempt has the timeout.
+// repeatUntilSuccess retries a call until it succeeds or until end. The timeout is per attempt.
 func repeatUntilSuccess(
 	ctx context.Context, end time.Time, timeout time.Duration,
 	kv *client.Client, call func(context.Context, *client.Client) error,
@@ -120,8 +120,8 @@ func repeatUntilSuccess(
 	}
 }
 
-// A put can't be repeated, so only its deadline limits it. Still it must not wait that long for a
-// leader whose disk hangs.
+// A put can't be retried, so it is limited only by its deadline. Even so, it must not wait that
+// long for a leader with a hung disk.
 func TestPutLeavesALeaderWhoseDiskHangs(t *testing.T) {
 	for _, with := range [][]string{nil, {"async-log-writes"}} {
 		inScene(t, 3, Config{With: with}, balance.Options{}, func(s *scene) {

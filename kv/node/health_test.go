@@ -1,7 +1,7 @@
-// What a cluster does about faults by itself. Whole nodes run in virtual time
-// (virtual_cluster_test.go). remedies_test.go tests what an administrator does about faults.
+// How a cluster handles faults on its own. Full nodes run in virtual time
+// (virtual_cluster_test.go). remedies_test.go tests how an administrator handles faults.
 //
-// The first half of this file has the scene and the faults that other test files use, too.
+// The first half of this file defines the scene and the faults, which other test files also use.
 
 package node
 
@@ -38,8 +38,7 @@ import (
 	scheduler "tinykv/scheduler/server"
 )
 
-// faultTime is the duration of a temporary fault. It is long enough for the cluster to notice the
-// fault.
+// faultTime is the duration of a temporary fault. It is long enough for the cluster to notice.
 const faultTime = noticeTimeout + 5*time.Second
 
 // Amounts of free space for setFree. A store with little data has a reserve of 64 MiB.
@@ -49,16 +48,16 @@ const (
 	enoughMiB     = 500
 )
 
-// noStore makes Balancer.MoveReplica do half of a move. With noStore as the source it only adds a
-// replica, and with noStore as the target it only removes one.
+// noStore makes Balancer.MoveReplica do half a move. With noStore as the source, it only adds a
+// replica; with noStore as the target, it only removes one.
 const noStore = 0
 
 func skipUnlessAsked(t *testing.T) {
 	prerequisite.Long(t, "make race PKG=./kv/node")
 }
 
-// scene is an idle cluster with one region and the key "k". The fields leader, follower and other
-// name the roles of the machines when the test begins. They don't change after an election.
+// scene is an idle cluster with one region and the key "k". The leader, follower and other fields
+// reflect the machines' roles at the start of the test. They don't change after an election.
 type scene struct {
 	*virtualCluster
 	kv               *client.Client
@@ -92,8 +91,8 @@ func (s *scene) put(key string) error {
 	return s.kv.Raw().Put(ctx, []byte(key), []byte("v"))
 }
 
-// awaitProblem waits until the health report has a problem of this kind, and returns it. If m is
-// not nil, the problem must be on the store of m.
+// awaitProblem waits for the health report to list a problem of the given kind and returns that
+// problem. If m is not nil, the problem must be on m's store.
 func (c *virtualCluster) awaitProblem(kind cluster.Kind, m *machine) (found cluster.Problem) {
 	c.t.Helper()
 	c.await(noticeTimeout, func() error {
@@ -108,14 +107,14 @@ func (c *virtualCluster) awaitProblem(kind cluster.Kind, m *machine) (found clus
 	return found
 }
 
-// setFree makes the machine report a disk of 100 GiB with this much free space.
+// setFree makes the machine report a 100 GiB disk with the given free space.
 func (m *machine) setFree(mib uint64) {
 	m.space.Store(&vfs.DiskUsage{TotalBytes: 100 << 30, AvailBytes: mib << 20})
 }
 
-// freeze makes the disk hang for d, as fsfreeze does. It blocks the file of the disk probe, and the
-// raft log. For the log it uses a fail point: the log holds a mutex during a sync, and a sleep
-// under a contended mutex would stop virtual time.
+// freeze makes the disk hang for d, as fsfreeze does. It blocks the disk probe's file and the raft
+// log. It uses a fail point for the log because the log holds a mutex during a sync, and sleeping
+// while holding a contended mutex would stop virtual time.
 func (m *machine) freeze(d time.Duration) {
 	end := time.Now().Add(d)
 	m.setOnDisk(func(_ *process, op errorfs.Op) error {
@@ -131,14 +130,14 @@ func (m *machine) freeze(d time.Duration) {
 	m.pause(point, d)
 }
 
-// pause blocks the store at a fail point for d. Then it clears all fail points of the store.
+// pause blocks the store at a fail point for d, then clears all of the store's fail points.
 func (m *machine) pause(point string, d time.Duration) {
 	points := m.store().failPoints
 	require.NoError(m.c.t, points.Enable(point, "pause"))
 	time.AfterFunc(d, points.Clear)
 }
 
-// failWrites makes writes fail with err for faultTime, in the files whose names match pattern.
+// failWrites makes writes to files whose names match pattern fail with err for faultTime.
 func (m *machine) failWrites(pattern string, err error) {
 	end := time.Now().Add(faultTime)
 	m.setOnDisk(func(_ *process, op errorfs.Op) error {
@@ -158,7 +157,7 @@ func (m *machine) cutOff(d time.Duration, others ...*machine) {
 	}
 }
 
-// restartWith kills the store, and changes its disk before the next start.
+// restartWith kills the store and modifies its disk before it restarts.
 func (m *machine) restartWith(change func(disk *vfs.MemFS)) {
 	m.takeDown(time.Second, (*process).kill)
 	m.mu.Lock()
@@ -166,15 +165,15 @@ func (m *machine) restartWith(change func(disk *vfs.MemFS)) {
 	change(m.disk)
 }
 
-// copyDisk returns a copy of the machine's disk, including what is not synced.
+// copyDisk returns a copy of the machine's disk, including unsynced data.
 func (m *machine) copyDisk() *vfs.MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: m.random})
 }
 
-// flipBit damages a file: it searches the engine's blob files and the raft log's segments in dir
-// for text, and flips one bit in the first occurrence.
+// flipBit corrupts a file: it searches the engine's blob files and the raft log segments in dir for
+// text and flips one bit in the first occurrence.
 func flipBit(t *testing.T, disk vfs.FS, dir, text string) {
 	names, err := disk.List(dir)
 	require.NoError(t, err)
@@ -198,15 +197,15 @@ func flipBit(t *testing.T, disk vfs.FS, dir, text string) {
 
 func (s *scene) addStore() *machine { return s.addMachine(len(s.machines)+1, s.leader.cfg) }
 
-// restartScheduler restarts the scheduler with now as its clock. With nil it gets the cluster's
-// usual clock.
+// restartScheduler restarts the scheduler with now as its clock. If now is nil, it uses the
+// cluster's usual clock.
 func (s *scene) restartScheduler(now func() time.Time) {
 	s.stopScheduler()
 	s.schedulerOptions.Now = now
 	s.startScheduler()
 }
 
-// jump moves the scheduler's clock, and returns a function that moves the clock back.
+// jump moves the scheduler's clock and returns a function that moves it back.
 func (s *scene) jump(by time.Duration) func() {
 	var offset atomic.Int64
 	s.restartScheduler(func() time.Time { return time.Now().Add(time.Duration(offset.Load())) })
@@ -215,7 +214,7 @@ func (s *scene) jump(by time.Duration) func() {
 	return func() { offset.Store(0) }
 }
 
-// awaitStart gives a new store time to start and to send its first heartbeat. It returns m.
+// awaitStart gives a new store time to start and send its first heartbeat. It returns m.
 func (s *scene) awaitStart(m *machine) *machine {
 	time.Sleep(2 * time.Second)
 	require.NotNil(s.t, m.store())
@@ -232,8 +231,8 @@ func (s *scene) moveTo(from, to *machine) {
 	require.NoError(s.t, err)
 }
 
-// awaitStores waits until the first region has its voters on exactly these machines, and has no
-// learner. With a timeout of 0 it checks only once.
+// awaitStores waits until the first region has voters on exactly these machines and no learners.
+// With a timeout of 0, it checks only once.
 func (s *scene) awaitStores(timeout time.Duration, machines ...*machine) {
 	s.t.Helper()
 	s.await(timeout, func() error {
@@ -262,8 +261,8 @@ func TestHealthzOfAStoreHasWhatTheSchedulerSees(t *testing.T) {
 	})
 }
 
-// A follower has acknowledged a write, and then the last record of its raft log is corrupt. The
-// follower must refuse to start. If it dropped the record like a torn write, it would forget a
+// A follower acknowledges a write, and then the last record in its raft log is corrupted. The
+// follower must refuse to start. If it dropped the record as a torn write, it would forget a
 // committed entry.
 func TestStoreWithDamageInItsLastRecordDoesNotStart(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -278,7 +277,7 @@ func TestStoreWithDamageInItsLastRecordDoesNotStart(t *testing.T) {
 	})
 }
 
-// A follower restarts from an old copy of its disk. The cluster must repair the region, so that the
+// A follower restarts from an old copy of its disk. The cluster must repair the region so that the
 // region then survives the failure of the other follower.
 func TestFollowerThatHasLostAcknowledgedEntriesIsReplaced(t *testing.T) {
 	for _, writes := range []int{1, 100} { // 100 writes exceed LogEntries, so the follower needs a snapshot
@@ -296,7 +295,7 @@ func TestFollowerThatHasLostAcknowledgedEntriesIsReplaced(t *testing.T) {
 	}
 }
 
-// The store comes back without the replica, so no follower is there to wake the leader.
+// The store comes back without the replica, so there is no follower to wake the leader.
 func TestHibernatingLeaderReportsAReplicaThatADiskHasForgotten(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		added := s.awaitStart(s.addStore())
@@ -305,7 +304,7 @@ func TestHibernatingLeaderReportsAReplicaThatADiskHasForgotten(t *testing.T) {
 		s.awaitStores(noticeTimeout, s.leader, s.other, added)
 		time.Sleep(10 * time.Second) // the region hibernates
 
-		added.takeDown(time.Millisecond, (*process).kill) // too short for the leader to miss the store
+		added.takeDown(time.Millisecond, (*process).kill) // too brief for the leader to notice
 		added.mu.Lock()
 		added.disk = old
 		added.mu.Unlock()
@@ -314,7 +313,7 @@ func TestHibernatingLeaderReportsAReplicaThatADiskHasForgotten(t *testing.T) {
 }
 
 // A follower's store is drained, and the only store that can take its replica fails. When a fifth
-// store joins, the scheduler must give up the first move and choose that store.
+// store joins, the scheduler must abandon the first move and choose the new store.
 func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {
 	skipUnlessAsked(t)
 	for name, fail := range map[string]func(s *scene, m *machine){
@@ -335,14 +334,14 @@ func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {
 				require.Len(s.t, s.regions()[0].Learners, 1)
 				extra := s.awaitStart(s.addStore())
 				s.awaitStores(45*time.Second, s.leader, s.other, extra)
-				time.Sleep(80 * time.Second) // the two minutes of freeze must end before the test does
+				time.Sleep(80 * time.Second) // the two-minute freeze must end before the test does
 			})
 		})
 	}
 }
 
-// A store gets a replica, and then restarts from a copy of its disk that is older than the replica.
-// So the store has no peer of the region, and the leader's messages can't create one. The store is
+// A store receives a replica and then restarts from a disk copy that predates the replica. As a
+// result, it has no peer for the region, and the leader's messages can't create one. The store is
 // alive, but the scheduler must still replace the replica.
 func TestReplicaThatStaysDownOnALiveStoreIsReplaced(t *testing.T) {
 	skipUnlessAsked(t)
@@ -359,15 +358,14 @@ func TestReplicaThatStaysDownOnALiveStoreIsReplaced(t *testing.T) {
 }
 
 // The leader can't reach one follower for longer than DownAfter. The scheduler must keep that
-// follower's replica: with only two replicas the region would not survive the failure of its
-// leader.
+// follower's replica: with only two replicas, the region would not survive a leader failure.
 func TestReplicaThatOnlyItsLeaderCannotReachStays(t *testing.T) {
 	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{DownAfter: time.Minute}, func(s *scene) {
 		s.leader.cutOff(time.Hour, s.follower)
 		time.Sleep(2 * time.Minute)
 		s.leader.takeDown(time.Hour, (*process).kill)
-		time.Sleep(time.Second) // the client notices that its connection has ended
+		time.Sleep(time.Second) // the client notices that its connection is closed
 		assert.NoError(s.t, s.put("k"))
 	})
 }
@@ -394,7 +392,7 @@ func TestStoreWithAStuckDiskLeadsNoRegionUntilItRecovers(t *testing.T) {
 			t.Run(fmt.Sprint(with, " idle ", idle), func(t *testing.T) {
 				inScene(t, 3, Config{With: with}, balance.Options{}, func(s *scene) {
 					s.splitAt("a", "b", "c", "d", "e")
-					// leaders counts the regions that the store with the stuck disk leads.
+					// leaders counts the regions led by the store with the stuck disk.
 					leaders := func() (n int) {
 						for _, r := range s.regions() {
 							if r.Leader.StoreID == s.leader.id() {
@@ -408,7 +406,7 @@ func TestStoreWithAStuckDiskLeadsNoRegionUntilItRecovers(t *testing.T) {
 					// so the balancer has a chance to move leaders back to the stuck store.
 					s.leader.freeze(2 * time.Minute)
 					if !idle {
-						_ = s.put("k") // it may be undetermined
+						_ = s.put("k") // the outcome may be undetermined
 						require.NoError(s.t, s.put("k"), "the others elect a leader before the scheduler knows")
 					}
 					s.awaitProblem(cluster.StuckDisk, s.leader)
@@ -443,7 +441,7 @@ func TestSlowDiskGetsNoLeadersBack(t *testing.T) {
 	}
 }
 
-// The probes never find slowProbes slow syncs in a row, so the disk never counts as slow.
+// The probes never see slowProbes consecutive slow syncs, so the disk never counts as slow.
 func TestOneSlowSyncIsNoProblem(t *testing.T) {
 	var p diskProbe
 	for range 10 {
@@ -477,15 +475,15 @@ func TestClientsDoNotNoticeADamagedFileOfTheLeader(t *testing.T) {
 
 func TestDrainEndsAlthoughItsSnapshotMeetsADamagedFile(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
-		s.damage(s.leader) // no read has found it yet
+		s.damage(s.leader) // no read has detected it yet
 		extra := s.awaitStart(s.addStore())
 		require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
 		s.awaitStores(noticeTimeout, s.leader, s.other, extra)
 	})
 }
 
-// The leader has a corrupt file, and all disks are full. A full disk is the lesser trouble, so a
-// store without damage must take over and serve the read.
+// The leader has a corrupt file, and all disks are full. A full disk is the less serious problem,
+// so a store without corruption must take over and serve the read.
 func TestBadDiskRanksBelowAllOtherStores(t *testing.T) {
 	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -498,8 +496,7 @@ func TestBadDiskRanksBelowAllOtherStores(t *testing.T) {
 	})
 }
 
-// splitAt splits the regions at the encodings of the keys, and waits until the cluster has
-// converged.
+// splitAt splits the regions at the encoded keys and waits for the cluster to converge.
 func (s *scene) splitAt(keys ...string) {
 	var encoded [][]byte
 	for _, key := range keys {
@@ -519,9 +516,9 @@ func TestHibernatingLeaderThatIsCutOffStepsDown(t *testing.T) {
 	})
 }
 
-// A single order must both wake the leader and change the voters. The scheduler repeats an order
-// less and less often. If an order only woke the leader, the leader would hibernate again before
-// the next order, and the change would never happen.
+// A single order must both wake the leader and change the voters. The scheduler resends an order at
+// increasing intervals. If an order only woke the leader, the leader would hibernate again before
+// the next one, and the change would never happen.
 func TestOneOrderChangesTheVotersOfAHibernatingRegion(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		r := s.regions()[0].Region
@@ -531,8 +528,8 @@ func TestOneOrderChangesTheVotersOfAHibernatingRegion(t *testing.T) {
 	})
 }
 
-// The scheduler needs seconds to notice that a store has stopped, and may order a transfer to that
-// store meanwhile. A leader accepts no writes while a transfer is under way.
+// The scheduler takes seconds to notice that a store has stopped and may order a transfer to it in
+// the meantime. A leader doesn't accept writes during a transfer.
 func TestLeaderRefusesATransferToAStoppedStore(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		r := s.regions()[0].Region
@@ -545,7 +542,7 @@ func TestLeaderRefusesATransferToAStoppedStore(t *testing.T) {
 }
 
 // The regions are small enough in bytes to merge, but a merged region would exceed RegionMaxKeys.
-// Each split or merge raises a version, so equal versions show that neither has happened.
+// Every split or merge increments a version, so unchanged versions show that neither happened.
 func TestRegionsDoNotMergeIfTheyWouldSplitAgain(t *testing.T) {
 	skipUnlessAsked(t)
 	merging := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 5 * time.Second}
@@ -568,14 +565,14 @@ func TestRegionsDoNotMergeIfTheyWouldSplitAgain(t *testing.T) {
 	})
 }
 
-// The test writes pairs into two regions, and deletes all or half of them, with DeleteRange or with
-// transactions and garbage collection. Within a minute the reported sizes of the regions and the
-// files of the engines must shrink to the remaining data.
+// The test writes pairs to two regions and deletes all or half of them, either with DeleteRange or
+// with transactions and garbage collection. Within a minute, the reported region sizes and the
+// engines' files must shrink to match the remaining data.
 func TestSpaceAndSizesFollowDeletions(t *testing.T) {
 	skipUnlessAsked(t)
 	const pairs, valueBytes = 800, 16 << 10
 	key := func(i int) []byte { return fmt.Appendf(nil, "key%04d", i) }
-	// inTxn calls change for key(from) to key(to-1), in one transaction.
+	// inTxn calls change for key(from) through key(to-1) in one transaction.
 	inTxn := func(s *scene, from, to int, change func(x *client.Txn, key []byte) error) {
 		require.NoError(s.t, s.kv.Run(s.ctx, func(x *client.Txn) (err error) {
 			for i := from; i < to; i++ {
@@ -587,7 +584,7 @@ func TestSpaceAndSizesFollowDeletions(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		txn  bool
-		left int // the pairs that are not deleted
+		left int // the number of pairs not deleted
 	}{
 		{name: "a range"},
 		{name: "half of a range", left: pairs / 2},
@@ -642,7 +639,7 @@ func TestSpaceAndSizesFollowDeletions(t *testing.T) {
 	}
 }
 
-// checkSizes returns an error if all regions together, or the files of an engine, are larger than
+// checkSizes returns an error if the total size of the regions, or of any engine's files, exceeds
 // limit.
 func (s *scene) checkSizes(limit uint64) error {
 	var allRegions uint64
@@ -663,7 +660,7 @@ func (s *scene) checkSizes(limit uint64) error {
 	return nil
 }
 
-// reelectedMember is a member whose leadership the test can end. It is elected again immediately.
+// reelectedMember is a member whose leadership the test can end. It is immediately re-elected.
 type reelectedMember struct {
 	*scheduler.Memory
 	lost chan struct{}
@@ -675,7 +672,7 @@ func (m reelectedMember) Campaign(ctx context.Context) (scheduler.Leadership, er
 
 func (m reelectedMember) Done() <-chan struct{} { return m.lost }
 
-// The process with --recover-cluster is elected again during its recovery, and long after it.
+// The process with --recover-cluster is re-elected during its recovery and again long afterwards.
 func TestRecoveryOfTheSchedulerHappensOnce(t *testing.T) {
 	log := inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.loseSchedulerRecords()

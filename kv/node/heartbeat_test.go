@@ -8,7 +8,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 )
 
-// One follower recovers while another one fails, so their number stays the same.
+// One follower recovers while another fails, so the count stays the same.
 func TestAnotherPendingOrDownPeerIsNews(t *testing.T) {
 	last := regionHeartbeat{pending: []uint64{2}, down: []uint64{2}}
 	assert.True(t, last.describes(&replica.View{Pending: []uint64{2}, Down: []uint64{2}}), "the same peers")

@@ -1,4 +1,4 @@
-// Timestamps and ids after the scheduler's clock has jumped, and after it has lost its records.
+// Timestamps and ids after the scheduler's clock jumps and after it loses its records.
 
 package node
 
@@ -29,14 +29,14 @@ func (s *scene) committed() string {
 	return string(value)
 }
 
-// recoverScheduler replaces the scheduler by one without records, as --recover-cluster does.
+// recoverScheduler replaces the scheduler with one that has no records, as --recover-cluster does.
 func (s *scene) recoverScheduler() {
 	s.loseSchedulerRecords()
 	s.startScheduler()
 }
 
-// The scheduler loses its records twice. If its timestamps then began below the last commit, a new
-// transaction would read "old".
+// The scheduler loses its records twice. If its timestamps then started below the last commit, a
+// new transaction would read "old".
 func TestSecondRecoveryOfTheSchedulerHidesNoCommit(t *testing.T) {
 	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -49,9 +49,9 @@ func TestSecondRecoveryOfTheSchedulerHidesNoCommit(t *testing.T) {
 	})
 }
 
-// A scheduler whose clock is 48 hours ahead grants timestamps and ids. Then the clock is corrected,
-// the scheduler loses its records, and all stores lose power. Only two stores return. Their disks
-// alone must tell the new scheduler where to continue.
+// A scheduler whose clock is 48 hours ahead issues timestamps and ids. Then the clock is corrected,
+// the scheduler loses its records, and all stores lose power. Only two stores come back. Their
+// disks alone must tell the new scheduler where to resume.
 func TestRecoveredSchedulerContinuesAboveTheDisksOfAMajority(t *testing.T) {
 	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -74,9 +74,9 @@ func TestRecoveredSchedulerContinuesAboveTheDisksOfAMajority(t *testing.T) {
 	})
 }
 
-// Only one of three stores runs when the scheduler loses its records, so the scheduler can't know
-// the highest timestamp. It must wait, even across a restart, until a second store returns after a
-// minute.
+// Only one of three stores is running when the scheduler loses its records, so the scheduler can't
+// know the highest timestamp. It must wait, even across a restart, until a second store comes back
+// a minute later.
 func TestRecoveredSchedulerGrantsNoTimestampWithoutAMajority(t *testing.T) {
 	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -94,8 +94,8 @@ func TestRecoveredSchedulerGrantsNoTimestampWithoutAMajority(t *testing.T) {
 	})
 }
 
-// The scheduler's clock is 48 hours ahead for a while, and is then corrected. Timestamps can't go
-// back. They must still advance at almost the speed of time, or locks would never expire.
+// The scheduler's clock is 48 hours ahead for a while and is then corrected. Timestamps can't go
+// backwards. They must still advance at nearly the rate of real time, or locks would never expire.
 func TestTimePassesAfterTheClockOfTheSchedulerHasJumpedAheadAndBack(t *testing.T) {
 	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {

@@ -1,4 +1,4 @@
-// Transactions that lock keys whose values are larger together than a transaction may be.
+// Transactions that lock keys whose values together exceed the transaction size limit.
 
 package node
 
@@ -19,12 +19,12 @@ import (
 	"tinykv/scheduler/balance"
 )
 
-// largeValues is a store with 200 values of 1 MiB in one region.
+// largeValues is a store with 200 values of 1 MiB each in one region.
 type largeValues struct {
 	*virtualCluster
 	kv      *client.Client
 	keys    [][]byte
-	fetched atomic.Int64 // the bytes of the values that kv has got with its locks
+	fetched atomic.Int64 // total size of the values that kv received with its locks
 }
 
 func withLargeValues(t *testing.T, test func(c *largeValues)) {
@@ -61,7 +61,7 @@ func (c *largeValues) deleteAll(x *client.Txn) error {
 	return nil
 }
 
-// The second attempt can't lock all keys first, so the third one does without locks.
+// The second attempt can't lock all the keys in advance, so the third runs without locks.
 func TestLargeValuesAreDeletedAfterAConflict(t *testing.T) {
 	withLargeValues(t, func(c *largeValues) {
 		conflicted := false
@@ -78,7 +78,7 @@ func TestLargeValuesAreDeletedAfterAConflict(t *testing.T) {
 	})
 }
 
-// The old values of keys that the transaction has written are not kept, so they don't count.
+// The transaction doesn't keep the old values of keys it has written, so they don't count.
 func TestLargeValuesAreDeletedByAPessimisticTransaction(t *testing.T) {
 	withLargeValues(t, func(c *largeValues) {
 		assert.NoError(c.t, c.kv.RunWith(c.ctx, client.RunOptions{Pessimistic: true}, c.deleteAll))

@@ -19,21 +19,21 @@ import (
 	"tinykv/scheduler/balance"
 )
 
-// longLeases is the configuration of stores whose leases last for 3.2 s.
+// longLeases is the configuration for stores whose leases last 3.2 s.
 var longLeases = Config{ReadMode: raft.ReadLease, TickInterval: 400 * time.Millisecond}
 
-// shorterPromises are the changes of longLeases after which a store promises less.
+// shorterPromises are the changes to longLeases that shorten a store's promise.
 var shorterPromises = map[string]func(*Config){
 	"shorter tick": func(c *Config) { c.TickInterval = defaultTick },
 	"index reads":  func(c *Config) { c.ReadMode = raft.ReadQuorum },
 }
 
-// changeFlags kills the store, which starts again with other flags a second later.
+// changeFlags kills the store, which restarts with different flags a second later.
 func (m *machine) changeFlags(change func(*Config)) {
 	m.restartWith(func(*vfs.MemFS) { change(&m.cfg) })
 }
 
-// awaitRunning waits until the store of m has started.
+// awaitRunning waits until m's store has started.
 func (s *scene) awaitRunning(m *machine) {
 	s.await(time.Minute, func() error {
 		if m.store() == nil {
@@ -43,7 +43,8 @@ func (s *scene) awaitRunning(m *machine) {
 	})
 }
 
-// changeInTurn restarts one store after the other with other flags, and writes after each restart.
+// changeInTurn restarts the stores one at a time with different flags and writes after each
+// restart.
 func (s *scene) changeInTurn(change func(*Config), machines ...*machine) {
 	for _, m := range machines {
 		m.changeFlags(change)
@@ -53,7 +54,7 @@ func (s *scene) changeInTurn(change func(*Config), machines ...*machine) {
 	}
 }
 
-// servesRead reports whether the store of m answers a read of its only region.
+// servesRead reports whether m's store serves a read from its only region.
 func (m *machine) servesRead() bool {
 	ctx, cancel := context.WithTimeout(m.c.ctx, 100*time.Millisecond)
 	defer cancel()
@@ -65,7 +66,7 @@ func (m *machine) servesRead() bool {
 	return err == nil
 }
 
-// cutOffLeader lets the leader serve reads for longer than a lease, and then cuts it off.
+// cutOffLeader has the leader serve reads for longer than a lease and then cuts it off.
 func (s *scene) cutOffLeader() {
 	for range 5 {
 		time.Sleep(time.Second)
@@ -96,7 +97,7 @@ func TestLeaderTakesALeaseFromStoresThatPromiseAsMuchOrMore(t *testing.T) {
 	}
 }
 
-// The store is killed again during its wait, and must still know its old promise afterwards.
+// The store is killed again while waiting and must still remember its old promise afterwards.
 func TestStoreThatPromisesLessStartsAfterOlderLeasesHaveExpired(t *testing.T) {
 	for name, change := range shorterPromises {
 		t.Run(name, func(t *testing.T) {
@@ -119,8 +120,8 @@ func TestStoreWaitsForOlderLeasesOnlyOnce(t *testing.T) {
 	assert.Equal(t, 1, strings.Count(log, "for older leases to expire"))
 }
 
-// This test follows doc/operations/serve.md, which allows a rolling change of these flags. It also
-// changes the tick by more than that page advises.
+// This test follows doc/operations/serve.md, which allows changing these flags in a rolling
+// restart. It also changes the tick by more than that page recommends.
 func TestRollingRestartChangesFlags(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"shorter tick":   func(c *Config) { c.TickInterval = 10 * time.Millisecond },

@@ -1,5 +1,5 @@
-// A store is lost for good while regions split, scatter and merge. No acknowledged key may be lost
-// with it.
+// A store is permanently lost while regions split, scatter and merge. Every acknowledged key must
+// survive.
 //
 //	make stress NAME=nodes RUNS=200
 
@@ -40,7 +40,7 @@ func loseStore(c *virtualCluster) {
 	c.start(5, cfg, balance.Options{})
 	kv, _ := c.connect("10.0.2.1", client.Options{})
 
-	// Each region that a split can create has a key from the start.
+	// Every region that a split can create contains a key from the start.
 	var acknowledged []string
 	for letter := 'a'; letter <= 'z'; letter++ {
 		key := string(letter)
@@ -69,7 +69,7 @@ func loseStore(c *virtualCluster) {
 	})
 	<-ctx.Done()
 
-	// A leader is the store that has most often applied what the others have not.
+	// A leader is the store most likely to have applied entries that the others haven't.
 	lost := oneOf(random, c.machines...)
 	leaderStore := oneOf(random, c.regions()...).Leader.StoreID
 	if i := slices.IndexFunc(c.machines, func(m *machine) bool { return m.id() == leaderStore }); i >= 0 {
@@ -88,8 +88,8 @@ func loseStore(c *virtualCluster) {
 	}
 }
 
-// delayFollower makes a store that leads no region late for up to three seconds: it is cut off, or
-// one write to its data engine hangs.
+// delayFollower delays a store that leads no regions by up to three seconds: either it is cut off,
+// or one write to its data engine hangs.
 func (c *virtualCluster) delayFollower(random *rand.Rand) {
 	m := oneOf(random, c.machines...)
 	s := m.store()
@@ -124,8 +124,8 @@ func (c *virtualCluster) changeRegion(ctx context.Context, kv *client.Client, ra
 	}
 }
 
-// The copy asks the old address whether the store still runs there. That address exists only in the
-// virtual network, so the refusal shows that the request has gone through this network.
+// The copy asks the old address whether the store is still running there. That address exists only
+// in the virtual network, so the refusal shows that the request went through that network.
 func TestCopyOfAStoreAsksTheOldAddressOverTheNodesNetwork(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		copied := &machine{c: s.virtualCluster, ip: "10.0.1.9", cfg: s.other.cfg, disk: s.other.copyDisk()}

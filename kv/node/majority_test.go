@@ -1,5 +1,5 @@
-// Two promises, tested on whole nodes in virtual time: a region works as long as a majority of its
-// voters runs, and the removal of failed stores never deletes the last copy of a key.
+// Two guarantees, tested on full nodes in virtual time: a region works as long as a majority of its
+// voters are running, and removing failed stores never deletes the last copy of a key.
 
 package node
 
@@ -23,16 +23,16 @@ import (
 	scheduler "tinykv/scheduler/server"
 )
 
-// A region shrinks from five voters to three. Then one of the three fails for good, and the other
-// two restart. The two must remember that the region has only three voters, or they would not be a
-// majority.
+// A region shrinks from five voters to three. Then one of the three fails permanently, and the
+// other two restart. They must remember that the region has only three voters, or they would not
+// form a majority.
 func TestThreeVotersThatWereFiveSurviveARestartWithoutOneStore(t *testing.T) {
 	skipUnlessAsked(t)
 	inScene(t, 5, Config{}, balance.Options{Replicas: 5}, func(s *scene) {
 		time.Sleep(time.Minute)
 
-		// Remove two followers. The leader stays, because a new leader would flush its data, and
-		// the test needs membership changes that are not flushed.
+		// Remove two followers. Keep the leader, because a new leader would flush its data and the
+		// test needs unflushed membership changes.
 		for _, m := range []*machine{s.follower, s.other} {
 			id := s.regions()[0].Region.ID
 			_, err := s.currentScheduler().Schedule(func(st scheduler.State) ([]balance.Operator, error) {
@@ -58,8 +58,8 @@ func TestThreeVotersThatWereFiveSurviveARestartWithoutOneStore(t *testing.T) {
 
 // A leader is cut off and appends entries that never commit. A new leader commits another write,
 // which later replaces these entries. Then the old leader restarts from a copy of its disk that
-// still has the uncommitted entries. Its replica must retire (stop working, because its log
-// contradicts the leader), and the scheduler must replace it.
+// still has the uncommitted entries. Its replica must retire (stop working because its log
+// contradicts the leader's), and the scheduler must replace it.
 func TestForgetfulFollowerIsNamedAndReplaced(t *testing.T) {
 	skipUnlessAsked(t)
 	log := inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -83,18 +83,20 @@ func TestForgetfulFollowerIsNamedAndReplaced(t *testing.T) {
 	assert.Contains(t, log, "retired-peer")
 }
 
-// Three of five stores fail, and both survivors have all data. The plan of the recovery chooses one
-// survivor to rebuild the region. Then the chosen store fails, too, and a second recovery must
-// still find the data on the other survivor.
+// Three of five stores fail, and both survivors have all the data. The recovery plan chooses one
+// survivor to rebuild the region. Then that store fails too, and a second recovery must still find
+// the data on the other survivor.
 //
-// A recovery stops all survivors, and then resumes each with the plan. The test runs three times:
-// the first recovery is interrupted before it resumes a store, or after one store, or not at all.
+// A recovery stops all survivors and then resumes each one with the plan. The test runs three
+// times: the first recovery is interrupted before it resumes any store, after it resumes one, or
+// not at all.
 func TestRecoveryDoesNotDeleteTheLastCopy(t *testing.T) { loseChosenStore(t, 0) }
 
-// The same, but the administrator runs the command again, as its error says, and then once more.
+// As above, but the administrator reruns the command, as its error advises, and then runs it once
+// more.
 func TestRepeatedRecoveryKeepsTheSpares(t *testing.T) { loseChosenStore(t, 2) }
 
-// loseChosenStore runs a recovery, repeats it, and then loses the store that it has chosen.
+// loseChosenStore runs a recovery, repeats it, and then loses the store that the recovery chose.
 func loseChosenStore(t *testing.T, repetitions int) {
 	skipUnlessAsked(t)
 	for resumed := range 3 {
@@ -145,7 +147,7 @@ func loseChosenStore(t *testing.T, repetitions int) {
 	}
 }
 
-// The administrator confirms a plan for one failed store. While the question is open, a second
+// The administrator confirms a plan for one failed store. While the prompt is waiting, a second
 // store is removed, so the final plan loses more. The recovery must ask again, and the
 // administrator declines.
 func TestRecoveryAsksAgainIfItsFinalPlanLosesMore(t *testing.T) {
@@ -161,7 +163,7 @@ func TestRecoveryAsksAgainIfItsFinalPlanLosesMore(t *testing.T) {
 			if questions == 2 {
 				return context.Canceled
 			}
-			s.follower.takeDown(forGood, (*process).kill) // another administrator gives this store up
+			s.follower.takeDown(forGood, (*process).kill) // another administrator gives up on this store
 			time.Sleep(time.Minute)
 			return s.currentScheduler().RemoveFailedStore(s.follower.id())
 		}
@@ -171,8 +173,8 @@ func TestRecoveryAsksAgainIfItsFinalPlanLosesMore(t *testing.T) {
 	})
 }
 
-// A recovery is interrupted after it has stopped the survivor, and then the scheduler loses its
-// records. A second run of the recovery must still finish.
+// A recovery is interrupted after stopping the survivor, and then the scheduler loses its records.
+// A second run of the recovery must still complete.
 func TestStoppedStoresResumeAfterTheSchedulerHasLostItsRecords(t *testing.T) {
 	skipUnlessAsked(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {

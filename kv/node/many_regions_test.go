@@ -1,4 +1,4 @@
-// A node with many regions: what a change of one region costs outside the store's loop.
+// A node with many regions: what a change to one region costs outside the store's loop.
 
 package node
 
@@ -19,7 +19,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// splitInto splits the only region, and waits until the leaders have spread and hibernate.
+// splitInto splits the only region and waits for the leaders to spread out and hibernate.
 func (s *scene) splitInto(regions int) {
 	var keys [][]byte
 	for i := range regions - 1 {
@@ -34,8 +34,9 @@ func (s *scene) splitInto(regions int) {
 	time.Sleep(30 * time.Second)
 }
 
-// bytesOfTransfer returns the bytes that the whole cluster allocates for an order and the change of
-// leader that follows. It takes the cheapest of several, because timers cause work too.
+// bytesOfTransfer returns the number of bytes the whole cluster allocates for an order and the
+// resulting leader change. It takes the minimum of several transfers because timers also cause
+// work.
 func bytesOfTransfer(t *testing.T, regions int) uint64 {
 	var costs []uint64
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {

@@ -1,4 +1,4 @@
-// Starting and stopping nodes on real ports and files, and the helpers of all such tests.
+// Starting and stopping nodes with real ports and files, and the helpers for all such tests.
 
 package node
 
@@ -38,8 +38,8 @@ const (
 	stepTimeout = 3 * time.Minute // a step takes a few milliseconds on an idle machine
 )
 
-// step returns a context for one step of a test. It also works in a cleanup function, when
-// t.Context has ended.
+// step returns a context for one step of a test. It also works in a cleanup function, after
+// t.Context is cancelled.
 func step(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), stepTimeout)
@@ -47,7 +47,7 @@ func step(t *testing.T) context.Context {
 	return ctx
 }
 
-// config returns the Config of a standalone store in a new directory.
+// config returns a Config for a standalone store in a new directory.
 func config(t *testing.T) Config {
 	t.Helper()
 	return Config{
@@ -59,7 +59,7 @@ func config(t *testing.T) Config {
 	}
 }
 
-// start starts a node, and closes it when the test ends.
+// start starts a node and closes it when the test ends.
 func start(t *testing.T, cfg Config) *Node {
 	t.Helper()
 	n, err := Start(step(t), cfg)
@@ -68,8 +68,8 @@ func start(t *testing.T, cfg Config) *Node {
 	return n
 }
 
-// startElsewhere starts a node at another address than the closed node had. It holds the old port
-// meanwhile, so that the new node can't get that port by chance.
+// startElsewhere starts a node at a different address from the closed node's. It holds the old port
+// in the meantime so that the new node can't get it by chance.
 func startElsewhere(t *testing.T, cfg Config, closed *Node) *Node {
 	t.Helper()
 	if held, err := net.Listen("tcp", closed.Addr()); err == nil { // otherwise another socket holds it
@@ -78,7 +78,7 @@ func startElsewhere(t *testing.T, cfg Config, closed *Node) *Node {
 	return start(t, cfg)
 }
 
-// startScheduler runs a scheduler until the test ends, and returns its address.
+// startScheduler starts a scheduler and returns its address. It runs until the test ends.
 func startScheduler(t *testing.T) string {
 	t.Helper()
 	_, addr := startSchedulerWith(t, balance.Options{})
@@ -105,7 +105,7 @@ func startSchedulerWith(t *testing.T, opts balance.Options) (*scheduler.Server, 
 	return s, lis.Addr().String()
 }
 
-// connect returns a raw client of the cluster whose scheduler has this address.
+// connect returns a raw client for the cluster whose scheduler is at this address.
 func connect(t *testing.T, scheduler string) client.Raw {
 	t.Helper()
 	c, err := client.New(client.Options{Scheduler: []string{scheduler}, Connections: 1})
@@ -114,8 +114,7 @@ func connect(t *testing.T, scheduler string) client.Raw {
 	return c.Raw()
 }
 
-// put writes a pair. It repeats a write whose outcome is unknown, because a busy machine causes
-// elections.
+// put writes a pair. It retries if the outcome is unknown, because a busy machine causes elections.
 func put(t *testing.T, kv client.Raw, key, value string) {
 	t.Helper()
 	ctx := step(t)
@@ -126,7 +125,7 @@ func put(t *testing.T, kv client.Raw, key, value string) {
 	require.NoError(t, err)
 }
 
-// get reads a page of the status address.
+// get fetches a page from the status address.
 func get(t *testing.T, n *Node, path string) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(step(t), http.MethodGet, "http://"+n.StatusAddr()+path, nil)
@@ -140,7 +139,7 @@ func get(t *testing.T, n *Node, path string) string {
 	return string(body)
 }
 
-// A store that was created for the raw API refuses to start for transactions.
+// A store created for the raw API refuses to start with the transactional API.
 func TestStoreKeepsItsAPI(t *testing.T) {
 	cfg := config(t)
 	cfg.API = schedulerclient.RawAPI
@@ -206,8 +205,8 @@ func TestStoreKeepsItsIDAndDataAtAnotherAddress(t *testing.T) {
 	assert.Equal(t, "v", string(value))
 }
 
-// awaitReplicas waits until each node has a replica of the first region with all data, and knows
-// its leader.
+// awaitReplicas waits until each node has a complete replica of the first region and knows its
+// leader.
 func awaitReplicas(t *testing.T, nodes ...*Node) {
 	t.Helper()
 	var stores []uint64
@@ -237,7 +236,7 @@ func statusOf(t *testing.T, n *Node) (s statusapi.Status) {
 }
 
 func TestStoresOfOtherClustersAreRefused(t *testing.T) {
-	// A store of one cluster restarts with the scheduler of another cluster.
+	// A store from one cluster restarts with another cluster's scheduler.
 	cfg := config(t)
 	cfg.Schedulers = []string{startScheduler(t)}
 	n := start(t, cfg)
@@ -246,7 +245,7 @@ func TestStoresOfOtherClustersAreRefused(t *testing.T) {
 	_, err := Start(step(t), cfg)
 	assert.ErrorContains(t, err, fmt.Sprint("--recover-cluster ", n.ClusterID()))
 
-	// A new store tries to join the scheduler of a standalone store.
+	// A new store tries to join a standalone store's scheduler.
 	alone := start(t, config(t))
 	cfg = config(t)
 	cfg.Schedulers = []string{alone.SchedulerAddr()}
@@ -255,7 +254,7 @@ func TestStoresOfOtherClustersAreRefused(t *testing.T) {
 	assert.NoDirExists(t, cfg.DataDir)
 }
 
-// "tinykv serve" has no --recover-cluster, which is the advice for other schedulers.
+// The advice for other schedulers is --recover-cluster, but "tinykv serve" doesn't have that flag.
 func TestStandaloneStoreWithACorruptSchedulerLogAdvisesARestore(t *testing.T) {
 	cfg := config(t)
 	n := start(t, cfg)
@@ -294,7 +293,7 @@ func TestStoreThatHasLostItsDataIsRefused(t *testing.T) {
 	_, err := Start(step(t), cfg)
 	assert.ErrorContains(t, err, "has lost its data")
 
-	// The address belongs to the lost store, so a new store can't have it. The failed start leaves
+	// The address belongs to the lost store, so a new store can't use it. The failed start leaves
 	// the new directory empty.
 	cfg.DataDir = t.TempDir()
 	cfg.Addr = addr
@@ -315,7 +314,7 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 	assert.ErrorContains(t, err, "--scheduler-addr")
 	assert.NoDirExists(t, cfg.DataDir)
 
-	// No scheduler answers.
+	// No scheduler responds.
 	cfg.Schedulers = []string{"127.0.0.1:1"}
 	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
@@ -349,21 +348,21 @@ func TestHealthFollowsTheNode(t *testing.T) {
 	assert.Equal(t, grpc_health_v1.HealthCheckResponse_SERVING, res.GetStatus())
 }
 
-// rawCodec sends bytes as they are, and ignores the response.
+// rawCodec sends bytes unchanged and ignores the response.
 type rawCodec struct{}
 
 func (rawCodec) Marshal(v any) ([]byte, error)   { return v.([]byte), nil }
 func (rawCodec) Unmarshal(_ []byte, _ any) error { return nil }
 func (rawCodec) Name() string                    { return "proto" }
 
-// The request is a RawBatchPut of four million empty pairs. Each pair takes two bytes on the wire,
-// and a hundred times as much memory when decoded.
+// The request is a RawBatchPut with four million empty pairs. Each pair takes two bytes on the wire
+// and a hundred times as much in memory once decoded.
 func TestRequestsOfTooManyPartsAreRefused(t *testing.T) {
 	n := start(t, config(t))
 	conn, err := grpc.NewClient(n.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
-	emptyPair := []byte{2<<3 | 2, 0} // in protobuf: field 2, which has a length, and the length 0
+	emptyPair := []byte{2<<3 | 2, 0} // in protobuf: field 2, length-delimited, with length 0
 	request := bytes.Repeat(emptyPair, 4<<20)
 	err = conn.Invoke(step(t), tikvpb.Tikv_RawBatchPut_FullMethodName, request, nil, grpc.ForceCodec(rawCodec{}))
 	assert.ErrorContains(t, err, "send less at a time")

@@ -30,7 +30,7 @@ func TestWrongDelaysAreRefused(t *testing.T) {
 	}
 }
 
-// In virtual time only the delays take time.
+// In virtual time, only the delays take any time.
 func TestPutWaitsForTheInjectedDelays(t *testing.T) {
 	const roundTrip, meanSync = 100 * time.Millisecond, 40 * time.Millisecond
 	inVirtualTime(t, 1, func(c *virtualCluster) {
@@ -38,7 +38,7 @@ func TestPutWaitsForTheInjectedDelays(t *testing.T) {
 		c.start(3, Config{NetworkDelay: roundTrip, SyncDelay: meanSync}, balance.Options{})
 		kv, _ := c.connect("10.0.2.1", client.Options{})
 		put := func() { require.NoError(c.t, kv.Raw().Put(c.ctx, []byte("a"), []byte("1"))) }
-		put() // the client connects, and finds the leader
+		put() // the client connects and finds the leader
 		time.Sleep(time.Second)
 
 		began := time.Now()

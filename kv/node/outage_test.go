@@ -21,7 +21,7 @@ import (
 	"tinykv/scheduler/balance"
 )
 
-// roles returns the machine that leads the only region, and the others.
+// roles returns the machine that leads the only region, and the other machines.
 func (c *virtualCluster) roles() (leader *machine, followers []*machine) {
 	leads := func(v replica.View) bool { return v.Leads() }
 	for _, m := range c.machines {
@@ -35,9 +35,9 @@ func (c *virtualCluster) roles() (leader *machine, followers []*machine) {
 	return leader, followers
 }
 
-// The scheduler and the leader fail together. Until then the followers had no reason to talk to
-// each other, so they must have loaded each other's addresses in advance. The deadline leaves time
-// for a split vote, but not for two lookups that time out.
+// The scheduler and the leader fail together. Until then, the followers have had no reason to talk
+// to each other, so they must have loaded each other's addresses in advance. The deadline leaves
+// time for a split vote, but not for two lookups that time out.
 func TestFollowersElectALeaderWithoutTheScheduler(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.start(3, Config{}, balance.Options{})
@@ -55,7 +55,7 @@ func TestFollowersElectALeaderWithoutTheScheduler(t *testing.T) {
 	})
 }
 
-// The store has a wrong address of another store, and the scheduler is 400 ms away.
+// The store has the wrong address for another store, and the scheduler is 400 ms away.
 func TestStoreLearnsAnAddressFromADistantScheduler(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.network.setDistant(schedulerIP)
@@ -75,7 +75,7 @@ func TestStoreLearnsAnAddressFromADistantScheduler(t *testing.T) {
 	})
 }
 
-// The scheduler is down or far away, and the leader has one short trouble.
+// The scheduler is down or far away, and the leader has one brief problem.
 func TestShortDeadlinesRecoverWithoutTheScheduler(t *testing.T) {
 	const clientIP = "10.0.2.2"
 	for name, outage := range map[string]func(*network){
@@ -116,8 +116,8 @@ func TestShortDeadlinesRecoverWithoutTheScheduler(t *testing.T) {
 	}
 }
 
-// outlivedReader returns a transaction that is too old to read: its snapshot has the value "old" of
-// the key "k", and garbage collection has deleted that version on all stores.
+// outlivedReader returns a transaction that is too old to read: its snapshot has the value "old"
+// for the key "k", and garbage collection has deleted that version on all stores.
 func (c *virtualCluster) outlivedReader() *client.Txn {
 	kv, _ := c.connect("10.0.2.1", client.Options{})
 	set := func(value string) {
@@ -128,7 +128,7 @@ func (c *virtualCluster) outlivedReader() *client.Txn {
 	require.NoError(c.t, err)
 	set("new")
 
-	// Collect all garbage, and check that the data of each store has the new safe point.
+	// Collect all garbage and check that each store's data has the new safe point.
 	now, err := kv.Begin(c.ctx)
 	require.NoError(c.t, err)
 	safePoint, err := kv.CollectGarbage(c.ctx, now.StartTS())
@@ -163,7 +163,7 @@ func TestOldReaderIsRefusedByAStoreThatMissedTheSafePoint(t *testing.T) {
 }
 
 // The new scheduler's safe point is 0, and the restart clears the old safe point from the store's
-// memory. Only the store's data still has the safe point.
+// memory. The old safe point remains only in the store's data.
 func TestOldReaderIsRefusedAfterTheSchedulerIsRecovered(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.start(1, Config{}, balance.Options{Replicas: 1})

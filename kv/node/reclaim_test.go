@@ -1,4 +1,4 @@
-// Tests of reclaimSpace on one engine, whose flushes the test can hold.
+// Tests of reclaimSpace on a single engine whose flushes the test can block.
 
 package node
 
@@ -27,10 +27,10 @@ import (
 
 const (
 	reclaimedPairs      = 1024
-	reclaimedValueBytes = 4 << 10 // all pairs together take 4 MiB
+	reclaimedValueBytes = 4 << 10 // the pairs total 4 MiB
 )
 
-// heldTables is a file system on which the creation of a table can be made to wait.
+// heldTables is a file system that can block the creation of tables.
 type heldTables struct {
 	vfs.FS
 	held     atomic.Bool
@@ -44,7 +44,7 @@ func (fs *heldTables) Create(name string, category vfs.DiskWriteCategory) (vfs.F
 	return fs.FS.Create(name, category)
 }
 
-// reclaimingStore is the data of a store with one region, on which reclaimSpace runs.
+// reclaimingStore is the data of a single-region store on which reclaimSpace runs.
 type reclaimingStore struct {
 	t         *testing.T
 	disk      *heldTables
@@ -60,7 +60,7 @@ func newReclaimingStore(t *testing.T) *reclaimingStore {
 	require.NoError(t, err)
 	s := &reclaimingStore{t: t, disk: disk, data: &watchedEngine{Engine: db}}
 
-	// An engine without any table would measure its memtables exactly.
+	// An engine with no tables would measure its memtables exactly.
 	var record engine.Batch
 	record.Put(engine.Meta, []byte("record"), nil)
 	require.NoError(t, db.Write(&record, engine.Synced))
@@ -84,7 +84,7 @@ func newReclaimingStore(t *testing.T) *reclaimingStore {
 	return s
 }
 
-// addPairs adds pairs that don't compress to b.
+// addPairs adds incompressible pairs to b.
 func addPairs(b *engine.Batch, pairs int) {
 	random := rand.NewChaCha8([32]byte{})
 	for i := range pairs {
@@ -114,7 +114,7 @@ func (s *reclaimingStore) deleteKeys() {
 	require.NoError(s.t, s.data.Write(&b, engine.Buffered))
 }
 
-// beginFlush starts a flush that ends after the given time.
+// beginFlush starts a flush that completes after the given duration.
 func (s *reclaimingStore) beginFlush(duration time.Duration) {
 	s.disk.held.Store(true)
 	s.running.Go(func() { assert.NoError(s.t, s.data.Write(&engine.Batch{}, engine.Synced)) })
@@ -122,7 +122,7 @@ func (s *reclaimingStore) beginFlush(duration time.Duration) {
 	synctest.Wait()
 }
 
-// tableBytes returns the size of all tables and blob files on the disk.
+// tableBytes returns the total size of the tables and blob files on disk.
 func (s *reclaimingStore) tableBytes() (sum int64) {
 	synctest.Wait()
 	names, err := s.disk.List("data")
@@ -155,7 +155,7 @@ func TestDeletionDuringAFlushFreesTheDisk(t *testing.T) {
 		},
 	}
 	for name, deleteAll := range deletions {
-		// The second flush still runs when the round of compactions begins.
+		// The second flush is still running when the compaction round begins.
 		for _, flushTime := range []time.Duration{time.Second, reclaimInterval + time.Second} {
 			t.Run(fmt.Sprint(name, ", flush of ", flushTime), func(t *testing.T) {
 				virtualtime.Test(t, func(t *testing.T) {
@@ -173,8 +173,9 @@ func TestDeletionDuringAFlushFreesTheDisk(t *testing.T) {
 	}
 }
 
-// The installation of a snapshot deletes an empty range in each column family, and fills some. Then
-// the others measure much, too: an estimate counts a whole block of a table, with its values.
+// Installing a snapshot deletes an empty range in each column family and fills some of them. The
+// others then appear large too, because an estimate counts a whole table block, including its
+// values.
 func TestInstalledSnapshotIsNotCompacted(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		s := newReclaimingStore(t)
@@ -192,7 +193,7 @@ func TestInstalledSnapshotIsNotCompacted(t *testing.T) {
 	})
 }
 
-// slowEngine takes longer for a write than reclaimSpace waits between two rounds.
+// slowEngine takes longer to write than reclaimSpace waits between rounds.
 type slowEngine struct{ engine.Engine }
 
 func (e slowEngine) Write(b *engine.Batch, d engine.Durability) error {
@@ -200,7 +201,7 @@ func (e slowEngine) Write(b *engine.Batch, d engine.Durability) error {
 	return e.Engine.Write(b, d)
 }
 
-// A compaction before the write would find no tombstones, and none would follow.
+// A compaction before the write would find no tombstones, and no other would follow.
 func TestDeletionCountsOnlyAfterItsWrite(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		data := &watchedEngine{Engine: slowEngine{newReclaimingStore(t).data.Engine}}

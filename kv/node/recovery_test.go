@@ -1,5 +1,5 @@
-// Quorum loss, on whole nodes: five stores lose three while regions split, merge and
-// move. The recovery is interrupted, and stores lose power during it.
+// Quorum loss on whole nodes: three of five stores fail while regions split, merge and move. The
+// recovery is interrupted, and stores lose power during it.
 //
 //	make stress NAME=recovery RUNS=100
 
@@ -50,13 +50,13 @@ var lossRegions = flag.Int("regions", 10, "number of regions in TestLossOfAMajor
 // forGood is longer than any run.
 const forGood = 24 * time.Hour
 
-// administratorIP is the machine on which the recovery command runs.
+// administratorIP is the machine that runs the recovery command.
 const administratorIP = "10.0.3.1"
 
-// TestLossOfAMajority runs loss.run once for each seed. With enough runs, it also requires that the
-// runs have reached all interesting cases.
+// TestLossOfAMajority calls loss.run once per seed. Given enough runs, it also requires them to
+// reach every interesting case.
 func TestLossOfAMajority(t *testing.T) {
-	// Each case is a text that appears in the log of a run that reaches the case.
+	// Each case is a string that a run logs when it reaches that case.
 	cases := []string{
 		"ALL ITS DATA IS LOST",
 		"which is behind",
@@ -94,9 +94,9 @@ func TestLossOfAMajority(t *testing.T) {
 	}
 }
 
-// While the recovery waits for its confirmation, the administrator starts two new stores, and the
-// replicas move there. The final plan must include the new stores. Otherwise it would take the keys
-// for lost, and create a second, empty region for them.
+// While the recovery is waiting for confirmation, the administrator starts two new stores, and the
+// replicas move to them. The final plan must include the new stores. Otherwise it would treat the
+// keys as lost and create a second, empty region for them.
 func TestRecoveryIncludesStoresThatJoinWhileItAsks(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=recovery")
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -122,19 +122,19 @@ func TestRecoveryIncludesStoresThatJoinWhileItAsks(t *testing.T) {
 }
 
 // loss is one run of TestLossOfAMajority. Each key has one writer, which puts the values 1, 2, 3
-// ... So a greater value is a later write.
+// and so on, so a greater value means a later write.
 type loss struct {
 	*simulation
 	random *rand.Rand
 	kv     *client.Client
 	keys   []string
-	// survived has the value of each key on each survivor; nil until the first store is stopped.
+	// survived holds each key's value on each survivor. It is nil until the first store is stopped.
 	survived map[*machine]map[string]int
 
 	mu    sync.Mutex      // guards the fields below
-	sent  map[rawPut]int  // how many requests have carried each put, counting retries
-	acked map[rawPut]bool // the client has seen the put succeed
-	last  map[string]int  // by key: the last value that was sent
+	sent  map[rawPut]int  // the number of requests sent per put, including retries
+	acked map[rawPut]bool // the client saw the put succeed
+	last  map[string]int  // the last value sent for each key
 }
 
 type rawPut struct {
@@ -155,14 +155,14 @@ func newLoss(c *virtualCluster) *loss {
 		acked:      map[rawPut]bool{},
 		last:       map[string]int{},
 	}
-	for i := range 2 * *lossRegions { // two keys for each region
+	for i := range 2 * *lossRegions { // two keys per region
 		l.keys = append(l.keys, fmt.Sprintf("k%03d", i))
 	}
 	return l
 }
 
-// run starts five stores, lets three fail, recovers, and checks the data. Then it checks that new
-// stores get replicas, and that the failed stores can't return.
+// run starts five stores, makes three fail, recovers, and checks the data. Then it checks that new
+// stores receive replicas and that the failed stores can't rejoin.
 func (l *loss) run() {
 	cfg := Config{LogEntries: oneOf[uint64](l.random, 8, 0), With: someOf(l.random, tuning.Extras, 0.3)}
 	l.start(5, cfg, balance.Options{})
@@ -178,7 +178,7 @@ func (l *loss) run() {
 	l.recover(failed)
 	l.checkData()
 
-	// Add machines until there are three. The numbers 1 to 5 are taken.
+	// Add machines until there are three. Numbers 1 to 5 are taken.
 	for number := 6; len(l.machines) < 3; number++ {
 		l.addMachine(number, cfg)
 	}
@@ -189,8 +189,8 @@ func (l *loss) run() {
 	}
 }
 
-// startOnce starts a store from a copy of a machine's disk. The store has the machine's Config, but
-// uses the sockets of another IP address, so the machine's network faults don't affect it.
+// startOnce starts a store from a copy of a machine's disk. The store uses the machine's Config but
+// sockets on a different IP address, so the machine's network faults don't affect it.
 func startOnce(m *machine) (*Node, error) {
 	ctx, cancel := context.WithTimeout(m.c.ctx, time.Minute)
 	defer cancel()
@@ -205,14 +205,14 @@ func startOnce(m *machine) (*Node, error) {
 	return Start(ctx, cfg)
 }
 
-// syncedDisk returns a copy of the machine's disk that has only what is synced.
+// syncedDisk returns a copy of the machine's disk with only the synced data.
 func (m *machine) syncedDisk() *vfs.MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.disk.CrashClone(vfs.CrashCloneCfg{})
 }
 
-// countPuts is an interceptor that counts the requests of each put in l.sent.
+// countPuts is an interceptor that counts the requests per put in l.sent.
 func (l *loss) countPuts(ctx context.Context, rpc client.RPC) (client.Response, error) {
 	res, err := rpc.Send(ctx)
 	if r, ok := rpc.Request.(*kvrpcpb.RawPutRequest); ok {
@@ -223,7 +223,7 @@ func (l *loss) countPuts(ctx context.Context, rpc client.RPC) (client.Response, 
 	return res, err
 }
 
-// split creates the regions, and spreads them over the stores.
+// split creates the regions and spreads them across the stores.
 func (l *loss) split() {
 	var starts [][]byte
 	for i := 2; i < len(l.keys); i += 2 {
@@ -237,8 +237,9 @@ func (l *loss) split() {
 	require.Len(l.t, l.regions(), *lossRegions)
 }
 
-// loseThreeStores writes and changes regions until three stores have failed, and returns their
-// machines. One of them may only be cut off: it reaches the other stores again after the recovery.
+// loseThreeStores writes keys and changes regions until three stores have failed, and returns their
+// machines. One of them may just be cut off; it can reach the other stores again after the
+// recovery.
 func (l *loss) loseThreeStores() []*machine {
 	l.network.mu.Lock()
 	l.network.maxDelay = oneOf(l.random, time.Millisecond, 10*time.Millisecond, 30*time.Millisecond)
@@ -257,7 +258,7 @@ func (l *loss) loseThreeStores() []*machine {
 	failing, survivors := machines[:3], machines[3:]
 	time.Sleep(time.Second + randomTime(l.random, 2*time.Second))
 
-	// In half of the runs, one survivor falls behind first.
+	// In half of the runs, one survivor first falls behind.
 	if lag := oneOf(l.random, 0, 0, time.Second, 4*time.Second); lag > 0 {
 		for _, m := range failing {
 			l.network.cut(m.ip, survivors[0].ip, forGood)
@@ -265,12 +266,12 @@ func (l *loss) loseThreeStores() []*machine {
 		time.Sleep(lag)
 	}
 
-	// The failures begin a few message delays after the start of many splits and merges.
+	// The failures begin a few message delays after many splits and merges start.
 	l.changeAllRegions(ctx, &actors)
 	maxWait := 5 * l.network.maxDelay
 	time.Sleep(time.Duration(l.random.Int64N(int64(maxWait))))
 	for i, m := range failing {
-		if i == 0 && l.random.IntN(3) == 0 { // this store keeps running, but is cut off
+		if i == 0 && l.random.IntN(3) == 0 { // this store keeps running but is cut off
 			l.network.isolate(m.ip, 45*time.Second)
 			l.network.cut(m.ip, schedulerIP, forGood)
 			l.network.cut(m.ip, administratorIP, forGood)
@@ -288,7 +289,7 @@ func (l *loss) loseThreeStores() []*machine {
 	return failing
 }
 
-// keepWriting puts the values 1, 2, 3 ... into a key, until ctx ends.
+// keepWriting writes the values 1, 2, 3 and so on to key until ctx is done.
 func (l *loss) keepWriting(ctx context.Context, key string, random *rand.Rand) {
 	for value := 1; every(ctx, randomTime(random, 2*time.Second)); value++ {
 		err := l.kv.Raw().Put(ctx, []byte(key), fmt.Append(nil, value))
@@ -299,10 +300,10 @@ func (l *loss) keepWriting(ctx context.Context, key string, random *rand.Rand) {
 	}
 }
 
-// startChanges splits, merges and moves regions in the background, until ctx ends. The returned
-// channel is closed when it starts no more changes.
+// startChanges splits, merges and moves regions in the background until ctx is done. The returned
+// channel is closed once it stops starting changes.
 func (l *loss) startChanges(ctx context.Context, actors *sync.WaitGroup) <-chan struct{} {
-	// These are the changes of the simulation, but splits use the keys of this test.
+	// These are the simulation's changes, except that splits use this test's keys.
 	actions := maps.Clone(changeKinds)
 	actions["split"] = func(n *nemesis, _ *machine, _ time.Duration) {
 		key := []byte(oneOf(n.random, l.keys...))
@@ -323,14 +324,15 @@ func (l *loss) startChanges(ctx context.Context, actors *sync.WaitGroup) <-chan 
 	return done
 }
 
-// changeAllRegions asks all leaders at once to merge their region into its left neighbour, or else
-// to split it. So the failures that follow interrupt splits and merges at many different steps.
+// changeAllRegions concurrently asks every leader to merge its region into the left neighbour or,
+// if that fails, to split it. The failures that follow thus interrupt splits and merges at many
+// different steps.
 func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
 	for _, m := range l.machines {
 		s := m.store()
 		views := s.Views()
 		for _, v := range views {
-			// Find the region's left neighbour on this store, and the first key after the region's
+			// Find the region's left neighbour on this store and the first key after the region's
 			// start.
 			left := slices.IndexFunc(views, func(o replica.View) bool {
 				return bytes.Equal(o.Region.Range.End, v.Region.Range.Start)
@@ -349,7 +351,7 @@ func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
 	}
 }
 
-// failFourthStore takes a random survivor down for good, and returns the id of its store.
+// failFourthStore permanently takes down a random survivor and returns its store id.
 func (l *loss) failFourthStore() uint64 {
 	l.log.Info("a fourth store fails")
 	i := l.random.IntN(len(l.machines))
@@ -359,9 +361,9 @@ func (l *loss) failFourthStore() uint64 {
 	return fourth.id()
 }
 
-// recover runs the recovery until it succeeds. It injects faults at the POST requests, which stop
-// and resume stores: it interrupts the command, makes the addressed store lose power, or lets a
-// fourth store fail for good.
+// recover runs the recovery until it succeeds. It injects faults during the POST requests, which
+// stop and resume stores: it interrupts the command, cuts power to the target store, or makes a
+// fourth store fail permanently.
 func (l *loss) recover(failed []*machine) {
 	var ids []uint64
 	for _, m := range failed {
@@ -370,8 +372,8 @@ func (l *loss) recover(failed []*machine) {
 	kv, network := l.connectAdministrator()
 	faults := newNemesis(l.simulation, nil)
 	faultsLeft := oneOf(l.random, 0, 2, 4)
-	// A fourth store fails at the Nth POST request, unless the run ends before that. The fourth
-	// request is the worst moment: only one of the two survivors has executed the plan.
+	// A fourth store fails on the Nth POST request, unless the run ends first. The fourth request
+	// is the worst moment, because only one of the two survivors has executed the plan.
 	anyRequest := 1 + l.random.IntN(20)
 	untilFourthFails := oneOf(l.random, 4, anyRequest, anyRequest)
 	limit, cancel := context.WithTimeout(l.ctx, settleTimeout)
@@ -395,7 +397,7 @@ func (l *loss) recover(failed []*machine) {
 				untilFourthFails--
 			}
 			if untilFourthFails == 0 {
-				untilFourthFails = -1 // it happens only once
+				untilFourthFails = -1 // this happens only once
 				ids = append(ids, l.failFourthStore())
 				interrupt()
 				return nil, context.Canceled
@@ -405,7 +407,7 @@ func (l *loss) recover(failed []*machine) {
 			if mayFault && l.random.IntN(3) == 0 {
 				faultsLeft--
 				if l.random.IntN(2) == 0 {
-					defer interrupt() // after the store has got the request
+					defer interrupt() // after the store receives the request
 				} else {
 					faults.losePowerDuringIO(l.machines[target], 2*time.Second)
 				}
@@ -423,8 +425,8 @@ func (l *loss) recover(failed []*machine) {
 	require.NoError(l.t, err)
 }
 
-// connectAdministrator returns a client, and a transport to the HTTP servers of the stores and the
-// scheduler.
+// connectAdministrator returns a client and a transport for reaching the HTTP servers on the stores
+// and the scheduler.
 func (c *virtualCluster) connectAdministrator() (*client.Client, http.RoundTripper) {
 	kv, sockets := c.connect(administratorIP, client.Options{})
 	network := &http.Transport{
@@ -450,14 +452,14 @@ func (f roundTripper) RoundTrip(req *http.Request) (*http.Response, error) { ret
 
 // survivingWrites returns the greatest value of each key on each survivor. A value counts if it is
 // in the survivor's data, or if it is in the survivor's log and was acknowledged. A region that has
-// left a store does not count on that store.
+// moved off a store doesn't count for that store.
 //
 // survivingWrites also logs the cases that TestLossOfAMajority counts.
 func (l *loss) survivingWrites() map[*machine]map[string]int {
 	survived := map[*machine]map[string]int{}
 	var regions []region.Region // the region of each replica seen so far
 	for _, m := range l.machines {
-		greatest := l.valuesInData(m) // the values in the log are added below
+		greatest := l.valuesInData(m) // values from the log are added below
 		inLog := map[string]int{}
 		log, err := segment.Open("/data/raft", segment.Options{FS: m.syncedDisk()})
 		require.NoError(l.t, err)
@@ -496,11 +498,11 @@ func (l *loss) survivingWrites() map[*machine]map[string]int {
 	return survived
 }
 
-// valuesInData returns the value of each key in the data of a machine, except in removed peers.
+// valuesInData returns each key's value in a machine's data, excluding removed peers.
 func (l *loss) valuesInData(m *machine) map[string]int {
 	data, err := m.store().registration.data.Snapshot()
 	require.NoError(l.t, err)
-	const now = 0 // no pair of this test expires
+	const now = 0 // no pairs expire in this test
 	pairs, err := raw.Scan(data, engine.Raw, raw.ScanOptions{Limit: raw.MaxScanLimit}, now)
 	require.NoError(l.t, err)
 	removed := l.removedRanges(data)
@@ -516,9 +518,9 @@ func (l *loss) valuesInData(m *machine) map[string]int {
 	return values
 }
 
-// removedRanges returns the ranges of the peers that have applied their own removal. Such a peer
-// keeps voting for a few election timeouts, and then deletes its data, perhaps before the recovery
-// has stopped its store.
+// removedRanges returns the ranges of peers that have applied their own removal. Such a peer keeps
+// voting for a few election timeouts and then deletes its data, possibly before the recovery stops
+// its store.
 func (l *loss) removedRanges(data engine.Snapshot) (ranges []region.Range) {
 	ids, err := replica.RecordedRegions(data)
 	require.NoError(l.t, err)
@@ -532,9 +534,9 @@ func (l *loss) removedRanges(data engine.Snapshot) (ranges []region.Range) {
 	return ranges
 }
 
-// noteEntry adds the acknowledged puts of an entry to the map greatest. It skips the puts of an
-// applied entry, because their region may have left the store since. A put that was sent twice
-// doesn't count: this entry may be the request that failed.
+// noteEntry adds an entry's acknowledged puts to greatest. It skips the puts in an applied entry,
+// because their region may have since left the store. A put that was sent twice doesn't count,
+// because this entry may be the request that failed.
 func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int) {
 	if e.Type != raft.EntryNormal || len(e.Data) == 0 {
 		return
@@ -544,7 +546,7 @@ func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int)
 	switch c := c.(type) {
 	case command.Write:
 		for op := range c.Batch.Ops() {
-			// A stored raw value ends with a byte of flags, which is zero here.
+			// A stored raw value ends with a flags byte, which is zero here.
 			p := parsePut(op.Key, bytes.TrimRight(op.Value, "\x00"))
 			isAcknowledged := l.acked[p] && l.sent[p] == 1
 			if e.Index > applied && isAcknowledged {
@@ -552,7 +554,7 @@ func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int)
 			}
 		}
 	case command.Split, command.PrepareMerge, command.CommitMerge:
-		// TestLossOfAMajority looks for these lines, to see which cases its runs have reached.
+		// TestLossOfAMajority looks for these lines to see which cases its runs reached.
 		_, prepares := c.(command.PrepareMerge)
 		if prepares && e.Index == applied {
 			l.log.Info("a frozen source survives")
@@ -562,8 +564,8 @@ func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int)
 	}
 }
 
-// checkData checks that each key has at least the value that has survived, and can be written. The
-// client has the old regions in its cache.
+// checkData checks that each key has at least the surviving value and is writable. The client still
+// has the old regions cached.
 func (l *loss) checkData() {
 	ctx, cancel := context.WithTimeout(l.ctx, settleTimeout)
 	defer cancel()
@@ -583,7 +585,8 @@ func (l *loss) checkData() {
 	checks.Wait()
 }
 
-// The scheduler's clock jumps an hour ahead. Later two stores die, and the operator names only one.
+// The scheduler's clock jumps ahead an hour. Later, two stores die, but the operator names only
+// one.
 func TestDeadStoreIsNotCalledAliveAfterAJumpOfTheClock(t *testing.T) {
 	for name, jumpsBack := range map[string]bool{"for a moment": true, "for good": false} {
 		t.Run(name, func(t *testing.T) {
@@ -607,7 +610,7 @@ func TestDeadStoreIsNotCalledAliveAfterAJumpOfTheClock(t *testing.T) {
 	}
 }
 
-// The scheduler begins a new cluster at the same address, as a second "make play" does.
+// The scheduler starts a new cluster at the same address, as a second "make play" does.
 func TestClientOfAnEarlierClusterIsToldToRestart(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.start(1, Config{}, balance.Options{Replicas: 1})

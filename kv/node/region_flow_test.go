@@ -1,4 +1,4 @@
-// Measuring the flow of regions, and splitting busy regions.
+// Measuring region flow and splitting busy regions.
 
 package node
 
@@ -28,7 +28,7 @@ func TestFlowIsMeasuredWithinOneTerm(t *testing.T) {
 	first := window{}.next(&replica.View{Term: 1}, raftstore.Traffic{ReadBytes: 100}, time.Second)
 	assert.Zero(t, first.flow)
 
-	// The flow is the growth of the counters, divided by two seconds.
+	// The flow is the increase in the counters divided by two seconds.
 	total := raftstore.Traffic{ReadBytes: 180, ReadKeys: 6, WrittenBytes: 40, WrittenKeys: 2}
 	second := first.next(&replica.View{Term: 1}, total, 2*time.Second)
 	want := client.Flow{
@@ -51,13 +51,13 @@ func TestBusyRegionHasManyMoreRequestsThanOthers(t *testing.T) {
 }
 
 func TestLoadIsDividedInTheMiddle(t *testing.T) {
-	// Each letter is one access to that key, the oldest first. An empty split key means no split.
+	// Each letter is one access to that key, oldest first. An empty split key means no split.
 	for keys, want := range map[string]string{
 		"adbccbda": "c",
 		"aazbabza": "b",
 		"":         "",
 		"mmmmmmmm": "", // one hot key
-		"abcdefgh": "", // all future accesses would go to the right part
+		"abcdefgh": "", // all future accesses would go to the right-hand part
 	} {
 		var accesses []raftstore.Access
 		for _, key := range []byte(keys) {
@@ -67,7 +67,7 @@ func TestLoadIsDividedInTheMiddle(t *testing.T) {
 	}
 }
 
-// Most accesses go to the versions 0 to 2 of key a, so the most even split would lie between two
+// Most accesses go to versions 0 to 2 of key a, so the most even split would fall between two
 // versions of a. The split must be at key b instead.
 func TestSplitByLoadKeepsVersionsTogether(t *testing.T) {
 	var accesses []raftstore.Access
@@ -81,8 +81,8 @@ func TestSplitByLoadKeepsVersionsTogether(t *testing.T) {
 }
 
 func TestSplitByLoadDividesFewWrites(t *testing.T) {
-	// sample has 200 accesses. The first of them are writes from lowest to highest, and the others
-	// are reads of the keys a to j.
+	// sample returns 200 accesses. It starts with writes that span lowest to highest; the rest are
+	// reads of keys a to j.
 	sample := func(writes int, lowest, highest string) (accesses []raftstore.Access) {
 		for i := range 200 {
 			a := raftstore.Access{CF: engine.Raw, Key: []byte{byte('a' + i%10)}}
@@ -98,9 +98,9 @@ func TestSplitByLoadDividesFewWrites(t *testing.T) {
 	assert.Equal(t, "g", string(divideLoad(client.RawAPI, sample(50, "a", "f"))), "many writes span the middle")
 }
 
-// underLoad runs four clients for 40 seconds, on stores whose regions split at 30 requests in a
-// second. Each client passes random keys, out of 900, to its function. underLoad returns the number
-// of calls.
+// underLoad runs four clients for 40 seconds against stores whose regions split at 30 requests per
+// second. Each client passes its function random keys from a set of 900. underLoad returns the
+// number of calls.
 func (s *scene) underLoad(call func(key func() []byte) error) int {
 	var calls atomic.Int64
 	var clients sync.WaitGroup

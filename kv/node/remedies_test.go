@@ -1,6 +1,6 @@
-// The test of all remedies. For each kind of problem it causes a fault, on the leader and on a
-// follower, does what the printed remedy says, and requires that the cluster becomes healthy.
-// Then it goes one step further: commands run twice, lost machines boot, and all processes restart.
+// Tests of every remedy. For each kind of problem, the test injects a fault on the leader and on a
+// follower, follows the printed remedy, and requires the cluster to become healthy. Then it goes
+// further: commands run twice, lost machines boot, and all processes restart.
 
 package node
 
@@ -39,19 +39,19 @@ import (
 	scheduler "tinykv/scheduler/server"
 )
 
-// fault is one way to cause a problem, and one of the remedies that health prints for it.
+// fault is one way to cause a problem, paired with one of the remedies health prints for it.
 type fault struct {
 	name string
 	kind cluster.Kind
-	// cause brings the problem about, and returns a function that follows the printed remedy.
+	// cause triggers the problem and returns a function that follows the printed remedy.
 	cause func(p *patient) (follow func())
-	says  string // a part of the printed remedy
+	says  string // a substring of the printed remedy
 
 	subject subject
-	isBrief bool // the problem may end before the scheduler logs it
+	isBrief bool // the problem may clear before the scheduler logs it
 }
 
-// subject says whether a problem names a store, and whether the test runs for both roles.
+// subject says whether a problem names a store and whether the test runs for both roles.
 type subject int
 
 const (
@@ -60,31 +60,31 @@ const (
 	wholeCluster                // names no store; tested once, because roles don't matter
 )
 
-// patient is a scene in which one machine gets a fault.
+// patient is a scene in which one machine has a fault.
 type patient struct {
 	*scene
 	faulty *machine
-	others []*machine // the two other machines
+	others []*machine // the other two machines
 	begun  time.Time  // when the fault began
-	remedy string     // as health has printed it
+	remedy string     // as printed by health
 }
 
-// endsInTime follows the remedy of a fault that lasts for faultTime. It only waits: the end of the
-// fault stands for the administrator who starts the store, or repairs the disk or the network.
+// endsInTime follows the remedy for a fault that lasts for faultTime. It just waits: the end of the
+// fault simulates an administrator starting the store or repairing the disk or network.
 func (p *patient) endsInTime() { time.Sleep(time.Until(p.begun.Add(faultTime))) }
 
-// wait follows a remedy in which the cluster helps itself.
+// wait follows a remedy in which the cluster recovers on its own.
 func (p *patient) wait() {}
 
-// fromRemedy matches pattern against the printed remedy, and returns the text of its first group.
-// For example, `tinykv shell (drain \d+)` returns "drain 2".
+// fromRemedy matches pattern against the printed remedy and returns the first capture group. For
+// example, `tinykv shell (drain \d+)` returns "drain 2".
 func (p *patient) fromRemedy(pattern string) string {
 	found := regexp.MustCompile(pattern).FindStringSubmatch(p.remedy)
 	require.NotNil(p.t, found, "the remedy %q doesn't match %s", p.remedy, pattern)
 	return found[1]
 }
 
-// shell runs a command twice, as an administrator does who has missed the first answer.
+// shell runs a command twice, like an administrator who missed the first response.
 func (p *patient) shell(command string) error {
 	sh := shell.New(shell.Options{Cluster: p.kv.Scheduler(), Out: io.Discard})
 	if err := sh.RunLine(p.ctx, command); err != nil {
@@ -93,24 +93,24 @@ func (p *patient) shell(command string) error {
 	return sh.RunLine(p.ctx, command)
 }
 
-// discard turns a machine off for good.
+// discard shuts a machine down permanently.
 func (s *scene) discard(m *machine) {
 	m.takeDown(forGood, (*process).kill)
 	s.machines = slices.DeleteFunc(s.machines, func(o *machine) bool { return o == m })
 }
 
-// replace follows ReplaceAdvice. The new store has the address of the old one.
+// replace follows ReplaceAdvice. The new store reuses the old one's address.
 func (p *patient) replace() {
 	require.NoError(p.t, p.shell(p.fromRemedy(`tinykv shell (drain \d+)`)))
 	p.discard(p.faulty)
-	var number int // the last part of the machine's IP address
+	var number int // the last octet of the machine's IP address
 	_, err := fmt.Sscanf(p.faulty.ip, "10.0.1.%d", &number)
 	require.NoError(p.t, err)
 	p.addMachine(number, p.faulty.cfg)
 }
 
-// replaceAsItsStartSays follows the advice in the error with which the store refuses to start. That
-// advice has the placeholder ID, which an administrator fills in.
+// replaceAsItsStartSays follows the advice in the error the store returns when it refuses to start.
+// The advice contains the placeholder ID, which an administrator fills in.
 func (p *patient) replaceAsItsStartSays() {
 	_, err := p.faulty.replicas()
 	require.ErrorContains(p.t, err, ReplaceAdvice)
@@ -121,9 +121,9 @@ func (p *patient) replaceAsItsStartSays() {
 // addExtra starts a fourth store.
 func (p *patient) addExtra() *machine { return p.addMachine(4, p.faulty.cfg) }
 
-// slowDown makes each sync of the disk probe and each write of the raft log take d. It returns a
-// function that repairs the disk. For the log it uses a fail point: the log holds a mutex during a
-// sync, and a sleep under a contended mutex would stop virtual time.
+// slowDown makes each disk probe sync and each raft log write take d. It returns a function that
+// repairs the disk. It uses a fail point for the log, because the log holds a mutex while syncing,
+// and sleeping under a contended mutex would stop virtual time.
 func (m *machine) slowDown(d time.Duration) (repair func()) {
 	m.setOnDisk(func(_ *process, op errorfs.Op) error {
 		if filepath.Base(op.Path) == "PROBE" && op.Kind == errorfs.OpFileSyncData {
@@ -138,16 +138,16 @@ func (m *machine) slowDown(d time.Duration) (repair func()) {
 	}
 }
 
-// damage writes a value to the key k, and flips one of its bits in a file of the machine's engine.
+// damage writes a value to key k and flips one of its bits in an engine file on the machine.
 func (s *scene) damage(m *machine) (value []byte) {
-	// The value is long enough for a blob file, and random so that the engine can't compress it.
-	// flipBit can then find the marker at its end.
+	// The value is long enough to go in a blob file, and random so the engine can't compress it.
+	// This lets flipBit find the marker at the end.
 	const randomBytes, marker = 300, "Q7#x"
 	value = append(make([]byte, randomBytes), marker...)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value[:randomBytes])
 	require.NoError(s.t, s.kv.Raw().Put(s.ctx, []byte("k"), value))
 	s.awaitConvergence()
-	require.NoError(s.t, m.store().registration.data.Write(&engine.Batch{}, engine.Synced)) // a flush
+	require.NoError(s.t, m.store().registration.data.Write(&engine.Batch{}, engine.Synced)) // forces a flush
 	flipBit(s.t, m.disk, "/data/engine", marker)
 	return value
 }
@@ -158,13 +158,13 @@ func (p *patient) killAll() {
 	}
 }
 
-// setReplicas changes max-replicas in the scheduler, and the number that checkConverged expects.
+// setReplicas changes the scheduler's max-replicas and the number checkConverged expects.
 func (p *patient) setReplicas(n int) {
 	require.NoError(p.t, p.currentScheduler().Configure(scheduler.Settings{"max-replicas": fmt.Sprint(n)}))
 	p.schedulerOptions.Balance.Replicas = n
 }
 
-// lowerReplicas sends the request that the printed remedy names.
+// lowerReplicas sends the request given in the printed remedy.
 func (p *patient) lowerReplicas(n int) {
 	path := p.fromRemedy(`curl -L SCHEDULER(\S+)`)
 	body := strings.Replace(p.fromRemedy(`-d '(.*)'`), "N", fmt.Sprint(n), 1)
@@ -220,7 +220,7 @@ var diskFaults = []fault{
 		says: "repair the disk",
 		cause: func(p *patient) func() {
 			repair := p.faulty.slowDown(400 * time.Millisecond)
-			p.faulty.setOnDisk(nil) // the probe is fast again, so only writes can show the problem
+			p.faulty.setOnDisk(nil) // the probe is fast again, so only writes can reveal the problem
 			writing, stop := context.WithCancel(p.ctx)
 			p.running.Go(func() {
 				for every(writing, time.Second) {
@@ -248,7 +248,7 @@ var diskFaults = []fault{
 		says: "start a new store",
 		cause: func(p *patient) func() {
 			p.damage(p.faulty)
-			_, err := p.faulty.replicas() // this reads all data: only a read finds the damage
+			_, err := p.faulty.replicas() // reads all data, since only a read detects the corruption
 			require.ErrorIs(p.t, err, engine.ErrCorrupt)
 			return p.replace
 		},
@@ -277,8 +277,8 @@ var diskFaults = []fault{
 		says:    "the scheduler replaces",
 		isBrief: true,
 		cause: func(p *patient) func() {
-			// The store misses a write, gets it later, and then restarts from a copy of its disk
-			// without that write.
+			// The store misses a write, receives it later, and then restarts from a copy of its
+			// disk that predates the write.
 			p.faulty.cutOff(10*time.Second, p.others...)
 			time.Sleep(5 * time.Second)
 			require.NoError(p.t, p.put("acknowledged"))
@@ -296,7 +296,7 @@ var storeFaults = []fault{
 		kind: cluster.Overloaded,
 		says: "clients will retry",
 		cause: func(p *patient) func() {
-			// Each read takes a second, and 12 * 850 reads at once exceed the limit of a store.
+			// Each read takes a second, and 12 * 850 concurrent reads exceed a store's limit.
 			points := p.faulty.store().failPoints
 			require.NoError(p.t, points.Enable(beforeRead, "sleep(1000)"))
 			var calls sync.WaitGroup
@@ -327,7 +327,7 @@ var storeFaults = []fault{
 		says: "start it",
 		cause: func(p *patient) func() {
 			p.faulty.failWrites("*.raftlog", errDisk)
-			_ = p.put("k") // it may be undetermined
+			_ = p.put("k") // the outcome may be undetermined
 			return p.endsInTime
 		},
 	},
@@ -379,7 +379,7 @@ var storeFaults = []fault{
 		says: "if its data is lost",
 		cause: func(p *patient) func() {
 			p.discard(p.faulty)
-			time.Sleep(30 * time.Minute) // the default of max-store-down-time
+			time.Sleep(30 * time.Minute) // the default max-store-down-time
 			return p.replace
 		},
 	},
@@ -449,7 +449,7 @@ var regionFaults = []fault{
 				}
 				require.NoError(p.t, r.RemoveFailedStores(p.ctx, failed))
 				require.NoError(p.t, r.RemoveFailedStores(p.ctx, failed), "a second run")
-				p.addMachine(4, p.faulty.cfg) // as the last line of that command says
+				p.addMachine(4, p.faulty.cfg) // as the command's last output line says
 				p.addMachine(5, p.faulty.cfg)
 			}
 		},
@@ -500,7 +500,7 @@ var regionFaults = []fault{
 		kind: cluster.PendingPeer,
 		says: "has sent it the missing data",
 		cause: func(p *patient) func() {
-			// The store misses more puts than the log keeps, and its snapshot is delayed.
+			// The store misses more puts than the log retains, and its snapshot is delayed.
 			p.faulty.takeDown(10*time.Second, (*process).terminate)
 			time.Sleep(5 * time.Second)
 			for range 200 {
@@ -576,8 +576,8 @@ var regionFaults = []fault{
 		says:    "wait for its snapshot",
 		subject: wholeCluster,
 		cause: func(p *patient) func() {
-			// A follower gets the split from the log, but needs a snapshot of the new region, which
-			// is late. Then that follower leads the old region.
+			// A follower learns of the split from the log but needs a snapshot of the new region,
+			// which is delayed. That follower then leads the old region.
 			const cutTime = 10 * time.Second
 			old := p.regions()[0].Region.ID
 			p.follower.cutOff(cutTime, p.leader, p.other)
@@ -590,8 +590,9 @@ var regionFaults = []fault{
 			}
 			time.Sleep(2 * cutTime)
 
-			// The scheduler may have made the follower lead already. Ask only the leader: a request
-			// would wake the two other peers without it, and they could elect one of themselves.
+			// The scheduler may have already made the follower the leader. Ask only the leader: a
+			// request would wake the other two peers without it, and they could elect one of
+			// themselves.
 			peer := p.follower.store().View(old).Peer
 			for _, m := range []*machine{p.leader, p.other} {
 				if m.store().View(old).Leads() {
@@ -668,7 +669,7 @@ var clusterFaults = []fault{
 			require.NoError(p.t, err)
 			require.NoError(p.t, p.kv.Raw().DeleteRange(p.ctx, region.Range{}))
 
-			// The first restore has its own client, and is interrupted at its first write.
+			// The first restore has its own client and is interrupted on its first write.
 			ctx, interrupt := context.WithCancel(p.ctx)
 			first := job
 			first.Client, _ = p.connect("10.0.2.2", client.Options{Interceptor: interruptAt("RawBatchPut", interrupt)})
@@ -682,7 +683,7 @@ var clusterFaults = []fault{
 	},
 }
 
-// interruptAt makes a client call interrupt before it sends a request with this name.
+// interruptAt makes a client call interrupt before sending a request with the given name.
 func interruptAt(name string, interrupt func()) client.Interceptor {
 	return func(ctx context.Context, rpc client.RPC) (client.Response, error) {
 		if rpc.Method == name {
@@ -725,18 +726,18 @@ func TestRemediesWork(t *testing.T) {
 	}
 }
 
-// cure causes a fault, follows its remedy, and requires a healthy cluster that has kept its data.
+// cure injects a fault, follows its remedy, and requires a healthy cluster with its data intact.
 func (p *patient) cure(f fault) {
 	follow := f.cause(p)
-	named := p.faulty // the store that the problem must name; nil: any or none
+	named := p.faulty // the store the problem must name; nil means any or none
 	if f.subject != faultyStore {
 		named = nil
 	}
 	p.remedy = p.awaitProblem(f.kind, named).Remedy
 	require.Contains(p.t, p.remedy, f.says)
-	time.Sleep(2 * time.Second) // the scheduler logs the problem, and may move a leader
+	time.Sleep(2 * time.Second) // the scheduler logs the problem and may move a leader
 
-	// A store with a bad disk must lead no region.
+	// A store with a bad disk must not lead any regions.
 	info, err := p.kv.Scheduler().Store(p.ctx, p.faulty.id())
 	if err == nil && info.Stats.DiskTrouble() != cluster.DiskWorks {
 		p.await(5*time.Second, func() error { return p.checkLeadsNothing(p.faulty) })
@@ -762,11 +763,11 @@ func (p *patient) cure(f fault) {
 	p.requireCured()
 }
 
-// requireCured requires a cluster without problems that has kept its data, and accepts writes.
+// requireCured requires that the cluster has no problems, still has its data, and accepts writes.
 func (p *patient) requireCured() {
 	p.awaitHealth()
 	p.await(noticeTimeout, func() error {
-		if health := p.health(); len(health) > 0 { // also the warnings that awaitHealth allows
+		if health := p.health(); len(health) > 0 { // including warnings that awaitHealth allows
 			return errors.New(health.String())
 		}
 		return nil
@@ -778,7 +779,7 @@ func (p *patient) requireCured() {
 	assert.NoError(p.t, p.put("k"))
 }
 
-// checkLeadsNothing returns an error if, as far as the scheduler knows, the machine leads a region.
+// checkLeadsNothing returns an error if the scheduler believes the machine leads a region.
 func (s *scene) checkLeadsNothing(m *machine) error {
 	for _, r := range s.regions() {
 		if r.Leader.StoreID == m.id() {
@@ -789,9 +790,9 @@ func (s *scene) checkLeadsNothing(m *machine) error {
 }
 
 // Each kind of problem needs a test of its remedy, in this file or in kv/cmd/tinykv. Some problems
-// need a real process with its limits, real files, or etcd. The tests of the command cause these
-// problems, and call awaitRemedy with the kind as a string. This test searches their source for
-// such calls.
+// need a real process with its limits, real files, or etcd. The command's tests cause those
+// problems and call awaitRemedy with the kind as a string. This test searches their source for such
+// calls.
 func TestEachKindOfProblemHasATestOfItsRemedy(t *testing.T) {
 	files, err := filepath.Glob("../cmd/tinykv/*_test.go")
 	require.NoError(t, err)
@@ -812,7 +813,7 @@ func TestEachKindOfProblemIsInTheGuide(t *testing.T) {
 	page, err := os.ReadFile("../../doc/operations/troubleshooting.md")
 	require.NoError(t, err)
 	for _, kind := range cluster.Kinds() {
-		inFirstCell := fmt.Sprintf("(?m)^\\|[^|]*`%s`", kind) // matches a row of a Markdown table
+		inFirstCell := fmt.Sprintf("(?m)^\\|[^|]*`%s`", kind) // matches a Markdown table row
 		assert.Regexp(t, inFirstCell, string(page), "the table of problems lacks a row")
 	}
 }

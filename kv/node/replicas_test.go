@@ -1,4 +1,4 @@
-// Follower reads, moves and the consistency check, between real stores.
+// Follower reads, moves and the consistency check across real stores.
 
 package node
 
@@ -21,7 +21,7 @@ import (
 	"tinykv/raft"
 )
 
-// firstRegionID is the id of the only region of a new cluster.
+// firstRegionID is the id of a new cluster's only region.
 const firstRegionID = 1
 
 func TestConsistencyCheckFindsCorruptReplica(t *testing.T) {
@@ -40,8 +40,8 @@ func TestConsistencyCheckFindsCorruptReplica(t *testing.T) {
 	assert.ErrorContains(t, err, "store 2 has "+good.Sum+", store 3 has 0000000000000000")
 }
 
-// A region has a single replica, and that replica moves to another store. The move must replace the
-// voter in one joint change.
+// A region's only replica moves to another store. The move must replace the voter in a single joint
+// change.
 func TestOnlyReplicaMoves(t *testing.T) {
 	first := startCluster(t, 1)[0]
 	kv := connect(t, first.SchedulerAddr())
@@ -59,7 +59,8 @@ func TestOnlyReplicaMoves(t *testing.T) {
 	assert.True(t, hasJointChange(t, second))
 }
 
-// hasJointChange reports whether the log of region 1 on a closed node has a change of two peers.
+// hasJointChange reports whether region 1's log on a closed node contains a change that affects two
+// peers.
 func hasJointChange(t *testing.T, n *Node) bool {
 	t.Helper()
 	log, err := segment.Open(n.dir.Raft(), segment.Options{})
@@ -75,7 +76,7 @@ func hasJointChange(t *testing.T, n *Node) bool {
 	})
 }
 
-// TestReplicaRead sends requests with the flag replica_read straight to a follower.
+// TestReplicaRead sends requests with the replica_read flag directly to a follower.
 func TestReplicaRead(t *testing.T) {
 	nodes := startCluster(t, 3)
 	pd := schedulerClient(t, nodes[0].SchedulerAddr())
@@ -83,8 +84,8 @@ func TestReplicaRead(t *testing.T) {
 	stores := &otherStores{scheduler: pd}
 	defer stores.close(t.Context())
 	key := []byte("k")
-	// check runs test with clients of the current leader and of a follower. It repeats the test
-	// until it passes, because the leader may change meanwhile.
+	// check runs test with clients for the current leader and a follower. It retries until the test
+	// passes, because the leader may change in the meantime.
 	check := func(name string, test func(c *assert.CollectT, leader, follower tikvpb.TikvClient, rc *kvrpcpb.Context)) {
 		assert.EventuallyWithT(t, func(c *assert.CollectT) {
 			info, _, err := pd.RegionByID(step(t), firstRegionID)
@@ -115,7 +116,7 @@ func TestReplicaRead(t *testing.T) {
 		})
 
 	// A fast commit (async commit or one-phase commit) lets the leader choose the commit timestamp.
-	// That timestamp must be above all earlier reads, including reads that a follower has served.
+	// That timestamp must be above all earlier reads, including those served by a follower.
 	check("a fast commit is above a follower's read",
 		func(c *assert.CollectT, leader, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
 			now := func() uint64 {
@@ -123,7 +124,7 @@ func TestReplicaRead(t *testing.T) {
 				require.NoError(c, err)
 				return ts
 			}
-			// commit writes a new key in one phase, and returns the commit timestamp.
+			// commit writes a new key in one phase and returns the commit timestamp.
 			commit := func(startTS uint64) uint64 {
 				newKey := fmt.Append(nil, startTS)
 				written, err := leader.KvPrewrite(step(t), &kvrpcpb.PrewriteRequest{
@@ -137,7 +138,7 @@ func TestReplicaRead(t *testing.T) {
 				return written.GetOnePcCommitTs()
 			}
 
-			// A leader gets a fresh timestamp for its first fast commit, so that commit is above
+			// A leader fetches a fresh timestamp for its first fast commit, so that commit is above
 			// all reads anyway. Only a later commit tests what the leader learns from the follower.
 			require.NotZero(c, commit(now()))
 			startTS := now()

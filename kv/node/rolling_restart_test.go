@@ -1,4 +1,4 @@
-// What a planned stop costs: no write is undetermined, and no replica needs a snapshot.
+// The cost of a planned stop: no write is undetermined, and no replica needs a snapshot.
 //
 //	make stress NAME=nodes RUNS=1000
 
@@ -40,8 +40,8 @@ func TestRollingRestartCostsNothing(t *testing.T) {
 	}
 }
 
-// runRollingRestart restarts each store as the guide describes it, while clients work. Every store
-// has all regions, so no replica moves, and each snapshot would be a cost of the restart.
+// runRollingRestart restarts each store as the guide describes, while clients are running. Every
+// store has every region, so no replicas move, and any snapshot would be caused by the restart.
 func (s *simulation) runRollingRestart() {
 	random := s.newRandom()
 	s.watcher = newServerInvariants(s.t)
@@ -64,8 +64,8 @@ func (s *simulation) runRollingRestart() {
 		kv, _ := s.connect(fmt.Sprint("10.0.2.", id+1), opts)
 		clients = append(clients, &workload.Client{History: s.history, ID: id, KV: kv, Random: s.newRandom()})
 	}
-	// One store misses so much that it needs seconds to catch up. It is not the last, so another
-	// stop follows as soon as the health report allows.
+	// One store falls so far behind that it takes seconds to catch up. It isn't the last one, so
+	// another stop follows as soon as the health report allows.
 	lagging := s.machines[random.IntN(stores-1)]
 	for _, m := range s.machines {
 		downtime := oneOf(random, time.Second, 10*time.Second)
@@ -81,8 +81,8 @@ func (s *simulation) runRollingRestart() {
 	}
 }
 
-// returnAfterLargeWrites writes 32 MiB while the store of m is down, and lets the store catch up
-// over a slow link. Like an operator, it waits only until the health report is empty.
+// returnAfterLargeWrites writes 32 MiB while m's store is down, then lets the store catch up over a
+// slow link. Like an operator, it waits only until the health report is empty.
 func (s *simulation) returnAfterLargeWrites(m *machine, kv *client.Client) {
 	s.await(noticeTimeout, func() error {
 		if m.node() != nil {
@@ -117,8 +117,8 @@ func (s *simulation) returnAfterLargeWrites(m *machine, kv *client.Client) {
 	}
 }
 
-// stopUnderLoad stops a store while the clients work. Every fourth client runs transactions, and
-// the others make raw calls. No call may fail.
+// stopUnderLoad stops a store while the clients are running. Every fourth client runs transactions,
+// and the rest make raw calls. Every call must succeed.
 func (s *simulation) stopUnderLoad(m *machine, downtime time.Duration, clients []*workload.Client, random *rand.Rand) {
 	busy, cancel := context.WithTimeout(s.ctx, 60*s.network.maxDelay)
 	defer cancel()

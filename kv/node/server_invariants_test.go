@@ -1,12 +1,12 @@
-// Two invariants of kv/server, which the simulations check at every read and write of a storage. A
-// client would notice a violation only if another request hit the same key in a short window. These
+// Two kv/server invariants that the simulations check on every storage read and write. A client
+// would notice a violation only if another request hit the same key within a short window. These
 // checks fail as soon as a server takes the unsafe step.
 //
 //	read-term    a command's write carries the term of the snapshot that the command read
 //	fast-commit  a fast commit's timestamp is above the timestamps of all reads that missed it
 //
 // A command is a request that reads and then writes, such as a prewrite. A fast commit is an async
-// commit or a one-phase commit: the store chooses the commit timestamp.
+// commit or a one-phase commit; in both, the store chooses the commit timestamp.
 
 package node
 
@@ -29,8 +29,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// requestInfo tells serverInvariants about a request, because a storage sees only the request's
-// header. It travels in the header's resource group tag, as JSON.
+// requestInfo describes a request to serverInvariants, because the storage sees only the request
+// header. It is sent as JSON in the header's resource group tag.
 type requestInfo struct {
 	ReadTS   uint64   // 0 unless the request is a read
 	ReadKeys [][]byte // the keys of a point read
@@ -38,11 +38,11 @@ type requestInfo struct {
 	Prewrite bool
 }
 
-// commandsSent gives each command its number.
+// commandsSent is used to number the commands.
 var commandsSent atomic.Uint64
 
-// describeRequests returns the clients' interceptor for serverInvariants. It adds a requestInfo to
-// each request, and then calls next.
+// describeRequests returns the client interceptor for serverInvariants. It adds a requestInfo to
+// each request and then calls next.
 func describeRequests(next client.Interceptor) client.Interceptor {
 	return func(ctx context.Context, rpc client.RPC) (client.Response, error) {
 		var d requestInfo
@@ -59,12 +59,12 @@ func describeRequests(next client.Interceptor) client.Interceptor {
 		default:
 			return next(ctx, rpc)
 		}
-		rpc.Request.GetContext().ResourceGroupTag, _ = json.Marshal(d) // numbers and bytes can't fail
+		rpc.Request.GetContext().ResourceGroupTag, _ = json.Marshal(d) // can't fail on numbers and bytes
 		return next(ctx, rpc)
 	}
 }
 
-// infoOf returns the description of a request, which is empty if the request has none.
+// infoOf returns a request's description, which is empty if the request has none.
 func (v *serverInvariants) infoOf(rc *kvrpcpb.Context) (d requestInfo) {
 	if tag := rc.GetResourceGroupTag(); len(tag) > 0 {
 		assert.NoError(v.t, json.Unmarshal(tag, &d))
@@ -72,20 +72,20 @@ func (v *serverInvariants) infoOf(rc *kvrpcpb.Context) (d requestInfo) {
 	return d
 }
 
-// serverInvariants is the storageWatcher of all stores.
+// serverInvariants is the storageWatcher for all stores.
 type serverInvariants struct {
 	t *testing.T
 
 	mu       sync.Mutex
-	highest  map[uint64]uint64      // by region: the highest timestamp of a read that has its snapshot
-	commands map[uint64]commandRead // the last snapshot of each command
-	writing  []*fastCommit          // the writes that have begun and not ended
+	highest  map[uint64]uint64      // by region: the highest timestamp of any read that has taken its snapshot
+	commands map[uint64]commandRead // each command's latest snapshot
+	writing  []*fastCommit          // the writes in flight
 }
 
-// commandRead is the state of a region at the time when a command took its snapshot.
+// commandRead is the state of a region when a command took its snapshot.
 type commandRead struct {
 	term        uint64 // the term of the snapshot
-	highestRead uint64 // the highest timestamp of a read in the region before the snapshot
+	highestRead uint64 // the highest read timestamp in the region before the snapshot
 }
 
 // fastCommit is a key whose fast commit is being written.
@@ -99,9 +99,9 @@ func newServerInvariants(t *testing.T) *serverInvariants {
 	return &serverInvariants{t: t, highest: map[uint64]uint64{}, commands: map[uint64]commandRead{}}
 }
 
-// reads implements storageWatcher. For a command it records the snapshot. For a read it records the
-// timestamp, and checks that the read has not overtaken a fast commit that it must see: the server
-// must make the read wait until the write of that commit has ended.
+// reads implements storageWatcher. For a command, it records the snapshot. For a read, it records
+// the timestamp and checks that the read hasn't overtaken a fast commit it must see: the server
+// must block the read until that commit's write completes.
 func (v *serverInvariants) reads(rc *kvrpcpb.Context) func(engine.Snapshot) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -127,8 +127,8 @@ func (v *serverInvariants) reads(rc *kvrpcpb.Context) func(engine.Snapshot) {
 	}
 }
 
-// writes implements storageWatcher. Before the write it checks read-term. After a successful write
-// it checks that each fast commit is above the reads that came before the command's snapshot.
+// writes implements storageWatcher. Before the write, it checks read-term. After a successful
+// write, it checks that each fast commit is above the reads that preceded the command's snapshot.
 func (v *serverInvariants) writes(rc *kvrpcpb.Context, batch *engine.Batch) func(error) {
 	d := v.infoOf(rc)
 	v.mu.Lock()
@@ -154,10 +154,10 @@ func (v *serverInvariants) writes(rc *kvrpcpb.Context, batch *engine.Batch) func
 	}
 }
 
-// fastCommits returns the keys that the batch of a prewrite commits in one phase, or locks for an
-// async commit.
+// fastCommits returns the keys that a prewrite's batch commits in one phase or locks for an async
+// commit.
 func (v *serverInvariants) fastCommits(rc *kvrpcpb.Context, batch *engine.Batch) (commits []*fastCommit) {
-	// mvcc reads locks only from a snapshot, so write the batch to an empty engine.
+	// mvcc can read locks only from a snapshot, so write the batch to an empty engine.
 	disk := mem.NewDisk(rand.New(rand.NewPCG(1, 1)), mem.Options{})
 	written, err := mem.Open(disk)
 	assert.NoError(v.t, err)

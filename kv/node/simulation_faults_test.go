@@ -1,6 +1,5 @@
-// The faults of the integration test, and its changes of regions. Each run has a random
-// subset of them (swarm testing: Groce et al., 2012), because one kind of fault often hides
-// another.
+// The integration test's faults and region changes. Each run uses a random subset of them (swarm
+// testing: Groce et al., 2012), because one kind of fault often masks another.
 
 package node
 
@@ -29,29 +28,29 @@ import (
 	scheduler "tinykv/scheduler/server"
 )
 
-// nemesis causes random faults or changes of regions in a cluster, one after the other. The name is
-// from Jepsen. Faults overlap, because the nemesis doesn't wait for their end.
+// nemesis causes random faults or region changes in a cluster, one after another. The name comes
+// from Jepsen. Faults overlap because the nemesis doesn't wait for them to end.
 type nemesis struct {
 	*simulation
-	kinds    []string // the names of the actions that it chooses from
+	kinds    []string // the names of the actions it chooses from
 	random   *rand.Rand
-	favorite *machine       // the machine that gets most faults; nil in half of the runs
-	kv       *client.Client // for changes of regions
-	sockets  *sockets       // the sockets of kv
-	end      time.Time      // the end of all faults so far
+	favorite *machine       // the target of most faults; nil in half of the runs
+	kv       *client.Client // for region changes
+	sockets  *sockets       // kv's sockets
+	end      time.Time      // when all faults so far will have ended
 }
 
-// action is a fault on a machine that lasts for d, or a change.
+// action is either a fault on a machine, lasting for d, or a change.
 type action func(n *nemesis, m *machine, d time.Duration)
 
-// faultKinds has all faults, by name. Some give a fail point an action. That action is not the type
-// above, but a string of the form [P%][N*]TASK: "50%2*pause" pauses at half of the hits, and at
-// most twice (package failpoint).
+// faultKinds lists all faults by name. Some set an action on a fail point. Such an action is not
+// the type above but a string of the form [P%][N*]TASK: "50%2*pause" pauses on half of the hits, at
+// most twice (see package failpoint).
 var faultKinds = map[string]action{
 	"kill":    func(_ *nemesis, m *machine, d time.Duration) { m.takeDown(d, (*process).kill) },
 	"restart": func(_ *nemesis, m *machine, d time.Duration) { m.takeDown(d, (*process).terminate) },
 	"power failure": func(n *nemesis, m *machine, d time.Duration) {
-		n.network.isolate(m.ip, d) // its connections get no reset
+		n.network.isolate(m.ip, d) // its connections aren't reset
 		m.takeDown(d, (*process).losePower)
 	},
 	"power failure everywhere": func(n *nemesis, _ *machine, d time.Duration) {
@@ -65,7 +64,7 @@ var faultKinds = map[string]action{
 	"fail point crashes":       func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "crash") },
 	"fail point fails":         func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "30%fail") },
 	"fail point pauses":        func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "50%2*pause") },
-	// Sleeps at the fail points widen the windows in which goroutines can overtake each other.
+	// Sleeping at the fail points widens the windows in which goroutines can overtake each other.
 	"slow store": func(n *nemesis, m *machine, d time.Duration) {
 		for _, name := range FailPoints {
 			percent := oneOf(n.random, 0, 10, 50)
@@ -85,7 +84,7 @@ var faultKinds = map[string]action{
 	"cut from the scheduler": func(n *nemesis, m *machine, d time.Duration) {
 		n.network.cut(schedulerIP, m.ip, d)
 	},
-	"cut from the stores": func(n *nemesis, m *machine, d time.Duration) { // clients still reach a deposed leader
+	"cut from the stores": func(n *nemesis, m *machine, d time.Duration) { // clients can still reach a deposed leader
 		for _, other := range n.machines {
 			n.network.cut(m.ip, other.ip, d)
 			n.network.cut(other.ip, m.ip, d)
@@ -119,7 +118,7 @@ var faultKinds = map[string]action{
 	},
 }
 
-// changeKinds has all changes of regions, and garbage collection. A change ignores the duration.
+// changeKinds lists all region changes, plus garbage collection. Changes ignore the duration.
 var changeKinds = map[string]action{
 	"split": func(n *nemesis, _ *machine, _ time.Duration) {
 		keys := [][]byte{workload.SplitKey(n.random)}
@@ -130,7 +129,7 @@ var changeKinds = map[string]action{
 	},
 	"merge": func(n *nemesis, _ *machine, _ time.Duration) {
 		n.schedule(func(s scheduler.State, r, next *cluster.RegionInfo) ([]balance.Operator, error) {
-			// The merge has succeeded if r has the keys of next a second later.
+			// The merge succeeded if r holds next's keys a second later.
 			n.inBackground("regions merged", func(ctx context.Context) bool {
 				time.Sleep(time.Second)
 				holder, _, _ := n.kv.Scheduler().Region(ctx, next.Region.Range.Start)
@@ -139,7 +138,7 @@ var changeKinds = map[string]action{
 			return s.Balancer.MergeInto(s.Cluster, next.Region.ID, r.Region.ID, s.Now)
 		})
 	},
-	// A replica moves to the machine if the machine has none, and otherwise away from it.
+	// Move a replica to the machine if it has none, and off the machine otherwise.
 	"move": func(n *nemesis, m *machine, _ time.Duration) {
 		victim := m.id()
 		other := oneOf(n.random, n.machines...).id()
@@ -149,7 +148,7 @@ var changeKinds = map[string]action{
 				return s.Balancer.MoveReplica(s.Cluster, r.Region.ID, from, victim, s.Now)
 			}
 			if _, has := r.Region.PeerOn(other); has {
-				other = noStore // only remove; the scheduler adds a replica again, perhaps on the same store
+				other = noStore // remove only; the scheduler adds a replica back, possibly on the same store
 			}
 			return s.Balancer.MoveReplica(s.Cluster, r.Region.ID, victim, other, s.Now)
 		})
@@ -180,12 +179,13 @@ func newNemesis(s *simulation, kinds []string) *nemesis {
 	return n
 }
 
-// run acts until ctx ends.
+// run performs actions until ctx is done.
 func (n *nemesis) run(ctx context.Context, actions map[string]action, maxInterval time.Duration) {
 	n.log.Info("nemesis", "kinds", n.kinds, "max_pause", maxInterval)
 	for len(n.kinds) > 0 && every(ctx, time.Duration(n.random.Int64N(int64(maxInterval)))) {
 		if n.random.IntN(2) == 0 {
-			// Clients call in bursts. Act during the first 20 message delays of the next burst.
+			// Clients make calls in bursts. Act within the first 20 message delays of the next
+			// burst.
 			messageDelay := minDelay + n.network.maxDelay
 			time.Sleep(untilBurst() + randomTime(n.random, 20*messageDelay))
 		}
@@ -213,9 +213,9 @@ func (n *nemesis) anyIP() string {
 	return oneOf(n.random, oneOf(n.random, n.machines...).ip, oneOf(n.random, n.clients...).ip)
 }
 
-// onNthWrite calls f before the Nth of the next writes to a machine's disk, for a random N up to
-// 50. The third argument selects the writes, and the counting ends after d. The write fails if f
-// returns an error. The counting goes on across restarts, so f may hit a store that is starting.
+// onNthWrite calls f before the Nth write from now to a machine's disk, for a random N up to 50.
+// Only writes selected by counts are counted, and counting stops after d. The write fails if f
+// returns an error. Counting continues across restarts, so f may hit a store during startup.
 func (n *nemesis) onNthWrite(m *machine, d time.Duration, counts func(errorfs.Op) bool, f func(*process) error) {
 	var left atomic.Int64
 	left.Store(1 + n.random.Int64N(oneOf[int64](n.random, 5, 50)))
@@ -233,8 +233,8 @@ func (n *nemesis) onNthWrite(m *machine, d time.Duration, counts func(errorfs.Op
 	})
 }
 
-// losePowerDuringIO makes the machine lose power at one of its next writes. Half of the time it
-// also restarts the store at once, so that the power failure can hit the writes of a start.
+// losePowerDuringIO makes the machine lose power on one of its next writes. Half of the time it
+// also restarts the store immediately, so that the power failure can hit the startup writes.
 func (n *nemesis) losePowerDuringIO(m *machine, d time.Duration) {
 	anyWrite := func(errorfs.Op) bool { return true }
 	n.onNthWrite(m, d, anyWrite, func(p *process) error {
@@ -246,9 +246,9 @@ func (n *nemesis) losePowerDuringIO(m *machine, d time.Duration) {
 	}
 }
 
-// failDisk makes one write to a table, a segment of the raft log or a snapshot fail. It spares
-// pebble's other files: after an error in those files pebble expects the process to end, and would
-// panic in the simulation.
+// failDisk fails one write to a table, a raft log segment or a snapshot. It leaves pebble's other
+// files alone: after an error in one of those, pebble expects the process to exit and would panic
+// in the simulation.
 func (n *nemesis) failDisk(m *machine, d time.Duration) {
 	mayFail := func(op errorfs.Op) bool { return isTableOrSnapshot(op.Path) || filepath.Ext(op.Path) == ".raftlog" }
 	n.onNthWrite(m, d, mayFail, func(*process) error { return errDisk })
@@ -258,8 +258,8 @@ func isTableOrSnapshot(path string) bool {
 	return filepath.Ext(path) == ".sst" || strings.Contains(path, "/snapshots/")
 }
 
-// slowDisk delays the syncs of tables and snapshots, so that other things happen during a flush.
-// For the raft log it uses a fail point: the log holds a mutex during a sync, and a sleep under a
+// slowDisk delays table and snapshot syncs, so that other things happen during a flush. It uses a
+// fail point for the raft log, because the log holds a mutex while syncing, and sleeping under a
 // contended mutex would stop virtual time.
 func (n *nemesis) slowDisk(m *machine, d time.Duration) {
 	end := time.Now().Add(d)
@@ -275,14 +275,14 @@ func (n *nemesis) slowDisk(m *machine, d time.Duration) {
 	n.enable(m, d, point, fmt.Sprintf("sleep(%d)", delay.Milliseconds()/10))
 }
 
-// failPoint gives three random fail points an action, for d.
+// failPoint sets an action on three random fail points for d.
 func (n *nemesis) failPoint(m *machine, d time.Duration, action string) {
 	for range 3 { // most points are rarely reached
 		n.enable(m, d, oneOf(n.random, FailPoints...), action)
 	}
 }
 
-// enable gives one fail point an action for d, if the machine's store runs.
+// enable sets an action on one fail point for d, if the machine's store is running.
 func (n *nemesis) enable(m *machine, d time.Duration, name, action string) {
 	if s := m.store(); s != nil {
 		assert.NoError(n.t, s.failPoints.Enable(name, action))
@@ -290,9 +290,9 @@ func (n *nemesis) enable(m *machine, d time.Duration, name, action string) {
 	}
 }
 
-// schedule calls decide to make an operator for a random region r. next is the region after r, or
-// the first region if r is the last. Errors are ignored: the balancer refuses many operators
-// because they are not safe at present.
+// schedule calls decide to create an operator for a random region r. next is the region after r, or
+// the first region if r is the last. Errors are ignored, because the balancer rejects many
+// operators as currently unsafe.
 func (n *nemesis) schedule(decide func(s scheduler.State, r, next *cluster.RegionInfo) ([]balance.Operator, error)) {
 	regions := n.regions()
 	if len(regions) == 0 {
@@ -304,8 +304,8 @@ func (n *nemesis) schedule(decide func(s scheduler.State, r, next *cluster.Regio
 	})
 }
 
-// inBackground runs change in a goroutine, for at most five seconds. If change returns true,
-// inBackground logs its first argument. TestWholeNodes counts these lines of the log.
+// inBackground runs change in a goroutine for at most five seconds. If change returns true,
+// inBackground logs the message passed as success. TestWholeNodes counts these log lines.
 func (n *nemesis) inBackground(success string, change func(context.Context) bool) {
 	n.running.Go(func() {
 		ctx, cancel := context.WithTimeout(n.ctx, 5*time.Second)
@@ -316,8 +316,8 @@ func (n *nemesis) inBackground(success string, change func(context.Context) bool
 	})
 }
 
-// collectGarbage advances the safe point. Then it asks the leaders to collect at once, as TiKV's
-// clients may. Without such a request, a leader collects only every ten seconds.
+// collectGarbage advances the safe point and then asks the leaders to collect immediately, as TiKV
+// clients may do. Without such a request, a leader collects only every ten seconds.
 func (n *nemesis) collectGarbage(ctx context.Context, upTo uint64) error {
 	safePoint, err := n.kv.CollectGarbage(ctx, upTo)
 	if err != nil {
@@ -342,10 +342,10 @@ func (n *nemesis) collectGarbage(ctx context.Context, upTo uint64) error {
 	return nil
 }
 
-// loseCalls returns an interceptor that makes a percentage of the requests to stores fail as if
-// their connection had broken. The store still executes such a request: at once, or up to five
-// seconds later, when the client has long sent other requests. Real faults often come together, so
-// sometimes the next read of that store fails, too.
+// loseCalls returns an interceptor that fails a percentage of requests to stores as if the
+// connection had broken. The store still executes the request, either immediately or up to five
+// seconds later, long after the client has sent other requests. Real faults often occur together,
+// so sometimes that store's next read fails too.
 func (s *simulation) loseCalls(percent int) client.Interceptor {
 	random := s.newRandom()
 	return func(ctx context.Context, rpc client.RPC) (client.Response, error) {

@@ -1,6 +1,6 @@
-// The integration test: real clients use a virtual cluster while it suffers random faults.
-// Then the cluster must recover, and what the clients saw must be linearizable and isolated.
-// doc/testing/integration-tests.md says what is simulated and what replays.
+// The integration test: real clients use a virtual cluster while random faults are injected.
+// Afterwards the cluster must recover, and what the clients saw must be linearizable and isolated.
+// doc/testing/integration-tests.md explains what is simulated and what can be replayed.
 //
 //	make stress NAME=nodes RUNS=1000
 
@@ -40,11 +40,11 @@ var (
 	runs      = flag.Uint64("runs", 1, "number of runs of TestWholeNodes")
 )
 
-// coverageRuns is the number of runs that reach everything in mustHappen.
+// coverageRuns is the number of runs needed to reach everything in mustHappen.
 const coverageRuns = 100
 
-// mustHappen lists the events that coverageRuns runs must reach, or the simulation tests too
-// little. Each is a text in the log, or a kind of outcome that the history counts.
+// mustHappen lists the events that must occur in coverageRuns runs; otherwise the simulation tests
+// too little. Each is a string in the log or a kind of outcome counted by the history.
 var mustHappen = []string{
 	"snapshot installed", "store failed", "fail point fired", "regions split", "regions merged", "safe point advanced",
 	"raw calls done", "raw calls unknown", "transactions done", "transactions unknown", "old reads done",
@@ -85,15 +85,15 @@ type simulation struct {
 	*virtualCluster
 	history *workload.History
 	clients []*simulatedClient
-	// maxFault is the longest duration of a fault. In long runs a fault can outlast gRPC's
-	// keepalive timeout, and the time after which the scheduler counts a store as down.
+	// maxFault is the maximum duration of a fault. In long runs, a fault can outlast both gRPC's
+	// keepalive timeout and the time after which the scheduler considers a store down.
 	maxFault time.Duration
-	// followerReads says that some client has asked for follower reads.
+	// followerReads is true if any client has requested follower reads.
 	followerReads bool
 }
 
-// run has two phases. First clients work while one goroutine causes faults and another changes
-// regions (see the type nemesis). Then the faults end, and the cluster must recover.
+// run has two phases. First, clients run while one goroutine injects faults and another changes
+// regions (see the nemesis type). Then the faults end, and the cluster must recover.
 func (s *simulation) run() {
 	random := s.newRandom()
 	s.watcher = newServerInvariants(s.t)
@@ -115,7 +115,7 @@ func (s *simulation) run() {
 	actors.Go(func() { changes.run(ctx, changeKinds, changeInterval) })
 	actors.Wait()
 
-	// Wait until the last fault has ended.
+	// Wait for the last fault to end.
 	time.Sleep(time.Until(faults.end))
 	for _, m := range s.machines {
 		if store := m.store(); store != nil {
@@ -136,10 +136,10 @@ func (s *simulation) run() {
 	s.checkCosts(costs, random)
 }
 
-// checkCosts checks that gets and puts cost what they did before the faults.
+// checkCosts checks that gets and puts cost the same as before the faults.
 func (s *simulation) checkCosts(costs *costMeter, random *rand.Rand) {
-	// Two costs last until the end of their term, because safety needs them: the first is explained
-	// in raft/transfer.go, and the second in kv/raftstore/replica/follower_read.go.
+	// Two costs persist until the end of their term because safety requires them. The first is
+	// explained in raft/transfer.go and the second in kv/raftstore/replica/follower_read.go.
 	allowed := func(v *replica.View) cost {
 		limit := costs.usual
 		if s.hasBegunTransfer(v) {
@@ -156,7 +156,7 @@ func (s *simulation) checkCosts(costs *costMeter, random *rand.Rand) {
 		costs.awaitAtMost(r.Region.Range.Start, allowed)
 	}
 
-	// No cost at all may pass to the next term.
+	// No cost may carry over into the next term.
 	start := oneOf(random, regions...).Region.Range.Start
 	s.await(noticeTimeout, func() error { return s.transferDuringReads(start) })
 	costs.awaitUsual(start)
@@ -187,7 +187,8 @@ func (s *simulation) checkMajorityIsEnough(random *rand.Rand) {
 	time.Sleep(time.Until(back))
 }
 
-// newestViews returns, by region id, the view of the running replica that has applied the most.
+// newestViews returns, by region id, the view of the running replica with the highest applied
+// index.
 func (s *simulation) newestViews() map[uint64]replica.View {
 	newest := map[uint64]replica.View{}
 	for _, m := range s.machines {
@@ -204,12 +205,12 @@ func (s *simulation) newestViews() map[uint64]replica.View {
 	return newest
 }
 
-// isNeeded reports whether some region has no majority without the given machine. It takes the
-// members of each region from the running replica that has applied the most. It also returns true
-// if the scheduler knows a region whose only replica is on that machine.
+// isNeeded reports whether any region has no majority without the given machine. It takes each
+// region's membership from the running replica with the highest applied index. It also returns true
+// if the scheduler knows of a region whose only replica is on that machine.
 func (s *simulation) isNeeded(down *machine) bool {
-	// hasMajority reports whether a set of voters keeps a majority without the machine. Three or
-	// more voters always survive the loss of one.
+	// hasMajority reports whether a set of voters still has a majority without the machine. Three
+	// or more voters always survive the loss of one.
 	hasMajority := func(v replica.View, voters []uint64) bool {
 		peer, _ := v.Region.PeerOn(down.id())
 		return !slices.Contains(voters, peer.ID) || len(voters) > 2
@@ -222,7 +223,7 @@ func (s *simulation) isNeeded(down *machine) bool {
 			}
 		}
 		voterSets := [][]uint64{voters}
-		if v.Joint != nil { // it needs a majority of the new voters, and of the old ones
+		if v.Joint != nil { // it needs a majority of both the new voters and the old
 			voterSets = append(voterSets, v.Joint.Voters, v.Joint.VotersOutgoing)
 		}
 		for _, set := range voterSets {
@@ -236,22 +237,22 @@ func (s *simulation) isNeeded(down *machine) bool {
 	})
 }
 
-// forgetWrites restarts a store from a copy of its disk that is some seconds old, so the store
-// forgets writes that it has synced. Raft doesn't tolerate that in general, so the test first waits
-// until all other stores have every write.
+// forgetWrites restarts a store from a copy of its disk taken several seconds earlier, so the store
+// forgets writes it has synced. Raft doesn't tolerate that in general, so the test first waits
+// until all the other stores have every write.
 //
-// In most runs the store is a leader, and is cut off while the copy is made. The copy then has
-// uncommitted entries that the next leader replaces.
+// In most runs, the store is a leader and is cut off while the copy is made. The copy then contains
+// uncommitted entries that the next leader overwrites.
 func (s *simulation) forgetWrites(random *rand.Rand) {
 	s.log.Info("a disk forgets")
-	// A replica that the disk forgets altogether is replaced like a dead one, after this time.
+	// After this long, a replica that the disk forgets entirely is replaced like a dead one.
 	require.NoError(s.t, s.currentScheduler().Configure(scheduler.Settings{"max-store-down-time": "30s"}))
 	kv, _ := s.connect("10.0.3.4", client.Options{})
 	writer := workload.Client{History: s.history, ID: len(s.clients) + 2, KV: kv, Random: random}
 	work := func() {
 		for range 6 {
 			ctx, cancel := context.WithTimeout(s.ctx, time.Second)
-			_ = writer.Call(ctx) // the history has the outcome
+			_ = writer.Call(ctx) // the history records the outcome
 			cancel()
 		}
 	}
@@ -273,8 +274,8 @@ func (s *simulation) forgetWrites(random *rand.Rand) {
 	time.Sleep(5 * time.Second)
 }
 
-// logWaits logs which kinds of requests have waited for a lock and were woken, in the stores that
-// run now.
+// logWaits logs which kinds of requests waited for a lock and were woken on the currently running
+// stores.
 func (s *simulation) logWaits() {
 	for _, m := range s.machines {
 		if n := m.node(); n != nil {
@@ -288,8 +289,8 @@ func (s *simulation) logWaits() {
 	}
 }
 
-// startRandomCluster starts a cluster with random options. Its limits are often so small that a
-// short run reaches them. A limit of 0 means the default.
+// startRandomCluster starts a cluster with random options. Its limits are often small enough for a
+// short run to reach them. A limit of 0 means the default.
 func (s *simulation) startRandomCluster(random *rand.Rand) {
 	stores := oneOf(random, 3, 4, 4, 5)
 	balancing := balance.Options{DownAfter: oneOf(random, 0, 15*time.Second)}
@@ -310,8 +311,8 @@ func (s *simulation) startRandomCluster(random *rand.Rand) {
 	s.start(stores, cfg, balancing)
 }
 
-// checkRecovery checks that the cluster serves all keys again, that no lock stays for ever, that
-// the replicas converge, and that the health report is clean then.
+// checkRecovery checks that the cluster serves all keys again, that no lock remains forever, that
+// the replicas converge, and that the health report is then clean.
 func (s *simulation) checkRecovery(random *rand.Rand) {
 	s.awaitRecovery()
 	kv, _ := s.connect("10.0.3.2", client.Options{})
@@ -326,23 +327,23 @@ func (s *simulation) checkRecovery(random *rand.Rand) {
 	s.awaitHealth()
 }
 
-// checkTimestampsAdvance checks that locks expire and garbage ages, whatever the scheduler's clock
-// has done.
+// checkTimestampsAdvance checks that locks expire and garbage ages, no matter what the scheduler's
+// clock has done.
 func (s *simulation) checkTimestampsAdvance(ctx context.Context, kv *client.Client) {
 	before, err := kv.Scheduler().Timestamp(ctx)
 	require.NoError(s.t, err)
 	time.Sleep(time.Second)
 	after, err := kv.Scheduler().Timestamp(ctx)
 	require.NoError(s.t, err)
-	// Timestamps that are ahead of the clock advance a little slower than time.
+	// Timestamps that are ahead of the clock advance slightly slower than time does.
 	require.GreaterOrEqual(s.t, after.Physical-before.Physical, int64(950), "milliseconds of timestamps in a second")
 }
 
-// awaitRecovery waits until the cluster has converged. Meanwhile it checks that the health report
-// is honest: a cluster that has not converged must show a problem within noticeTimeout. The
-// balancer's own moves are no problem, so that period begins again with each new operator.
+// awaitRecovery waits for the cluster to converge. Meanwhile, it checks that the health report is
+// accurate: a cluster that hasn't converged must report a problem within noticeTimeout. The
+// balancer's own moves aren't problems, so each new operator restarts that period.
 func (s *simulation) awaitRecovery() {
-	quiet := time.Now() // since then, neither a problem nor the balancer has explained the delay
+	quiet := time.Now() // the last time a problem or the balancer explained the delay
 	s.await(settleTimeout, func() error {
 		err := s.checkConverged()
 		_ = s.currentScheduler().Inspect(func(state scheduler.State) error {
@@ -359,7 +360,7 @@ func (s *simulation) awaitRecovery() {
 	})
 }
 
-// simulatedClient is a machine that runs a client. When the nemesis kills the client, a new client
+// simulatedClient is a machine that runs a client. When the nemesis kills the client, a new one
 // starts. sockets and kill belong to the current client.
 type simulatedClient struct {
 	ip      string
@@ -367,11 +368,11 @@ type simulatedClient struct {
 	kill    atomic.Pointer[context.CancelFunc]
 }
 
-// startClients starts two raw clients, three with transactions, and two that read old snapshots.
+// startClients starts two raw clients, three transactional ones, and two that read old snapshots.
 func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors *sync.WaitGroup) {
 	call := func(ctx context.Context, c *workload.Client) error { return c.Call(ctx) }
 	transact := func(ctx context.Context, c *workload.Client) error {
-		// Of 60 transactions, two wait before they commit, and one dies during its commit.
+		// Out of 60 transactions, two wait before committing and one dies mid-commit.
 		switch c.Random.IntN(60) {
 		case 0, 1:
 			return c.Transact(ctx, randomTime(c.Random, s.maxFault))
@@ -399,8 +400,8 @@ func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors
 	}
 }
 
-// runClient runs a client until it is killed or ctx ends. It works in bursts, so that its calls
-// meet the calls of other clients.
+// runClient runs a client until it is killed or ctx is done. The client works in bursts so that its
+// calls overlap with those of other clients.
 func (s *simulation) runClient(
 	ctx context.Context,
 	m *simulatedClient,
@@ -413,7 +414,7 @@ func (s *simulation) runClient(
 	var sockets *sockets
 	c.KV, sockets = s.connect(m.ip, opts)
 	defer c.KV.Close()
-	defer sockets.closeAll() // its last transactions keep their locks
+	defer sockets.closeAll() // its last transactions leave their locks behind
 	m.sockets.Store(sockets)
 	m.kill.Store(&kill)
 	for every(ctx, untilBurst()) {
@@ -428,26 +429,25 @@ func (s *simulation) runClient(
 	}
 }
 
-// burstInterval is the time between two bursts of the clients' calls.
+// burstInterval is the time between bursts of client calls.
 const burstInterval = 700 * time.Millisecond
 
-// untilBurst returns the time until the next burst. All clients share the same moments.
+// untilBurst returns the time until the next burst. All clients share the same schedule.
 func untilBurst() time.Duration {
 	return time.Until(time.Now().Truncate(burstInterval).Add(burstInterval))
 }
 
-// oneOf returns a random choice. Callers repeat a choice to make it more likely.
+// oneOf returns one of choices at random. Callers repeat a choice to make it more likely.
 func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
 
-// someOf returns a random subset of the keys of named. Each key is in it with the given
-// probability.
+// someOf returns a random subset of the keys in named, including each with the given probability.
 func someOf[T any](random *rand.Rand, named map[string]T, probability float64) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(named)), func(string) bool {
 		return random.Float64() >= probability
 	})
 }
 
-// randomTime returns a time up to limit. Short times are more likely than long ones.
+// randomTime returns a duration up to limit. Short durations are more likely than long ones.
 func randomTime(random *rand.Rand, limit time.Duration) time.Duration {
 	x := random.Float64()
 	return time.Duration(x * x * x * float64(limit))

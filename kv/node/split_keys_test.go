@@ -1,4 +1,4 @@
-// The choice of split keys.
+// Choosing split keys.
 
 package node
 
@@ -19,7 +19,7 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// pairsOf yields pairs from words such as "a5": key a, 5 bytes.
+// pairsOf yields pairs from words such as "a5" (key a, 5 bytes).
 func pairsOf(text string) iter.Seq2[[]byte, int] {
 	return func(yield func([]byte, int) bool) {
 		for word := range strings.FieldsSeq(text) {
@@ -32,21 +32,21 @@ func pairsOf(text string) iter.Seq2[[]byte, int] {
 
 func TestRegionIsDividedIntoPartsWithinLimits(t *testing.T) {
 	limits := newSplitLimits(15, 6, 10) // parts have 10 bytes and 4 keys
-	// A part is written as BYTES/KEYS, after its first key unless it is the first part.
+	// Each part is written as BYTES/KEYS. All but the first are prefixed with their first key.
 	for pairs, want := range map[string]string{
 		"":                           "0/0",
 		"a9 b6":                      "15/2", // at the limit
 		"a9 b7":                      "16/2", // above the limit, but no pair follows the first full part
 		"a5 b5 c6":                   "10/2 c:6/1",
 		"a5 b5 c5 d5 e5 f5":          "10/2 c:10/2 e:10/2",
-		"a5 b5 c5 d5 e4":             "10/2 c:14/3", // the rest is small
+		"a5 b5 c5 d5 e4":             "10/2 c:14/3", // the remainder is small
 		"a5 b5 c5 d5 e5":             "10/2 c:15/3",
 		"a9 b9 c5 d1":                "18/2 c:6/2", // large pairs
 		"a1 b1 c1 d1 e1 f1":          "6/6",
-		"a1 b1 c1 d1 e1 f1 g1":       "4/4 e:3/3", // by the number of keys
+		"a1 b1 c1 d1 e1 f1 g1":       "4/4 e:3/3", // by key count
 		"a1 b1 c1 d1 e1 f1 g1 h1 i1": "4/4 e:5/5",
 		"a5 b5 b5 c5 d5":             "15/3 c:10/2", // the same key in two column families
-		"a9 a9 a9":                   "27/3",        // nothing to split at
+		"a9 a9 a9":                   "27/3",        // nowhere to split
 	} {
 		var got []string
 		for _, p := range divide(pairsOf(pairs), limits) {
@@ -60,13 +60,13 @@ func TestRegionIsDividedIntoPartsWithinLimits(t *testing.T) {
 	}
 }
 
-// The test checks the start key that withStartKeys gives each pair. Clients of a cluster for
-// transactions decode the boundaries of regions, so these must be encoded keys.
+// This test checks the start key that withStartKeys assigns to each pair. Clients of a
+// transactional cluster decode region boundaries, so the boundaries must be encoded keys.
 func TestRegionsBeginWhereTheirClientsCanDecodeIt(t *testing.T) {
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
 	require.NoError(t, err)
 	defer e.Close()
-	// startKeys returns the start key of each pair in the engine, except for the first pair.
+	// startKeys returns the start key of every pair in the engine except the first.
 	startKeys := func(api client.API) []string {
 		snap, err := e.Snapshot()
 		require.NoError(t, err)
@@ -79,7 +79,7 @@ func TestRegionsBeginWhereTheirClientsCanDecodeIt(t *testing.T) {
 		return keys[1:] // no region can begin at the first pair
 	}
 
-	// Only raw pairs. With the raw API, a region can begin at each pair.
+	// Raw pairs only. With the raw API, a region can begin at any pair.
 	var raw, versions engine.Batch
 	for _, key := range []string{"a", "d", "usertable:1", "usertable:2", "v"} {
 		raw.Put(engine.Raw, []byte(key), nil)
@@ -87,13 +87,13 @@ func TestRegionsBeginWhereTheirClientsCanDecodeIt(t *testing.T) {
 	require.NoError(t, e.Write(&raw, engine.Buffered))
 	assert.Equal(t, []string{"d", "usertable:1", "usertable:2", "v"}, startKeys(client.RawAPI))
 
-	// With transactions, a pair's start key is the first encoded key above the previous pair. For
-	// the pair d that is encoded("a"). There is none between the two usertable keys, so they share
-	// their start key.
+	// With transactions, a pair's start key is the first encoded key after the previous pair. For
+	// pair d, that is encoded("a"). No encoded key lies between the two usertable keys, so they
+	// share a start key.
 	encoded := func(key string) string { return string(mvcc.NewKey([]byte(key))) }
 	assert.Equal(t, []string{encoded("a"), encoded("d"), encoded("d"), encoded("usertabl")}, startKeys(client.TxnAPI))
 
-	// The lock and the two versions of b share one start key.
+	// The lock and both versions of b share a start key.
 	b := mvcc.NewKey([]byte("b"))
 	c := mvcc.NewKey([]byte("c"))
 	mvcc.PutLock(&versions, b, mvcc.Lock{Kind: mvcc.KindPut})

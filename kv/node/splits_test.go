@@ -1,4 +1,4 @@
-// Regions that split, by size and on request.
+// Region splits, by size and on request.
 
 package node
 
@@ -49,9 +49,9 @@ func TestLargeRegionSplits(t *testing.T) {
 	require.Eventually(t, func() bool {
 		infos, err := pd.ScanRegions(step(t), region.Range{}, 100)
 		require.NoError(t, err)
-		return len(infos) >= 7 // 512 KiB make 8 parts, or 7 if the last regions are larger
+		return len(infos) >= 7 // 512 KiB makes 8 parts, or 7 if the last regions are larger
 	}, stepTimeout, 50*time.Millisecond)
-	// The store reports a split to the scheduler before it records the sizes of the parts.
+	// The store reports a split to the scheduler before recording the sizes of the parts.
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
 		for _, r := range statusOf(t, n).Regions {
 			assert.LessOrEqual(c, r.Size, cfg.RegionMaxSize, "region %d", r.ID)
@@ -62,7 +62,7 @@ func TestLargeRegionSplits(t *testing.T) {
 	assert.Equal(t, pairs, found)
 }
 
-// The limit is 48 bytes. So an estimate may be 48/estimateShare = 12 bytes too low, and a scanned
+// The limit is 48 bytes, so an estimate may be 48/estimateShare = 12 bytes too low, and a scanned
 // region must grow by more than 48/rescanShare = 3 bytes before the next scan.
 func TestRegionIsScannedIfItMayExceedItsLimit(t *testing.T) {
 	size := func(bytes uint64) regionSize { return regionSize{bytes: bytes} }
@@ -94,8 +94,8 @@ func TestRegionIsScannedIfItMayExceedItsLimit(t *testing.T) {
 	}
 }
 
-// The engine's first estimate misses pairs that are only in a memtable. Without the revision, a
-// region that gets a new leader right after large writes would stay above its limit.
+// The engine's first estimate misses pairs that are only in a memtable. If it weren't revised, a
+// region that changes leaders right after large writes would stay above its limit.
 func TestRevisedEstimateIncludesMemoryTables(t *testing.T) {
 	const pairs, valueBytes = 1024, 1 << 10
 	data, err := pebble.Open(t.TempDir(), pebble.Options{Unlogged: true})
@@ -126,8 +126,8 @@ func TestRevisedEstimateIncludesMemoryTables(t *testing.T) {
 	assert.InEpsilon(t, pairs*valueBytes, revised.bytes, 0.1)
 }
 
-// A single store splits its region into three. Then two more stores join, and each must get a
-// replica of all three regions.
+// A single store splits its region into three. Then two more stores join, and each must receive
+// replicas of all three regions.
 func TestEveryRegionGetsItsReplicas(t *testing.T) {
 	cfg := config(t)
 	cfg.Schedulers = []string{startScheduler(t)}
@@ -176,7 +176,7 @@ func TestImpossibleSplitsAreRefused(t *testing.T) {
 		require.NoError(t, err)
 		return res
 	}
-	assert.Len(t, split("m").GetRegions(), 2) // now the first region ends at "m"
+	assert.Len(t, split("m").GetRegions(), 2) // the first region now ends at "m"
 	for name, keys := range map[string][]string{
 		"no key":                  nil,
 		"the start of the region": {""},

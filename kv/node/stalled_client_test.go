@@ -22,8 +22,8 @@ import (
 	"tinykv/scheduler/balance"
 )
 
-// stallAfterLocks returns an interceptor for the client at ip. It calls stalls after each request
-// for pessimistic locks. If the result is true, the client is cut off until these locks expire.
+// stallAfterLocks returns an interceptor for the client at ip. It calls stalls after each
+// pessimistic lock request. If stalls returns true, the client is cut off until those locks expire.
 func (c *virtualCluster) stallAfterLocks(ip string, stalls func() bool) client.Interceptor {
 	return func(ctx context.Context, rpc client.RPC) (client.Response, error) {
 		res, err := rpc.Send(ctx)
@@ -34,8 +34,8 @@ func (c *virtualCluster) stallAfterLocks(ip string, stalls func() bool) client.I
 	}
 }
 
-// a + z is 100 in every committed state. After a conflict Run locks a, and then takes its
-// snapshot. In between the client stalls, and another client moves 10 from a to z.
+// a + z is 100 in every committed state. After a conflict, Run locks a and then takes its snapshot.
+// Between those steps, the client stalls and another client moves 10 from a to z.
 func TestRunReadsOneSnapshotInEveryAttempt(t *testing.T) {
 	a, z := []byte("a"), []byte("z")
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -96,14 +96,14 @@ func (c *virtualCluster) runStalledClients(history *workload.History) {
 		w := &workload.Client{History: history, ID: id, KV: kv, Random: c.newRandom()}
 		clients.Go(func() {
 			for range 20 {
-				_ = w.Transact(c.ctx, 0) // the history has the outcome
+				_ = w.Transact(c.ctx, 0) // the history records the outcome
 			}
 		})
 	}
 	clients.Wait()
 }
 
-// The transaction has too many keys for an async commit, and too many regions for one phase.
+// The transaction has too many keys for async commit and spans too many regions for 1PC.
 func TestUnansweredPrewriteOfTwoPhasesIsNotUndetermined(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.splitAt("m")

@@ -1,6 +1,6 @@
-// Clusters of whole nodes in virtual time (testing/synctest). Each node gets a system that is
-// simulated: sockets in memory, and a file system that knows what was synced. A minute of such a
-// cluster takes a fraction of a second.
+// Clusters of whole nodes in virtual time (testing/synctest). Each node runs on a simulated system
+// with in-memory sockets and a file system that tracks what was synced. Simulating a minute takes a
+// fraction of a second.
 //
 //	inVirtualTime(t, 1, func(c *virtualCluster) {
 //		c.start(3, Config{}, balance.Options{})
@@ -9,14 +9,14 @@
 //		...
 //	})
 //
-// Go can't kill goroutines. So a crash closes the sockets of a process, and gives the next process
-// a copy of the disk. The old node is then closed. Nothing that it still does can be observed.
+// Go can't kill goroutines, so a crash closes the process's sockets and gives the next process a
+// copy of the disk. The old node is then closed. Nothing it does after the crash is observable.
 //
-// Virtual time advances only while all goroutines wait, and a wait for a mutex doesn't count. So a
-// run hangs if a goroutine sleeps or waits for the network while it holds a mutex that another
-// goroutine wants.
+// Virtual time advances only while all goroutines are blocked, and blocking on a mutex doesn't
+// count. A run therefore hangs if a goroutine sleeps or waits for the network while holding a mutex
+// that another goroutine needs.
 //
-// The "health report" is the scheduler's list of the cluster's problems.
+// The "health report" is the scheduler's list of problems in the cluster.
 
 package node
 
@@ -59,28 +59,28 @@ import (
 const (
 	schedulerIP   = "10.0.0.1"
 	schedulerAddr = schedulerIP + ":2379"
-	// settleTimeout bounds how long a cluster without faults may take to repair itself, in virtual
+	// settleTimeout bounds how long a fault-free cluster may take to repair itself, in virtual
 	// time.
 	settleTimeout = 3 * time.Minute
 	// noticeTimeout bounds how long the health report may be wrong.
 	noticeTimeout = 30 * time.Second
 )
 
-// virtualCluster is a scheduler with its records in memory, and machines that run stores.
+// virtualCluster consists of a scheduler with in-memory records, plus machines that run stores.
 type virtualCluster struct {
 	t        *testing.T
-	ctx      context.Context // ends with the test
+	ctx      context.Context // cancelled when the test ends
 	seed     uint64
-	streams  atomic.Uint64 // counts the calls of newRandom
+	streams  atomic.Uint64 // counts calls to newRandom
 	network  *network
 	machines []*machine
-	running  sync.WaitGroup // all goroutines of the test; they end with ctx
+	running  sync.WaitGroup // all test goroutines; they exit when ctx is done
 
 	watcher    storageWatcher // watches all stores; may be nil
-	clockError atomic.Int64   // how far the scheduler's clock is ahead, as a time.Duration
+	clockError atomic.Int64   // how far ahead the scheduler's clock is, as a time.Duration
 
 	log     *slog.Logger
-	logText sharedText // the log of all processes
+	logText sharedText // the combined log of all processes
 
 	mu               sync.Mutex // guards the fields below
 	schedulerOptions scheduler.Options
@@ -88,7 +88,7 @@ type virtualCluster struct {
 	schedulerSockets *sockets
 }
 
-// sharedText is a text that may be read while other goroutines append to it.
+// sharedText is text that may be read while other goroutines append to it.
 type sharedText struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -106,8 +106,8 @@ func (s *sharedText) String() string {
 	return s.text.String()
 }
 
-// inVirtualTime runs a test with an empty cluster, and returns the log. If the test fails, the log
-// is saved, too.
+// inVirtualTime runs a test on an empty cluster and returns the log. If the test fails, the log is
+// also saved.
 func inVirtualTime(t *testing.T, seed uint64, test func(c *virtualCluster)) (log string) {
 	t.Cleanup(func() {
 		if !t.Failed() {
@@ -127,7 +127,7 @@ func inVirtualTime(t *testing.T, seed uint64, test func(c *virtualCluster)) (log
 			cancel()
 			c.running.Wait()
 			c.stopScheduler()
-			time.Sleep(time.Minute) // gRPC ends some goroutines by a timer
+			time.Sleep(time.Minute) // some gRPC goroutines exit on a timer
 			synctest.Wait()
 			log = c.logText.String()
 		}()
@@ -136,18 +136,18 @@ func inVirtualTime(t *testing.T, seed uint64, test func(c *virtualCluster)) (log
 	return log
 }
 
-// traceDir is the directory for the files of a failure.
+// traceDir returns the directory for a failed test's files.
 func traceDir(t *testing.T) string {
 	return tracedir.Path(strings.ReplaceAll(t.Name(), "/", "-"))
 }
 
-// newRandom returns a new random source, derived from the seed. Each goroutine needs its own.
+// newRandom returns a new random source derived from the seed. Each goroutine needs its own.
 func (c *virtualCluster) newRandom() *rand.Rand {
 	return rand.New(rand.NewPCG(c.seed, c.streams.Add(1)))
 }
 
-// start starts the scheduler and the stores, and waits until the first region has its replicas. It
-// sets the directory and the addresses in cfg.
+// start starts the scheduler and the stores and waits until the first region has its replicas. It
+// sets the directory and addresses in cfg.
 func (c *virtualCluster) start(stores int, cfg Config, balancing balance.Options) {
 	c.schedulerOptions = scheduler.Options{Member: scheduler.NewMemory("http://" + schedulerAddr), Balance: balancing}
 	c.startScheduler()
@@ -157,8 +157,8 @@ func (c *virtualCluster) start(stores int, cfg Config, balancing balance.Options
 	c.awaitConvergence()
 }
 
-// addMachine starts a store on a new machine, whose address is 10.0.1.NUMBER. It doesn't wait for
-// the start.
+// addMachine starts a store on a new machine with the address 10.0.1.NUMBER. It doesn't wait for
+// the store to start.
 func (c *virtualCluster) addMachine(number int, cfg Config) *machine {
 	m := &machine{c: c, ip: fmt.Sprint("10.0.1.", number), random: c.newRandom(), disk: vfs.NewCrashableMem()}
 	cfg.DataDir = "/data"
@@ -213,7 +213,8 @@ func (c *virtualCluster) currentScheduler() *scheduler.Server {
 	return c.scheduler
 }
 
-// connect returns a client on a machine, and its sockets. The end of the test closes it.
+// connect returns a client on a machine, along with its sockets. The client is closed when the test
+// ends.
 func (c *virtualCluster) connect(ip string, opts client.Options) (*client.Client, *sockets) {
 	sockets := c.network.newSockets(ip)
 	opts.Scheduler = []string{schedulerAddr}
@@ -228,46 +229,46 @@ func (c *virtualCluster) connect(ip string, opts client.Options) (*client.Client
 	return kv, sockets
 }
 
-// machine has a disk, and runs one process of a store after the other.
+// machine has a disk and runs one store process after another.
 type machine struct {
 	c     *virtualCluster
 	ip    string
 	cfg   Config
-	space atomic.Pointer[vfs.DiskUsage] // the space that its disk reports; nil: unknown
+	space atomic.Pointer[vfs.DiskUsage] // the space its disk reports; nil if unknown
 
 	mu       sync.Mutex // guards the fields below
 	random   *rand.Rand
 	disk     *vfs.MemFS
-	process  *process      // nil: the machine is down
-	downtime time.Duration // between the end of a process and the start of the next one
-	storeID  uint64        // 0: it has never started
-	lastErr  error         // the error of the last Start
-	// onDisk is called before each operation of the disk, unless it is nil. It may wait, crash the
-	// process, or return an error.
+	process  *process      // nil while the machine is down
+	downtime time.Duration // the delay between one process exiting and the next starting
+	storeID  uint64        // 0 if it has never started
+	lastErr  error         // the error from the last Start
+	// onDisk, if not nil, is called before each disk operation. It may block, crash the process, or
+	// return an error.
 	onDisk func(p *process, op errorfs.Op) error
 }
 
-// process is one run of a store, from its start to its crash or stop.
+// process is one run of a store, from startup until it crashes or stops.
 type process struct {
 	*machine
 	sockets *sockets
-	alive   context.Context      // ends with the process
-	end     context.CancelFunc   // ends alive
-	node    atomic.Pointer[Node] // nil: it is starting
-	stop    chan struct{}        // asks for a clean stop
+	alive   context.Context      // cancelled when the process exits
+	end     context.CancelFunc   // cancels alive
+	node    atomic.Pointer[Node] // nil during startup
+	stop    chan struct{}        // requests a clean stop
 }
 
-// errDisk is the error of a disk that a test makes fail.
+// errDisk is the disk error that tests inject.
 var errDisk = errors.New("injected error of the disk")
 
-// supervise starts the store again whenever it has ended.
+// supervise restarts the store whenever it exits.
 func (m *machine) supervise() {
 	for m.c.ctx.Err() == nil {
 		p := &process{machine: m, sockets: m.c.network.newSockets(m.ip), stop: make(chan struct{}, 1)}
 		p.alive, p.end = context.WithCancel(context.Background())
 		m.mu.Lock()
 		m.process = p
-		m.downtime = time.Second // unless takeDown sets another time
+		m.downtime = time.Second // unless takeDown overrides it
 		disk := m.disk
 		m.mu.Unlock()
 
@@ -345,9 +346,9 @@ func (d sizedDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{}, nil
 }
 
-// recordStart records the result of Start, and checks that a machine keeps its store id. A failed
-// start is allowed here, for example without a scheduler. checkConverged finds a store that never
-// starts.
+// recordStart records the result of Start and checks that a machine keeps its store id. Start is
+// allowed to fail here, for example if there is no scheduler. checkConverged detects a store that
+// never starts.
 func (p *process) recordStart(n *Node, err error) {
 	p.c.log.Info("store started", "process", p.ip, "err", err)
 	p.mu.Lock()
@@ -359,8 +360,8 @@ func (p *process) recordStart(n *Node, err error) {
 	}
 }
 
-// exit fails the test if a store ends with an error that the test has not injected. It ignores
-// errors after a crash.
+// exit fails the test if a store exits with an error that the test didn't inject. It ignores errors
+// after a crash.
 func (p *process) exit(err error) {
 	if p.alive.Err() != nil {
 		return
@@ -371,10 +372,10 @@ func (p *process) exit(err error) {
 	}
 }
 
-// kill ends the process. All that it has written reaches the disk.
+// kill ends the process. Everything it has written reaches the disk.
 func (p *process) kill() { p.crash(100) }
 
-// losePower ends the process. A random part of what it has not synced reaches the disk.
+// losePower ends the process. A random part of its unsynced data reaches the disk.
 func (p *process) losePower() {
 	p.mu.Lock()
 	percent := oneOf(p.random, 0, 0, 50, 90)
@@ -382,8 +383,8 @@ func (p *process) losePower() {
 	p.crash(percent)
 }
 
-// crash ends the process, and replaces the machine's disk by a copy that has keptPercent of the
-// unsynced data. It does nothing if the process has ended already.
+// crash ends the process and replaces the machine's disk with a copy that retains keptPercent of
+// the unsynced data. It does nothing if the process has already exited.
 func (p *process) crash(keptPercent int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -393,7 +394,8 @@ func (p *process) crash(keptPercent int) {
 	p.c.log.Info("store ended", "process", p.ip, "percent_of_unsynced_kept", keptPercent)
 	p.process = nil
 	p.end()
-	// Close the sockets first, so that the process can't acknowledge a write that the copy misses.
+	// Close the sockets first, so the process can't acknowledge a write that is missing from the
+	// copy.
 	p.sockets.closeAll()
 	p.disk = p.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: keptPercent, RNG: p.random})
 }
@@ -415,8 +417,8 @@ func (m *machine) setOnDisk(hook func(p *process, op errorfs.Op) error) {
 	m.onDisk = hook
 }
 
-// takeDown ends the machine's process, if there is one, and keeps the machine down for d. The last
-// argument says how the process ends, for example (*process).kill.
+// takeDown ends the machine's process, if any, and keeps the machine down for d. The last argument
+// determines how the process ends, for example (*process).kill.
 func (m *machine) takeDown(d time.Duration, end func(*process)) {
 	m.mu.Lock()
 	p := m.process
@@ -435,7 +437,7 @@ func (p *process) terminate() {
 	}
 }
 
-// node returns the node that runs on the machine, or nil.
+// node returns the node running on the machine, or nil.
 func (m *machine) node() *Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -445,7 +447,7 @@ func (m *machine) node() *Node {
 	return m.process.node.Load()
 }
 
-// store returns the store that runs on the machine, or nil.
+// store returns the store running on the machine, or nil.
 func (m *machine) store() *replicatedStore {
 	if n := m.node(); n != nil {
 		return n.storage.(*replicatedStore)
@@ -453,7 +455,7 @@ func (m *machine) store() *replicatedStore {
 	return nil
 }
 
-// whileAlive drops what a process logs after its end.
+// whileAlive drops anything a process logs after it exits.
 type whileAlive struct {
 	slog.Handler
 	alive context.Context
@@ -470,7 +472,7 @@ func (h whileAlive) WithAttrs(attrs []slog.Attr) slog.Handler {
 // health returns the health report.
 func (c *virtualCluster) health() cluster.Health {
 	health, err := c.currentScheduler().Health()
-	if err != nil { // without a scheduler, only the stores know the problems
+	if err != nil { // with no scheduler, only the stores know about problems
 		for _, m := range c.machines {
 			if n := m.node(); n != nil {
 				health = append(health, n.self.problems()...)
@@ -493,7 +495,8 @@ func (c *virtualCluster) await(timeout time.Duration, check func() error) {
 	require.NoError(c.t, err, "after %v; the health report is:\n%v", timeout, c.health())
 }
 
-// awaitHealth fails the test unless the cluster converges, and the health report is soon clean.
+// awaitHealth fails the test unless the cluster converges and the health report is clean soon
+// after.
 func (c *virtualCluster) awaitHealth() {
 	c.t.Helper()
 	c.awaitConvergence()
@@ -506,14 +509,14 @@ func (c *virtualCluster) awaitHealth() {
 }
 
 // curable returns the health report without the warning that timestamps are ahead of the clock.
-// Timestamps never go back, so that warning can outlast a test.
+// Timestamps never go backwards, so that warning can outlast a test.
 func (c *virtualCluster) curable() cluster.Health {
 	return slices.DeleteFunc(c.health(), func(p cluster.Problem) bool { return p.Kind == cluster.TimestampsAhead })
 }
 
-// regions returns the regions that the scheduler knows, in the order of their keys.
+// regions returns the regions known to the scheduler, in key order.
 func (c *virtualCluster) regions() (regions []cluster.RegionInfo) {
-	_ = c.currentScheduler().Inspect(func(s scheduler.State) error { // a scheduler that has stopped knows none
+	_ = c.currentScheduler().Inspect(func(s scheduler.State) error { // a stopped scheduler has no regions
 		regions = s.Cluster.ScanRegions(region.Range{}, math.MaxInt)
 		return nil
 	})
@@ -526,10 +529,10 @@ func (c *virtualCluster) awaitConvergence() {
 	c.await(settleTimeout, c.checkConverged)
 }
 
-// checkConverged returns an error unless all of the following holds. All stores run. The
+// checkConverged returns an error unless all of the following hold. All stores are running. The
 // scheduler's regions cover all keys, and each region has a leader and the right number of voters.
-// The replicas of a region are equal. No store has a replica that the scheduler doesn't know, or
-// data outside its replicas.
+// A region's replicas are identical. No store has a replica unknown to the scheduler, or data
+// outside its replicas.
 func (c *virtualCluster) checkConverged() error {
 	synctest.Wait()
 	regions := c.regions()
@@ -549,7 +552,7 @@ func (c *virtualCluster) checkConverged() error {
 	}
 
 	wantReplicas := cmp.Or(c.schedulerOptions.Balance.Replicas, 3)
-	var next []byte // the key at which the next region must begin
+	var next []byte // the key where the next region must begin
 	for _, r := range regions {
 		if !bytes.Equal(r.Region.Range.Start, next) {
 			return fmt.Errorf("the scheduler knows no region at %q", next)
@@ -565,8 +568,8 @@ func (c *virtualCluster) checkConverged() error {
 	return nil
 }
 
-// checkReplicas returns an error unless the region has the wanted number of replicas, and they are
-// equal and agree with the scheduler's record r.
+// checkReplicas returns an error unless the region has the expected number of replicas, and they
+// are identical and match the scheduler's record r.
 func checkReplicas(r *cluster.RegionInfo, replicas []replicaState, want int) error {
 	if len(r.Region.Peers) != want || len(replicas) != want {
 		return fmt.Errorf("region %d should have %d replicas", r.Region.ID, want)
@@ -590,8 +593,8 @@ type replicaState struct {
 	checksum uint64
 }
 
-// replicas returns the replicas of the machine's store. It is an error if the store doesn't run, or
-// has data outside of them.
+// replicas returns the replicas on the machine's store. It returns an error if the store isn't
+// running or has data outside them.
 func (m *machine) replicas() (states []replicaState, err error) {
 	s := m.store()
 	if s == nil {

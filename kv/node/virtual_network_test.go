@@ -1,6 +1,6 @@
-// The network of a virtual cluster. It behaves as TCP does: a connection delivers its bytes in
-// order, however late, or it breaks. So a partition holds bytes back, and messages are lost only
-// with their connection.
+// The virtual cluster's network. It behaves like TCP: a connection either delivers its bytes in
+// order, however late, or breaks. A partition therefore delays bytes, and messages are lost only
+// when their connection is.
 
 package node
 
@@ -21,25 +21,25 @@ import (
 	"google.golang.org/grpc"
 )
 
-// minDelay is the least delay of a packet. With no delay at all, a client that retries without a
-// pause would never wait, and virtual time would stand still.
+// minDelay is the minimum packet delay. With no delay at all, a client that retries without pausing
+// would never block, and virtual time would stand still.
 const minDelay = 50 * time.Microsecond
 
-// network connects machines, which are named by their IP addresses.
+// network connects machines, which are identified by IP address.
 type network struct {
-	mu        sync.Mutex // guards all below, and all sockets, listeners and connections
+	mu        sync.Mutex // guards the fields below and all sockets, listeners and connections
 	random    *rand.Rand
 	maxDelay  time.Duration
-	distant   string // the machine at which bytes arrive distantDelay later than elsewhere, if any
+	distant   string // the machine, if any, whose incoming bytes are delayed by an extra distantDelay
 	cutUntil  map[link]time.Time
 	listeners map[string]*virtualListener // by address
-	sent      map[link]int                // counts bytes
+	sent      map[link]int                // byte counts
 }
 
 // link is one direction between two machines.
 type link struct{ from, to string }
 
-// anyMachine in a link stands for all machines.
+// anyMachine is a wildcard for use in a link. It matches every machine.
 const anyMachine = "*"
 
 func newNetwork(random *rand.Rand) *network {
@@ -51,21 +51,21 @@ func newNetwork(random *rand.Rand) *network {
 	}
 }
 
-// cut blocks one direction of a link for d. What is sent meanwhile arrives when the cut ends.
+// cut blocks one direction of a link for d. Bytes sent in the meantime arrive when the cut ends.
 func (n *network) cut(from, to string, d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cutUntil[link{from, to}] = later(n.cutUntil[link{from, to}], time.Now().Add(d))
 }
 
-// isolate cuts all links of a machine for d.
+// isolate cuts all links to and from a machine for d.
 func (n *network) isolate(machine string, d time.Duration) {
 	n.cut(machine, anyMachine, d)
 	n.cut(anyMachine, machine, d)
 }
 
-// bytesBetween returns how much the machines whose addresses begin with prefix have sent to each
-// other.
+// bytesBetween returns the number of bytes exchanged among the machines whose addresses begin with
+// prefix.
 func (n *network) bytesBetween(prefix string) (total int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -77,18 +77,18 @@ func (n *network) bytesBetween(prefix string) (total int) {
 	return total
 }
 
-// distantDelay is so long that flow control limits a connection to a few MiB in a second.
+// distantDelay is long enough that flow control limits a connection to a few MiB per second.
 const distantDelay = 400 * time.Millisecond
 
-// setDistant delays what is sent to a machine by distantDelay. With "", no machine is distant.
+// setDistant delays everything sent to a machine by distantDelay. "" means no machine is distant.
 func (n *network) setDistant(machine string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.distant = machine
 }
 
-// arrival returns when bytes that are sent now arrive: after all cuts of the link have ended, plus
-// a random delay. The caller must hold n.mu.
+// arrival returns the arrival time of bytes sent now: the end of all cuts on the link, plus a
+// random delay. The caller must hold n.mu.
 func (n *network) arrival(from, to string) time.Time {
 	at := time.Now()
 	for _, l := range []link{{from, to}, {from, anyMachine}, {anyMachine, to}} {
@@ -108,11 +108,11 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// sockets are the listeners and connections of a process.
+// sockets holds a process's listeners and connections.
 type sockets struct {
 	*network
 	machine string
-	closed  bool // the process has ended
+	closed  bool // the process has exited
 	conns   map[*virtualConn]bool
 }
 
@@ -120,7 +120,7 @@ func (n *network) newSockets(machine string) *sockets {
 	return &sockets{network: n, machine: machine, conns: map[*virtualConn]bool{}}
 }
 
-// closeAll closes all sockets, as the end of their process does.
+// closeAll closes all sockets, as if their process had exited.
 func (s *sockets) closeAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +135,7 @@ func (s *sockets) closeAll() {
 	}
 }
 
-// resetAll breaks all connections, and loses the bytes that are on their way.
+// resetAll breaks all connections and drops any bytes in flight.
 func (s *sockets) resetAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,8 +159,8 @@ func (s *sockets) httpTransport() http.RoundTripper {
 	}
 }
 
-// dial connects to a listener. Like TCP's handshake, it first waits until both directions of the
-// link work.
+// dial connects to a listener. Like a TCP handshake, it first waits until the link works in both
+// directions.
 func (s *sockets) dial(ctx context.Context, addr string) (net.Conn, error) {
 	to, _, _ := net.SplitHostPort(addr)
 	s.mu.Lock()
@@ -176,7 +176,7 @@ func (s *sockets) dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, syscall.ECONNREFUSED
 	}
 
-	// near is the end of the dialer, and far is the end that the listener accepts.
+	// near is the dialer's end, and far is the end that the listener accepts.
 	near := &virtualConn{owner: s, wake: make(chan struct{}, 1)}
 	far := &virtualConn{owner: l.owner, wake: make(chan struct{}, 1)}
 	near.peer, far.peer = far, near
@@ -220,8 +220,8 @@ func (l *virtualListener) Close() error {
 	return nil
 }
 
-// close closes the listener, and the connections that it has not accepted yet. The caller must hold
-// the network's mutex.
+// close closes the listener and any connections it hasn't accepted yet. The caller must hold the
+// network's mutex.
 func (l *virtualListener) close() {
 	if l.owner.listeners[l.addr] != l {
 		return
@@ -237,17 +237,17 @@ func (l *virtualListener) Addr() net.Addr {
 	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(l.addr))
 }
 
-// virtualConn is one end of a connection. A write never waits.
+// virtualConn is one end of a connection. Writes never block.
 type virtualConn struct {
 	owner    *sockets
 	peer     *virtualConn
 	inbox    []packet
-	broken   error         // why this end can't be used any more
+	broken   error         // why this end is no longer usable
 	deadline time.Time     // for reads
-	wake     chan struct{} // wakes a waiting Read
+	wake     chan struct{} // wakes a blocked Read
 }
 
-// packet has the bytes of one write. A packet with nil data marks the end of the connection.
+// packet holds the bytes from one write. A packet with nil data marks the end of the connection.
 type packet struct {
 	data    []byte
 	arrives time.Time
@@ -260,7 +260,7 @@ func (c *virtualConn) signal() {
 	}
 }
 
-// send puts a packet into the inbox of the other end. The caller must hold the network's mutex.
+// send puts a packet in the other end's inbox. The caller must hold the network's mutex.
 func (c *virtualConn) send(data []byte) {
 	if c.broken != nil || c.peer.broken != nil {
 		return
@@ -301,9 +301,9 @@ func (c *virtualConn) Read(p []byte) (int, error) {
 	}
 }
 
-// tryRead reads what has arrived, without waiting. If nothing has arrived, next is the time at
-// which Read should try again: the arrival of the first packet, or the deadline. If next is zero,
-// Read waits only for c.wake.
+// tryRead reads whatever has arrived, without blocking. If nothing has, next is when Read should
+// retry: the first packet's arrival time or the deadline. If next is zero, Read waits only for
+// c.wake.
 func (c *virtualConn) tryRead(p []byte) (n int, next time.Time, err error) {
 	c.owner.mu.Lock()
 	defer c.owner.mu.Unlock()

@@ -1,5 +1,5 @@
-// How transactions wait for locks. While nothing fails, no wait may end by a timeout, and no lock
-// may expire. These tests run whole nodes and the real client in virtual time.
+// How transactions wait for locks. As long as nothing fails, no wait may time out and no lock may
+// expire. These tests run complete nodes and the real client in virtual time.
 //
 //	make stress NAME=waits RUNS=300
 
@@ -29,8 +29,8 @@ import (
 // lockTTL is how long the client's locks live without a heartbeat.
 const lockTTL = 3 * time.Second
 
-// TestNothingStallsWithoutFaults calls runWithoutFaults once for each seed. With enough runs, it
-// also requires that waits have ended in each interesting way.
+// TestNothingStallsWithoutFaults calls runWithoutFaults once per seed. Given enough runs, it also
+// requires every interesting wait outcome to have occurred.
 func TestNothingStallsWithoutFaults(t *testing.T) {
 	waits := map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
@@ -58,9 +58,8 @@ func TestNothingStallsWithoutFaults(t *testing.T) {
 	}
 }
 
-// runWithoutFaults lets optimistic and pessimistic transactions contend for a few keys, in any
-// order. Meanwhile the regions split and get other leaders. No message is lost, and no process
-// dies.
+// runWithoutFaults makes optimistic and pessimistic transactions contend for a few keys, in any
+// order. Meanwhile, regions split and change leaders. No messages are lost and no process dies.
 func (s *simulation) runWithoutFaults() {
 	random := s.newRandom()
 	s.watcher = newServerInvariants(s.t)
@@ -70,8 +69,8 @@ func (s *simulation) runWithoutFaults() {
 	changes := newNemesis(s, []string{"split", "transfer"})
 	changes.kv, changes.sockets = s.connect("10.0.3.1", client.Options{})
 
-	// Begin with up to five regions, led by random stores. Changes have no duration, and a split
-	// needs no machine.
+	// Start with up to five regions, led by random stores. Changes have no duration, and a split
+	// doesn't need a machine.
 	for range random.IntN(5) {
 		changeKinds["split"](changes, nil, 0)
 		time.Sleep(time.Second)
@@ -112,8 +111,8 @@ func (c *virtualCluster) forbidExpiry(ctx context.Context, rpc client.RPC) (clie
 	return res, err
 }
 
-// lockWaits counts the waits for locks in all stores. A key of the result is the kind of request
-// and the outcome of its wait, such as "lock released".
+// lockWaits counts lock waits across all stores. The result is keyed by request kind and wait
+// outcome, such as "lock released".
 func (c *virtualCluster) lockWaits() map[string]int {
 	waits := map[string]int{}
 	for _, m := range c.machines {
@@ -124,7 +123,7 @@ func (c *virtualCluster) lockWaits() map[string]int {
 				continue
 			}
 			for _, metric := range family.GetMetric() {
-				// The labels are sorted by their names.
+				// The labels are sorted by name.
 				outcome := metric.GetLabel()[0]
 				request := metric.GetLabel()[1]
 				waits[request.GetValue()+" "+outcome.GetValue()] += int(metric.GetCounter().GetValue())
@@ -142,8 +141,8 @@ func (c *virtualCluster) assertNoTimeouts() {
 	}
 }
 
-// startRegions starts three stores, splits the region at the bounds, and returns a client. Machine
-// i leads region i, in the order of the keys. The key "0" is in the first region.
+// startRegions starts three stores, splits the region at bounds and returns a client. Machine i
+// leads region i, in key order. Key "0" is in the first region.
 func (c *virtualCluster) startRegions(bounds ...string) *client.Client {
 	c.network.maxDelay = 2 * time.Millisecond
 	c.start(3, Config{ReadMode: raft.ReadLease}, balance.Options{})
@@ -160,7 +159,7 @@ func (c *virtualCluster) startRegions(bounds ...string) *client.Client {
 	return kv
 }
 
-// lead makes the machine the leader of the region of a key.
+// lead makes the machine the leader of the region containing key.
 func (m *machine) lead(key string) {
 	m.c.await(time.Minute, func() error {
 		for _, other := range m.c.machines {
@@ -195,8 +194,8 @@ func timeOf(f func()) time.Duration {
 	return time.Since(begun)
 }
 
-// Two transactions lock the same two keys, in different regions. Each uses a single call, and they
-// name the keys in opposite orders.
+// Two transactions lock the same two keys, which are in different regions. Each uses a single call,
+// but they list the keys in opposite order.
 func TestSameKeysInOneCallDontDeadlock(t *testing.T) {
 	a, z := []byte("a"), []byte("z")
 	inVirtualTime(t, 1, func(c *virtualCluster) {
@@ -216,13 +215,13 @@ func TestSameKeysInOneCallDontDeadlock(t *testing.T) {
 	})
 }
 
-// Three transactions take part: the first holder H, V and W.
+// There are three transactions: H (the first holder), V and W.
 //
-// H holds a, and W holds z, which is on another store. V and W wait for a. H ends, and V gets a, so
-// W now waits for V. Then the test may move the leader of a's region, or the deadlock detector,
-// which is on the leader of the first region. Finally V asks for z, which closes the cycle. W is
-// the one to fail, because it locks its keys in descending order (lockwait.Victim). It must fail
-// soon, although the lock that it waits for has changed its holder.
+// H holds a, and W holds z, which is on another store. V and W wait for a. H finishes and V
+// acquires a, so W is now waiting for V. The test may then move the leader of a's region, or the
+// deadlock detector, which runs on the first region's leader. Finally, V requests z, closing the
+// cycle. W is the one that fails, because it locks its keys in descending order (lockwait.Victim).
+// It must fail quickly even though the lock it is waiting for has a new holder.
 func TestDeadlockIsFoundSoonAfterAChange(t *testing.T) {
 	a, z := []byte("a"), []byte("z")
 	changes := map[string]func(*virtualCluster){
@@ -240,7 +239,7 @@ func TestDeadlockIsFoundSoonAfterAChange(t *testing.T) {
 				require.NoError(c.t, h.LockKeys(c.ctx, a))
 				require.NoError(c.t, w.LockKeys(c.ctx, z))
 
-				// V holds a lock too. Otherwise W would go ahead of it in the queue.
+				// V holds a lock too; otherwise W would overtake it in the queue.
 				require.NoError(c.t, v.LockKeys(c.ctx, []byte("0")))
 				vLocked, wLocked := make(chan error), make(chan error)
 				go func() { vLocked <- v.LockKeys(c.ctx, a) }()
@@ -263,8 +262,8 @@ func TestDeadlockIsFoundSoonAfterAChange(t *testing.T) {
 	}
 }
 
-// The pessimistic transaction P locks a, then z. In between, the younger optimistic transaction O
-// begins to commit both keys. O must fail with a conflict, and must not delay P for long.
+// Pessimistic transaction P locks a, then z. In between, a younger optimistic transaction, O,
+// starts committing both keys. O must fail with a conflict and must not delay P for long.
 func TestCommitGivesWayToAPessimisticTransaction(t *testing.T) {
 	a, z := []byte("a"), []byte("z")
 	inVirtualTime(t, 1, func(c *virtualCluster) {
@@ -276,16 +275,16 @@ func TestCommitGivesWayToAPessimisticTransaction(t *testing.T) {
 		require.NoError(c.t, o.Set(z, nil))
 		committed := make(chan error, 1)
 		go func() { committed <- o.Commit(c.ctx) }()
-		time.Sleep(8 * time.Millisecond) // a few message delays, so that the commit is under way
+		time.Sleep(8 * time.Millisecond) // a few message delays, so that the commit is in progress
 		took := timeOf(func() { assert.NoError(c.t, p.LockKeys(c.ctx, z)) })
 		assert.Less(c.t, took, 100*time.Millisecond)
 		assert.True(c.t, client.IsConflict(<-committed), "the commit has a conflict")
 	})
 }
 
-// The oldest transaction locks a and b, which are in one region. Six clients keep running younger
-// transactions, which lock only a or only b. The oldest transaction must not starve: at most six
-// transactions, as many as there are clients, may commit while it waits.
+// The oldest transaction locks a and b, which are in the same region. Six clients keep running
+// younger transactions that lock only a or only b. The oldest must not starve: at most six
+// transactions (the number of clients) may commit while it waits.
 func TestOldestTransactionGetsTwoHotKeys(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		kv := c.startRegions()
@@ -316,9 +315,9 @@ func TestOldestTransactionGetsTwoHotKeys(t *testing.T) {
 	})
 }
 
-// In one call, a transaction (the waiter) locks the key a, and then waits for the key z for three
-// times the life of a lock. Meanwhile a rival wants the key a, and checks whether the waiter is
-// alive. The waiter's lock must not expire: see forbidExpiry.
+// In a single call, a transaction (the waiter) locks key a and then waits for key z for three times
+// the lock TTL. Meanwhile, a rival requests key a and checks whether the waiter is alive. The
+// waiter's lock must not expire: see forbidExpiry.
 func TestFirstKeysStayLockedWhileACallWaitsForTheLast(t *testing.T) {
 	a, z := []byte("a"), []byte("z")
 	inVirtualTime(t, 1, func(c *virtualCluster) {
@@ -340,9 +339,9 @@ func TestFirstKeysStayLockedWhileACallWaitsForTheLast(t *testing.T) {
 	})
 }
 
-// Fourteen transactions queue for one key, and each holds it for half a second. So the last ones
-// wait for longer than a lock lives. During their wait the region gets another leader. A lock that
-// is granted after such a wait must not count as expired: see forbidExpiry.
+// Fourteen transactions queue for one key and each holds it for half a second, so the last ones
+// wait longer than the lock TTL. While they wait, the region changes leader. A lock granted after
+// such a wait must not be treated as expired: see forbidExpiry.
 func TestLockHasItsFullLifeAfterAWaitOnTwoStores(t *testing.T) {
 	key := []byte("a")
 	inVirtualTime(t, 1, func(c *virtualCluster) {
@@ -361,7 +360,7 @@ func TestLockHasItsFullLifeAfterAWaitOnTwoStores(t *testing.T) {
 		for range 20 { // each of these commits checks whether the holder is alive
 			x := c.begin(kv)
 			_ = x.Set(key, nil)
-			_ = x.Commit(c.ctx) // it mostly has a conflict
+			_ = x.Commit(c.ctx) // usually hits a conflict
 			time.Sleep(100 * time.Millisecond)
 		}
 		clients.Wait()
@@ -370,7 +369,7 @@ func TestLockHasItsFullLifeAfterAWaitOnTwoStores(t *testing.T) {
 
 // A new leader needs a timestamp from the scheduler before it allows a fast commit (async commit or
 // one-phase commit). This leader can't reach the scheduler, so commits must use two phases. Only
-// the first commit may wait for the scheduler.
+// the first commit is allowed to wait for the scheduler.
 func TestStoreWithoutSchedulerCommitsInTwoPhases(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		kv := c.startRegions("m")
@@ -411,12 +410,13 @@ func TestNextTransactionDoesNotConflictWithAFailedCommit(t *testing.T) {
 	}
 }
 
-// A client dies with twenty locks. When they have expired, another client uses the keys one by one.
+// A client dies holding twenty locks. After they expire, another client accesses the keys one by
+// one.
 func TestExpiredLocksAreNotAwaited(t *testing.T) {
 	type use func(ctx context.Context, x *client.Txn, key []byte) error
 	for name, test := range map[string]struct {
 		use   use
-		limit time.Duration // for each key
+		limit time.Duration // per key
 	}{
 		"read": {func(ctx context.Context, x *client.Txn, key []byte) error {
 			_, _, err := x.Get(ctx, key)

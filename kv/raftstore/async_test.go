@@ -26,7 +26,7 @@ func runAsyncCluster(t *testing.T, test func(c *cluster)) {
 				return log.Write(new(engine.Batch), engine.Synced)
 			}
 		}
-		// The options need c, so they are set only now. Restart the stores with them.
+		// The options depend on c, so they can't be set earlier. Restart the stores to apply them.
 		for _, n := range c.nodes {
 			n.stop()
 			n.start()
@@ -50,7 +50,7 @@ func TestAsyncWritesSurvivePowerFailure(t *testing.T) {
 		for _, n := range c.nodes {
 			n.start()
 		}
-		c.leader(1, 2, 3).assertValue("k7/9", "19") // the last put of the last client
+		c.leader(1, 2, 3).assertValue("k7/9", "19") // the last client's last put
 		c.assertEqualReplicas()
 		assert.Equal(c, acknowledged, leader.dump())
 	})

@@ -1,6 +1,6 @@
-// What a put costs: syncs, messages and entries of all three stores. Time is virtual, so the
-// figures don't depend on the machine: a sync takes about a millisecond, and a client needs a tenth
-// of that between two puts.
+// The cost of a put in syncs, messages and entries across all three stores. Time is virtual, so the
+// figures don't depend on the machine: a sync takes about a millisecond, and a client pauses for a
+// tenth of that between puts.
 
 package raftstore
 
@@ -21,14 +21,14 @@ import (
 	"tinykv/raft"
 )
 
-// traffic counts appends with their responses, the entries in them, and heartbeats with their
+// traffic counts appends and their responses, the entries they carry, and heartbeats and their
 // responses.
 type traffic struct {
 	mu                            sync.Mutex
 	messages, entries, heartbeats int
 }
 
-// countingTransport counts the messages that it sends. The counts are in its field traffic.
+// countingTransport counts the messages it sends and records the counts in its traffic field.
 type countingTransport struct {
 	Transport
 	traffic *traffic
@@ -64,8 +64,8 @@ func (l slowLog) Write(b *raftlog.Batch, d engine.Durability) error {
 	return err
 }
 
-// putAll runs clients at the same time, and each client does puts one after the other. Put number
-// i of client c writes the value i to the key "k<c>/<i%10>".
+// putAll runs clients concurrently, each issuing its puts sequentially. Put number i from client c
+// writes the value i to the key "k<c>/<i%10>".
 func putAll(leader *node, clients, puts int) {
 	var running sync.WaitGroup
 	for client := range clients {
@@ -81,7 +81,7 @@ func putAll(leader *node, clients, puts int) {
 	running.Wait()
 }
 
-// costs are the sums of the counters of all stores. last is the highest last index of their logs.
+// costs holds the counters summed over all stores. last is the highest last index among their logs.
 type costs struct{ logSyncs, dataSyncs, messages, entries, last int }
 
 func (c *cluster) costs(t *traffic) (sum costs) {
@@ -94,8 +94,8 @@ func (c *cluster) costs(t *traffic) (sum costs) {
 	return sum
 }
 
-// A single put costs three syncs, one on each store, and four messages: an append and a response
-// for each follower. The more clients write at once, the more puts share a sync and a message.
+// A single put costs three syncs (one per store) and four messages (an append and a response per
+// follower). The more clients write concurrently, the more puts share each sync and message.
 func TestCostsOfAPut(t *testing.T) {
 	for _, x := range []struct {
 		clients, puts   int
@@ -144,7 +144,7 @@ func TestHeartbeatsOfARegion(t *testing.T) {
 	runCluster(t, options, func(c *cluster) {
 		require.NoError(c, c.leader(1, 2, 3).write("k", "v"))
 		c.assertEqualReplicas()
-		synctest.Wait() // let a tick of this very moment finish first, here and after the sleep
+		synctest.Wait() // let any tick due right now finish first, both here and after the sleep
 		sent.mu.Lock()
 		before := sent.heartbeats
 		sent.mu.Unlock()

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A follower is cut off while the leader writes more entries than its log keeps. The leader must
+// A follower is cut off while the leader writes more entries than its log retains. The leader must
 // report the follower as down, because it is silent, and as pending, because it needs a snapshot.
-// Both end when the network heals.
+// Both conditions clear when the network heals.
 func TestFollowerIsDownAndPendingUntilItCatchesUp(t *testing.T) {
 	smallLog := func(o *Options) { o.Limits.CompactEntries, o.Limits.MaxLagEntries = 8, 16 }
 	runCluster(t, smallLog, func(c *cluster) {

@@ -1,5 +1,5 @@
-// The test cluster: stores in one process, with a network in memory, simulated disks, and virtual
-// time.
+// The test cluster: stores in a single process, with an in-memory network, simulated disks and
+// virtual time.
 
 package raftstore
 
@@ -37,13 +37,14 @@ const (
 	stepTimeout = 10 * time.Second // longer than any election
 )
 
-// The indexes in node.engines.
+// Indexes into node.engines.
 const (
 	logEngine  = 0
 	dataEngine = 1
 )
 
-// firstRegion has a peer on each of the stores 1 to n. The peer on store i has the id regionID+i.
+// firstRegion returns a region with a peer on each of stores 1 to n. The peer on store i has id
+// regionID+i.
 func firstRegion(n uint64) region.Region {
 	r := region.Region{ID: regionID, Epoch: region.Epoch{ConfVer: 1, Version: 1}}
 	for id := uint64(1); id <= n; id++ {
@@ -52,28 +53,28 @@ func firstRegion(n uint64) region.Region {
 	return r
 }
 
-// cluster has the stores 1, 2 and 3, with one region. It embeds the test, so it can be passed to
-// assert and require.
+// cluster consists of stores 1, 2 and 3, with one region. It embeds the test, so it can be passed
+// to assert and require.
 type cluster struct {
 	*testing.T
 	network transport.Memory
 	nodes   map[uint64]*node
 	begun   time.Time
-	options func(*Options) // changes the options of each store; may be nil
+	options func(*Options) // modifies each store's options; may be nil
 }
 
-// node is a store, and what it keeps when it crashes.
+// node is a store plus the state that survives its crashes.
 type node struct {
 	c         *cluster
 	id        uint64
 	log, data *mem.Disk
 	snapshots *snapshot.Memory
-	starts    uint64 // counts the starts, so that each start has another seed
+	starts    uint64 // counts starts, so that each uses a different seed
 
-	store     *RaftStore // nil: it does not run
+	store     *RaftStore // nil if not running
 	transport *transport.Transport
-	engines   [2]*mem.Engine // for the log and for the data
-	failed    chan error     // gets the error of Options.Failed
+	engines   [2]*mem.Engine // the log and data engines
+	failed    chan error     // receives the error passed to Options.Failed
 }
 
 // runCluster runs a test on three stores.
@@ -99,7 +100,7 @@ func runCluster(t *testing.T, options func(*Options), test func(c *cluster)) {
 	})
 }
 
-// start opens the store on the node's disks. It is also the restart after stop or crash.
+// start opens the store on the node's disks. It also restarts the store after stop or crash.
 func (n *node) start() {
 	n.c.Helper()
 	n.starts++
@@ -142,7 +143,7 @@ func (n *node) start() {
 	require.NoError(n.c, err)
 }
 
-// stop closes a store.
+// stop closes the store.
 func (n *node) stop() {
 	if n.store == nil {
 		return
@@ -150,12 +151,12 @@ func (n *node) stop() {
 	n.store.Close()
 	n.transport.Close()
 	for _, e := range n.engines {
-		_ = e.Close() // some tests let it fail
+		_ = e.Close() // some tests make it fail
 	}
 	n.store = nil
 }
 
-// crash ends a store as a power failure does: its disks lose what is not synced.
+// crash stops the store as a power failure would: its disks lose all unsynced data.
 func (n *node) crash() {
 	n.log.Crash()
 	n.data.Crash()
@@ -180,7 +181,7 @@ func (c *cluster) setLinks(id uint64, set func(*transport.Transport, uint64)) {
 	}
 }
 
-// others returns the ids of all stores but one.
+// others returns the ids of all stores except id.
 func (c *cluster) others(id uint64) (ids []uint64) {
 	for other := uint64(1); other <= 3; other++ {
 		if other != id {
@@ -190,7 +191,7 @@ func (c *cluster) others(id uint64) (ids []uint64) {
 	return ids
 }
 
-// rc returns the context of a correct request to this store.
+// rc returns a valid request context for this store.
 func (n *node) rc() *kvrpcpb.Context {
 	r := firstRegion(3)
 	peer, _ := r.PeerOn(n.id)
@@ -210,7 +211,8 @@ func put(key, value string) *engine.Batch {
 
 func (n *node) write(key, value string) error { return n.writeInTerm(0, key, value) }
 
-// writeInTerm writes a pair, but only if the store leads in this term. Term 0 allows any term.
+// writeInTerm writes a pair, but only if the store is the leader in the given term. Term 0 matches
+// any term.
 func (n *node) writeInTerm(term uint64, key, value string) error {
 	ctx, cancel := context.WithTimeout(n.c.Context(), stepTimeout)
 	defer cancel()
@@ -219,7 +221,7 @@ func (n *node) writeInTerm(term uint64, key, value string) error {
 	return n.store.Write(ctx, rc, put(key, value))
 }
 
-// read returns "" for a key without a value.
+// read returns "" if the key has no value.
 func (n *node) read(key string) (string, error) {
 	ctx, cancel := context.WithTimeout(n.c.Context(), stepTimeout)
 	defer cancel()
@@ -243,8 +245,7 @@ func (n *node) assertValue(key, want string) {
 	}
 }
 
-// leader waits until the stores with these ids agree on a leader among them, and returns the
-// leader.
+// leader waits until the given stores agree that one of them is the leader, and returns it.
 func (c *cluster) leader(ids ...uint64) *node {
 	c.Helper()
 	deadline := time.Now().Add(stepTimeout)
@@ -260,7 +261,7 @@ func (c *cluster) leader(ids ...uint64) *node {
 	return nil
 }
 
-// agree reports whether all the stores in ids follow the given leader, in its current term.
+// agree reports whether all the stores in ids follow the given leader in its current term.
 func (c *cluster) agree(leader uint64, ids []uint64) bool {
 	term := c.nodes[leader].view().Term
 	for _, id := range ids {
@@ -281,7 +282,7 @@ func (n *node) view() replica.View {
 	return replica.View{}
 }
 
-// dump returns all pairs of a store.
+// dump returns all key-value pairs on the store.
 func (n *node) dump() string {
 	n.c.Helper()
 	snap, err := n.engines[dataEngine].Snapshot()
@@ -297,10 +298,10 @@ func (n *node) dump() string {
 	return b.String()
 }
 
-// assertEqualReplicas waits until all stores have applied the same log, and compares their data.
+// assertEqualReplicas waits until all stores have applied the same log, then compares their data.
 func (c *cluster) assertEqualReplicas() {
 	c.Helper()
-	synctest.Wait() // a store answers a write before it publishes the view with it
+	synctest.Wait() // a store answers a write before publishing the view that includes it
 	leader := c.leader(1, 2, 3)
 	require.Eventually(c, func() bool {
 		for _, n := range c.nodes {

@@ -1,4 +1,4 @@
-// Regions that hibernate, with the real loop and transport.
+// Region hibernation, with the real loop and transport.
 
 package raftstore
 
@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Reads by lease don't go through the loop, so a region that serves only such reads could look idle
-// to the loop. The region must not hibernate, because it would lose its lease.
+// Lease reads don't go through the loop, so a region that serves only lease reads could look idle
+// to it. The region must not hibernate, because it would lose its lease.
 func TestRegionInUseKeepsItsLease(t *testing.T) {
 	runCluster(t, func(o *Options) { o.HibernateTicks = 30 }, func(c *cluster) {
 		leader := c.leader(1, 2, 3)

@@ -15,9 +15,9 @@ import (
 	"tinykv/raft"
 )
 
-// slowReader is an engine that forces a race. Once it is armed, the next call of Snapshot waits
-// until a range has been deleted. The write that deletes the range then sleeps, so that the reader
-// continues before the loop does.
+// slowReader is an engine that forces a race. Once armed, it blocks the next call to Snapshot until
+// a range has been deleted. The write that deletes the range then sleeps, so that the reader
+// resumes before the loop does.
 type slowReader struct {
 	engine.Engine
 	armed   atomic.Bool
@@ -43,9 +43,9 @@ func (e *slowReader) Write(b *engine.Batch, d engine.Durability) error {
 	return err
 }
 
-// A reader checks the lease, and pauses before it takes its engine snapshot. Meanwhile the peer is
-// removed from its region, and its data is deleted. The read must return the old value or an error,
-// and never the emptied data.
+// A reader checks the lease and pauses before taking its engine snapshot. Meanwhile, the peer is
+// removed from its region and its data is deleted. The read must return the old value or an error;
+// it must never see the emptied data.
 func TestLeaseReadDoesNotSeeTheDestructionOfItsPeer(t *testing.T) {
 	engines := map[uint64]*slowReader{}
 	useSlowReader := func(o *Options) {
@@ -67,7 +67,7 @@ func TestLeaseReadDoesNotSeeTheDestructionOfItsPeer(t *testing.T) {
 		}()
 		synctest.Wait() // the reader has checked the lease
 
-		// Another leader removes the peer. ReportRegion tells the old store, as the scheduler
+		// A new leader removes the peer. ReportRegion notifies the old store, as the scheduler
 		// would.
 		c.cut(old.id)
 		next := c.leader(c.others(old.id)...)
@@ -79,8 +79,8 @@ func TestLeaseReadDoesNotSeeTheDestructionOfItsPeer(t *testing.T) {
 	})
 }
 
-// A read reaches the leader just before it steps down, and fails. No client asks for follower
-// reads, so the next leader must keep its lease while it applies a write.
+// A read reaches the leader just before it steps down, and the read fails. No client requests
+// follower reads, so the next leader must keep its lease while applying a write.
 func TestFailedReadDoesNotCostTheNextLeaderItsLease(t *testing.T) {
 	var applying stall
 	stallWrites := func(o *Options) { o.Data = stallingEngine{Engine: o.Data, beforeWrite: &applying} }

@@ -1,4 +1,4 @@
-// The loop with a scripted state machine: which effects it carries out, and in which order.
+// The loop with a scripted state machine: which effects it carries out, and in what order.
 
 package raftstore
 
@@ -24,14 +24,14 @@ import (
 	"tinykv/kv/region"
 )
 
-// script is a fake core. Each call of Turn returns the next element of turns, and the last element
-// must have store.Stopped. calls records what the loop does with the core, the log, the transport
-// and the data.
+// script is a fake core. Each call to Turn returns the next element of turns; the last element must
+// contain store.Stopped. calls records the loop's calls to the core, the log, the transport and the
+// data engine.
 type script struct {
 	turns    [][]store.Effect
 	calls    []string
-	onEvent  func(e store.Event) [][]store.Effect // returns further turns; may be nil
-	logError error                                // the error of the next write to the log
+	onEvent  func(e store.Event) [][]store.Effect // returns additional turns; may be nil
+	logError error                                // the error returned by the next log write
 }
 
 func (s *script) record(format string, args ...any) {
@@ -64,7 +64,7 @@ func (s *script) Fail(err error) {
 func (s *script) NextTick() time.Duration { return time.Hour }
 func (s *script) Stats() store.Stats      { return store.Stats{} }
 
-// scriptLog is a raft log and a transport that record calls.
+// scriptLog is a raft log and transport that records calls.
 type scriptLog struct {
 	raftlog.Log
 	*script
@@ -101,8 +101,8 @@ func (d scriptData) Snapshot() (engine.Snapshot, error) {
 	return d.Engine.Snapshot()
 }
 
-// runScript runs the loop until it stops, and returns the store and the error that Options.Failed
-// has got. It calls its last argument, unless that is nil, while the loop runs.
+// runScript runs the loop until it stops, then returns the store and the error passed to
+// Options.Failed. If requests is not nil, runScript calls it while the loop is running.
 func runScript(t *testing.T, s *script, requests func(t *testing.T, r *RaftStore)) (r *RaftStore, failure error) {
 	t.Helper()
 	virtualtime.Test(t, func(t *testing.T) {
@@ -162,9 +162,9 @@ func TestFailedWriteSkipsTheRestOfTheTurn(t *testing.T) {
 	assert.ErrorIs(t, failure, s.logError)
 }
 
-// Three reads wait, and one of them is cancelled. The core then answers all three in one effect.
-// The loop must take a single engine snapshot. runScript checks that this snapshot is closed in the
-// end, although one caller has left.
+// Three reads are waiting, and one of them is cancelled. The core then answers all three in one
+// effect. The loop must take a single engine snapshot. runScript checks that the snapshot is
+// eventually closed even though one caller has left.
 func TestConfirmedReadsShareASnapshot(t *testing.T) {
 	var reads []uint64
 	s := &script{}

@@ -1,4 +1,4 @@
-// Changes of a region that the store refuses.
+// Region changes that the store refuses.
 
 package raftstore
 
@@ -14,8 +14,8 @@ import (
 	"tinykv/raft"
 )
 
-// The leader gets five changes that it must refuse, each for another reason. Each reason must be
-// counted once in the metrics, and nothing may be applied.
+// The leader receives five changes that it must refuse, each for a different reason. The metrics
+// must count each reason once, and nothing may be applied.
 func TestRefusedChangesAreCountedByReason(t *testing.T) {
 	runCluster(t, nil, func(c *cluster) {
 		n := c.leader(1, 2, 3)
@@ -30,8 +30,8 @@ func TestRefusedChangesAreCountedByReason(t *testing.T) {
 		alive, _ := before.Region.PeerOn(others[1])
 		const unknownRegion = 9
 		withoutKey := []command.NewRegion{{ID: unknownRegion, PeerIDs: []uint64{91, 92, 93}}}
-		// The leader can't remove itself (bad_change). Without the follower that is alive, the
-		// leader would have no majority (no_quorum).
+		// The leader can't remove itself (bad_change). Without the live follower, it wouldn't have
+		// a majority (no_quorum).
 		refusals := map[string]error{
 			"bad_split":       n.store.SplitRegion(ctx, n.rc(), withoutKey),
 			"bad_merge":       n.store.MergeRegion(ctx, before.Region.ID, unknownRegion),
@@ -46,7 +46,7 @@ func TestRefusedChangesAreCountedByReason(t *testing.T) {
 	})
 }
 
-// answers returns the number of answers with an outcome.
+// answers returns the number of answers with the given outcome.
 func (n *node) answers(outcome string) float64 {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(n.store.metrics.answers.WithLabelValues(outcome))

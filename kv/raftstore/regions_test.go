@@ -16,10 +16,10 @@ import (
 	"tinykv/raft"
 )
 
-// rightID is the id of the region that split creates. Its peer on store i has the id rightID+i.
+// rightID is the id of the region that split creates. Its peer on store i has id rightID+i.
 const rightID = 20
 
-// split splits the first region at "g", and waits until this store leads both parts.
+// split splits the first region at "g" and waits until this store leads both parts.
 func (n *node) split() {
 	n.c.Helper()
 	right := command.NewRegion{
@@ -44,8 +44,8 @@ func (d hookedData) Snapshot() (engine.Snapshot, error) {
 	return d.Engine.Snapshot()
 }
 
-// A reader of the key "m" pauses after it has checked the lease. Meanwhile the region splits, and
-// the new region, which has "m", leaves the store. The read must fail, and not report a missing
+// A reader of key "m" pauses after checking the lease. Meanwhile, the region splits, and the new
+// region, which contains "m", moves off the store. The read must fail rather than report a missing
 // key.
 func TestLeaseReadNoticesASplit(t *testing.T) {
 	var before atomic.Pointer[func()]
@@ -53,7 +53,7 @@ func TestLeaseReadNoticesASplit(t *testing.T) {
 		n := c.leader(1, 2, 3)
 		require.NoError(c, n.write("m", "1"))
 		require.Eventually(c, func() bool { return n.view().LeaseUntil > n.store.now()+tick }, stepTimeout, tick)
-		// This function runs inside the read, just before the read takes its engine snapshot.
+		// This function runs during the read, just before the read takes its engine snapshot.
 		splitAndMoveAway := func() {
 			n.split()
 			next := c.nodes[c.others(n.id)[0]]
@@ -66,8 +66,8 @@ func TestLeaseReadNoticesASplit(t *testing.T) {
 				rc := next.store.Contexts()[0]
 				return next.store.ChangePeer(c.Context(), rc, raft.ConfChangeRemoveNode, peer) == nil
 			}, stepTimeout, tick)
-			// The peer may miss its removal. This cluster has no scheduler to tell the store, so
-			// the test does that.
+			// The peer might not learn of its removal. This cluster has no scheduler to tell the
+			// store, so the test does so instead.
 			n.store.ReportRegion(next.store.views.of(rightID).Region)
 			require.Eventually(c, func() bool { return n.dump() == "" }, stepTimeout, tick)
 		}
@@ -77,13 +77,13 @@ func TestLeaseReadNoticesASplit(t *testing.T) {
 	})
 }
 
-// A store leads two regions. In the first region it is the only voter, beside a learner. Close must
-// skip that region, and still transfer the leadership of the second region.
+// A store leads two regions. In the first, it is the only voter, alongside a learner. Close must
+// skip that region but still transfer leadership of the second.
 func TestCloseTransfersLeadershipsToVoters(t *testing.T) {
 	runCluster(t, nil, func(c *cluster) {
 		n := c.leader(1, 2, 3)
 		n.split()
-		// change changes the members of the first region.
+		// change changes the first region's membership.
 		change := func(kind raft.ConfChangeType, peer region.Peer) {
 			require.Eventually(c, func() bool {
 				return n.store.ChangePeer(c.Context(), n.store.Contexts()[0], kind, peer) == nil

@@ -1,5 +1,5 @@
-// A reader that stalls while its region changes. One rule must hold: no read returns less than a
-// read or a write that had ended before it began.
+// A reader that stalls while its region changes. One rule must hold: no read returns a lower value
+// than any read or write that completed before it began.
 
 package raftstore
 
@@ -21,10 +21,10 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// node.split puts these keys into different regions.
+// node.split puts these keys in different regions.
 const leftKey, counterKey = "a", "m"
 
-// regionChange is what happens before and while the reader stalls.
+// regionChange describes what happens before and during the reader's stall.
 type regionChange struct {
 	before, during []func(*sharedCounter)
 }
@@ -68,8 +68,8 @@ func moveLeader(key string, to uint64) func(*sharedCounter) {
 	return func(c *sharedCounter) { c.moveLeader(key, to) }
 }
 
-// A reader stalls on store 1, which leads. Then the region changes, and one store is slow to apply
-// the next write. The reader goes on, and all stores are asked in turn.
+// A reader stalls on store 1, the leader. Then the region changes, and one store is slow to apply
+// the next write. The reader resumes, and each store is queried in turn.
 func TestStalledReaderShowsNothingThatLaterReadsMiss(t *testing.T) {
 	variants := uint64(8)
 	if testing.Short() {
@@ -90,12 +90,12 @@ func TestStalledReaderShowsNothingThatLaterReadsMiss(t *testing.T) {
 	}
 }
 
-// stalledRead has the options of one case.
+// stalledRead holds the options for one test case.
 type stalledRead struct {
 	slowStore     uint64
 	asyncApply    bool
 	followerReads bool
-	hasSnapshot   bool // the reader stalls after its engine snapshot, and not before it
+	hasSnapshot   bool // the reader stalls after taking its engine snapshot rather than before
 }
 
 func (s stalledRead) run(t *testing.T, change regionChange) {
@@ -133,7 +133,7 @@ func (s stalledRead) run(t *testing.T, change regionChange) {
 		for _, step := range change.during {
 			step(c)
 		}
-		c.readEverywhere(20) // wakes the region, and gives its leader a lease
+		c.readEverywhere(20) // wakes the region and gives its leader a lease
 
 		time.AfterFunc(5*tick, applying.arm())
 		for id := range c.nodes {
@@ -148,10 +148,10 @@ func (s stalledRead) run(t *testing.T, change regionChange) {
 	})
 }
 
-// stall is a point at which a test can stop one goroutine. A nil stall stops none.
+// stall is a point at which a test can pause one goroutine. A nil stall has no effect.
 type stall struct{ resumed atomic.Pointer[chan struct{}] }
 
-// arm makes the next call of pass wait until resume is called.
+// arm makes the next call to pass block until resume is called.
 func (s *stall) arm() (resume func()) {
 	resumed := make(chan struct{})
 	s.resumed.Store(&resumed)
@@ -183,13 +183,13 @@ func (e stallingEngine) Write(b *engine.Batch, d engine.Durability) error {
 	return e.Engine.Write(b, d)
 }
 
-// sharedCounter is the value of counterKey, which only grows.
+// sharedCounter is the value of counterKey, which only increases.
 type sharedCounter struct {
 	*cluster
 	followerReads bool
 
 	mu    sync.Mutex
-	shown int // the highest value of the reads and writes that have ended
+	shown int // the highest value of any completed read or write
 }
 
 func (c *sharedCounter) highest() int {
@@ -204,7 +204,8 @@ func (c *sharedCounter) show(value int) {
 	c.shown = max(c.shown, value)
 }
 
-// holder returns a store's view of the region that has a key, and a request context for it.
+// holder returns a store's view of the region containing key, and a request context for that
+// region.
 func (c *sharedCounter) holder(storeID uint64, key string) (*replica.View, *kvrpcpb.Context) {
 	s := c.nodes[storeID].store
 	for _, v := range s.Views() {
@@ -235,7 +236,8 @@ func (c *sharedCounter) read(storeID uint64, timeout time.Duration) {
 	c.show(value)
 }
 
-// readEverywhere asks each store after each other store, once in each of the next ticks.
+// readEverywhere reads from each store after every other store, once per tick for the given number
+// of ticks.
 func (c *sharedCounter) readEverywhere(ticks int) {
 	for range ticks {
 		for _, id := range []uint64{1, 2, 3, 1, 2, 3} {
@@ -256,13 +258,13 @@ func (c *sharedCounter) write(storeID uint64, value int) error {
 	return err
 }
 
-// moveLeader makes a store lead the region of a key.
+// moveLeader makes a store the leader of the region containing key.
 func (c *sharedCounter) moveLeader(key string, to uint64) {
 	for range 100 {
 		for _, id := range c.others(to) {
 			v, _ := c.holder(id, key)
 			if peer, _ := v.Region.PeerOn(to); v.Leads() {
-				_ = c.nodes[id].store.TransferLeader(c.Context(), v.Region.ID, peer.ID) // the loop tries again
+				_ = c.nodes[id].store.TransferLeader(c.Context(), v.Region.ID, peer.ID) // the loop retries
 			}
 		}
 		time.Sleep(3 * tick)

@@ -1,5 +1,5 @@
-// Reads, writes, crashes and snapshots on three stores with one region (harness_test.go), and the
-// limits of the queue.
+// Reads, writes, crashes and snapshots on three stores with one region (harness_test.go), plus the
+// queue's limits.
 
 package raftstore
 
@@ -79,8 +79,8 @@ func TestAcknowledgedWritesSurviveAPowerFailureOfAllStores(t *testing.T) {
 	})
 }
 
-// The old leader is cut off, and the others elect a new leader, which changes the key. The old
-// leader must then refuse reads and writes. A write that it has proposed while cut off must fail.
+// The old leader is cut off, and the others elect a new leader, which overwrites the key. The old
+// leader must then refuse reads and writes. A write that it proposed while cut off must fail.
 func TestIsolatedLeaderServesNothingStale(t *testing.T) {
 	runCluster(t, nil, func(c *cluster) {
 		old := c.leader(1, 2, 3)
@@ -110,7 +110,7 @@ func TestLeaseEndsByTheClock(t *testing.T) {
 		require.True(c, ok)
 		snap.Close()
 		c.cut(leader.id)
-		time.Sleep(9 * tick) // longer than a lease, and shorter than an election timeout
+		time.Sleep(9 * tick) // longer than a lease but shorter than an election timeout
 		_, ok = leader.store.byLease(leader.rc())
 		assert.False(c, ok)
 	})
@@ -145,9 +145,9 @@ func TestRequestsWithAWrongContextAreRefused(t *testing.T) {
 			{func(rc *kvrpcpb.Context) { rc.Peer.Id = 99 }, &region.PeerNotMatchError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version++ }, &region.EpochNotMatchError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch = nil }, &region.MissingEpochError{}},
-			// The epoch 0/0 must be refused, because for the loop it matches every epoch. The
-			// request would then not notice a merge. So an async or one-phase commit could get a
-			// timestamp below the reads that the merged-away region has served.
+			// Epoch 0/0 must be refused because the loop treats it as matching every epoch. The
+			// request would then miss a merge, so an async or one-phase commit could get a
+			// timestamp below that of reads already served by the merged-away region.
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.ConfVer, rc.RegionEpoch.Version = 0, 0 },
 				&region.MissingEpochError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version = 0 }, &region.EpochNotMatchError{}},
@@ -209,7 +209,7 @@ func TestCloseAnswersAllRequestsAndTransfersLeadership(t *testing.T) {
 	})
 }
 
-// writeWhileCutOff cuts a leader off, and returns when it has proposed a write. The channel gets
+// writeWhileCutOff cuts off a leader and returns once it has proposed a write. The channel receives
 // the outcome.
 func (n *node) writeWhileCutOff() <-chan error {
 	n.c.cut(n.id)
@@ -220,8 +220,8 @@ func (n *node) writeWhileCutOff() <-chan error {
 	return outcome
 }
 
-// The followers are out of reach for so long that Close gives up the transfer. The write is still
-// not committed then.
+// The followers are unreachable for so long that Close abandons the transfer. At that point the
+// write is still uncommitted.
 func TestCloseWaitsForTheOutcomeOfAProposal(t *testing.T) {
 	runCluster(t, nil, func(c *cluster) {
 		leader := c.leader(1, 2, 3)
@@ -257,7 +257,7 @@ func TestTransferLeader(t *testing.T) {
 }
 
 func TestFullQueueRefusesRequests(t *testing.T) {
-	// Each event also counts eventBytes, so two requests of 500 bytes exceed the limit.
+	// Each event also counts for eventBytes, so two 500-byte requests exceed the limit.
 	q := newQueue(1000, 1000)
 	require.NoError(t, q.add(queued{kind: request, bytes: 500}))
 	err := q.add(queued{kind: request, bytes: 500})
@@ -282,12 +282,12 @@ func TestMessagesWaitForSpaceInTheQueue(t *testing.T) {
 		q.take(nil)
 		assert.NoError(t, <-done)
 
-		// The wait ends with its context.
+		// The wait ends when its context is done.
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		assert.ErrorIs(t, q.addWaiting(ctx, large), context.DeadlineExceeded)
 
-		// A closed queue drops the message at once.
+		// A closed queue drops the message immediately.
 		q.close()
 		assert.NoError(t, q.addWaiting(t.Context(), large))
 	})
@@ -303,7 +303,7 @@ func TestFollowerFarBehindGetsASnapshot(t *testing.T) {
 		for i := range 200 {
 			require.NoError(c, leader.write(fmt.Sprint("k", i%50), fmt.Sprint(i)))
 		}
-		time.Sleep(stepTimeout) // compaction waits for a sync of the data
+		time.Sleep(stepTimeout) // compaction waits for a data sync
 		require.GreaterOrEqual(c, leader.view().Truncated.Index, uint64(100))
 		behind.start()
 		c.assertEqualReplicas()
@@ -314,7 +314,7 @@ func TestFollowerFarBehindGetsASnapshot(t *testing.T) {
 	})
 }
 
-// One follower gets the safe point from the log, and the other follower from a snapshot. All stores
+// One follower receives the safe point through the log, the other through a snapshot. All stores
 // must still have the safe point after a power failure.
 func TestSafePointReachesAllReplicasByLogAndBySnapshot(t *testing.T) {
 	smallLog := func(o *Options) { o.Limits.CompactEntries, o.Limits.MaxLagEntries = 20, 40 }
@@ -322,12 +322,12 @@ func TestSafePointReachesAllReplicasByLogAndBySnapshot(t *testing.T) {
 		leader := c.leader(1, 2, 3)
 		behind := c.nodes[c.others(leader.id)[0]]
 		behind.crash()
-		for i := range uint64(100) { // the safe points fall, so only the first write raises the stored one
+		for i := range uint64(100) { // the safe points decrease, so only the first write raises the stored one
 			batch := put("k", "v")
 			batch.RaiseSafePoint(1000 - i)
 			require.NoError(c, leader.store.Write(c.Context(), leader.rc(), batch))
 		}
-		time.Sleep(stepTimeout) // compaction waits for a sync of the data
+		time.Sleep(stepTimeout) // compaction waits for a data sync
 		behind.start()
 		c.assertEqualReplicas()
 		require.NotZero(c, behind.view().Installs)
@@ -388,7 +388,7 @@ func TestSplitRegionServesBothParts(t *testing.T) {
 		require.NoError(t, n.store.SplitRegion(c.Context(), old, []command.NewRegion{created}))
 		require.Eventually(t, func() bool { return len(n.store.Contexts()) == 2 }, stepTimeout, tick) // it leads both
 
-		// A request with the old epoch is refused, and learns of both regions.
+		// A request with the old epoch is refused, and the error lists both regions.
 		var changed *region.EpochNotMatchError
 		require.ErrorAs(t, n.store.Write(c.Context(), old, put("a", "3")), &changed)
 		assert.Len(t, changed.Current, 2)

@@ -26,8 +26,8 @@ func TestTrafficCountsWritesGetsAndScans(t *testing.T) {
 			it.Value()
 		}
 		require.NoError(c, it.Close())
-		// The requests are two writes and two snapshots. The pair "a" has 2 bytes, and "b" has 4.
-		// Both are written once; "a" is read twice, and "b" once.
+		// The requests are two writes and two snapshots. Pair "a" is 2 bytes and "b" is 4. Both are
+		// written once; "a" is read twice and "b" once.
 		assert.Equal(c, Traffic{Requests: before + 4, ReadBytes: 8, ReadKeys: 3, WrittenBytes: 6, WrittenKeys: 2},
 			n.store.Traffic(regionID))
 	})
@@ -46,7 +46,7 @@ func TestSampleCoversAllAccessesInOrder(t *testing.T) {
 		}
 		require.Len(c, keys, sampleSize)
 		assert.IsIncreasing(c, keys)
-		// A uniform sample almost surely has keys from the first and from the last quarter.
+		// A uniform sample almost certainly includes keys from both the first and the last quarter.
 		assert.Less(c, keys[0], "0500")
 		assert.Greater(c, keys[sampleSize-1], "1500")
 	})

@@ -1,7 +1,6 @@
 //go:build !race
 
-// Write amplification: the bytes that a store writes to its disks for each byte that its clients
-// write.
+// Write amplification: the bytes a store writes to disk per byte written by its clients.
 //
 //	raft log   writes each entry once, plus the zeros used to extend new files
 //	data       writes each pair when the memtable is flushed, and again with each compaction
@@ -36,11 +35,11 @@ import (
 
 var mebibytes = flag.Int64("mib", 96, "how much TestWriteAmplification writes")
 
-// countingFS counts the written bytes.
+// countingFS counts the bytes written.
 type countingFS struct {
 	vfs.FS
 	bytes atomic.Int64
-	wal   atomic.Int64 // the bytes of pebble's write-ahead log, which the field above leaves out
+	wal   atomic.Int64 // bytes written to pebble's write-ahead log, excluded from the field above
 }
 
 func (f *countingFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
@@ -71,11 +70,11 @@ func (f *countingFile) WriteAt(p []byte, at int64) (int, error) {
 	return f.File.WriteAt(p, at)
 }
 
-// SyncData does nothing, because only the bytes matter here.
+// SyncData does nothing, because only the byte counts matter here.
 func (f *countingFile) SyncData() error { return nil }
 
-// singleStore runs a store whose region has no other replica. It writes as many bytes as each store
-// of a replicated region would.
+// singleStore runs a store with a single-replica region. It writes as many bytes as each store in a
+// replicated region would.
 func singleStore(t *testing.T, logFS, dataFS vfs.FS) *RaftStore {
 	t.Helper()
 	data, err := pebble.Open(t.TempDir(),
@@ -110,7 +109,7 @@ func singleStore(t *testing.T, logFS, dataFS vfs.FS) *RaftStore {
 		assert.NoError(t, log.Close())
 		assert.NoError(t, data.Close())
 	})
-	// Wait until the store leads, and has applied the first entry of its term.
+	// Wait until the store is the leader and has applied the first entry of its term.
 	require.Eventually(t, func() bool {
 		views := s.Views()
 		return len(views) == 1 && views[0].Leads() && views[0].Applied.Term == views[0].Term
@@ -118,8 +117,8 @@ func singleStore(t *testing.T, logFS, dataFS vfs.FS) *RaftStore {
 	return s
 }
 
-// putRandomKeys lets clients put random bytes to random keys, and returns how many bytes of keys
-// and values they wrote.
+// putRandomKeys runs clients that put random values under random keys. It returns the total size of
+// the keys and values written, in bytes.
 func putRandomKeys(t *testing.T, s *RaftStore, bytes int64) int64 {
 	t.Helper()
 	const clients, valueBytes = 100, 256
@@ -147,15 +146,15 @@ func putRandomKeys(t *testing.T, s *RaftStore, bytes int64) int64 {
 	return written.Load()
 }
 
-// Random new keys are the worst case: no version is ever dropped, and each table overlaps all
+// Random new keys are the worst case: no version is ever dropped, and every table overlaps all the
 // others.
 func TestWriteAmplification(t *testing.T) {
 	prerequisite.Long(t, "make race PKG=./kv/raftstore")
 	log := &countingFS{FS: vfs.Default}
 	data := &countingFS{FS: vfs.Default}
 	var clientBytes float64
-	// The end of the subtest closes the store, so the count includes the last flush and the running
-	// compactions.
+	// The store is closed when the subtest ends, so the count includes the last flush and any
+	// running compactions.
 	t.Run("load", func(t *testing.T) {
 		s := singleStore(t, log, data)
 		clientBytes = float64(putRandomKeys(t, s, *mebibytes<<20))

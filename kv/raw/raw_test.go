@@ -1,4 +1,4 @@
-// Tests of the raw commands on an engine in memory, without a server.
+// Tests of the raw commands on an in-memory engine, without a server.
 
 package raw_test
 
@@ -24,7 +24,7 @@ import (
 // now is the time, in seconds, at which the tests write their pairs.
 const now = 1_000_000
 
-// store is an engine with the raw commands on it.
+// store wraps an engine with the raw commands.
 type store struct {
 	t *testing.T
 	e engine.Engine
@@ -40,7 +40,7 @@ func newStore(t *testing.T) *store {
 	return &store{t, e}
 }
 
-// write takes both results of a raw command. It writes the batch, and fails the test on any error.
+// write takes both results of a raw command. It writes the batch and fails the test on any error.
 func (s *store) write(batch *engine.Batch, err error) {
 	s.t.Helper()
 	if err == nil {
@@ -62,7 +62,7 @@ func (s *store) snapshot() engine.Snapshot {
 	return snap
 }
 
-// text formats pairs like "a=1 b=2".
+// text formats pairs as "a=1 b=2".
 func text(pairs []raw.Pair) string {
 	var b strings.Builder
 	for _, p := range pairs {
@@ -80,7 +80,7 @@ func TestEmptyValueIsAValue(t *testing.T) {
 	assert.NotNil(t, value)
 	assert.Empty(t, value)
 
-	// In another column family the key has no pair.
+	// The key doesn't exist in another column family.
 	_, found, err = raw.Get(s.snapshot(), engine.Lock, []byte("k"), now)
 	assert.False(t, found)
 	assert.NoError(t, err)
@@ -90,7 +90,7 @@ func TestKeyAndValueSizeLimits(t *testing.T) {
 	s := newStore(t)
 	long := bytes.Repeat([]byte("k"), raw.MaxKeySize)
 	huge := make([]byte, raw.MaxValueSize)
-	// A pair with the largest key, value and time to live is valid.
+	// A pair with the maximum key size, value size and time to live is valid.
 	s.write(raw.Put(engine.Default, long, huge, math.MaxUint32, now))
 
 	snap := s.snapshot()
@@ -134,7 +134,7 @@ func TestScan(t *testing.T) {
 	for _, key := range []string{"a", "b", "c", "d"} {
 		s.put(key, key+key, raw.NoTTL)
 	}
-	s.put("bx", "gone", 5) // has expired at now+10, the time of the scans below
+	s.put("bx", "gone", 5) // expired by now+10, when the scans below run
 	snap := s.snapshot()
 	for _, c := range []struct {
 		start, end       string
@@ -165,7 +165,7 @@ func TestScan(t *testing.T) {
 	}
 }
 
-// Five values of MaxValueSize (6 MiB) fit into MaxResultSize (32 MiB). Six or more don't.
+// Five values of MaxValueSize (6 MiB) fit in MaxResultSize (32 MiB). Six or more don't.
 func TestOversizedResultIsAnError(t *testing.T) {
 	s := newStore(t)
 	var keys [][]byte
@@ -231,9 +231,9 @@ func TestSweepDeletesExpiredPairsOnly(t *testing.T) {
 	for i := range 20 {
 		s.put(fmt.Sprintf("k%02d", i), "v", uint64(i%4)*10) // ttl 0, 10, 20, 30
 	}
-	const later = now + 20 // the 10 pairs with the ttls 10 and 20 have expired
+	const later = now + 20 // the 10 pairs with TTLs of 10 and 20 have expired
 
-	// Find the expired keys. Steps of 6 pairs need 3 continuations for 20 pairs.
+	// Find the expired keys. At 6 pairs per step, 20 pairs need 3 continuations.
 	const pairsPerStep = 6
 	var expired [][]byte
 	steps := 0
@@ -255,8 +255,8 @@ func TestSweepDeletesExpiredPairsOnly(t *testing.T) {
 	batch, err := raw.DeleteExpired(s.snapshot(), engine.Default, expired, later)
 	s.write(batch, err)
 
-	// At the time now no pair has expired, so this scan returns all pairs that were not deleted:
-	// the 10 live pairs and k01.
+	// Nothing has expired at time now, so this scan returns every pair that wasn't deleted: the 10
+	// live pairs and k01.
 	pairs, err := raw.Scan(s.snapshot(), engine.Default, raw.ScanOptions{Limit: 100}, now)
 	require.NoError(t, err)
 	assert.Len(t, pairs, 11)
@@ -266,7 +266,7 @@ func TestSweepDeletesExpiredPairsOnly(t *testing.T) {
 func TestCompareAndSwap(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		present *string // the key's value before the swap; nil if the key has no pair
+		present *string // the key's value before the swap; nil if the key is absent
 		swap    raw.Swap
 		succeed bool
 	}{
@@ -336,12 +336,12 @@ func TestChecksum(t *testing.T) {
 }
 
 func TestUndecodableValueIsCorrupt(t *testing.T) {
-	// The last byte has the flags (value.go).
+	// The last byte holds the flags (value.go).
 	for _, stored := range [][]byte{
 		{},           // no flags
 		{2},          // an unknown flag
 		{0xff},       // several unknown flags
-		{1},          // the flag for an expiry, but no expiry
+		{1},          // the expiry flag, but no expiry
 		{0, 0, 0, 1}, // an expiry of 3 bytes instead of 8
 	} {
 		s := newStore(t)
@@ -356,8 +356,8 @@ func TestUndecodableValueIsCorrupt(t *testing.T) {
 	}
 }
 
-// Random puts, deletes and range deletes go to the store and to a map, the model. Random scans must
-// return what the model has.
+// Random puts, deletes and range deletes are applied to the store and to a map that serves as the
+// model. Random scans must match the model.
 func TestRandomOperationsMatchModel(t *testing.T) {
 	for seed := range uint64(5) {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -394,7 +394,8 @@ func TestRandomOperationsMatchModel(t *testing.T) {
 	}
 }
 
-// checkScan compares one random scan with the model. seed and step are only for the messages.
+// checkScan compares one random scan with the model. seed and step are used only in failure
+// messages.
 func checkScan(t *testing.T, s *store, model map[string]string, seed uint64, step int, random *rand.Rand) {
 	t.Helper()
 	lower := []byte{'a' + byte(random.IntN(3))}

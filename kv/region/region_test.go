@@ -1,4 +1,4 @@
-// Tests of the methods of Range, Epoch and Region.
+// Tests of the Range, Epoch and Region methods.
 
 package region_test
 
@@ -35,8 +35,8 @@ func TestRangeContainsItsStartAndNotItsEnd(t *testing.T) {
 	}
 }
 
-// For every pair of ranges over a few bounds, Overlaps and Intersect agree with Contains for each
-// key.
+// For every pair of ranges built from a few bounds, Overlaps and Intersect agree with Contains on
+// each key.
 func TestOverlapAndIntersectionAgreeWithContains(t *testing.T) {
 	bounds := []string{"", "a", "b", "c"}
 	keys := []string{"", "0", "a", "aa", "b", "bb", "c", "cc"}

@@ -23,7 +23,7 @@ import (
 	"tinykv/internal/sys/virtualtime"
 )
 
-// generate returns a TLS with a certificate for host. Each call makes a new CA, so the results of
+// generate returns a TLS with a certificate for host. Each call creates a new CA, so the results of
 // two calls don't trust each other.
 func generate(t *testing.T, host string) *TLS {
 	t.Helper()
@@ -104,7 +104,7 @@ func TestGenerateOverwritesNothing(t *testing.T) {
 	assert.ErrorContains(t, err, "specify a new directory")
 }
 
-// replace copies the three files of the argument "from" over the files of the argument "to".
+// replace overwrites the three files in "to" with those in "from".
 func replace(t *testing.T, to, from Files) {
 	t.Helper()
 	for target, source := range map[string]string{
@@ -118,8 +118,9 @@ func replace(t *testing.T, to, from Files) {
 	}
 }
 
-// A server and a client start with different CAs, and can't connect. Then both get the same new
-// files. Without a restart, the running gRPC server and the client's old dial options must connect.
+// A server and a client start with different CAs and can't connect. Then both are given the same
+// new files. Without a restart, the client must be able to use its old dial options to connect to
+// the running gRPC server.
 func TestNewConnectionsUseRenewedFiles(t *testing.T) {
 	server := generate(t, "127.0.0.1")
 	client := generate(t, "127.0.0.1")
@@ -146,7 +147,7 @@ func TestNewConnectionsUseRenewedFiles(t *testing.T) {
 	assert.NoError(t, call(server, client.Transport()))
 }
 
-// assertNoProblem asserts that Check finds nothing.
+// assertNoProblem asserts that Check reports no problem.
 func assertNoProblem(t *testing.T, ours *TLS) {
 	t.Helper()
 	what, remedy, critical := ours.Check()
@@ -191,13 +192,13 @@ func TestCertificateWarnsBeforeItExpires(t *testing.T) {
 		time.Sleep(time.Until(end) - 31*day) // a day before warningTime begins
 		assertNoProblem(t, ours)
 
-		time.Sleep(2 * day) // 29 days before the expiry
+		time.Sleep(2 * day) // 29 days before expiry
 		what, remedy, critical := ours.Check()
 		assert.Contains(t, what, "expires on")
 		assert.Contains(t, remedy, "renew")
 		assert.False(t, critical)
 
-		time.Sleep(30 * day) // a day after the expiry
+		time.Sleep(30 * day) // a day after expiry
 		what, _, critical = ours.Check()
 		assert.Contains(t, what, "has expired")
 		assert.True(t, critical)

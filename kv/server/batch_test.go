@@ -1,5 +1,5 @@
-// Tests of BatchCommands streams. The helpers send and receive are in harness_test.go: the third
-// argument of send is the id of the frame's first request, and receive returns responses by id.
+// Tests of BatchCommands streams. The send and receive helpers are in harness_test.go: the third
+// argument to send is the id of the frame's first request, and receive returns responses by id.
 
 package server
 
@@ -36,7 +36,7 @@ func TestBatchCommandsAnswersEachRequestByID(t *testing.T) {
 	}
 	receive(t, stream, n)
 
-	// One frame reads all keys. Its responses must share frames, too.
+	// Read all the keys in one frame. The responses must share frames too.
 	var gets []*batchRequest
 	for i := range n {
 		gets = append(gets, getRequest(fmt.Sprint("key", i)))
@@ -52,10 +52,10 @@ func TestBatchCommandsAnswersEachRequestByID(t *testing.T) {
 	assert.Equal(t, io.EOF, err)
 }
 
-// blockingStorage blocks writes of keys that begin with "slow" until open is closed.
+// blockingStorage blocks writes to keys that start with "slow" until open is closed.
 type blockingStorage struct {
 	engineStorage
-	waiting chan struct{} // receives an element for each blocked write
+	waiting chan struct{} // receives one value per blocked write
 	open    chan struct{}
 }
 
@@ -88,9 +88,9 @@ func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 	assert.NotNil(t, answers[1].GetRawPut())
 }
 
-// The test holds the latch of one key. Request 1 waits for the latch and exceeds its limit of 5 ms.
-// Requests 2 and 3 share a limit of 10 minutes. Request 2 ends at once, and request 3 must still
-// succeed when the test releases the latch.
+// The test holds the latch on one key. Request 1 waits for the latch and exceeds its 5 ms limit.
+// Requests 2 and 3 share a 10-minute limit. Request 2 completes immediately, and request 3 must
+// still succeed when the test releases the latch.
 func TestEachRequestOfAFrameHasItsExecutionLimit(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -132,8 +132,8 @@ func TestStopDrainsBatchCommandsStreams(t *testing.T) {
 	<-stopped
 }
 
-// losingStream is a stream that has one frame with a put. It calls lost instead of sending the
-// response.
+// losingStream is a stream that delivers one frame containing a put. It calls lost instead of
+// sending the response.
 type losingStream struct {
 	batchStream
 	ctx      context.Context
@@ -175,9 +175,9 @@ func TestBatchCommandsRejectsMissingRequestIDs(t *testing.T) {
 func TestBatchCommandsAcceptsEmptyFrames(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	stream := newTestServer(t, storage, Options{}).stream()
-	send(t, stream, 1) // a frame without requests
+	send(t, stream, 1) // a frame with no requests
 
-	// Request 1 has no command, and request 2 has the command Empty.
+	// Request 1 has no command, and request 2 has the Empty command.
 	send(t, stream, 1, &batchRequest{}, &batchRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_Empty{
 		Empty: &tikvpb.BatchCommandsEmptyRequest{TestId: 9},
 	}})
@@ -186,8 +186,8 @@ func TestBatchCommandsAcceptsEmptyFrames(t *testing.T) {
 	assert.Equal(t, uint64(9), answers[2].GetEmpty().GetTestId())
 }
 
-// The test sends an empty request of each command. The response must be for the same command. If
-// the command has no handler, the response must have an error that clients recognize.
+// The test sends an empty request for each command. The response must be for the same command. If
+// the command has no handler, the response must contain an error that clients recognize.
 func TestBatchCommandsRespondsWithMatchingType(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	server := New(storage, Options{})
@@ -203,7 +203,7 @@ func TestBatchCommandsRespondsWithMatchingType(t *testing.T) {
 		answered := answer.WhichOneof(answer.Descriptor().Oneofs().ByName("cmd"))
 		require.NotNil(t, answered, "the response to %s is %v", command.Name(), resp)
 		require.Equal(t, command.Number(), answered.Number(), "the response to %s is %v", command.Name(), resp)
-		inner := answer.Get(answered).Message() // for example the RawGetResponse
+		inner := answer.Get(answered).Message() // for example, a RawGetResponse
 		if _, err := server.route(t.Context(), req); status.Code(err) == codes.Unimplemented {
 			unimplemented++
 			assert.True(t, errorField(inner), "%s has no handler, and the response is %v", command.Name(), resp)
@@ -215,7 +215,7 @@ func TestBatchCommandsRespondsWithMatchingType(t *testing.T) {
 }
 
 // tikvpb has no Go types for these commands, so the test encodes the request and decodes the
-// response by hand. 37 is the field number of TiKV's Flush, and 99 is a number without a name.
+// response by hand. 37 is the field number of TiKV's Flush, and 99 has no name.
 func TestUnknownCommandIsRefusedByName(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	stream := newTestServer(t, storage, Options{}).stream()
@@ -230,7 +230,7 @@ func TestUnknownCommandIsRefusedByName(t *testing.T) {
 		answered, _, n := protowire.ConsumeTag(field)
 		require.Equal(t, number, answered)
 		body, _ := protowire.ConsumeBytes(field[n:])
-		var refusal kvrpcpb.PrewriteResponse // it has the fields of the response to Flush
+		var refusal kvrpcpb.PrewriteResponse // includes the fields of the Flush response
 		require.NoError(t, proto.Unmarshal(body, &refusal))
 		assert.Contains(t, refusal.GetRegionError().GetMessage(), name)
 		assert.NotNil(t, refusal.GetRegionError().GetRaftEntryTooLarge(), "clients retry all other region errors")
@@ -272,7 +272,7 @@ func TestServerIsBusyAboveMaxRequests(t *testing.T) {
 	close(g.open)
 }
 
-// Every request gets a response, and none panics.
+// Every request gets a response, and none causes a panic.
 func FuzzRequests(f *testing.F) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 50 {
@@ -306,11 +306,11 @@ func FuzzRequests(f *testing.F) {
 				assert.NotNil(t, resp.GetCmd(), "no response to %v", req)
 			}
 		}
-		assert.NoError(t, storage.Close()) // waits forever if a request has not closed its snapshot
+		assert.NoError(t, storage.Close()) // blocks forever if a request left its snapshot open
 	})
 }
 
-// A valid get and a get with an empty key are sent in a frame, and again as unary calls.
+// A valid get and a get with an empty key are sent first in a frame and then as unary calls.
 func TestMetricsCountUnaryAndBatchedRequestsTogether(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	metrics := NewMetrics()

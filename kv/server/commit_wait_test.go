@@ -1,4 +1,4 @@
-// The commit wait: a fast commit is written only when the scheduler has reached its timestamp.
+// The commit wait: a fast commit is written only after the scheduler has reached its timestamp.
 
 package server
 
@@ -15,18 +15,18 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// timedStore is a server in virtual time, whose scheduler follows the clock.
+// timedStore is a server that runs in virtual time, with a scheduler that follows the clock.
 type timedStore struct {
 	*Server
 	engineStorage
-	hangs bool // the scheduler doesn't answer the store
-	asked int  // how often the store has asked the scheduler
+	hangs bool // the scheduler doesn't respond to the store
+	asked int  // number of calls from the store to the scheduler
 
 	mu     sync.Mutex // guards lastTS
 	lastTS uint64
 }
 
-// withTimedStore runs a test on a store that has made a fast commit a second ago.
+// withTimedStore runs a test on a store that performed a fast commit one second earlier.
 func withTimedStore(t *testing.T, test func(t *testing.T, s *timedStore)) {
 	virtualtime.Test(t, func(t *testing.T) {
 		s := &timedStore{}
@@ -57,7 +57,7 @@ func (s *timedStore) timestamp() uint64 {
 	return s.lastTS
 }
 
-// readAhead reads at a timestamp that is millis ahead of a new one.
+// readAhead reads at a timestamp millis milliseconds ahead of a fresh one.
 func (s *timedStore) readAhead(t *testing.T, millis uint64) {
 	_, err := s.KvGet(t.Context(), &kvrpcpb.GetRequest{Version: s.timestamp() + millis<<18, Key: []byte("other")})
 	require.NoError(t, err)
@@ -82,8 +82,8 @@ func TestFastCommitEndsAfterTheSchedulerHasReachedIt(t *testing.T) {
 	}
 }
 
-// lockedVersion takes a pessimistic lock on the key "a", which must have a newer version than the
-// lock's transaction. It returns the commit timestamp of that version.
+// lockedVersion takes a pessimistic lock on key "a", which must have a version newer than the
+// locking transaction. It returns that version's commit timestamp.
 func (s *timedStore) lockedVersion(t *testing.T) uint64 {
 	start := s.timestamp()
 	resp, err := s.KvPessimisticLock(t.Context(), &kvrpcpb.PessimisticLockRequest{
@@ -99,7 +99,7 @@ func (s *timedStore) lockedVersion(t *testing.T) uint64 {
 	return version
 }
 
-// Otherwise the client of the lock would trust a timestamp that the scheduler has not reached.
+// Otherwise the locking client would trust a timestamp that the scheduler has not reached.
 func TestLockRequestSeesNoCommitOfTheFuture(t *testing.T) {
 	withTimedStore(t, func(t *testing.T, s *timedStore) {
 		req := onePhase(s.timestamp(), "a")
@@ -113,8 +113,8 @@ func TestLockRequestSeesNoCommitOfTheFuture(t *testing.T) {
 	})
 }
 
-// assertNoCommitOfTheFuture asserts that leader has no version of the key "a" that a new
-// transaction would miss.
+// assertNoCommitOfTheFuture asserts that leader has no version of key "a" that a new transaction
+// would miss.
 func (s *timedStore) assertNoCommitOfTheFuture(t *testing.T, leader *Server) {
 	resp, err := leader.MvccGetByKey(t.Context(), &kvrpcpb.MvccGetByKeyRequest{Key: []byte("a")})
 	require.NoError(t, err)
@@ -129,7 +129,7 @@ func TestCancelledRequestLeavesNoCommitOfTheFuture(t *testing.T) {
 		s.readAhead(t, 9)
 		impatient, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		_, _ = s.KvPrewrite(impatient, req) // it may commit or not
+		_, _ = s.KvPrewrite(impatient, req) // it may or may not commit
 		s.assertNoCommitOfTheFuture(t, s.Server)
 	})
 }
@@ -142,12 +142,13 @@ func TestNextLeaderSeesNoCommitOfTheFuture(t *testing.T) {
 		defer committing.Wait()
 		committing.Go(func() { _, _ = s.KvPrewrite(t.Context(), req) })
 		<-time.After(time.Millisecond)
-		nextLeader := New(s, Options{}) // it has the same data, and other latches
+		nextLeader := New(s, Options{}) // same data, but different latches
 		s.assertNoCommitOfTheFuture(t, nextLeader)
 	})
 }
 
-// A younger transaction has read, as on every busy store. The scheduler's answer ends the wait.
+// A younger transaction has done a read, as on any busy store. The scheduler's response ends the
+// wait.
 func TestOrdinaryCommitDoesNotSleep(t *testing.T) {
 	withTimedStore(t, func(t *testing.T, s *timedStore) {
 		req := onePhase(s.timestamp(), "a")

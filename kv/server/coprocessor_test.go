@@ -1,4 +1,4 @@
-// The coprocessor's call: how pages, locks and errors reach the client. Package coprocessor tests
+// The coprocessor call: how pages, locks and errors reach the client. Package coprocessor tests
 // what it computes.
 
 package server
@@ -20,13 +20,13 @@ import (
 	"tinykv/proto/tipb"
 )
 
-// rowKey returns TiDB's key for a row of table 1: "t", the table id, "_r", and the row id. Both ids
-// have 8 bytes, big-endian, with the top bit flipped.
+// rowKey returns TiDB's key for a row in table 1: "t", the table id, "_r", and the row id. Both ids
+// are 8 bytes, big-endian, with the top bit flipped.
 func rowKey(id byte) []byte {
 	return append([]byte("t\x80\x00\x00\x00\x00\x00\x00\x01_r\x80\x00\x00\x00\x00\x00\x00"), id)
 }
 
-// storageWithRows has the empty rows 0 to 99, committed at 11. Row 100 is locked since 30.
+// storageWithRows holds empty rows 0 to 99, committed at 11. Row 100 was locked at 30.
 func storageWithRows(t *testing.T) engineStorage {
 	storage, _ := newEngineStorage(t)
 	var b engine.Batch
@@ -39,8 +39,8 @@ func storageWithRows(t *testing.T) engineStorage {
 	return storage
 }
 
-// scanOfRows returns a request that reads one column of the rows 0 to 199 at timestamp 20. The rows
-// are empty, so each row gets the column's default value. datum is the encoding of that value.
+// scanOfRows returns a request that reads one column from rows 0 to 199 at timestamp 20. The rows
+// are empty, so each gets the column's default value. datum is the encoding of that value.
 func scanOfRows(t *testing.T, datum []byte, descending bool) *coprocessorpb.Request {
 	plan, err := proto.Marshal(&tipb.DAGRequest{OutputOffsets: []uint32{0}, Executors: []*tipb.Executor{
 		{TblScan: &tipb.TableScan{Desc: descending, Columns: []*tipb.ColumnInfo{{ColumnId: 1, DefaultVal: datum}}}},
@@ -54,8 +54,8 @@ func scanOfRows(t *testing.T, datum []byte, descending bool) *coprocessorpb.Requ
 	}
 }
 
-// coprocess sends a request as a unary call and in a frame, checks that both responses are equal,
-// and returns one of them.
+// coprocess sends a request both as a unary call and in a frame, checks that the responses are
+// equal, and returns one of them.
 func (srv *testServer) coprocess(req *coprocessorpb.Request) *coprocessorpb.Response {
 	srv.t.Helper()
 	resp, err := srv.kv.Coprocessor(srv.ctx(), req)
@@ -89,7 +89,7 @@ func TestCoprocessorSaysWhichKeysAPageCovers(t *testing.T) {
 func TestCoprocessorReportsLocksAndErrorsInTheirFields(t *testing.T) {
 	srv := newTestServer(t, storageWithRows(t), Options{})
 	req := scanOfRows(t, nil, false)
-	req.StartTs = 40 // above the lock of row 100, so that the read meets the lock
+	req.StartTs = 40 // above the lock on row 100, so the read encounters it
 	resp := srv.coprocess(req)
 	assert.Equal(t, rowKey(100), resp.Locked.GetKey())
 	assert.Empty(t, resp.Data)
@@ -109,7 +109,7 @@ func TestCoprocessorReturnsALargeResultAtOnceWithoutPages(t *testing.T) {
 	mebibyte := append([]byte{2, 0x80, 0x80, 0x80, 1}, make([]byte, 1<<20)...)
 	req := scanOfRows(t, mebibyte, false)
 	srv := newTestServer(t, storageWithRows(t), Options{})
-	req.Ranges[0].End = rowKey(maxMessageSize>>20 + 1) // one row more than fits into a message
+	req.Ranges[0].End = rowKey(maxMessageSize>>20 + 1) // one row more than fits in a message
 	resp, err := srv.kv.Coprocessor(srv.ctx(), req, grpc.MaxCallRecvMsgSize(maxSendSize))
 	require.NoError(t, err)
 	assert.Greater(t, len(resp.Data), maxMessageSize)

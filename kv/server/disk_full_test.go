@@ -8,8 +8,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// CheckPut always fails, as on a full disk. A prewrite is refused, unless its context allows it to
-// use the space that the store keeps in reserve.
+// CheckPut always fails, as it would on a full disk. A prewrite is refused unless its context
+// allows it to use the store's reserved space.
 func TestRequestThatFreesSpaceMayUseTheReserve(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	s := New(storage, Options{CheckPut: func(uint64, int) error { return assert.AnError }})

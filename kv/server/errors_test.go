@@ -1,4 +1,4 @@
-// Tests of the form in which each kind of error reaches the client (errors.go).
+// Tests of how each kind of error is reported to the client (errors.go).
 
 package server
 
@@ -123,10 +123,10 @@ func (s failingStorage) Write(context.Context, *kvrpcpb.Context, *engine.Batch) 
 
 func TestErrorsOfUnaryCallsAndFrames(t *testing.T) {
 	for _, c := range []struct {
-		err    error      // the error of the storage
+		err    error      // the error the storage returns
 		region bool       // the response has a region error
 		text   string     // the error text in the response
-		code   codes.Code // the status of the unary call, which has a response only with codes.OK
+		code   codes.Code // the unary call's status; there is a response only with codes.OK
 	}{
 		{err: &region.StaleCommandError{}, region: true, code: codes.OK},
 		{err: engine.ErrCorrupt, text: engine.ErrCorrupt.Error(), code: codes.OK},
@@ -150,8 +150,8 @@ func TestErrorsOfUnaryCallsAndFrames(t *testing.T) {
 	}
 }
 
-// These responses have no field for an error text. So the error must be in the region error and in
-// a pair. The scan has too large a limit, and the batch get has an unknown column family.
+// These responses have no field for error text, so the error must appear in the region error and in
+// a pair. The scan's limit is too large, and the batch get names an unknown column family.
 func TestInvalidScanIsReportedInBothErrorFields(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -178,10 +178,10 @@ func TestResultTooLargeCarriesItsSize(t *testing.T) {
 	}
 }
 
-// limitedStorage accepts smaller batches than its engine, as a replicated storage does.
+// limitedStorage has a lower batch size limit than its engine, as replicated storage does.
 type limitedStorage struct {
 	engineStorage
-	limit int // the size of the largest batch, in bytes
+	limit int // maximum batch size, in bytes
 }
 
 func (n limitedStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *engine.Batch) error {
@@ -191,8 +191,8 @@ func (n limitedStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *engin
 	return n.engineStorage.Write(ctx, rc, b)
 }
 
-// The storage accepts batches of 1000 bytes. Larger writes are refused, as unary calls and in a
-// frame. The small requests of the same frame still succeed.
+// The storage accepts batches of up to 1000 bytes. Larger writes are refused, both as unary calls
+// and in a frame. Small requests in the same frame still succeed.
 func TestBatchTooLargeIsRaftEntryTooLarge(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, limitedStorage{storage, 1000}, Options{})
@@ -239,8 +239,8 @@ func TestDeleteRangeTooLargeIsAnErrorText(t *testing.T) {
 	assert.Contains(t, got.GetError(), "the limit is 0")
 }
 
-// A blocked put holds the latch of its key. A compare-and-swap waits for that latch until its
-// execution limit of 5 ms is over.
+// A blocked put holds the latch on its key. A compare-and-swap waits for that latch until its 5 ms
+// execution limit expires.
 func TestExecutionLimitIsServerIsBusy(t *testing.T) {
 	g := newBlockingStorage(t)
 	defer close(g.open)
@@ -255,8 +255,8 @@ func TestExecutionLimitIsServerIsBusy(t *testing.T) {
 	assert.False(t, errors.Is(errDeadlineExceeded, context.DeadlineExceeded))
 }
 
-// A client repeats its request after a region error. So the commands of transactions get a region
-// error for an undetermined write, and a raw put doesn't.
+// A client retries its request after a region error, so transactional commands get a region error
+// for an undetermined write, but a raw put doesn't.
 func TestOnlyTransactionsRepeatAnUndeterminedWrite(t *testing.T) {
 	srv := newTestServer(t, failingStorage{&region.UndeterminedError{}}, Options{})
 	assert.NotNil(t, srv.prewrite(10, "a").GetRegionError().GetStaleCommand())

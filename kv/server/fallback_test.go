@@ -1,4 +1,4 @@
-// Async commits that need two phases, for clients that expect this and for clients that don't.
+// Async commits that need two phases, with clients that expect this and clients that don't.
 
 package server
 
@@ -12,7 +12,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// forEachFallback runs a test for each reason why an async commit of the key "a" needs two phases.
+// forEachFallback runs a test once for each reason that an async commit of key "a" needs two
+// phases.
 func forEachFallback(t *testing.T, test func(t *testing.T, s *timedStore, req *kvrpcpb.PrewriteRequest)) {
 	for _, reason := range []string{"checked key", "read of the future", "no scheduler"} {
 		t.Run(reason, func(t *testing.T) {
@@ -27,7 +28,7 @@ func forEachFallback(t *testing.T, test func(t *testing.T, s *timedStore, req *k
 					s.readAhead(t, 2000)
 				case "no scheduler":
 					s.hangs = true
-					req.Context.RegionId = 2 // the first fast commit of a region needs a timestamp
+					req.Context.RegionId = 2 // a region's first fast commit needs a timestamp
 				}
 				test(t, s, req)
 			})
@@ -69,7 +70,7 @@ func TestAsyncCommitFallsBackIfItsClientExpectsThat(t *testing.T) {
 	}
 }
 
-// The first request has committed the transaction, so a refusal would be a wrong answer.
+// The first request already committed the transaction, so refusing the retry would be wrong.
 func TestRepeatedAsyncCommitWithoutMaxCommitTSIsNotRefused(t *testing.T) {
 	withTimedStore(t, func(t *testing.T, s *timedStore) {
 		req := asyncCommit(s.timestamp(), "a")

@@ -12,8 +12,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// A fast commit (an async or one-phase commit) of the key "m" in region 0 takes one second of
-// virtual time. A scan must wait for the commit only if the scan's range contains "m".
+// A fast commit (an async or one-phase commit) of key "m" in region 0 takes one second of virtual
+// time. A scan must wait for the commit only if its range contains "m".
 func TestScanWaitsOnlyForFastCommitsInItsRange(t *testing.T) {
 	for name, test := range map[string]struct {
 		region     uint64

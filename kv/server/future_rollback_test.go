@@ -1,5 +1,5 @@
-// An open risk of doc/architecture/fault-model.md: a wrong client rolls a key back at a timestamp
-// that the scheduler has not allocated yet.
+// An open risk listed in doc/architecture/fault-model.md: a buggy client rolls back a key at a
+// timestamp that the scheduler has not allocated yet.
 
 package server
 
@@ -23,8 +23,8 @@ func (s *timedStore) rollBackInTheFuture(t *testing.T, key string) {
 	require.Nil(t, res.GetError())
 }
 
-// The transaction locks a row, and writes an index entry without a lock or a check, as TiDB does.
-// Its commit lands below the rollback record, which says that no older version exists.
+// The transaction locks a row and writes an index entry without a lock or a check, as TiDB does. It
+// commits below the rollback record, which says that no older version exists.
 func TestRollbackInTheFutureHidesAWriteWithoutALock(t *testing.T) {
 	withTimedStore(t, func(t *testing.T, s *timedStore) {
 		ctx := t.Context()

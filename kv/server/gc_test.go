@@ -11,10 +11,10 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// tooOld is a part of the error text for a transaction below the safe point.
+// tooOld is part of the error text for a transaction below the safe point.
 const tooOld = "GC life time is shorter than transaction duration"
 
-// collect runs a garbage collection, which must succeed.
+// collect runs garbage collection, which must succeed.
 func (srv *testServer) collect(safePoint uint64) {
 	srv.t.Helper()
 	resp, err := srv.kv.KvGC(srv.ctx(), &kvrpcpb.GCRequest{SafePoint: safePoint})
@@ -51,7 +51,7 @@ func TestTransactionsBelowTheSafePointAreRefused(t *testing.T) {
 	assert.Contains(t, lock.GetErrors()[0].GetAbort(), tooOld)
 }
 
-// A scheduler that was recovered reports the safe point 0. The server must keep its higher one.
+// A recovered scheduler reports a safe point of 0. The server must keep its own, higher one.
 func TestSafePointNeverGoesBack(t *testing.T) {
 	srv, _ := twoVersions(t)
 	srv.server.SetSafePoint(30)
@@ -59,8 +59,9 @@ func TestSafePointNeverGoesBack(t *testing.T) {
 	assert.Contains(t, srv.get(29, "a").GetError().GetAbort(), tooOld)
 }
 
-// One server collects garbage. A second server on the same data stands for this store after a
-// restart, or for another replica. It never gets SetSafePoint, and must still refuse old reads.
+// One server collects garbage. A second server on the same data represents either this store after
+// a restart or another replica. SetSafePoint is never called on it, but it must still refuse old
+// reads.
 func TestServerFindsTheSafePointInCollectedData(t *testing.T) {
 	first, storage := twoVersions(t)
 	first.collect(30)
@@ -75,8 +76,8 @@ func TestServerFindsTheSafePointInCollectedData(t *testing.T) {
 	assert.Equal(t, "v", string(srv.get(30, "a").GetValue()))
 }
 
-// The safe point in the data never goes back, and snapshots copy it to other replicas. So a safe
-// point far in the future would make all transactions fail for good.
+// The safe point stored in the data never decreases, and snapshots copy it to other replicas, so a
+// safe point far in the future would make all transactions fail permanently.
 func TestSafePointOfTheFutureIsRefused(t *testing.T) {
 	_, storage := twoVersions(t)
 	srv, _ := fastServer(t, storage)
@@ -87,8 +88,8 @@ func TestSafePointOfTheFutureIsRefused(t *testing.T) {
 	srv.collect(30)
 }
 
-// Transaction 10 is rolled back, and a collection at 10 removes its rollback record. The record no
-// longer stops a late request of that transaction, so the safe point must stop it.
+// Transaction 10 is rolled back, and GC at 10 removes its rollback record. The record can no longer
+// stop a late request from that transaction, so the safe point must.
 func TestTransactionAtTheSafePointCannotLock(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -107,8 +108,8 @@ func TestTransactionAtTheSafePointCannotLock(t *testing.T) {
 	assert.Empty(t, srv.prewrite(11, "a").GetErrors())
 }
 
-// Transaction 10 repeats its commit after a collection has removed its write record. The error must
-// not be "retryable": the client would run the committed transaction a second time.
+// Transaction 10 retries its commit after GC has removed its write record. The error must not be
+// "retryable", or the client would run the committed transaction a second time.
 func TestCommitWhoseRecordIsCollectedIsNotCalledRolledBack(t *testing.T) {
 	srv, _ := twoVersions(t)
 	srv.collect(30)
@@ -120,8 +121,8 @@ func TestCommitWhoseRecordIsCollectedIsNotCalledRolledBack(t *testing.T) {
 	assert.Nil(t, srv.commit(20, 25, "a").GetError(), "its record is still there")
 }
 
-// Transaction 27 stands for a transaction that locks its key after the collector has scanned the
-// locks. Its lock is still there after the collection at 30, and it must be able to commit.
+// Transaction 27 represents a transaction that locks its key after the collector has scanned the
+// locks. Its lock survives GC at 30, and it must be able to commit.
 func TestLockBelowTheSafePointCanBeCommitted(t *testing.T) {
 	srv, _ := twoVersions(t)
 	srv.prewrite(27, "b")
@@ -129,7 +130,7 @@ func TestLockBelowTheSafePointCanBeCommitted(t *testing.T) {
 	assert.Nil(t, srv.commit(27, 35, "b").GetError())
 }
 
-// The scheduler's timestamps are near 1000 (fastServer). After a scan of locks up to 2000, an async
+// The scheduler's timestamps are near 1000 (fastServer). After a lock scan up to 2000, an async
 // commit must still get a timestamp above 2000.
 func TestFastCommitsAreAboveAScanOfLocks(t *testing.T) {
 	storage, _ := newEngineStorage(t)
@@ -142,20 +143,21 @@ func TestFastCommitsAreAboveAScanOfLocks(t *testing.T) {
 	assert.Equal(t, uint64(2001), resp.GetMinCommitTs())
 }
 
-// The write of an async commit's lock is blocked. A scan of locks must wait, and return that lock.
+// An async commit is blocked while writing its lock. A lock scan must wait and then return that
+// lock.
 func TestScanOfLocksWaitsForAFastCommitInProgress(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	blocked := blockingStorage{engineStorage: storage, waiting: make(chan struct{}, 1), open: make(chan struct{})}
 	srv, _ := fastServer(t, blocked)
 	async := asyncCommit(10, "slow")
 	go srv.kv.KvPrewrite(srv.ctx(), async)
-	<-blocked.waiting // the prewrite has chosen 1002 as its lowest commit timestamp
+	<-blocked.waiting // the prewrite has chosen 1002 as its minimum commit timestamp
 	locks := make(chan int, 1)
 	go func() {
 		resp, _ := srv.kv.KvScanLock(srv.ctx(), &kvrpcpb.ScanLockRequest{MaxVersion: 2000})
 		locks <- len(resp.GetLocks())
 	}()
-	for range 20 { // these reads only pass time, so that a scan that wrongly doesn't wait can finish
+	for range 20 { // these reads only pass time, so that a scan that wrongly skips the wait can finish
 		srv.get(2000, "other")
 	}
 	close(blocked.open)

@@ -1,4 +1,4 @@
-// A server with an engine in memory, connected by gRPC within the process.
+// A server with an in-memory engine, connected over in-process gRPC.
 
 package server
 
@@ -21,8 +21,8 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// testTimeout limits every wait of a test. It only ends deadlocks: a busy machine must not fail a
-// test.
+// testTimeout limits every wait in a test. It is only meant to end deadlocks: a busy machine must
+// not make a test fail.
 const testTimeout = 2 * time.Minute
 
 // engineStorage is a Storage without replication.
@@ -49,8 +49,8 @@ type clock struct{ seconds atomic.Int64 }
 
 func (c *clock) now() time.Time { return time.Unix(c.seconds.Load(), 0) }
 
-// lateTimestamp is the scheduler of a test that has none of its own. It is above the timestamps
-// that the tests make up.
+// lateTimestamp acts as the scheduler for tests that don't have their own. Its result is above the
+// timestamps that the tests choose.
 func lateTimestamp(context.Context) (uint64, error) { return 1 << 20, nil }
 
 // testServer is a server with a client.
@@ -101,7 +101,7 @@ func (srv *testServer) ctx() context.Context {
 	return ctx
 }
 
-// clientStream is the client's side of BatchCommands.
+// clientStream is the client side of BatchCommands.
 type clientStream = grpc.BidiStreamingClient[tikvpb.BatchCommandsRequest, tikvpb.BatchCommandsResponse]
 
 func (srv *testServer) stream() clientStream {
@@ -111,7 +111,7 @@ func (srv *testServer) stream() clientStream {
 	return stream
 }
 
-// send sends a frame of requests with the ids first, first+1, and so on.
+// send sends a frame of requests with ids first, first+1, and so on.
 func send(t *testing.T, stream clientStream, first uint64, requests ...*batchRequest) {
 	t.Helper()
 	frame := &tikvpb.BatchCommandsRequest{Requests: requests}
@@ -121,7 +121,7 @@ func send(t *testing.T, stream clientStream, first uint64, requests ...*batchReq
 	require.NoError(t, stream.Send(frame))
 }
 
-// receive returns n responses by id, and the number of their frames.
+// receive returns n responses by id, and the number of frames they arrived in.
 func receive(t *testing.T, stream clientStream, n int) (answers map[uint64]*batchResponse, frames int) {
 	t.Helper()
 	answers = map[uint64]*batchResponse{}

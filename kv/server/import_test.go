@@ -31,7 +31,7 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// bulkServer is a server that leads one region with all keys.
+// bulkServer is a server that leads a single region covering all keys.
 type bulkServer struct {
 	*testServer
 	imports importpb.ImportSSTClient
@@ -55,8 +55,7 @@ func (b bulkServer) meta() *importpb.SSTMeta {
 	return &importpb.SSTMeta{Uuid: []byte("id"), RegionId: b.rc.RegionId, RegionEpoch: b.rc.RegionEpoch}
 }
 
-// stage stages pairs with the commit timestamp ts, but doesn't import them. A nil value is a
-// delete.
+// stage stages pairs with commit timestamp ts but doesn't import them. A nil value means a delete.
 func (b bulkServer) stage(ts uint64, pairs map[string][]byte) []*importpb.SSTMeta {
 	metas, err := b.tryStage(ts, pairs)
 	require.NoError(b.t, err)
@@ -92,7 +91,7 @@ func (b bulkServer) load(ts uint64, pairs map[string][]byte) {
 	require.Nil(b.t, b.ingest(b.rc, b.stage(ts, pairs)...))
 }
 
-// pairsAt returns all pairs that a transaction at ts reads.
+// pairsAt returns all pairs visible to a transaction at ts.
 func (b bulkServer) pairsAt(ts uint64) map[string][]byte {
 	res, err := b.kv.KvScan(b.ctx(), &kvrpcpb.ScanRequest{Context: b.rc, Version: ts, Limit: 1 << 20})
 	require.NoError(b.t, err)
@@ -103,7 +102,7 @@ func (b bulkServer) pairsAt(ts uint64) map[string][]byte {
 	return pairs
 }
 
-// receiveAll returns all responses of a stream. err is the error of the call that opened it.
+// receiveAll returns all responses from a stream. err is the error from the call that opened it.
 func receiveAll[T any](t *testing.T, stream grpc.ServerStreamingClient[T], err error) (all []*T) {
 	require.NoError(t, err)
 	for {
@@ -116,8 +115,8 @@ func receiveAll[T any](t *testing.T, stream grpc.ServerStreamingClient[T], err e
 	}
 }
 
-// backUp runs a backup and returns its first response. An error without a detail is permanent: the
-// server must send it more than brErrorLimit times. Any other response must come once.
+// backUp runs a backup and returns its first response. An error with no detail is permanent: the
+// server must send it more than brErrorLimit times. Any other response must be sent once.
 func (b bulkServer) backUp(req *brpb.BackupRequest) *brpb.BackupResponse {
 	stream, err := brpb.NewBackupClient(b.conn).Backup(b.ctx(), req)
 	all := receiveAll(b.t, stream, err)
@@ -130,7 +129,7 @@ func (b bulkServer) backUp(req *brpb.BackupRequest) *brpb.BackupResponse {
 	return all[0]
 }
 
-// download stages a file, and moves its keys from the prefix "old" to "new".
+// download stages a file and rewrites its key prefix from "old" to "new".
 func (b bulkServer) download(dir, name string) *importpb.DownloadResponse {
 	res, err := b.imports.Download(b.ctx(), &importpb.DownloadRequest{
 		Sst: b.meta(), Name: name, StorageBackend: local(dir), RequestType: importpb.DownloadRequestType_Keyspace,
@@ -144,9 +143,9 @@ func local(dir string) *brpb.StorageBackend {
 	return &brpb.StorageBackend{Backend: &brpb.StorageBackend_Local{Local: &brpb.Local{Path: dir}}}
 }
 
-// importRandomPairs imports random pairs at the timestamps 10, 20, ..., 80, in random order, and
-// repeats some imports. During the import at ts, transaction ts+1 holds a lock that changes no
-// value. That transaction then commits or rolls back. The result has the pairs by timestamp.
+// importRandomPairs imports random pairs at timestamps 10, 20, ..., 80, in random order, and
+// repeats some imports. During the import at ts, transaction ts+1 holds a lock that doesn't change
+// any value. That transaction then commits or rolls back. The result holds the pairs by timestamp.
 func (b bulkServer) importRandomPairs(rng *rand.Rand, keys []string) map[uint64]map[string][]byte {
 	imports := map[uint64]map[string][]byte{}
 	for _, n := range rng.Perm(8) {
@@ -196,8 +195,8 @@ func (b bulkServer) duplicates(minCommitTS uint64) (found []string) {
 	return found
 }
 
-// After random imports among transactions that change no value, reads and DuplicateDetect must
-// agree with a model that knows only the imports.
+// After random imports interleaved with transactions that don't change any values, reads and
+// DuplicateDetect must agree with a model that tracks only the imports.
 func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 	for seed := range uint64(20) {
 		b := newBulkServer(t)
@@ -205,14 +204,14 @@ func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 		keys := []string{"a", "b", "c", "d"}
 		imports := b.importRandomPairs(rng, keys)
 
-		// Replay the imports on the model, the oldest first, and compare the reads after each one.
+		// Replay the imports on the model, oldest first, and compare the reads after each one.
 		const minCommitTS = 40
 		want := map[string][]byte{}
-		puts := map[string][]string{} // the puts that count as duplicates, the newest first
+		puts := map[string][]string{} // the puts that count as duplicates, newest first
 		for _, ts := range slices.Sorted(maps.Keys(imports)) {
 			for key, value := range imports[ts] {
 				if ts <= minCommitTS || value == nil {
-					puts[key] = nil // the search for duplicates ends here, so older puts don't count
+					puts[key] = nil // duplicate detection stops here, so older puts don't count
 				}
 				if value == nil {
 					delete(want, key)
@@ -229,7 +228,7 @@ func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 				require.Equal(t, string(want[key]), string(got.Value), "seed %d, get of %s at %d", seed, key, ts+5)
 			}
 		}
-		if seed%2 == 0 { // garbage collection may run during a long import, and must keep the duplicates
+		if seed%2 == 0 { // garbage collection may run during a long import and must keep the duplicates
 			res, err := b.kv.KvGC(b.ctx(), &kvrpcpb.GCRequest{Context: b.rc, SafePoint: 100})
 			require.NoError(t, err)
 			require.Nil(t, res.Error)
@@ -274,14 +273,14 @@ func TestStagedPairsAreImportedOnlyAtTheirEpoch(t *testing.T) {
 	assert.NotNil(t, b.ingest(other, stale.stage(10, pairs)...).GetEpochNotMatch(), "both have another epoch")
 	assert.NotNil(t, b.ingest(b.rc, stale.stage(10, pairs)...).GetEpochNotMatch(), "staged for another epoch")
 
-	// A failed MultiIngest forgets its pairs, and pairs that are only staged are not visible.
+	// A failed MultiIngest discards its pairs, and pairs that are only staged are not visible.
 	assert.Contains(t, b.ingest(b.rc, b.meta()).GetMessage(), "stage them again")
 	b.stage(10, pairs)
 	assert.Empty(t, b.pairsAt(20))
 }
 
-// The test backs up the keys with the prefix "old" at timestamp 20, and restores them on a second
-// server under the prefix "new". The key "other" and the changes at 30 must not be in the backup.
+// The test backs up the keys with prefix "old" at timestamp 20 and restores them on a second server
+// under prefix "new". The key "other" and the changes at 30 must not be in the backup.
 func TestRestoreHasThePairsOfTheBackupUnderTheirNewPrefix(t *testing.T) {
 	b := newBulkServer(t)
 	dir := t.TempDir()
@@ -352,7 +351,7 @@ func TestDownloadRefusesDamagedFilesAndNamesOutsideItsDirectory(t *testing.T) {
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
 
-	// The valid file is outside dir. dir has only a link to that file, and a truncated copy.
+	// The valid file is outside dir, which contains only a link to that file and a truncated copy.
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	require.NoError(t, os.Symlink(path, filepath.Join(dir, "link")))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "cut"), data[:len(data)-1], 0o600))

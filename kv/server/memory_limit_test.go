@@ -1,5 +1,5 @@
-// Tests of the limit on the memory of responses. A response above smallBytes needs one of a few
-// slots (memory_limit.go). Most tests take all slots, and then check which requests wait.
+// Tests of the memory limit for responses. A response larger than smallBytes needs one of a few
+// slots (memory_limit.go). Most tests take all the slots and then check which requests wait.
 
 package server
 
@@ -27,8 +27,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// largeBytes is the size of a value that needs a slot. It also exceeds the window of gRPC's flow
-// control, so the server keeps such a response until the client reads it.
+// largeBytes is the size of a value that needs a slot. It also exceeds gRPC's flow control window,
+// so the server holds such a response until the client reads it.
 const largeBytes = 4 * smallBytes
 
 // countingStorage counts snapshots and writes.
@@ -48,8 +48,8 @@ func (s *countingStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *eng
 }
 
 // withLargeValue runs f in virtual time, with a server that has a large value under the key
-// "large". The value is stored twice: as a raw pair, and by a transaction that has committed at 2.
-// After f, all memory must be free.
+// "large". The value is stored twice: as a raw pair and by a transaction that committed at 2. After
+// f returns, all memory must be free.
 func withLargeValue(t *testing.T, f func(t *testing.T, srv *testServer, storage *countingStorage)) {
 	virtualtime.Test(t, func(t *testing.T) {
 		storage := &countingStorage{}
@@ -71,8 +71,8 @@ func withLargeValue(t *testing.T, f func(t *testing.T, srv *testServer, storage 
 	})
 }
 
-// must returns a response. A call in these tests can fail only by its deadline: then it has waited
-// for memory.
+// must returns resp. A call in these tests can fail only by exceeding its deadline, which means it
+// waited for memory.
 func must[T any](resp T, err error) T {
 	if err != nil {
 		panic(fmt.Sprint("wanted a response, got ", err))
@@ -80,14 +80,14 @@ func must[T any](resp T, err error) T {
 	return resp
 }
 
-// takeSlots takes all slots, as large reads of other clients do.
+// takeSlots takes all the slots, as large reads from other clients would.
 func (srv *testServer) takeSlots() (release func()) {
 	require.True(srv.t, srv.server.memory.slots.TryAcquire(responseSlots))
 	return func() { srv.server.memory.slots.Release(responseSlots) }
 }
 
-// rows returns n mutations that put value, and their keys. The keys are the numbers first, first+1,
-// and so on, with five digits.
+// rows returns n mutations that put value, along with their keys. The keys are the numbers first,
+// first+1, and so on, padded to five digits.
 func rows(first, n int, value []byte) (mutations []*kvrpcpb.Mutation, keys [][]byte) {
 	for i := range n {
 		keys = append(keys, fmt.Appendf(nil, "%05d", first+i))
@@ -101,7 +101,7 @@ func rows(first, n int, value []byte) (mutations []*kvrpcpb.Mutation, keys [][]b
 func TestOnePhaseCommitRunsOnceWithoutMemory(t *testing.T) {
 	withLargeValue(t, func(t *testing.T, srv *testServer, storage *countingStorage) {
 		defer srv.takeSlots()()
-		for round := range uint64(2) { // the second commit reads the versions of the first
+		for round := range uint64(2) { // the second commit reads the versions written by the first
 			mutations, keys := rows(0, 1000, make([]byte, 200))
 			resp := must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{
 				Context:      &kvrpcpb.Context{MaxExecutionDurationMs: 1000},
@@ -118,7 +118,7 @@ func TestOnePhaseCommitRunsOnceWithoutMemory(t *testing.T) {
 func TestCommitsOfALargeTransactionDontWaitForMemory(t *testing.T) {
 	withLargeValue(t, func(t *testing.T, srv *testServer, storage *countingStorage) {
 		defer srv.takeSlots()()
-		const parts, each = 2 * responseSlots, 100 // each is the number of keys in a part
+		const parts, each = 2 * responseSlots, 100 // each is the number of keys per part
 		primary := make([]byte, 1<<10)             // every lock has a copy, so a commit reads more than smallBytes
 		var wait sync.WaitGroup
 		for part := range parts {
@@ -161,11 +161,11 @@ func call[Req any, Resp proto.Message](
 	return func() proto.Message { return must(method(srv.ctx(), req)) }
 }
 
-// Each kind of read runs first with free slots, and then while all slots are taken for one second.
-// The second run must wait that second, take only one snapshot, and return the same response.
+// Each kind of read runs first with free slots, then with all slots taken for one second. The
+// second run must wait for that second, take only one snapshot, and return the same response.
 func TestLargeReadsWaitForASlotAndRunOnce(t *testing.T) {
 	withLargeValue(t, func(t *testing.T, srv *testServer, storage *countingStorage) {
-		// 20 locks with a long primary key make the responses that report locks large.
+		// 20 locks with a long primary key make responses that report locks large.
 		mutations, _ := rows(0, 20, nil)
 		must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{
 			StartVersion: 3, PrimaryLock: make([]byte, txn.MaxKeySize), Mutations: mutations,
@@ -199,7 +199,7 @@ func TestLargeReadsWaitForASlotAndRunOnce(t *testing.T) {
 	})
 }
 
-// A limited iterator and the engine's own iterator make the same random moves, and must find the
+// A limited iterator and the engine's own iterator make the same random moves and must find the
 // same pairs. No slot is free at first, so for most seeds the limited iterator waits once.
 func TestIteratorContinuesAfterAWait(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
@@ -225,7 +225,7 @@ func TestIteratorContinuesAfterAWait(t *testing.T) {
 			bounds := engine.IterOptions{Lower: []byte("b"), Upper: []byte("k")}
 			want := must(snap.Iterator(engine.Raw, bounds))
 			got := must(limited(ctx, snap).Iterator(engine.Raw, bounds))
-			bounds.Lower[0], bounds.Upper[0] = 'a', 'z' // an iterator has its own copies
+			bounds.Lower[0], bounds.Upper[0] = 'a', 'z' // each iterator has its own copy of the bounds
 			for step := range 40 {
 				target := key()
 				choice := random.IntN(8)
@@ -301,8 +301,8 @@ func TestWriteThatReturnsLargeValuesIsRefusedBeforeItWrites(t *testing.T) {
 	})
 }
 
-// A client asks for large values and receives none. Its responses must take exactly the
-// connection's share of the slots. withLargeValue checks that the end of the stream frees them.
+// A client requests large values but never reads the responses, which must take exactly the
+// connection's share of the slots. withLargeValue checks that they are freed when the stream ends.
 func TestUnreadResponsesHoldMemoryUntilTheStreamEnds(t *testing.T) {
 	for name, closes := range map[string]bool{"the client cancels it": false, "the connection breaks": true} {
 		t.Run(name, func(t *testing.T) {
@@ -311,7 +311,7 @@ func TestUnreadResponsesHoldMemoryUntilTheStreamEnds(t *testing.T) {
 				defer cancel()
 				stream := must(srv.kv.BatchCommands(ctx))
 				for id := range uint64(100) {
-					send(t, stream, id, getRequest("large")) // without receiving
+					send(t, stream, id, getRequest("large")) // never reads the response
 				}
 				synctest.Wait()
 				slots := srv.server.memory.slots
@@ -332,7 +332,7 @@ func TestUnreadResponsesHoldMemoryUntilTheStreamEnds(t *testing.T) {
 	}
 }
 
-// If the values of a scan don't fit into a response, every key comes with an error, so that no
+// If a scan's values don't fit in one response, every key is returned with an error, so that no
 // client mistakes a missing value for an empty one. A locked key still reports its lock.
 func TestScanOmitsValuesThatExceedOneResponse(t *testing.T) {
 	storage, _ := newEngineStorage(t)
@@ -354,7 +354,7 @@ func TestScanOmitsValuesThatExceedOneResponse(t *testing.T) {
 		assert.Equal(t, txn.ErrResultTooLarge.Error(), pair.GetError().GetAbort())
 	}
 
-	// An empty value is not omitted: TiKV's Go client would skip its key.
+	// An empty value is not omitted, because TiKV's Go client would skip its key.
 	empty := []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Put, Key: keys[1]}}
 	prewrite := &kvrpcpb.PrewriteRequest{StartVersion: 3, PrimaryLock: keys[1], Mutations: empty}
 	require.Empty(t, must(srv.kv.KvPrewrite(srv.ctx(), prewrite)).GetErrors())

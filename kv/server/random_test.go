@@ -1,5 +1,5 @@
 // Random requests: whatever a client sends, it gets a response of the right type, and the store
-// goes on.
+// keeps running.
 
 package server
 
@@ -22,7 +22,7 @@ func TestRandomRequestsAreAnswered(t *testing.T) {
 	for seed := range prerequisite.Size[uint64](2, 10) {
 		storage, _ := newEngineStorage(t)
 		server := New(storage, Options{Timestamp: func(context.Context) (uint64, error) { return 15, nil }})
-		server.lockWaits.holder = time.Microsecond // waits for pessimistic locks end at once
+		server.lockWaits.holder = time.Microsecond // pessimistic lock waits end immediately
 		random := rand.New(rand.NewPCG(seed, 0))
 		commands := (&batchRequest{}).ProtoReflect().Descriptor().Oneofs().ByName("cmd").Fields()
 		for range 1000 {
@@ -71,8 +71,8 @@ func fill(random *rand.Rand, m protoreflect.Message) {
 // oneOf returns one of the choices at random.
 func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
 
-// randomValue returns a value for a field that is not a message. There are only a few different
-// values, so that requests often have the same keys and timestamps.
+// randomValue returns a value for a non-message field. There are only a few distinct values, so
+// that requests often share keys and timestamps.
 func randomValue(random *rand.Rand, field protoreflect.FieldDescriptor) protoreflect.Value {
 	number := oneOf[uint64](random, 0, 10, 11, 20, 21, 30, math.MaxUint64)
 	if random.IntN(20) == 0 {
@@ -92,7 +92,7 @@ func randomValue(random *rand.Rand, field protoreflect.FieldDescriptor) protoref
 		return protoreflect.ValueOfInt32(int32(number))
 	case protoreflect.Int64Kind:
 		return protoreflect.ValueOfInt64(int64(number))
-	case protoreflect.StringKind: // names of column families
+	case protoreflect.StringKind: // column family names
 		return protoreflect.ValueOfString(oneOf(random, "", "default", "lock", "nosuch"))
 	case protoreflect.BytesKind:
 		return protoreflect.ValueOfBytes([]byte(text))

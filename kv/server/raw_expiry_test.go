@@ -1,4 +1,4 @@
-// When raw pairs expire.
+// Tests of when raw pairs expire.
 
 package server
 
@@ -26,8 +26,8 @@ func (s stallingStorage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (eng
 	return s.engineStorage.Snapshot(ctx, rc)
 }
 
-// A pair that lives for three seconds is put again every second, so it never expires. Each read
-// stalls for four seconds after its snapshot.
+// A pair with a three-second TTL is rewritten every second, so it never expires. Each read stalls
+// for four seconds after taking its snapshot.
 func TestStalledReadFindsAPairThatNeverExpired(t *testing.T) {
 	ctx := t.Context()
 	key := []byte("k")
@@ -63,7 +63,7 @@ func TestStalledReadFindsAPairThatNeverExpired(t *testing.T) {
 	assert.Equal(t, readAll(writer), readAll(stalling))
 }
 
-// The second of the put counts as a whole one, as the client's PutTTL says.
+// The second in which the put happens counts as a full second, as the client's PutTTL documents.
 func TestPairExpiresUpToASecondEarly(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	now := time.UnixMilli(100_960)

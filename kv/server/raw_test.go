@@ -22,8 +22,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// Several clients increment one counter: each reads it and swaps in the next number, and tries
-// again if the swap fails. In the end the counter must equal the number of successful swaps.
+// Several clients increment one counter: each reads it, swaps in the next number, and retries if
+// the swap fails. At the end, the counter must equal the number of successful swaps.
 func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -73,8 +73,8 @@ func (b hookedStorage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engin
 	return snap, err
 }
 
-// Right after a swap has taken its snapshot, the test tries another write of the same key. That
-// write must wait for the swap's latch, and so reach its deadline.
+// Right after a swap has taken its snapshot, the test attempts another write to the same key. That
+// write must wait for the swap's latch and therefore exceed its deadline.
 func TestCompareAndSwapExcludesOtherWrites(t *testing.T) {
 	key := []byte("k")
 	for name, write := range map[string]func(*Server, context.Context) error{
@@ -118,7 +118,7 @@ func TestCompareAndSwapExcludesOtherWrites(t *testing.T) {
 	}
 }
 
-// The pairs k0, k1 and k2 expire. A client writes k1 again while the sweep runs. The sweep must
+// Pairs k0, k1 and k2 expire. A client rewrites k1 while the sweep is running. The sweep must
 // remove only the other two.
 func TestSweepKeepsRewrittenPairs(t *testing.T) {
 	storage, _ := newEngineStorage(t)
@@ -128,7 +128,7 @@ func TestSweepKeepsRewrittenPairs(t *testing.T) {
 	var server *Server
 	rewrite := func() {
 		snapshots++
-		if snapshots == 1 { // the sweep's snapshot has the expired k1, and the sweep has no latch yet
+		if snapshots == 1 { // the sweep's snapshot contains the expired k1, but the sweep holds no latch yet
 			_, err := server.RawPut(t.Context(), &kvrpcpb.RawPutRequest{Key: []byte("k1"), Value: []byte("fresh")})
 			assert.NoError(t, err)
 		}
@@ -161,7 +161,7 @@ func TestSweepCoversAllColumnFamilies(t *testing.T) {
 	assert.Equal(t, 3, removed)
 }
 
-// entryStorage refuses a batch that doesn't fit into a log entry, like a replicated storage.
+// entryStorage refuses a batch that doesn't fit in a log entry, as replicated storage does.
 type entryStorage struct{ engineStorage }
 
 func (s entryStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *engine.Batch) error {
@@ -171,7 +171,7 @@ func (s entryStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *engine.
 	return s.engineStorage.Write(ctx, rc, b)
 }
 
-// The keys have the largest size. Each batch of the sweep must still fit into a log entry.
+// The keys have the maximum size. Each sweep batch must still fit in a log entry.
 func TestSweepRemovesManyLongKeys(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	clk := &clock{}
@@ -188,8 +188,8 @@ func TestSweepRemovesManyLongKeys(t *testing.T) {
 	assert.Equal(t, pairs, removed)
 }
 
-// The context ends after the second pair. The iterator checks its context every checkSteps steps,
-// so it must stop long before the last pair.
+// The context is cancelled after the second pair. The iterator checks its context every checkSteps
+// steps, so it must stop long before the last pair.
 func TestScanStopsWhenItsContextEnds(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	server := New(storage, Options{})

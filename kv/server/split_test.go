@@ -19,7 +19,7 @@ func (s failingStorage) SplitRegion(context.Context, *kvrpcpb.Context, [][]byte)
 	return nil, s.err
 }
 
-// logOfSplit returns what the server logs if a split fails for this reason.
+// logOfSplit returns what the server logs when a split fails for the given reason.
 func logOfSplit(t *testing.T, reason error) string {
 	var log bytes.Buffer
 	s := New(failingStorage{reason}, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -28,7 +28,7 @@ func logOfSplit(t *testing.T, reason error) string {
 	return log.String()
 }
 
-// TiKV's client ignores the refusal, so TiDB reports a success.
+// TiKV's client ignores the refusal, so TiDB reports success.
 func TestRefusedSplitIsLogged(t *testing.T) {
 	assert.Contains(t, logOfSplit(t, errors.New("too many keys")), "too many keys")
 }

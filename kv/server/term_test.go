@@ -22,7 +22,7 @@ type termStorage struct {
 
 	mu      sync.Mutex // guards the fields below
 	now     uint64     // the current term
-	written []uint64   // the terms in the contexts of writes
+	written []uint64   // the term in each write's context
 	write   error      // returned by the next write
 }
 
@@ -54,8 +54,8 @@ func (s *termStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *engine.
 	return s.engineStorage.Write(ctx, rc, b)
 }
 
-// A put reads nothing, so its write has no term. The write of a swap has the term of its snapshot,
-// and fails if the term has changed since.
+// A put doesn't read anything, so its write has no term. A swap's write carries its snapshot's term
+// and fails if the term has since changed.
 func TestCompareAndSwapIsRefusedAfterALeaderChange(t *testing.T) {
 	disk, _ := newEngineStorage(t)
 	storage := &termStorage{engineStorage: disk, now: 7}
@@ -83,8 +83,8 @@ func TestCompareAndSwapIsRefusedAfterALeaderChange(t *testing.T) {
 	assert.NotNil(t, regionError(err, nil).GetStaleCommand())
 }
 
-// The sweep binds its write to the term of its snapshot. It must not leave that term in the
-// caller's context, which the next sweep uses in another term.
+// The sweep binds its write to its snapshot's term. It must not leave that term in the caller's
+// context, which the next sweep uses in a different term.
 func TestSweepContinuesAfterALeaderChange(t *testing.T) {
 	disk, _ := newEngineStorage(t)
 	storage := &termStorage{engineStorage: disk, now: 1}
@@ -98,7 +98,7 @@ func TestSweepContinuesAfterALeaderChange(t *testing.T) {
 		require.NoError(t, err)
 	}
 	c.seconds.Add(10)
-	for term := range uint64(2) { // a sweep in each term, with the same context
+	for term := range uint64(2) { // one sweep per term, with the same context
 		storage.now = term + 1
 		_, err := srv.server.SweepExpired(srv.ctx(), rc)
 		assert.NoError(t, err, "the sweep in term %d", storage.now)
@@ -117,7 +117,7 @@ func TestUndeterminedWriteIsReportedAsUndetermined(t *testing.T) {
 	assert.True(t, regionpb.IsUndetermined(resp.Error), "clients would retry after a region error")
 	assert.Contains(t, resp.Error, "stepped down")
 
-	// The same in a frame.
+	// The same applies in a frame.
 	storage.write = &region.UndeterminedError{}
 	stream := srv.stream()
 	send(t, stream, 1, putRequest("k", "v"))

@@ -1,4 +1,4 @@
-// Which failed requests get no response, because their transaction may be committed.
+// Tests of which failed requests get no response because their transaction may have committed.
 
 package server
 
@@ -22,18 +22,18 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// ourClient returns the context with which package client sends a prewrite or a commit.
+// ourClient returns the context that package client sends with a prewrite or a commit.
 func ourClient() *kvrpcpb.Context { return &kvrpcpb.Context{RequestSource: regionpb.KnowsUndetermined} }
 
-// tikvClient returns the context with which TiKV's current Go client sends them.
+// tikvClient returns the context that TiKV's current Go client sends with them.
 func tikvClient() *kvrpcpb.Context { return &kvrpcpb.Context{MaxExecutionDurationMs: 60_000} }
 
 func commitOf(startTS, commitTS uint64, key string) *kvrpcpb.CommitRequest {
 	return &kvrpcpb.CommitRequest{StartVersion: startTS, CommitVersion: commitTS, Keys: [][]byte{[]byte(key)}}
 }
 
-// assertWithheld asserts whether a request gets no response. callErr is the error of its unary
-// call, and req is the same request for a frame.
+// assertWithheld checks whether a request's response is withheld. callErr is the error from its
+// unary call, and req is the same request, to be sent in a frame.
 func assertWithheld(t *testing.T, want bool, srv *testServer, callErr error, req *batchRequest) {
 	t.Helper()
 	wantCode := codes.OK
@@ -117,7 +117,7 @@ func TestClientWithoutAnExecutionLimitReallyLosesAWithheldResponse(t *testing.T)
 	assert.ErrorIs(t, err, io.EOF)
 }
 
-// An empty response has no room for a reason, so the store's log must have it.
+// An empty response can't carry a reason, so the store must log it.
 func TestReasonOfAWithheldResponseIsLogged(t *testing.T) {
 	for _, reason := range []error{engine.ErrCorrupt, &txn.TooOldError{}} {
 		var log bytes.Buffer

@@ -1,5 +1,5 @@
-// Tests of the transactional calls through gRPC: errors, lock waits, fast commits and ranges. A
-// transaction is named by its start timestamp, so "transaction 10" began at 10.
+// Tests of the transactional calls over gRPC: errors, lock waits, fast commits and ranges.
+// Transactions are named after their start timestamps, so "transaction 10" began at 10.
 
 package server
 
@@ -24,7 +24,7 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// prewrite puts "v" under the keys. The first one is the primary.
+// prewrite puts "v" under each key. The first key is the primary.
 func (srv *testServer) prewrite(startTS uint64, keys ...string) *kvrpcpb.PrewriteResponse {
 	srv.t.Helper()
 	req := &kvrpcpb.PrewriteRequest{PrimaryLock: []byte(keys[0]), StartVersion: startTS, LockTtl: 1000}
@@ -104,7 +104,7 @@ func TestKeyErrors(t *testing.T) {
 	assert.Equal(t, uint64(1000), locked[0].GetLocked().GetLockTtl())
 
 	assert.NotEmpty(t, srv.commit(5, 6, "a").GetError().GetRetryable()) // transaction 5 has no lock
-	assert.NotEmpty(t, srv.commit(10, 6, "a").GetError().GetAbort())    // a commit before the start
+	assert.NotEmpty(t, srv.commit(10, 6, "a").GetError().GetAbort())    // commit timestamp before the start timestamp
 
 	// Transaction 10 commits after transaction 20 has begun, so transaction 20 has a conflict.
 	require.Nil(t, srv.commit(10, 25, "a", "b").GetError())
@@ -112,7 +112,7 @@ func TestKeyErrors(t *testing.T) {
 	require.Len(t, conflicts, 1)
 	assert.Equal(t, uint64(25), conflicts[0].GetConflict().GetConflictCommitTs())
 
-	// Transaction 7 has left no record.
+	// Transaction 7 left no record.
 	status, err := srv.kv.KvCheckTxnStatus(srv.ctx(),
 		&kvrpcpb.CheckTxnStatusRequest{PrimaryKey: []byte("a"), LockTs: 7})
 	require.NoError(t, err)
@@ -172,14 +172,14 @@ func TestGarbageCollectionOfARegion(t *testing.T) {
 	assert.False(t, it.Next(), "one version is left")
 }
 
-// Special values of a request's wait_timeout.
+// Special values for a request's wait_timeout.
 const (
 	noWait      = -1
 	defaultWait = 0
 )
 
-// lock sends a request for a pessimistic lock in the background. The channel gets the response.
-// wait is the request's wait_timeout, in milliseconds.
+// lock sends a pessimistic lock request in the background. The channel receives the response. wait
+// is the request's wait_timeout, in milliseconds.
 func (srv *testServer) lock(
 	ctx context.Context, startTS uint64, key string, wait int64,
 ) <-chan *kvrpcpb.PessimisticLockResponse {
@@ -199,7 +199,7 @@ func (srv *testServer) lock(
 	return answer
 }
 
-// waiting waits until n requests wait for locks.
+// waiting blocks until n requests are waiting for locks.
 func (srv *testServer) waiting(n int) {
 	require.Eventually(srv.t, func() bool {
 		info, err := srv.kv.GetLockWaitInfo(srv.ctx(), &kvrpcpb.GetLockWaitInfoRequest{})
@@ -208,7 +208,7 @@ func (srv *testServer) waiting(n int) {
 }
 
 // Transaction 10 holds a lock. Transactions 30 and 20 wait for it. The older one, 20, must get the
-// lock first, although it has asked later.
+// lock first, even though it asked later.
 func TestRequestWaitsForALock(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -235,8 +235,8 @@ func TestRequestWaitsForALock(t *testing.T) {
 	srv.waiting(0)
 }
 
-// A stream runs only so many requests at once. Waiting requests must leave room for the one that
-// ends their wait.
+// A stream runs a limited number of requests concurrently. Waiting requests must leave room for the
+// one that unblocks them.
 func TestWaitingRequestsCannotBlockTheirStream(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -268,8 +268,8 @@ func TestWaitingRequestsCannotBlockTheirStream(t *testing.T) {
 	assert.NotNil(t, answers[0].GetRawGet())
 }
 
-// Five requests wait for a lock whose transaction then commits. The first request that is woken
-// finds the newer version and fails without taking the lock. The others must still be woken.
+// Five requests wait for a lock whose transaction then commits. The first request to wake up finds
+// the newer version and fails without taking the lock. The others must still be woken.
 func TestWokenRequestsPassTheLockOn(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -286,7 +286,7 @@ func TestWokenRequestsPassTheLockOn(t *testing.T) {
 	}
 }
 
-// Transaction 10 holds a and waits for b. Transaction 20 holds b and then asks for a.
+// Transaction 10 holds a and waits for b. Transaction 20 holds b and then requests a.
 func TestDeadlockIsReported(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -311,9 +311,9 @@ func TestDeadlockIsReported(t *testing.T) {
 	srv.waiting(0)
 }
 
-// fastServer returns a server that has a scheduler, and so can make fast commits. allocated is the
-// scheduler's last timestamp, at first 1000. The server's first fast commit asks the scheduler,
-// gets 1001, and commits at 1002 unless a read has a higher timestamp.
+// fastServer returns a server that has a scheduler and can therefore perform fast commits.
+// allocated is the scheduler's last timestamp, initially 1000. The server's first fast commit asks
+// the scheduler, gets 1001, and commits at 1002 unless a read has a higher timestamp.
 func fastServer(t *testing.T, storage Storage) (srv *testServer, allocated *atomic.Uint64) {
 	allocated = &atomic.Uint64{}
 	allocated.Store(1000)
@@ -332,7 +332,7 @@ func onePhase(startTS uint64, key string) *kvrpcpb.PrewriteRequest {
 	}
 }
 
-// asyncCommit returns the prewrite of an async commit that puts "v" under key.
+// asyncCommit returns the prewrite for an async commit that puts "v" under key.
 func asyncCommit(startTS uint64, key string) *kvrpcpb.PrewriteRequest {
 	req := onePhase(startTS, key)
 	req.TryOnePc = false
@@ -340,9 +340,9 @@ func asyncCommit(startTS uint64, key string) *kvrpcpb.PrewriteRequest {
 	return req
 }
 
-// A new leader doesn't know the reads of earlier leaders, so it commits above a new timestamp of
-// the scheduler. Later it commits above the reads that it has served. A read at math.MaxUint64
-// means "the latest version", and doesn't count.
+// A new leader doesn't know which reads earlier leaders served, so it commits above a fresh
+// timestamp from the scheduler. Later it commits above the reads it has served. A read at
+// math.MaxUint64 means "the latest version" and doesn't count.
 func TestFastCommitsAreAboveAllReads(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv, allocated := fastServer(t, storage)
@@ -361,8 +361,8 @@ func TestFastCommitsAreAboveAllReads(t *testing.T) {
 	assert.Equal(t, uint64(1002), allocated.Load(), "one timestamp for the leadership, one for the commit wait of b")
 }
 
-// A client repeats a fast commit on a new leader that can't reach the scheduler. It must get the
-// first timestamp again, and not be told to use two phases: other clients may have seen the locks
+// A client retries a fast commit on a new leader that can't reach the scheduler. It must get the
+// original timestamp and must not be told to use two phases: other clients may have seen the locks
 // and committed the transaction at that timestamp.
 func TestRepeatedFastCommitKeepsItsTimestampWithoutTheScheduler(t *testing.T) {
 	storage, _ := newEngineStorage(t)
@@ -398,8 +398,8 @@ func TestFastCommitsAreAboveReadersThatCheckedTheirStatus(t *testing.T) {
 	assert.Equal(t, uint64(2001), resp.GetOnePcCommitTs())
 }
 
-// unlockedKey returns the prewrite of transaction 10. That transaction has locked "row", and writes
-// "k" without a lock. Meanwhile transaction 20 has committed "k" in one phase, at 1002.
+// unlockedKey returns the prewrite for transaction 10, which has locked "row" and writes "k"
+// without a lock. Meanwhile, transaction 20 has committed "k" in one phase, at 1002.
 func unlockedKey(t *testing.T) (srv *testServer, allocated *atomic.Uint64, req *kvrpcpb.PrewriteRequest) {
 	storage, _ := newEngineStorage(t)
 	srv, allocated = fastServer(t, storage)
@@ -416,8 +416,7 @@ func unlockedKey(t *testing.T) (srv *testServer, allocated *atomic.Uint64, req *
 	return srv, allocated, req
 }
 
-// Transaction 10 must commit above 1002, so that it doesn't overwrite the version of transaction
-// 20.
+// Transaction 10 must commit above 1002 so that it doesn't overwrite transaction 20's version.
 func TestFastCommitKeepsTheCommitOfAnUnlockedKey(t *testing.T) {
 	srv, _, req := unlockedKey(t)
 	resp, err := srv.kv.KvPrewrite(srv.ctx(), req)
@@ -444,8 +443,8 @@ func TestRepeatedPrewriteOfAnUnlockedKeyFindsANewerCommit(t *testing.T) {
 	assert.Contains(t, resp.GetErrors()[0].GetAbort(), "PessimisticLockNotFound")
 }
 
-// Transaction 20 has committed the key (twoVersions). If it got a lock again, it could commit the
-// key a second time.
+// Transaction 20 has committed the key (twoVersions). If it could lock the key again, it could
+// commit it a second time.
 func TestCommittedTransactionCannotLockAgain(t *testing.T) {
 	srv, _ := twoVersions(t)
 	resp, err := srv.kv.KvPessimisticLock(srv.ctx(), &kvrpcpb.PessimisticLockRequest{
@@ -459,11 +458,11 @@ func TestCommittedTransactionCannotLockAgain(t *testing.T) {
 	assert.NotNil(t, resp.GetErrors()[0].GetConflict())
 }
 
-// A commit above the scheduler's timestamps would be acknowledged, and yet be invisible to the next
-// transaction. Here a read is one second ahead of the scheduler. Transactions must use two phases
+// A commit above the scheduler's timestamps would be acknowledged but invisible to the next
+// transaction. Here, a read is one second ahead of the scheduler. Transactions must use two phases
 // until the scheduler has caught up.
 func TestFastCommitsAreNotInTheFuture(t *testing.T) {
-	const second = 1000 << 18 // a timestamp is milliseconds, followed by 18 bits of a counter
+	const second = 1000 << 18 // a timestamp is milliseconds followed by an 18-bit counter
 	storage, _ := newEngineStorage(t)
 	srv, allocated := fastServer(t, storage)
 	commit := func(key string) uint64 {
@@ -481,7 +480,7 @@ func TestFastCommitsAreNotInTheFuture(t *testing.T) {
 }
 
 func TestReadFarInTheFutureIsRefusedAndEndsNoFastCommits(t *testing.T) {
-	const hour = 3_600_000 << 18 // a timestamp is milliseconds, followed by 18 bits of a counter
+	const hour = 3_600_000 << 18 // a timestamp is milliseconds followed by an 18-bit counter
 	storage, _ := newEngineStorage(t)
 	srv, _ := fastServer(t, storage)
 	read, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Version: hour, Key: []byte("other")})
@@ -492,8 +491,8 @@ func TestReadFarInTheFutureIsRefusedAndEndsNoFastCommits(t *testing.T) {
 	assert.NotZero(t, resp.GetOnePcCommitTs())
 }
 
-// The write of a one-phase commit is blocked. A read of its key at a higher timestamp must wait for
-// the write. A read of another key must not wait.
+// A one-phase commit's write is blocked. A read of its key at a higher timestamp must wait for the
+// write. A read of another key must not wait.
 func TestReadWaitsForAFastCommitInProgress(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	blocked := blockingStorage{engineStorage: storage, waiting: make(chan struct{}, 1), open: make(chan struct{})}
@@ -556,7 +555,7 @@ func TestRecordsOfATransaction(t *testing.T) {
 	assert.Empty(t, firstOf(30))
 }
 
-// twoRegions is a storage that leads the regions before and after the key m.
+// twoRegions is a storage that leads the two regions on either side of key m.
 type twoRegions struct{ engineStorage }
 
 func (twoRegions) Contexts() []*kvrpcpb.Context {
@@ -649,7 +648,7 @@ func TestReadsThatCheckTheirTimestampFindNewerVersions(t *testing.T) {
 	srv.commit(10, 15, "a")
 	rc := &kvrpcpb.Context{IsolationLevel: kvrpcpb.IsolationLevel_RCCheckTS}
 	a := []byte("a")
-	// A read at 14 has a conflict with the commit at 15. A read at 15 has none, so its reason is 0.
+	// A read at 14 conflicts with the commit at 15. A read at 15 doesn't, so its reason is 0.
 	for ts, want := range map[uint64]kvrpcpb.WriteConflict_Reason{14: kvrpcpb.WriteConflict_RcCheckTs, 15: 0} {
 		get, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Context: rc, Key: a, Version: ts})
 		require.NoError(t, err)

@@ -1,4 +1,4 @@
-// Requests with fields that only TiKV's protocol has.
+// Requests with fields that exist only in TiKV's protocol.
 
 package server
 
@@ -13,10 +13,10 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// harmlessField is a field number that no request has.
+// harmlessField is a field number that no request uses.
 const harmlessField = 77
 
-// setUnknownFields sets the fields with these numbers to 1, which also means true.
+// setUnknownFields sets the fields with the given numbers to 1, which also means true.
 func setUnknownFields(m proto.Message, numbers ...protowire.Number) {
 	var fields []byte
 	for _, number := range numbers {

@@ -1,11 +1,11 @@
-// The injected bugs: at least one for each invariant. TestInjectedBugsAreDetected checks that the
+// The injected bugs, at least one per invariant. TestInjectedBugsAreDetected checks that the
 // simulator finds each of them.
 //
 // A bug is a faultyStore (faulty_test.go), which wraps a correct store. Its fields are hooks:
-// faultyStore.event replaces an event before the store gets it, and faultyStore.turn changes the
-// effects that the store returns. f.every(n) is true in every n-th turn, and the choice of n is
-// arbitrary. Most bugs that need a region or a key use region 1 and "key01", which every run has at
-// its start.
+// faultyStore.event replaces an event before the store receives it, and faultyStore.turn modifies
+// the effects the store returns. f.every(n) is true on every n-th turn; the choice of n is
+// arbitrary. Most bugs that need a region or a key use region 1 and "key01", which every run starts
+// with.
 
 package sim
 
@@ -25,7 +25,7 @@ import (
 	"tinykv/raft"
 )
 
-// injectedBug is a bug of a store and the invariants that may detect it.
+// injectedBug describes a store bug and the invariants that may detect it.
 type injectedBug struct {
 	name       string
 	opts       Options
@@ -42,7 +42,7 @@ type (
 
 var injectedBugs = slices.Concat(storeBugs, regionBugs)
 
-// storeBugs are the bugs that need no change of a region. region_bugs_test.go has the others.
+// storeBugs are the bugs that don't need a region change. The rest are in region_bugs_test.go.
 var storeBugs = []injectedBug{
 	{
 		name:       "promises are sent before the log is written",
@@ -195,7 +195,7 @@ var storeBugs = []injectedBug{
 				r, ok := e.(store.Read)
 				atLeader := ok && f.p.replica(r.RegionID).view.Leads()
 				if atLeader && f.p.waiting[r.ID].call.kind == callGet {
-					// Answer the read at once. The correct store never sees it.
+					// Answer the read immediately. The correct store never sees it.
 					f.extra = append(f.extra, store.Answer{Answers: answerList{{ID: r.ID, Read: true}}})
 					return nil
 				}
@@ -216,8 +216,8 @@ var storeBugs = []injectedBug{
 				if f.turns%100 != 50 {
 					return eventList{e}
 				}
-				// The bug needs a change of the leader. So once in 100 turns, transfer the
-				// leadership to the next of the three stores.
+				// The bug needs a leader change, so once every 100 turns, transfer leadership to
+				// the next of the three stores.
 				return eventList{
 					e,
 					store.TransferLeader{ID: ownRequest, RequestContext: store.RequestContext{RegionID: 1},
@@ -374,7 +374,7 @@ var storeBugs = []injectedBug{
 					return eventList{e}
 				}
 
-				// Replace the first entry's command by a write that no leader has proposed.
+				// Replace the first entry's command with a write that no leader proposed.
 				other := new(engine.Batch)
 				other.Put(engine.Raw, []byte("key01"), value(1))
 				entry := m.Raft.Entries[0]
@@ -482,7 +482,7 @@ var storeBugs = []injectedBug{
 			turn: func(f *faultyStore, effects effectList) effectList {
 				return replace(effects, func(d store.WriteData) store.Effect {
 					if f.every(31) {
-						d.Batch.DeleteRange(engine.Raw, nil, nil) // no bounds: the keys of all regions
+						d.Batch.DeleteRange(engine.Raw, nil, nil) // unbounded: deletes the keys of all regions
 					}
 					return d
 				})
@@ -612,8 +612,8 @@ var storeBugs = []injectedBug{
 		invariants: []string{"linearizable"},
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
-				// Delete the key for the length of a turn that begins with answers.
-				// faultyStore.done puts it back. Don't delete it during a swap, because that could
+				// Delete the key for the duration of a turn that begins with answers;
+				// faultyStore.done restores it. Don't delete it during a swap, because that could
 				// break swap-atomic instead.
 				swaps := slices.ContainsFunc(f.p.latched, func(a *attempt) bool { return a.call.kind == callSwap })
 				if _, answers := effects[0].(store.Answer); answers && !swaps {
@@ -675,7 +675,7 @@ var storeBugs = []injectedBug{
 		invariants: []string{"isolation"},
 		store: faultyStore{
 			client: &faultyClient{
-				// A read at txn.Latest also ignores the lock of a primary key, and so can miss an
+				// A read at txn.Latest also ignores the lock on a primary key, so it can miss an
 				// update.
 				read:      func(r *txn.Read) { r.TS = txn.Latest },
 				anomalies: []string{"fractured read", "read skew", "unrepeatable read", "lost update"}},
@@ -727,7 +727,7 @@ var storeBugs = []injectedBug{
 	},
 }
 
-// fromNextStore returns a message as if the peer on the next of five stores had sent it.
+// fromNextStore returns m as if the peer on the next of five stores had sent it.
 func fromNextStore(m store.Receive) store.Receive {
 	next := 1 + m.From.StoreID%5
 	m.From = region.Peer{ID: initialPeer(m.RegionID, next), StoreID: next}

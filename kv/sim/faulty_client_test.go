@@ -1,4 +1,4 @@
-// Clients with bugs, which run wrong transactions.
+// Buggy clients that run transactions incorrectly.
 
 package sim
 
@@ -10,17 +10,17 @@ import (
 	"tinykv/kv/txn"
 )
 
-// faultyClient changes what a transaction sends, or what it is told.
+// faultyClient modifies what a transaction sends or receives.
 type faultyClient struct {
 	percolator.Cluster
-	read    func(*txn.Read)            // changes the options of a BatchGet; may be nil
-	pairs   func([]txn.Pair)           // changes the result of a BatchGet; may be nil
-	request func(*txn.PrewriteRequest) // changes a prewrite; may be nil
+	read    func(*txn.Read)            // modifies the options of a BatchGet; may be nil
+	pairs   func([]txn.Pair)           // modifies the result of a BatchGet; may be nil
+	request func(*txn.PrewriteRequest) // modifies a prewrite; may be nil
 
-	commits bool // the client reports that it has committed the primary, but sends no commit
-	keeps   bool // the client doesn't resolve the locks of other clients
+	commits bool // the client reports the primary as committed without sending a commit
+	keeps   bool // the client doesn't resolve other clients' locks
 
-	anomalies []string // the anomalies that the bug may cause
+	anomalies []string // the anomalies the bug may cause
 }
 
 func (f *faultyClient) BatchGet(ctx context.Context, keys [][]byte, read txn.Read) ([]txn.Pair, error) {
@@ -55,7 +55,7 @@ func (f *faultyClient) Resolve(ctx context.Context, keys [][]byte, startTS, comm
 	return f.Cluster.Resolve(ctx, keys, startTS, commitTS)
 }
 
-// transactionBugs are options with many transactions.
+// transactionBugs configures a run with many transactions.
 var transactionBugs = Options{Transactors: 4, Clients: 1, NoFaults: true}
 
 // second is the difference between two timestamps that are one second apart.
@@ -64,7 +64,7 @@ const second = 1000 << 18
 // ignoreConflicts makes a prewrite look as if a pessimistic lock had protected the keys.
 func ignoreConflicts(req *txn.PrewriteRequest) { req.ForUpdateTS = req.StartTS }
 
-// readLocked returns the values of locks as if they were committed.
+// readLocked returns the values stored in locks as if they were committed.
 func readLocked(pairs []txn.Pair) {
 	for i, pair := range pairs {
 		var locked *txn.KeyIsLockedError

@@ -20,25 +20,25 @@ import (
 	"tinykv/kv/sim/simstore"
 )
 
-// faultyStore wraps a correct store and changes its events, effects or clock.
+// faultyStore wraps a correct store and modifies its events, effects or clock.
 type faultyStore struct {
 	core  simstore.Core // the correct store
 	p     *process
-	turns int // counts the calls of Turn
+	turns int // the number of calls to Turn
 
-	// The hooks make the bug. Each may be nil.
-	event func(f *faultyStore, e store.Event) []store.Event           // returns the events that core gets instead
-	turn  func(f *faultyStore, effects []store.Effect) []store.Effect // changes the effects of a turn
+	// The hooks implement the bug. Any of them may be nil.
+	event func(f *faultyStore, e store.Event) []store.Event           // returns the events to pass to core instead
+	turn  func(f *faultyStore, effects []store.Effect) []store.Effect // modifies a turn's effects
 	done  func(f *faultyStore)                                        // runs at the end of a turn
 	clock func(now time.Duration) time.Duration                       // returns the time that core sees
 
-	// State that the hooks use.
-	extra   []store.Effect // are inserted before the effects of the next turn
+	// State used by the hooks.
+	extra   []store.Effect // prepended to the next turn's effects
 	failed  bool           // a disk has failed
-	deleted []byte         // a value that is restored at the end of the turn
+	deleted []byte         // a value to restore at the end of the turn
 	merged  uint64         // the region of the last MergeRegion
 
-	client *faultyClient // if not nil, the bug is in the clients, and the stores are correct
+	client *faultyClient // if non-nil, the bug is in the clients and the stores are correct
 }
 
 func (f *faultyStore) now(now time.Duration) time.Duration {
@@ -83,10 +83,10 @@ func (f *faultyStore) Fail(err error) {
 	f.core.Fail(err)
 }
 
-// every returns true in every n-th turn, but not in the first 20 turns.
+// every returns true on every n-th turn, except during the first 20 turns.
 func (f *faultyStore) every(n int) bool { return f.turns > 20 && f.turns%n == 0 }
 
-// put writes a pair to the data without the store's knowledge.
+// put writes a pair to the data engine without the store's knowledge.
 func (p *process) put(cf engine.CF, key string, value []byte) {
 	b := new(engine.Batch)
 	b.Put(cf, []byte(key), value)
@@ -107,8 +107,8 @@ func (p *process) remove(cf engine.CF, key string) []byte {
 	return value
 }
 
-// moveBehind moves all effects of the type What to right after the last effect of the type Behind.
-// If there is no effect of the type Behind, it moves them to the front.
+// moveBehind moves all effects of type What to just after the last effect of type Behind. If there
+// is no effect of type Behind, it moves them to the front.
 func moveBehind[What, Behind store.Effect](effects []store.Effect) []store.Effect {
 	var moved, rest []store.Effect
 	at := 0
@@ -125,12 +125,12 @@ func moveBehind[What, Behind store.Effect](effects []store.Effect) []store.Effec
 	return slices.Concat(rest[:at], moved, rest[at:])
 }
 
-// without returns the effects that are not of the type What.
+// without returns the effects that are not of type What.
 func without[What store.Effect](effects []store.Effect) []store.Effect {
 	return slices.DeleteFunc(slices.Clone(effects), simstore.Is[What])
 }
 
-// replace changes the effects of one type.
+// replace applies change to each effect of type What.
 func replace[What store.Effect](effects []store.Effect, change func(What) store.Effect) []store.Effect {
 	effects = slices.Clone(effects)
 	for i, e := range effects {
@@ -141,14 +141,14 @@ func replace[What store.Effect](effects []store.Effect, change func(What) store.
 	return effects
 }
 
-// replaceAnswers changes the list of answers in each Answer effect.
+// replaceAnswers applies change to the list of answers in each Answer effect.
 func replaceAnswers(effects []store.Effect, change func([]replica.Answer) []replica.Answer) []store.Effect {
 	return replace(effects, func(a store.Answer) store.Effect {
 		return store.Answer{Answers: change(slices.Clone(a.Answers))}
 	})
 }
 
-// ownRequest is the first id of requests that a faulty store makes itself.
+// ownRequest is the first id used for a faulty store's own requests.
 const ownRequest = 1 << 40
 
 // hideOwnAnswers is a turn hook. It drops the answers to the faulty store's own requests, which the
@@ -159,8 +159,8 @@ func hideOwnAnswers(_ *faultyStore, effects []store.Effect) []store.Effect {
 	})
 }
 
-// detect runs seeds until the bug breaks one of b.invariants, and returns that run. It skips seeds
-// in which the bug breaks another invariant first.
+// detect tries seeds until the bug breaks one of b.invariants, and returns that run. It skips seeds
+// where the bug breaks another invariant first.
 func (b *injectedBug) detect(t *testing.T) Result {
 	t.Helper()
 	const seeds = 100
@@ -203,7 +203,7 @@ func brokenInvariant(res Result) string { return simkit.Invariant(res.Err) }
 // and that the trace reproduces the failure exactly. Every invariant must be broken by some bug.
 func TestInjectedBugsAreDetected(t *testing.T) {
 	prerequisite.Long(t, "make sim")
-	broken := map[string]bool{"history-undecided": true} // no bug of a store can break this one
+	broken := map[string]bool{"history-undecided": true} // no store bug can break this one
 	for i := range injectedBugs {
 		b := &injectedBugs[i]
 		t.Run(b.name, func(t *testing.T) {
@@ -215,7 +215,7 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 				assert.NotEmpty(t, res.Picture)
 			}
 			if invariant == "isolation" {
-				// The error reads like "isolation: lost update: ...".
+				// The error looks like "isolation: lost update: ...".
 				text := strings.TrimPrefix(res.Err.Error(), "isolation: ")
 				anomaly, _, _ := strings.Cut(text, ":")
 				assert.Contains(t, b.store.client.anomalies, anomaly)
@@ -231,7 +231,7 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 	}
 }
 
-// replay replays the trace of a failure, and checks that the replay is exactly the same run.
+// replay replays a failure's trace and checks that it produces exactly the same run.
 func (b *injectedBug) replay(t *testing.T, res *Result) {
 	t.Helper()
 	decisions, err := ParseDecisions(res.Trace())

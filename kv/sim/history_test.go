@@ -1,4 +1,4 @@
-// Tests of the check for linearizability, on histories that are written by hand.
+// Tests for the linearizability check, using hand-written histories.
 
 package sim
 
@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// The last two arguments of each operation are its start and end times. So put(1, 0, 9) writes the
-// value 1 between the times 0 and 9, and get(1, 4, 5) reads 1 between 4 and 5. The value 0 means
-// that the key has no value.
+// The last two arguments to each operation are its start and end times. So put(1, 0, 9) writes the
+// value 1 between times 0 and 9, and get(1, 4, 5) reads 1 between 4 and 5. The value 0 means that
+// the key has no value.
 func TestLinearizabilityOfHistories(t *testing.T) {
 	put := func(value uint32, start, end int64) operation { return newOperation(callPut, value, start, end) }
 	get := func(value uint32, start, end int64) operation { return newOperation(callGet, value, start, end) }
@@ -58,7 +58,7 @@ func newOperation(kind callKind, value uint32, start, end int64) operation {
 	return operation{key: 1, kind: kind, value: value, start: time.Duration(start), end: time.Duration(end)}
 }
 
-// The value 1 is put under key 1, and then read under key 2.
+// The value 1 is written to key 1 and then read from key 2.
 func TestKeysAreCheckedSeparately(t *testing.T) {
 	h := history{operations: []operation{newOperation(callPut, 1, 0, 1), newOperation(callGet, 1, 2, 3)}}
 	h.operations[1].key = 2

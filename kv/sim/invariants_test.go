@@ -13,14 +13,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// invariants returns the names that doc.go lists.
+// invariants returns the names listed in doc.go.
 func invariants(t *testing.T) (names []string) {
 	t.Helper()
 	text, err := os.ReadFile("doc.go")
 	require.NoError(t, err)
 	_, list, _ := strings.Cut(string(text), "// # Invariants\n")
 	list, _, _ = strings.Cut(list, "// # ")
-	// An entry of the list is "//", a tab, a name such as "one-answer", and a space.
+	// A list entry consists of "//", a tab, a name such as "one-answer", and a space.
 	entry := regexp.MustCompile(`(?m)^//\t([a-z-]+) `)
 	for _, match := range entry.FindAllStringSubmatch(list, -1) {
 		names = append(names, match[1])
@@ -29,14 +29,14 @@ func invariants(t *testing.T) (names []string) {
 	return names
 }
 
-// The test searches the source files for names of invariants, and looks each up in the list. That
-// finds misspelled names, and second names for the same invariant.
+// The test searches the source files for invariant names and looks each one up in the list. This
+// catches misspellings and alternative names for the same invariant.
 func TestAllChecksUseTheListedNames(t *testing.T) {
 	listed := append(invariants(t), "panic") // package simkit reports a panic under this name
 
-	// Each file pattern has a regular expression that captures the names in these files. The first
-	// one captures fresh in r.fail("fresh", ...). The last one captures the key of a map entry
-	// whose value is a call of Headline.
+	// Each file pattern maps to a regular expression that captures the names in those files. The
+	// first captures fresh in r.fail("fresh", ...). The last captures the key of a map entry whose
+	// value is a call to Headline.
 	for pattern, naming := range map[string]string{
 		"*.go":                                  `\.(?:fail|await)\("([^"]+)"`,
 		"regionmodel/*.go":                      `violation\("([^"]+)"`,

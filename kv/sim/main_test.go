@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestMain makes Go's garbage collector run less often. A simulation allocates much and keeps
-// little, so this costs little memory, and saves a third of the time.
+// TestMain makes Go's garbage collector run less often. A simulation allocates a lot but retains
+// little, so this costs little memory and cuts the run time by a third.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	os.Exit(m.Run())

@@ -11,7 +11,7 @@ import (
 	"tinykv/raft"
 )
 
-// onePut returns a workload of a single put on three stores.
+// onePut returns a workload with a single put on three stores.
 func onePut() sim.Workload {
 	return sim.Workload{
 		Costs:      sim.Costs{RoundTrip: 10 * time.Millisecond, Sync: time.Millisecond},
@@ -21,7 +21,7 @@ func onePut() sim.Workload {
 	}
 }
 
-// One round trip is between the client and the leader, and one between the leader and its
+// There is one round trip between the client and the leader, and one between the leader and its
 // followers. The 4 messages are an append to each follower and its response. Each store syncs once.
 func TestMeasuredPutTakesTwoRoundTripsAndOneSync(t *testing.T) {
 	m, err := sim.Measure(onePut())
@@ -103,7 +103,7 @@ func TestMixedWorkloadHasItsShareOfPuts(t *testing.T) {
 	}
 }
 
-// Each get needs one resource of the leader for 1 ms, so concurrent clients gain nothing.
+// Each get occupies one of the leader's resources for 1 ms, so concurrent clients don't help.
 func TestStoreSaturates(t *testing.T) {
 	for name, costs := range map[string]sim.Costs{
 		"CPU":       {RoundTrip: 10 * time.Millisecond, Request: time.Millisecond},
@@ -118,7 +118,7 @@ func TestStoreSaturates(t *testing.T) {
 	}
 }
 
-// Peers and keys need more digits than in any run with faults.
+// Peer ids and keys need more digits here than in any run with faults.
 func TestPutInALargeClusterReachesOnlyTheReplicasOfItsRegion(t *testing.T) {
 	w := onePut()
 	w.Stores = 110
@@ -131,7 +131,7 @@ func TestPutInALargeClusterReachesOnlyTheReplicasOfItsRegion(t *testing.T) {
 	assert.Equal(t, 3, m.LogSyncs)
 }
 
-// Each of 20 stores leads one region, and the one client makes 1000 gets.
+// Each of the 20 stores leads one region, and a single client issues 1000 gets.
 func TestDistributionDecidesTheLoadOfTheBusiestStore(t *testing.T) {
 	for keys, want := range map[sim.Distribution]struct{ least, most int }{
 		sim.Uniform:   {51, 75}, // exactly 50 would mean that the keys are not random

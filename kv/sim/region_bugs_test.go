@@ -1,5 +1,5 @@
-// The injected bugs that concern members, splits and merges. Each bug is a faultyStore with hooks
-// that change the events or effects of a correct store: see bugs_test.go. The options swarmed,
+// The injected bugs that involve membership, splits and merges. Each bug is a faultyStore whose
+// hooks modify the events or effects of a correct store; see bugs_test.go. The options swarmed,
 // splits and merges are defined after the table.
 
 package sim
@@ -52,7 +52,7 @@ var regionBugs = []injectedBug{
 		name:       "a follower is destroyed instead of applying a split",
 		opts:       splits,
 		invariants: []string{"copies"},
-		// The follower takes its leader's higher Version for a proof of its own removal.
+		// The follower mistakes its leader's higher Version for proof that it has been removed.
 		store: faultyStore{
 			event: func(f *faultyStore, e store.Event) eventList {
 				m, ok := e.(store.Receive)
@@ -131,8 +131,8 @@ var regionBugs = []injectedBug{
 			turn: func(f *faultyStore, effects effectList) effectList {
 				return replace(effects, func(p store.Publish) store.Effect {
 					for i := range p.Views {
-						// Readers notice a deletion by a change of this counter, or by a revoked
-						// lease. So the store lets a revoked lease look like an expired one.
+						// Readers detect a deletion from a change in this counter or from a revoked
+						// lease, so the store makes a revoked lease look like an expired one.
 						p.Views[i].Installs = 0
 						if p.Views[i].Leads() {
 							p.Views[i].LeaseUntil = max(p.Views[i].LeaseUntil, time.Nanosecond)
@@ -154,8 +154,8 @@ var regionBugs = []injectedBug{
 		invariants: []string{"converge"},
 		store: faultyStore{
 			turn: func(_ *faultyStore, effects effectList) effectList {
-				// The limit above turns compaction off. So only the removal of a destroyed peer's
-				// log waits for a sync of the data.
+				// The limit above disables compaction, so only the removal of a destroyed peer's
+				// log waits for a data sync.
 				return without[store.SyncData](effects)
 			},
 		},
@@ -185,7 +185,7 @@ var regionBugs = []injectedBug{
 				if !ok || change.RegionID != 1 || change.Peer.ID < firstNewID {
 					return eventList{e}
 				}
-				change.Peer.ID = initialPeer(2, 1) // a new peer of region 1 gets an id from region 2
+				change.Peer.ID = initialPeer(2, 1) // a new peer in region 1 gets an id from region 2
 				return eventList{change}
 			},
 		},
@@ -351,7 +351,7 @@ var regionBugs = []injectedBug{
 				return replace(effects, func(p store.Publish) store.Effect {
 					p.Views = slices.DeleteFunc(slices.Clone(p.Views), func(v replica.View) bool {
 						last := &f.p.replica(v.Region.ID).view
-						// Drop the view with which a leader gives up its lease.
+						// Drop the view in which a leader gives up its lease.
 						endsLease := v.LeaseUntil == 0 && last.LeaseUntil > 0
 						return v.Leads() && endsLease && last.Region.Epoch == v.Region.Epoch
 					})
@@ -403,7 +403,7 @@ var regionBugs = []injectedBug{
 	},
 }
 
-// lastRemoved returns the peer on another store that the last change of a region has removed.
+// lastRemoved returns the peer removed by the region's last change, if it is on another store.
 func (f *faultyStore) lastRemoved(regionID uint64) (region.Peer, bool) {
 	history := f.p.c.model.Region(regionID)
 	if history == nil || history.Last().BeforeChange == nil {
@@ -418,8 +418,8 @@ func (f *faultyStore) lastRemoved(regionID uint64) (region.Peer, bool) {
 	return region.Peer{}, false
 }
 
-// Options for the table. The variable splits causes many splits, and the variable merges many
-// merges. The variable swarmed causes both, and compacts a log only after 1000 entries.
+// Options for the table. splits causes many splits, and merges causes many merges. swarmed causes
+// both and compacts a log only after 1000 entries.
 var (
 	swarmed = Options{
 		Bias:        BiasOneStore,
@@ -433,10 +433,10 @@ var (
 	merges = Options{Regions: 8, MaxRegions: 9, Bias: BiasRegions, Raft: raft.Config{ReadMode: raft.ReadLease}}
 )
 
-// changeCreated calls change for each region that a split creates. change may add operations to the
-// batch of the split.
+// changeCreated calls change for each region created by a split. change may add operations to the
+// split's batch.
 func changeCreated(effects effectList, change func(b *engine.Batch, created replica.Record)) effectList {
-	var data *engine.Batch // the last batch so far: a split is written before it is published
+	var data *engine.Batch // the latest batch; a split is written before it is published
 	for _, e := range effects {
 		switch e := e.(type) {
 		case store.WriteData:
@@ -457,11 +457,12 @@ func changeCreated(effects effectList, change func(b *engine.Batch, created repl
 	return effects
 }
 
-// changeMerges calls change for each merge. change may add operations to the batch of the merge.
+// changeMerges calls change for each merge. change may add operations to the merge's batch.
 func changeMerges(
 	f *faultyStore, effects effectList, change func(b *engine.Batch, source, target *replicaState),
 ) effectList {
-	// A merge shows as a removed view of its source. Its batch is the last write before that view.
+	// A merge appears as a removed view of its source. Its batch is the last write before that
+	// view.
 	var data *engine.Batch
 	for _, e := range effects {
 		switch e := e.(type) {

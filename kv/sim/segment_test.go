@@ -1,4 +1,4 @@
-// The segmented log, on a file system in memory. Only this package's tests link it, so the graded
+// The segmented log on an in-memory file system. Only this package's tests link it, so the graded
 // tests build faster.
 
 package sim_test
@@ -16,7 +16,7 @@ type segmentDisk struct{ fs *vfs.MemFS }
 
 func newSegmentDisk() simstore.LogDisk { return &segmentDisk{vfs.NewCrashableMem()} }
 
-// Open makes segments so small that a run seals, purges and reuses many.
+// Open uses segments so small that a run seals, purges and reuses many of them.
 func (d *segmentDisk) Open() (raftlog.Log, error) {
 	return segment.Open("/raft", segment.Options{FS: d.fs, SegmentBytes: 2000})
 }

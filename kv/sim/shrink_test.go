@@ -16,7 +16,7 @@ func injectedBugNamed(name string) *injectedBug {
 func neverStop() bool { return false }
 
 // The test shrinks a run that fails because of an injected bug. The shorter trace must break the
-// same invariant on stores with the bug, and no invariant on correct stores.
+// same invariant on stores with the bug and must not break any on correct stores.
 func TestShrunkTraceFailsOnlyWithTheBug(t *testing.T) {
 	bug := injectedBugNamed("answers precede the data")
 	res := bug.detect(t)
@@ -29,8 +29,8 @@ func TestShrunkTraceFailsOnlyWithTheBug(t *testing.T) {
 	assert.NoError(t, Replay(shrunk.Seed, decisions, bug.opts).Err)
 }
 
-// Stores that don't vote fail without any fault or call. Clients still make calls after the end of
-// the trace, to check liveness.
+// Stores that don't vote fail even without faults or calls. Clients still make calls after the
+// trace ends, to check liveness.
 func TestCallsThatCheckLivenessAreNoCauses(t *testing.T) {
 	bug := injectedBugNamed("no store votes")
 	res := bug.detect(t)
@@ -38,8 +38,8 @@ func TestCallsThatCheckLivenessAreNoCauses(t *testing.T) {
 	assert.Empty(t, shrunk.Causes)
 }
 
-// A student has repaired a failure of liveness, and replays its trace. A call after the end of the
-// trace then meets another bug.
+// A student has fixed a liveness failure and replays its trace. A call made after the trace ends
+// then hits another bug.
 func TestCallThatBreaksSafetyAfterTheEndIsACause(t *testing.T) {
 	repaired := injectedBugNamed("no store votes")
 	res := repaired.detect(t)

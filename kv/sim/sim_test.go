@@ -1,4 +1,4 @@
-// The simulator's main test: correct stores keep all invariants, in many kinds of clusters.
+// The simulator's main test: correct stores maintain all invariants in many kinds of clusters.
 
 package sim_test
 
@@ -12,8 +12,8 @@ import (
 	"tinykv/raft"
 )
 
-// scenarios are the clusters of the tests. MustCover lists coverage points: situations that at
-// least one seed of the scenario must reach. They show that the intended faults really occur.
+// scenarios are the clusters under test. MustCover lists coverage points: situations that at least
+// one of the scenario's seeds must reach. They show that the intended faults actually occur.
 var scenarios = []sim.Scenario{
 	{
 		Name:    "three",
@@ -164,7 +164,7 @@ var scenarios = []sim.Scenario{
 	},
 }
 
-// aftermath returns a cluster whose faults aim at the time after splits and merges.
+// aftermath returns a cluster whose faults target the period after splits and merges.
 func aftermath(voters int, reads raft.ReadMode) sim.Options {
 	return sim.Options{
 		Bias:          sim.BiasAftermath,
@@ -192,7 +192,7 @@ func TestSeeds(t *testing.T) {
 			s.Options.Overloaded = sim.BySeed
 			s.Options.OtherLog = newSegmentDisk
 			if !prerequisite.HasTime() {
-				s.Seeds = 2       // together they turn both asynchronous modes on and off
+				s.Seeds = 2       // enough to run with each asynchronous mode on and off
 				s.MustCover = nil // too few to reach every coverage point
 			}
 			sim.RunSeeds(t, s)

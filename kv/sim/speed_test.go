@@ -14,8 +14,8 @@ import (
 	"tinykv/raft"
 )
 
-// BenchmarkSimulator measures how many seconds of virtual time one core simulates in one second of
-// CPU time, including all checks. To run thousands of seeds in a few minutes, the result
+// BenchmarkSimulator measures how many seconds of virtual time one core simulates per second of CPU
+// time, including all checks. For thousands of seeds to run in a few minutes, the result
 // (virtual-s/s) must be at least 50.
 //
 //	go test ./kv/sim -run '^$' -bench Simulator

@@ -1,4 +1,4 @@
-// Tests that a seed or a trace reproduces a run, and tests of the text of traces.
+// Tests that a seed or a trace reproduces a run, and tests for the text format of traces.
 
 package sim_test
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/kv/sim"
 )
 
-// parseText returns the decisions of a trace's text.
+// parseText parses the text of a trace into decisions.
 func parseText(text string) ([]sim.Decision, error) {
 	trace, err := simkit.ParseTrace(text)
 	if err != nil {
@@ -33,7 +33,7 @@ func TestSeedDeterminesRun(t *testing.T) {
 	assert.NotEqual(t, sim.Run(3, opts).Hash, sim.Run(4, opts).Hash)
 }
 
-// TestTraceReproducesRun formats and parses the decisions of a run, and replays them.
+// TestTraceReproducesRun formats a run's decisions, parses them, and replays them.
 func TestTraceReproducesRun(t *testing.T) {
 	prerequisite.Long(t, "make sim")
 	for _, s := range scenarios {
@@ -49,7 +49,7 @@ func TestTraceReproducesRun(t *testing.T) {
 	}
 }
 
-// TestPartialTraceKeepsInvariants replays traces in which some decisions are missing.
+// TestPartialTraceKeepsInvariants replays traces with some decisions missing.
 func TestPartialTraceKeepsInvariants(t *testing.T) {
 	prerequisite.Long(t, "make sim")
 	for _, s := range scenarios {
@@ -57,7 +57,7 @@ func TestPartialTraceKeepsInvariants(t *testing.T) {
 		opts.Record = true
 		const seed = 7
 		run := sim.Run(seed, opts)
-		for _, n := range []int{2, 5} { // leave out every n-th decision
+		for _, n := range []int{2, 5} { // omit every n-th decision
 			var some []sim.Decision
 			for i, d := range run.Decisions {
 				isFirstStart := d.Verb == sim.VerbStart && d.At == 0

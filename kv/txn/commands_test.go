@@ -1,6 +1,6 @@
-// Heartbeats, scans of locks, batch reads, resolving named keys, and reads with CheckTS. The graded
-// tests of the exercises 4b and 4c cover the other commands. Each line of a script is a command and
-// its expected result. Package scripttest explains the notation.
+// Tests of heartbeats, lock scans, batch reads, resolving named keys, and reads with CheckTS. The
+// graded tests for exercises 4b and 4c cover the other commands. Each line of a script is a command
+// and its expected result. Package scripttest explains the notation.
 
 package txn_test
 

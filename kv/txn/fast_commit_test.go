@@ -1,5 +1,5 @@
-// Async commits and one-phase commits. Package scripttest explains the notation of the scripts. If
-// a prewrite with --async or --one-pc answers only "ok", it has fallen back to two phases.
+// Tests of async commit and one-phase commit. Package scripttest explains the script notation. If a
+// prewrite with --async or --one-pc returns only "ok", it has fallen back to two phases.
 
 package txn_test
 
@@ -23,16 +23,16 @@ func TestAsyncCommit(t *testing.T) {
 		"a part was prewritten for two phases": `
 			prewrite 10 a=1       -> ok
 			prewrite 10 a=1 b=1 --async -> ok`,
-		// Another transaction writes b, so the repeated prewrite fails. If the first request had
-		// been an async commit, readers would commit the transaction in spite of that failure.
+		// Another transaction writes b, so the retried prewrite fails. If the first request had
+		// been an async commit, readers would commit the transaction despite that failure.
 		"a key that is only checked needs two phases": `
 			prewrite 10 a=1 !b --async --max-read=30 -> ok
 			prewrite 20 b=2 --one-pc --max-read=30 -> committed at 31
 			prewrite 10 a=1 !b --async --max-read=40 -> WriteConflict(Optimistic, 31)
 			status 10 a --now=99s -> rolled back TTLExpireRollback`,
-		// These requests must not fall back to two phases. They write no lock that could record the
-		// fallback, so other clients would commit at another timestamp than the transaction's
-		// client.
+		// These requests must not fall back to two phases. They don't write a lock that could
+		// record the fallback, so other clients would commit at a different timestamp from the
+		// transaction's own client.
 		"a request that adds no lock keeps the async commit": `
 			prewrite 10 a=1 --async --max-read=30 -> ok, commits at 31
 			prewrite 10 a=1 !b --async --max-read=40 -> ok, commits at 31
@@ -57,7 +57,7 @@ func TestAsyncCommit(t *testing.T) {
 		"force two phases": `
 			prewrite 10s a=1 --async -> ok, commits at 10s+1
 			status 10s a --now=12s --force-sync -> rolled back TTLExpireRollback`,
-		// Transaction 31 began at the commit timestamp of transaction 10, and was rolled back.
+		// Transaction 31 started at transaction 10's commit timestamp and was rolled back.
 		"the rollback record at the commit timestamp stays": `
 			prewrite 10 a=1 --async --max-read=30 -> ok, commits at 31
 			rollback 31 a         -> ok
@@ -82,8 +82,8 @@ func TestOnePhaseCommit(t *testing.T) {
 			prewrite 10 a=1 --async -> ok, commits at 11
 			prewrite 10 a=1 b=1 --one-pc -> ok
 			records b             -> locked:put@10`,
-		// Two regions have merged, and the client repeats both parts in one request. All keys are
-		// locked already, so the transaction is committed as an async commit.
+		// Two regions have merged, and the client retries both parts in one request. All the keys
+		// are already locked, so the transaction uses async commit.
 		"all parts were prewritten before": `
 			prewrite 10 a=1 --async --max-read=30 -> ok, commits at 31
 			prewrite 10 b=1 --async --primary=a --max-read=40 -> ok, commits at 41
@@ -95,8 +95,8 @@ func TestOnePhaseCommit(t *testing.T) {
 			lock 10 20 a          -> none
 			prewrite 10 a?=1 --one-pc --for-update=20 -> committed at 21
 			records a             -> 21:put@10`,
-		// A one-phase commit would leave no record on b. After a split, a repeated request could
-		// reach b alone, and would not learn that the transaction has committed.
+		// A one-phase commit would leave no record on b. After a split, a retried request might
+		// reach b alone and would not learn that the transaction had committed.
 		"a key that is only checked needs two phases": `
 			prewrite 10 a=1 !b --one-pc -> ok
 			records a             -> locked:put@10`,

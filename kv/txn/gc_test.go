@@ -1,4 +1,4 @@
-// Garbage collection. Package scripttest explains the notation of the scripts.
+// Tests of garbage collection. Package scripttest explains the script notation.
 
 package txn_test
 
@@ -18,7 +18,7 @@ import (
 )
 
 func TestGarbageCollection(t *testing.T) {
-	// Key a gets a long value at 15, the value 2 at 25, a delete at 35, and the value 4 at 45. It
+	// Key a is set to a long value at 15, set to 2 at 25, deleted at 35, and set to 4 at 45. It
 	// also has rollback records at 17 and 27.
 	const history = `
 			prewrite 10 a=long    -> ok
@@ -48,8 +48,8 @@ func TestGarbageCollection(t *testing.T) {
 	})
 }
 
-// A key with many versions takes several batches. Reads between two batches return the same results
-// as before.
+// Collecting a key with many versions takes several batches. Reads between batches return the same
+// results as before.
 func TestGarbageCollectionInBatches(t *testing.T) {
 	s := scripttest.New(t)
 	s.Quick = true
@@ -81,8 +81,8 @@ func TestGarbageCollectionInBatches(t *testing.T) {
 	assert.Empty(t, s.Do("records hot"))
 }
 
-// A key of the maximum size has 999 versions. That is fewer than a batch may remove, so only the
-// limit on bytes keeps the batch small.
+// A maximum-size key has 999 versions. That is fewer than a batch may remove, so only the byte
+// limit keeps the batch small.
 func TestGarbageOfALongKeyFitsIntoALogEntry(t *testing.T) {
 	s := scripttest.New(t)
 	key := bytes.Repeat([]byte("k"), txn.MaxKeySize)
@@ -103,8 +103,8 @@ func TestGarbageOfALongKeyFitsIntoALogEntry(t *testing.T) {
 	assert.True(t, more)
 }
 
-// Each of 300 keys has a lock of transaction 10, and a rollback record at 5, which is garbage at
-// the safe point 7. FindLocks and FindGarbage return at most 256 keys, so each needs two calls.
+// Each of 300 keys has a lock held by transaction 10 and a rollback record at 5, which is garbage
+// at safe point 7. FindLocks and FindGarbage return at most 256 keys, so each takes two calls.
 func TestWorkOnARangeIsSplit(t *testing.T) {
 	s := scripttest.New(t)
 	s.Quick = true

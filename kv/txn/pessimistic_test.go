@@ -1,7 +1,7 @@
-// Pessimistic transactions. Package scripttest explains the notation of the scripts. "lock 10 20 a"
-// locks key a for transaction 10 with the for-update timestamp 20. In a prewrite, "a?=1" says that
-// the transaction expects its pessimistic lock on a. A "forgotten" lock is a pessimistic lock that
-// its transaction has neither prewritten nor released.
+// Tests of pessimistic transactions. Package scripttest explains the script notation. "lock 10 20
+// a" locks key a for transaction 10 with for-update timestamp 20. In a prewrite, "a?=1" means that
+// the transaction expects to hold a pessimistic lock on a. A "forgotten" lock is a pessimistic lock
+// that its transaction has neither prewritten nor released.
 
 package txn_test
 
@@ -81,8 +81,8 @@ func TestPessimisticLocks(t *testing.T) {
 			commit 5 6 a          -> ok
 			lock 10 10 a          -> exists
 			lock 10 12 !a         -> AlreadyExist`,
-		// The transaction first locks a with the primary "old", and then makes a its primary. So
-		// the lock on a still names the old primary.
+		// The transaction first locks a with "old" as its primary and then switches the primary to
+		// a, so the lock on a still names the old primary.
 		"the primary has a lock from the time of another primary": `
 			lock 10s 10s old a    -> none none
 			prewrite 10s b=1 --primary=a --for-update=10s -> ok
@@ -95,7 +95,7 @@ func TestPessimisticLocks(t *testing.T) {
 			status 10s a --now=12s --pessimistic -> rolled back TTLExpirePessimisticRollback
 			records a             ->
 			lock 10s 13s a        -> none`,
-		// Stores choose the timestamps of fast commits, so two transactions may have the same one.
+		// Stores choose the timestamps for fast commits, so two transactions may share one.
 		"a forgotten lock doesn't replace the version of another transaction": `
 			prewrite 10 a=1 --async --for-update=10 --max-read=30 -> ok, commits at 31
 			prewrite 20 b=2 --one-pc --max-read=30 -> committed at 31

@@ -1,4 +1,4 @@
-// The tests of this package are scripts: see package scripttest.
+// The tests in this package are scripts. See package scripttest.
 
 package txn_test
 

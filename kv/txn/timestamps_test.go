@@ -14,7 +14,7 @@ func TestCommitWait(t *testing.T) {
 	)
 	for name, test := range map[string]struct {
 		req       PrewriteRequest // without its StartTS
-		allocated uint64          // the last timestamp that the store has got from the scheduler
+		allocated uint64          // the last timestamp the store received from the scheduler
 		ts        uint64
 		age       time.Duration
 		micros    time.Duration

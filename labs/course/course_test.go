@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// stagesNamed returns a valid table with these ids. Each stage has one function and one test.
+// stagesNamed returns a valid table with the given IDs. Each stage has one function and one test.
 func stagesNamed(names ...string) []Stage {
 	var table []Stage
 	for _, n := range names {
@@ -30,7 +30,7 @@ func TestTheTableIsSound(t *testing.T) {
 	}
 }
 
-// The handouts say so, and classes weigh the stages on that basis.
+// The handouts say so, and classes weight the stages on that basis.
 func TestEachStageHasAHundredPoints(t *testing.T) {
 	for _, s := range Stages() {
 		assert.Equal(t, 100, s.Points(), "stage %s: a new test takes its points from the others", s.ID)
@@ -72,7 +72,7 @@ func TestBeforeFromAndAfter(t *testing.T) {
 
 func TestCheckReportsEachMistake(t *testing.T) {
 	require.Nil(t, Check(stagesNamed("1a", "1b")), "a sound table has problems")
-	// Each case puts one mistake into a valid table. Its key is a part of the expected message.
+	// Each case introduces one mistake into a valid table. Its key is part of the expected message.
 	for want, breakIt := range map[string]func([]Stage){
 		"stage 1a: is in the table twice": func(s []Stage) { s[1].ID = "1a" },
 		"comes after":                     func(s []Stage) { s[0].ID = "1c" },
@@ -114,8 +114,8 @@ func TestPointsAndTimeouts(t *testing.T) {
 	assert.Equal(t, 30*time.Second, s.Tests[1].Timeout())
 }
 
-// The handout of a stepwise stage has a table with a row for each function: its name, its file, and
-// the test that passes once it is written. That table must match the stage.
+// A stepwise stage's handout has a table with one row per function: its name, its file, and the
+// test that passes once it is written. That table must match the stage.
 func TestStepwiseStagesPairFunctionsAndTestsAsTheirHandoutsDo(t *testing.T) {
 	for _, s := range Stages() {
 		if !s.Stepwise {

@@ -1,5 +1,5 @@
-// Within a major version the exercises keep their signatures, and so do the given names on which
-// solutions rely. So a class can update in mid-term.
+// Within a major version, the exercises keep their signatures, as do the given names that solutions
+// rely on. This lets a class update mid-semester.
 
 package course_test
 
@@ -28,7 +28,7 @@ var loadCode = sync.OnceValues(func() (*given.Code, error) {
 	return given.Load(reference, course.Stages())
 })
 
-// signature returns a text such as "snapshot.Get (engine.CF, []byte) ([]byte, error)".
+// signature returns a string such as "snapshot.Get (engine.CF, []byte) ([]byte, error)".
 func signature(t *testing.T, name given.Name) string {
 	code, err := loadCode()
 	require.NoError(t, err)
@@ -37,15 +37,15 @@ func signature(t *testing.T, name given.Name) string {
 	return strings.TrimSpace(name.String() + " " + text)
 }
 
-// readLines returns the lines of a file, with their line ends.
+// readLines returns a file's lines, including their line endings.
 func readLines(t *testing.T, file string) []string {
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	return slices.Collect(strings.Lines(string(text)))
 }
 
-// assertReleased compares lines with a file of version 1. No flag rewrites such a file, because its
-// lines must not change.
+// assertReleased compares lines with a version 1 file. There is no flag to regenerate such a file,
+// because its lines must not change.
 func assertReleased(t *testing.T, file string, current []string) {
 	released := readLines(t, file)
 	for _, line := range released {
@@ -68,8 +68,9 @@ func TestExercisesKeepTheirSignatures(t *testing.T) {
 	assertReleased(t, "testdata/exercises-v1.txt", current)
 }
 
-// A student's solution uses what the contracts link to, and what the reference's solution uses. So
-// a new name or type would break it. A name stays frozen even if the reference no longer uses it.
+// A student's solution uses what the contracts link to and what the reference solution uses, so
+// changing a name or type would break it. A name stays frozen even if the reference no longer uses
+// it.
 func TestGivenNamesKeepTheirSignatures(t *testing.T) {
 	const file = "testdata/given-v1.txt"
 	code, err := loadCode()

@@ -1,4 +1,4 @@
-// The charts of the guide's page of benchmarks. They are drawn from the page's tables, so the two
+// The charts on the guide's benchmarks page. They are drawn from the page's tables, so the two
 // can't disagree.
 
 package study
@@ -13,7 +13,7 @@ import (
 	"tinykv/labs/study/chart"
 )
 
-// benchmarkCell finds the row that begins with head. It returns the first number in a cell after
+// benchmarkCell finds the row that begins with head and returns the first number in a cell after
 // head.
 func benchmarkCell(t *testing.T, head string, index int) float64 {
 	page := readPage(t, "../reference/benchmarks.md")

@@ -1,4 +1,4 @@
-// These tests open the page of "labs study --html", and the page of simkit.Timeline, in a browser.
+// These tests open the pages produced by "labs study --html" and simkit.Timeline in a browser.
 
 package study
 
@@ -18,7 +18,7 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// Sizes of the browser's window, in pixels.
+// Browser window sizes, in pixels.
 const phoneWidth, desktopWidth, windowHeight = 390, 1280, 844
 
 func TestBrowserFitsTheReportIntoTheWindow(t *testing.T) {
@@ -35,7 +35,7 @@ func TestBrowserFitsTheReportIntoTheWindow(t *testing.T) {
 	}
 }
 
-// The reader selects a message, and goes to the next event. The page shows the logs at that time.
+// The reader selects a message and moves to the next event. The page shows the logs at that time.
 func TestBrowserStepsThroughATimeline(t *testing.T) {
 	b := browser.Start(t)
 	timeline := simkit.Timeline{Unit: "ms", EventLog: []string{
@@ -57,8 +57,8 @@ func TestBrowserStepsThroughATimeline(t *testing.T) {
 	}
 }
 
-// A node takes each of the four roles. The page must show four changes of state, and draw the
-// node's line thick (11 pixels) only for the leader.
+// A node goes through all four roles. The page must show four state changes and draw the node's
+// line thick (11 pixels) only while it is the leader.
 func TestBrowserDrawsEveryRole(t *testing.T) {
 	b := browser.Start(t)
 	var page simkit.Timeline
@@ -66,7 +66,7 @@ func TestBrowserDrawsEveryRole(t *testing.T) {
 		raft.StateFollower, raft.StatePreCandidate, raft.StateCandidate, raft.StateLeader,
 	} {
 		const term, committed = 1, 0
-		const first, last = 1, 0 // an empty log, so FormatState needs no function for terms
+		const first, last = 1, 0 // an empty log, so FormatState needs no term function
 		state := rafttest.FormatState(role.String(), term, committed, first, last, nil)
 		page.EventLog = append(page.EventLog, "1.0 n1 "+state)
 	}

@@ -1,5 +1,5 @@
-// The simulator's results, beside the stored results of real processes. To measure those again, on
-// an idle machine:
+// The simulator's results, compared with stored results from real processes. To measure those
+// again, run this on an idle machine:
 //
 //	make bench NAME=study
 //	go test ./labs/study -run PageExplains -update
@@ -39,8 +39,8 @@ func readRealFigures(t *testing.T, name string) map[realFigure]float64 {
 	return figures
 }
 
-// farApart reports whether two counts differ by more than a factor of 1.5. Counts near zero consist
-// of a few heartbeats, so their factor means nothing.
+// farApart reports whether two counts differ by more than a factor of 1.5. Counts near zero come
+// from just a few heartbeats, so their ratio is meaningless.
 func farApart(a, b float64) bool { return max(a, b) > 1.5*min(a, b) && max(a, b) > 0.05 }
 
 func TestPageExplainsEachDifferenceFromRealCounts(t *testing.T) {
@@ -75,8 +75,8 @@ func TestPageExplainsEachDifferenceFromRealCounts(t *testing.T) {
 	checkGenerated(t, "model.md", markdown(cells))
 }
 
-// storedRuns are the measurements of make bench NAME=study. Each is a panel of the chart of gains,
-// and has a section of model.md.
+// storedRuns are the measurements from make bench NAME=study. Each has a panel in the chart of
+// gains and a section in model.md.
 var storedRuns = []struct {
 	heading, file string
 	delays        request.Setting
@@ -85,10 +85,10 @@ var storedRuns = []struct {
 	{"Without delays", "real.csv", request.Setting{}},
 }
 
-// tolerance is the share by which a real gain may differ from the predicted one.
+// tolerance is the fraction by which a real gain may differ from the predicted one.
 const tolerance = 0.1
 
-// storedGain returns the real gain of an experiment in a metric, beside the predicted factor.
+// storedGain returns an experiment's real gain in a metric, along with the predicted factor.
 func storedGain(t *testing.T, figures map[realFigure]float64, name string, m Metric, predicted float64) chart.Gain {
 	gain := func(factor float64) float64 { return either(m == Throughput, factor, 1/factor) }
 	stored := func(column string) float64 {
@@ -106,8 +106,8 @@ func storedGain(t *testing.T, figures map[realFigure]float64, name string, m Met
 	return g
 }
 
-// gainRows returns an experiment's gain in throughput, and in the figure that it aims at. It checks
-// that the page explains each miss.
+// gainRows returns an experiment's gains in throughput and in its target metric. It checks that the
+// page explains each miss.
 func gainRows(t *testing.T, e *Experiment) []chart.GainRow {
 	metrics := []Metric{Throughput}
 	rows := []chart.GainRow{{Name: e.Name}}

@@ -1,5 +1,5 @@
-// These tests run the experiments in virtual time. They check each prediction, and that the pages
-// in doc/optimizations show the current results. With -update they write the results there.
+// These tests run the experiments in virtual time. They check each prediction and verify that the
+// pages in doc/optimizations show the current results. With -update, they write the results there.
 
 package study
 
@@ -32,8 +32,8 @@ const pages = "../../doc/optimizations"
 
 func newLab(r request.Request) *lab { return &lab{Request: &r, mode: Virtual, progress: io.Discard} }
 
-// The pages need all seeds and all sweeps, which is too long for each change. But a change that
-// moves their figures nearly always moves the first seed's, too. So this test notices it.
+// The pages need all seeds and all sweeps, which take too long to run on every change. But a change
+// that affects their figures nearly always affects the first seed's too, so this test catches it.
 func TestFirstSeedIsAsWhenThePagesWereWritten(t *testing.T) {
 	l := newLab(request.Request{Runs: 1})
 	var out strings.Builder
@@ -50,7 +50,7 @@ func TestFirstSeedIsAsWhenThePagesWereWritten(t *testing.T) {
 }
 
 func TestTheTwoDrawingsOfEachExperimentDiffer(t *testing.T) {
-	// The same events at other times would not be enough.
+	// The same events at different times would not be enough.
 	inOrder := func(events []chart.Event) (texts []string) {
 		for _, e := range events {
 			texts = append(texts, fmt.Sprint(e.Shape, e.From, e.To, e.Labels))
@@ -74,7 +74,7 @@ func TestPagesShowTheCurrentDrawings(t *testing.T) {
 	}
 }
 
-// kindWords matches the beginning of the caption of a table or a picture.
+// kindWords matches the start of a table or picture caption.
 const kindWords = `(?i:simulated|real processes)`
 
 func TestEachPictureSaysWhetherItIsSimulated(t *testing.T) {
@@ -127,7 +127,7 @@ func TestPagesShowTheLargeStudies(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			l := newLab(request.Request{})
 			if s.name == "scale-out" {
-				l.Stores = 64 // enough to show where skewed keys end
+				l.Stores = 64 // enough to show where skewed keys level off
 			}
 			all, err := s.run(l, t.Context())
 			require.NoError(t, err)
@@ -144,7 +144,7 @@ func TestPagesShowTheLargeStudies(t *testing.T) {
 	}
 }
 
-// checkPrediction checks the verdicts, and that the experiment's line of the summary fits.
+// checkPrediction checks the verdicts and verifies that the experiment's summary line fits.
 func checkPrediction(t *testing.T, e *Experiment, differences []difference) {
 	require.NotEmpty(t, e.Better)
 	for _, d := range differences {
@@ -164,7 +164,7 @@ func checkFitsTerminal(t *testing.T, text string) {
 	}
 }
 
-// prediction returns the sentence with which a page states the experiment's prediction.
+// prediction returns the sentence that states the experiment's prediction on a page.
 func prediction(e *Experiment) string {
 	list := func(metrics []Metric) string {
 		var names []string
@@ -180,12 +180,12 @@ func prediction(e *Experiment) string {
 	return text
 }
 
-// The guide has a table with the costs of one operation. The rows for TinyKV are measured here. The
-// rows for etcd and for the theoretical minimum are constants, which the guide explains.
+// The guide has a table of the costs of a single operation. The TinyKV rows are measured here. The
+// rows for etcd and the theoretical minimum are constants, which the guide explains.
 func TestGuideShowsTheCostsOfOperations(t *testing.T) {
-	// measured runs one operation of one client, and returns its row of the table.
+	// measured runs one operation from one client and returns its table row.
 	measured := func(what, how string, op sim.Operation, changes ...change) []string {
-		const clients, roundTrip = 1, 0 // the costs are replaced below
+		const clients, roundTrip = 1, 0 // the costs are overridden below
 		w := workload(op, clients, roundTrip, changes...)
 		// A round trip takes 1 ms and a sync 1 µs, so a latency of 2001 µs means two round trips
 		// and one sync.
@@ -220,7 +220,7 @@ func TestGuideShowsTheCostsOfOperations(t *testing.T) {
 	}))
 }
 
-// markdown formats a table whose first row has the headings.
+// markdown formats a table whose first row holds the headings.
 func markdown(cells [][]string) string {
 	var b strings.Builder
 	for i, row := range cells {
@@ -232,8 +232,8 @@ func markdown(cells [][]string) string {
 	return b.String()
 }
 
-// checkGenerated checks that a page has the wanted text between the two marks of its generated
-// part.
+// checkGenerated checks that a page contains want between the two markers around its generated
+// section.
 func checkGenerated(t *testing.T, name, want string) {
 	const begin, end = "<!-- generated: make pictures -->\n", "<!-- end -->\n"
 	before, rest, _ := strings.Cut(readPage(t, name), begin)
@@ -242,8 +242,8 @@ func checkGenerated(t *testing.T, name, want string) {
 	checkFile(t, name, before+begin+"\n"+want+"\n"+end+after)
 }
 
-// checkFile checks the content of a file in doc/optimizations. With -update it first writes the
-// file.
+// checkFile checks the contents of a file in doc/optimizations. With -update, it writes the file
+// first.
 func checkFile(t *testing.T, name, want string) {
 	if *update {
 		require.NoError(t, os.WriteFile(filepath.Join(pages, name), []byte(want), 0o644))

@@ -1,4 +1,4 @@
-// Tests of requests for real processes, and of switches. Invented figures stand for the processes.
+// Tests of requests for real processes, and of switches. Fake figures stand in for the processes.
 
 package study
 
@@ -17,7 +17,7 @@ import (
 	"tinykv/labs/study/request"
 )
 
-// realLab returns a lab for real processes, in which each optimization triples each figure.
+// realLab returns a lab for real processes in which every optimization triples every figure.
 func realLab(name string, s request.Setting) *lab {
 	l := newLab(request.Request{Names: strings.Fields(name), Setting: s, Real: true})
 	l.mode.Experiments = RealExperiments()

@@ -1,4 +1,4 @@
-// Tests of requests, of verdicts, and of the forms of output.
+// Tests of requests, verdicts and output formats.
 
 package study
 
@@ -35,8 +35,8 @@ func output(t *testing.T, r request.Request) string {
 	return out.String()
 }
 
-// slowGets returns the experiment "leases" with one client and a round trip of 40 ms. With a lease,
-// a get takes one round trip. Without it the leader must also reach a follower.
+// slowGets returns the "leases" experiment with one client and a 40 ms round trip. With a lease, a
+// get takes one round trip. Without one, the leader must also contact a follower.
 func slowGets() request.Request {
 	return request.Request{
 		Names:   []string{"leases"},
@@ -62,7 +62,7 @@ func TestJSONHasTheFigures(t *testing.T) {
 	r.JSON = true
 	var records []record
 	require.NoError(t, json.Unmarshal([]byte(output(t, r)), &records))
-	p50 := records[5] // after the five numbers of the throughput
+	p50 := records[5] // after the five throughput numbers
 	assert.Equal(t, []string{"p50 ms", "off"}, []string{p50.Row, p50.Column})
 	assert.InDelta(t, 80, p50.Value, 0.1)
 }
@@ -113,7 +113,7 @@ func TestSwitchOfBatchedApplyChangesOnlyTheBatches(t *testing.T) {
 	}
 }
 
-// invented returns a lab whose throughput without and with an optimization is given for each run.
+// invented returns a lab with the given throughput for each run, without and with an optimization.
 func invented(off, on []float64) *lab {
 	l := newLab(request.Request{})
 	l.mode = Mode{

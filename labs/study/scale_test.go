@@ -1,4 +1,4 @@
-// Tests of the study scale-out.
+// Tests of the scale-out study.
 
 package study
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/labs/study/request"
 )
 
-// gain returns the factor by which a curve grows from three stores to more.
+// gain returns the factor by which a curve grows from three stores to the given number.
 func gain(t *testing.T, g growth, stores int) float64 {
 	results, err := newLab(request.Request{Runs: 1}).grow(t.Context(), []growth{g}, []int{3, stores})
 	require.NoError(t, err)

@@ -3,12 +3,12 @@ package together
 import (
 	"testing"
 
-	_ "tinykv/internal/editor" // in a workspace, these tests need the reference's code too
+	_ "tinykv/internal/editor" // in a workspace, these tests also need the reference code
 	"tinykv/kv/sim"
 	"tinykv/raft"
 )
 
-// reported lists the simulator's coverage points that the summary shows, with their descriptions.
+// reported lists the simulator coverage points shown in the summary, with their descriptions.
 var reported = []struct{ point, text string }{
 	{"crash", "crashes of a store"},
 	{"crash within a write", "crashes in the middle of a write"},
@@ -25,7 +25,7 @@ var reported = []struct{ point, text string }{
 	{"client of a transaction dies", "clients that died in a transaction"},
 }
 
-// survive runs the seeds of a cluster, and logs what has happened in the runs that passed.
+// survive runs a cluster's seeds and logs what happened in the runs that passed.
 func survive(t *testing.T, options sim.Options) {
 	t.Helper()
 	counts := map[string]int{}

@@ -1,4 +1,4 @@
-// The .proto files must have comments, because most of their readers are new to the protocol.
+// The .proto files must have comments because most of their readers are new to the protocol.
 
 package main
 
@@ -39,7 +39,7 @@ func TestEveryElementOfTheProtocolIsExplained(t *testing.T) {
 		return true
 	})
 
-	// The protocol has at least 900 elements. A lower count means that the walk has missed some.
+	// The protocol has at least 900 elements. A lower count means that the walk missed some.
 	assert.GreaterOrEqual(t, seen, 900, "there are more, so the walk is broken")
 }
 
@@ -53,7 +53,7 @@ func walkEnums(enums protoreflect.EnumDescriptors, visit func(protoreflect.Descr
 	}
 }
 
-// walkMessages visits each message, its fields, and the enums and messages that are nested in it.
+// walkMessages visits each message, its fields, and its nested enums and messages.
 func walkMessages(messages protoreflect.MessageDescriptors, visit func(protoreflect.Descriptor)) {
 	for i := range messages.Len() {
 		message := messages.Get(i)

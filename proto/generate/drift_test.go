@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// root is the module's directory, as seen from this package.
+// root is the module directory, relative to this package.
 const root = "../.."
 
 func TestCommittedCodeMatchesItsProtoFiles(t *testing.T) {
@@ -29,7 +29,7 @@ func TestCommittedCodeMatchesItsProtoFiles(t *testing.T) {
 			"%s differs from what its .proto file says, run `make proto` and commit the result", file.path)
 	}
 
-	// Generated code without a source is stale, too.
+	// Generated code without a source file is also stale.
 	committed, err := filepath.Glob(filepath.Join(root, "proto", "*", "*.pb.go"))
 	require.NoError(t, err)
 	for _, path := range committed {

@@ -13,21 +13,20 @@ import (
 	"tinykv/raft"
 )
 
-// group is a group of three nodes of one library.
+// group is a three-node group built on one library.
 type group interface {
-	// propose proposes one entry at the leader.
+	// propose proposes one entry on the leader.
 	propose(data []byte)
-	// proposeBatch proposes n entries at the leader, in the library's fastest way.
+	// proposeBatch proposes n entries on the leader, in the fastest way the library offers.
 	proposeBatch(data []byte, n int)
 	// read asks the leader for a read index.
 	read(id uint64)
-	// pump processes Readies and delivers messages until there are none.
+	// pump processes Readies and delivers messages until none are left.
 	pump()
-	// compact keeps only the last 100 applied entries in the log of each node that has applied more
-	// than 1000.
+	// compact keeps only the last 100 applied entries on each node that has applied more than 1000.
 	compact()
-	// counts returns how many entries the leader has applied, how many messages all nodes have
-	// sent, and how many reads were answered.
+	// counts returns the number of entries applied by the leader, messages sent by all nodes, and
+	// reads answered.
 	counts() (applied, messages, reads int)
 }
 
@@ -39,10 +38,10 @@ type ours struct {
 	applied  int
 	messages int
 	reads    int
-	index    [3]uint64 // the applied index of each node
+	index    [3]uint64 // each node's applied index
 }
 
-// newOurs starts a group, and makes nodes[0] its leader.
+// newOurs starts a group and makes nodes[0] the leader.
 func newOurs() *ours {
 	g := &ours{}
 	for i := range g.nodes {
@@ -125,10 +124,10 @@ type theirs struct {
 	applied  int
 	messages int
 	reads    int
-	index    [3]uint64 // the applied index of each node
+	index    [3]uint64 // each node's applied index
 }
 
-// newTheirs starts a group with the same state and options as newOurs, and makes nodes[0] its
+// newTheirs starts a group with the same state and options as newOurs and makes nodes[0] the
 // leader.
 func newTheirs() *theirs {
 	etcd.SetLogger(&etcd.DefaultLogger{Logger: discard})
@@ -159,7 +158,7 @@ func newTheirs() *theirs {
 
 func (g *theirs) propose(data []byte) { check(g.nodes[0].Propose(data)) }
 
-// proposeBatch uses one message with many entries, etcd's fastest way.
+// proposeBatch uses one message with many entries, which is fastest for etcd.
 func (g *theirs) proposeBatch(data []byte, n int) {
 	ents := make([]pb.Entry, n)
 	for i := range ents {
@@ -221,15 +220,15 @@ var libraries = []struct {
 	{"etcd", func() group { return newTheirs() }},
 }
 
-// run proposes b.N entries, and reports the messages for each entry and the entries per second.
-// The argument batch is the number of entries that each call of the function step proposes.
+// run proposes b.N entries and reports messages per entry and entries per second. batch is the
+// number of entries proposed by each call to step.
 func run(b *testing.B, g group, batch int, step func()) {
 	appliedBefore, messagesBefore, _ := g.counts()
 	b.ReportAllocs()
 	for i := 0; i < b.N; i += batch {
 		step()
 		g.pump()
-		if i%4096 < batch { // once in 4096 entries
+		if i%4096 < batch { // once every 4096 entries
 			g.compact()
 		}
 	}
@@ -239,7 +238,7 @@ func run(b *testing.B, g group, batch int, step func()) {
 	b.ReportMetric(done/b.Elapsed().Seconds(), "entries/s")
 }
 
-// BenchmarkPropose measures entries of three sizes in the four ways that doc.go lists.
+// BenchmarkPropose measures entries of three sizes in the four ways listed in doc.go.
 func BenchmarkPropose(b *testing.B) {
 	for _, size := range []int{16, 256, 4096} {
 		data := make([]byte, size)
@@ -274,8 +273,7 @@ func BenchmarkPropose(b *testing.B) {
 	}
 }
 
-// BenchmarkReadIndex measures reads on the leader. The variable batch is the number of reads that
-// share a Ready.
+// BenchmarkReadIndex measures reads on the leader. batch is the number of reads that share a Ready.
 func BenchmarkReadIndex(b *testing.B) {
 	for _, batch := range []int{1, 64} {
 		for _, lib := range libraries {
@@ -316,7 +314,7 @@ func BenchmarkFloor(b *testing.B) {
 				for j := range logs {
 					logs[j] = append(logs[j], entry{term: 1, index: uint64(i), data: payload})
 				}
-				// Like run, compact the logs to 100 entries once in 4096 entries.
+				// As in run, compact the logs to 100 entries once every 4096 entries.
 				for j := range logs {
 					if n := len(logs[j]); i%4096 == 0 && n > 100 {
 						logs[j] = append(make([]entry, 0, n), logs[j][n-100:]...)

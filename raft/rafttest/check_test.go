@@ -11,8 +11,8 @@ import (
 	"tinykv/raft"
 )
 
-// Node 2 is the only voter, and wins a term that a crash then erases. Node 1 has been removed, but
-// has the longer log, so it campaigns and wins that term.
+// Node 2 is the only voter and wins a term that a crash then erases. Node 1 has been removed but
+// has the longer log, so it campaigns and wins the same term.
 func TestTermThatWasNeverDurableMayGetAnotherLeader(t *testing.T) {
 	c := emptyCluster(1, Options{Nodes: 2, Extra: 1})
 	c.replaying = true // only the test decides what happens
@@ -67,7 +67,7 @@ func tickUntil(t *testing.T, n *node, done func() bool, afterTick func()) {
 	}
 }
 
-// settle ends writes and delivers messages for some rounds, but loses these types.
+// settle completes writes and delivers messages for several rounds, dropping the types in lost.
 func (c *Cluster) settle(lost ...raft.MessageType) {
 	for range 20 {
 		for _, n := range c.nodes {

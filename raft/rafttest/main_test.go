@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestMain makes garbage collection less frequent. A simulation allocates much memory but keeps
-// little of it, so the heap stays small anyway.
+// TestMain makes garbage collection less frequent. A simulation allocates a lot of memory but
+// retains little, so the heap stays small anyway.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	os.Exit(m.Run())

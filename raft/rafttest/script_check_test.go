@@ -1,4 +1,4 @@
-// Tests of Script.Check. The command "step" forges the messages that make correct nodes go wrong.
+// Tests for Script.Check. The "step" command forges messages that make correct nodes misbehave.
 
 package rafttest
 

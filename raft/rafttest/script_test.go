@@ -19,7 +19,7 @@ var rewrite = flag.Bool("rewrite", false, "update the output in testdata; review
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, len(files), 40) // the test must not pass because it found no scripts
+	require.GreaterOrEqual(t, len(files), 40) // the test must not pass just because it found no scripts
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			text, err := os.ReadFile(file)
@@ -37,7 +37,7 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// firstDifference shows the first line in which two texts differ.
+// firstDifference shows the first line that differs between two texts.
 func firstDifference(want, got string) string {
 	wantLines := strings.Split(want, "\n")
 	gotLines := strings.Split(got, "\n")

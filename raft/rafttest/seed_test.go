@@ -10,8 +10,8 @@ import (
 )
 
 // scenarios are the clusters that TestSeeds simulates. In their names, "changing" means membership
-// changes, "narrow" means small limits on messages and batches, and "plain" means that
-// optimizations and extensions of Raft are switched off.
+// changes, "narrow" means tight limits on messages and batches, and "plain" means that Raft
+// optimizations and extensions are disabled.
 var scenarios = []struct {
 	name      string
 	opts      Options
@@ -126,7 +126,7 @@ var scenarios = []struct {
 	},
 }
 
-// TestSeeds simulates clusters under faults, and checks the invariants after every step.
+// TestSeeds simulates clusters under faults and checks the invariants after every step.
 func TestSeeds(t *testing.T) {
 	prerequisite.Long(t, "make sim")
 	for _, scenario := range scenarios {

@@ -10,8 +10,8 @@ import (
 	"tinykv/internal/simkit"
 )
 
-// If the ticks of one node are removed from a run, the replay reports a stopped clock. The shrinker
-// relies on that report, because leases are safe only while all clocks run.
+// If one node's ticks are removed from a run, the replay reports a stopped clock. The shrinker
+// relies on that report because leases are safe only while all clocks are running.
 func TestReplayNoticesAStoppedClock(t *testing.T) {
 	run := Run(1, Options{Ticks: 50, Record: true})
 	require.False(t, replay(1, run.Decisions, Options{}).clockStopped)
@@ -20,9 +20,9 @@ func TestReplayNoticesAStoppedClock(t *testing.T) {
 	assert.True(t, replay(1, withoutTicks, Options{}).clockStopped)
 }
 
-// The trace is a run without faults up to the decision "recover", after which clients must make
+// The trace is a fault-free run up to the "recover" decision, after which clients must make
 // progress. Then two of the three nodes crash, so liveness fails. The shrinker must remove every
-// cause but these two crashes.
+// cause except these two crashes.
 func TestShrunkLossOfQuorumKeepsTwoCrashes(t *testing.T) {
 	opts := Options{Ticks: 30, LivenessTicks: 100, NoFaults: true, Record: true}
 	list := Run(1, opts).Decisions

@@ -1,5 +1,5 @@
-// Tests of how a run explains its failure: the detection of floods (flood.go), and the sentences
-// that describe faults (sentence.go).
+// Tests for how a run explains its failure: flood detection (flood.go) and the sentences that
+// describe faults (sentence.go).
 
 package rafttest
 
@@ -32,9 +32,9 @@ func TestRequestMayRepeatInEachTick(t *testing.T) {
 	}
 }
 
-// Decision.sentence falls back to Decision.String for a verb that it doesn't know. No fault and no
-// client call may need that fallback. VerbCrash is left out, because its sentence comes from
-// Decision.Crash, which is nil here.
+// Decision.sentence falls back to Decision.String for an unknown verb. Faults and client calls must
+// never need that fallback. VerbCrash is excluded because its sentence comes from Decision.Crash,
+// which is nil here.
 func TestEveryCauseHasASentence(t *testing.T) {
 	for verb := VerbStart; verb <= VerbRecover; verb++ {
 		d := Decision{Verb: verb}

@@ -11,13 +11,13 @@ import (
 	"tinykv/internal/simkit"
 )
 
-// The HTML page of a run links the row in which a message is received to the row in which it was
-// sent: both rows have the same Link. The test checks that linked rows show the same message.
+// A run's HTML page links the row where a message is received to the row where it was sent: both
+// rows have the same Link. The test checks that linked rows show the same message.
 func TestEveryReceivedMessageHasItsSenderOnThePage(t *testing.T) {
 	page := simkit.Timeline{EventLog: Run(1, Options{Ticks: 30, LogEvents: true}).EventLog}
 	html := string(page.HTML())
 
-	// The page contains its rows in a JSON object whose first key is Title.
+	// The page embeds its rows in a JSON object whose first key is Title.
 	var run struct {
 		Rows []struct {
 			Kind, Text string

@@ -10,9 +10,9 @@ import (
 	"tinykv/internal/simkit"
 )
 
-// Rule 1 of package raft allows a store to write Entries before HardState, and to lose the latter.
-// Node 3 loses it in the write that brings two membership changes. It must not win an election with
-// the quorum from before both changes. Node 2's restarts stand for election timeouts.
+// Rule 1 of package raft allows a store to write Entries before HardState and to lose the latter.
+// Node 3 loses it in a write that contains two membership changes. It must not win an election with
+// the quorum from before both changes. Node 2's restarts simulate election timeouts.
 func TestTornWriteOfTwoChangesLosesNoCommittedEntry(t *testing.T) {
 	s := &Script{}
 	s.Check(func(failure simkit.Failure) { assert.Fail(t, failure.Text, failure.Invariant) })
@@ -25,11 +25,12 @@ func TestTornWriteOfTwoChangesLosesNoCommittedEntry(t *testing.T) {
 	}
 	do("cluster 3", "campaign 1", "settle", "tick 1 1", "settle", "join 4", "join 5")
 
-	// Nodes 1 and 2 commit the first change. Node 2 doesn't learn that.
+	// Nodes 1 and 2 commit the first change, but node 2 doesn't find out.
 	do("cut 3", "change 1 +4", "deliver 1->2", "deliver 2->1", "cut 2", "settle", "tick 1 1", "settle")
 	do("change 1 +5", "settle")
 
-	// Node 3 gets both changes in one append, and crashes between the entries and the hard state.
+	// Node 3 receives both changes in one append and crashes between writing the entries and the
+	// hard state.
 	three := s.nodes[2]
 	have, _ := three.disk.LastIndex()
 	last, _ := s.nodes[0].disk.LastIndex()
@@ -39,10 +40,10 @@ func TestTornWriteOfTwoChangesLosesNoCommittedEntry(t *testing.T) {
 	require.NoError(t, three.disk.Append(entries))
 	do("restart 3", "heal")
 
-	// Node 2 grants the pre-vote. The request for its vote is delayed.
+	// Node 2 grants the pre-vote. The vote request to it is delayed.
 	do("crash 2", "restart 2", "campaign 3", "deliver 3->2", "deliver 2->3", "drop 3->1")
 
-	// Meanwhile node 2 gets the second change. Nodes 1, 4 and 5 then commit x.
+	// Meanwhile, node 2 receives the second change. Nodes 1, 4 and 5 then commit x.
 	exchange := func(ids ...string) {
 		for range 6 {
 			for _, id := range ids {

@@ -1,5 +1,5 @@
-// Tests of traces: their text, and their replay. The decisions of a trace determine the run, so a
-// replay needn't have the seed of the original run.
+// Tests for the text format and replay of traces. A trace's decisions determine the run, so a
+// replay doesn't need the original run's seed.
 
 package rafttest
 
@@ -14,7 +14,7 @@ import (
 	"tinykv/internal/simkit"
 )
 
-// parseText returns the decisions of a trace's text.
+// parseText parses the text of a trace into decisions.
 func parseText(text string) ([]Decision, error) {
 	trace, err := simkit.ParseTrace(text)
 	if err != nil {
@@ -23,7 +23,7 @@ func parseText(text string) ([]Decision, error) {
 	return simkit.ParseDecisions(trace, parseDecision)
 }
 
-// Replaying the trace of a run gives the same run.
+// Replaying a run's trace reproduces the run.
 func TestTraceReplaysTheRun(t *testing.T) {
 	for _, scenario := range prerequisite.Size(scenarios[:2], scenarios) {
 		scenario.opts.LogEvents = true
@@ -43,13 +43,13 @@ func TestTraceReplaysTheRun(t *testing.T) {
 	}
 }
 
-// A trace with missing decisions still gives a run that keeps the invariants.
+// A trace with missing decisions still produces a run that satisfies the invariants.
 func TestPartialTraceKeepsInvariants(t *testing.T) {
 	for _, scenario := range scenarios {
 		scenario.opts.Record = true
 		run := Run(7, scenario.opts)
 		for _, n := range []int{2, 5} {
-			// Leave out every nth decision, except the starts of nodes.
+			// Leave out every nth decision, except for node starts.
 			var some []Decision
 			for i, d := range run.Decisions {
 				if i%n != 0 || d.Verb == VerbStart {
@@ -64,7 +64,7 @@ func TestPartialTraceKeepsInvariants(t *testing.T) {
 	}
 }
 
-// Each kind of decision is parsed and written again, and must give the same text and the same time.
+// Parsing and reformatting each kind of decision must give the same text and the same time.
 func TestDecisionsSurviveTheirText(t *testing.T) {
 	for _, line := range []string{
 		"start 1 rand 8271",
@@ -106,7 +106,7 @@ func TestInvalidDecisionsAreRefused(t *testing.T) {
 	}
 }
 
-// The default cluster has the nodes 1 to 3, so node 9 is unknown.
+// The default cluster has nodes 1 to 3, so node 9 is unknown.
 func TestDecisionsAboutUnknownNodesAreSkipped(t *testing.T) {
 	res := replay(1, []Decision{{Verb: VerbStart, Node: 9}, {Verb: VerbCut, Node: 9, To: 1}}, Options{})
 	assert.NoError(t, res.Err)
@@ -124,7 +124,7 @@ func TestReplayContinuesToLiveness(t *testing.T) {
 		duringFaults := replay(1, run.Decisions[:recovery], scenario.opts)
 
 		// The second trace also ends the faults and starts all nodes. No scenario has more than 8
-		// nodes, and the replay skips the start of a node that is unknown or running.
+		// nodes, and the replay skips starting a node that is unknown or already running.
 		withRecovery := slices.Clone(run.Decisions[:recovery+1])
 		for id := range uint64(8) {
 			withRecovery = append(withRecovery, Decision{Verb: VerbStart, Node: id + 1})

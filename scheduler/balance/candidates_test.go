@@ -11,14 +11,15 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// checkCandidates compares only a few stores, but must choose the same operator as check, which
-// compares all stores. Each seed builds a random cluster, and tries random regions in it.
+// checkCandidates compares only a few stores but must choose the same operator as check, which
+// compares all of them. Each seed builds a random cluster and tries random regions in it.
 func TestBestTargetIsAmongTheCandidates(t *testing.T) {
 	const (
 		storeCount = 60
 		lostStores = 3
 		settled    = true // all kinds of moves are allowed
-		// With two labels a store has three ranks, and 20 triples of ranks have a sum of at most 3.
+		// With two labels, a store has three ranks, and there are 20 rank triples that sum to at
+		// most 3.
 		maxCandidates = 20
 	)
 	for seed := range uint64(100) {
@@ -33,7 +34,7 @@ func TestBestTargetIsAmongTheCandidates(t *testing.T) {
 			s.adding = random.IntN(all.addLimit + 1)
 			s.responds = true
 			s.lost = id < lostStores
-			for range seed % 3 { // no label, one label or two labels
+			for range seed % 3 { // zero, one or two labels
 				s.location = append(s.location, fmt.Sprint(random.IntN(valuesPerLabel)))
 			}
 			if !s.lost {

@@ -13,15 +13,15 @@ import (
 	"tinykv/scheduler/balance/balancetest"
 )
 
-// replicasOn returns how many replicas a store has.
+// replicasOn returns the number of replicas on a store.
 func replicasOn(s *balancetest.Simulation, id uint64) int {
 	info, err := s.View.Store(id)
 	s.Must("Store", err)
 	return info.Load.Replicas
 }
 
-// withDeadStore returns three stores with six regions. Store 2 has been dead for a minute, so it is
-// not lost yet.
+// withDeadStore returns three stores with six regions. Store 2 has been dead for a minute, so it
+// doesn't count as lost yet.
 func withDeadStore(t *testing.T) *balancetest.Simulation {
 	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
 	s.AddRegions(6, replicasPerRegion)
@@ -94,7 +94,7 @@ func TestNoCombinationOfFaultsCostsALiveReplicaInPlaceOfADeadOne(t *testing.T) {
 				opts.LocationLabels = []string{"zone"}
 			}
 			s := balancetest.New(test{t}, seed, opts)
-			extra := s.Random.IntN(2) // the number of replicas that each region has too many
+			extra := s.Random.IntN(2) // the number of excess replicas per region
 			for range opts.Replicas + extra + s.Random.IntN(2) {
 				joinAnyZone(s)
 			}
@@ -115,7 +115,7 @@ func TestNoCombinationOfFaultsCostsALiveReplicaInPlaceOfADeadOne(t *testing.T) {
 
 func joinAnyZone(s *balancetest.Simulation) { s.Join(fmt.Sprint(s.Random.IntN(3)), oneTiB) }
 
-// causeFault lets one random thing happen to the cluster. No region loses its majority.
+// causeFault applies one random event to the cluster. No region loses its majority.
 func causeFault(s *balancetest.Simulation) {
 	stores := s.View.Stores()
 	id := stores[s.Random.IntN(len(stores))].Store.ID
@@ -132,7 +132,7 @@ func causeFault(s *balancetest.Simulation) {
 		s.CutOff[id] = !s.CutOff[id]
 	case 4:
 		s.ReportDown()
-	case 5: // repairs that can wait then meet several faults together
+	case 5: // non-urgent repairs then face several faults at once
 		s.Balancer.PauseUntil(s.Now + time.Minute.Milliseconds())
 	case 6:
 		s.RestartScheduler()

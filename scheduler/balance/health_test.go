@@ -17,7 +17,7 @@ import (
 // promise matches the remedies that announce a move.
 const promise = `replicas will move|scheduler will (move|replace|add)|once its replicas have moved`
 
-// oneRegion returns a cluster with one region on the stores 1 to 3, and some empty stores. Store 3
+// oneRegion returns a cluster with one region on stores 1 to 3, plus some empty stores. Store 3
 // leads the region.
 func oneRegion(t *testing.T, emptyStores int) *balancetest.Simulation {
 	t.Helper()
@@ -33,8 +33,8 @@ func oneRegion(t *testing.T, emptyStores int) *balancetest.Simulation {
 	return s
 }
 
-// healthAfter kills stores, lets time pass without patrols, and returns the health report. The
-// leader has just reported that the replicas on these stores don't respond.
+// healthAfter kills stores, advances time without patrols, and returns the health report. The
+// leader has just reported that the replicas on those stores aren't responding.
 func healthAfter(s *balancetest.Simulation, d time.Duration, killed ...uint64) cluster.Health {
 	r := s.Regions()[0]
 	for _, id := range killed {
@@ -62,8 +62,8 @@ func TestHealthPromisesNoMoveWithoutAnotherStore(t *testing.T) {
 	assert.Contains(t, health.String(), "until another store can take it")
 }
 
-// After a second only the leader has noticed the loss. After a minute the stores are disconnected,
-// and after an hour they are down.
+// After a second, only the leader has noticed the loss. After a minute, the stores are
+// disconnected, and after an hour they are down.
 func TestHealthPromisesNoMoveAfterQuorumLoss(t *testing.T) {
 	for _, d := range []time.Duration{time.Second, time.Minute, time.Hour} {
 		report := healthAfter(oneRegion(t, 2), d, 1, 2).String()

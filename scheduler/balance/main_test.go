@@ -1,4 +1,4 @@
-// What the tests share. They run a balancer in a simulated cluster (package balancetest).
+// Shared test helpers. The tests run a balancer in a simulated cluster (package balancetest).
 
 package balance_test
 
@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	fixedSeed         = 1 // the seed of a test that runs only one simulation
+	fixedSeed         = 1 // the seed for tests that run only one simulation
 	replicasPerRegion = 3
 	oneTiB            = 1 << 40 // the capacity of each store that balancetest.New creates
 )
 
-// storesWithoutZone returns the locations for balancetest.New: count stores, all in the zone "".
-// The stores get the ids 1 to count.
+// storesWithoutZone returns locations for balancetest.New: count stores, all in zone "". The stores
+// are assigned ids 1 to count.
 func storesWithoutZone(count int) []string { return make([]string, count) }
 
 // test implements balancetest.Test. It fails t when the simulation finds a broken invariant.

@@ -15,7 +15,7 @@ import (
 )
 
 // moving returns a cluster whose only region is moving a replica from store 3 to a new, fourth
-// store. The learner on the new store has just been added, and has no data yet. It is the region's
+// store. The learner on the new store has just been added and has no data yet. It is the region's
 // Peers[3].
 func moving(t *testing.T) *balancetest.Simulation {
 	t.Helper()
@@ -28,8 +28,8 @@ func moving(t *testing.T) *balancetest.Simulation {
 	return s
 }
 
-// The scheduler is suspended for an hour, which is longer than Options.DownAfter. When it
-// continues, it must not move the replicas of the stores whose next heartbeat has yet to arrive.
+// The scheduler is suspended for an hour, which is longer than Options.DownAfter. When it resumes,
+// it must not move replicas off stores whose next heartbeat hasn't arrived yet.
 func TestSuspendedSchedulerTakesNoStoreForLost(t *testing.T) {
 	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(4)...)
 	s.AddRegions(4, replicasPerRegion)
@@ -51,10 +51,10 @@ func TestOperatorEndsWhenTheRegionSplits(t *testing.T) {
 	assert.Empty(t, s.Balancer.Operators())
 }
 
-// A heartbeat may bring the result of an order together with a split, which ends the operator. A
-// new operator must then complete the move at once. The balancer must not leave the region alone
-// for a minute, as it does after a change by hand: the region would keep a replica too many, and
-// could not be scattered.
+// A heartbeat may report both the result of an order and a split, which ends the operator. A new
+// operator must then complete the move immediately. The balancer must not leave the region alone
+// for a minute, as it does after a manual change: the region would keep an extra replica and could
+// not be scattered.
 func TestMoveThatASplitInterruptsIsCompletedAtOnce(t *testing.T) {
 	for seed := range uint64(50) {
 		s := balancetest.New(test{t}, seed, balance.Options{}, storesWithoutZone(3)...)
@@ -79,8 +79,8 @@ func TestMoveThatASplitInterruptsIsCompletedAtOnce(t *testing.T) {
 	}
 }
 
-// A learner has ten minutes to catch up. The operator still runs after nine minutes, and has ended
-// after eleven.
+// A learner has ten minutes to catch up. The operator is still running after nine minutes and has
+// ended after eleven.
 func TestOperatorEndsWhenAStepTakesTooLong(t *testing.T) {
 	s := moving(t)
 	id := s.Regions()[0].Region.ID
@@ -97,7 +97,7 @@ func TestOperatorEndsWhenAStepTakesTooLong(t *testing.T) {
 
 func TestInterruptedMoveIsCompletedByAnotherScheduler(t *testing.T) {
 	s := moving(t)
-	s.Balancer = balance.New(balance.Options{}, s.Now) // it knows nothing of the old operator
+	s.Balancer = balance.New(balance.Options{}, s.Now) // it knows nothing about the old operator
 	s.Settle()
 	info, err := s.View.Store(3)
 	require.NoError(t, err)
@@ -111,7 +111,7 @@ func TestLearnerIsNotPromotedIfTheQuorumWouldBeLost(t *testing.T) {
 	learner := r.Learners[0]
 	voter, otherVoter := r.Region.Peers[0].ID, r.Region.Peers[1].ID
 
-	// The learner has the data, but after its promotion two of the four voters would be down.
+	// The learner has the data, but after its promotion, two of the four voters would be down.
 	r.Pending = nil
 	for _, down := range [][]uint64{{voter, learner}, {voter, otherVoter}} {
 		r.Down = down
@@ -120,7 +120,7 @@ func TestLearnerIsNotPromotedIfTheQuorumWouldBeLost(t *testing.T) {
 		assert.False(t, ok, "an order while the peers %v are down", down)
 	}
 
-	// Only one voter is down, so three of the four voters would work.
+	// Only one voter is down, so three of the four voters would be up.
 	r.Down = []uint64{voter}
 	s.Report(r)
 	order, ok := s.Balancer.Order(s.View, r.Region.ID, s.Now)
@@ -128,7 +128,7 @@ func TestLearnerIsNotPromotedIfTheQuorumWouldBeLost(t *testing.T) {
 	assert.Equal(t, balance.Step{Kind: balance.Promote, Store: r.Region.Peers[3].StoreID}, order)
 }
 
-// When the learner has the data, the step that promotes it also demotes the voter on store 3.
+// Once the learner has the data, the step that promotes it also demotes the voter on store 3.
 func TestMovePromotesAndDemotesInOneStep(t *testing.T) {
 	s := moving(t)
 	r := s.Regions()[0]
@@ -141,9 +141,9 @@ func TestMovePromotesAndDemotesInOneStep(t *testing.T) {
 	assert.Equal(t, uint64(3), voter.StoreID)
 }
 
-// The removal of a store is decided, but takes effect only with Commit, after it has been saved. In
-// between, an operator may start with that store as its target. The operator must then end without
-// adding a learner.
+// A store's removal has been decided, but takes effect only on Commit, after it has been saved. In
+// the meantime, an operator may start with that store as its target. The operator must then end
+// without adding a learner.
 func TestRemovedStoreGetsNoLearner(t *testing.T) {
 	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
 	s.AddRegions(1, replicasPerRegion)
@@ -159,7 +159,7 @@ func TestRemovedStoreGetsNoLearner(t *testing.T) {
 	assert.Empty(t, s.Balancer.Operators())
 }
 
-// The leader never executes a transfer. The wait doubles with each repetition of the order, until
+// The leader never carries out a transfer. The wait doubles each time the order is resent, until
 // the step times out after ten seconds.
 func TestOrderWithoutAResultIsRepeatedLessAndLessOften(t *testing.T) {
 	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
@@ -169,7 +169,7 @@ func TestOrderWithoutAResultIsRepeatedLessAndLessOften(t *testing.T) {
 	require.NoError(t, err)
 	_, ordered := s.Balancer.Order(s.View, r.Region.ID, s.Now)
 	require.True(t, ordered)
-	var repeated []int64 // the times of the repetitions, in milliseconds after the first order
+	var repeated []int64 // when the order was resent, in milliseconds since the first order
 	for after := int64(0); after < 20_000; after += 100 {
 		for _, id := range s.Balancer.Overdue(s.Now + after) {
 			if _, ordered := s.Balancer.Order(s.View, id, s.Now+after); ordered {
@@ -192,8 +192,8 @@ func TestAdministratorRemovesALearnerThatDoesNotCatchUp(t *testing.T) {
 	assert.Len(t, s.Regions()[0].Region.Peers, 3)
 }
 
-// Random requests arrive between the steps of other operators. With every second seed a store dies
-// first. The simulation checks each order, and that the cluster comes to rest.
+// Random requests arrive between the steps of other operators. For every other seed, a store dies
+// first. The simulation checks each order and verifies that the cluster settles.
 func TestRequestsOfAdministratorsAreSafeAtAnyTime(t *testing.T) {
 	accepted := map[int]int{} // the number of accepted requests, by kind
 	for seed := range uint64(30) {
@@ -207,7 +207,7 @@ func TestRequestsOfAdministratorsAreSafeAtAnyTime(t *testing.T) {
 			regions := s.Regions()
 			id := regions[s.Random.IntN(len(regions))].Region.ID
 			other := regions[s.Random.IntN(len(regions))].Region.ID
-			from, to := s.Random.Uint64N(7), s.Random.Uint64N(7) // 0 is no store, and 6 an unknown one
+			from, to := s.Random.Uint64N(7), s.Random.Uint64N(7) // 0 means no store; 6 is an unknown one
 			before := s.Balancer.Operators()
 			kind := s.Random.IntN(3)
 			var err error
@@ -236,7 +236,8 @@ func TestRequestsOfAdministratorsAreSafeAtAnyTime(t *testing.T) {
 	assert.Len(t, accepted, 3, "each kind of request was accepted sometimes")
 }
 
-// The region has four replicas. Without a fault it would lose the one on store 2, which is drained.
+// The region has four replicas. Without a fault, it would lose the one on store 2, which is being
+// drained.
 func TestExtraReplicaThatDoesNotWorkGoesFirst(t *testing.T) {
 	type fault func(s *balancetest.Simulation, r *cluster.RegionInfo)
 	peerOn := func(r *cluster.RegionInfo, store uint64) []uint64 {
@@ -261,7 +262,7 @@ func TestExtraReplicaThatDoesNotWorkGoesFirst(t *testing.T) {
 		r := s.Regions()[0]
 		cause(s, &r)
 		r.Leader, _ = r.Region.PeerOn(1)
-		r.Term += 2 // the death of a store may have begun a term
+		r.Term += 2 // a store's death may have started a new term
 		s.Report(r)
 		s.Drain(2)
 		s.Balancer.PauseUntil(s.Now + time.Minute.Milliseconds())

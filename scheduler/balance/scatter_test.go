@@ -1,4 +1,4 @@
-// Tests of Scatter, which spreads a group of regions, such as a table, over all stores.
+// Tests of Scatter, which spreads a group of regions, such as a table, across all stores.
 
 package balance_test
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Thirty regions begin on three stores, and six more stores join. After scattering, each of the
+// Thirty regions start on three stores, and six more stores join. After scattering, each of the
 // nine stores has about 90/9 replicas and 30/9 leaders.
 func TestScatteredRegionsAreOnAllStores(t *testing.T) {
 	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
@@ -47,14 +47,14 @@ func TestScatteredRegionsAreOnAllStores(t *testing.T) {
 	}
 }
 
-// When Scatter moves a replica away from a store, that store must not become the target for another
+// When Scatter moves a replica off a store, that store must not become the target for another
 // replica of the same region. The store's replica is removed only at the end of the operator, so
 // the region would lose a replica.
 func TestScatteredRegionKeepsItsNumberOfReplicas(t *testing.T) {
 	s := balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(5)...)
-	// Stores 1, 2 and 3 have 2, 4 and 6 regions of the group. So store 1 looks like a better place
-	// for a replica on store 2, and store 2 for a replica on store 3. Each list has the stores of
-	// one region.
+	// Stores 1, 2 and 3 hold 2, 4 and 6 of the group's regions, so store 1 looks like a better
+	// place for a replica on store 2, and store 2 for a replica on store 3. Each list gives one
+	// region's stores.
 	var ids []uint64
 	for i, stores := range [][]uint64{{1, 2, 3}, {1, 2, 3}, {2, 3, 5}, {2, 3, 5}, {3, 5}, {3, 5}} {
 		r := region.Region{ID: s.NewID(), Epoch: region.Epoch{ConfVer: 1, Version: 1}}
@@ -71,7 +71,7 @@ func TestScatteredRegionKeepsItsNumberOfReplicas(t *testing.T) {
 		s.Now += balancetest.Tick
 		s.ReportStores()
 	}
-	for _, r := range s.Regions()[:4] { // the regions that began with three replicas
+	for _, r := range s.Regions()[:4] { // the regions that started with three replicas
 		assert.Len(t, r.Region.Peers, 3, "region %d", r.Region.ID)
 	}
 }

@@ -1,6 +1,6 @@
-// Tests of leader policies, hot regions and merges. PD calls each such kind of decision a
+// Tests of leader policies, hot regions and merges. PD calls each of these kinds of decision a
 // scheduler. Simulation.Settle runs until the cluster is at rest, and fails if one scheduler keeps
-// undoing the work of another.
+// undoing another's work.
 
 package balance_test
 
@@ -18,11 +18,11 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// simulation adds the helpers of these tests to a balancetest.Simulation.
+// simulation extends balancetest.Simulation with helpers for these tests.
 type simulation struct{ *balancetest.Simulation }
 
-// settled returns a cluster of 36 regions at rest. It has one store for each element of zones, with
-// the ids 1, 2, and so on.
+// settled returns a cluster at rest with 36 regions. It has one store per element of zones, with
+// ids 1, 2, and so on.
 func settled(t *testing.T, seed uint64, opts balance.Options, zones ...string) simulation {
 	opts.LocationLabels = []string{"zone"}
 	s := balancetest.New(test{t}, seed, opts, zones...)
@@ -32,7 +32,7 @@ func settled(t *testing.T, seed uint64, opts balance.Options, zones ...string) s
 	return simulation{s}
 }
 
-// commit applies a change of a store, and runs until the cluster is at rest again.
+// commit applies a change to a store and runs until the cluster settles again.
 func (s simulation) commit(change cluster.Change, err error) {
 	s.Must("change a store", err)
 	s.View.Commit(change)
@@ -56,7 +56,7 @@ var (
 	writes = cluster.Flow{Written: cluster.Rate{Bytes: 1 << 20}, Measured: true}
 )
 
-// heat lets the regions report this flow.
+// heat makes the regions report the given flow.
 func (s simulation) heat(flow cluster.Flow, regions ...cluster.RegionInfo) {
 	for _, r := range regions {
 		r.Flow = flow
@@ -65,7 +65,7 @@ func (s simulation) heat(flow cluster.Flow, regions ...cluster.RegionInfo) {
 	}
 }
 
-// hot counts the leaders and the replicas of hot regions, by store.
+// hot counts the leaders and replicas of hot regions, by store.
 func (s simulation) hot() (leaders, replicas map[uint64]int) {
 	leaders, replicas = map[uint64]int{}, map[uint64]int{}
 	for _, h := range s.View.HotRegions() {
@@ -78,7 +78,7 @@ func (s simulation) hot() (leaders, replicas map[uint64]int) {
 	return leaders, replicas
 }
 
-// shrink lets the regions report a size of 1 KiB, which is small enough to merge.
+// shrink makes the regions report a size of 1 KiB, which is small enough to merge.
 func (s simulation) shrink(regions ...cluster.RegionInfo) {
 	for _, r := range regions {
 		r.ApproximateSize = 1 << 10
@@ -105,12 +105,12 @@ func TestLeaderPolicySurvivesARestartOfTheStore(t *testing.T) {
 	s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
 	registration := s.View.Stores()[0].Store
 	s.commit(s.View.SetLeaderPolicy(1, cluster.EvictLeaders))
-	s.commit(s.View.PutStore(registration)) // a store registers again when it restarts
+	s.commit(s.View.PutStore(registration)) // a store re-registers when it restarts
 	assert.Zero(t, s.load(1).Leaders)
 }
 
 // Each store leads twelve consecutive regions, so the cluster as a whole is balanced.
-// ScatterLeaders must still spread the first twelve regions, all led by store 1, over the three
+// ScatterLeaders must still spread the first twelve regions, all led by store 1, across the three
 // stores.
 func TestLeadersOfARangeAreScattered(t *testing.T) {
 	s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
@@ -136,8 +136,8 @@ func TestUndrainedStoreGetsReplicasAgain(t *testing.T) {
 	assert.InDelta(t, 27, s.load(1).Replicas, 3) // four stores share 36*3 replicas
 }
 
-// All regions without a replica on store 1 shrink. The stores still have equally many replicas, but
-// store 1 has the most bytes. The balancer must even out the bytes.
+// All regions without a replica on store 1 shrink. The stores still have equal numbers of replicas,
+// but store 1 has the most bytes. The balancer must even out the bytes.
 func TestStoresAreBalancedByBytes(t *testing.T) {
 	s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(6)...)
 	for _, r := range s.Regions() {
@@ -159,19 +159,19 @@ func TestHotReadsAreSpreadByTransfers(t *testing.T) {
 	assert.Equal(t, map[uint64]int{1: 2, 2: 2, 3: 2}, leaders)
 }
 
-// Four regions are hot, but only three stores have replicas. A fourth store joins, and must get the
-// leader of one hot region.
+// Four regions are hot, but only three stores have replicas. A fourth store joins and must end up
+// leading one hot region.
 func TestHotReadsMoveToStoresWithoutAReplica(t *testing.T) {
 	s := settled(t, fixedSeed, balance.Options{}, storesWithoutZone(3)...)
 	s.heat(reads, s.Regions()[:4]...)
-	s.Join("", 1<<30) // 1 GiB: the balancer moves no replica here to even out bytes
+	s.Join("", 1<<30) // 1 GiB: the balancer won't move replicas here to even out bytes
 	s.Settle()
 	leaders, _ := s.hot()
 	assert.Len(t, leaders, 4)
 }
 
-// Each region has one replica in each zone. The four hot regions spread over the four stores of
-// zone a. Zones b and c have only one store each, which keeps all four.
+// Each region has one replica per zone. The four hot regions spread across the four stores in zone
+// a. Zones b and c each have only one store, which keeps all four.
 func TestHotWritesAreSpreadWithinZones(t *testing.T) {
 	s := settled(t, fixedSeed, balance.Options{}, "a", "a", "a", "a", "b", "c")
 	s.heat(writes, s.ledBy(1)[:4]...)
@@ -252,7 +252,7 @@ func TestMergeEndsWhenItsTargetChanges(t *testing.T) {
 }
 
 // Each seed mixes small regions, hot regions, a new store and changing leader policies. The test
-// has no assertion of its own: commit fails if the cluster doesn't come to rest.
+// has no assertions of its own: commit fails if the cluster doesn't settle.
 func TestAllSchedulersTogetherComeToRest(t *testing.T) {
 	for seed := range prerequisite.Size[uint64](8, 40) {
 		opts := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}
@@ -276,10 +276,10 @@ func TestAllSchedulersTogetherComeToRest(t *testing.T) {
 	}
 }
 
-// A patrol looks at 1000 regions, so a round over all regions takes three patrols. Nothing merges
-// in the first round, because a region that is seen for the first time counts as just split. In the
-// second round, only the first patrol passes the small regions, but each of the three patrols must
-// start eight merges, the most that run at a time.
+// A patrol examines 1000 regions, so a round over all regions takes three patrols. Nothing merges
+// in the first round, because a newly seen region counts as just split. In the second round, only
+// the first patrol visits the small regions, but each of the three patrols must start eight merges,
+// the maximum that can run concurrently.
 func TestMergesContinueWhileThePatrolIsElsewhere(t *testing.T) {
 	opts := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}
 	s := simulation{balancetest.New(test{t}, fixedSeed, opts, storesWithoutZone(3)...)}

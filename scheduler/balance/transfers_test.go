@@ -1,4 +1,4 @@
-// The limits of leadership transfers (B6).
+// Tests of the limits on leadership transfers (B6).
 
 package balance_test
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// ledByFirstStore returns three stores, of which store 1 leads all 3,000 regions.
+// ledByFirstStore returns three stores, with store 1 leading all 3,000 regions.
 func ledByFirstStore(t *testing.T) simulation {
 	s := simulation{balancetest.New(test{t}, fixedSeed, balance.Options{}, storesWithoutZone(3)...)}
 	s.AddRegions(3000, replicasPerRegion)
@@ -23,7 +23,7 @@ func ledByFirstStore(t *testing.T) simulation {
 	return s
 }
 
-// elect lets a store report as the new leader of a region.
+// elect makes a store report that it is a region's new leader.
 func (s simulation) elect(regionID, storeID uint64) {
 	r, _ := s.View.RegionByID(regionID)
 	r.Leader, _ = r.Region.PeerOn(storeID)
@@ -32,7 +32,7 @@ func (s simulation) elect(regionID, storeID uint64) {
 	s.Balancer.Order(s.View, regionID, s.Now)
 }
 
-// reportProblem lets a store send a heartbeat with a problem.
+// reportProblem makes a store send a heartbeat that reports a problem.
 func reportProblem(s *balancetest.Simulation, storeID uint64, kind cluster.Kind) {
 	info, err := s.View.Store(storeID)
 	s.Must("look up a store", err)
@@ -48,7 +48,8 @@ func TestTransfersUnderWayAreBounded(t *testing.T) {
 	assert.Equal(t, 64, len(s.Balancer.Operators()))
 }
 
-// No transfer to store 3 ever ends, and the scheduler has not noticed yet that the store is dead.
+// No transfer to store 3 ever completes, and the scheduler hasn't yet noticed that the store is
+// dead.
 func TestTargetThatHangsKeepsNoLeadersOnABadDisk(t *testing.T) {
 	s := ledByFirstStore(t)
 	reportProblem(s.Simulation, 1, cluster.SlowDisk)
@@ -71,7 +72,7 @@ func TestOverloadedStoreGetsLeadersOnlyFromABadDisk(t *testing.T) {
 	assert.NotEmpty(t, s.Balancer.Patrol(s.View, s.Now))
 }
 
-// Only every third patrol looks at the regions that store 1 leads.
+// Only every third patrol examines the regions led by store 1.
 func TestEachPatrolMovesLeadersOffABadDisk(t *testing.T) {
 	s := ledByFirstStore(t)
 	for _, r := range s.Regions()[640:] {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// BenchmarkTimestamp measures timestamps per second. Callers share requests, so additional callers
-// add few round trips.
+// BenchmarkTimestamp measures timestamps per second. Callers share requests, so extra callers add
+// few round trips.
 func BenchmarkTimestamp(b *testing.B) {
 	for _, callers := range []int{1, 16, 256} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {

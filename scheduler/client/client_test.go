@@ -1,5 +1,4 @@
-// Tests of the client against real schedulers and against fake ones that misbehave. The connections
-// are in memory.
+// Tests of the client against real schedulers and misbehaving fakes. The connections are in memory.
 
 package client_test
 
@@ -30,7 +29,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// network connects addresses to servers in this process.
+// network maps addresses to in-process servers.
 type network struct {
 	mu        sync.Mutex
 	listeners map[string]*bufconn.Listener
@@ -55,7 +54,7 @@ func (n *network) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return lis.DialContext(ctx)
 }
 
-// client returns a Client that knows these addresses. It is closed when the test ends.
+// client returns a Client configured with addrs. It is closed when the test ends.
 func (n *network) client(t testing.TB, addrs ...string) *client.Client {
 	t.Helper()
 	c, err := client.New(client.Options{
@@ -66,11 +65,11 @@ func (n *network) client(t testing.TB, addrs ...string) *client.Client {
 	return c
 }
 
-// newMember returns the records and the election of a new scheduler at addr, both in memory. Each
-// new member begins a new cluster.
+// newMember returns the in-memory records and election for a new scheduler at addr. Each new member
+// starts a new cluster.
 func newMember() *server.Memory { return server.NewMemory("http://" + addr) }
 
-// scheduler runs a real server at addr, until the test calls stop or ends.
+// scheduler runs a real server at addr until the test calls stop or ends.
 func (n *network) scheduler(t testing.TB, addr string, m server.Member) (stop func()) {
 	t.Helper()
 	s, err := server.New(t.Context(), server.Options{Member: m})
@@ -96,7 +95,7 @@ func (n *network) scheduler(t testing.TB, addr string, m server.Member) (stop fu
 	return stop
 }
 
-// fake runs a server with behaviour that the test defines.
+// fake runs a server whose behaviour is defined by the test.
 func (n *network) fake(t *testing.T, addr string, pd pdpb.PDServer) {
 	t.Helper()
 	g := grpc.NewServer()
@@ -110,7 +109,7 @@ func (n *network) fake(t *testing.T, addr string, pd pdpb.PDServer) {
 const addr = "pd1:2379"
 
 const (
-	fakeClusterID = 42 // the cluster id of the fake schedulers
+	fakeClusterID = 42 // the fake schedulers' cluster id
 	allocatedID   = 77 // the id that the fake leader allocates
 )
 
@@ -126,7 +125,7 @@ func bootstrap(t *testing.T, c *client.Client) {
 	require.True(t, created)
 }
 
-// The client's first address belongs to a scheduler of another cluster. The client must go on to
+// The client's first address belongs to a scheduler in another cluster. The client must move on to
 // its second address.
 func TestAnotherClusterAtOneAddressIsSkipped(t *testing.T) {
 	n := newNetwork()
@@ -145,7 +144,7 @@ func TestAnotherClusterAtOneAddressIsSkipped(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-// A store or a plain etcd speaks gRPC, but doesn't have the scheduler's service.
+// A store or a plain etcd server speaks gRPC but doesn't provide the scheduler service.
 func TestAddressOfAnotherServiceIsExplained(t *testing.T) {
 	n := newNetwork()
 	other := grpc.NewServer()
@@ -166,7 +165,7 @@ func TestStoreLifecycle(t *testing.T) {
 	n.scheduler(t, addr, newMember())
 	c := n.client(t, "http://"+addr)
 
-	// Before the bootstrap there are no stores, but the scheduler already allocates ids.
+	// Before bootstrap there are no stores, but the scheduler can already allocate ids.
 	yes, err := c.IsBootstrapped(ctx)
 	require.NoError(t, err)
 	require.False(t, yes)
@@ -187,7 +186,7 @@ func TestStoreLifecycle(t *testing.T) {
 	assert.False(t, created)
 	assert.NoError(t, err)
 
-	// Store 1 registers again with a new address, and sends a heartbeat.
+	// Store 1 re-registers with a new address and sends a heartbeat.
 	labels := []client.Label{{Key: "zone", Value: "eu1"}}
 	store := client.Store{ID: 1, Address: "kv1:20161", Labels: labels, Version: "0.1"}
 	require.NoError(t, c.PutStore(ctx, store))
@@ -200,7 +199,7 @@ func TestStoreLifecycle(t *testing.T) {
 	assert.Equal(t, uint64(900), got.Stats.Available)
 	assert.LessOrEqual(t, time.Since(time.UnixMilli(got.LastMillis)), time.Minute)
 
-	// Store 8 doesn't exist, and store 5 has no address. So store 1 remains the only store.
+	// Store 8 doesn't exist and store 5 has no address, so store 1 remains the only store.
 	_, err = c.Store(ctx, 8)
 	assert.ErrorIs(t, err, client.ErrUnknownStore)
 	assert.ErrorIs(t, c.PutStore(ctx, client.Store{ID: 5}), client.ErrInvalid)
@@ -295,8 +294,8 @@ func TestConcurrentTimestampsAreUnique(t *testing.T) {
 	wg.Wait()
 }
 
-// slowTSO is a fake scheduler that counts requests for timestamps. It holds its responses back
-// until the test closes the channel let.
+// slowTSO is a fake scheduler that counts timestamp requests. It holds back its responses until the
+// test closes the let channel.
 type slowTSO struct {
 	leads
 	requests atomic.Int32
@@ -319,7 +318,7 @@ func (f *slowTSO) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoR
 	}
 }
 
-// leads is a fake scheduler that names the server at url as the leader. The other fakes embed it.
+// leads is a fake scheduler that reports the server at url as the leader. The other fakes embed it.
 type leads struct {
 	pdpb.UnimplementedPDServer
 	url string
@@ -331,7 +330,8 @@ func (f leads) GetMembers(context.Context, *pdpb.GetMembersRequest) (*pdpb.GetMe
 	return &pdpb.GetMembersResponse{Header: header, Members: []*pdpb.Member{m}, Leader: m}, nil
 }
 
-// A hundred callers queue while one request waits for its response. They must share requests.
+// A hundred callers queue up while one request is waiting for its response. They must share
+// requests.
 func TestTimestampRequestsAreBatched(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -350,14 +350,15 @@ func TestTimestampRequestsAreBatched(t *testing.T) {
 		for range callers {
 			wg.Go(request)
 		}
-		synctest.Wait() // all callers have queued
+		synctest.Wait() // all callers are queued
 		close(pd.let)
 		wg.Wait()
 		assert.LessOrEqual(t, pd.requests.Load(), int32(callers/2))
 	})
 }
 
-// The first caller gives up before its response comes. The next caller must still get a timestamp.
+// The first caller gives up before its response arrives. The next caller must still get a
+// timestamp.
 func TestCancelledTimestampDoesNotBlockOthers(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -400,8 +401,8 @@ func (deposed) AllocID(context.Context, *pdpb.AllocIDRequest) (*pdpb.AllocIDResp
 	return nil, status.Error(codes.Unknown, "not leader")
 }
 
-// moving is a deposed scheduler whose first GetMembers response still names itself as the leader.
-// Later responses name the scheduler in the field second.
+// moving is a deposed scheduler that still names itself as the leader in its first GetMembers
+// response. Later responses name the scheduler in the field called second.
 type moving struct {
 	deposed
 	second leads
@@ -415,7 +416,7 @@ func (m *moving) GetMembers(ctx context.Context, r *pdpb.GetMembersRequest) (*pd
 	return m.second.GetMembers(ctx, r)
 }
 
-// leader is a fake scheduler that leads, and allocates ids.
+// leader is a fake scheduler that is the leader and allocates ids.
 type leader struct{ leads }
 
 func (leader) AllocID(_ context.Context, r *pdpb.AllocIDRequest) (*pdpb.AllocIDResponse, error) {
@@ -425,8 +426,8 @@ func (leader) AllocID(_ context.Context, r *pdpb.AllocIDRequest) (*pdpb.AllocIDR
 	return &pdpb.AllocIDResponse{Header: &pdpb.ResponseHeader{ClusterId: fakeClusterID}, Id: allocatedID}, nil
 }
 
-// The client knows only pd1, which refuses the call with "not leader". The client must ask for the
-// leader again, and repeat the call at pd2.
+// The client knows only pd1, which rejects the call with "not leader". The client must look up the
+// leader again and retry the call on pd2.
 func TestClientFollowsLeader(t *testing.T) {
 	n := newNetwork()
 	first := leads{url: "http://pd1:2379"}
@@ -467,7 +468,7 @@ func TestTimeoutNamesAddressAndRemedy(t *testing.T) {
 	})
 }
 
-// The scheduler restarts without its records, and so begins a new cluster at the same address.
+// The scheduler restarts without its records, so it starts a new cluster at the same address.
 func TestOtherClusterIsAnError(t *testing.T) {
 	n := newNetwork()
 	stop := n.scheduler(t, addr, newMember())

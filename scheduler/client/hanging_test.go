@@ -1,5 +1,4 @@
-// Tests with a scheduler that hangs: it accepts calls, but never responds. They run in virtual
-// time.
+// Tests with a hung scheduler, which accepts calls but never responds. They run in virtual time.
 
 package client_test
 
@@ -18,16 +17,16 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// member is one of two fake schedulers, pd1 and pd2. pd1 leads at first, and stops responding at
-// the time in the field hangs. pd2 goes on naming pd1 as the leader until the time in the field
-// elected, and then names itself.
+// member is one of two fake schedulers, pd1 and pd2. pd1 leads at first and stops responding at the
+// time in the hangs field. pd2 keeps naming pd1 as the leader until the time in the elected field,
+// and then names itself.
 type member struct {
 	pdpb.UnimplementedPDServer
 	url            string
 	hangs, elected time.Time
 }
 
-// hang blocks until ctx ends, if m is pd1 and its time to hang has come.
+// hang blocks until ctx is done if m is pd1 and the time in m.hangs has been reached.
 func (m member) hang(ctx context.Context) {
 	if m.url == "http://pd1:2379" && !time.Now().Before(m.hangs) {
 		<-ctx.Done()
@@ -61,8 +60,8 @@ func (m member) Tso(stream pdpb.PD_TsoServer) error {
 	}
 }
 
-// The test runs checkFailover for a unary call and for the stream of timestamps, with a short and a
-// long deadline, and with many delays between the hang and the election.
+// The test runs checkFailover for a unary call and for the timestamp stream, with a short and a
+// long deadline, and with many different delays between the hang and the election.
 func TestClientLeavesAHangingScheduler(t *testing.T) {
 	for name, call := range map[string]func(context.Context, *client.Client) error{
 		"id":        func(ctx context.Context, c *client.Client) error { _, err := c.AllocID(ctx); return err },
@@ -80,9 +79,9 @@ func TestClientLeavesAHangingScheduler(t *testing.T) {
 	}
 }
 
-// checkFailover lets the leader hang, and repeats a call with a deadline until the call succeeds.
-// The argument election is the time from the hang to the election of the next leader. The call must
-// succeed within a second after that election.
+// checkFailover makes the leader hang and retries a call with a deadline until the call succeeds.
+// election is the time from the hang until the next leader is elected. The call must succeed within
+// a second after that election.
 func checkFailover(t *testing.T, call func(context.Context, *client.Client) error, deadline, election time.Duration) {
 	n := newNetwork()
 	hangs := time.Now().Add(time.Second)

@@ -1,4 +1,4 @@
-// The stream of region heartbeats, in virtual time.
+// Tests of the region heartbeat stream, in virtual time.
 
 package client_test
 
@@ -17,8 +17,8 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// lossyConn stays open but delivers nothing while cut is true, as a connection to a machine that
-// has lost power does.
+// lossyConn stays open but delivers nothing while cut is true, like a connection to a machine that
+// has lost power.
 type lossyConn struct {
 	net.Conn
 	cut *atomic.Bool
@@ -31,8 +31,8 @@ func (c lossyConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// Send doesn't wait for a response, so only gRPC's keepalive pings can notice a dead connection.
-// The pings must end the stream while the connection is cut, and must leave an idle stream open.
+// Send doesn't wait for a response, so only gRPC's keepalive pings can detect a dead connection.
+// The pings must end the stream while the connection is cut, but must leave an idle stream open.
 func TestHeartbeatStreamEndsWhenTheSchedulerIsSilent(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		n, ctx := newNetwork(), t.Context()

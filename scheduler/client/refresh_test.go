@@ -1,4 +1,4 @@
-// How long Refresh lets its callers wait, and how many lookups they cause.
+// Tests of how long Refresh makes its callers wait and how many lookups they cause.
 
 package client_test
 

@@ -1,7 +1,7 @@
-// Tests of the bootstrap, stores, restarts and ids.
+// Tests for bootstrapping, stores, restarts and ids.
 //
-// A text such as "1 .-. 1/1 11 11 5" describes a region: id 1, all keys, epoch 1/1, the peer 11 on
-// store 1, led by peer 11 in term 5. The function report in region_test.go parses it.
+// A string such as "1 .-. 1/1 11 11 5" describes a region: id 1, all keys, epoch 1/1, peer 11 on
+// store 1, led by peer 11 in term 5. The report function in region_test.go parses it.
 
 package cluster_test
 
@@ -49,15 +49,14 @@ func TestBootstrapTakesEffectAtCommit(t *testing.T) {
 	assert.ErrorIs(t, err, cluster.ErrBootstrapped, "the second bootstrap")
 }
 
-// The first region has peers on the stores 1, 2 and 3. Any of these stores may bootstrap the
-// cluster.
+// The first region has peers on stores 1, 2 and 3. Any of them may bootstrap the cluster.
 func TestBootstrapWithSeveralPeers(t *testing.T) {
 	first := report(t, "1 .-. 1/1 11,12,13 12 5").Region
 	for _, comesFirst := range []uint64{1, 2, 3} {
 		c, _ := cluster.New(cluster.Meta{ClusterID: clusterID}, nil)
 		change, err := c.Bootstrap(cluster.Store{ID: comesFirst, Address: "a:1"}, first)
 		require.NoError(t, err, "store %d", comesFirst)
-		assert.Equal(t, uint64(13), change.LastID) // peer 13 has the greatest id
+		assert.Equal(t, uint64(13), change.LastID) // peer 13 has the highest id
 		c.Commit(change)
 		got := c.Regions()
 		require.Len(t, got, 1, "store %d", comesFirst)
@@ -98,8 +97,8 @@ func TestPutStore(t *testing.T) {
 		return err
 	}
 
-	// Store 2 joins, sends a heartbeat at the time 5000, and registers again. The second
-	// registration changes its address, but can't change its state.
+	// Store 2 joins, sends a heartbeat at time 5000, and registers again. The second registration
+	// changes its address but can't change its state.
 	labels := []cluster.Label{{Key: "zone", Value: "eu1"}}
 	err := put(cluster.Store{ID: 2, Address: "b:2", Labels: labels})
 	require.NoError(t, err)
@@ -117,7 +116,7 @@ func TestPutStore(t *testing.T) {
 	assert.ErrorIs(t, put(cluster.Store{Address: "c:1"}), cluster.ErrInvalid, "store id 0")
 	assert.Len(t, c.Stores(), 2)
 
-	// Store 9 is unknown. TiKV's clients recognise that error by its text.
+	// Store 9 is unknown. TiKV's clients recognize this error by its text.
 	_, err = c.Store(9)
 	assert.ErrorIs(t, err, cluster.ErrUnknownStore, "an unknown store")
 	assert.ErrorContains(t, err, "invalid store ID")
@@ -168,8 +167,8 @@ func TestOnlyAStoreWithoutReplicasIsRemoved(t *testing.T) {
 	c.Commit(change)
 	assert.ErrorIs(t, c.StoreHeartbeat(cluster.StoreStats{StoreID: 2}, 1), cluster.ErrTombstone)
 
-	// After a recovery the scheduler knows no regions until the stores report them. Until then it
-	// can't tell whether a store has replicas.
+	// After a recovery, the scheduler doesn't know any regions until the stores report them. Until
+	// then, it can't tell whether a store has replicas.
 	c, err = cluster.New(change.Meta, nil)
 	require.NoError(t, err)
 	_, err = c.RemoveStore(1)
@@ -190,7 +189,7 @@ func TestRestoreFromSavedState(t *testing.T) {
 	assert.Equal(t, region.Peer{}, info.Leader) // leaders are not saved
 }
 
-// Four stores register at three addresses, and are drained, undrained and removed, all at random.
+// Four stores register at three addresses and are drained, undrained and removed, all at random.
 // The next leader must be able to load the state after each accepted change.
 func TestEveryAcceptedChangeOfStoresCanBeRestored(t *testing.T) {
 	for seed := range uint64(100) {
@@ -199,7 +198,7 @@ func TestEveryAcceptedChangeOfStoresCanBeRestored(t *testing.T) {
 		putStore := func(id uint64) (cluster.Change, error) {
 			return c.PutStore(cluster.Store{ID: id, Address: fmt.Sprintf("host%d:1", rng.IntN(3))})
 		}
-		// putStore is listed three times, so that stores move before they are all removed.
+		// putStore is listed three times so that stores change address before they are all removed.
 		calls := []func(id uint64) (cluster.Change, error){
 			putStore, putStore, putStore, c.DrainStore, c.UndrainStore, c.RemoveStore, c.RemoveFailedStore,
 		}
@@ -224,14 +223,14 @@ func TestInterruptedBootstrapIsIgnored(t *testing.T) {
 	assert.Empty(t, layout(c))
 }
 
-// idStep is so small that a few requests use up the ids below a saved bound.
+// idStep is small enough that a few requests use up the ids below a saved bound.
 const idStep = 5
 
 // The allocator restarts twenty times from the saved bound, and each run makes more requests than
-// the run before. Every id must be greater than all earlier ids, and less than the saved bound.
+// the previous one. Every id must be greater than all earlier ids and less than the saved bound.
 func TestIDsAreUniqueAcrossCrashes(t *testing.T) {
-	durable := uint64(0) // the bound on the disk
-	last := uint64(0)    // the greatest id so far
+	durable := uint64(0) // the bound on disk
+	last := uint64(0)    // the highest id so far
 	for restart := range uint64(20) {
 		ids := cluster.NewIDs(durable, idStep)
 		for i := range restart {
@@ -241,7 +240,7 @@ func TestIDsAreUniqueAcrossCrashes(t *testing.T) {
 			if save {
 				durable = bound
 				if i%3 == 2 {
-					break // sometimes the scheduler crashes right after it has saved the bound
+					break // sometimes the scheduler crashes right after saving the bound
 				}
 				ids.Saved(bound)
 			}
@@ -266,7 +265,7 @@ func TestRequestForMoreIDsThanAStep(t *testing.T) {
 	assert.False(t, save, "a step should be available")
 }
 
-// A request must be for at least one id, and must not overflow. The next id is 1<<40.
+// A request must be for at least one id and must not overflow. The next id is 1<<40.
 func TestInvalidIDCountIsRefused(t *testing.T) {
 	ids := cluster.NewIDs(1<<40, 0)
 	for _, count := range []uint64{0, math.MaxUint64, math.MaxUint64 - 1<<40} {
@@ -286,7 +285,7 @@ func TestSkippedIDsAreNotAllocated(t *testing.T) {
 	_, save, _ = ids.Need(1)
 	assert.False(t, save, "ids should be available")
 	assert.Equal(t, uint64(8), ids.Take(1))
-	ids.Skip(3) // an earlier id changes nothing
+	ids.Skip(3) // skipping an earlier id has no effect
 	assert.Equal(t, uint64(9), ids.Take(1))
 	_, _, err = ids.NeedSkip(math.MaxUint64)
 	assert.ErrorIs(t, err, cluster.ErrInvalid, "an id that leaves none")

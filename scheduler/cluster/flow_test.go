@@ -10,9 +10,10 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Each case is a series of heartbeats of one region, and the number of hot regions afterwards. Each
-// letter is a heartbeat: "h" is hot, "c" is cold, and "u" has no measured flow. "s" is the first
-// heartbeat after a split. "m" comes from another region, which has taken over all keys by merges.
+// Each case gives a series of heartbeats from one region and the number of hot regions afterwards.
+// Each letter is a heartbeat: "h" is hot, "c" is cold, and "u" has no measured flow. "s" is the
+// first heartbeat after a split. "m" comes from another region, which has taken over all keys
+// through merges.
 func TestRegionIsHotInTwoOfThreeHeartbeats(t *testing.T) {
 	for heartbeats, want := range map[string]int{
 		"h":     0,
@@ -30,7 +31,7 @@ func TestRegionIsHotInTwoOfThreeHeartbeats(t *testing.T) {
 			r.Flow = cluster.Flow{Measured: letter == 'h' || letter == 'c'}
 			switch letter {
 			case 'h':
-				r.Flow.Read.Keys = 1000 // a region is hot from 256 keys per second
+				r.Flow.Read.Keys = 1000 // a region is hot at 256 keys per second or more
 			case 's':
 				r.Region.Epoch.Version++
 			case 'm':

@@ -1,4 +1,4 @@
-// Helpers of the tests. The graded tests of the exercise 3ca cover region heartbeats and lookups.
+// Test helpers. The graded tests for exercise 3ca cover region heartbeats and lookups.
 
 package cluster_test
 
@@ -16,13 +16,13 @@ import (
 
 const clusterID = 7
 
-// report parses the text of a region heartbeat:
+// report parses a region heartbeat from text:
 //
 //	id  start-end  confVer/version  peers  leader  term
 //	2   g-p        1/3              21,22  21      5
 //
-// "." is an open end of the key space. The last digit of a peer's id is its store. A leader of 0 is
-// an unknown leader.
+// "." is an open end of the key space. The last digit of a peer's id is its store. A leader of 0
+// means the leader is unknown.
 func report(t *testing.T, text string) cluster.RegionInfo {
 	t.Helper()
 	var bounds, peers string
@@ -45,7 +45,7 @@ func report(t *testing.T, text string) cluster.RegionInfo {
 	return info
 }
 
-// bootstrapped returns a cluster with store 1 and region 1, peer 11.
+// bootstrapped returns a cluster with store 1 and region 1, whose peer is 11.
 func bootstrapped(t *testing.T) *cluster.Cluster {
 	t.Helper()
 	c, err := cluster.New(cluster.Meta{ClusterID: clusterID}, nil)
@@ -73,7 +73,7 @@ func dot(key []byte) string {
 	return string(key)
 }
 
-// errorKind returns the word for err that the tables of the tests use.
+// errorKind returns the word that the test tables use for err.
 func errorKind(err error) string {
 	switch {
 	case err == nil:

@@ -9,7 +9,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Each step is a call of Hold. The fields least and leastAt say what Least must return after the
+// Each step is a call to Hold. The least and leastAt fields say what Least must return after the
 // step: the service that holds the safe point back the furthest, and its timestamp.
 func TestServicesHoldTheSafePointBack(t *testing.T) {
 	const start = 1000 // the time of all steps, in seconds
@@ -27,7 +27,7 @@ func TestServicesHoldTheSafePointBack(t *testing.T) {
 	}{
 		{service: "backup", at: 20, ttl: 100, least: cluster.GCWorker, leastAt: 0},
 		{service: cluster.GCWorker, at: 30, ttl: math.MaxInt64, least: "backup", leastAt: 20},
-		// Refused: the versions that it needs may be deleted already.
+		// Refused: the versions it needs may already have been deleted.
 		{service: "late", at: 10, ttl: 100, least: "backup", leastAt: 20},
 		{service: "feed", at: 25, ttl: 50, least: "backup", leastAt: 20},
 		{service: "backup", ttl: 0, least: "feed", leastAt: 25},
@@ -39,7 +39,7 @@ func TestServicesHoldTheSafePointBack(t *testing.T) {
 		assert.Equal(t, step.least, service, "%v", step)
 		assert.Equal(t, step.leastAt, at, "%v", step)
 	}
-	service, at := least(start + 50) // the ttl of "feed" has run out
+	service, at := least(start + 50) // the ttl of "feed" has expired
 	assert.Equal(t, cluster.GCWorker, service)
 	assert.Equal(t, uint64(30), at)
 }

@@ -1,8 +1,8 @@
-// Tests of splits: which are refused, what a report of a split changes, and which regions must
-// split at given keys.
+// Tests for splits: which ones are refused, what a split report changes, and which regions must
+// split at a given set of keys.
 //
-// A text such as "2 g-p 1/3 21 21 5" describes a region: its id, range, epoch, peers, leader and
-// term. The function report in region_test.go parses it.
+// A string such as "2 g-p 1/3 21 21 5" describes a region: its id, range, epoch, peers, leader and
+// term. The report function in region_test.go parses it.
 
 package cluster_test
 
@@ -18,7 +18,7 @@ import (
 )
 
 func TestSplitOfAnOutdatedRegionIsRefused(t *testing.T) {
-	c := threeRegions(t) // region 2 has the range g-p and the epoch 1/3
+	c := threeRegions(t) // region 2 has range g-p and epoch 1/3
 	for _, test := range []struct {
 		text  string
 		count int
@@ -27,11 +27,11 @@ func TestSplitOfAnOutdatedRegionIsRefused(t *testing.T) {
 		{"2 g-p 1/3 21 21 5", 1, "ok"},
 		{"2 g-p 1/3 21 21 5", cluster.MaxNewRegions, "ok"},
 		{"2 g-k 1/4 21 21 5", 1, "ok"}, // the view is behind
-		{"9 p-t 1/3 91 91 5", 1, "ok"}, // the view does not know the region yet
+		{"9 p-t 1/3 91 91 5", 1, "ok"}, // the region isn't in the view yet
 		{"2 g-. 1/2 21 21 5", 1, "stale"},
 		{"2 g-p 1/3 21 21 5", 0, "invalid"},
 		{"2 g-p 1/3 21 21 5", cluster.MaxNewRegions + 1, "invalid"},
-		{"2 g-p 1/0 21 21 5", 1, "invalid"}, // versions begin at 1
+		{"2 g-p 1/0 21 21 5", 1, "invalid"}, // versions start at 1
 	} {
 		err := c.CheckSplit(report(t, test.text).Region, test.count)
 		assert.Equal(t, test.want, errorKind(err), "%s into %d", test.text, test.count)
@@ -62,7 +62,7 @@ func TestReportedSplitReplacesTheRegion(t *testing.T) {
 		assert.Equal(t, []uint64{peerOnStore1}, info.Learners, "region %d", id)
 	}
 
-	// Region 2 reports a leader on store 1. A late repetition of the split's report must not undo
+	// Region 2 reports a leader on store 1. A late duplicate of the split report must not undo
 	// that.
 	_, err = c.RegionHeartbeat(report(t, "2 g-p 2/3 21,22 21 6"))
 	require.NoError(t, err)
@@ -73,8 +73,8 @@ func TestReportedSplitReplacesTheRegion(t *testing.T) {
 	assert.Equal(t, uint64(1), info.Leader.StoreID)
 }
 
-// The view has region 1 up to "g", region 2 from "g" to "p", a gap, and region 4 from "t". The keys
-// are unsorted, and "a" occurs twice. The empty key and "g" already start regions.
+// The view has region 1 up to "g", region 2 from "g" to "p", a gap, and region 4 starting at "t".
+// The keys are unsorted, and "a" appears twice. The empty key and "g" are already start keys.
 func TestSplitsAtGroupsKeysByRegion(t *testing.T) {
 	splits, left := threeRegions(t).SplitsAt([][]byte{
 		[]byte("h"), []byte("a"), []byte("g"), []byte("z"), nil, []byte("q"), []byte("b"), []byte("a"),

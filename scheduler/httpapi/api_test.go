@@ -1,6 +1,6 @@
-// Tests of the HTTP API. Each test starts from newHarness: the stores 1 to 4, and the regions 10,
-// 20 and 30, which begin at "", "g" and "p q". Each region has replicas on the stores 1 to 3, and
-// store 1 leads it. Region 20 has the peers 21, 22 and 23, and so on.
+// Tests for the HTTP API. Each test starts from newHarness: stores 1 to 4, and regions 10, 20 and
+// 30, which start at "", "g" and "p q". Each region has replicas on stores 1 to 3 and its leader on
+// store 1. Region 20 has peers 21, 22 and 23, and so on.
 
 package httpapi
 
@@ -23,7 +23,7 @@ import (
 )
 
 func TestStoreHasTheShapeOfPD(t *testing.T) {
-	// The scheduler's clock advances even while the wall clock stands still, so the seconds of
+	// The scheduler's clock advances even while the wall clock is frozen, so the seconds in
 	// last_heartbeat_ts vary. The pattern matches a time such as "T01:46:40.003Z".
 	seconds := regexp.MustCompile(`T01:46:[\d.]+Z`)
 	store := seconds.ReplaceAllString(newHarness(t).ok("GET /store/1"), "T01:46:40Z")
@@ -45,7 +45,7 @@ func TestDrainCanBeUndone(t *testing.T) {
 
 func TestRegionsAreSelected(t *testing.T) {
 	h := newHarness(t)
-	// Region 20 now has a pending peer, and a size of 0. In hexadecimal, 68 is "h".
+	// Region 20 now has a pending peer and a size of 0. In hexadecimal, "h" is 68.
 	h.heartbeat(20, cluster.RegionInfo{Pending: []uint64{22}})
 	for path, want := range map[string][]uint64{
 		"/regions":                           {10, 20, 30},
@@ -66,8 +66,8 @@ func TestRegionsAreSelected(t *testing.T) {
 	}
 }
 
-// "p+a" means "p a", which is before "p q", the start of region 30. "p%2Ba" means "p+a", which is
-// after it.
+// "p+a" means "p a", which sorts before "p q", the start of region 30. "p%2Ba" means "p+a", which
+// sorts after it.
 func TestKeyInThePathIsEscapedAsInAQuery(t *testing.T) {
 	h := newHarness(t)
 	for key, want := range map[string]uint64{"": 10, "p+a": 20, "p%2Ba": 30, "h%2F%2F%00": 20, "FF?format=hex": 30} {
@@ -163,15 +163,15 @@ func TestPauseStopsBalancing(t *testing.T) {
 	})
 }
 
-// The store is silent for 15, 30 and 45 seconds. It is disconnected after 20 seconds, and down
-// after 40.
+// The store is silent for 15, 30 and 45 seconds. It counts as disconnected after 20 seconds and as
+// down after 40.
 func TestSilentStoreIsDisconnectedAndThenDown(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.ok(`POST /config {"max-store-down-time": "40s"}`)
 		for _, want := range []balance.StoreStatus{balance.Up, balance.Disconnected, balance.Down} {
 			h.seconds.Add(15)
-			time.Sleep(time.Second) // for a patrol
+			time.Sleep(time.Second) // wait for a patrol
 			assert.Equal(t, want, get[storeJSON](h, "/store/1").Store.StateName)
 		}
 	})
@@ -194,8 +194,8 @@ func TestConfigShowsEverySetting(t *testing.T) {
 
 func TestBadRequestsSayWhatToDoAndChangeNothing(t *testing.T) {
 	h := newHarness(t)
-	// Region 20's replica on store 2 is behind. So that replica can't lead, and the region needs
-	// both other replicas. No store and no region has the id 9.
+	// Region 20's replica on store 2 is behind, so it can't become leader, and the region needs
+	// both of its other replicas. No store or region has id 9.
 	h.heartbeat(20, cluster.RegionInfo{Pending: []uint64{22}})
 	state := func() string {
 		return h.ok("GET /stores") + h.ok("GET /operators") + h.ok("GET /schedulers") + h.ok("GET /config")

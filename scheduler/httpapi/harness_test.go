@@ -1,5 +1,4 @@
-// The harness of the tests: a real scheduler with a small cluster, and helpers that send HTTP
-// requests to it.
+// The test harness: a real scheduler with a small cluster, and helpers that send it HTTP requests.
 
 package httpapi
 
@@ -24,9 +23,8 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// harness is a scheduler with the stores 1 to 4, and the regions 10, 20 and 30. The regions begin
-// at "", "g" and "p q", and have their replicas on the stores 1 to 3. Balancing is paused, and the
-// wall clock stands still.
+// harness is a scheduler with stores 1 to 4 and regions 10, 20 and 30. The regions start at "", "g"
+// and "p q", and have replicas on stores 1 to 3. Balancing is paused, and the wall clock is frozen.
 type harness struct {
 	*testing.T
 	member  server.Member
@@ -36,7 +34,7 @@ type harness struct {
 
 const (
 	harnessClusterID = 42
-	// startSeconds is when the clock starts, in seconds since 1970: 2001-09-09T01:46:40Z.
+	// startSeconds is the clock's initial time, in seconds since 1970: 2001-09-09T01:46:40Z.
 	startSeconds = 1_000_000_000
 )
 
@@ -69,8 +67,8 @@ func newHarness(t *testing.T) *harness {
 	return h
 }
 
-// start starts a new scheduler with h.member, which has the saved records. Later requests go to
-// that scheduler.
+// start starts a new scheduler with h.member, which holds the saved records. Subsequent requests go
+// to that scheduler.
 func (h *harness) start() {
 	s, err := server.New(h.Context(), server.Options{
 		Member:    h.member,
@@ -82,8 +80,8 @@ func (h *harness) start() {
 	h.server = s
 }
 
-// heartbeat reports region 10, 20 or 30, with the statistics of info. A peer's id is the region's
-// id plus its store's id. Store 1 leads.
+// heartbeat reports region 10, 20 or 30 with the statistics in info. A peer's id is the region id
+// plus the store id. The leader is on store 1.
 func (h *harness) heartbeat(id uint64, info cluster.RegionInfo) {
 	bounds := [][]byte{nil, []byte("g"), []byte("p q"), nil}
 	position := id/10 - 1 // 0, 1 or 2
@@ -102,16 +100,17 @@ func (h *harness) heartbeat(id uint64, info cluster.RegionInfo) {
 	require.NoError(h, err)
 }
 
-// serve passes a request to a new handler of the scheduler.
+// serve passes a request to a new handler for the scheduler.
 func (h *harness) serve(r *http.Request) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	New(h.server, http.DefaultTransport).ServeHTTP(w, r)
 	return w
 }
 
-// send sends a request of the form "METHOD PATH BODY". PATH is below prefix, and BODY is optional.
+// send sends a request of the form "METHOD PATH BODY". PATH is relative to prefix, and BODY is
+// optional.
 func (h *harness) send(request string) *httptest.ResponseRecorder {
-	parts := strings.SplitN(request+" ", " ", 3) // with the extra space, a missing body is an empty part
+	parts := strings.SplitN(request+" ", " ", 3) // the extra space turns a missing body into an empty part
 	method, path := parts[0], parts[1]
 	body := parts[2]
 	return h.serve(httptest.NewRequest(method, prefix+path, strings.NewReader(body)))
@@ -125,7 +124,7 @@ func (h *harness) ok(request string) string {
 	return w.Body.String()
 }
 
-// get sends a GET request that must succeed, and decodes the JSON response into a T.
+// get sends a GET request that must succeed and decodes the JSON response into a T.
 func get[T any](h *harness, path string) (value T) {
 	h.Helper()
 	require.NoError(h, json.Unmarshal([]byte(h.ok("GET "+path)), &value))

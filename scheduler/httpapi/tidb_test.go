@@ -1,4 +1,4 @@
-// Tests of the requests that TiDB and its tools send.
+// Tests for the requests that TiDB and its tools send.
 
 package httpapi
 
@@ -17,12 +17,11 @@ import (
 	"tinykv/internal/sys/virtualtime"
 )
 
-// Several clients pause balancing, by a label rule or by pausing a scheduler. Balancing stays
-// paused until the last of these pauses has ended.
+// Several clients pause balancing, either with a label rule or by pausing a scheduler. Balancing
+// stays paused until the last of these pauses ends.
 func TestBalancingResumesWhenTheLastImportEnds(t *testing.T) {
 	h := newHarness(t)
-	// The handler remembers the pauses, so all requests that change a pause must use the same
-	// handler.
+	// The handler tracks the pauses, so all requests that change a pause must use the same handler.
 	handler := New(h.server, http.DefaultTransport)
 	pausedAfter := func(method, path, body string) bool {
 		w := httptest.NewRecorder()
@@ -31,15 +30,15 @@ func TestBalancingResumesWhenTheLastImportEnds(t *testing.T) {
 		return len(get[[]string](h, "/schedulers?status=paused")) > 0
 	}
 	const deny = `{"id": %q, "labels": [{"key": "schedule", "value": "deny", "ttl": "5m0s"}]}`
-	assert.False(t, pausedAfter("POST", "/schedulers/all", `{"delay": 0}`)) // ends the pause of the harness
+	assert.False(t, pausedAfter("POST", "/schedulers/all", `{"delay": 0}`)) // ends the harness's pause
 
-	// Two pauses begin, and end one after the other.
+	// Two pauses begin, then end one after the other.
 	assert.True(t, pausedAfter("POST", "/config/region-label/rule", fmt.Sprintf(deny, "a")))
 	assert.True(t, pausedAfter("POST", "/schedulers/balance-leader-scheduler", `{"delay": 300}`))
 	assert.True(t, pausedAfter("PATCH", "/config/region-label/rules", `{"deletes": ["a"]}`))
 	assert.False(t, pausedAfter("POST", "/schedulers/balance-leader-scheduler", `{"delay": 0}`))
 
-	// A pause that is never ended expires after its time to live, which is 300 seconds.
+	// A pause that no one ends expires after its time to live, which is 300 seconds.
 	assert.True(t, pausedAfter("POST", "/config/region-label/rule", fmt.Sprintf(deny, "of a client that dies")))
 	h.seconds.Add(400)
 	assert.Empty(t, get[[]string](h, "/schedulers?status=paused"))

@@ -1,4 +1,4 @@
-// Tests of the scheduler's data directory: its lock, and which directories are accepted.
+// Tests for the scheduler's data directory: how it is locked and which directories are accepted.
 
 package node
 
@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// write creates an empty file, and the directories above it.
+// write creates an empty file and its parent directories.
 func write(t *testing.T, path string) {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
@@ -33,7 +33,7 @@ func TestDirectoryIsLocked(t *testing.T) {
 func TestDirectoriesOfOthersAreRefused(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		says  string   // a part of the expected error
+		says  string   // a substring of the expected error
 		files []string // the empty files in the directory
 	}{
 		{"another program", "thesis.tex", []string{"thesis.tex"}},
@@ -57,7 +57,7 @@ func TestDirectoriesOfOthersAreRefused(t *testing.T) {
 		})
 	}
 
-	// A file can't be the directory, and neither can a path below a file.
+	// Neither a file nor a path under a file can be used as the directory.
 	file := filepath.Join(t.TempDir(), "file")
 	write(t, file)
 	for _, dir := range []string{file, filepath.Join(file, "below")} {
@@ -85,7 +85,7 @@ func TestTemporaryFileOfAKilledStartIsNoObstacle(t *testing.T) {
 	lock, err := lockDir(dir)
 	require.NoError(t, err)
 	require.NoError(t, lock.Close())
-	write(t, filepath.Join(dir, ".touch")) // etcd's test for write permission
+	write(t, filepath.Join(dir, ".touch")) // etcd's write permission check
 
 	hasData, err := CheckDir(dir)
 	require.NoError(t, err)

@@ -1,5 +1,5 @@
-// Tests of member, which elects the scheduler's leader and keeps its records in etcd. Each test
-// runs an etcd with a single member.
+// Tests for member, which elects the scheduler's leader and keeps its records in etcd. Each test
+// runs a single-member etcd.
 
 package node
 
@@ -23,7 +23,7 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// newTestMember starts an etcd, and returns a member that uses it.
+// newTestMember starts etcd and returns a member that uses it.
 func newTestMember(t *testing.T) *member {
 	t.Helper()
 	cfg := config(t, t.TempDir())
@@ -33,7 +33,7 @@ func newTestMember(t *testing.T) *member {
 	t.Cleanup(e.stop)
 	client := v3client.New(e.Server)
 	t.Cleanup(func() { _ = client.Close() })
-	const alone = false // the member gets the short lease of a scheduler in a group
+	const alone = false // the member gets the short lease that schedulers use in a group
 	return newMember(e.Server, client, alone)
 }
 
@@ -62,7 +62,7 @@ func TestRegionsWithLongKeysAreWrittenTogether(t *testing.T) {
 	l, err := m.Campaign(step(t))
 	require.NoError(t, err)
 	defer l.Resign(step(t))
-	key := make([]byte, engine.MaxKeySize) // the limit for the key of a split
+	key := make([]byte, engine.MaxKeySize) // the size limit for a split key
 	peers := slices.Repeat([]region.Peer{{ID: math.MaxUint64, StoreID: math.MaxUint64}}, cluster.MaxPeers)
 	record, err := json.Marshal(region.Region{Range: region.Range{Start: key, End: key}, Peers: peers})
 	require.NoError(t, err)
@@ -74,8 +74,8 @@ func TestRegionsWithLongKeysAreWrittenTogether(t *testing.T) {
 	assert.NoError(t, l.Save(map[string][]byte{"a": make([]byte, server.MaxSaveBytes)}))
 }
 
-// A leader may miss that it has been replaced, because it is cut off from etcd or its process was
-// paused. Here a second campaign of the same member replaces the first leadership.
+// A leader may not notice that it has been replaced, because it is cut off from etcd or its process
+// was paused. Here a second campaign by the same member replaces the first leadership.
 func TestDeposedLeaderWritesNothing(t *testing.T) {
 	m := newTestMember(t)
 	deposed, err := m.Campaign(step(t))
@@ -118,9 +118,9 @@ func TestLeadershipLastsWhileItsLeaseIsRenewed(t *testing.T) {
 	assert.False(t, l.Valid())
 }
 
-// Go's monotonic clock stands still while the machine sleeps, so a member measures its lease with
-// the clock m.now, which counts the sleep. During the sleep, another member may have been elected
-// and may have allocated higher timestamps.
+// Go's monotonic clock stops while the machine is asleep, so a member measures its lease with
+// m.now, a clock that includes time spent asleep. In the meantime, another member may have been
+// elected and allocated higher timestamps.
 func TestLeadershipEndsWhileTheMachineSleeps(t *testing.T) {
 	m := newTestMember(t)
 	var slept atomic.Int64

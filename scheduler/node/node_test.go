@@ -1,5 +1,5 @@
-// Tests of whole schedulers, each with its embedded etcd and a real port: one scheduler alone, and
-// groups that lose and replace members.
+// Tests for complete schedulers, each with an embedded etcd and a real port: a standalone
+// scheduler, and groups that lose and replace members.
 
 package node
 
@@ -31,8 +31,8 @@ import (
 // stepTimeout bounds one step of a test. A step takes less than a second on an idle machine.
 const stepTimeout = 3 * time.Minute
 
-// step returns the context for one step of a test. It ends after stepTimeout. Unlike t.Context, it
-// can also be used in a cleanup function.
+// step returns the context for one step of a test. The context expires after stepTimeout. Unlike
+// t.Context, it can also be used in a cleanup function.
 func step(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), stepTimeout)
@@ -40,8 +40,8 @@ func step(t *testing.T) context.Context {
 	return ctx
 }
 
-// config returns the configuration of a standalone scheduler. Its listener can be used for only one
-// start.
+// config returns the configuration for a standalone scheduler. Its listener can be used for only
+// one start.
 func config(t *testing.T, dir string) Config {
 	t.Helper()
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
@@ -63,7 +63,7 @@ func start(t *testing.T, cfg Config) *Node {
 	return n
 }
 
-// connect returns a client of the schedulers with the given configurations.
+// connect returns a client for the schedulers with the given configurations.
 func connect(t *testing.T, configs ...Config) *client.Client {
 	t.Helper()
 	var addrs []string
@@ -112,8 +112,8 @@ func TestReflectionListsTheServicesOfEtcdAndOfPD(t *testing.T) {
 	assert.Subset(t, names, []string{"pdpb.PD", "etcdserverpb.KV"})
 }
 
-// A scheduler starts three times in one directory. It keeps the cluster id and the store, and its
-// ids and timestamps keep increasing.
+// A scheduler starts three times in the same directory. It keeps the cluster id and the store, and
+// its ids and timestamps keep increasing.
 func TestRestartContinuesTheCluster(t *testing.T) {
 	dir := t.TempDir()
 	lastID := uint64(0)
@@ -156,7 +156,7 @@ func assertContinues(t *testing.T, pd *client.Client, lastID, lastTS uint64) (ui
 	return next, ts.Uint64()
 }
 
-// peerAddr returns an address that no other test takes.
+// peerAddr returns an address that no other test will use.
 func peerAddr(t *testing.T) string {
 	t.Helper()
 	addr, err := launcher.Reserve()
@@ -165,7 +165,7 @@ func peerAddr(t *testing.T) string {
 	return addr.String()
 }
 
-// group returns the configurations of three schedulers.
+// group returns the configurations for three schedulers.
 func group(t *testing.T) (configs []Config) {
 	t.Helper()
 	peers := []string{peerAddr(t), peerAddr(t), peerAddr(t)}
@@ -175,7 +175,7 @@ func group(t *testing.T) (configs []Config) {
 	return configs
 }
 
-// inGroup returns cfg for the scheduler at addr, in a group with the given peer addresses.
+// inGroup returns cfg adapted for the scheduler at addr in a group with the given peer addresses.
 func inGroup(cfg Config, addr string, peers ...string) Config {
 	cfg.PeerAddr = addr
 	cfg.AdvertisePeerAddr = addr
@@ -183,8 +183,8 @@ func inGroup(cfg Config, addr string, peers ...string) Config {
 	return cfg
 }
 
-// startAll starts the schedulers concurrently, because Start returns only when a majority of the
-// group runs. It returns the nodes in the order of configs.
+// startAll starts the schedulers concurrently, because Start doesn't return until a majority of the
+// group is running. It returns the nodes in the same order as configs.
 func startAll(t *testing.T, configs []Config) []*Node {
 	t.Helper()
 	type result struct {
@@ -244,7 +244,7 @@ func TestViewOfHealthNamesAStoppedScheduler(t *testing.T) {
 	require.NoError(t, nodes[2].Close(step(t)))
 	awaitDown(true)
 
-	// The stopped scheduler starts again at its old address.
+	// The stopped scheduler restarts at its old address.
 	lis, err := net.Listen("tcp", configs[2].Listener.Addr().String())
 	require.NoError(t, err)
 	configs[2].Listener = lis
@@ -264,7 +264,7 @@ func TestLeaderWithoutAMajorityOfEtcdStopsServing(t *testing.T) {
 		return leader >= 0
 	}, stepTimeout, 50*time.Millisecond)
 
-	// Stop the two other schedulers.
+	// Stop the other two schedulers.
 	require.NoError(t, nodes[(leader+1)%3].Close(step(t)))
 	require.NoError(t, nodes[(leader+2)%3].Close(step(t)))
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -282,16 +282,16 @@ func TestLostSchedulerOfThreeIsReplaced(t *testing.T) {
 	lastID, lastTS := assertContinues(t, pd, 0, 0)
 	require.NoError(t, nodes[2].Close(step(t)))
 
-	// A scheduler with an empty directory takes the address of the lost one. When one more
-	// scheduler stops, the group has a majority only if the replacement has joined it.
+	// A scheduler with an empty directory takes over the lost one's address. When another scheduler
+	// stops, the group has a majority only if the replacement has joined it.
 	replacement := inGroup(config(t, t.TempDir()), configs[2].PeerAddr, configs[2].Peers...)
 	start(t, replacement)
 	require.NoError(t, nodes[0].Close(step(t)))
 	assertContinues(t, pd, lastID, lastTS)
 }
 
-// Only one scheduler of three starts, with an empty directory. It must not create a member of etcd
-// while the other two don't answer.
+// Only one of three schedulers starts, with an empty directory. It must not create an etcd member
+// while the other two aren't responding.
 func TestEmptySchedulerWhosePeersAreSilentFoundsNoGroup(t *testing.T) {
 	t.Parallel() // it mostly waits
 	cfg := group(t)[0]
@@ -317,8 +317,8 @@ func TestSingleSchedulerGrowsIntoAGroup(t *testing.T) {
 	}
 }
 
-// Two schedulers of three are lost for good. Scheduler 0, the survivor, continues the cluster from
-// its own copy of the records, but only if it is told to recover the right cluster.
+// Two of three schedulers are permanently lost. Scheduler 0, the survivor, restores the cluster
+// from its own copy of the records, but only if it is told to recover the right cluster.
 func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 	t.Parallel() // it mostly waits
 	configs := group(t)
@@ -332,12 +332,12 @@ func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 	_, err := pd.Bootstrap(step(t), client.Store{ID: 1, Address: "kv:1"}, first)
 	require.NoError(t, err)
 
-	// After a linearizable read of any key, the survivor's copy has all records.
+	// After a linearizable read of any key, the survivor's copy has all the records.
 	_, err = nodes[0].client.Get(step(t), "k")
 	require.NoError(t, err)
 	require.NoError(t, nodes[0].Close(step(t)))
 
-	// A recovery is refused while the other schedulers run.
+	// Recovery is refused while the other schedulers are running.
 	survivor := func(recovery *server.Recovery, peers ...string) Config {
 		cfg := inGroup(config(t, configs[0].DataDir), configs[0].PeerAddr, peers...)
 		cfg.Recover = recovery
@@ -348,9 +348,9 @@ func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 	require.ErrorContains(t, err, "omit --recover-cluster", "the others run")
 
 	// The other schedulers are lost. The survivor refuses to start as a standalone scheduler
-	// without a recovery, and refuses to recover another cluster.
+	// without a recovery, and refuses to recover a different cluster.
 	for _, n := range nodes[1:] {
-		_ = n.Close(step(t)) // if the last one leads, it has no majority for its last write
+		_ = n.Close(step(t)) // if the last one is the leader, it has no majority for its final write
 	}
 	_, err = Start(step(t), config(t, configs[0].DataDir))
 	require.ErrorContains(t, err, fmt.Sprint("--recover-cluster ", pd.ClusterID()),
@@ -359,20 +359,21 @@ func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 	_, err = Start(step(t), survivor(otherCluster, configs[0].Peers...))
 	require.ErrorContains(t, err, "correct the id")
 
-	// With the right cluster id, the survivor starts and knows the store.
+	// With the right cluster id, the survivor starts and knows about the store.
 	cfg := survivor(recovery, configs[0].Peers...)
 	start(t, cfg)
 	store, err := connect(t, cfg).Store(step(t), 1)
 	require.NoError(t, err)
 	assert.Equal(t, "kv:1", store.Store.Address)
 
-	// A lost scheduler boots after all.
+	// A lost scheduler unexpectedly comes back.
 	old := configs[1]
 	_, err = Start(step(t), inGroup(config(t, old.DataDir), old.PeerAddr, old.Peers...))
 	assert.ErrorIs(t, err, errStopped)
 }
 
-// A machine is replaced by one with another address. Then the old machine boots after all.
+// A machine is replaced by one with a different address. Then the old machine unexpectedly comes
+// back.
 func TestReplacedSchedulerSaysWhatToDo(t *testing.T) {
 	t.Parallel() // it mostly waits
 	configs := group(t)

@@ -1,4 +1,4 @@
-// The API of a cluster, raw or transactional, is chosen once, when the cluster is created.
+// A cluster's API, raw or transactional, is chosen once, when the cluster is created.
 
 package server_test
 
@@ -15,7 +15,8 @@ import (
 
 func TestClusterKeepsItsAPI(t *testing.T) {
 	member := newMember()
-	// The first start creates a raw cluster. The second start names no API, and finds the raw one.
+	// The first start creates a raw cluster. The second doesn't specify an API and finds the raw
+	// one.
 	for _, api := range []cluster.API{cluster.RawAPI, ""} {
 		r := runWith(t, server.Options{Member: member, API: api})
 		res, err := r.LoadGlobalConfig(t.Context(), &pdpb.LoadGlobalConfigRequest{Names: []string{"api", "other"}})
@@ -25,7 +26,7 @@ func TestClusterKeepsItsAPI(t *testing.T) {
 		require.NoError(t, r.server.Close(t.Context()))
 	}
 
-	// A start that asks for the other API fails.
+	// Starting with the other API fails.
 	_, err := server.New(t.Context(), server.Options{Member: member, API: cluster.TxnAPI})
 	assert.ErrorContains(t, err, "the cluster uses the raw API")
 }

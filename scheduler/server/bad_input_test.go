@@ -1,7 +1,7 @@
 // Tests that the scheduler refuses bad input: stores with unknown labels, values that can't be
-// saved, and heartbeats that no store of the cluster has sent.
+// saved, and heartbeats that don't come from a store in the cluster.
 //
-// The helper bootstrap creates store 1, and region 2 with the version 1. The tests add store 7.
+// The bootstrap helper creates store 1 and region 2, which has version 1. The tests add store 7.
 
 package server_test
 
@@ -21,7 +21,7 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// putStore calls PutStore, and returns the error in the header of the response, or nil.
+// putStore calls PutStore and returns the error in the response header, or nil.
 func putStore(t *testing.T, r *running, store *metapb.Store) *pdpb.Error {
 	t.Helper()
 	res, err := r.PutStore(t.Context(), &pdpb.PutStoreRequest{Header: header(), Store: store})
@@ -29,7 +29,7 @@ func putStore(t *testing.T, r *running, store *metapb.Store) *pdpb.Error {
 	return res.GetHeader().GetError()
 }
 
-// labelled returns store 7 with one label, which has the given key.
+// labelled returns store 7 with a single label that has the given key.
 func labelled(key string) *metapb.Store {
 	return &metapb.Store{Id: 7, Address: "kv:7", Labels: []*metapb.StoreLabel{{Key: key, Value: "a"}}}
 }
@@ -103,7 +103,7 @@ func TestStoreWithALongLabelOrAddressIsRefused(t *testing.T) {
 
 func TestServiceIDThatCannotBeSavedIsRefused(t *testing.T) {
 	r := run(t, newMember())
-	// The first id is too long, and the second is not UTF-8.
+	// The first id is too long, and the second is not valid UTF-8.
 	for _, id := range []string{strings.Repeat("a", 1<<10), "backup\xff"} {
 		res, err := r.UpdateServiceGCSafePoint(t.Context(),
 			&pdpb.UpdateServiceGCSafePointRequest{Header: header(), ServiceId: []byte(id), SafePoint: 5, TTL: 60})
@@ -121,8 +121,8 @@ func TestSettingsThatAreTooLargeForEtcdAreRefused(t *testing.T) {
 func TestRegionThatNoStoreCanHaveIsRefused(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)
-	// report reports a split that has made a region with an end key of keyBytes bytes and with the
-	// given number of peers. It returns the scheduler's refusal, or nil.
+	// report reports a split that produced a region with an end key of keyBytes bytes and the given
+	// number of peers. It returns the scheduler's error, or nil.
 	report := func(keyBytes int, peers uint64) *pdpb.Error {
 		part := &metapb.Region{
 			Id:          9,
@@ -142,8 +142,8 @@ func TestRegionThatNoStoreCanHaveIsRefused(t *testing.T) {
 	assert.Nil(t, report(engine.MaxKeySize, 1))
 }
 
-// The protocol defines the states 0 to 2. The lowest byte of the state 258 is 2, Tombstone, so a
-// scheduler that looked only at that byte would remove the store.
+// The protocol defines states 0 to 2. The low byte of state 258 is 2 (Tombstone), so a scheduler
+// that looked only at that byte would remove the store.
 func TestStoreWithAnUndefinedStateIsRefused(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)

@@ -1,4 +1,4 @@
-// Changes of the leader, in a group whose elections the test decides.
+// Leader changes in a group whose elections are controlled by the test.
 
 package server_test
 
@@ -22,8 +22,8 @@ import (
 	"tinykv/scheduler/tso"
 )
 
-// candidate is a member that leads when the test sends it a leadership, which has the type term.
-// All members of a group share one Memory.
+// candidate is a member that becomes leader when the test sends it a leadership, a value of type
+// term. All members of a group share one Memory.
 type candidate struct {
 	*server.Memory
 	elected chan *term
@@ -38,7 +38,7 @@ func (c *candidate) Campaign(ctx context.Context) (server.Leadership, error) {
 	}
 }
 
-// term is a server.Leadership that ends when the test closes the channel ended.
+// term is a server.Leadership that ends when the test closes its ended channel.
 type term struct {
 	*server.Memory
 	ended chan struct{}
@@ -62,7 +62,7 @@ func (t *term) Save(records map[string][]byte) error {
 	return t.Memory.Save(records)
 }
 
-// group has two servers. The first one leads.
+// group has two servers. The first is the leader.
 type group struct {
 	records *server.Memory
 	members [2]*candidate
@@ -89,7 +89,7 @@ func (g *group) elect(member int) {
 	g.members[member].elected <- g.term
 }
 
-// allocID allocates an id. It retries until the server leads.
+// allocID allocates an id, retrying until the server is the leader.
 func allocID(t *testing.T, r *running) (id uint64) {
 	t.Helper()
 	require.Eventually(t, func() bool {
@@ -100,7 +100,7 @@ func allocID(t *testing.T, r *running) (id uint64) {
 	return id
 }
 
-// timestamp asks for one timestamp, and returns it as an integer.
+// timestamp requests one timestamp and returns it as an integer.
 func timestamp(t *testing.T, r *running) (int64, error) {
 	t.Helper()
 	stream, err := r.Tso(t.Context())
@@ -131,8 +131,8 @@ func TestFollowerSendsClientsToTheLeader(t *testing.T) {
 	assert.Equal(t, uint64(testClusterID), members.GetHeader().GetClusterId())
 }
 
-// The two servers lead in turn. Each new leader knows the store, and continues above the ids and
-// timestamps of the previous leader.
+// The two servers take turns as leader. Each new leader knows about the store and allocates higher
+// ids and timestamps than the previous one.
 func TestNextLeaderContinues(t *testing.T) {
 	g := runGroup(t)
 	bootstrap(t, g.servers[0])
@@ -160,8 +160,8 @@ func TestNextLeaderContinues(t *testing.T) {
 	}
 }
 
-// Store 1 takes the address of store 7, which is a tombstone. The next leader loads the stores in
-// the order of their ids, so it meets the tombstone when the address is in use already.
+// Store 1 takes over the address of store 7, which is a tombstone. The next leader loads the stores
+// in id order, so the address is already in use when it reaches the tombstone.
 func TestNextLeaderAcceptsAStoreAtTheAddressOfATombstone(t *testing.T) {
 	member := newMember()
 	r := run(t, member)
@@ -184,7 +184,7 @@ func TestTemporarySettingsOutliveTheExpiryOfAnEarlierLeadership(t *testing.T) {
 		bootstrap(t, r)
 		require.NoError(t, r.server.ConfigureFor(server.Settings{"max-replicas": "5"}, time.Minute))
 
-		// The same server leads again, and gets settings that last longer.
+		// The same server becomes leader again and receives longer-lasting settings.
 		close(g.term.ended)
 		g.elect(0)
 		allocID(t, r)
@@ -198,7 +198,7 @@ func TestTemporarySettingsOutliveTheExpiryOfAnEarlierLeadership(t *testing.T) {
 	})
 }
 
-// placementWith starts a scheduler with these flags, and returns the options that it uses.
+// placementWith starts a scheduler with the given flags and returns the options it uses.
 func placementWith(t *testing.T, member server.Member, flags balance.Options) (used balance.Options) {
 	t.Helper()
 	r := runWith(t, server.Options{Member: member, Balance: flags})
@@ -210,7 +210,7 @@ func placementWith(t *testing.T, member server.Member, flags balance.Options) (u
 	return used
 }
 
-// bootstrappedWith creates a cluster whose first scheduler has these flags, and stops it.
+// bootstrappedWith creates a cluster whose first scheduler has the given flags, then stops it.
 func bootstrappedWith(t *testing.T, flags balance.Options) server.Member {
 	t.Helper()
 	member := newMember()
@@ -259,7 +259,7 @@ func TestWarningNamesTheWayToWeakenThePlacement(t *testing.T) {
 	assert.Equal(t, 3, placementWith(t, member, server.DefaultBalance()).Replicas)
 }
 
-// logOfStart returns what a leader with these flags logs.
+// logOfStart returns what a leader with the given flags logs.
 func logOfStart(t *testing.T, member server.Member, flags balance.Options) string {
 	var log strings.Builder
 	r := runWith(t, server.Options{Member: member, Balance: flags, Logger: slog.New(slog.NewTextHandler(&log, nil))})

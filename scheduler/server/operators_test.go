@@ -1,4 +1,4 @@
-// Orders to the leaders of regions.
+// Orders sent to region leaders.
 
 package server_test
 
@@ -19,7 +19,7 @@ import (
 )
 
 // The cluster has three stores, and region 2 has only one replica: peer 3 on store 1. The scheduler
-// answers the region's heartbeat with the order to add a learner on store 2.
+// responds to the region's heartbeat with an order to add a learner on store 2.
 func TestLeaderOfARegionIsOrderedToAddAReplica(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)
@@ -56,8 +56,8 @@ func TestLeaderOfARegionIsOrderedToAddAReplica(t *testing.T) {
 	assert.Equal(t, pdpb.OperatorStatus_RUNNING, operator.Status)
 }
 
-// An operator moves the replica of region 2 from store 1 to store 7. Store 7 has no replica yet,
-// but the scheduler must refuse to remove it.
+// An operator is moving region 2's replica from store 1 to store 7. Store 7 has no replica yet, but
+// the scheduler must refuse to remove it.
 func TestStoreThatIsAboutToGetAReplicaIsNotRemoved(t *testing.T) {
 	now := time.Now()
 	r := runWith(t, server.Options{Member: newMember(), ClusterID: testClusterID, Now: func() time.Time { return now }})

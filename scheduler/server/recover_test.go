@@ -1,4 +1,4 @@
-// Tests of a scheduler that has lost its records and is started with Options.Recover.
+// Tests for a scheduler that has lost its records and is started with Options.Recover.
 
 package server_test
 
@@ -14,10 +14,10 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// recovery returns the option that recovers the cluster of these tests.
+// recovery returns the option that recovers the test cluster.
 func recovery() *server.Recovery { return &server.Recovery{ClusterID: testClusterID} }
 
-// assertWaitsForStores asserts that a scheduler allocates no id, and says why.
+// assertWaitsForStores asserts that a scheduler refuses to allocate an id and says why.
 func assertWaitsForStores(t *testing.T, r *running) {
 	t.Helper()
 	_, err := r.AllocID(t.Context(), &pdpb.AllocIDRequest{Header: header()})
@@ -31,8 +31,8 @@ func TestStoresJoinARecoveredCluster(t *testing.T) {
 	r := runWith(t, server.Options{Member: newMember(), Recover: recovery()})
 	assertWaitsForStores(t, r)
 
-	// The scheduler doesn't know store 1, so the store has to register again. Bootstrap must be
-	// refused, because it would create a region that covers all keys. PutStore succeeds.
+	// The scheduler doesn't know about store 1, so the store has to register again. Bootstrap must
+	// be refused, because it would create a region that covers all keys. PutStore succeeds.
 	heartbeat, err := r.StoreHeartbeat(t.Context(),
 		&pdpb.StoreHeartbeatRequest{Header: header(), Stats: &pdpb.StoreStats{StoreId: 1}})
 	require.NoError(t, err)
@@ -45,7 +45,7 @@ func TestStoresJoinARecoveredCluster(t *testing.T) {
 	require.NoError(t, err)
 	assert.Nil(t, put.GetHeader().GetError())
 
-	// After the first heartbeat of a known store, the scheduler allocates ids.
+	// After the first heartbeat from a known store, the scheduler starts allocating ids.
 	_, err = r.StoreHeartbeat(t.Context(),
 		&pdpb.StoreHeartbeatRequest{Header: header(), Stats: &pdpb.StoreStats{StoreId: 1}})
 	require.NoError(t, err)
@@ -54,7 +54,7 @@ func TestStoresJoinARecoveredCluster(t *testing.T) {
 	assert.Greater(t, id.GetId(), uint64(1e12), "ids continue at the milliseconds since 1970")
 }
 
-// The recovery starts from an old copy of the cluster's records, and keeps the stores in that copy.
+// Recovery starts from an old copy of the cluster's records and keeps the stores in that copy.
 func TestOldCopyIsRecoveredWithItsStores(t *testing.T) {
 	member := newMember()
 	r := run(t, member)
@@ -67,8 +67,9 @@ func TestOldCopyIsRecoveredWithItsStores(t *testing.T) {
 	assert.Equal(t, "kv:1", store.GetStore().GetAddress())
 }
 
-// An administrator recovers cluster 43 by mistake. That cluster has no stores, so a recovery of the
-// right cluster, 42, may replace it. Once cluster 42 has a store, the same mistake is refused.
+// An administrator recovers cluster 43 by mistake. That cluster has no stores, so it can be
+// replaced by recovering the right cluster, 42. Once cluster 42 has a store, the same mistake is
+// refused.
 func TestRecoveryReplacesOnlyAClusterWithoutStores(t *testing.T) {
 	member, mistake := newMember(), recovery()
 	mistake.ClusterID = 43

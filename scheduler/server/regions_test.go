@@ -1,4 +1,4 @@
-// Scans of regions.
+// Region scans.
 
 package server_test
 
@@ -16,7 +16,7 @@ func TestBatchScanWithALimitSkipsNoRegion(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)
 
-	// Split the key space at c, e and g, into the regions 10, 11, 12 and 13.
+	// Split the key space at c, e and g into regions 10, 11, 12 and 13.
 	split := &pdpb.ReportBatchSplitRequest{Header: header()}
 	bounds := []string{"", "c", "e", "g", ""}
 	for i := range uint64(4) {
@@ -28,8 +28,8 @@ func TestBatchScanWithALimitSkipsNoRegion(t *testing.T) {
 	_, err := r.ReportBatchSplit(t.Context(), split)
 	require.NoError(t, err)
 
-	// The first two ranges both begin in region 10. That region must count only once against the
-	// limit of 3. Otherwise the scan would leave out region 12 and continue with region 13.
+	// The first two ranges both start in region 10, which must count only once against the limit
+	// of 3. Otherwise the scan would skip region 12 and continue with region 13.
 	ranges := []*pdpb.KeyRange{
 		{EndKey: []byte("a")},
 		{StartKey: []byte("b"), EndKey: []byte("f")},

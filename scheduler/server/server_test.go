@@ -30,7 +30,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // url is the address that the server advertises. The tests connect in memory instead.
 const url = "http://127.0.0.1:2379"
 
-// testClusterID is the cluster id of each server that the helper run starts.
+// testClusterID is the cluster id of every server started by the run helper.
 const testClusterID = 42
 
 func newMember() *server.Memory { return server.NewMemory(url) }
@@ -40,16 +40,17 @@ type running struct {
 	pdpb.PDClient
 	server *server.Server
 	conn   *grpc.ClientConn
-	served chan error // gets the result of Serve
+	served chan error // receives the result of Serve
 }
 
-// run starts a server of the cluster testClusterID, which keeps its records in m.
+// run starts a server for cluster testClusterID that keeps its records in m.
 func run(t *testing.T, m server.Member) *running {
 	t.Helper()
 	return runWith(t, server.Options{Member: m, ClusterID: testClusterID})
 }
 
-// runWith starts a server, and connects to it in memory. Both are closed at the end of the test.
+// runWith starts a server and connects to it in memory. Both the server and the connection are
+// closed at the end of the test.
 func runWith(t *testing.T, opts server.Options) *running {
 	t.Helper()
 	s, err := server.New(t.Context(), opts)
@@ -72,8 +73,8 @@ func runWith(t *testing.T, opts server.Options) *running {
 
 func header() *pdpb.RequestHeader { return &pdpb.RequestHeader{ClusterId: testClusterID} }
 
-// bootstrap creates the cluster with store 1 at the address kv:1, and with region 2. That region
-// covers all keys, and its only peer, 3, is on store 1.
+// bootstrap creates the cluster with store 1 (at address kv:1) and region 2. The region covers all
+// keys, and its only peer, 3, is on store 1.
 func bootstrap(t *testing.T, r *running) {
 	t.Helper()
 	res, err := r.Bootstrap(t.Context(), &pdpb.BootstrapRequest{
@@ -150,11 +151,11 @@ func TestClusterErrorsAreInHeader(t *testing.T) {
 	assert.Equal(t, pdpb.ErrorType_ALREADY_BOOTSTRAPPED, again.Header.Error.GetType())
 }
 
-// A request that has only a header must not crash the server or end in a gRPC error.
+// A request with only a header must not crash the server or cause a gRPC error.
 func TestEmptyRequests(t *testing.T) {
 	r := run(t, newMember())
 	ctx, h := t.Context(), header()
-	for range 2 { // before bootstrap and after it
+	for range 2 { // before and after bootstrap
 		_, e1 := r.Bootstrap(ctx, &pdpb.BootstrapRequest{Header: h})
 		_, e2 := r.PutStore(ctx, &pdpb.PutStoreRequest{Header: h})
 		_, e3 := r.StoreHeartbeat(ctx, &pdpb.StoreHeartbeatRequest{Header: h})
@@ -175,7 +176,7 @@ func TestEmptyRequests(t *testing.T) {
 	assert.Equal(t, codes.Unimplemented, status.Code(err), "a call that is not implemented")
 }
 
-// asInteger returns a timestamp as one integer, so that timestamps can be compared.
+// asInteger returns a timestamp as a single integer so that timestamps can be compared.
 func asInteger(ts *pdpb.Timestamp) int64 { return ts.Physical<<tso.LogicalBits + ts.Logical }
 
 func TestTsoReturnsLastTimestampOfBatch(t *testing.T) {
@@ -191,7 +192,7 @@ func TestTsoReturnsLastTimestampOfBatch(t *testing.T) {
 		first := asInteger(ts) - int64(count) + 1
 		assert.Greater(t, first, last)
 		assert.Equal(t, count, res.Count)
-		assert.GreaterOrEqual(t, ts.Logical, int64(count)-1) // the batch lies within one millisecond
+		assert.GreaterOrEqual(t, ts.Logical, int64(count)-1) // the batch falls within one millisecond
 		last = asInteger(ts)
 	}
 
@@ -208,7 +209,7 @@ func TestScanRegions(t *testing.T) {
 	require.NoError(t, err)
 
 	// Report three regions, all led by peer 3: region 2 up to g, region 3 from g to p, and region 4
-	// from p on.
+	// from p onwards.
 	peer := &metapb.Peer{Id: 3, StoreId: 1}
 	bounds := []string{"", "g", "p", ""}
 	for i := range 3 {
@@ -218,13 +219,13 @@ func TestScanRegions(t *testing.T) {
 		}
 		require.NoError(t, hb.Send(&pdpb.RegionHeartbeatRequest{Header: header(), Region: m, Leader: peer}))
 	}
-	// Valid heartbeats get no response. So send an invalid one: its response shows that the server
+	// Valid heartbeats get no response, so send an invalid one. Its response shows that the server
 	// has processed the earlier ones.
 	_ = hb.Send(&pdpb.RegionHeartbeatRequest{Header: header()})
 	_, err = hb.Recv()
 	require.NoError(t, err)
 
-	// A scan from h finds the regions 3 and 4.
+	// A scan from h finds regions 3 and 4.
 	res, err := r.ScanRegions(t.Context(), &pdpb.ScanRegionsRequest{Header: header(), StartKey: []byte("h"), Limit: 10})
 	require.NoError(t, err)
 	require.Len(t, res.Regions, 2)
@@ -234,7 +235,7 @@ func TestScanRegions(t *testing.T) {
 	require.Equal(t, uint64(3), res.Leaders[0].Id)
 	assert.Equal(t, uint64(3), res.Regions[0].Leader.Id)
 
-	// A batch scan that must cover its ranges fails if the limit is too small for that.
+	// A batch scan that must cover its ranges fails if the limit is too small to do so.
 	for _, q := range []struct {
 		start, end string
 		limit      int32
@@ -257,14 +258,14 @@ func TestScanRegions(t *testing.T) {
 		assert.Equal(t, q.complete, res.Header.Error == nil)
 	}
 
-	// The key z is in region 4, and region 3 comes before it.
+	// Key z is in region 4, which is preceded by region 3.
 	prev, err := r.GetPrevRegion(t.Context(), &pdpb.GetRegionRequest{Header: header(), RegionKey: []byte("z")})
 	require.NoError(t, err)
 	assert.Equal(t, uint64(3), prev.Region.GetId())
 }
 
-// Three servers run one after the other on the same records. Each server knows the store, the
-// region and the safe point, and continues above the ids and timestamps of the previous server.
+// Three servers run one after another on the same records. Each knows about the store, the region
+// and the safe point, and allocates higher ids and timestamps than the previous one.
 func TestRestartKeepsAcknowledgedChanges(t *testing.T) {
 	member := newMember()
 	var id, safePoint uint64
@@ -295,7 +296,7 @@ func TestRestartKeepsAcknowledgedChanges(t *testing.T) {
 		before, err := r.GetGCSafePoint(t.Context(), &pdpb.GetGCSafePointRequest{Header: header()})
 		require.NoError(t, err, "safe point %d", before.GetSafePoint())
 		assert.Equal(t, safePoint, before.SafePoint, "safe point %d", before.GetSafePoint())
-		for _, at := range []uint64{safePoint + 100, safePoint} { // the second update goes back: no effect
+		for _, at := range []uint64{safePoint + 100, safePoint} { // the second update is lower, so it has no effect
 			req := &pdpb.UpdateGCSafePointRequest{Header: header(), SafePoint: at}
 			after, err := r.UpdateGCSafePoint(t.Context(), req)
 			require.NoError(t, err, "safe point %d", after.GetNewSafePoint())
@@ -312,7 +313,7 @@ func TestRestartKeepsAcknowledgedChanges(t *testing.T) {
 // failing is a member whose writes can fail.
 type failing struct {
 	*server.Memory
-	err  error  // what Save returns; nil: writes succeed
+	err  error  // what Save returns; nil means writes succeed
 	only string // the record whose writes fail, or "" for all
 }
 
@@ -330,7 +331,7 @@ func TestFailedSaveChangesNothing(t *testing.T) {
 	disk := &failing{Memory: newMember()}
 	r := run(t, disk)
 
-	// While all writes fail, each call that must write fails and has no effect.
+	// While all writes are failing, any call that needs to write fails and has no effect.
 	disk.err = errors.New("no space left")
 	_, err := r.Bootstrap(t.Context(), &pdpb.BootstrapRequest{
 		Header: header(), Store: &metapb.Store{Id: 1, Address: "kv:1"},
@@ -351,7 +352,7 @@ func TestFailedSaveChangesNothing(t *testing.T) {
 	disk.err = nil
 	bootstrap(t, r)
 
-	// Now only the record with the stores can't be written. A new store is not added.
+	// Now writes fail only for the record that holds the stores. A new store is not added.
 	disk.err = errors.New("no space left")
 	disk.only = server.RecordCluster
 	_, err = r.PutStore(t.Context(), &pdpb.PutStoreRequest{
@@ -404,8 +405,8 @@ func TestInvalidRecordIsRefused(t *testing.T) {
 	assert.ErrorContains(t, err, `"timestamp"`)
 }
 
-// The requests Bootstrap and PutStore may bring ids that the scheduler has not allocated. AllocID
-// must not return these ids later.
+// Bootstrap and PutStore requests may contain ids that the scheduler didn't allocate. AllocID must
+// not return these ids later.
 func TestAllocIDSkipsIDsOfStores(t *testing.T) {
 	member := newMember()
 	r := run(t, member)

@@ -1,4 +1,4 @@
-// Tests of the calls about splits. A fake store, splittingStore, carries out the splits.
+// Tests for the split-related calls. A fake store, splittingStore, performs the splits.
 
 package server_test
 
@@ -21,7 +21,7 @@ import (
 func TestSplitIDsAreNew(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)
-	seen := map[uint64]bool{1: true, 2: true, 3: true} // the ids of the bootstrap
+	seen := map[uint64]bool{1: true, 2: true, 3: true} // the ids used by bootstrap
 	for range 2 {
 		res, err := r.AskBatchSplit(t.Context(), &pdpb.AskBatchSplitRequest{
 			Header: header(), SplitCount: 3, Region: firstRegion(),
@@ -39,7 +39,7 @@ func TestSplitIDsAreNew(t *testing.T) {
 	}
 }
 
-// firstRegion is the region that bootstrap creates.
+// firstRegion returns the region that bootstrap creates.
 func firstRegion() *metapb.Region {
 	return &metapb.Region{
 		Id:          2,
@@ -55,8 +55,8 @@ type splittingStore struct {
 	requests  int
 }
 
-// SplitRegion splits region 2 at the keys, and reports the parts to the scheduler. The new regions
-// get the ids 100, 101, ..., and their peers get the ids 200, 201, ...
+// SplitRegion splits region 2 at the given keys and reports the parts to the scheduler. The new
+// regions get ids 100, 101, ..., and their peers get ids 200, 201, ...
 func (s *splittingStore) SplitRegion(
 	ctx context.Context, req *kvrpcpb.SplitRegionRequest,
 ) (*kvrpcpb.SplitRegionResponse, error) {
@@ -84,7 +84,7 @@ func TestSplitRegionsAsksTheLeadersStore(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)
 
-	// Serve the fake store, and register its address for store 1.
+	// Serve the fake store and register its address for store 1.
 	store := &splittingStore{scheduler: r}
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -111,8 +111,8 @@ func TestSplitRegionsAsksTheLeadersStore(t *testing.T) {
 	assert.Contains(t, res.Header.Error.GetMessage(), "leader")
 	assert.Zero(t, res.FinishedPercentage)
 
-	// Report the leader of region 2. A valid heartbeat gets no response, so an invalid one follows:
-	// its response shows that the server has processed the first.
+	// Report the leader of region 2. A valid heartbeat gets no response, so follow it with an
+	// invalid one, whose response shows that the server has processed the first.
 	hb, err := r.RegionHeartbeat(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, hb.Send(&pdpb.RegionHeartbeatRequest{
@@ -132,7 +132,7 @@ func TestSplitRegionsAsksTheLeadersStore(t *testing.T) {
 	assert.Equal(t, []uint64{100, 101}, res.RegionsId)
 	assert.Equal(t, 2, store.requests)
 
-	res = split("p", "g") // they are boundaries now
+	res = split("p", "g") // these keys are now boundaries
 	assert.Equal(t, uint64(100), res.FinishedPercentage)
 	assert.Empty(t, res.RegionsId)
 	assert.Equal(t, 2, store.requests)

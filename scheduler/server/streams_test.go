@@ -1,4 +1,4 @@
-// The handler of a stream must return when its client goes away.
+// A stream handler must return when its client goes away.
 
 package server_test
 
@@ -34,15 +34,15 @@ func TestHandlerEndsWhenTheClientCancelsTheStream(t *testing.T) {
 		s, err := server.New(t.Context(), server.Options{Member: newMember()})
 		require.NoError(t, err)
 		defer s.Close(t.Context())
-		// After the cancellation, the error of Recv races with the end of the stream's context.
-		// With many streams, the test meets both outcomes.
+		// After cancellation, the error from Recv races with the stream's context being done. With
+		// many streams, the test exercises both outcomes.
 		const streams = 64
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, streams)
 		for range streams {
 			go func() { ended <- s.Tso(idleStream{ctx: ctx}) }()
 		}
-		synctest.Wait() // all handlers wait for a request
+		synctest.Wait() // all handlers are waiting for a request
 		cancel()
 		synctest.Wait()
 		assert.Len(t, ended, streams)

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The small simulation must pass its checks. Its picture and its table must also equal the copies
-// in the documentation, which were made with the same seed.
+// The small simulation must pass its checks. Its picture and table must also match the copies in
+// the documentation, which were generated with the same seed.
 func TestSmallClusterConvergesAsTheGuideShows(t *testing.T) {
 	var table strings.Builder
 	const seed = 1

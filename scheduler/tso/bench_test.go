@@ -6,7 +6,7 @@ import (
 	"tinykv/scheduler/tso"
 )
 
-// BenchmarkOracle measures requests with a disk that responds at once and a clock that advances
+// BenchmarkOracle measures requests with a disk that responds immediately and a clock that advances
 // every 1000 requests.
 func BenchmarkOracle(b *testing.B) {
 	const count = 10 // timestamps per request

@@ -1,4 +1,5 @@
-// Tests of Clock. The arguments of Now are the wall clock and the elapsed time, in milliseconds.
+// Tests for Clock. The arguments to Now are the wall clock time and the elapsed time, in
+// milliseconds.
 
 package tso_test
 
@@ -19,7 +20,7 @@ func TestClockFollowsAWallClockThatJumpsAhead(t *testing.T) {
 func TestClockAdvancesWhileTheWallClockIsBehind(t *testing.T) {
 	var c tso.Clock
 	c.Now(90_000, 0)
-	// One second later the wall clock has jumped back. The Clock advances by 99 % of that second.
+	// One second later, the wall clock has jumped back. The Clock advances by 99 % of that second.
 	assert.EqualValues(t, 90_990, c.Now(6000, 1000))
 }
 

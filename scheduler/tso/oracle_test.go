@@ -14,21 +14,21 @@ import (
 	"tinykv/scheduler/tso"
 )
 
-// script runs each line against an Oracle and compares the effects. A line is "event -> effects".
-// The events are:
+// script runs each line against an Oracle and compares the effects. Each line has the form "event
+// -> effects". The events are:
 //
 //	request NOW ID COUNT   calls Request
 //	persisted NOW          calls Persisted
 //	failed                 calls PersistFailed
 //	stop                   calls Stop
 //
-// The effects are separated by semicolons, and there may be none:
+// There are zero or more effects, separated by semicolons:
 //
 //	persist UPTO
 //	grant ID FIRST..LAST
 //	reject ID busy|count|storage|stopped|exhausted
 //
-// NOW and UPTO are milliseconds. FIRST and LAST are timestamps, written as PHYSICAL.LOGICAL.
+// NOW and UPTO are in milliseconds. FIRST and LAST are timestamps, written as PHYSICAL.LOGICAL.
 func script(t *testing.T, o *tso.Oracle, lines string) {
 	t.Helper()
 	for line := range strings.Lines(strings.TrimSpace(lines)) {
@@ -40,7 +40,7 @@ func script(t *testing.T, o *tso.Oracle, lines string) {
 	}
 }
 
-// do applies the event of one script line to the Oracle, and returns the effects.
+// do applies the event from one script line to the Oracle and returns the effects.
 func do(t *testing.T, o *tso.Oracle, input string) []tso.Effect {
 	t.Helper()
 	verb, args, _ := strings.Cut(strings.TrimSpace(input), " ")
@@ -65,7 +65,7 @@ func do(t *testing.T, o *tso.Oracle, input string) []tso.Effect {
 	return nil
 }
 
-// show formats effects as a script writes them.
+// show formats effects in script notation.
 func show(effects []tso.Effect) string {
 	var words []string
 	for _, e := range effects {
@@ -81,7 +81,7 @@ func show(effects []tso.Effect) string {
 	return strings.Join(words, "; ")
 }
 
-// reason returns the word that a script uses for the error of a Reject.
+// reason returns the word that scripts use for the error in a Reject.
 func reason(err error) string {
 	for name, target := range map[string]error{
 		"busy": tso.ErrBusy, "count": tso.ErrCount, "storage": tso.ErrStorage,
@@ -145,8 +145,8 @@ func TestClockAfterMaxPhysicalIsIgnored(t *testing.T) {
 		persisted %d  -> grant 1 500.0..500.0`, int64(tso.MaxPhysical)+1, int64(1)<<62))
 }
 
-// One millisecond has 262144 timestamps. A request that doesn't fit in the rest of the millisecond
-// gets timestamps of the next one, although the clock stands still.
+// Each millisecond has 262144 timestamps. A request that doesn't fit in the rest of the current
+// millisecond gets timestamps from the next one, even though the clock hasn't advanced.
 func TestLogicalOverflowAdvancesPhysical(t *testing.T) {
 	script(t, tso.New(0, tso.Options{WindowMillis: 100}), `
 		request 1000 1 262144  -> persist 1100
@@ -157,8 +157,8 @@ func TestLogicalOverflowAdvancesPhysical(t *testing.T) {
 		request 1000 5 262143  -> grant 5 1003.0..1003.262142`)
 }
 
-// The window has two milliseconds, and requests 1 and 2 each take a whole one. So request 3 waits
-// until the next bound is durable.
+// The window is two milliseconds long, and requests 1 and 2 each use up a whole one, so request 3
+// waits until the next bound is durable.
 func TestUsedWindowWaitsForDisk(t *testing.T) {
 	script(t, tso.New(0, tso.Options{WindowMillis: 2}), `
 		request 1000 1 262144  -> persist 1002
@@ -195,8 +195,9 @@ func TestStopRejectsAllRequests(t *testing.T) {
 		request 1000 2 1  -> reject 2 stopped`)
 }
 
-// Each write takes longer than the window, so the clock has passed each bound when it becomes
-// durable. The waiting requests still get timestamps, from the last millisecond below the bound.
+// Each write takes longer than the window, so the clock has passed each bound by the time it is
+// durable. The waiting requests still get timestamps, taken from the last millisecond below the
+// bound.
 func TestSlowDiskDelaysGrants(t *testing.T) {
 	script(t, tso.New(0, tso.Options{WindowMillis: 100}), `
 		request 1000 1 1  -> persist 1100

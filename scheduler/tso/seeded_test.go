@@ -1,5 +1,5 @@
-// A test of the Oracle under random faults: clocks that jump, a disk that is slow or fails, crashes
-// and stops. The invariants T1 to T5, which doc.go lists, are checked after every step.
+// A test of the Oracle under random faults: clock jumps, a slow or failing disk, crashes and stops.
+// Invariants T1 to T5, listed in doc.go, are checked after every step.
 
 package tso_test
 
@@ -41,7 +41,7 @@ func TestTimestampsIncreaseUnderRandomFaults(t *testing.T) {
 	}
 }
 
-// The situations that the test counts. Each must occur with at least one seed.
+// The situations that the test counts. Each must occur for at least one seed.
 const (
 	granted = iota
 	refused
@@ -70,15 +70,15 @@ type testRun struct {
 	now    int64
 	steps  int
 
-	durable  int64 // the bound that a restart loads
-	inFlight int64 // the bound that is being written, or 0
-	lastUpTo int64 // the bound in the last Persist of this Oracle
+	durable  int64 // the bound loaded on restart
+	inFlight int64 // the bound being written, or 0
+	lastUpTo int64 // the bound in this Oracle's last Persist
 
 	nextID uint64
-	open   map[uint64]uint32 // counts of waiting requests, by id
-	last   tso.Timestamp     // the greatest timestamp granted by any Oracle
+	open   map[uint64]uint32 // each waiting request's count, by id
+	last   tso.Timestamp     // the highest timestamp granted by any Oracle
 
-	reached *[numEvents]int // how often each situation has occurred, over all seeds
+	reached *[numEvents]int // how often each situation has occurred across all seeds
 }
 
 func newTestRun(seed uint64, reached *[numEvents]int) *testRun {
@@ -87,8 +87,8 @@ func newTestRun(seed uint64, reached *[numEvents]int) *testRun {
 	return r
 }
 
-// restart replaces the Oracle with a new one, which continues at the durable bound and has a random
-// window. The window 0 selects the default.
+// restart replaces the Oracle with a new one that resumes from the durable bound and has a random
+// window. A window of 0 selects the default.
 func (r *testRun) restart() {
 	windows := []int64{0, 1, 2, 10, 3000}
 	window := windows[r.rng.IntN(len(windows))]
@@ -101,8 +101,7 @@ func (r *testRun) restart() {
 // step performs a random event and checks its effects.
 func (r *testRun) step() error {
 	r.steps++
-	// The shares: 55 % requests, 20 % answers of the disk, 19 % moves of the clock, 4 % crashes,
-	// and 2 % stops.
+	// The mix is 55 % requests, 20 % disk responses, 19 % clock changes, 4 % crashes and 2 % stops.
 	switch p := r.rng.IntN(100); {
 	case p < 55:
 		r.nextID++
@@ -122,13 +121,13 @@ func (r *testRun) step() error {
 		if len(r.open) != 0 {
 			return fmt.Errorf("T4: %d requests without an answer after Stop", len(r.open))
 		}
-		r.crash() // a write in flight may still complete before the next leader starts
+		r.crash() // an in-flight write may still complete before the next leader starts
 	}
 	return nil
 }
 
-// someCount returns the count for a request. Most counts are small. Some are large, and some are
-// invalid: 0, or MaxCount+1.
+// someCount returns a count for a request. Most counts are small, some are large, and some are
+// invalid (0 or MaxCount+1).
 func (r *testRun) someCount() uint32 {
 	switch r.rng.IntN(10) {
 	case 0:
@@ -141,17 +140,17 @@ func (r *testRun) someCount() uint32 {
 	return uint32(1 + r.rng.IntN(100))
 }
 
-// diskAnswers ends the write in flight, with success or with an error.
+// diskAnswers completes the in-flight write, either successfully or with an error.
 func (r *testRun) diskAnswers() error {
 	if r.inFlight == 0 {
-		return r.check(r.oracle.Persisted(r.now)) // changes nothing
+		return r.check(r.oracle.Persisted(r.now)) // has no effect
 	}
 	upTo := r.inFlight
 	r.inFlight = 0
 	switch r.rng.IntN(5) {
 	case 0: // the write fails
 		return r.check(r.oracle.PersistFailed(errors.New("disk full")))
-	case 1: // the write is durable, but reports an error
+	case 1: // the write is durable but reports an error
 		r.durable = upTo
 		r.reached[failedButDurable]++
 		return r.check(r.oracle.PersistFailed(errors.New("timeout")))
@@ -169,7 +168,7 @@ func (r *testRun) diskAnswers() error {
 	return nil
 }
 
-// moveClock lets the clock jump back or ahead by up to about three hours, or advance a little.
+// moveClock makes the clock jump back or forward by up to about three hours, or advance slightly.
 func (r *testRun) moveClock() {
 	switch r.rng.IntN(6) {
 	case 0:
@@ -185,7 +184,7 @@ func (r *testRun) moveClock() {
 	}
 }
 
-// crash restarts the Oracle. A write in flight may or may not have become durable.
+// crash restarts the Oracle. An in-flight write may or may not have become durable.
 func (r *testRun) crash() {
 	if r.inFlight != 0 {
 		r.reached[crashedWhilePersisting]++
@@ -241,8 +240,7 @@ func (r *testRun) checkGrant(g tso.Grant) error {
 	case g.Last.Physical >= r.durable:
 		return fmt.Errorf("T2: %v is granted, but only %d is durable", g.Last, r.durable)
 	}
-	// Count a grant that didn't fit in the millisecond of the previous grant, and took the next
-	// one.
+	// Count a grant that didn't fit in the previous grant's millisecond and moved to the next one.
 	if r.last.Logical+int64(g.Count) > tso.MaxLogical && g.Last.Physical == r.last.Physical+1 {
 		r.reached[logicalOverflow]++
 	}

@@ -25,7 +25,7 @@ func TestWriteReplacesTheContent(t *testing.T) {
 func TestFailedWriteKeepsTheOldContent(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, Write(vfs.Default, path, []byte("old")))
-	// A directory that is not empty takes the place of the temporary file, so Write fails.
+	// Put a non-empty directory at the temporary file's path so that Write fails.
 	require.NoError(t, os.MkdirAll(filepath.Join(path+TempSuffix, "below"), 0o755))
 	require.Error(t, Write(vfs.Default, path, []byte("new")))
 	got, err := os.ReadFile(path)

@@ -1,4 +1,4 @@
-// These tests run in virtual time, so their times are exact.
+// These tests run in virtual time, so their timings are exact.
 
 package delay
 
@@ -27,8 +27,8 @@ type onePipe struct {
 
 func (p onePipe) Accept() (net.Conn, error) { return p.end, nil }
 
-// withConnection runs a test on a delayed connection. Then it closes only the server's end, which
-// must end all goroutines.
+// withConnection runs a test on a delayed connection. It then closes only the server's end, which
+// must make all goroutines exit.
 func withConnection(t *testing.T, test func(t *testing.T, client, server net.Conn)) {
 	virtualtime.Test(t, func(t *testing.T) {
 		client, socket := net.Pipe()

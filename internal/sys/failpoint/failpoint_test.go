@@ -24,7 +24,7 @@ func newSet(t *testing.T, action string) (s *Set, crashes *int) {
 	return s, crashes
 }
 
-// failures hits a point the given number of times, and returns how many hits have failed.
+// failures hits a point the given number of times and returns how many hits failed.
 func failures(s *Set, name string, hits int) (n int) {
 	for range hits {
 		if s.Hit(name) != nil {
@@ -59,7 +59,7 @@ func TestCrashEndsTheProcess(t *testing.T) {
 	assert.Equal(t, 1, *crashes)
 }
 
-// All points are cleared after one second, which ends every wait that is longer.
+// All points are cleared after one second, which interrupts any longer wait.
 func TestWaitsEndWithTheirTimeOrTheirAction(t *testing.T) {
 	for action, want := range map[string]time.Duration{
 		"sleep(30)":   30 * time.Millisecond,

@@ -1,4 +1,4 @@
-// The server is this test binary. It behaves as an environment variable says.
+// The server is this test binary. An environment variable controls its behaviour.
 
 //go:build unix
 
@@ -23,9 +23,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// behaviour is the environment variable that turns this test binary into a server. With the value
-// "panic" the server panics. With a number it serves until SIGTERM, and then exits with that
-// status. With "flood" it prints much, and panics when its input ends.
+// behaviour is the environment variable that turns this test binary into a server. If it is
+// "panic", the server panics. If it is a number, the server runs until SIGTERM and then exits with
+// that status. If it is "flood", the server prints a lot and panics when its input is closed.
 const behaviour = "LAUNCHER_TEST_BEHAVIOUR"
 
 func TestMain(m *testing.M) {
@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 	case "panic":
 		defer func() { panic(recover()) }() // as the gRPC server does
 		openDisk()
-	default: // serve until SIGTERM, and exit with this status
+	default: // serve until SIGTERM, then exit with this status
 		ExitWithParent()
 		stop := make(chan os.Signal, 1)
 		signal.Notify(stop, syscall.SIGTERM)
@@ -53,7 +53,7 @@ func TestMain(m *testing.M) {
 
 func openDisk() { panic("no disk") }
 
-// start starts a server. what is the value of the variable behaviour.
+// start starts a server with the behaviour variable set to what.
 func start(t *testing.T, what string) *Process {
 	t.Helper()
 	p, err := Start(Program{Env: []string{behaviour + "=" + what}}, filepath.Join(t.TempDir(), "log"))
@@ -62,7 +62,7 @@ func start(t *testing.T, what string) *Process {
 	return p
 }
 
-// serving returns a server that is ready, and that exits with the given status after SIGTERM.
+// serving returns a server that is ready and will exit with the given status on SIGTERM.
 func serving(t *testing.T, status string) *Process {
 	t.Helper()
 	p := start(t, status)
@@ -91,7 +91,7 @@ func TestLogHasTheStandardOutput(t *testing.T) {
 
 func TestServerExitsWhenItsInputEnds(t *testing.T) {
 	p := serving(t, "0")
-	require.NoError(t, p.input.Close()) // the exit of the parent would close the input, too
+	require.NoError(t, p.input.Close()) // the input would also be closed if the parent exited
 	assert.Equal(t, 1, p.State().ExitCode())
 }
 

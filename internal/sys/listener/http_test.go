@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// respond sends a request to a server that knows the name store1.example, and returns the status of
-// the response. headers alternates between names and values.
+// respond sends a request to a server that recognizes the name store1.example and returns the
+// response status. headers holds alternating names and values.
 func respond(method, host string, headers ...string) int {
 	r := httptest.NewRequest(method, "/", nil)
 	w := httptest.NewRecorder()

@@ -49,14 +49,14 @@ func TestListenersShareTheLimit(t *testing.T) {
 	limit := NewLimit(2, slog.New(slog.NewTextHandler(&log, nil)))
 	store, status := listen(t, limit), listen(t, limit)
 
-	// One connection on each listener reaches the limit.
+	// One connection per listener is enough to reach the limit.
 	dial(t, store)
 	first := accept(t, store)
 	dial(t, status)
 	accept(t, status)
 	assert.Equal(t, 2, limit.Open())
 
-	// Accept closes the third connection, and keeps waiting for another one.
+	// Accept closes the third connection and keeps waiting for another.
 	refused := dial(t, status)
 	accepted := make(chan net.Conn, 1)
 	go func() {
@@ -68,7 +68,7 @@ func TestListenersShareTheLimit(t *testing.T) {
 	assert.Equal(t, uint64(1), limit.Refused())
 	assert.Contains(t, log.String(), "ulimit -n")
 
-	// Closing a connection on one listener makes room on the other listener.
+	// Closing a connection on one listener makes room on the other.
 	require.NoError(t, first.Close())
 	require.Error(t, first.Close(), "a second Close must not count")
 	dial(t, status)
@@ -90,9 +90,9 @@ func TestRefusalsAreLoggedNowAndThen(t *testing.T) {
 	})
 }
 
-// Two clients never finish their handshake. The server's only timeout for them is gRPC's default of
-// two minutes. So if GracefulStop returns within a minute, the listener has closed their
-// connections.
+// Two clients never finish their handshake. The only server timeout that applies to them is gRPC's
+// default of two minutes, so if GracefulStop returns within a minute, the listener must have closed
+// their connections.
 func TestSilentConnectionsDoNotDelayGracefulStop(t *testing.T) {
 	limit := NewLimit(10, nil)
 	lis := listen(t, limit)
@@ -101,9 +101,9 @@ func TestSilentConnectionsDoNotDelayGracefulStop(t *testing.T) {
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(lis) }()
 	dial(t, lis)                                               // sends nothing
-	_, err := dial(t, lis).Write([]byte("PRI * HTTP/2.0\r\n")) // sends a part of HTTP/2's preface
+	_, err := dial(t, lis).Write([]byte("PRI * HTTP/2.0\r\n")) // sends part of the HTTP/2 preface
 	require.NoError(t, err)
-	// When a later client gets an answer, the server has accepted the two silent connections.
+	// Once a later client gets a response, the server has accepted both silent connections.
 	client, err := grpc.NewClient(lis.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer client.Close()
@@ -117,7 +117,7 @@ func TestSilentConnectionsDoNotDelayGracefulStop(t *testing.T) {
 	assert.Zero(t, limit.Open())
 }
 
-// pipeListener accepts one connection, again and again.
+// pipeListener returns the same connection from every Accept.
 type pipeListener struct {
 	net.Listener
 	conn net.Conn

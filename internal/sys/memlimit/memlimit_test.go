@@ -31,7 +31,7 @@ var programs = map[string]func(){
 	},
 }
 
-// descend takes 1 KiB of the stack for each call.
+// descend uses 1 KiB of stack per call.
 func descend(depth int) byte {
 	var frame [1024]byte
 	if depth > 0 {

@@ -11,8 +11,8 @@ import (
 	"tinykv/internal/sys/virtualtime"
 )
 
-// With synctest.Test instead of virtualtime.Test, this test crashes the race detector. When a new
-// version of Go no longer crashes, this package can be removed.
+// With synctest.Test instead of virtualtime.Test, this test crashes the race detector. Once that no
+// longer happens in a new Go version, this package can be removed.
 func TestManyGoroutinesFireTimersAtOnce(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -31,8 +31,8 @@ func TestManyGoroutinesFireTimersAtOnce(t *testing.T) {
 	})
 }
 
-// Two tests in virtual time wait for each other on a channel, so they overlap. After both have
-// ended, GOMAXPROCS must have its old value.
+// Two virtual-time tests wait for each other on a channel, so they overlap. After both finish,
+// GOMAXPROCS must be back to its old value.
 func TestThreadsReturnAfterTestsThatOverlap(t *testing.T) {
 	before := runtime.GOMAXPROCS(0)
 	meet := make(chan struct{})

@@ -11,7 +11,7 @@ import (
 	"tinykv/kv/txn"
 )
 
-// changedCluster has one key. Its lock returns the value "old", and a later read returns stored.
+// changedCluster has one key. Locking it returns the value "old", and a later read returns stored.
 type changedCluster struct {
 	stubCluster
 	now    time.Duration
@@ -34,7 +34,8 @@ func (c *changedCluster) BatchGet(_ context.Context, keys [][]byte, _ txn.Read) 
 
 var lockedKey, otherKey = [][]byte{[]byte("a")}, [][]byte{[]byte("z")}
 
-// lockFirst begins a transaction whose lock takes the given time, and returns its view.
+// lockFirst begins a transaction that takes the given time to acquire its lock, and returns its
+// view.
 func (c *changedCluster) lockFirst(t *testing.T, takes time.Duration) (*Transaction, error) {
 	core, err := Begin(t.Context(), c)
 	require.NoError(t, err)

@@ -1,5 +1,5 @@
-// Tests of rare cases on a stub of the cluster: a commit meets the lock of another transaction, a
-// prewrite gets no response, and locked values exceed the size limit.
+// Tests of rare cases on a stub cluster: a commit encounters another transaction's lock, a prewrite
+// gets no response, and locked values exceed the size limit.
 
 package percolator
 
@@ -17,7 +17,7 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// stubCluster answers the few calls that these tests cause.
+// stubCluster handles the few calls that these tests trigger.
 type stubCluster struct {
 	Cluster
 	secondaries txn.SecondaryStatus // the result of CheckSecondaryLocks
@@ -37,9 +37,10 @@ func (stubCluster) LockKeys(context.Context, txn.LockRequest) ([]txn.LockedKey, 
 	return []txn.LockedKey{{Found: true, Value: make([]byte, MaxBytes/2)}}, nil
 }
 
-// A transaction meets a lock during its prewrite. It may wait for an older transaction that can
-// still commit at or below its start. It may wait for a pessimistic lock only in attempt 0, and
-// only if the lock has expired, so that resolve checks once whether the lock's client is alive.
+// A transaction encounters a lock during its prewrite. It may wait for an older transaction that
+// can still commit at or below its start timestamp. It may wait for a pessimistic lock only in
+// attempt 0, and only if the lock has expired, so that resolve checks once whether the lock holder
+// is alive.
 func TestCommitWaitsOnlyForOlderCommits(t *testing.T) {
 	const start = 100 << logicalBits // at 100 ms; the commit comes 10 ms later
 	pessimistic := func(ttl uint64) mvcc.Lock { return mvcc.Lock{StartTS: 4, Kind: mvcc.KindPessimistic, TTL: ttl} }
@@ -63,7 +64,7 @@ func TestCommitWaitsOnlyForOlderCommits(t *testing.T) {
 }
 
 // An async commit that began at timestamp 5 has sent a prewrite that got no response. Its next
-// attempt meets a lock for which it must not wait. It may report a conflict only if the unanswered
+// attempt encounters a lock it must not wait for. It may report a conflict only if the unanswered
 // copy of the prewrite has not written the key.
 func TestUnansweredFastCommitGivesUpOnlyIfItsCopyCannotSucceed(t *testing.T) {
 	younger := []*txn.KeyIsLockedError{{Lock: mvcc.Lock{StartTS: 6}}}
@@ -77,7 +78,7 @@ func TestUnansweredFastCommitGivesUpOnlyIfItsCopyCannotSucceed(t *testing.T) {
 	assert.NoError(t, checkWait(txn.SecondaryStatus{CommitTS: 7}), "the copy has committed it")
 }
 
-// Prewrite gets no response for the keys in c.unanswered. It certainly locks no other key.
+// Prewrite gets no response for the keys in c.unanswered. It definitely doesn't lock any other key.
 func (c stubCluster) Prewrite(context.Context, txn.PrewriteRequest) (Prewritten, error) {
 	return Prewritten{Unanswered: true, UnansweredKeys: c.unanswered}, context.DeadlineExceeded
 }
@@ -121,7 +122,7 @@ func TestLockedValuesCountTowardsTheSizeLimit(t *testing.T) {
 	assert.ErrorIs(t, core.LockKeys(t.Context(), []byte("b")), ErrTooLarge)
 }
 
-// The caller gets the error while Finish rolls the primary back in the background.
+// The caller receives the error while Finish is rolling back the primary in the background.
 func TestCallerMayEditTheKeysOfAConflict(t *testing.T) {
 	c := &commit{Transaction: &Transaction{Snapshot: Snapshot{TS: 5}}, primary: []byte("a")}
 	younger := []*txn.KeyIsLockedError{{Lock: mvcc.Lock{StartTS: 6}}}
@@ -144,7 +145,8 @@ func (c *tickingCluster) Wait(context.Context, int) error {
 	return nil
 }
 
-// The commit wait keeps our stores from naming such timestamps, so no simulation gets here.
+// The commit wait keeps our stores from returning such timestamps, so no simulation reaches this
+// case.
 func TestCommitWaitsForTimestampsOfTheFuture(t *testing.T) {
 	for name, c := range map[string]*commit{
 		"the minimum of a lock":       {Transaction: &Transaction{}, minCommitTS: 5},

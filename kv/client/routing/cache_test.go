@@ -1,5 +1,5 @@
-// Tests of the cache. They write regions in the notation of reg, and the expected contents of the
-// cache in the notation of Cache.String.
+// Tests of the cache. Regions are written in reg's notation, and the expected cache contents in the
+// notation of Cache.String.
 
 package routing
 
@@ -13,9 +13,9 @@ import (
 	"tinykv/kv/region"
 )
 
-// reg parses a region from "id start-end version", where "." means no bound. For example, "2 g-. 5"
-// is region 2 with the keys from g on, at version 5. The region has peers on stores 1 to 3, with
-// the IDs id*10+1 to id*10+3. So Peers[0] is on store 1.
+// reg parses a region from "id start-end version", where "." means unbounded. For example, "2 g-.
+// 5" is region 2, covering the keys from g onward, at version 5. The region has peers on stores 1
+// to 3, with IDs id*10+1 to id*10+3, so Peers[0] is on store 1.
 func reg(text string) region.Region {
 	var bounds string
 	r := region.Region{Epoch: region.Epoch{ConfVer: 1}}
@@ -28,9 +28,9 @@ func reg(text string) region.Region {
 	return r
 }
 
-// String writes each region as "id:start-end@store". The store has the peer that gets the requests.
-// A question mark follows a region that is outdated. For example, "2:g-@1?" is the outdated region
-// 2, which has the keys from g on, and whose requests go to store 1.
+// String formats each region as "id:start-end@store", where store hosts the peer that receives
+// requests. An outdated region is followed by a question mark. For example, "2:g-@1?" is the
+// outdated region 2, which covers the keys from g onward and whose requests go to store 1.
 func (c *Cache) String() string {
 	var words []string
 	for _, e := range c.entries {
@@ -49,13 +49,13 @@ func TestCacheKeepsTheNewestEpoch(t *testing.T) {
 		want  string
 	}{
 		{[]string{"1 .-. 1", "1 .-g 2"}, "1:-g@1"},
-		{[]string{"1 .-g 2", "1 .-. 1"}, "1:-g@1"}, // the scheduler returned an older region than a store
+		{[]string{"1 .-g 2", "1 .-. 1"}, "1:-g@1"}, // the scheduler returned an older region than a store did
 		{[]string{"1 .-g 2", "2 g-. 2"}, "1:-g@1 2:g-@1"},
 		{[]string{"1 .-g 2", "2 g-. 2", "3 .-. 1"}, "1:-g@1 2:g-@1"},
 		{[]string{"1 .-g 2", "2 g-. 2", "3 .-. 3"}, "3:-@1"},
 		{[]string{"1 .-g 2", "2 f-. 2"}, "2:f-@1"}, // for equal versions, the later region wins
 		{[]string{"1 .-g 2", "1 .-g 2"}, "1:-g@1"},
-		{[]string{"1 g-a 2"}, ""}, // an empty range is refused
+		{[]string{"1 g-a 2"}, ""}, // an empty range is rejected
 	} {
 		var got Cache
 		for _, text := range c.learn {
@@ -108,15 +108,15 @@ func TestRegionIsOutdatedWhenEachPeerHasFailed(t *testing.T) {
 	}
 	assert.Equal(t, []uint64{2, 3, 1}, tried)
 
-	// The cache ignores reports about another peer or another epoch than it has.
+	// The cache ignores reports about a peer or epoch other than the cached one.
 	c.Insert(r, r.Peers[0])
 	stale := Location{Region: r, Peer: r.Peers[2]}
-	c.MarkUnreachable(stale) // the cache already has another peer
+	c.MarkUnreachable(stale) // the cache already has a different peer
 	c.SetLeader(r, r.Peers[2])
-	c.SetLeader(reg("1 .-. 9"), r.Peers[1]) // the cache has another epoch
+	c.SetLeader(reg("1 .-. 9"), r.Peers[1]) // the cache has a different epoch
 	assert.Equal(t, "1:-@3", c.String())
 
-	// A leader that is no peer of the cached region shows that the region is outdated.
+	// If the leader isn't a peer of the cached region, the region is outdated.
 	c.SetLeader(r, region.Peer{ID: 99, StoreID: 9})
 	assert.Equal(t, "1:-@3?", c.String())
 }
@@ -129,7 +129,7 @@ func TestAnyRegionReplacesAnOutdatedOne(t *testing.T) {
 	assert.Equal(t, "2:-g@1", c.String())
 }
 
-// The leader on store 1 is dead. The other peers respond, but know nothing of its successor.
+// The leader on store 1 is dead. The other peers respond but don't know of a new leader.
 func TestRegionIsOutdatedWhenNoPeerKnowsALiveLeader(t *testing.T) {
 	r := reg("1 .-. 1")
 	for _, named := range []region.Peer{r.Peers[0], {}} {
@@ -147,7 +147,7 @@ func TestRegionIsOutdatedWhenNoPeerKnowsALiveLeader(t *testing.T) {
 	}
 }
 
-// The cache begins as "1:-@2", and gets one response from store 2.
+// The cache starts as "1:-@2" and receives one response from store 2.
 func TestErrorsCorrectTheCache(t *testing.T) {
 	r := reg("1 .-. 1")
 	for _, test := range []struct {

@@ -1,4 +1,4 @@
-// Tests of the commands "backup", "restore" and "verify-backup" with bad directories and corrupt
+// Tests of the "backup", "restore" and "verify-backup" commands with bad directories and corrupt
 // backups. A standalone store serves as the cluster.
 
 package main
@@ -22,8 +22,8 @@ func TestBackupCommandsSayWhatIsWrongWithADirectory(t *testing.T) {
 		assertRefused(t, "not a directory on this machine", command, "s3://bucket/monday")
 	}
 
-	// Permissions wouldn't stop a test that runs as root. So make the directory unwritable in
-	// another way: put a directory where the backup creates its lock file.
+	// Permissions wouldn't stop a test running as root, so make the directory unwritable another
+	// way: put a directory where the backup would create its lock file.
 	unwritable := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(unwritable, "LOCK"), 0o700))
 	assertRefused(t, "cannot write to", "backup", unwritable, "--scheduler", addr)
@@ -42,20 +42,20 @@ func TestBackupIsVerifiedWithoutACluster(t *testing.T) {
 
 	files, err := filepath.Glob(filepath.Join(dir, "*.pairs"))
 	require.NoError(t, err)
-	require.NoError(t, os.Truncate(files[0], 3)) // cut a data file down to its first bytes
+	require.NoError(t, os.Truncate(files[0], 3)) // truncate a data file to its first few bytes
 	damaged := newCommand(t, "verify-backup", dir)
 	assert.Error(t, damaged.Run())
 	assert.Contains(t, damaged.err.String(), filepath.Base(files[0]))
 }
 
-// A restore advances the cluster's timestamps beyond the timestamp of the backup. Here the backup's
-// timestamp is centuries ahead, so the restore must fail. It must not leave its mark of a restore
-// in progress in the cluster.
+// A restore advances the cluster's timestamps past the backup's timestamp. Here that timestamp is
+// centuries ahead, so the restore must fail. It must not leave its restore-in-progress marker in
+// the cluster.
 func TestBackupFromTheFarFutureLeavesTheClusterEmpty(t *testing.T) {
 	t.Parallel()
 	_, addr := serveStandalone(t, program, t.TempDir(), "pebble")
 	dir := t.TempDir()
-	// Write a backup without data files. Its backup.json has the manifest and the manifest's
+	// Write a backup with no data files. Its backup.json holds the manifest and the manifest's
 	// SHA-256.
 	manifest := fmt.Sprintf(`{"format": 1, "timestamp": "%d", "complete": true}`, uint64(1)<<62)
 	sealed := fmt.Appendf(nil, `{"sha256": "%x", "backup": %s}`, sha256.Sum256([]byte(manifest)), manifest)

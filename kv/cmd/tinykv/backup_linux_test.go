@@ -1,4 +1,4 @@
-// Backup and restore of real processes, with the commands that a person types.
+// Backup and restore with real processes, using the commands a user would type.
 //
 //	make stress NAME=backup MIB=1024
 
@@ -35,26 +35,27 @@ var backupMiB = flag.Int("backup-mib", 4, "size of the data of TestBackupOfABusy
 
 const (
 	backupAccounts, backupBalance = 100, 1000
-	// maxBackupMemory is how much each process may grow during a backup or a restore, in MiB.
+	// maxBackupMemory is how much each process's memory may grow during a backup or restore, in
+	// MiB.
 	maxBackupMemory = 512
 )
 
-// bulkPairs returns how many pairs of 1 KiB the data has.
+// bulkPairs returns the number of 1 KiB pairs in the data.
 func bulkPairs() int { return *backupMiB << 10 }
 
-// bulkKey is the key of a pair of 1 KiB. Accounts lie between these keys.
+// bulkKey returns the key of a 1 KiB pair. Accounts lie between these keys.
 func bulkKey(i int) []byte { return fmt.Appendf(nil, "%09d", i) }
 
 // backupAccount returns the key of account i. The accounts are spread evenly among the bulk keys,
-// and so among the regions.
+// and therefore across the regions.
 func backupAccount(i int) []byte {
 	position := i * bulkPairs() / backupAccounts
 	return append(bulkKey(position), "/account"...)
 }
 
-// A backup runs while clients move money, regions split, and the leader's store is killed. It is
-// then restored into a new cluster of four stores. That cluster must have exactly the pairs that
-// the source had at the backup's timestamp.
+// A backup runs while clients transfer money, regions split, and the leader's store is killed. It
+// is then restored into a new four-store cluster, which must contain exactly the pairs the source
+// had at the backup's timestamp.
 func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=backup")
 	ctx := t.Context()
@@ -62,8 +63,8 @@ func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
 	regionKiB := *backupMiB * 1024 / 8 // for about eight regions
 	source := newCluster(t, slowTicks, fmt.Sprintf("--region-max-size=%dKiB", regionKiB))
 	kv := connectClient(t, source)
-	// Put the source's timestamps an hour ahead. The restore must then advance the target's
-	// timestamps, or the restored pairs would lie in the target's future.
+	// Move the source's timestamps an hour ahead. The restore must then advance the target's
+	// timestamps, or the restored pairs would be in the target's future.
 	inAnHour := scheduler.Timestamp{Physical: time.Now().Add(time.Hour).UnixMilli()}.Uint64()
 	require.NoError(t, admin.Regions{Scheduler: kv.Scheduler()}.AdvanceTimestamps(step(t), inAnHour))
 	loading := loadBulk(t, kv)
@@ -93,11 +94,11 @@ func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
 	assert.Contains(t, out, fmt.Sprintf("txn: %d pairs, %d bytes, crc64xor %016x", want.Pairs, want.Bytes, want.XOR))
 	source.Close()
 
-	// Restore, and compare the target's pairs with the same checksum.
+	// Restore, and check the target's pairs against the same checksum.
 	target := newCluster(t, slowTicks)
 	_, err = target.AddStore(step(t))
 	require.NoError(t, err)
-	const noStore = 0 // no store is left out of the measurement
+	const noStore = 0 // no store is excluded from the measurement
 	restoring, _ := measure(t, target, noStore, []string{"restore", dir}, func(*launcher.Process) {})
 	kv = connectClient(t, target)
 	now, err := kv.Scheduler().Timestamp(step(t))
@@ -125,8 +126,8 @@ func connectClient(t *testing.T, c *play.Cluster) *client.Client {
 	return kv
 }
 
-// loadBulk writes the data, with the concurrency and the batches of a restore, and returns how long
-// that took.
+// loadBulk writes the data with the same concurrency and batching as a restore and returns how long
+// it took.
 func loadBulk(t *testing.T, kv *client.Client) time.Duration {
 	const workers = backup.DefaultConcurrency
 	begun := time.Now()
@@ -154,7 +155,7 @@ func loadBulk(t *testing.T, kv *client.Client) time.Duration {
 		}
 		return nil
 	}))
-	// Small data may not have split yet.
+	// A small data set may not have split yet.
 	_, _, err := kv.Scheduler().SplitRegions(step(t), [][]byte{backupAccount(backupAccounts / 2)})
 	require.NoError(t, err)
 	return took
@@ -175,11 +176,11 @@ func writeBulkBatch(ctx context.Context, kv *client.Client, random *rand.Rand, n
 	})
 }
 
-// transferAndSplit moves money and splits regions until ctx ends. Errors don't matter: the total
-// must be right anyway.
+// transferAndSplit transfers money and splits regions until ctx is done. Errors don't matter: the
+// total must be correct regardless.
 func transferAndSplit(ctx context.Context, kv *client.Client, random *rand.Rand) {
 	for n := 0; ctx.Err() == nil; n++ {
-		if n%50 == 5 { // a split soon after the start, and then one every 50 transfers
+		if n%50 == 5 { // split soon after the start, then every 50 transfers
 			_, _, _ = kv.Scheduler().SplitRegions(ctx, [][]byte{backupAccount(random.IntN(backupAccounts))})
 		}
 		_ = kv.Run(ctx, func(txn *client.Txn) error {
@@ -200,15 +201,15 @@ func transferAndSplit(ctx context.Context, kv *client.Client, random *rand.Rand)
 	}
 }
 
-// measure runs the program tinykv with args against a cluster, and returns the command's duration
-// and output. It checks the peak memory of the command, and the growth of each store's memory.
+// measure runs tinykv with args against a cluster and returns the command's duration and output. It
+// checks the command's peak memory and each store's memory growth.
 //
-// The callback named meanwhile is called while the command runs, and may kill one store. The
-// argument except is the id of that store, whose memory is not checked.
+// The meanwhile callback is called while the command is running and may kill one store. except is
+// the id of that store, whose memory is not checked.
 func measure(
 	t *testing.T, c *play.Cluster, except uint64, args []string, meanwhile func(*launcher.Process),
 ) (time.Duration, string) {
-	before := map[int]float64{} // the resident memory in MiB, by process id
+	before := map[int]float64{} // resident memory in MiB, by process id
 	for _, id := range c.Stores() {
 		if id != except {
 			store := pid(t, c, id)
@@ -228,15 +229,14 @@ func measure(
 	t.Logf("%s: the command took %.0f MiB at most", args[0], own)
 	assert.Less(t, own, float64(maxBackupMemory))
 	for pid, rss := range before {
-		peak := memory(t, pid, "VmHWM") // the peak of the resident memory
+		peak := memory(t, pid, "VmHWM") // peak resident memory
 		t.Logf("%s: a store had %.0f MiB before, and %.0f MiB at most", args[0], rss, peak)
 		assert.Less(t, peak-rss, float64(maxBackupMemory))
 	}
 	return took, p.Log()
 }
 
-// checksumAndTotal returns the checksum of all pairs at the timestamp ts, and the sum of all
-// balances.
+// checksumAndTotal returns the checksum of all pairs at timestamp ts and the sum of all balances.
 func checksumAndTotal(t *testing.T, kv *client.Client, ts uint64) (sum backupfile.Checksum, total int) {
 	for p, err := range kv.AllAt(t.Context(), ts, client.ScanOptions{}) {
 		require.NoError(t, err)

@@ -1,4 +1,5 @@
-// The reader of a server's output ends, as tee does at ctrl-C. The server must still stop in order.
+// The process reading a server's output exits, as tee does on ctrl-C. The server must still shut
+// down cleanly.
 
 package main
 
@@ -13,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// startUntil starts the command with both outputs on one pipe, and sends it the input. It reads the
-// output up to a line with this prefix, and then closes the pipe.
+// startUntil starts the command with stdout and stderr on one pipe and sends it the input. It reads
+// the output up to a line with the given prefix, then closes the pipe.
 func (c *command) startUntil(input, prefix string) {
 	c.t.Helper()
 	reader, writer, err := os.Pipe()
@@ -47,7 +48,8 @@ func TestSchedulerStopsInOrderWithoutAReaderOfItsLog(t *testing.T) {
 	assert.NoError(t, c.Wait())
 }
 
-// The input stays open, so only the failed write can end play. The command sql shares this code.
+// The input stays open, so only the failed write can make play exit. The sql command shares this
+// code.
 func TestPlayEndsAndCleansUpWithoutAReaderOfItsOutput(t *testing.T) {
 	c := newCommand(t, "play", "--stores", "1")
 	c.startUntil("put a 1\n", "OK")

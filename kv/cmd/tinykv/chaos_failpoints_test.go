@@ -23,17 +23,17 @@ import (
 	"tinykv/kv/tools/play"
 )
 
-// failPoints injects faults at the points of a cluster.
+// failPoints injects faults at a cluster's fail points.
 type failPoints struct {
 	admin.FailPoints
 	cluster *play.Cluster
-	dir     string // has the logs of the stores
+	dir     string // holds the stores' logs
 	client  *workload.Client
 	random  *rand.Rand
-	next    []func(*testing.T) (fault string) // the planned faults that have not been injected yet
+	next    []func(*testing.T) (fault string) // planned faults that have not been injected yet
 }
 
-// inject injects the next fault, and returns its kind. Every planned fault comes once before any is
+// inject injects the next fault and returns its kind. Every planned fault occurs once before any is
 // repeated.
 func (f *failPoints) inject(t *testing.T) (fault string) {
 	if len(f.next) == 0 {
@@ -44,9 +44,9 @@ func (f *failPoints) inject(t *testing.T) (fault string) {
 	return next(t)
 }
 
-// plan fills f.next with faults in a random order. Each fail point gets each task, which is what a
-// store does at the point: crash, pause or fail. Six more faults let a client die: three after the
-// prewrite, and three after the commit of the primary key.
+// plan fills f.next with faults in random order. Each fail point is paired with each task, which is
+// what a store does at that point: crash, pause or fail. Six more faults make a client die: three
+// after the prewrite and three after committing the primary key.
 func (f *failPoints) plan() {
 	for _, name := range node.FailPoints {
 		for _, task := range []string{"crash", "pause", "fail"} {
@@ -68,9 +68,9 @@ func (f *failPoints) plan() {
 	f.random.Shuffle(len(f.next), func(i, j int) { f.next[i], f.next[j] = f.next[j], f.next[i] })
 }
 
-// fire makes the named fail point run a task, and ends the fault after a while. Not every store
-// reaches every point soon: for example, only some stores get a snapshot. So fire sets the point on
-// one store after another, until it fires somewhere.
+// fire makes the named fail point run a task and clears the fault after a while. Not every store
+// reaches every point quickly (for example, only some stores receive a snapshot), so fire sets the
+// point on one store after another until it fires somewhere.
 func (f *failPoints) fire(t *testing.T, name, task string) {
 	stores := f.cluster.Stores()
 	before := f.fired(t, name)
@@ -81,7 +81,7 @@ func (f *failPoints) fire(t *testing.T, name, task string) {
 		require.NoError(t, limit.Err(), "the fail point %s has not fired", name)
 		if set < len(stores) {
 			err := f.Set(limit, stores[set], name, "1*"+task) // "1*" runs the task only once
-			if task == "pause" {                              // "crash" and "fail" may end the store before it answers
+			if task == "pause" {                              // "crash" and "fail" may kill the store before it replies
 				require.NoError(t, err)
 			}
 			set++
@@ -95,7 +95,7 @@ func (f *failPoints) fire(t *testing.T, name, task string) {
 		assert.Eventually(t, anyHasEnded, stepTimeout, chaosInterval, "no store has crashed at %s", name)
 	}
 
-	// Let the fault last. The loop above has already slept for chaosFault.
+	// Leave the fault in place. The loop above has already slept for chaosFault.
 	time.Sleep(faultDuration(f.random) - chaosFault)
 	for _, id := range stores[:set] {
 		if task == "pause" {
@@ -106,8 +106,8 @@ func (f *failPoints) fire(t *testing.T, name, task string) {
 	}
 }
 
-// fired returns how often the stores have logged that a point fired. It reads their log files,
-// because a store that has crashed can't be asked.
+// fired returns how many times the stores have logged that a point fired. It reads their log files
+// because a crashed store can't be queried.
 func (f *failPoints) fired(t *testing.T, name string) (n int) {
 	for i := range f.cluster.Stores() {
 		log, err := os.ReadFile(filepath.Join(f.dir, fmt.Sprintf("store%d.log", i+1)))

@@ -1,4 +1,4 @@
-// What happens to the cluster of the chaos test: faults of its stores, and changes of its regions.
+// What the chaos test does to its cluster: store faults and region changes.
 
 package main
 
@@ -22,19 +22,19 @@ import (
 )
 
 const (
-	changeInterval = 50 * time.Millisecond // between two changes of regions
-	changeTimeout  = 3 * time.Second       // bounds one change, which may need a store that has failed
+	changeInterval = 50 * time.Millisecond // delay between region changes
+	changeTimeout  = 3 * time.Second       // bounds one change, which may need a failed store
 )
 
-// injectFault kills, pauses or cuts off one or two random stores, and undoes that after a while. It
-// returns the kind of the fault.
+// injectFault kills, pauses or cuts off one or two random stores and undoes the fault after a
+// while. It returns the kind of fault.
 func injectFault(t *testing.T, c *play.Cluster, random *rand.Rand) (fault string) {
 	t.Helper()
 	stores := c.Stores()
 	random.Shuffle(len(stores), func(i, j int) { stores[i], stores[j] = stores[j], stores[i] })
 	victims := stores[:1]
 	if random.IntN(4) == 0 {
-		victims = stores[:2] // some regions have no quorum left
+		victims = stores[:2] // some regions lose their quorum
 	}
 	each := func(f func(id uint64) error) {
 		for _, id := range victims {
@@ -60,18 +60,18 @@ func injectFault(t *testing.T, c *play.Cluster, random *rand.Rand) (fault string
 	return "cut off"
 }
 
-// faultDuration returns a random duration from chaosFault to three times chaosFault.
+// faultDuration returns a random duration between chaosFault and three times chaosFault.
 func faultDuration(random *rand.Rand) time.Duration {
 	return chaosFault + time.Duration(random.Int64N(int64(2*chaosFault)))
 }
 
-// regionChanges splits and merges regions, and moves their leaders and replicas.
+// regionChanges splits and merges regions and moves their leaders and replicas.
 type regionChanges struct {
 	admin.Regions
 	scheduler *scheduler.Client
 	stores    []uint64
 	random    *rand.Rand
-	done      map[string]int // changes that succeeded, by kind
+	done      map[string]int // successful changes, by kind
 }
 
 func newRegionChanges(t *testing.T, c *play.Cluster) *regionChanges {
@@ -83,13 +83,13 @@ func newRegionChanges(t *testing.T, c *play.Cluster) *regionChanges {
 		Regions:   admin.Regions{Scheduler: kv.Scheduler()},
 		scheduler: kv.Scheduler(),
 		stores:    c.Stores(),
-		random:    rand.New(rand.NewPCG(*seed, 8)), // any number that no other generator of the test has
+		random:    rand.New(rand.NewPCG(*seed, 8)), // any number not used by the test's other generators
 		done:      map[string]int{},
 	}
 }
 
-// runUntil changes regions until ctx ends. Many changes fail, because a store has failed or another
-// change is in progress.
+// runUntil changes regions until ctx is done. Many changes fail because a store has failed or
+// another change is in progress.
 func (c *regionChanges) runUntil(ctx context.Context) {
 	for ctx.Err() == nil {
 		limit, cancel := context.WithTimeout(ctx, changeTimeout)
@@ -103,7 +103,7 @@ func (c *regionChanges) runUntil(ctx context.Context) {
 
 var errNothingToDo = errors.New("nothing to do")
 
-// change makes a random change: a split, a merge, a transfer of a leader, or a move of a replica.
+// change makes a random change: a split, a merge, a leader transfer, or a replica move.
 func (c *regionChanges) change(ctx context.Context) (kind string, err error) {
 	regions, err := c.scheduler.ScanRegions(ctx, region.Range{}, 100)
 	if err != nil {
@@ -116,7 +116,7 @@ func (c *regionChanges) change(ctx context.Context) (kind string, err error) {
 	chosen := regions[i].Region
 	switch c.random.IntN(4) {
 	case 0:
-		// Split between the keys of the workload's clients, or between the bank's accounts.
+		// Split between the workload clients' keys or between the bank accounts.
 		key := workload.SplitKey(c.random)
 		if c.random.IntN(2) == 0 {
 			accountKey := account(c.random.IntN(accounts))
@@ -143,8 +143,8 @@ func (c *regionChanges) change(ctx context.Context) (kind string, err error) {
 	return "moved", c.move(ctx, chosen)
 }
 
-// move moves a replica to a store that has none. If all stores have a replica, an earlier move has
-// failed halfway, so move only removes a replica.
+// move moves a replica to a store that has none. If every store has a replica, an earlier move
+// failed halfway, so move only removes one.
 func (c *regionChanges) move(ctx context.Context, r region.Region) error {
 	from := c.peer(r).StoreID
 	to := slices.IndexFunc(c.stores, func(id uint64) bool {
@@ -157,7 +157,7 @@ func (c *regionChanges) move(ctx context.Context, r region.Region) error {
 	return c.Move(ctx, r.ID, from, c.stores[to])
 }
 
-// peer returns a random peer of a region.
+// peer returns a random peer of r.
 func (c *regionChanges) peer(r region.Region) region.Peer {
 	return r.Peers[c.random.IntN(len(r.Peers))]
 }

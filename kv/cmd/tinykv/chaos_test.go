@@ -1,8 +1,8 @@
 // Clients share keys while stores are killed, paused and cut off, and while regions split, merge,
-// and change their leaders and stores. Every second fault is at a fail point. Raw calls must be
-// linearizable, and transactions isolated. Other transactions move money, and the total must stay
-// the same. Every call must succeed: each region has a quorum again when a fault ends. Only a write
-// may have an unknown outcome instead.
+// change leaders and move between stores. Every other fault is injected at a fail point. Raw calls
+// must be linearizable, and transactions must be isolated. Other transactions transfer money, and
+// the total must stay the same. Every call must succeed, because each region regains its quorum
+// when a fault ends. The only exception is that a write may have an unknown outcome.
 //
 // The simulations (make sim, make stress NAME=nodes) cover many more faults. This test covers what
 // they can't: processes, sockets, and a real disk.
@@ -38,15 +38,15 @@ const (
 	rawClients    = 16
 	txnClients    = 2
 	chaosTimeout  = client.DefaultTimeout  // bounds one call
-	chaosInterval = 5 * time.Millisecond   // between a client's calls, so that the history is short enough to check
-	chaosFault    = 300 * time.Millisecond // least duration of a fault, and of the time without faults
+	chaosInterval = 5 * time.Millisecond   // delay between a client's calls; keeps the history short enough to check
+	chaosFault    = 300 * time.Millisecond // minimum duration of a fault, and of the gap between faults
 )
 
 func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=chaos")
 	dir := t.ArtifactDir()
 	c := newClusterIn(t, dir, "--log-entries", "500") // with short logs, a store that falls behind needs a snapshot
-	// A fourth store gives replicas a place to move to. It runs with other optimizations.
+	// A fourth store gives replicas somewhere to move to. It runs with different optimizations.
 	_, err := c.AddStore(step(t), "--with", "async-apply,async-log-writes")
 	require.NoError(t, err)
 	bank := []*bankClient{newBankClient(t, c, 0), newBankClient(t, c, 1), newBankClient(t, c, 2)}
@@ -61,7 +61,7 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 		}
 	}
 
-	// Start the clients, and the changes of regions.
+	// Start the clients and the region changes.
 	ctx, end := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	stop := func() {
@@ -83,8 +83,8 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	changes := newRegionChanges(t, c)
 	clients.Go(func() { changes.runUntil(ctx) })
 
-	// Inject one fault in each round. Some faults make an extra client abandon a commit, as if it
-	// had died. That client also reads all keys at the end.
+	// Inject one fault per round. Some faults make an extra client abandon a commit, as if it had
+	// died. That client also reads all keys at the end.
 	extra := newClient(rawClients + txnClients)
 	random := rand.New(rand.NewPCG(*seed, 7))
 	faults := map[string]int{}
@@ -111,7 +111,7 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	time.Sleep(chaosFault)
 	stop()
 
-	require.NoError(t, extra.ReadAll(step(t))) // with these reads in the history, its check finds lost writes
+	require.NoError(t, extra.ReadAll(step(t))) // these reads let the history check detect lost writes
 	t.Logf("faults %v; changes of regions %v; clients %v", faults, changes.done, history.Counts())
 	t.Logf("how often a store had woken requests that waited for locks: %v", woken)
 	if *rounds >= 50 { // a shorter run may miss one of the three kinds
@@ -127,8 +127,8 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	}
 }
 
-// countWoken reads from each store's metrics which kinds of requests have waited there for a lock,
-// and increments woken[kind] for each of them. The test calls it in every round, because a store
+// countWoken reads each store's metrics to find which kinds of requests have waited there for a
+// lock, and increments woken[kind] for each kind. The test calls it every round because a store
 // loses its metrics when it is killed.
 func countWoken(t *testing.T, c *play.Cluster, woken map[string]int) {
 	web := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Second}
@@ -143,8 +143,8 @@ func countWoken(t *testing.T, c *play.Cluster, woken map[string]int) {
 	}
 }
 
-// repeat makes one call after the other until ctx ends. The only error allowed is ErrUndetermined.
-// The end of ctx doesn't cancel the call in progress.
+// repeat makes one call after another until ctx is done. The only error allowed is ErrUndetermined.
+// Cancelling ctx doesn't cancel the call in progress.
 func repeat(ctx context.Context, t *testing.T, call func(context.Context) error) {
 	for ctx.Err() == nil {
 		limit, cancel := context.WithTimeout(t.Context(), chaosTimeout)

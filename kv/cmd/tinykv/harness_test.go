@@ -1,5 +1,5 @@
-// Helpers for the tests that start real processes. They need no build of tinykv, because the test
-// binary itself runs as tinykv if the environment variable asProgram is set.
+// Helpers for tests that start real processes. They don't need a tinykv build, because the test
+// binary itself runs as tinykv if the asProgram environment variable is set.
 
 package main
 
@@ -22,8 +22,8 @@ import (
 const (
 	asProgram = "TINYKV_TEST_AS_PROGRAM"
 	anyPort   = "127.0.0.1:0"
-	// stepTimeout bounds a step of a test, which takes less than a second on an idle machine. It
-	// only catches deadlocks.
+	// stepTimeout bounds a test step, which takes less than a second on an idle machine. It exists
+	// only to catch deadlocks.
 	stepTimeout = 5 * time.Minute
 )
 
@@ -47,7 +47,7 @@ func step(t *testing.T) context.Context {
 	return ctx
 }
 
-// run starts tinykv with arguments. The end of the test kills it.
+// run starts tinykv with args. The process is killed when the test ends.
 func run(t *testing.T, p launcher.Program, args ...string) *launcher.Process {
 	t.Helper()
 	process, err := launcher.Start(p, filepath.Join(t.TempDir(), "log"), args...)
@@ -57,20 +57,20 @@ func run(t *testing.T, p launcher.Program, args ...string) *launcher.Process {
 }
 
 // loggingOutput returns a variant of program whose standard output also goes to the process's log.
-// Normally the log has only the standard error.
+// Normally the log contains only standard error.
 func loggingOutput(t *testing.T) launcher.Program {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	return launcher.Program{Command: []string{"sh", "-c", `exec "$0" "$@" >&2`, self}, Env: program.Env}
 }
 
-// serveArgs are the arguments of a standalone store.
+// serveArgs returns the arguments for a standalone store.
 func serveArgs(dir, engine string) []string {
 	return []string{"serve", "--data-dir", dir, "--engine", engine,
 		"--addr", anyPort, "--scheduler-addr", anyPort, "--status-addr", anyPort}
 }
 
-// serveStandalone starts a standalone store, and returns the address of its scheduler too.
+// serveStandalone starts a standalone store and returns its process and its scheduler's address.
 func serveStandalone(
 	t *testing.T, p launcher.Program, dir, engine string,
 ) (process *launcher.Process, scheduler string) {
@@ -88,8 +88,8 @@ func awaitExit(t *testing.T, p *launcher.Process) (status int) {
 	return status
 }
 
-// assertRefused runs tinykv with args. It asserts that tinykv exits with status 1, and that its
-// error output is one line that contains the given text.
+// assertRefused runs tinykv with args. It asserts that tinykv exits with status 1 and that its
+// error output is a single line containing the given text.
 func assertRefused(t *testing.T, says string, args ...string) {
 	t.Helper()
 	p := run(t, program, args...)
@@ -102,13 +102,14 @@ func assertRefused(t *testing.T, says string, args ...string) {
 // causes elections, after which writes can be undetermined.
 const slowTicks = "--tick=100ms"
 
-// newCluster runs a cluster of three stores until the test ends.
+// newCluster runs a three-store cluster until the test ends.
 func newCluster(t *testing.T, flags ...string) *play.Cluster {
 	t.Helper()
 	return newClusterIn(t, t.TempDir(), flags...)
 }
 
-// newClusterIn is newCluster with the data and the logs in dir. Each store gets the flags.
+// newClusterIn is like newCluster but keeps the data and logs in dir. The flags are passed to every
+// store.
 func newClusterIn(t *testing.T, dir string, flags ...string) *play.Cluster {
 	t.Helper()
 	c, err := play.Start(step(t), play.Config{
@@ -116,7 +117,7 @@ func newClusterIn(t *testing.T, dir string, flags ...string) *play.Cluster {
 		Stores:       3,
 		Program:      program,
 		TickInterval: 20 * time.Millisecond,
-		// Turn off splits by load, so that the regions don't depend on the speed of the machine.
+		// Turn off load-based splits so that the regions don't depend on the machine's speed.
 		Flags: append([]string{"--region-split-qps", "0"}, flags...),
 	})
 	require.NoError(t, err)
@@ -132,7 +133,7 @@ func leader(t *testing.T, c *play.Cluster) uint64 {
 	return id
 }
 
-// connect returns a new raw client of the cluster whose scheduler has this address.
+// connect returns a new raw client for the cluster whose scheduler is at the given address.
 func connect(t *testing.T, scheduler string) client.Raw {
 	t.Helper()
 	c, err := client.New(client.Options{Scheduler: []string{scheduler}, Connections: 1})

@@ -1,5 +1,5 @@
-// After a fault, a cluster of real processes must recover by itself, or report the problem and its
-// remedy. kv/node/health_test.go has many more faults, in virtual time.
+// After a fault, a cluster of real processes must either recover on its own or report the problem
+// and its remedy. kv/node/health_test.go covers many more faults, in virtual time.
 
 package main
 
@@ -35,8 +35,8 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// patient is the cluster of three stores whose health a test examines, with a client. The tests are
-// slow, because they wait for the scheduler's timeouts.
+// patient is the three-store cluster whose health a test examines, plus a client. The tests are
+// slow because they wait for the scheduler's timeouts.
 type patient struct {
 	*play.Cluster
 	t   *testing.T
@@ -63,8 +63,8 @@ func (p *patient) await(check func(c *assert.CollectT)) {
 	require.EventuallyWithT(p.t, check, stepTimeout, 250*time.Millisecond)
 }
 
-// awaitPage waits until the response to a GET contains the wanted text. The response is taken as
-// the HTTP status, a newline, and the body. url has no scheme.
+// awaitPage waits until the response to a GET contains want. The response is formatted as the HTTP
+// status, a newline, and the body. url has no scheme.
 func (p *patient) awaitPage(url, want string) {
 	p.t.Helper()
 	p.await(func(c *assert.CollectT) {
@@ -76,7 +76,7 @@ func (p *patient) awaitPage(url, want string) {
 	})
 }
 
-// problemsAt returns the problems that the scheduler at addr reports. tls is nil for a cluster
+// problemsAt returns the problems reported by the scheduler at addr. tls is nil for a cluster
 // without TLS.
 func problemsAt(t require.TestingT, tls *security.TLS, addr string) (health scheduler.Health) {
 	res, err := (&http.Client{Transport: tls.Transport()}).Get(tls.Scheme() + "://" + addr + "/pd/api/v1/problems")
@@ -86,8 +86,9 @@ func problemsAt(t require.TestingT, tls *security.TLS, addr string) (health sche
 	return health
 }
 
-// awaitRemedy waits until the scheduler at addr reports a problem of this kind, whose description
-// contains the given text. If the test then applies the remedy, awaitHealthy shows that it works.
+// awaitRemedy waits until the scheduler at addr reports a problem of the given kind whose
+// description contains the given text. If the test then applies the remedy, awaitHealthy confirms
+// that it works.
 func awaitRemedy(t *testing.T, tls *security.TLS, addr, kind, says string) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -112,7 +113,7 @@ func (p *patient) regions(c require.TestingT) []scheduler.RegionInfo {
 	return regions
 }
 
-// files returns the files that all stores have in a subdirectory, such as "raft", and their total
+// files returns the files in a subdirectory, such as "raft", across all stores, and their total
 // size.
 func (p *patient) files(dir string) (paths []string, size int64) {
 	_ = filepath.WalkDir(p.dir, func(path string, d fs.DirEntry, _ error) error {
@@ -126,8 +127,8 @@ func (p *patient) files(dir string) (paths []string, size int64) {
 }
 
 // Only stores 1 and 2 have the last write. All stores are killed, and one bit of that write is
-// flipped in their Raft logs. Store 2 must refuse to start and say what to do. The scheduler must
-// report that the region has lost its majority.
+// flipped in their Raft logs. Store 2 must refuse to start and explain what to do. The scheduler
+// must report that the region has lost its majority.
 func TestStoreWithAFlippedBitInItsLastRecordStopsWithTheRemedy(t *testing.T) {
 	p := newPatient(t)
 	require.NoError(t, p.Kill(3)) // so the write needs store 2
@@ -152,16 +153,16 @@ func TestStoreWithAFlippedBitInItsLastRecordStopsWithTheRemedy(t *testing.T) {
 	assert.Regexp(t, `health +critical`, status.out.String())
 }
 
-// A drain of store 1 begins, and the only store that could take its replica has just died. The
-// scheduler begins to move the replica there. When an extra store joins, the scheduler must give
-// that move up and use the extra store.
+// Store 1 starts draining just after the only store that could take its replica has died. The
+// scheduler starts moving the replica there. When an extra store joins, the scheduler must abandon
+// that move and use the extra store.
 func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
 	p := newPatient(t)
 	dead, err := p.AddStore(step(t))
 	require.NoError(t, err)
 	p.await(func(c *assert.CollectT) {
 		info, _ := p.kv.Scheduler().Store(t.Context(), dead)
-		assert.NotZero(c, info.LastMillis) // the scheduler has had its first heartbeat
+		assert.NotZero(c, info.LastMillis) // the scheduler has received the store's first heartbeat
 	})
 	require.NoError(t, p.Kill(dead))
 	require.NoError(t, p.kv.Scheduler().DrainStore(step(t), 1))
@@ -178,7 +179,7 @@ func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
 		assert.False(c, hasReplica(c, dead), p.regions(c))
 	})
 
-	// The dead store is reported as disconnected, until it is removed.
+	// The dead store is reported as disconnected until it is removed.
 	p.awaitPage(p.SchedulerAddr()+"/metrics", `tinykv_problems{kind="disconnected",severity="warning"} 1`)
 	p.awaitPage(p.SchedulerAddr()+"/pd/api/v1/problems", `"kind": "disconnected"`)
 	shell := newCommand(t, "shell", "--scheduler", p.SchedulerAddr(), "stores")
@@ -188,7 +189,7 @@ func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
 	awaitHealthy(t, nil, p.SchedulerAddr())
 }
 
-// Three stores share a disk of only 300 MB. They must still replicate, so that a write survives the
+// Three stores share a disk of only 300 MB. They must still replicate so that a write survives the
 // loss of a store.
 func TestClusterReplicatesOnASmallDisk(t *testing.T) {
 	const mount = `mount -t tmpfs -o size=300m tmpfs "$TMPDIR"`
@@ -211,8 +212,8 @@ func TestClusterReplicatesOnASmallDisk(t *testing.T) {
 	assert.Equal(t, "OK\nOK\n1\n", string(out))
 }
 
-// The test writes about 31 MiB of random values, which can't be compressed, and deletes them with
-// DeleteRange. The engines' files must shrink, and each region must report the size 0.
+// The test writes about 31 MiB of random, incompressible values and deletes them with DeleteRange.
+// The engines' files must shrink, and each region must report a size of 0.
 func TestDeletedRangeFreesTheDisk(t *testing.T) {
 	p := newPatient(t, "--region-max-size", "8MiB")
 	random := rand.NewChaCha8([32]byte{})
@@ -240,7 +241,7 @@ func TestDeletedRangeFreesTheDisk(t *testing.T) {
 }
 
 // Store 3 runs with only 128 file descriptors, once as the leader and once as a follower. The test
-// opens 128 idle connections to it. The scheduler must report that problem until they are closed.
+// opens 128 idle connections to it. The scheduler must report the problem until they are closed.
 func TestStoreThatRefusesConnectionsSaysSo(t *testing.T) {
 	for role, leader := range map[string]uint64{"leader": 3, "follower": 1} {
 		t.Run(role, func(t *testing.T) {
@@ -264,9 +265,9 @@ func TestStoreThatRefusesConnectionsSaysSo(t *testing.T) {
 	}
 }
 
-// The leader's store is paused. The shell's commands that show the cluster must still end within
-// their time limit of 10 seconds, with "?" for what only that store knows. The final sleep is
-// longer than the limit, and checks that the command "sleep" is exempt from it.
+// The leader's store is paused. Shell commands that display the cluster must still finish within
+// their time limit of 10 seconds, showing "?" for anything only that store knows. The final sleep
+// is longer than the limit, to check that the "sleep" command is exempt from it.
 func TestPausedStoreDelaysNoCommandOfTheShell(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=health")
 	t.Parallel()
@@ -277,8 +278,8 @@ func TestPausedStoreDelaysNoCommandOfTheShell(t *testing.T) {
 }
 
 // A fail point blocks the sync of store 1's Raft log. The store and the scheduler must both report
-// that, and another store must take over as the leader. When the sync continues, all must be well
-// again.
+// this, and another store must take over as leader. When the sync resumes, the cluster must become
+// healthy again.
 func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 	p := newPatient(t, "--with", "async-log-writes")
 	status, err := p.Status(step(t), 1)
@@ -287,7 +288,7 @@ func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 	require.NoError(t, points.Set(step(t), 1, "before-sync-log", "pause"))
 	var writer sync.WaitGroup
 	ctx, cancel := context.WithCancel(t.Context())
-	writer.Go(func() { _ = p.kv.Raw().Put(ctx, []byte("k"), []byte("v")) }) // it starts the sync
+	writer.Go(func() { _ = p.kv.Raw().Put(ctx, []byte("k"), []byte("v")) }) // triggers the sync
 	defer writer.Wait()
 	defer cancel()
 
@@ -303,10 +304,10 @@ func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 	p.awaitPage(status.Status+"/healthz", "200 OK\nok\n")
 }
 
-// Store 1 leads a region that is idle for 4 seconds, so the region hibernates and sends no
-// heartbeats. Then store 1 is cut off from the other stores. The client still takes it for the
-// leader. Store 1 must not accept the next put, whose outcome would then be unknown. The put must
-// succeed at the new leader.
+// Store 1 leads a region that is idle for 4 seconds, so the region hibernates and stops sending
+// heartbeats. Store 1 is then cut off from the other stores, but the client still thinks it is the
+// leader. Store 1 must not accept the next put, because the outcome would then be unknown. The put
+// must succeed on the new leader.
 func TestHibernatingLeaderThatIsCutOffTakesNoWrite(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=health")
 	t.Parallel()

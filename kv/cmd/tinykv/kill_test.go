@@ -1,9 +1,9 @@
-// kill -9 at any moment: every acknowledged write is there, and no write is partly applied.
+// After kill -9 at any moment, every acknowledged write survives and no write is partly applied.
 //
-// Each writer has keys of its own: three "latest" keys and 16 slots. It numbers its writes. Write n
-// is one batch, which puts n into all latest keys and into slot n%16. After a restart the writer
-// reads the number n from a latest key. Each check on the left then shows the property on the
-// right:
+// Each writer has its own keys: three "latest" keys and 16 slots. It numbers its writes. Write n is
+// a single batch that puts n into all the latest keys and into slot n%16. After a restart, the
+// writer reads n from one of the latest keys. Each check on the left then verifies the property on
+// the right:
 //
 //	the latest keys are equal                     batches are atomic
 //	n >= the last acknowledged write              no acknowledged write is lost
@@ -43,7 +43,7 @@ const (
 	numSlots   = 16
 )
 
-// A standalone store is killed again and again, with each engine. Most kills come during writes.
+// A standalone store is killed repeatedly, with each engine. Most kills happen during writes.
 func TestKilledStoreKeepsAcknowledgedWrites(t *testing.T) {
 	for _, engine := range open.Names {
 		t.Run(engine, func(t *testing.T) {
@@ -52,7 +52,7 @@ func TestKilledStoreKeepsAcknowledgedWrites(t *testing.T) {
 			writers := newWriters()
 			random := rand.New(rand.NewPCG(*seed, uint64(len(engine))))
 			for range *kills {
-				if random.IntN(8) == 0 { // kill the store during its start, which takes about 100 ms
+				if random.IntN(8) == 0 { // kill the store during startup, which takes about 100 ms
 					p := run(t, program, serveArgs(dir, engine)...)
 					time.Sleep(time.Duration(random.Int64N(int64(100 * time.Millisecond))))
 					p.Kill()
@@ -69,7 +69,7 @@ func TestKilledStoreKeepsAcknowledgedWrites(t *testing.T) {
 	}
 }
 
-// Each round kills, during writes, either the leader, or one random store, or all stores.
+// Each round kills the leader, a random store, or all stores while writes are in flight.
 func TestKilledClusterKeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel() // it mostly waits for the disk
 	c := newCluster(t)
@@ -105,8 +105,8 @@ func newWriters() (all writers) {
 	return all
 }
 
-// writeUntil runs all writers until the given number of writes are acknowledged. Then it calls kill
-// while they are still writing, and stops them.
+// writeUntil runs all writers until the given number of writes have been acknowledged. It then
+// calls kill while they are still writing, and stops them.
 func (all writers) writeUntil(t *testing.T, scheduler string, writes int, kill func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(step(t))
@@ -150,16 +150,16 @@ func (all writers) assertEnough(t *testing.T) {
 	assert.GreaterOrEqual(t, written, *kills, "the kills came too early to test anything")
 }
 
-// writer writes to keys of its own.
+// writer writes to its own set of keys.
 type writer struct {
 	name         string
 	seed         uint64
 	acknowledged int // number of the last acknowledged write
-	sent         int // number of the last write that was sent
+	sent         int // number of the last write sent
 }
 
-// write writes until ctx ends, or until the outcome of a write is unknown. A busy machine can cause
-// that before the kill.
+// write keeps writing until ctx is done or a write's outcome is unknown. On a busy machine, that
+// can happen before the kill.
 func (w *writer) write(ctx context.Context, kv client.Raw, acknowledged chan<- struct{}) error {
 	for ctx.Err() == nil {
 		w.sent++
@@ -188,7 +188,7 @@ func (w *writer) batch(n int) []client.Pair {
 	return pairs
 }
 
-// value returns the value of write n: the number, and up to 3 KiB of random bytes.
+// value returns the value for write n: the number followed by up to 3 KiB of random bytes.
 func (w *writer) value(n int) []byte {
 	random := rand.New(rand.NewPCG(w.seed, uint64(n)))
 	return append(fmt.Appendf(nil, "%d:", n), randomBytes(random, random.IntN(3<<10))...)
@@ -205,10 +205,10 @@ func randomBytes(random *rand.Rand, size int) []byte {
 func (w *writer) latest(i int) []byte { return fmt.Appendf(nil, "%s/latest/%d", w.name, i) }
 func (w *writer) slot(n int) []byte   { return fmt.Appendf(nil, "%s/slot/%02d", w.name, n%numSlots) }
 
-// verify compares the writer's keys with the state that its last write must have left.
+// verify checks the writer's keys against the state that its last write should have left.
 func (w *writer) verify(t *testing.T, kv client.Raw) {
 	t.Helper()
-	// "0" is the byte after "/", so the range has all keys of this writer.
+	// "0" is the byte after "/", so the range covers all of this writer's keys.
 	ownKeys := client.ScanOptions{Start: []byte(w.name + "/"), End: []byte(w.name + "0")}
 	pairs, err := kv.Scan(step(t), ownKeys, 1000)
 	require.NoError(t, err)
@@ -224,7 +224,7 @@ func (w *writer) verify(t *testing.T, kv client.Raw) {
 	w.acknowledged, w.sent = n, n // the writer continues after write n
 }
 
-// expected returns all pairs of this writer after write n, in the order of their keys.
+// expected returns all of this writer's pairs after write n, in key order.
 func (w *writer) expected(n int) (pairs []client.Pair) {
 	if n == 0 {
 		return nil

@@ -1,5 +1,5 @@
-// These tests simulate several machines on one Linux host: each machine is a network namespace on
-// a common bridge, or has its own small disk. They need root.
+// These tests simulate several machines on one Linux host: each machine either is a network
+// namespace on a shared bridge or has its own small disk. They require root.
 
 package main
 
@@ -29,7 +29,7 @@ import (
 	"tinykv/kv/txn/mvcc/memcomparable"
 )
 
-// needRoot runs a script that prepares the test. If the script fails, a prerequisite is missing.
+// needRoot runs a setup script for the test. If the script fails, a prerequisite is missing.
 func needRoot(t *testing.T, script string) {
 	prerequisite.Long(t, "make stress NAME=machines")
 	if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
@@ -37,16 +37,16 @@ func needRoot(t *testing.T, script string) {
 	}
 }
 
-// lan is a bridge in a namespace of its own. Machine n has the address 10.0.0.n.
+// lan is a bridge in its own namespace. Machine n has the address 10.0.0.n.
 type lan struct {
 	t        *testing.T
 	name     string
-	hosts    string // the content of /etc/hosts
+	hosts    string // the contents of /etc/hosts
 	machines map[int]*machine
-	created  int // counts all machines, also the lost ones, so that each gets new names
+	created  int // counts all machines, including lost ones, so that each gets unique names
 }
 
-// machine has an empty directory with the program, and one session of Bash.
+// machine has a Bash session and a fresh directory containing the program.
 type machine struct {
 	t         *testing.T
 	namespace string
@@ -70,8 +70,8 @@ func (l *lan) sh(format string, args ...any) {
 	require.NoError(l.t, err, string(out))
 }
 
-// boot starts a new machine with the address 10.0.0.n. Its hardware address depends only on n. So
-// if it replaces a lost machine, the entries in its neighbours' ARP caches stay valid.
+// boot starts a new machine with the address 10.0.0.n. Its MAC address depends only on n, so if it
+// replaces a lost machine, its neighbours' ARP cache entries stay valid.
 func (l *lan) boot(n int) *machine {
 	l.created++
 	m := &machine{t: l.t, namespace: fmt.Sprint(l.name, "-", l.created), dir: l.t.TempDir()}
@@ -85,14 +85,14 @@ func (l *lan) boot(n int) *machine {
 	l.sh("ip -n %s link set eth0 address 02:00:00:00:00:0%d up", m.namespace, n)
 	l.t.Cleanup(func() { l.sh("ip netns delete %s", m.namespace) })
 
-	// Fill its directory. The test binary serves as the program tinykv.
+	// Populate its directory. The test binary acts as the tinykv program.
 	self, err := os.Executable()
 	require.NoError(l.t, err)
 	require.NoError(l.t, os.Symlink(self, filepath.Join(m.dir, "tinykv")))
 	require.NoError(l.t, os.WriteFile(filepath.Join(m.dir, "hosts"), []byte(l.hosts), 0o600))
 
-	// Bash is the first process of a new PID namespace. So when it is killed, all processes of the
-	// machine end.
+	// Bash is the first process in a new PID namespace, so killing it kills every process on the
+	// machine.
 	bash := exec.CommandContext(l.t.Context(), "ip", "netns", "exec", m.namespace, "unshare", "--pid", "--mount",
 		"--kill-child", "bash")
 	bash.Dir = m.dir
@@ -105,16 +105,16 @@ func (l *lan) boot(n int) *machine {
 	m.output = bufio.NewScanner(out)
 	m.powerOff = func() { _ = bash.Process.Kill() }
 	l.t.Cleanup(func() { m.close(bash) })
-	// Errors go to the output. A command that fails sets $failed, which m.run checks. The machine
-	// gets its own /etc/hosts. A variable that is not set ends the session.
+	// Errors go to stdout. A failing command sets $failed, which m.run checks. The machine gets its
+	// own /etc/hosts. Using an unset variable ends the session.
 	m.run("set -u; exec 2>&1; trap 'failed=1' ERR; mount --bind hosts /etc/hosts")
 	l.machines[n] = m
 	return m
 }
 
-// close waits for the machine's Bash to end. If the test has failed, it prints the end of each log.
+// close waits for the machine's Bash to exit. If the test failed, it prints the tail of each log.
 func (m *machine) close(bash *exec.Cmd) {
-	_ = bash.Wait() // the end of the test has killed it
+	_ = bash.Wait() // it was killed when the test ended
 	logs, _ := filepath.Glob(filepath.Join(m.dir, "*.log"))
 	for _, log := range logs {
 		if m.t.Failed() {
@@ -124,8 +124,8 @@ func (m *machine) close(bash *exec.Cmd) {
 	}
 }
 
-// lose simulates the loss of machine n by dropping all its packets. Its neighbours get no answer at
-// all, not even a refused connection. Its processes keep running.
+// lose simulates the loss of machine n by dropping all its packets. Its neighbours get no response
+// at all, not even "connection refused". Its processes keep running.
 func (l *lan) lose(n int) {
 	l.sh(`ip netns exec %s nft 'table inet lost {
 		chain in { type filter hook input priority 0; policy drop; }
@@ -134,12 +134,12 @@ func (l *lan) lose(n int) {
 	delete(l.machines, n)
 }
 
-// run types commands, and returns their output. All of them must succeed.
+// run types commands and returns their output. They must all succeed.
 func (m *machine) run(commands string) string {
 	m.t.Helper()
 	timeout := time.AfterFunc(stepTimeout, m.powerOff)
 	defer timeout.Stop()
-	// The final echo marks the end of the output, and says whether a command has failed.
+	// The final echo marks the end of the output and reports whether any command failed.
 	fmt.Fprintf(m.input, "failed=0\n%s\necho \"failed=$failed\"\n", commands)
 	var out strings.Builder
 	for m.output.Scan() && m.output.Text() != "failed=0" {
@@ -150,7 +150,7 @@ func (m *machine) run(commands string) string {
 	return out.String()
 }
 
-// await repeats a command until its output matches a pattern, and returns the pattern's group.
+// await reruns a command until its output matches pattern, and returns the captured group.
 func (m *machine) await(command, pattern string) string {
 	m.t.Helper()
 	end := time.Now().Add(stepTimeout)
@@ -165,16 +165,17 @@ func (m *machine) await(command, pattern string) string {
 	}
 }
 
-// reader acts as a person who follows doc/operations/deployment.md. It types the page's "sh" blocks
-// in their order.
+// reader simulates a person following doc/operations/deployment.md. It types the page's "sh" blocks
+// in order.
 type reader struct {
 	*lan
 	definitions string   // the first block, whose variables and functions every new machine needs
 	blocks      []string // the blocks that have not run yet
 }
 
-// next runs the given number of blocks, and returns their output. The first line of a block names
-// its machines, as in "# on 10.0.0.2 and 10.0.0.3". If such a machine doesn't exist, next boots it.
+// next runs the given number of blocks and returns their output. A block's first line names the
+// machines it runs on, as in "# on 10.0.0.2 and 10.0.0.3". If one of them doesn't exist, next boots
+// it.
 func (r *reader) next(blocks int) (out string) {
 	r.t.Helper()
 	for _, block := range r.blocks[:blocks] {
@@ -194,7 +195,7 @@ func (r *reader) next(blocks int) (out string) {
 	return out
 }
 
-// twice runs the next block twice, and returns its second output.
+// twice runs the next block twice and returns the output of the second run.
 func (r *reader) twice() string {
 	r.t.Helper()
 	blocks := r.blocks
@@ -211,10 +212,10 @@ func TestMachinesFollowTheGuide(t *testing.T) {
 		r.blocks = append(r.blocks, found[1])
 	}
 	r.definitions, r.blocks = r.blocks[0], r.blocks[1:]
-	r.next(3) // the start, a put, and restarts
+	r.next(3) // startup, a put, and restarts
 	first := r.machines[1]
 
-	// The section "One machine is lost". The status tells the reader which store to drain.
+	// The "One machine is lost" section. The status output tells the reader which store to drain.
 	r.lose(3)
 	first.run("lost=" + first.await("shell status", `tinykv shell drain (\d+)`))
 	first.run("shell put second write")
@@ -222,22 +223,22 @@ func TestMachinesFollowTheGuide(t *testing.T) {
 	r.next(1) // start a new machine
 	r.twice() // remove the lost store
 
-	// The section "Two machines are lost".
+	// The "Two machines are lost" section.
 	r.lose(2)
 	r.lose(3)
 	first.run("cluster=" + first.await("shell status", `--recover-cluster (\d+)`))
-	r.next(1) // restart the surviving scheduler alone
+	r.next(1) // restart the surviving scheduler on its own
 	first.run("lost=" + first.await("shell status", `tinykv remove-failed-stores (\S+)`))
-	assert.Contains(t, r.twice(), "\nhello\n") // remove the failed stores, and read the first put
+	assert.Contains(t, r.twice(), "\nhello\n") // remove the failed stores and read back the first put
 	r.next(3)                                  // start two new machines, wait for them, and restart the scheduler
 	require.Empty(t, r.blocks, "blocks that the test doesn't run")
 
-	r.lose(1) // the new machines have everything
+	r.lose(1) // the new machines have all the data
 	r.machines[2].await("shell get second", `^(write)\n`)
 }
 
-// The test runs each command of the Docker compose file on its own machine, without Docker. The
-// cluster must serve, also after the loss of one scheduler and one store.
+// The test runs each command in the Docker Compose file on its own machine, without Docker. The
+// cluster must serve requests, even after losing one scheduler and one store.
 func TestMachinesRunTheComposeFile(t *testing.T) {
 	file, err := os.ReadFile("../../../doc/docker/compose.yaml")
 	require.NoError(t, err)
@@ -245,7 +246,7 @@ func TestMachinesRunTheComposeFile(t *testing.T) {
 	services := regexp.MustCompile(`(?m)^  (\w+):\n.*\n    command: (.*)$`).FindAllStringSubmatch(string(file), -1)
 	require.Len(t, services, 7, "three schedulers, three stores and the shell")
 	l := newLAN(t)
-	const name, command = 1, 2 // the groups of the pattern
+	const name, command = 1, 2 // the pattern's capture groups
 	for i, s := range services {
 		l.hosts += fmt.Sprintf("10.0.0.%d %s\n", i+1, s[name])
 	}
@@ -276,8 +277,8 @@ func newClusterOnDisks(t *testing.T, sizesMiB ...int) (c *play.Cluster, disks []
 	return newClusterIn(t, dir, slowTicks), disks
 }
 
-// Each store has a disk of 256 MiB, and the test writes until the cluster refuses. Reads must still
-// work, also after a restart on disks without any free space. After a DeleteRange, writes must work
+// Each store has a 256 MiB disk, and the test writes until the cluster rejects a write. Reads must
+// still work, even after a restart on completely full disks. After a DeleteRange, writes must work
 // again.
 func TestMachinesWithFullDisksServeAndStartAgain(t *testing.T) {
 	c, disks := newClusterOnDisks(t, 256, 256, 256)
@@ -306,13 +307,12 @@ func TestMachinesWithFullDisksServeAndStartAgain(t *testing.T) {
 	}, stepTimeout, time.Second)
 }
 
-// fillAndRestart kills the stores, lets another program take the rest of their disks, and starts
-// them.
+// fillAndRestart kills the stores, has another program fill their disks, and restarts them.
 func fillAndRestart(t *testing.T, c *play.Cluster, disks []string) {
 	for i, id := range c.Stores() {
 		require.NoError(t, c.Kill(id))
 		fill := exec.Command("cp", "/dev/zero", filepath.Join(disks[i], "other"))
-		require.Error(t, fill.Run()) // it ends only when the disk is full
+		require.Error(t, fill.Run()) // it exits only when the disk is full
 	}
 	for _, id := range c.Stores() {
 		require.NoError(t, c.Restart(step(t), id))
@@ -326,7 +326,7 @@ func requireAllRun(t *testing.T, c *play.Cluster) {
 	}
 }
 
-// sizeMiB returns the size of the files in a directory of a store.
+// sizeMiB returns the total size of the files in one of a store's directories.
 func sizeMiB(disk, dir string) int {
 	var bytes int64
 	files, _ := os.ReadDir(filepath.Join(disk, dir))
@@ -338,13 +338,13 @@ func sizeMiB(disk, dir string) int {
 	return int(bytes >> 20)
 }
 
-// spreadKey returns the key number i. The keys take turns at 97 prefixes, so all tables overlap.
+// spreadKey returns the i-th key. The keys cycle through 97 prefixes, so all tables overlap.
 func spreadKey(i int) []byte { return fmt.Appendf(nil, "%02d/%06d", i%97, i) }
 
-// spreadPairs is the number of pairs in one call of putSpread.
+// spreadPairs is the number of pairs per call to putSpread.
 const spreadPairs = 20
 
-// putSpread writes random values of 10 kB to the keys from the number first on.
+// putSpread writes random 10 kB values to the keys starting at index first.
 func putSpread(t *testing.T, kv client.Raw, first int) error {
 	var pairs []client.Pair
 	for i := range spreadPairs {
@@ -355,8 +355,9 @@ func putSpread(t *testing.T, kv client.Raw, first int) error {
 	return kv.BatchPut(t.Context(), pairs)
 }
 
-// The values are in blob files, which the compaction after a deletion copies before it frees any
-// space. The test fills the disks, deletes a part of the data, restarts, and does it all again.
+// The values are in blob files, which the compaction that follows a deletion copies before freeing
+// any space. The test fills the disks, deletes some of the data, restarts, and then does it all
+// again.
 func TestMachinesWithFullDisksSurviveTheDeletionOfData(t *testing.T) {
 	c, disks := newClusterOnDisks(t, 400, 400, 400)
 	kv := connect(t, c.SchedulerAddr())
@@ -394,12 +395,12 @@ func TestMachinesWithFullDisksSurviveTheDeletionOfData(t *testing.T) {
 	}
 }
 
-// While a store is down, the test overwrites 20 MB in 64 regions, with 800 MB in all.
+// While a store is down, the test keeps overwriting 20 MB in 64 regions, writing 800 MB in total.
 func TestMachinesLimitTheirLogsWhileAStoreIsDown(t *testing.T) {
 	overwriteWhileAStoreIsDown(t, 700, 700, 700)
 }
 
-// The leader has room for long logs, but the follower that it needs for a majority has not.
+// The leader has room for long logs, but the follower it needs for a majority doesn't.
 func TestMachinesLimitTheirLogsForAFollowerWithASmallDisk(t *testing.T) {
 	overwriteWhileAStoreIsDown(t, 2000, 700, 700)
 }
@@ -424,7 +425,7 @@ func overwriteWhileAStoreIsDown(t *testing.T, sizesMiB ...int) {
 	largest := 0
 	for i := 0; i < puts; i += spreadPairs {
 		err := putSpread(t, kv, i%keys)
-		if !errors.Is(err, client.ErrUndetermined) { // leaders change
+		if !errors.Is(err, client.ErrUndetermined) { // leaders may change
 			require.NoError(t, err, "after %d puts, with up to %d MiB of log", i, largest)
 		}
 		largest = max(largest, sizeMiB(disks[0], "raft"), sizeMiB(disks[1], "raft"))
@@ -432,7 +433,7 @@ func overwriteWhileAStoreIsDown(t *testing.T, sizesMiB ...int) {
 	t.Logf("the largest log had %d MiB", largest)
 	assert.Less(t, largest, 350, "MiB of log")
 
-	// The store returns. When another one fails, each region needs it for a majority.
+	// The store comes back. When another one fails, every region needs it for a majority.
 	require.NoError(t, c.Restart(step(t), stores[2]))
 	require.NoError(t, c.Kill(stores[0]))
 	for i := range 97 {
@@ -446,8 +447,8 @@ func resize(t *testing.T, disk string, mib int) {
 	require.NoError(t, exec.Command("mount", "-o", fmt.Sprintf("remount,size=%dm", mib), disk).Run())
 }
 
-// deleteMostAndRestart deletes all but a hundredth of the data, and starts the last store. The
-// deletion must free the space on its disk.
+// deleteMostAndRestart deletes all but a hundredth of the data and restarts the last store. The
+// deletion must free up the space on that store's disk.
 func deleteMostAndRestart(t *testing.T, c *play.Cluster, kv client.Raw, disk string) {
 	before := sizeMiB(disk, "engine")
 	require.NoError(t, kv.DeleteRange(step(t), region.Range{Start: []byte("01")}))
@@ -460,7 +461,8 @@ func deleteMostAndRestart(t *testing.T, c *play.Cluster, kv client.Raw, disk str
 	}
 }
 
-// A store misses so many writes that it needs a snapshot, and returns inside its reserve.
+// A store misses so many writes that it needs a snapshot, and comes back with less than its reserve
+// free.
 func TestMachinesDeletionReachesAFullFollowerThatHasStopped(t *testing.T) {
 	c, disks := newClusterOnDisks(t, 2000, 2000, 400)
 	kv := connect(t, c.SchedulerAddr())
@@ -471,13 +473,14 @@ func TestMachinesDeletionReachesAFullFollowerThatHasStopped(t *testing.T) {
 		}
 		_ = putSpread(t, kv, i%keys) // it may be undetermined when the store stops
 	}
-	// There is room for one compaction, and for less than the reserve besides.
+	// Leave room for one compaction, plus less than the reserve.
 	resize(t, disks[2], 2*sizeMiB(disks[2], "engine")+sizeMiB(disks[2], "raft")+10)
 	deleteMostAndRestart(t, c, kv, disks[2])
 }
 
-// A store with a small disk gets the writes of the others until it stops. Its next compaction may
-// need more than the ballast file frees, so the guide says to make room for a copy of its files.
+// A store with a small disk receives writes from the others until it stops. Its next compaction may
+// need more space than the ballast file frees, so the guide says to make room for a copy of its
+// files.
 func TestMachinesFollowerWithNoByteLeftStartsWithMoreRoom(t *testing.T) {
 	c, disks := newClusterOnDisks(t, 2000, 2000, 256)
 	kv := connect(t, c.SchedulerAddr())
@@ -489,8 +492,9 @@ func TestMachinesFollowerWithNoByteLeftStartsWithMoreRoom(t *testing.T) {
 	deleteMostAndRestart(t, c, kv, disks[2])
 }
 
-// On disks of 400 MiB, a restore of 105 MiB can run out of space: its regions have three leaders,
-// and so long logs. It must be refused in advance. A restore that is barely accepted must finish.
+// On 400 MiB disks, a 105 MiB restore can run out of space, because its regions have three leaders
+// and therefore long logs. It must be refused up front. A restore that is only just accepted must
+// finish.
 func TestMachinesRefuseARestoreThatTheyCannotFinish(t *testing.T) {
 	target, disks := newClusterOnDisks(t, 400, 400, 400)
 	source := newCluster(t, slowTicks)

@@ -1,6 +1,6 @@
 //go:build !race
 
-// The memory of a store whose clients ask for much more than fits into it.
+// Tests of a store's memory use when clients request far more data than fits in memory.
 
 package main
 
@@ -28,11 +28,11 @@ var largeReads = flag.Int("reads", 100, "number of concurrent gets in TestLargeR
 
 const (
 	largeValue = 6 << 20
-	// maxReadMiB bounds the store's peak memory. It leaves room for the engine's caches, and for
-	// garbage: Go's collector lets the heap double.
+	// maxReadMiB bounds the store's peak memory. It leaves room for the engine's caches and for
+	// garbage, since Go's collector lets the heap double.
 	maxReadMiB = 900
-	// largeReadTimeout catches a request that never ends. A slow machine needs a long time to read
-	// all large values.
+	// largeReadTimeout catches a request that never completes. A slow machine takes a long time to
+	// read all the large values.
 	largeReadTimeout = 5 * time.Minute
 )
 
@@ -43,8 +43,8 @@ func patiently(t *testing.T) context.Context {
 	return ctx
 }
 
-// putPatiently repeats a put while its outcome is unknown. On a busy machine, a large put can take
-// longer than the client allows for one attempt.
+// putPatiently retries a put as long as its outcome is unknown. On a busy machine, a large put can
+// take longer than the client allows for one attempt.
 func putPatiently(t *testing.T, kv client.Raw, key, value []byte) {
 	t.Helper()
 	ctx := patiently(t)
@@ -55,9 +55,9 @@ func putPatiently(t *testing.T, kv client.Raw, key, value []byte) {
 	require.NoError(t, err)
 }
 
-// One client asks for 100 values of 6 MiB and never reads the replies. A second client gets as many
-// at once. Together that is 1200 MiB. The store's memory must stay below maxReadMiB, and the small
-// requests of a third client must still be served.
+// One client requests 100 values of 6 MiB each and never reads the responses. A second client reads
+// another 100 concurrently, for a total of 1200 MiB. The store's memory must stay below maxReadMiB,
+// and a third client's small requests must still be served.
 func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 	p, scheduler := serveStandalone(t, program, t.TempDir(), "pebble")
 	newClient := func() *client.Client {
@@ -99,7 +99,7 @@ func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 	}
 	require.NoError(t, stream.Send(frame))
 
-	// The second client reads its replies.
+	// The second client does read its responses.
 	var wait sync.WaitGroup
 	for i := range *largeReads {
 		wait.Go(func() {
@@ -123,7 +123,7 @@ func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 		require.NoError(t, err)
 		select {
 		case <-done:
-			peak := memory(t, p.PID(), "VmHWM") // the peak of the resident memory
+			peak := memory(t, p.PID(), "VmHWM") // peak resident memory
 			t.Logf("%d small writes meanwhile; the store took %.0f MiB", i, peak)
 			assert.Less(t, peak, float64(maxReadMiB), "in MiB")
 			return

@@ -1,4 +1,4 @@
-// Processes of one cluster that were started with different flags.
+// Tests of a cluster whose processes were started with different flags.
 
 package main
 
@@ -14,7 +14,7 @@ import (
 	"tinykv/internal/sys/launcher"
 )
 
-// A lease of store 1 would last for 3.6 seconds, but the other stores elect a leader earlier.
+// Store 1's lease would last 3.6 seconds, but the other stores elect a leader sooner.
 func TestLeaderWithALongerTickServesNoStaleRead(t *testing.T) {
 	prerequisite.Long(t, "make race PKG=./kv/cmd/tinykv")
 	t.Parallel()
@@ -29,14 +29,14 @@ func TestLeaderWithALongerTickServesNoStaleRead(t *testing.T) {
 	require.NoError(t, c.AwaitReplicas(step(t)))
 	require.NoError(t, c.Shell(step(t), "transfer", 1, 1))
 	key := []byte("a")
-	reader := connect(t, c.SchedulerAddr()) // it remembers store 1 as the leader
+	reader := connect(t, c.SchedulerAddr()) // it caches store 1 as the leader
 	require.NoError(t, reader.Put(step(t), key, []byte("old")))
 	_, _, err = reader.Get(step(t), key) // without a lease, a read starts a round that could grant one
 	require.NoError(t, err)
 
 	require.NoError(t, c.Cut(step(t), 1))
 	require.Eventually(t, func() bool {
-		// A new client asks the scheduler for the leader, and soon gives up on the old one.
+		// A new client asks the scheduler for the leader and quickly gives up on the old one.
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
 		return connect(t, c.SchedulerAddr()).Put(ctx, key, []byte("new")) == nil

@@ -1,5 +1,5 @@
-// Tests of processes in the network of an office: with an HTTP proxy, with browsers that may send
-// them requests, and with certificates that are renewed.
+// Tests of processes on an office network, with an HTTP proxy, browsers that may send them
+// requests, and certificates that get renewed.
 
 package main
 
@@ -20,8 +20,7 @@ import (
 	"tinykv/kv/security"
 )
 
-// The environment names a proxy that doesn't exist. So any connection that used the proxy would
-// fail.
+// The environment names a nonexistent proxy, so any connection that used it would fail.
 func TestProxyIsNotUsedInsideTheCluster(t *testing.T) {
 	t.Parallel()
 	proxied := program
@@ -37,9 +36,9 @@ func TestProxyIsNotUsedInsideTheCluster(t *testing.T) {
 	}
 }
 
-// The test sends requests as a browser would for a foreign website. The website may call our
-// address directly. Or it may make its own name resolve to our address (DNS rebinding), so that the
-// Host header equals its origin. Both must be refused.
+// The test sends the requests a browser would send for a third-party website. The website may call
+// our address directly, or it may make its own name resolve to our address (DNS rebinding) so that
+// the Host header matches its origin. Both must be refused.
 func TestWebsitesCannotReachAStoreOrAScheduler(t *testing.T) {
 	t.Parallel()
 	args := append(serveArgs(t.TempDir(), open.Default), "--allowed-hosts", "kv.example")
@@ -62,8 +61,8 @@ func TestWebsitesCannotReachAStoreOrAScheduler(t *testing.T) {
 	}
 }
 
-// The certificate files of a running store are deleted, and later created anew. In between, the
-// store must keep its old certificate and report the problem. Afterwards it must use the new files.
+// A running store's certificate files are deleted and later recreated. In between, the store must
+// keep its old certificate and report the problem. Afterwards it must use the new files.
 func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	prerequisite.Long(t, "make race PKG=./kv/cmd/tinykv")
 	t.Parallel()
@@ -97,8 +96,8 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	awaitHealth("is keeping its old certificate")
 	awaitRemedy(t, tls, ready["scheduler"], "certificate", "renew the --cert-path and --ca-path files")
 
-	// The new files have another certificate authority. So the shell can connect only if the store
-	// has loaded them.
+	// The new files use a different certificate authority, so the shell can connect only if the
+	// store has loaded them.
 	_, err = security.Generate(dir, "127.0.0.1")
 	require.NoError(t, err)
 	args = slices.Concat([]string{"shell", "--scheduler", ready["scheduler"]}, flags, []string{"put", "a", "1"})

@@ -1,9 +1,9 @@
-// Tests of the web page of "tinykv play" (kv/tools/play/page), in a browser, with clicks and keys.
+// Tests of the "tinykv play" web page (kv/tools/play/page) in a browser, using mouse and keyboard.
 //
-// The page shows a grid with a cell for each region and store. The conditions below are JavaScript,
-// and use the page's own variables: state is the cluster as the page knows it, selected has the
-// region and the store of the selected cell, and $(id) finds an element. These keys act on the
-// selected cell:
+// The page shows a grid with a cell for each region and store. The conditions below are JavaScript
+// and use the page's own variables: state is the cluster as the page sees it, selected holds the
+// selected cell's region and store, and $(id) finds an element. These keys act on the selected
+// cell:
 //
 //	k kill      p pause or resume   c cut off   d drain     l lead all regions
 //	r restart   a add a store       h heal      u undrain
@@ -26,7 +26,7 @@ import (
 	"tinykv/internal/browser"
 )
 
-// The sizes of the browser's window, in CSS pixels.
+// Browser window sizes, in CSS pixels.
 const (
 	phoneWidth   = 390
 	desktopWidth = 1280
@@ -35,14 +35,14 @@ const (
 	laptopHeight = 650
 )
 
-// pageURL finds the address of the page in the greeting of tinykv play.
+// pageURL finds the page's address in the greeting that tinykv play prints.
 var pageURL = regexp.MustCompile(`See it in a browser:\s+(http://\S+)`)
 
 var picture = flag.String("picture", "", "save the README's screenshot as `PREFIX`-light.png and PREFIX-dark.png")
 
 // playInBrowser starts tinykv play and a browser. The returned function opens the page in a window
-// of some width. It waits until the page shows the given number of regions, each with a leader and
-// three replicas.
+// of the given width. It waits until the page shows the given number of regions, each with a leader
+// and three replicas.
 func playInBrowser(t *testing.T) (b *browser.Browser, open func(width, regions int)) {
 	b = browser.Start(t)
 	c := newCommand(t, "play")
@@ -56,8 +56,8 @@ func playInBrowser(t *testing.T) (b *browser.Browser, open func(width, regions i
 	}
 }
 
-// click waits until the page's rows have stopped growing, and then clicks an element. A click goes
-// to coordinates, so on a slow machine it misses an element that still moves.
+// click waits until the page's rows have stopped growing and then clicks an element. A click
+// targets coordinates, so on a slow machine it misses an element that is still moving.
 func click(b *browser.Browser, selector string) {
 	b.Await(`[...document.querySelectorAll(".region")].every((r) => r.getAnimations().length === 0)`)
 	b.Click(selector)
@@ -70,7 +70,7 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 	b.Await(`$("summary").textContent === "3 stores, 1 region, all healthy"`)
 	b.Screenshot("start")
 
-	// Split twice, and give the second region another leader.
+	// Split twice and give the second region a different leader.
 	for regions := 2; regions <= 3; regions++ {
 		b.Press("s")
 		b.Await(fmt.Sprintf(`state.regions.length === %d && state.regions.every((r) => r.leader)`, regions))
@@ -79,13 +79,13 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 	b.Press("t") // transfer
 	b.Await(`document.querySelector(".member.selected .role").textContent === "leader"`)
 
-	// A laptop shows all three regions.
+	// All three regions fit on a laptop screen.
 	b.Resize(laptopWidth, laptopHeight)
 	b.Await(`$("regions").getBoundingClientRect().bottom <= $("cluster").getBoundingClientRect().bottom + 1`)
 	b.Screenshot("laptop")
 	b.Resize(desktopWidth, windowHeight)
 
-	// Turn on the page's background writes, and select a follower of that region.
+	// Turn on the page's background writes and select one of that region's followers.
 	click(b, "#writing")
 	click(b, `.region.selected .cell[aria-label$="follower"]`)
 	const region = `state.regions.find((r) => r.id === selected.region)`
@@ -113,7 +113,7 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 	b.Await(fmt.Sprintf(`%s.applied >= %d`, follower, committed))
 	b.Await(`$("summary").textContent === "3 stores, 3 regions, all healthy"`)
 
-	// When it is cut off, it tries in vain to start an election.
+	// When it is cut off, it tries and fails to start an election.
 	b.Press("c")
 	b.Await(`document.querySelector(".member.selected .role").textContent === "pre-candidate"`)
 	b.Screenshot("cut-off")
@@ -123,7 +123,7 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
 
-	// At each width the page must fit into the window, and its buttons must work. Each round adds a
+	// At each width, the page must fit in the window and its buttons must work. Each round adds a
 	// region.
 	for i, width := range []int{phoneWidth, desktopWidth} {
 		regions := i + 1
@@ -141,7 +141,7 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 		b.Screenshot(fmt.Sprint("width-", width))
 	}
 
-	// With keys alone: select the second store, kill it, and restart it.
+	// Using only the keyboard, select the second store, kill it, and restart it.
 	open(desktopWidth, 3)
 	b.Await(`document.activeElement.className === "cell"`)
 	b.Press(kb.ArrowRight)
@@ -151,7 +151,7 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 	b.Press("r")
 	b.Await(`state.stores[1].state === "alive"`)
 
-	// Drain that store, and then cancel the drain.
+	// Drain that store, then cancel the drain.
 	b.Press("d")
 	b.Await(`state.stores[1].drain`)
 	b.Press("a") // the replicas move to the new store
@@ -161,7 +161,7 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 	b.Await(`!state.stores[1].drain`)
 }
 
-// After quorum loss the page must show, without scrolling, the commands that end it.
+// After quorum loss, the page must show the recovery commands without scrolling.
 func TestPageSaysHowToUndoQuorumLoss(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
@@ -181,12 +181,12 @@ func TestPageSaysHowToUndoQuorumLoss(t *testing.T) {
 	b.Await(`$("summary").textContent === "store 1 killed; the region still has a leader"`)
 }
 
-// These are the buttons that the other tests leave out.
+// This test covers the buttons that the other tests don't.
 func TestButtonsMoveReplicasAndMergeRegions(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
 	open(desktopWidth, 1)
-	// press waits until the button of a key is enabled, presses the key, and waits for the result.
+	// press waits until a key's button is enabled, presses the key, and waits for the result.
 	press := func(key, result string) {
 		t.Helper()
 		b.Await(fmt.Sprintf(`document.querySelector('[data-key="%s"]')?.ariaDisabled === "false"`, key))
@@ -209,15 +209,15 @@ func TestButtonsMoveReplicasAndMergeRegions(t *testing.T) {
 	press("h", `!state.stores[3].cut`)
 }
 
-// The page has two accounts, which begin with 100 each. Its buttons transfer 10 from the first to
-// the second, and can make the client die during the commit. A reader must then complete the
-// transfer if the primary key is committed, and otherwise roll it back.
+// The page has two accounts, which start with 100 each. Its buttons transfer 10 from the first to
+// the second and can make the client die during the commit. A reader must then complete the
+// transfer if the primary key is committed, and roll it back otherwise.
 func TestPageShowsAReaderFinishTheTransferOfADeadClient(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
 	open(desktopWidth, 1)
 	click(b, "#transactions summary")
-	// click clicks a button, and waits until the newest records of the two accounts read as given.
+	// click clicks a button and waits until the two accounts' newest records match the given text.
 	click := func(button, records string) {
 		t.Helper()
 		b.Await(fmt.Sprintf(`document.querySelector(%q).ariaDisabled !== "true" && accounts[1].shown`, button))
@@ -226,7 +226,7 @@ func TestPageShowsAReaderFinishTheTransferOfADeadClient(t *testing.T) {
 			records))
 	}
 	click(`[data-end="commit"]`, "put 90, put 110")
-	click(`[data-end$="primary"]`, "put 80, lock: put 120") // the client dies after the primary's commit
+	click(`[data-end$="primary"]`, "put 80, lock: put 120") // the client dies after committing the primary
 	for _, width := range []int{phoneWidth, desktopWidth} {
 		b.Resize(width, windowHeight)
 		b.Screenshot(fmt.Sprint("locked-", width))

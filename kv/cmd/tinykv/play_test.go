@@ -1,4 +1,5 @@
-// "tinykv play" and "tinykv shell" as processes: from a pipe, on a terminal, and ended by signals.
+// Tests of "tinykv play" and "tinykv shell" as processes: on a pipe, on a terminal, and terminated
+// by signals.
 
 //go:build unix
 
@@ -29,14 +30,14 @@ import (
 	"tinykv/internal/sys/memlimit"
 )
 
-// command is a process of tinykv. Its TMPDIR and HOME are a directory of its own, tmp.
+// command is a tinykv process. Its TMPDIR and HOME point to its own directory, tmp.
 type command struct {
 	*exec.Cmd
 	t        *testing.T
 	tmp      string
 	out, err lockedBuffer
 	input    io.Writer // set by start and startOnTerminal
-	read     int       // how many bytes of c.out the method await has consumed
+	read     int       // how many bytes of c.out await has consumed
 }
 
 func newCommand(t *testing.T, args ...string) *command {
@@ -74,7 +75,7 @@ func (c *command) start() {
 	c.input = input
 }
 
-// startOnTerminal starts the command on a terminal, and waits for the prompt.
+// startOnTerminal starts the command on a terminal and waits for the prompt.
 func (c *command) startOnTerminal() {
 	c.t.Helper()
 	c.Stdout, c.Stderr = nil, nil
@@ -89,9 +90,9 @@ func (c *command) startOnTerminal() {
 	c.await("tinykv> ")
 }
 
-// terminalOutput reads what a process prints on its terminal. If the process asks for the cursor
-// position with an escape sequence, terminalOutput answers "row 1, column 1", as a real terminal
-// would answer.
+// terminalOutput reads what a process prints to its terminal. If the process queries the cursor
+// position with an escape sequence, terminalOutput responds with "row 1, column 1", as a real
+// terminal would.
 type terminalOutput struct{ tty *os.File }
 
 func (o terminalOutput) Read(p []byte) (int, error) {
@@ -115,12 +116,12 @@ func (c *command) press(keys string) {
 	require.NoError(c.t, err)
 }
 
-// failedLine matches the shell's report of a line from a pipe that has failed.
+// failedLine matches the shell's error message for a piped line that failed.
 var failedLine = regexp.MustCompile(`(?m)^line \d+: .*\n`)
 
-// await waits for output that matches a pattern, and returns the pattern's groups. It searches only
-// the output after its previous match. A failed line ends the test, so a test that expects one must
-// send Stderr to c.out.
+// await waits for output that matches pattern and returns the captured groups. It searches only the
+// output after its previous match. A failed line ends the test, so a test that expects one must
+// redirect Stderr to c.out.
 func (c *command) await(pattern string) []string {
 	c.t.Helper()
 	match := regexp.MustCompile(pattern)
@@ -146,7 +147,7 @@ func (c *command) do(line, pattern string) []string {
 	return c.await(pattern)
 }
 
-// assertNoDirectory asserts that the data of play is deleted.
+// assertNoDirectory asserts that play's data has been deleted.
 func (c *command) assertNoDirectory() {
 	c.t.Helper()
 	left, err := filepath.Glob(filepath.Join(c.tmp, "tinykv-play-*"))
@@ -154,7 +155,7 @@ func (c *command) assertNoDirectory() {
 	assert.Empty(c.t, left)
 }
 
-// forStores runs a test with a standalone store, and with a cluster of three.
+// forStores runs a test against both a standalone store and a three-store cluster.
 func forStores(t *testing.T, test func(t *testing.T, stores string)) {
 	t.Parallel() // it mostly waits
 	for _, stores := range []string{"1", "3"} {
@@ -237,18 +238,18 @@ func TestPlayEndedByASignalLeavesNothing(t *testing.T) {
 	})
 }
 
-// leaderInSummary finds the leader in the summary that ends the output of "status".
+// leaderInSummary finds the leader in the summary at the end of the "status" output.
 var leaderInSummary = regexp.MustCompile(`^region 1: leader is store (\d)`)
 
-// leader waits for a leader, and returns its store's id. The argument old is the id of a store that
-// doesn't count, or "" if any leader will do.
+// leader waits for a leader and returns its store id. old is the id of a store to ignore, or "" if
+// any leader will do.
 func (c *command) leader(old string) string {
 	c.t.Helper()
 	for {
 		summary := c.do("status", `\((.*)\)\n`)[0] // the last line, which is in parentheses
 		match := leaderInSummary.FindStringSubmatch(summary)
 		if match == nil {
-			continue // the region has no leader now
+			continue // the region currently has no leader
 		}
 		if leader := match[1]; leader != old {
 			return leader
@@ -272,14 +273,14 @@ func TestPlayServesWhileStoresFail(t *testing.T) {
 	paused := c.leader("")
 	c.do("pause "+paused, "OK\n")
 	cut := c.leader(paused)
-	c.do("get k", "^2\n") // the client asks the paused store first
+	c.do("get k", "^2\n") // the client tries the paused store first
 	c.do("put k 3", "OK\n")
 	c.do("resume "+paused, "OK\n")
 	c.do("get k", "^3\n")
 
 	c.do("partition "+cut, "OK\n")
 	c.leader(cut)
-	c.do("get k", "^3\n") // the client asks the store that is cut off first
+	c.do("get k", "^3\n") // the client tries the cut-off store first
 	c.do("put k 4", "OK\n")
 	c.do("status", "(?s)alive, cut off.*\\)\n")
 	c.do("heal", "OK\n")
@@ -294,8 +295,8 @@ func TestPlayServesWhileStoresFail(t *testing.T) {
 	c.assertNoDirectory()
 }
 
-// The leader crashes after it has applied a put, but before it responds. The client must report an
-// unknown outcome, and the value must be there. The session comes from doc/testing/fail-points.md.
+// The leader crashes after applying a put but before responding. The client must report an unknown
+// outcome, and the value must be present. The session comes from doc/testing/fail-points.md.
 func TestWriteSurvivesACrashBeforeItsResponse(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCommand(t, "play", "--stores", "3")
@@ -311,28 +312,28 @@ func TestWriteSurvivesACrashBeforeItsResponse(t *testing.T) {
 	c.do("get a", "^1\n")
 	c.do("status", `ended: .*fail point fired.*before-response`)
 	c.press("quit\n")
-	_ = c.Wait() // the status is 1, because some lines have failed
+	_ = c.Wait() // the exit status is 1 because some lines failed
 }
 
-// The test types the shell's commands that change regions, which the buttons of the web page also
-// send. The first argument of transfer, add-peer, remove-peer and move is a region, and the others
-// are stores.
+// The test types the shell commands that change regions, which the web page's buttons also send.
+// The first argument to transfer, add-peer, remove-peer and move is a region, and the rest are
+// stores.
 func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCommand(t, "play")
 	c.Stderr = &c.out
 	c.start()
-	// do runs a command, and returns the first line of its output.
+	// do runs a command and returns the first line of its output.
 	do := func(format string, args ...any) string {
 		t.Helper()
 		return c.do(fmt.Sprintf(format, args...), `^(.*)\n`)[0]
 	}
-	// change runs a command, and checks that region 1 is on wantStores as soon as the command has
-	// returned. It returns the store that leads the region.
+	// change runs a command and checks that region 1 is on wantStores as soon as the command
+	// returns. It returns the store that leads the region.
 	change := func(line, wantStores string) string {
 		t.Helper()
 		require.Equal(t, "OK", do("%s", line), line)
-		// The row of the region ends with its epoch (such as 1/1), its stores and its leader.
+		// The region's row ends with its epoch (such as 1/1), its stores and its leader.
 		columns := c.do("region a", `^REGION.*\n.*/\d+ +(.*\S)  +(\S+)\n`)
 		stores, leader := columns[0], columns[1]
 		require.Equal(t, wantStores, stores, line)
@@ -373,16 +374,16 @@ func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 	assert.Equal(t, "OK", do("drain 1"))
 	assert.Equal(t, "OK", do("undrain 1"))
 	c.press("quit\n")
-	_ = c.Wait() // the status is 1, because some lines have failed
+	_ = c.Wait() // the exit status is 1 because some lines failed
 }
 
-// tinykv play gets SIGKILL, so it can't stop its stores. They must end all the same.
+// tinykv play is killed with SIGKILL, so it can't stop its stores. They must exit anyway.
 func TestStoresEndWithAKilledPlay(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCommand(t, "play")
 	c.start()
 	table := c.do("status", `(?s)STORE(.*)\(region`)[0]
-	// In the table of the stores, the process id stands before the address.
+	// In the table of stores, the process id comes before the address.
 	pids := regexp.MustCompile(`\s(\d+)\s+127\.0\.0\.1`).FindAllStringSubmatch(table, -1)
 	require.Len(t, pids, 3, table)
 	c.do("pause 2", "OK\n") // the hard case: a paused store can't notice that the pipe from its parent has closed
@@ -396,8 +397,8 @@ func TestStoresEndWithAKilledPlay(t *testing.T) {
 	}
 }
 
-// hasEnded reports whether a process is gone, or is a zombie: it has ended, but its parent has not
-// asked for the exit status yet.
+// hasEnded reports whether a process is gone or is a zombie, meaning that it has exited but its
+// parent hasn't collected the exit status yet.
 func hasEnded(pid int) bool {
 	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	isGone := errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) // signal 0 only checks that the process exists
@@ -416,7 +417,7 @@ func TestPlayOnATerminalHasCompletionAndHistory(t *testing.T) {
 		c.await(`\(1 pair\)`)
 		c.press("gte a" + enter)
 		c.await("did you mean get")
-		c.await("tinykv> ")        // before the prompt, ctrl-C would be a signal for the last command
+		c.await("tinykv> ")        // until the prompt appears, ctrl-C would send a signal to the previous command
 		c.press("rubbish" + ctrlC) // clears the line
 		c.await(`\^C`)
 		c.press("get a" + enter)
@@ -469,7 +470,7 @@ func TestShellWithoutASchedulerSaysWhatToDo(t *testing.T) {
 	assertRefused(t, "scheduler at "+unused, "shell", "--scheduler", unused, "--timeout", "200ms", "get", "a")
 }
 
-// No process stays below 1 MiB, so that limit stands in for a student's endless loop.
+// Every process exceeds 1 MiB, so that limit simulates a student's infinite loop.
 func TestProcessThatRunsOutOfMemoryEndsAndSaysSo(t *testing.T) {
 	const says = "out of memory: more than 1 MiB"
 	t.Run("play", func(t *testing.T) {

@@ -1,4 +1,5 @@
-// The command "remove-failed-stores", in a cluster of real processes that has lost its majority.
+// Tests of the "remove-failed-stores" command in a cluster of real processes that has lost its
+// majority.
 
 package main
 
@@ -14,8 +15,8 @@ import (
 	"tinykv/internal/prerequisite"
 )
 
-// The leader and followers[0] are killed, and followers[1] survives. After the command the survivor
-// must serve the last write, and must copy it to new stores.
+// The leader and followers[0] are killed, and followers[1] survives. After the command runs, the
+// survivor must serve the last write and replicate it to new stores.
 func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=recovery")
 	c := newCluster(t, slowTicks)
@@ -23,23 +24,23 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	first := leader(t, c)
 	require.NoError(t, kv.Put(step(t), []byte("a"), []byte("1")))
 	followers := slices.DeleteFunc(c.Stores(), func(id uint64) bool { return id == first })
-	// remove returns the arguments of the command.
+	// remove returns the command's arguments.
 	remove := func(ids string, more ...string) []string {
 		return append([]string{"remove-failed-stores", ids, "--scheduler", c.SchedulerAddr()}, more...)
 	}
 	both := fmt.Sprint(first, ",", followers[0])
 
-	// The command refuses a list that names a live store, that leaves out one of the dead stores,
-	// or that names an unknown store.
+	// The command rejects a list that names a live store, omits one of the dead stores, or names an
+	// unknown store.
 	require.NoError(t, c.Kill(followers[0]))
 	assertRefused(t, fmt.Sprintf("store %d has not failed", first), remove(both, "--yes")...)
-	// The survivor has this write, and may not know that it is committed.
+	// The survivor has this write but may not know that it is committed.
 	require.NoError(t, kv.Put(step(t), []byte("a"), []byte("2")))
 	require.NoError(t, c.Kill(first))
 	assertRefused(t, fmt.Sprintf("store %d isn't responding", followers[0]), remove(fmt.Sprint(first), "--yes")...)
 	assertRefused(t, "there is no store 99", remove(both+",99", "--yes")...)
 
-	// Without --yes the command shows its plan, and changes nothing if the answer is no.
+	// Without --yes, the command shows its plan and changes nothing if the answer is no.
 	question := newRootCommand()
 	var shown strings.Builder
 	question.SetArgs(remove(both))
@@ -49,7 +50,7 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	assert.Contains(t, shown.String(),
 		fmt.Sprintf("on store %d: writes that never reached it are lost", followers[1]))
 
-	// With --yes the survivor serves, and a removed store can't return.
+	// With --yes, the survivor serves requests and a removed store can't rejoin.
 	p := run(t, loggingOutput(t), remove(both, "--yes")...)
 	require.Zero(t, awaitExit(t, p), p.Log())
 	t.Log(p.Log())
@@ -58,7 +59,7 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	assert.Equal(t, "2", string(value))
 	assert.ErrorContains(t, c.Restart(step(t), first), "removed")
 
-	// Two new stores get replicas, and then serve without the survivor.
+	// Two new stores receive replicas and then serve without the survivor.
 	for range 2 {
 		_, err := c.AddStore(step(t))
 		require.NoError(t, err)

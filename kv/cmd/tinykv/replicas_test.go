@@ -28,17 +28,17 @@ var regionCount = flag.Int("regions", 30, "number of regions in TestReplicasFoll
 
 var timed = flag.Bool("timed", false, "check latencies while stores join and die; it needs an idle machine")
 
-// placementTimeout bounds the wait for replicas that move. 30 regions take a few seconds on an idle
-// machine.
+// placementTimeout bounds the wait for replicas to move. Moving 30 regions takes a few seconds on
+// an idle machine.
 const placementTimeout = 5 * time.Minute
 
-// While clients write and read, a fourth store joins, store 2 is killed for good, and store 1 is
-// drained onto a fifth store. After each step the replicas must be spread evenly over the stores
-// that remain.
+// While clients write and read, a fourth store joins, store 2 is killed permanently, and store 1 is
+// drained onto a fifth store. After each step, the replicas must be spread evenly across the
+// remaining stores.
 func TestReplicasFollowTheStores(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=placement")
 	cfg := play.Config{Dir: t.TempDir(), Stores: 3, Program: program}
-	cfg.Balance.DownAfter = 20 * time.Second // the least that the scheduler accepts
+	cfg.Balance.DownAfter = 20 * time.Second // the minimum the scheduler accepts
 	c, err := play.Start(step(t), cfg)
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
@@ -59,7 +59,7 @@ func TestReplicasFollowTheStores(t *testing.T) {
 	l.awaitReplicas(t, 3, fourth, fifth)
 	l.report(t, "another one joins, and a store is drained")
 	if *timed {
-		time.Sleep(10 * time.Second) // for enough calls
+		time.Sleep(10 * time.Second) // to collect enough calls
 	}
 	normal := l.report(t, "nothing moves")
 	if *timed {
@@ -70,8 +70,8 @@ func TestReplicasFollowTheStores(t *testing.T) {
 	assert.NoError(t, l.scheduler.RemoveStore(step(t), 1), "it has no replicas")
 }
 
-// Six stores are in three zones, and each region has five replicas. No zone gets more than two of
-// them. So every region keeps its majority when both stores of one zone are killed.
+// Six stores span three zones, and each region has five replicas. No zone gets more than two of
+// them, so every region keeps its majority when both stores in one zone are killed.
 func TestWritesSucceedWhenAZoneFails(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=placement")
 	cfg := play.Config{Dir: t.TempDir(), Program: program}
@@ -116,21 +116,21 @@ func TestWritesSucceedWhenAZoneFails(t *testing.T) {
 
 func loadKey(i int) []byte { return fmt.Appendf(nil, "key%04d", i) }
 
-// load is a group of clients that write and read in all regions. Every call must succeed, except
-// that the outcome of a write can be unknown.
+// load is a group of clients that write to and read from all regions. Every call must succeed,
+// except that a write's outcome may be unknown.
 type load struct {
 	scheduler *scheduler.Client
 	regions   int
 
 	clients sync.WaitGroup
-	end     func() // stops the clients, and waits for them
+	end     func() // stops the clients and waits for them
 
 	mu      sync.Mutex      // guards the fields below
 	took    []time.Duration // the duration of each call since the last report
 	unknown int             // writes with an unknown outcome since the last report
 }
 
-// startLoad splits the key space, and starts clients.
+// startLoad splits the key space and starts the clients.
 func startLoad(t *testing.T, c *play.Cluster, regions int) *load {
 	t.Helper()
 	kv, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}})
@@ -142,7 +142,7 @@ func startLoad(t *testing.T, c *play.Cluster, regions int) *load {
 	}
 	_, done, err := kv.Scheduler().SplitRegions(step(t), keys)
 	require.NoError(t, err)
-	require.Equal(t, 100, done) // percent of the splits
+	require.Equal(t, 100, done) // percentage of splits completed
 
 	ctx, cancel := context.WithCancel(t.Context())
 	l := &load{scheduler: kv.Scheduler(), regions: regions}
@@ -164,7 +164,7 @@ func startLoad(t *testing.T, c *play.Cluster, regions int) *load {
 	return l
 }
 
-// call writes a value to a new key, and reads it.
+// call writes a value to a new key and reads it back.
 func (l *load) call(t *testing.T, kv client.Raw, key, value []byte) {
 	ctx, cancel := context.WithTimeout(t.Context(), chaosTimeout)
 	defer cancel()
@@ -184,7 +184,7 @@ func (l *load) call(t *testing.T, kv client.Raw, key, value []byte) {
 }
 
 // await waits until isDone holds for every region and no region has a learner. It returns the
-// number of replicas by store. The argument what names the goal in the message of a failure.
+// number of replicas per store. what describes the goal in failure messages.
 func (l *load) await(t *testing.T, what string, isDone func(r region.Region) bool) (replicas map[uint64]int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), placementTimeout)
@@ -209,8 +209,8 @@ func (l *load) await(t *testing.T, what string, isDone func(r region.Region) boo
 	}
 }
 
-// awaitReplicas waits until each region has three replicas, all on these stores, and the stores
-// have about the same number.
+// awaitReplicas waits until every region has three replicas, all on the given stores, and each
+// store has about the same number.
 func (l *load) awaitReplicas(t *testing.T, stores ...uint64) {
 	t.Helper()
 	isElsewhere := func(p region.Peer) bool { return !slices.Contains(stores, p.StoreID) }
@@ -229,8 +229,8 @@ func (l *load) awaitReplicas(t *testing.T, stores ...uint64) {
 	}
 }
 
-// report waits until the number of calls since the last report reaches the number of regions, and
-// logs their latencies.
+// report waits until there have been at least as many calls since the last report as there are
+// regions, then logs their latencies.
 func (l *load) report(t *testing.T, what string) (p99 time.Duration) {
 	t.Helper()
 	require.Eventually(t, func() bool {

@@ -1,4 +1,4 @@
-// Planned changes to a group of schedulers, as doc/operations/deployment.md describes them.
+// Tests of planned changes to a scheduler group, as described in doc/operations/deployment.md.
 
 package main
 
@@ -19,7 +19,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// connect returns a new client of the group's current addresses.
+// connect returns a new client for the group's current addresses.
 func (g *group) connect(t *testing.T) *client.Client {
 	t.Helper()
 	pd, err := client.New(client.Options{Addrs: g.addrs})
@@ -28,7 +28,7 @@ func (g *group) connect(t *testing.T) *client.Client {
 	return pd
 }
 
-// memberIDs returns the ids of the members by peer address, as "shell members" lists them.
+// memberIDs returns the member ids by peer address, as listed by "shell members".
 func (g *group) memberIDs(t *testing.T) map[string]uint64 {
 	t.Helper()
 	members, err := g.connect(t).Members(step(t))
@@ -40,8 +40,8 @@ func (g *group) memberIDs(t *testing.T) map[string]uint64 {
 	return ids
 }
 
-// removeMember does what "etcdctl member remove" does, at the address of the first scheduler. It
-// retries, because etcd may refuse the change for five seconds after a member has connected.
+// removeMember does the equivalent of "etcdctl member remove" against the first scheduler. It
+// retries because etcd may refuse the change for five seconds after a member connects.
 func (g *group) removeMember(t *testing.T, peer string) {
 	t.Helper()
 	id := g.memberIDs(t)[peer]
@@ -52,8 +52,8 @@ func (g *group) removeMember(t *testing.T, peer string) {
 	}, stepLimit, 250*time.Millisecond)
 }
 
-// assertSurvivesAFailure checks that the members are exactly g.peers and that all of them respond.
-// Then it kills the leader, and checks that the others still serve timestamps.
+// assertSurvivesAFailure checks that the members are exactly g.peers and that they all respond. It
+// then kills the leader and checks that the others still serve timestamps.
 func (g *group) assertSurvivesAFailure(t *testing.T) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -102,7 +102,7 @@ func TestPlannedShrinkFromFiveSchedulersToThree(t *testing.T) {
 		g.addrs, g.peers = g.addrs[:i], g.peers[:i]
 	}
 	require.NoError(t, g.processes[1].Stop(step(t)))
-	awaitAddress(t, g.launch(t, 1)) // with the shorter --peers
+	awaitAddress(t, g.launch(t, 1)) // with the shorter --peers list
 	g.assertSurvivesAFailure(t)
 }
 
@@ -134,12 +134,12 @@ func TestPlannedMoveOfAllSchedulers(t *testing.T) {
 	}
 	g.dirs[0] = kept
 
-	// Recover the first scheduler, let the others join it, and restart it without the flag.
+	// Recover the first scheduler, have the others join it, and restart it without the flag.
 	awaitAddress(t, g.launch(t, 0, "--recover-cluster", fmt.Sprint(pd.ClusterID())))
 	startStore()
 	awaitAddress(t, g.launch(t, 1))
 	awaitAddress(t, g.launch(t, 2))
-	after, err := g.connect(t).Timestamp(step(t)) // waits for the end of the recovery
+	after, err := g.connect(t).Timestamp(step(t)) // waits for recovery to finish
 	require.NoError(t, err)
 	assert.Greater(t, after.Uint64(), before.Uint64())
 	require.NoError(t, g.processes[0].Stop(step(t)))

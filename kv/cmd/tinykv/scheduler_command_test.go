@@ -1,4 +1,4 @@
-// The scheduler as a process.
+// Tests of the scheduler as a process.
 
 package main
 
@@ -37,8 +37,8 @@ import (
 var leaderKills = flag.Int("leader-kills", 0,
 	"kill the leader of the schedulers this many times, and check how soon the next one serves")
 
-// launchScheduler starts a scheduler, which the end of the test kills. Its environment names a
-// proxy that doesn't exist, so any connection that used the proxy would fail.
+// launchScheduler starts a scheduler that is killed when the test ends. Its environment names a
+// nonexistent proxy, so any connection that used it would fail.
 func launchScheduler(t testing.TB, args ...string) *launcher.Process {
 	t.Helper()
 	env := []string{
@@ -51,7 +51,7 @@ func launchScheduler(t testing.TB, args ...string) *launcher.Process {
 	return p
 }
 
-// awaitAddress waits until a scheduler serves, and returns its address.
+// awaitAddress waits until a scheduler is serving and returns its address.
 func awaitAddress(t testing.TB, p *launcher.Process) string {
 	t.Helper()
 	fields, err := p.AwaitReady(t.Context())
@@ -59,7 +59,7 @@ func awaitAddress(t testing.TB, p *launcher.Process) string {
 	return fields["scheduler"]
 }
 
-// gRPC waits two minutes for a client that has connected and sends nothing. The scheduler must stop
+// gRPC waits two minutes for a client that connects but sends nothing. The scheduler must stop
 // within one minute.
 func TestSilentConnectionDoesNotDelaySIGTERM(t *testing.T) {
 	p := launchScheduler(t, "--data-dir", t.TempDir(), "--addr", anyPort)
@@ -71,8 +71,8 @@ func TestSilentConnectionDoesNotDelaySIGTERM(t *testing.T) {
 	assert.NoError(t, p.Stop(ctx), p.Log())
 }
 
-// One scheduler is started three times on the same directory, and ended by another signal each
-// time. Only SIGKILL may give an exit status other than 0.
+// A scheduler is started three times on the same directory and stopped with a different signal each
+// time. Only SIGKILL may cause an exit status other than 0.
 func TestTimestampsIncreaseAcrossRestarts(t *testing.T) {
 	dir := t.TempDir()
 	var last uint64
@@ -97,7 +97,7 @@ func TestTimestampsIncreaseAcrossRestarts(t *testing.T) {
 	}
 }
 
-// freeAddr returns an address that no other test takes.
+// freeAddr returns an address that no other test will use.
 func freeAddr(t *testing.T) string {
 	t.Helper()
 	addr, err := launcher.Reserve()
@@ -106,18 +106,18 @@ func freeAddr(t *testing.T) string {
 	return addr.String()
 }
 
-// byName is a name of this machine for which Go would use a proxy. Go never uses one for 127.0.0.1
+// byName is a name for this machine that Go would use a proxy for. Go never uses one for 127.0.0.1
 // or for the spelling "localhost".
 const byName = "LocalHost"
 
-// group is the schedulers of one cluster.
+// group is the set of schedulers in one cluster.
 type group struct {
-	addrs, peers []string // the addresses for clients, and for the other schedulers
+	addrs, peers []string // the addresses used by clients and by the other schedulers
 	dirs         []string
 	processes    []*launcher.Process
 }
 
-// launchGroup starts n schedulers, and waits until all of them serve.
+// launchGroup starts n schedulers and waits until they are all serving.
 func launchGroup(t *testing.T, n int) *group {
 	t.Helper()
 	g := &group{
@@ -138,7 +138,7 @@ func launchGroup(t *testing.T, n int) *group {
 	return g
 }
 
-// place gives scheduler i new addresses and an empty directory, for its next launch.
+// place gives scheduler i new addresses and an empty directory for its next launch.
 func (g *group) place(t *testing.T, i int) {
 	named := func() string { return strings.Replace(freeAddr(t), "127.0.0.1", byName, 1) }
 	g.addrs[i] = named()
@@ -154,7 +154,7 @@ func (g *group) launch(t *testing.T, i int, flags ...string) *launcher.Process {
 	return g.processes[i]
 }
 
-// killLeader ends the leader with kill -9, and returns its index in the group.
+// killLeader stops the leader with kill -9 and returns its index in the group.
 func (g *group) killLeader(t *testing.T, pd *client.Client) int {
 	t.Helper()
 	members, err := pd.Members(t.Context())
@@ -164,8 +164,8 @@ func (g *group) killLeader(t *testing.T, pd *client.Client) int {
 	return leader
 }
 
-// Four callers allocate timestamps and ids, while the leader of three schedulers is killed and
-// restarted again and again. Timestamps must increase, and no id may be given out twice.
+// Four callers allocate timestamps and ids while the leader of three schedulers is repeatedly
+// killed and restarted. Timestamps must increase, and no id may be issued twice.
 func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 	t.Parallel() // it mostly waits
 	g := launchGroup(t, 3)
@@ -174,10 +174,10 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 	defer pd.Close()
 
 	var mu sync.Mutex // guards the fields below
-	var last uint64   // the greatest timestamp
+	var last uint64   // the highest timestamp so far
 	ids := map[uint64]bool{}
-	// allocate gets a timestamp and an id. The timestamp must be above every timestamp that any
-	// caller had received before this call.
+	// allocate gets a timestamp and an id. The timestamp must be greater than every timestamp that
+	// any caller received before this call.
 	allocate := func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 		defer cancel()
@@ -216,12 +216,12 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 				if err := allocate(); err != nil {
 					return err
 				}
-				time.Sleep(time.Millisecond) // leaves CPU time to the schedulers
+				time.Sleep(time.Millisecond) // leaves CPU time for the schedulers
 			}
 		})
 	}
 
-	// An outage lasts from the kill until the next leader has answered.
+	// An outage lasts from the kill until the next leader responds.
 	var outages []time.Duration
 	for range max(2, *leaderKills) {
 		killed := g.killLeader(t, pd)
@@ -251,9 +251,9 @@ func connectToEtcd(t *testing.T, url string) *clientv3.Client {
 	return etcd
 }
 
-// Both followers are replaced, one after the other, by schedulers at new addresses. Then the leader
-// is killed, so none of the client's original addresses works any more. The client must have
-// learned the new ones.
+// Both followers are replaced, one at a time, by schedulers at new addresses. Then the leader is
+// killed, so none of the client's original addresses work any more. The client must have learned
+// the new ones.
 func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
 	prerequisite.Long(t, "make race PKG=./kv/cmd/tinykv")
 	t.Parallel()
@@ -272,7 +272,8 @@ func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
 		awaitRemedy(t, nil, g.addrs[first], "scheduler-down", "start it with an empty --data-dir")
 		g.place(t, i)
 		awaitAddress(t, g.launch(t, i))
-		// awaitHealthy would never return, because a cluster without stores has another problem.
+		// awaitHealthy would never return, because a cluster without stores reports a different
+		// problem.
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
 			assert.False(c, problemsAt(c, nil, g.addrs[first]).Has(cluster.SchedulerDown))
 		}, stepTimeout, 250*time.Millisecond)
@@ -282,9 +283,9 @@ func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-// The embedded etcd raises the alarm NOSPACE when its database is full, and then refuses writes,
-// also after a restart. The restarted scheduler must name the remedy in its log and in /healthz,
-// and must serve once the alarm is cleared.
+// The embedded etcd raises the NOSPACE alarm when its database is full and then refuses writes,
+// even after a restart. The restarted scheduler must report the remedy in its log and in /healthz,
+// and must serve requests once the alarm is cleared.
 func TestAlarmOfEtcdCanBeClearedAfterARestart(t *testing.T) {
 	t.Parallel() // it mostly waits
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -322,7 +323,7 @@ func TestAlarmOfEtcdCanBeClearedAfterARestart(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-// BenchmarkTimestampsOfAProcess has 256 callers for each processor, which share one client.
+// BenchmarkTimestampsOfAProcess runs 256 callers per CPU, all sharing one client.
 func BenchmarkTimestampsOfAProcess(b *testing.B) {
 	p := launchScheduler(b, "--data-dir", b.TempDir(), "--addr", anyPort)
 	pd, err := client.New(client.Options{Addrs: []string{awaitAddress(b, p)}})
@@ -341,8 +342,8 @@ func BenchmarkTimestampsOfAProcess(b *testing.B) {
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "timestamps/s")
 }
 
-// The only scheduler loses its directory. With an empty directory it starts another cluster, and
-// refuses the old cluster's clients. With --recover-cluster it continues the old cluster.
+// The only scheduler loses its directory. With an empty directory, it starts a new cluster and
+// rejects the old cluster's clients. With --recover-cluster, it resumes the old cluster.
 func TestLostDirectoryIsRecovered(t *testing.T) {
 	start := func(args ...string) (*launcher.Process, string) {
 		p := launchScheduler(t, append(args, "--addr", anyPort)...)
@@ -360,7 +361,7 @@ func TestLostDirectoryIsRecovered(t *testing.T) {
 	require.NoError(t, err)
 	p.Kill()
 
-	// When the new scheduler refuses a client of the old cluster, it logs how to recover.
+	// When the new scheduler rejects a client from the old cluster, it logs how to recover.
 	advice := fmt.Sprint("--recover-cluster ", pd.ClusterID())
 	dir := t.TempDir()
 	p, addr = start("--data-dir", dir)
@@ -369,8 +370,9 @@ func TestLostDirectoryIsRecovered(t *testing.T) {
 	p.Kill()
 	assert.Contains(t, p.Log(), advice)
 
-	// Follow the advice, and let a store with the old id report. The scheduler gives out no
-	// timestamp before the regions have reported too. Its new ids must be above the store's id.
+	// Follow the advice and have a store with the old id report. The scheduler doesn't issue
+	// timestamps until the regions have reported too. Its new ids must be greater than the store's
+	// id.
 	_, addr = start(append([]string{"--data-dir", dir}, strings.Fields(advice)...)...)
 	pd = connect(addr, pd.ClusterID())
 	require.NoError(t, pd.PutStore(t.Context(), client.Store{ID: id, Address: "kv:1"}))
@@ -385,8 +387,8 @@ func TestLostDirectoryIsRecovered(t *testing.T) {
 	assert.Greater(t, next, id)
 }
 
-// The test overwrites the start of etcd's database, or one byte of its write-ahead log. The
-// scheduler must then exit with one line that names its directory and the remedy.
+// The test overwrites the start of etcd's database or one byte of its write-ahead log. The
+// scheduler must then exit with a single line that names its directory and the remedy.
 func TestDamagedDataSayWhatToDo(t *testing.T) {
 	for file, damage := range map[string]struct{ at, bytes int }{
 		"member/snap/db":   {at: 0, bytes: 16 << 10},
@@ -413,8 +415,9 @@ func TestDamagedDataSayWhatToDo(t *testing.T) {
 	}
 }
 
-// With each set of wrong arguments the scheduler must exit with one line that has the wanted text.
-// It must neither create its directory nor write into a directory that has other files.
+// For each set of invalid arguments, the scheduler must exit with a single line containing the
+// expected text. It must not create its directory or write to a directory that contains other
+// files.
 func TestSchedulerRefusesWhatCannotWork(t *testing.T) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -477,8 +480,8 @@ func TestSchedulerHasTheFlagsOfAStore(t *testing.T) {
 	assert.Contains(t, c.out.String(), version())
 }
 
-// A new file system has a directory lost+found. A scheduler, a store and a backup must all accept
-// a data directory that contains only lost+found as empty.
+// A new file system has a lost+found directory. A scheduler, a store and a backup must all treat a
+// data directory as empty if it contains only lost+found.
 func TestNewVolumesAreEmpty(t *testing.T) {
 	volume := func() string {
 		dir := t.TempDir()

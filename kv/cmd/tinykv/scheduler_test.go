@@ -1,4 +1,4 @@
-// A cluster whose scheduler has stopped, or has lost its data.
+// Tests of a cluster whose scheduler has stopped or lost its data.
 
 package main
 
@@ -18,8 +18,8 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// A client that knows the region and the stores needs no scheduler for raw calls, even if the
-// leader changes meanwhile.
+// A client that knows the region and the stores doesn't need the scheduler for raw calls, even if
+// the leader changes in the meantime.
 func TestStoresServeWithoutTheScheduler(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCluster(t, slowTicks)
@@ -36,12 +36,12 @@ func TestStoresServeWithoutTheScheduler(t *testing.T) {
 			putAndGet(fmt.Sprint(value, id))
 		}
 	}
-	putOnEachLeader("with the scheduler") // the client learns the address of each store
+	putOnEachLeader("with the scheduler") // the client learns each store's address
 	require.NoError(t, c.StopScheduler())
 	putAndGet("without it")
 	dead := leader(t, c)
 	require.NoError(t, c.Kill(dead))
-	// Let a read find the new leader. A write might go to the dead store, and be undetermined.
+	// Use a read to find the new leader. A write might go to the dead store and be undetermined.
 	_, _, err := kv.Get(step(t), []byte("k"))
 	require.NoError(t, err)
 	putAndGet("with another leader")
@@ -50,8 +50,8 @@ func TestStoresServeWithoutTheScheduler(t *testing.T) {
 	putOnEachLeader("with it again")
 }
 
-// The scheduler of a running cluster loses its directory, and is recovered. Old and new clients
-// must find all pairs, and timestamps and ids must continue above the old ones.
+// A running cluster's scheduler loses its directory and is recovered. Old and new clients must find
+// all pairs, and new timestamps and ids must be greater than the old ones.
 func TestLostSchedulerIsRecovered(t *testing.T) {
 	t.Parallel() // it mostly waits
 	dir := t.TempDir()
@@ -70,7 +70,7 @@ func TestLostSchedulerIsRecovered(t *testing.T) {
 	records := filepath.Join(dir, "scheduler")
 	require.NoError(t, os.RemoveAll(records))
 
-	// A scheduler with an empty directory starts a new cluster. All logs say what to do.
+	// A scheduler with an empty directory starts a new cluster. Every log says what to do.
 	require.NoError(t, c.StartScheduler())
 	advice := fmt.Sprint("--recover-cluster ", old.Scheduler().ClusterID())
 	for _, log := range []string{"scheduler.log", "store1.log", "store2.log", "store3.log"} {
@@ -99,8 +99,8 @@ func TestLostSchedulerIsRecovered(t *testing.T) {
 	assert.Greater(t, joined, id)
 }
 
-// A store without replicas is removed from the cluster. Its process must exit, and must refuse to
-// start again on the same directory.
+// A store with no replicas is removed from the cluster. Its process must exit and must refuse to
+// restart on the same directory.
 func TestRemovedStoreEnds(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c, err := play.New(play.Config{Dir: t.TempDir(), Program: program})
@@ -113,8 +113,8 @@ func TestRemovedStoreEnds(t *testing.T) {
 		"serve", "--data-dir", t.TempDir(), "--scheduler", c.SchedulerAddr(),
 		"--addr", anyPort, "--status-addr", anyPort,
 	}
-	// The second store stays without replicas: the scheduler doesn't go from one replica to two,
-	// because two would survive no failure either.
+	// The second store never gets any replicas: the scheduler doesn't go from one replica to two,
+	// because two wouldn't survive a failure either.
 	idle := run(t, program, args...)
 	fields, err := idle.AwaitReady(step(t))
 	require.NoError(t, err)
@@ -135,7 +135,7 @@ func TestStoreAddressIsRefusedAsScheduler(t *testing.T) {
 	assertRefused(t, says, "shell", "--scheduler", addr, "get", "k")
 	assertRefused(t, says, "backup", t.TempDir(), "--scheduler", addr)
 
-	// A store keeps waiting for its schedulers, and logs the reason.
+	// A store keeps waiting for its schedulers and logs the reason.
 	waiting := run(t, program, "serve", "--data-dir", t.TempDir(), "--addr", anyPort, "--status-addr", anyPort,
 		"--scheduler", addr)
 	assert.Eventually(t, func() bool { return strings.Contains(waiting.Log(), says) }, stepLimit, 50*time.Millisecond)

@@ -1,4 +1,4 @@
-// Tests of the command "serve": its arguments, its start, and its configuration file.
+// Tests of the "serve" command: its arguments, startup, and configuration file.
 
 package main
 
@@ -55,7 +55,7 @@ func TestDirectoryInUseIsRefused(t *testing.T) {
 func TestSIGTERMWhileAStoreWaitsForTheScheduler(t *testing.T) {
 	lis, err := net.Listen("tcp", anyPort)
 	require.NoError(t, err)
-	defer lis.Close() // it accepts connections and never answers
+	defer lis.Close() // it accepts connections but never responds
 	dir := filepath.Join(t.TempDir(), "data")
 	p := run(t, program, "serve", "--data-dir", dir, "--scheduler", lis.Addr().String(), "--addr", anyPort,
 		"--status-addr", anyPort)
@@ -66,8 +66,8 @@ func TestSIGTERMWhileAStoreWaitsForTheScheduler(t *testing.T) {
 	assert.NoDirExists(t, dir)
 }
 
-// configure parses the arguments of "serve", applies a configuration file with this content, and
-// returns the resulting flags.
+// configure parses the arguments to "serve", applies a configuration file with the given content,
+// and returns the resulting flags.
 func configure(t *testing.T, content string, args ...string) (*serveFlags, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "store.toml")
@@ -128,7 +128,7 @@ func TestBadConfigurationFilesAreRefused(t *testing.T) {
 	} {
 		_, err := configure(t, content)
 		require.Error(t, err, content)
-		// The error is one line, and names the file.
+		// The error is a single line that names the file.
 		assert.Regexp(t, `^[^\n]*store\.toml[^\n]*$`, err.Error())
 		assert.ErrorContains(t, err, says)
 	}

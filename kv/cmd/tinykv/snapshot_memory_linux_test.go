@@ -1,5 +1,4 @@
-// The memory that a large snapshot takes, in the store that sends it and in the one that receives
-// it.
+// Tests of how much memory a large snapshot uses on the sending and receiving stores.
 //
 //	make stress NAME=snapshot MIB=256
 
@@ -25,24 +24,25 @@ import (
 
 var snapshotMiB = flag.Int("mib", 0, "size of the snapshot of TestSnapshotMemory, in MiB; 0 skips it")
 
-// maxSnapshotMemory is how much a store may grow while it sends or receives a snapshot. It leaves
-// room for chunks, a batch, the caches and memtables of the engines, and garbage. It doesn't
-// depend on the size of the snapshot.
+// maxSnapshotMemory is how much a store's memory may grow while it sends or receives a snapshot. It
+// leaves room for chunks, a batch, the engines' caches and memtables, and garbage. It doesn't
+// depend on the snapshot's size.
 const maxSnapshotMemory = 128 // MiB
 
-// The test fills the first region, and adds a replica on a new store, which needs a snapshot. It
-// measures how much the sender and the receiver grow meanwhile.
+// The test fills the first region and adds a replica on a new store, which requires a snapshot. It
+// measures how much the sender's and receiver's memory grows in the process.
 func TestSnapshotMemory(t *testing.T) {
 	if *snapshotMiB == 0 {
 		t.Skip("takes a minute: run make stress NAME=snapshot")
 	}
-	// The region must not split, or its snapshot would have only a part of the data.
+	// The region must not split, or its snapshot would contain only part of the data.
 	regionSize := fmt.Sprintf("--region-max-size=%dMiB", 4*(*snapshotMiB))
-	// The sender's reads fill its block cache. A large one would look like a copy of the snapshot.
+	// The sender's reads fill its block cache. A large cache would look like a copy of the
+	// snapshot.
 	c := newCluster(t, regionSize, "--block-cache-size=16MiB")
 	kv := connect(t, c.SchedulerAddr())
 	random := rand.New(rand.NewPCG(*seed, 5))
-	const pairsPerMiB = 256 // a value has 4 KiB
+	const pairsPerMiB = 256 // each value is 4 KiB
 	key := func(i, j int) []byte { return fmt.Appendf(nil, "%06d/%03d", i, j) }
 	for i := range *snapshotMiB {
 		pairs := make([]client.Pair, pairsPerMiB)
@@ -51,13 +51,13 @@ func TestSnapshotMemory(t *testing.T) {
 		}
 		require.NoError(t, kv.BatchPut(step(t), pairs))
 	}
-	for _, id := range c.Stores() { // a restart frees the garbage that the writes have left in memory
+	for _, id := range c.Stores() { // a restart frees the garbage that the writes left in memory
 		require.NoError(t, c.Restart(step(t), id))
 	}
 	require.NoError(t, c.AwaitReplicas(step(t)))
 	sender := leader(t, c)
-	// Any read fills the sender's block cache, so that happens before the measurement. While the
-	// memtables are small, the cache takes their share too: 64 MiB more than its size.
+	// Any read fills the sender's block cache, so fill it before measuring. While the memtables are
+	// small, the cache uses their share too: 64 MiB beyond its own size.
 	for i := range *snapshotMiB {
 		keys := make([][]byte, pairsPerMiB)
 		for j := range keys {
@@ -72,7 +72,7 @@ func TestSnapshotMemory(t *testing.T) {
 	pd, err := scheduler.New(scheduler.Options{Addrs: []string{c.SchedulerAddr()}})
 	require.NoError(t, err)
 	defer pd.Close()
-	before := map[uint64]float64{} // the resident memory in MiB, by store
+	before := map[uint64]float64{} // resident memory in MiB, by store
 	for _, id := range []uint64{sender, receiver} {
 		store := pid(t, c, id)
 		resetPeakMemory(t, store)
@@ -89,7 +89,7 @@ func TestSnapshotMemory(t *testing.T) {
 	}
 }
 
-// pid returns the process id of a store.
+// pid returns a store's process id.
 func pid(t *testing.T, c *play.Cluster, id uint64) int {
 	t.Helper()
 	for _, s := range c.List(step(t)) {
@@ -101,15 +101,14 @@ func pid(t *testing.T, c *play.Cluster, id uint64) int {
 	return 0
 }
 
-// resetPeakMemory makes Linux forget the peak memory (VmHWM) of a process. See
-// proc_pid_clear_refs(5).
+// resetPeakMemory makes Linux reset a process's peak memory (VmHWM). See proc_pid_clear_refs(5).
 func resetPeakMemory(t *testing.T, pid int) {
 	t.Helper()
 	require.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0))
 }
 
-// memory returns a figure of /proc/PID/status, in MiB. The name VmRSS gives the resident memory
-// now, and VmHWM gives its peak.
+// memory returns the named field of /proc/PID/status, in MiB. VmRSS is the current resident memory,
+// and VmHWM is its peak.
 func memory(t *testing.T, pid int, name string) float64 {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

@@ -1,4 +1,4 @@
-// Regions that split, in a cluster of real processes.
+// Tests of region splits in a cluster of real processes.
 
 package main
 
@@ -19,8 +19,8 @@ import (
 	"tinykv/kv/tools/admin"
 )
 
-// 900 pairs lie in three regions, each led by another store. After one of these stores is killed,
-// every call that spans the regions must still give the right result.
+// 900 pairs are spread over three regions, each led by a different store. After one of these stores
+// is killed, every call that spans the regions must still return the right result.
 func TestCallsOnManyRegionsSucceedWhileALeaderIsKilled(t *testing.T) {
 	c := newCluster(t, slowTicks)
 	connected, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}})
@@ -38,7 +38,7 @@ func TestCallsOnManyRegionsSucceedWhileALeaderIsKilled(t *testing.T) {
 
 	created, done, err := scheduler.SplitRegions(step(t), [][]byte{keys[300], keys[600]})
 	require.NoError(t, err)
-	assert.Equal(t, 100, done) // percent of the splits
+	assert.Equal(t, 100, done) // percentage of splits completed
 	assert.Len(t, created, 2)
 	infos, err := scheduler.ScanRegions(step(t), region.Range{}, 10)
 	require.NoError(t, err)
@@ -46,7 +46,7 @@ func TestCallsOnManyRegionsSucceedWhileALeaderIsKilled(t *testing.T) {
 	for i, info := range infos { // each store leads one
 		require.NoError(t, admin.Regions{Scheduler: scheduler}.TransferLeader(step(t), info.Region.ID, uint64(i+1)))
 	}
-	values, err := kv.BatchGet(step(t), keys) // the client knows the leaders now
+	values, err := kv.BatchGet(step(t), keys) // the client now knows the leaders
 	require.NoError(t, err)
 	assert.Len(t, values, len(keys))
 
@@ -69,11 +69,11 @@ func TestCallsOnManyRegionsSucceedWhileALeaderIsKilled(t *testing.T) {
 	require.NoError(t, kv.DeleteRange(step(t), region.Range{Start: keys[250], End: keys[650]}))
 	scanned, err = kv.Scan(step(t), client.ScanOptions{Reverse: true}, 1000)
 	require.NoError(t, err)
-	assert.Len(t, scanned, 500) // the range had 400 of the 900 keys
+	assert.Len(t, scanned, 500) // the range held 400 of the 900 keys
 }
 
-// Eight clients put and get their own keys, and every call must succeed. Meanwhile four regions are
-// split off, get another leader, move a replica to a fourth store, and are merged again.
+// Eight clients put and get their own keys, and every call must succeed. Meanwhile, four regions
+// are split off, change leaders, move a replica to a fourth store, and are merged back.
 func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 	prerequisite.Long(t, "make race PKG=./kv/cmd/tinykv")
 	c := newCluster(t, slowTicks)
@@ -87,8 +87,8 @@ func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 	var ended atomic.Bool
 	defer ended.Store(true)
 	var clients sync.WaitGroup
-	var pause sync.RWMutex       // while the test holds it, no put is in progress
-	var longest [8]time.Duration // by client
+	var pause sync.RWMutex       // no put is in flight while the test holds it
+	var longest [8]time.Duration // per client
 	for id := range longest {
 		kv := connect(t, c.SchedulerAddr())
 		clients.Go(func() {
@@ -111,8 +111,8 @@ func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 		})
 	}
 
-	// Split at key7, key5, key3 and key1. In this order the first region splits each time. Its
-	// replicas stay on the stores 1 to 3, so each new region begins there too.
+	// Split at key7, key5, key3 and key1. In this order, it is always the first region that splits.
+	// Its replicas stay on stores 1 to 3, so each new region starts there too.
 	regions := admin.Regions{Scheduler: connected.Scheduler()}
 	for i := range 4 {
 		key := fmt.Appendf(nil, "key%d", 7-2*i)
@@ -133,7 +133,8 @@ func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 		select {
 		case err = <-merged:
 		case <-time.After(3 * time.Second):
-			// Steady writes can delay a merge for any time (doc/architecture/balancing.md).
+			// A steady stream of writes can delay a merge indefinitely
+			// (doc/architecture/balancing.md).
 			pause.Lock()
 			err = <-merged
 			pause.Unlock()

@@ -1,5 +1,5 @@
-// The SQL prompt on a pipe, with a database that only records its statements. The tests with TiDB
-// are in kv/tests/tidb.
+// Tests of the SQL prompt on a pipe, with a database that only records statements. The tests that
+// use TiDB are in kv/tests/tidb.
 
 package main
 
@@ -20,7 +20,7 @@ import (
 	"tinykv/kv/client"
 )
 
-// failingScripts each have a transaction in which a statement fails.
+// failingScripts each contain a transaction in which a statement fails.
 var failingScripts = []string{
 	"BEGIN;\nWRONG;\nCOMMIT;\n",
 	"BEGIN; WRONG; COMMIT;\n",
@@ -45,7 +45,7 @@ func TestForcedSQLContinuesAfterAFailedStatement(t *testing.T) {
 	}
 }
 
-// pipeSQL runs the prompt on a script, and returns the statements that have reached the database.
+// pipeSQL feeds a script to the prompt and returns the statements that reached the database.
 func pipeSQL(t *testing.T, term terminal, script string) (executed []string, err error) {
 	file := filepath.Join(t.TempDir(), "script.sql")
 	require.NoError(t, os.WriteFile(file, []byte(script), 0o644))
@@ -66,7 +66,7 @@ func pipeSQL(t *testing.T, term terminal, script string) (executed []string, err
 
 var errWrongSQL = errors.New("wrong statement")
 
-// sqlRecorder is a database and its only connection. The statement WRONG fails.
+// sqlRecorder is both a database and its only connection. The statement WRONG fails.
 type sqlRecorder struct {
 	driver.Connector
 	driver.Conn
@@ -87,7 +87,7 @@ func (r *sqlRecorder) QueryContext(_ context.Context, text string, _ []driver.Na
 	return &oneRow{}, nil
 }
 
-// oneRow is a result that has only the number 1.
+// oneRow is a result containing only the number 1.
 type oneRow struct{ read bool }
 
 func (*oneRow) Columns() []string { return []string{"n"} }

@@ -1,5 +1,5 @@
-// Transactions in a cluster of real processes: clients move money between accounts. The total never
-// changes, and no transfer is lost or happens twice.
+// Tests of transactions in a cluster of real processes. Clients move money between accounts. The
+// total never changes, and no transfer is lost or applied twice.
 
 package main
 
@@ -26,12 +26,12 @@ import (
 
 const (
 	accounts = 9
-	balance  = 100 // what each account has at first
+	balance  = 100 // each account's initial balance
 )
 
 func account(i int) []byte { return fmt.Appendf(nil, "account%d", i) }
 
-// openAccounts creates the accounts, in three regions.
+// openAccounts creates the accounts across three regions.
 func openAccounts(t *testing.T, kv *client.Client) {
 	t.Helper()
 	require.NoError(t, kv.Run(step(t), func(txn *client.Txn) error {
@@ -40,18 +40,18 @@ func openAccounts(t *testing.T, kv *client.Client) {
 		}
 		return nil
 	}))
-	// Transactions store their keys in encoded form, so the boundaries of regions are encoded too.
+	// Transactions store their keys in encoded form, so region boundaries are encoded too.
 	_, done, err := kv.Scheduler().SplitRegions(step(t),
 		[][]byte{memcomparable.Encode(account(3)), memcomparable.Encode(account(6))})
 	require.NoError(t, err)
-	require.Equal(t, 100, done) // percent of the splits
+	require.Equal(t, 100, done) // percentage of splits completed
 }
 
-// bankClient makes one transfer after the other.
+// bankClient makes one transfer after another.
 type bankClient struct {
 	*client.Client
 	random  *rand.Rand
-	counter []byte // this key counts the transfers, in the same transactions
+	counter []byte // a key that counts the transfers, updated in the same transactions
 
 	committed, unknown int
 }
@@ -70,10 +70,10 @@ func newBankClient(t *testing.T, c *play.Cluster, id int) *bankClient {
 	}
 }
 
-// transfer moves some money from one account to another, in a transaction of any kind.
+// transfer moves some money from one account to another in a random kind of transaction.
 func (c *bankClient) transfer(ctx context.Context) error {
 	chosen := c.random.Perm(accounts)[:2]
-	slices.Sort(chosen) // all lock in the same order, so there is no deadlock
+	slices.Sort(chosen) // always lock in the same order to avoid deadlock
 	from := account(chosen[0])
 	to := account(chosen[1])
 	amount := 10 - c.random.IntN(21)            // from -10 to 10, so money moves in both directions
@@ -106,18 +106,18 @@ func (c *bankClient) transfer(ctx context.Context) error {
 	return err
 }
 
-// add adds n to the number under a key.
+// add adds n to the number stored under key.
 func add(ctx context.Context, txn *client.Txn, key []byte, n int) error {
 	value, _, err := txn.Get(ctx, key)
 	if err != nil {
 		return err
 	}
-	before, _ := strconv.Atoi(string(value)) // a key without a value counts as 0
+	before, _ := strconv.Atoi(string(value)) // a missing key counts as 0
 	return txn.Set(key, fmt.Append(nil, before+n))
 }
 
-// assertTotal asserts that the accounts have all the money. It returns an error if they can't be
-// read.
+// assertTotal asserts that the accounts still hold all the money. It returns an error if they can't
+// be read.
 func (c *bankClient) assertTotal(ctx context.Context, t *testing.T) error {
 	txn, err := c.Begin(ctx)
 	if err != nil {
@@ -142,8 +142,8 @@ func (c *bankClient) assertTotal(ctx context.Context, t *testing.T) error {
 	return nil
 }
 
-// assertTransfers asserts that each committed transfer has happened exactly once, and that no
-// failed transfer has happened.
+// assertTransfers asserts that each committed transfer took effect exactly once and that no failed
+// transfer took effect.
 func (c *bankClient) assertTransfers(t *testing.T) {
 	t.Helper()
 	txn, err := c.Begin(step(t))
@@ -157,8 +157,8 @@ func (c *bankClient) assertTransfers(t *testing.T) {
 	assert.LessOrEqual(t, n, c.committed+c.unknown, "a transfer has happened twice, or after an error")
 }
 
-// runUntil makes transfers until ctx ends, and checks the total after each. The only error allowed
-// for a transfer is ErrUndetermined. The end of ctx doesn't cancel the call in progress.
+// runUntil makes transfers until ctx is done, checking the total after each one. The only error a
+// transfer may return is ErrUndetermined. Cancelling ctx doesn't cancel the call in flight.
 func (c *bankClient) runUntil(ctx context.Context, t *testing.T) {
 	for ctx.Err() == nil {
 		limit, cancel := context.WithTimeout(t.Context(), chaosTimeout)
@@ -174,7 +174,7 @@ func (c *bankClient) runUntil(ctx context.Context, t *testing.T) {
 }
 
 // Four clients make transfers and check the total. Before each of its transfers, client 0 also
-// moves the leader of a region.
+// moves a region's leader.
 func TestTransfersKeepTheTotalWhileLeadersChange(t *testing.T) {
 	c := newCluster(t)
 	const clients, transfers = 4, 15
@@ -200,13 +200,13 @@ func TestTransfersKeepTheTotalWhileLeadersChange(t *testing.T) {
 	all.Wait()
 }
 
-// changeLeader gives a region another leader. After 9 calls each of three regions has been led by
-// each store.
+// changeLeader gives a region a different leader. After 9 calls, every store has led each of the
+// three regions.
 func changeLeader(t *testing.T, kv *client.Client, call int) {
 	regions, err := kv.Scheduler().ScanRegions(step(t), region.Range{}, 10)
 	if assert.NoError(t, err) && assert.Len(t, regions, 3) {
 		r := regions[call%3].Region
-		round := call / 3 // each round moves every region on by one store
+		round := call / 3 // each round shifts every region's leader by one store
 		store := uint64(1 + (call+round)%3)
 		assert.NoError(t, admin.Regions{Scheduler: kv.Scheduler()}.TransferLeader(step(t), r.ID, store))
 	}

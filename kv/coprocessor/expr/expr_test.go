@@ -1,5 +1,5 @@
-// Tests of the edge cases of expressions. The tests in kv/tests/tidb compare many more expressions
-// with TiDB itself.
+// Tests for edge cases in expressions. The tests in kv/tests/tidb check many more expressions
+// against TiDB itself.
 
 package expr
 
@@ -26,7 +26,7 @@ import (
 // typeVarchar is MySQL's code for VARCHAR.
 const typeVarchar = 15
 
-// The numbers of some collations, negated as TiDB sends them.
+// Some collation IDs, negated as TiDB sends them.
 const (
 	paddedCollation   = -46 // utf8mb4_bin, which ignores trailing spaces
 	caselessCollation = -45 // utf8mb4_general_ci
@@ -34,7 +34,7 @@ const (
 	unknownCollation  = -2048
 )
 
-// A value is a datum with the type of its column.
+// A value is a datum together with its column type.
 type value struct {
 	datum
 	field *tipb.FieldType
@@ -51,25 +51,26 @@ func unsigned(u uint64) value { return value{table.NewUint(u), unsignedType} }
 func double(f float64) value  { return value{table.NewFloat(f), &tipb.FieldType{Tp: table.TypeDouble}} }
 func str(s string) value      { return value{table.NewString([]byte(s)), &tipb.FieldType{Tp: typeVarchar}} }
 
-// in2024 returns the first day of a month in 2024, at a full hour. code is the type.
+// in2024 returns the given hour on the first day of a month in 2024. code is the type code.
 func in2024(code int32, month, hour int) value {
 	return value{table.Time{Year: 2024, Month: month, Day: 1, Hour: hour}.Datum(), &tipb.FieldType{Tp: code}}
 }
 
-// enum returns a value of ENUM('red', 'blue'), whose values count from 1.
+// enum returns a value of ENUM('red', 'blue'), whose values are numbered from 1.
 func enum(n uint64) value {
 	return value{table.NewUint(n), &tipb.FieldType{Tp: table.TypeEnum, Elems: [][]byte{[]byte("red"), []byte("blue")}}}
 }
 
-// decimal parses s. It encodes and decodes the number, so that the datum is like one from a row.
+// decimal parses s. It encodes and decodes the number so that the datum looks like one read from a
+// row.
 func decimal(s string) value {
 	d, _, _ := apd.NewFromString(s)
 	decoded, _, _ := table.Decode(table.NewDecimal(d).Append(nil))
 	return value{decoded, &tipb.FieldType{Tp: table.TypeDecimal}}
 }
 
-// apply gives the function or aggregate in node one argument for each of args: argument i reads
-// column i. It returns node, and the row that has args in these columns.
+// apply adds one argument per element of args to the function or aggregate in node: argument i
+// reads column i. It returns node and a row that holds args in those columns.
 func apply(node *tipb.Expr, args []value) (*tipb.Expr, table.Row) {
 	var row table.Row
 	for i, arg := range args {
@@ -81,8 +82,8 @@ func apply(node *tipb.Expr, args []value) (*tipb.Expr, table.Row) {
 	return node, row
 }
 
-// evaluate calls the signature with the given number on args. result is the type of the result, and
-// may be nil.
+// evaluate calls the signature with the given number on args. result is the result type and may be
+// nil.
 func evaluate(env *Env, number int32, result *tipb.FieldType, args ...value) (datum, error) {
 	node, row := apply(&tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: number, FieldType: result}, args)
 	e, err := env.Compile(node, len(row))
@@ -92,13 +93,13 @@ func evaluate(env *Env, number int32, result *tipb.FieldType, args ...value) (da
 	return e.Eval(row)
 }
 
-// numberOf returns the number of the signature with the given name.
+// numberOf returns the number of the named signature.
 func numberOf(name string) int32 {
 	at := slices.IndexFunc(signatures, func(s signature) bool { return s.name == name })
 	return signatures[at].number
 }
 
-// outcome returns a result with its warnings, or an error, as text.
+// outcome formats a result and its warnings, or an error, as text.
 func outcome(env *Env, d datum, err error) string {
 	if failure, ok := errors.AsType[*Error](err); ok {
 		return fmt.Sprint("error ", failure.Code)
@@ -116,17 +117,17 @@ func outcome(env *Env, d datum, err error) string {
 	return result
 }
 
-// The results have MySQL's codes: 1292 is a truncated value, 1365 is a division by zero, and 1690
-// is a value out of range.
+// The results use MySQL's codes: 1292 is a truncated value, 1365 is division by zero, and 1690 is
+// an out-of-range value.
 func TestFunctionsAtTheirEdges(t *testing.T) {
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	require.NoError(t, err)
 	padded := &tipb.FieldType{Collate: paddedCollation}
 	bytewise := &tipb.FieldType{Collate: bytewiseCollation}
-	nines := strings.Repeat("9", 45) // five words; the square needs ten, one more than a decimal has
+	nines := strings.Repeat("9", 45) // five words; its square needs ten, one more than a decimal holds
 	for _, test := range []struct {
 		name   string          // the signature
-		result *tipb.FieldType // the type of the result, or nil if it doesn't matter
+		result *tipb.FieldType // the result type, or nil if it doesn't matter
 		args   []value
 		want   string
 	}{
@@ -140,7 +141,7 @@ func TestFunctionsAtTheirEdges(t *testing.T) {
 		{"EQString", bytewise, []value{str("a "), str("a")}, "0"},
 		{"EQString", padded, []value{enum(2), str("blue")}, "1"},
 		{"EQString", padded, []value{enum(0), str("")}, "1"},
-		// A TIMESTAMP is in UTC. Berlin is one hour ahead in January, and two hours in July.
+		// A TIMESTAMP is in UTC. Berlin is one hour ahead in January and two in July.
 		{"EQTime", nil, []value{in2024(table.TypeTimestamp, 1, 10), in2024(table.TypeDatetime, 1, 11)}, "1"},
 		{"EQTime", nil, []value{in2024(table.TypeTimestamp, 7, 10), in2024(table.TypeDatetime, 7, 12)}, "1"},
 		{"InInt", nil, []value{signed(1), none, signed(1)}, "1"},
@@ -183,7 +184,7 @@ func TestFunctionsAtTheirEdges(t *testing.T) {
 		d, err := evaluate(env, numberOf(test.name), test.result, test.args...)
 		assert.Equal(t, test.want, outcome(env, d, err), "%s %v", test.name, test.args)
 
-		// A write in strict mode has no flags, and fails where a query only warns.
+		// A write in strict mode has no flags set, so it fails where a query only warns.
 		if _, code, warns := strings.Cut(test.want, ", warning "); warns {
 			strict := &Env{Zone: berlin}
 			d, err := evaluate(strict, numberOf(test.name), test.result, test.args...)
@@ -207,7 +208,7 @@ func TestFlagsOfTheStatementChooseErrorWarningOrSilence(t *testing.T) {
 }
 
 func TestOnlyAFalseConditionSparesTheLaterOnes(t *testing.T) {
-	// The second condition gives a warning if it is evaluated.
+	// The second condition produces a warning if it is evaluated.
 	for _, test := range []struct {
 		first    value
 		warnings int
@@ -226,8 +227,8 @@ func TestOnlyAFalseConditionSparesTheLaterOnes(t *testing.T) {
 	}
 }
 
-// The test builds a random pattern of LIKE and the equivalent regular expression, token by token.
-// Both must accept the same random strings.
+// The test builds a random LIKE pattern and the equivalent regular expression, token by token. Both
+// must match the same random strings.
 func TestLikeAgreesWithARegularExpression(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	like := &call{Expr: Expr{env: &Env{}}}
@@ -258,7 +259,7 @@ func TestWhatWeRefuseIsNamedAndInTheBlacklist(t *testing.T) {
 	caseless := &tipb.FieldType{Collate: caselessCollation}
 	blacklist := Blacklist()
 
-	// A signature is refused if and only if it is in the blacklist.
+	// A signature is rejected if and only if it is on the blacklist.
 	for _, s := range signatures {
 		args := slices.Repeat([]value{none}, max(s.arity, 1))
 		_, err := evaluate(&Env{}, s.number, caseless, args...)
@@ -269,7 +270,7 @@ func TestWhatWeRefuseIsNamedAndInTheBlacklist(t *testing.T) {
 		}
 	}
 
-	// A function that is left to TiDB is refused by its name.
+	// A function that is left to TiDB is rejected by name.
 	for name, ranges := range leftToTiDB {
 		firstNumber := ranges[0][0]
 		_, err := evaluate(&Env{}, firstNumber, nil, none)
@@ -322,9 +323,9 @@ func TestStringsCompareInTheCollationOfTheFunction(t *testing.T) {
 	}
 }
 
-// The list of IN has KEY0, KEY2, KEY4 and so on, in a random order. The test looks up keys from all
-// over that range, in a collation that ignores case. The list has only even numbers, so it has the
-// key with the number 199*i if and only if i is even.
+// The IN list contains KEY0, KEY2, KEY4 and so on, in random order. The test looks up keys across
+// that range, using a case-insensitive collation. The list has only even numbers, so it contains
+// key number 199*i if and only if i is even.
 func TestWorkOfInDoesNotGrowWithItsConstants(t *testing.T) {
 	const constants = 10_000
 	node, _ := apply(&tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: numberOf("InString")}, []value{str("")})
@@ -365,21 +366,21 @@ func TestCountOfSeveralArgumentsCountsRowsWithoutNull(t *testing.T) {
 }
 
 func TestBinaryLiteralIsSummedAsANumber(t *testing.T) {
-	// The sum has two rows. If the field Decimal is 0, the constant is the literal 0x41, which is
-	// 65. If that field is -1, the constant is the string _binary 'A', which counts as 0.
+	// The sum is over two rows. If the Decimal field is 0, the constant is the literal 0x41, which
+	// is 65. If it is -1, the constant is the string _binary 'A', which counts as 0.
 	for decimals, want := range map[int32]float64{0: 130, -1: 0} {
 		field := &tipb.FieldType{Tp: table.TypeVarString, Collate: int32(table.Bytewise), Decimal: decimals}
 		node := &tipb.Expr{Tp: tipb.ExprType_Sum, Children: []*tipb.Expr{
 			{Tp: tipb.ExprType_String, Val: []byte{0x41}, FieldType: field},
 		}}
-		assert.Equal(t, table.NewFloat(want), aggregateOf(t, node, nil, nil)) // two rows without columns
+		assert.Equal(t, table.NewFloat(want), aggregateOf(t, node, nil, nil)) // two rows with no columns
 	}
 }
 
 func TestBlankStringIsSummedAsZero(t *testing.T) {
 	for _, blank := range []string{"", " "} {
 		node, row := apply(&tipb.Expr{Tp: tipb.ExprType_Sum}, []value{str(blank)})
-		strict := &Env{} // as in an INSERT, a truncation is an error
+		strict := &Env{} // truncation is an error, as in an INSERT
 		a, err := strict.CompileAggregate(node, len(row))
 		require.NoError(t, err)
 		got, err := a.Argument(row)
@@ -389,7 +390,8 @@ func TestBlankStringIsSummedAsZero(t *testing.T) {
 }
 
 // A plan may pass arguments of any type to any function, and the values in a row need not match
-// their declared types. So the test calls each function and aggregate with random extreme values.
+// their declared types. The test therefore calls each function and aggregate with random extreme
+// values.
 func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	values := []value{
@@ -408,10 +410,10 @@ func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {
 		decimal("-1." + strings.Repeat("1", 40)),
 		in2024(table.TypeTimestamp, 0, 31), // month 0, hour 31
 		{table.NewUint(3), &tipb.FieldType{Tp: table.TypeBit, Flen: math.MinInt32}},
-		{datum{Kind: table.JSON, Bytes: []byte{4, 0}}, &tipb.FieldType{Tp: table.TypeJSON}}, // JSON's null
+		{datum{Kind: table.JSON, Bytes: []byte{4, 0}}, &tipb.FieldType{Tp: table.TypeJSON}}, // JSON null
 		{datum{Kind: table.Vector, Bytes: make([]byte, 4)}, &tipb.FieldType{Tp: table.TypeVector}},
 	}
-	// pick returns a random value, sometimes with the type of another value.
+	// pick returns a random value, sometimes with another value's type.
 	pick := func() value {
 		v := values[random.IntN(len(values))]
 		if random.IntN(8) == 0 {
@@ -434,20 +436,20 @@ func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {
 			if d, err := evaluate(env, s.number, result, args...); err == nil {
 				_, _, err := table.Decode(d.Append(nil))
 				require.NoError(t, err, "the result of %s %v", s.name, args)
-			} else if s.build == nil { // we don't implement it, so every call fails alike
+			} else if s.build == nil { // not implemented, so every call fails the same way
 				break
 			}
 		}
 	}
 
-	// Aggregate functions, on groups of three rows.
+	// Aggregate functions, over groups of three rows.
 	for kind := tipb.ExprType_Count; kind <= tipb.ExprType_First; kind++ {
 		for range 500 {
 			node, _ := apply(&tipb.Expr{Tp: kind, FieldType: pick().field}, []value{pick()})
 			a, err := env.CompileAggregate(node, 1)
 			require.NoError(t, err)
 			var p Partial
-			for range 3 { // an error is allowed, and ends the group
+			for range 3 { // an error is allowed and ends the group
 				d, err := a.Argument(table.Row{pick().datum})
 				if err != nil {
 					break

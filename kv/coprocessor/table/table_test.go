@@ -1,6 +1,6 @@
-// Tests of the formats, on bytes that are written by hand in hexadecimal, and on arbitrary bytes.
-// The tops of datum.go, row.go and index.go explain the bytes. The tests in kv/tests/tidb read data
-// that a real TiDB has written.
+// Tests that check the formats using handwritten hexadecimal bytes and arbitrary bytes. The
+// comments at the top of datum.go, row.go and index.go explain the bytes. The tests in
+// kv/tests/tidb read data written by a real TiDB.
 
 package table
 
@@ -42,7 +42,7 @@ var (
 	caseless = Type{Code: typeVarchar, Collation: utf8mb4General}
 )
 
-// datums maps encodings to the datums that they stand for.
+// datums maps encodings to the datums they represent.
 var datums = map[string]Datum{
 	"00":                   {},
 	keyAB:                  str("ab"),
@@ -61,7 +61,7 @@ var datums = map[string]Datum{
 func TestDatumsDecodeAndEncode(t *testing.T) {
 	for encoded, want := range datums {
 		for _, b := range [][]byte{unhex(t, encoded), want.Append(nil)} {
-			const nextByte = 42 // follows the datum, so Decode must leave it
+			const nextByte = 42 // follows the datum, so Decode must not consume it
 			got, rest, err := Decode(append(b, nextByte))
 			require.NoError(t, err, "%x", b)
 			assert.Equal(t, want, got, "%x", b)
@@ -72,7 +72,7 @@ func TestDatumsDecodeAndEncode(t *testing.T) {
 	}
 }
 
-// The bytes are the example in the comment of MySQL's decimal2bin.
+// The bytes come from the example in the comment on MySQL's decimal2bin.
 func TestDecimalsHaveTheFormatOfMySQL(t *testing.T) {
 	for text, encoded := range map[string]string{
 		"1234567890.1234":  "06 0e04 810dfb38d204d2",
@@ -87,9 +87,9 @@ func TestDecimalsHaveTheFormatOfMySQL(t *testing.T) {
 
 func TestDecimalsOfAllSizesSurviveEncoding(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
-	for digits := 1; digits <= 72; digits++ { // up to eight words, and up to four words after the point
+	for digits := 1; digits <= 72; digits++ { // up to eight words, and up to four after the decimal point
 		for scale := range 37 {
-			const someDigits = "0019" // zeros are frequent, so that leading and trailing zeros occur
+			const someDigits = "0019" // many zeros, so that leading and trailing zeros occur
 			var text []byte
 			if random.IntN(2) == 1 {
 				text = append(text, '-')
@@ -127,7 +127,7 @@ var rowColumns = []Column{
 	{ID: PartitionColumn, Type: bigint},
 }
 
-// rowValues has the same row in several formats: -2, "ab" and NULL in the columns 2, 3 and 4.
+// rowValues holds the same row in several formats: -2, "ab" and NULL in columns 2, 3 and 4.
 var rowValues = map[string]string{
 	"format 1": "0804 0803  0806 02046162  0808 00",
 	"format 2": "80 00 0200 0100  02 03 04  0100 0300  fe 6162",
@@ -135,8 +135,8 @@ var rowValues = map[string]string{
 	"checksum": "80 02 0200 0100  02 03 04  0100 0300  fe 6162  01 12345678",
 }
 
-// Column 1 is the handle in the key: -1, which is the largest number for an unsigned column. Column
-// 4 is stored as NULL, so only column 5 gets its default. The partition is the table id 7.
+// Column 1 is the handle in the key: -1, which is the largest value for an unsigned column. Column
+// 4 is stored as NULL, so only column 5 gets its default. The partition is the table ID, 7.
 func TestRowsTakeColumnsFromValueKeyAndDefault(t *testing.T) {
 	for name, value := range rowValues {
 		decoder := RowDecoder{Columns: rowColumns}
@@ -146,8 +146,8 @@ func TestRowsTakeColumnsFromValueKeyAndDefault(t *testing.T) {
 	}
 }
 
-// The common handle in the key is ("ab", 5). The row's value has "ab " for column 2, with the
-// trailing space that the key lacks.
+// The common handle in the key is ("ab", 5). The row's value has "ab " for column 2, including the
+// trailing space that the key omits.
 func TestRowsPreferTheirValueToACommonHandle(t *testing.T) {
 	decoder := RowDecoder{Columns: []Column{{ID: 1, Type: bigint}, {ID: 2, Type: varchar}}, PrimaryKey: []int64{2, 1}}
 	row, err := decoder.Decode(unhex(t, rowOf7+keyAB+"03 8000000000000005"), unhex(t, "80 00 0100 0000 02 0300 616220"))
@@ -155,7 +155,7 @@ func TestRowsPreferTheirValueToACommonHandle(t *testing.T) {
 	assert.Equal(t, Row{NewInt(5), str("ab ")}, row)
 }
 
-// indexEntries has entries of an index on one string column. All of them point to the handle 5.
+// indexEntries holds entries from an index on one string column. They all point to handle 5.
 var indexEntries = map[string]struct {
 	column     Type   // the type of the indexed column
 	key, value string // key follows indexOf7
@@ -173,7 +173,7 @@ var indexEntries = map[string]struct {
 		"00 7d01 80 00 0100 0000 02 0200 4142", "AB", 7},
 }
 
-// indexColumns returns the indexed column with the given type, the handle, and the partition.
+// indexColumns returns an indexed column of the given type, the handle, and the partition.
 func indexColumns(first Type) []Column {
 	return []Column{{ID: 2, Type: first}, {ID: 1, Type: bigint}, {ID: PartitionColumn, Type: bigint}}
 }
@@ -188,7 +188,8 @@ func TestIndexEntriesGiveColumnsHandleAndPartition(t *testing.T) {
 }
 
 // FuzzDecoders decodes arbitrary keys and values, with an arbitrary type code for the first column.
-// A decoder must return ErrMalformed, or a datum for each column that survives encoding again.
+// A decoder must return either ErrMalformed or one datum per column, each of which survives
+// re-encoding.
 func FuzzDecoders(f *testing.F) {
 	for _, value := range rowValues {
 		f.Add(unhex(f, rowOf7+"8000000000000001"), unhex(f, value), byte(TypeDecimal))

@@ -1,5 +1,4 @@
-// These tests run the suite of package enginetest, which checks the contract of kv/engine, on
-// badger.
+// These tests run the enginetest suite, which checks the kv/engine contract, against badger.
 
 package badger_test
 
@@ -17,7 +16,7 @@ func onDisk(opts badger.Options) enginetest.Suite {
 	return enginetest.Suite{Open: open}
 }
 
-// inMemory is like onDisk, but asks for a directory in memory, where syncs take no time.
+// inMemory is like onDisk but asks for an in-memory directory, where syncs take no time.
 func inMemory(opts badger.Options) enginetest.Suite {
 	suite := onDisk(opts)
 	suite.InMemory = true
@@ -26,7 +25,7 @@ func inMemory(opts badger.Options) enginetest.Suite {
 
 func TestConformance(t *testing.T) { inMemory(badger.Options{NoCompaction: true}).Run(t) }
 
-// With a server's options, badger compacts during the cases.
+// With the options a server uses, badger compacts during the test cases.
 func TestConformanceOnDisk(t *testing.T) { onDisk(badger.Options{}).RunHeavy(t) }
 
 func FuzzEngine(f *testing.F) { inMemory(badger.Options{NoCompaction: true}).Fuzz(f) }

@@ -1,5 +1,5 @@
-// Tests of recovery after a crash. Each test copies the files of an open engine, damages the copy
-// as a crash could, and then opens and writes the copy.
+// Tests for crash recovery. Each test copies the files of an open engine, damages the copy as a
+// crash might, and then opens it and writes to it.
 
 package badger_test
 
@@ -17,9 +17,9 @@ import (
 	"tinykv/kv/engine/badger"
 )
 
-// crashed opens the engine in dir, and writes each key in a synced batch. The value of a key is the
-// key, repeated 1000 times. crashed returns a copy of dir from before Close, as a killed process
-// would leave the directory.
+// crashed opens the engine in dir and writes each key in a synced batch. Each value is its key
+// repeated 1000 times. crashed returns a copy of dir taken before Close, as a killed process would
+// leave it.
 func crashed(t *testing.T, dir string, keys ...string) (image string) {
 	t.Helper()
 	e, err := badger.Open(dir, badger.Options{NoCompaction: true})
@@ -35,8 +35,8 @@ func crashed(t *testing.T, dir string, keys ...string) (image string) {
 	return image
 }
 
-// wantKeys checks that the engine in dir has exactly the given keys, with the values that the
-// function crashed writes.
+// wantKeys checks that the engine in dir has exactly the given keys, with the values written by the
+// crashed helper.
 func wantKeys(t *testing.T, dir string, want ...string) {
 	t.Helper()
 	e, err := badger.Open(dir, badger.Options{NoCompaction: true})
@@ -56,7 +56,8 @@ func wantKeys(t *testing.T, dir string, want ...string) {
 	assert.NoError(t, e.Close())
 }
 
-// newestLog returns the path of the newest file of badger's value log, its write-ahead log.
+// newestLog returns the path of the newest file in badger's value log, which is its write-ahead
+// log.
 func newestLog(t *testing.T, dir string) string {
 	t.Helper()
 	logs, err := filepath.Glob(filepath.Join(dir, "*.vlog"))
@@ -65,8 +66,8 @@ func newestLog(t *testing.T, dir string) string {
 	return slices.Max(logs)
 }
 
-// A new store creates its log file, and allocates 16 MiB for it. Each case puts the file back into
-// a state in which a crash could interrupt that. The store must open and work anyway.
+// A new store creates its log file and allocates 16 MiB for it. Each case resets the file to a
+// state that a crash during these steps could leave. The store must still open and work.
 func TestCrashWhileTheStoreIsMade(t *testing.T) {
 	for name, undo := range map[string]func(log string) error{
 		"no log":         os.Remove,
@@ -82,13 +83,13 @@ func TestCrashWhileTheStoreIsMade(t *testing.T) {
 }
 
 // TestTornWriteIsDropped zeroes the last bytes of the transaction that writes b. The next process
-// must drop b, and write c over it.
+// must drop b and overwrite it with c.
 func TestTornWriteIsDropped(t *testing.T) {
 	image := crashed(t, t.TempDir(), "a", "b")
 	log := newestLog(t, image)
 	content, err := os.ReadFile(log)
 	require.NoError(t, err)
-	end := len(strings.TrimRight(string(content), "\x00")) // the unused part of the file has zeros
+	end := len(strings.TrimRight(string(content), "\x00")) // the unused part of the file is all zeros
 	clear(content[end-10:])
 	require.NoError(t, os.WriteFile(log, content, 0o644))
 	wantKeys(t, crashed(t, image, "c"), "a", "c")

@@ -1,5 +1,4 @@
-// Tests that provoke the defects of badger that doc.go lists, and check how this package handles
-// them.
+// Tests that trigger the badger defects listed in doc.go and check how this package handles them.
 
 package badger
 
@@ -22,13 +21,14 @@ import (
 	"tinykv/kv/engine/enginetest"
 )
 
-// fatalError writes a value of this size, and returns the disk error that ends the process.
+// fatalError writes a value of the given size and returns the disk error that terminates the
+// process.
 func fatalError(t *testing.T, e *Engine, bytes int) error {
 	t.Helper()
 	end := make(chan error, 1)
 	e.fatal = func(err error) {
 		end <- err
-		select {} // as if the process had ended
+		select {} // as if the process had exited
 	}
 	done := make(chan error, 1)
 	go func() { done <- e.Write(oneForTest("lost", strings.Repeat("x", bytes)), engine.Synced) }()
@@ -41,7 +41,8 @@ func fatalError(t *testing.T, e *Engine, bytes int) error {
 	}
 }
 
-// TestFailedSyncIsNotAcknowledged makes the sync of badger's log fail. Badger's Commit returns nil.
+// TestFailedSyncIsNotAcknowledged makes syncing badger's log fail. Badger's Commit still returns
+// nil.
 func TestFailedSyncIsNotAcknowledged(t *testing.T) {
 	e := openToFail(t)
 	r, w, err := os.Pipe() // accepts writes, but can't be synced
@@ -52,7 +53,7 @@ func TestFailedSyncIsNotAcknowledged(t *testing.T) {
 	assert.ErrorIs(t, fatalError(t, e, 10), errLostCommit)
 }
 
-// TestFailedWriteIsNotAcknowledged makes the write to badger's log fail, as a full disk does.
+// TestFailedWriteIsNotAcknowledged makes writing to badger's log fail, as it would on a full disk.
 func TestFailedWriteIsNotAcknowledged(t *testing.T) {
 	e := openToFail(t)
 	full, err := os.OpenFile("/dev/full", os.O_RDWR, 0)
@@ -64,15 +65,15 @@ func TestFailedWriteIsNotAcknowledged(t *testing.T) {
 	assert.ErrorIs(t, fatalError(t, e, 10), errLostCommit)
 }
 
-// TestFailedFlushEndsTheProcess creates directories with the names of the next table files, so that
-// a flush can't create its file. Badger would stop flushing, and later writes would hang.
+// TestFailedFlushEndsTheProcess creates directories with the same names as the next table files so
+// that a flush can't create its file. Badger would stop flushing, and later writes would hang.
 func TestFailedFlushEndsTheProcess(t *testing.T) {
 	skipIfNeverClosed(t)
 	end := make(chan error, 1)
 	dir := t.TempDir()
 	e, err := Open(dir, Options{NoCompaction: true, Fatal: func(err error) {
 		end <- err
-		select {} // as if the process had ended
+		select {} // as if the process had exited
 	}})
 	require.NoError(t, err)
 	for id := range 10 {
@@ -89,8 +90,8 @@ func TestFailedFlushEndsTheProcess(t *testing.T) {
 	assert.ErrorContains(t, <-end, "opening file")
 }
 
-// TestOldSnapshotFindsItsKeys: badger's own point read misses keys of an old snapshot, and ours
-// must not.
+// TestOldSnapshotFindsItsKeys checks that our point read, unlike badger's own, doesn't miss keys in
+// an old snapshot.
 func TestOldSnapshotFindsItsKeys(t *testing.T) {
 	e := openForTest(t)
 	const keys, rounds = 400, 16
@@ -104,8 +105,8 @@ func TestOldSnapshotFindsItsKeys(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close()
 
-	// Overwrite the keys with more data than a memtable holds, so that the old and the new
-	// versions are in different tables.
+	// Overwrite the keys with more data than a memtable holds so that the old and new versions end
+	// up in different tables.
 	rng := rand.New(rand.NewPCG(1, 2))
 	value := make([]byte, 2<<10)
 	for range rounds {
@@ -117,7 +118,7 @@ func TestOldSnapshotFindsItsKeys(t *testing.T) {
 		require.NoError(t, e.Write(&b, engine.Synced))
 	}
 
-	// The snapshot must still find each old value. The misses of badger's own Get are only logged.
+	// The snapshot must still find every old value. Misses by badger's own Get are only logged.
 	missed := 0
 	for i := range keys {
 		_, err := s.(*snapshot).txn.raw.Get(EncodeKey(engine.Default, key(i)))
@@ -131,7 +132,7 @@ func TestOldSnapshotFindsItsKeys(t *testing.T) {
 	t.Logf("badger's own point read missed %d of %d keys", missed, keys)
 }
 
-// TestFlippedValueIsFound changes a stored value, but not its checksum.
+// TestFlippedValueIsFound changes a stored value but not its checksum.
 func TestFlippedValueIsFound(t *testing.T) {
 	e := openForTest(t)
 	key := EncodeKey(engine.Default, []byte("k"))
@@ -151,7 +152,7 @@ func TestFlippedValueIsFound(t *testing.T) {
 	assert.ErrorIs(t, it.Close(), engine.ErrCorrupt, "close of an iterator that failed")
 }
 
-// TestHugeRangeDeleteIsRefused covers more keys than one transaction may hold.
+// TestHugeRangeDeleteIsRefused deletes a range with more keys than one transaction can hold.
 func TestHugeRangeDeleteIsRefused(t *testing.T) {
 	e := openForTest(t)
 	key := func(i int) []byte { return fmt.Appendf(nil, "%0*d", engine.MaxKeySize, i) } // padded to MaxKeySize
@@ -166,7 +167,7 @@ func TestHugeRangeDeleteIsRefused(t *testing.T) {
 		require.NoError(t, e.Write(&b, engine.Synced))
 	}
 
-	// One range delete of all keys is refused, but each half of the range can be deleted.
+	// A single range delete of all keys is rejected, but each half of the range can be deleted.
 	var b engine.Batch
 	b.DeleteRange(engine.Default, nil, nil)
 	require.ErrorIs(t, e.Write(&b, engine.Synced), engine.ErrTooLarge)
@@ -189,8 +190,8 @@ func openToFail(t *testing.T) *Engine {
 	return e
 }
 
-// skipIfNeverClosed skips a test that leaves its engine open, under the race detector: badger's
-// Open writes a global variable that the goroutines of every open engine read.
+// skipIfNeverClosed skips the test under the race detector. It is for tests that leave an engine
+// open: badger's Open writes a global variable that every open engine's goroutines read.
 func skipIfNeverClosed(t *testing.T) {
 	if raceDetector {
 		t.Skip("badger's logger is a global variable, so an open engine races with the next Open")
@@ -212,7 +213,7 @@ func oneForTest(key, value string) *engine.Batch {
 	return &b
 }
 
-// replaceLog replaces badger's open log file by f, under the same file descriptor.
+// replaceLog replaces badger's open log file with f, keeping the same file descriptor.
 func replaceLog(t *testing.T, e *Engine, f *os.File) {
 	t.Helper()
 	const fds = "/proc/self/fd"

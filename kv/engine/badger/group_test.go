@@ -1,4 +1,4 @@
-// Tests of group commit. A fake commit takes one second of virtual time, during which the other
+// Tests for group commit. A fake commit takes one second of virtual time, during which the other
 // writers queue up.
 
 package badger
@@ -16,12 +16,12 @@ import (
 	"tinykv/kv/engine"
 )
 
-// TestGroupShares starts writers 1 to 9 during the commit of writer 0. Writer 5 has a range delete,
+// TestGroupShares starts writers 1 to 9 while writer 0 is committing. Writer 5 has a range delete,
 // so it commits alone. The groups are therefore 0, 1 to 4, 5, and 6 to 9.
 func TestGroupShares(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var g group
-		var sizes []int // the sizes of the groups; needs no lock, because commits do not overlap
+		var sizes []int // group sizes; no lock is needed because commits do not overlap
 		commit := func(batches []*engine.Batch) error {
 			sizes = append(sizes, len(batches))
 			time.Sleep(time.Second) // virtual time
@@ -37,16 +37,16 @@ func TestGroupShares(t *testing.T) {
 			all.Go(func() {
 				assert.NoError(t, g.do(&b, commit))
 			})
-			synctest.Wait() // the writer is in the queue before the next one starts
+			synctest.Wait() // let this writer join the queue before the next one starts
 		}
 		all.Wait()
 		assert.Equal(t, []int{1, 4, 1, 4}, sizes)
 	})
 }
 
-// TestGroupErrorReachesEveryMember checks that an error reaches all writers of its group and no
-// others. Commit 1 has the first writer. Commit 2 has the other four writers, and fails. Commit 3
-// has a later writer.
+// TestGroupErrorReachesEveryMember checks that an error reaches all writers in its group and no
+// others. Commit 1 covers the first writer. Commit 2 covers the other four and fails. Commit 3
+// covers a later writer.
 func TestGroupErrorReachesEveryMember(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var g group

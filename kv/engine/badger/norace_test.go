@@ -2,5 +2,5 @@
 
 package badger
 
-// raceDetector says whether the tests were built with -race.
+// raceDetector reports whether the tests were built with -race.
 const raceDetector = false

@@ -1,5 +1,5 @@
-// These tests run the suite of package enginetest, which checks the contract of kv/engine, on the
-// engine with the simulated disk.
+// These tests run the enginetest suite, which checks the kv/engine contract, against the engine
+// that uses a simulated disk.
 
 package mem_test
 
@@ -14,10 +14,10 @@ import (
 
 var suite = enginetest.Suite{Open: openDisk}
 
-// disks has the simulated disk that stands for each directory of the suite.
+// disks maps each directory the suite uses to its simulated disk.
 var disks = map[string]*mem.Disk{}
 
-// openDisk opens an engine on the disk for dir. It creates that disk at the first call.
+// openDisk opens an engine on the disk for dir, creating the disk on first use.
 func openDisk(t testing.TB, dir string) (engine.Engine, error) {
 	if disks[dir] == nil {
 		disks[dir] = mem.NewDisk(rand.New(rand.NewPCG(1, 1)), mem.Options{})

@@ -1,5 +1,5 @@
-// Tests of the simulated disk: crashes, errors and flipped bits. The seed of a disk decides all its
-// random outcomes.
+// Tests for the simulated disk: crashes, errors and flipped bits. A disk's seed determines all of
+// its random outcomes.
 
 package mem_test
 
@@ -29,7 +29,7 @@ func open(t *testing.T, disk *mem.Disk) *mem.Engine {
 	return e
 }
 
-// put gives keys a to d the same value in one batch.
+// put sets keys a to d to the same value in one batch.
 func put(e engine.Engine, d engine.Durability, value string) error {
 	var b engine.Batch
 	for _, key := range []string{"a", "b", "c", "d"} {
@@ -38,7 +38,7 @@ func put(e engine.Engine, d engine.Durability, value string) error {
 	return e.Write(&b, d)
 }
 
-// values returns the values of the keys a to d, separated by spaces. A missing value is "-".
+// values returns the values of keys a to d, separated by spaces. A missing value appears as "-".
 func values(t *testing.T, e engine.Engine) string {
 	t.Helper()
 	s, err := e.Snapshot()
@@ -61,8 +61,8 @@ func must(t *testing.T, err error) {
 	require.NoError(t, err)
 }
 
-// TestCrash causes many crashes. Synced batches and a prefix of the others survive, each whole, and
-// every outcome occurs.
+// TestCrash simulates many crashes. Synced batches and a prefix of the others must survive, each in
+// full, and every outcome must occur.
 func TestCrash(t *testing.T) {
 	const synced, buffered = 3, 4
 	seen := map[string]int{} // how often each batch was the last one to survive
@@ -81,7 +81,7 @@ func TestCrash(t *testing.T) {
 		disk.Crash()
 		e = open(t, disk)
 
-		// All four keys must have the same value: the number of the last batch that has survived.
+		// All four keys must have the same value: the number of the last batch that survived.
 		got := values(t, e)
 		parts := strings.Fields(got)
 		for _, part := range parts {
@@ -90,7 +90,7 @@ func TestCrash(t *testing.T) {
 		require.GreaterOrEqual(t, parts[0], fmt.Sprint(synced-1), "seed %d, %s", seed, got)
 		seen[parts[0]]++
 
-		// The recovered engine must work, even if the crash has left a torn record.
+		// The recovered engine must work even if the crash left a torn record.
 		must(t, put(e, engine.Synced, "new"))
 		disk.Crash()
 		require.Equal(t, "new new new new", values(t, open(t, disk)),
@@ -100,7 +100,7 @@ func TestCrash(t *testing.T) {
 }
 
 func TestSameSeedSameOutcome(t *testing.T) {
-	// outcome crashes a disk ten times, and returns the data and the statistics after each crash.
+	// outcome crashes a disk ten times and returns the data and statistics after each crash.
 	outcome := func(seed uint64) string {
 		disk := newDisk(seed, mem.Options{WriteCost: time.Millisecond})
 		var outcomes []string
@@ -154,7 +154,7 @@ func TestFullDisk(t *testing.T) {
 	disk := newDisk(1, mem.Options{Capacity: 1000})
 	e := open(t, disk)
 
-	// Write until the disk is full. last is the last value that was acknowledged.
+	// Write until the disk is full. last is the last acknowledged value.
 	last := ""
 	var err error
 	for i := 0; err == nil; i++ {
@@ -164,14 +164,15 @@ func TestFullDisk(t *testing.T) {
 		}
 	}
 
-	// The failed write gets the disk's error. Later writes get ErrFailed, but reads still work.
+	// The failed write returns the disk's error. Later writes return ErrFailed, but reads still
+	// work.
 	assert.ErrorIs(t, err, mem.ErrDiskFull)
 	assert.NotErrorIs(t, err, engine.ErrFailed)
 	assert.ErrorIs(t, put(e, engine.Synced, "x"), engine.ErrFailed)
 	want := strings.TrimSpace(strings.Repeat(last+" ", 4))
 	assert.Equal(t, want, values(t, e))
 
-	// After a restart on a disk with room, the data is still there, and writes work again.
+	// After a restart with free disk space, the data is still there and writes work again.
 	disk.Crash()
 	disk.SetOptions(mem.Options{})
 	e = open(t, disk)
@@ -192,7 +193,8 @@ func TestFailedSync(t *testing.T) {
 	assert.Contains(t, []string{"1 1 1 1", "2 2 2 2"}, got) // the failed write may or may not survive
 }
 
-// TestFlippedBit flips random bits of synced records. Open finds each, and changes nothing.
+// TestFlippedBit flips random bits in synced records. Open must detect each flip and leave the disk
+// unchanged.
 func TestFlippedBit(t *testing.T) {
 	for seed := range uint64(200) {
 		disk := newDisk(seed, mem.Options{})
@@ -210,8 +212,8 @@ func TestFlippedBit(t *testing.T) {
 	}
 }
 
-// TestFlippedBitIsFoundByReads flips bits while an engine is open. A read returns the right value
-// or ErrCorrupt.
+// TestFlippedBitIsFoundByReads flips bits while an engine is open. A read must return the correct
+// value or ErrCorrupt.
 func TestFlippedBitIsFoundByReads(t *testing.T) {
 	found := 0
 	for seed := range uint64(50) {
@@ -246,7 +248,7 @@ func TestCostIsVirtualTime(t *testing.T) {
 	must(t, put(e, engine.Synced, "1"))
 	must(t, put(e, engine.Buffered, "2"))
 	stats := disk.Stats()
-	// The cost of two writes, one sync, and all bytes.
+	// The cost of two writes, one sync, and all bytes written.
 	want := 2*time.Millisecond + 10*time.Millisecond + time.Duration(stats.BytesWritten)*time.Microsecond
 	assert.Equal(t, 2, stats.Writes)
 	assert.Equal(t, 1, stats.Syncs)
@@ -254,7 +256,7 @@ func TestCostIsVirtualTime(t *testing.T) {
 	assert.NotZero(t, stats.BytesWritten)
 }
 
-// TestLogIsRewritten overwrites a few keys many times. The disk stays small and keeps all data.
+// TestLogIsRewritten overwrites a few keys many times. Disk usage must stay low, with no data lost.
 func TestLogIsRewritten(t *testing.T) {
 	disk := newDisk(1, mem.Options{})
 	e := open(t, disk)
@@ -265,12 +267,12 @@ func TestLogIsRewritten(t *testing.T) {
 		must(t, put(e, engine.Buffered, fmt.Sprintf("%05d%s", i, value)))
 	}
 
-	// The batches have about 12 MiB in total, but only the last 40 KiB are live.
+	// The batches total about 12 MiB, but only the last 40 KiB are live.
 	stats := disk.Stats()
 	assert.LessOrEqual(t, stats.BytesUsed, int64(3<<20))
 	assert.GreaterOrEqual(t, stats.BytesWritten, int64(10<<20))
 
-	// The rewrites have not changed the snapshot from before the first write.
+	// The rewrites must not affect the snapshot taken before the first write.
 	_, err = old.Get(engine.Default, []byte("a"))
 	assert.ErrorIs(t, err, engine.ErrNotFound)
 	must(t, old.Close())

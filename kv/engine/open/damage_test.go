@@ -1,4 +1,4 @@
-// Iterators of each engine, on files in which one value is damaged.
+// Tests for each engine's iterators on files with one corrupt value.
 
 package open_test
 
@@ -18,13 +18,13 @@ import (
 	"tinykv/kv/engine/open"
 )
 
-// move is a move of an iterator, and the key at which it ends if nothing is damaged.
+// move is an iterator move and the key it lands on if nothing is corrupt.
 type move struct {
 	do   func(engine.Iterator) bool
 	want string
 }
 
-// walks visit the keys a, b, c and d. They seek again and turn.
+// walks visit the keys a, b, c and d, with repeated seeks and changes of direction.
 var walks = [][]move{
 	{{engine.Iterator.First, "a"}, next("b"), prev("a"), seekGE("d"), prev("c"), next("d")},
 	{{engine.Iterator.Last, "d"}, prev("c"), next("d"), seekLT("b", "a"), next("b"), prev("a")},
@@ -41,10 +41,11 @@ func seekLT(key, want string) move {
 	return move{func(it engine.Iterator) bool { return it.SeekLT([]byte(key)) }, want}
 }
 
-// The read of each pair fails in turn. An iterator that went on would let a scan skip that pair.
+// The test makes the read of each pair fail in turn. If the iterator kept going, a scan could skip
+// that pair.
 func TestIteratorStaysStoppedAfterAFailedRead(t *testing.T) {
 	forEach(t, func(t *testing.T, name string) { failEachRead(t, name, open.Options{}) })
-	// Here the move succeeds, and Value fails.
+	// Here the move succeeds but Value fails.
 	t.Run("blob_files", func(t *testing.T) { failEachRead(t, "pebble", open.Options{SeparateValues: true}) })
 }
 
@@ -70,7 +71,8 @@ func failEachRead(t *testing.T, name string, opts open.Options) {
 	}
 }
 
-// wantStop demands the right pairs until a read fails, and then no pair and the same error.
+// wantStop expects the correct pairs until a read fails, and after that no pairs and the same
+// error.
 func wantStop(t *testing.T, snap engine.Snapshot, walk []move) {
 	it, err := snap.Iterator(engine.Default, engine.IterOptions{})
 	require.NoError(t, err)
@@ -91,17 +93,17 @@ func wantStop(t *testing.T, snap engine.Snapshot, walk []move) {
 	require.ErrorIs(t, it.Close(), engine.ErrCorrupt)
 }
 
-// valueOf returns a value that fills a block of its own. It can't be compressed, so the files hold
-// it as it is.
+// valueOf returns a value that fills its own block. It is incompressible, so the files store it
+// verbatim.
 func valueOf(key string) []byte {
 	value := make([]byte, 20<<10)
-	_, _ = rand.NewChaCha8([32]byte{key[0]}).Read(value) // it never fails
+	_, _ = rand.NewChaCha8([32]byte{key[0]}).Read(value) // never fails
 	return value
 }
 
-// writeTables creates a store that has the keys in its tables.
+// writeTables creates a store whose tables contain the keys.
 func writeTables(t *testing.T, name, dir string, opts open.Options, keys []string) {
-	opts.Unlogged = true // so pebble flushes at once; badger flushes when it closes
+	opts.Unlogged = true // makes pebble flush immediately; badger flushes on close
 	e, err := open.Open(name, dir, opts)
 	require.NoError(t, err)
 	var batch engine.Batch
@@ -112,8 +114,8 @@ func writeTables(t *testing.T, name, dir string, opts open.Options, keys []strin
 	require.NoError(t, e.Close())
 }
 
-// flipBitOf damages a value in each table or blob file that holds it. A compaction may have left
-// an obsolete copy.
+// flipBitOf corrupts a value in every table or blob file that holds it, since a compaction may have
+// left an obsolete copy.
 func flipBitOf(t *testing.T, dir string, value []byte) {
 	found := false
 	for _, pattern := range []string{"*.sst", "*.blob"} {

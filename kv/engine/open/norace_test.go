@@ -2,5 +2,5 @@
 
 package open_test
 
-// raceDetector is true if the program runs with the race detector (see race_test.go).
+// raceDetector is true under the race detector (see race_test.go).
 const raceDetector = false

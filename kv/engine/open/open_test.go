@@ -1,5 +1,5 @@
-// Tests of opening an engine by name: directories in use, bad directories, and the size of a new
-// store. Some tests need a second process. They start the test binary again, as a child.
+// Tests for opening an engine by name: directories in use, bad directories, and the size of a new
+// store. Tests that need a second process rerun the test binary as a child.
 
 package open_test
 
@@ -21,8 +21,8 @@ import (
 	"tinykv/kv/engine/open"
 )
 
-// If these variables are set, the test binary opens a store, reports it, and keeps it open until
-// its input ends.
+// If these variables are set, the test binary opens a store, reports the result, and keeps the
+// store open until its input ends.
 const (
 	childDir    = "TINYKV_TEST_DIR"
 	childEngine = "TINYKV_TEST_ENGINE"
@@ -36,8 +36,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// child opens a store and writes one pair. It prints "open" and the memory of the process in KiB,
-// or "error" and the error. After a success it waits for its standard input, with the store open.
+// child opens a store and writes one pair. It prints "open" and its memory usage in KiB, or "error"
+// and the error. On success, it blocks on standard input with the store open.
 func child(name, dir string) {
 	e, err := open.Open(name, dir, open.Options{})
 	if err != nil {
@@ -54,7 +54,7 @@ func child(name, dir string) {
 	_, _ = bufio.NewReader(os.Stdin).ReadString('\n')
 }
 
-// residentKiB returns the resident memory of this process, or 0 on a system without /proc.
+// residentKiB returns this process's resident memory, or 0 on a system without /proc.
 func residentKiB() (kib int) {
 	status, _ := os.ReadFile("/proc/self/status")
 	for line := range strings.Lines(string(status)) {
@@ -65,8 +65,8 @@ func residentKiB() (kib int) {
 	return kib
 }
 
-// startChild starts a child that opens the engine called name in dir, and returns the line that the
-// child prints. The child ends with the test.
+// startChild starts a child process that opens the named engine in dir, and returns the line it
+// prints. The child exits when the test ends.
 func startChild(t *testing.T, name, dir string) string {
 	t.Helper()
 	c := exec.Command(os.Args[0])
@@ -86,7 +86,7 @@ func startChild(t *testing.T, name, dir string) string {
 	return line
 }
 
-// forEach runs a test for every engine that this build has.
+// forEach runs a test for every engine in this build.
 func forEach(t *testing.T, test func(t *testing.T, name string)) {
 	for _, name := range open.Names {
 		t.Run(name, func(t *testing.T) {
@@ -130,7 +130,7 @@ func TestBadDirectory(t *testing.T) {
 		readOnly := filepath.Join(t.TempDir(), "closed")
 		require.NoError(t, os.Mkdir(readOnly, 0o555))
 		dirs := []string{file, filepath.Join(file, "below"), "/proc/nothing"}
-		if os.Geteuid() != 0 { // root may write everywhere
+		if os.Geteuid() != 0 { // root can write anywhere
 			dirs = append(dirs, readOnly)
 		}
 		for _, dir := range dirs {
@@ -146,7 +146,8 @@ func TestBadDirectory(t *testing.T) {
 	})
 }
 
-// TestNewStoreIsSmall measures a process with a new store and one pair.
+// TestNewStoreIsSmall measures the disk and memory usage of a process with a new store and one
+// pair.
 func TestNewStoreIsSmall(t *testing.T) {
 	const maxDiskBytes, maxMemoryKiB = 20 << 20, 64 << 10
 	forEach(t, func(t *testing.T, name string) {
@@ -161,8 +162,8 @@ func TestNewStoreIsSmall(t *testing.T) {
 	})
 }
 
-// diskBytes returns the disk space that dir takes. It adds up blocks instead of file sizes, because
-// blocks include preallocated space and leave out holes.
+// diskBytes returns the disk space used by dir. It adds up blocks instead of file sizes because
+// blocks include preallocated space and exclude holes.
 func diskBytes(t *testing.T, dir string) (sum int64) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -173,7 +174,7 @@ func diskBytes(t *testing.T, dir string) (sum int64) {
 		if err := syscall.Lstat(path, &st); err != nil {
 			return err
 		}
-		sum += st.Blocks * 512 // stat always counts in units of 512 bytes
+		sum += st.Blocks * 512 // stat always counts 512-byte units
 		return nil
 	})
 	require.NoError(t, err)

@@ -2,6 +2,5 @@
 
 package open_test
 
-// raceDetector is true if the program runs with the race detector, which multiplies its memory and
-// time.
+// raceDetector is true under the race detector, which multiplies memory usage and running time.
 const raceDetector = true

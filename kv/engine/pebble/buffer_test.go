@@ -1,4 +1,4 @@
-// Tests of the write buffer.
+// Tests for the write buffer.
 
 package pebble
 
@@ -12,7 +12,7 @@ import (
 	"tinykv/kv/engine"
 )
 
-// withBuffer returns an engine with a write buffer, and a function that writes one pair to it.
+// withBuffer returns an engine that has a write buffer, and a function that writes one pair to it.
 func withBuffer(t *testing.T) (e *Engine, put func(key string, value []byte)) {
 	t.Helper()
 	e, err := Open("store", Options{FS: vfs.NewMem(), Unlogged: true, WriteBuffer: true})
@@ -25,9 +25,9 @@ func withBuffer(t *testing.T) (e *Engine, put func(key string, value []byte)) {
 	}
 }
 
-// The test writes one key 100 times. Pebble gets nothing until a read drains the buffer, and then
-// fewer bytes than 100 writes would take. WAL.BytesIn counts the bytes of the batches that pebble
-// has got, even though this engine has no log.
+// The test writes one key 100 times. Pebble receives nothing until a read drains the buffer, and
+// then receives fewer bytes than 100 writes would take. WAL.BytesIn counts the bytes in the batches
+// pebble has received, even though this engine has no log.
 func TestOnlyTheLastWriteOfAKeyLeavesTheBuffer(t *testing.T) {
 	e, put := withBuffer(t)
 	for i := range byte(100) {

@@ -10,16 +10,16 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Pebble subtracts the size of its memtables from the capacity of the block cache (see
-// Options.cacheSize). The test lets the memtables grow to their full size, and checks that the
-// cache still keeps the blocks that were read.
+// Pebble subtracts the size of its memtables from the block cache capacity (see Options.cacheSize).
+// The test grows the memtables to full size and checks that the cache still retains the blocks that
+// were read.
 func TestBlocksStayInTheCacheBesideMemtablesOfFullSize(t *testing.T) {
 	e, err := Open("store", Options{FS: vfs.NewMem(), Unlogged: true, CacheBytes: 16 << 20})
 	require.NoError(t, err)
 	defer e.Close()
 
-	// Pebble starts with a small memtable, and doubles the size of each next one. After these
-	// 75 MiB, the memtables have their full size. The keys are two bytes, big-endian.
+	// Pebble starts with a small memtable and doubles the size for each new one. After these 75
+	// MiB, the memtables are at full size. The keys are two bytes, big-endian.
 	for i := range 1200 {
 		var b engine.Batch
 		b.Put(engine.Default, []byte{byte(i >> 8), byte(i)}, make([]byte, 64<<10))

@@ -1,5 +1,4 @@
-// These tests run the suite of package enginetest, which checks the contract of kv/engine, on
-// pebble.
+// These tests run the enginetest suite, which checks the kv/engine contract, against pebble.
 
 package pebble_test
 
@@ -17,7 +16,7 @@ func onDisk(opts pebble.Options) enginetest.Suite {
 	return enginetest.Suite{Open: open}
 }
 
-// inMemory is like onDisk, but asks for a directory in memory, where syncs take no time.
+// inMemory is like onDisk but asks for an in-memory directory, where syncs take no time.
 func inMemory(opts pebble.Options) enginetest.Suite {
 	suite := onDisk(opts)
 	suite.InMemory = true
@@ -26,9 +25,8 @@ func inMemory(opts pebble.Options) enginetest.Suite {
 
 func TestConformance(t *testing.T) { inMemory(pebble.Options{}).Run(t) }
 
-// A store of a cluster keeps its data without a write-ahead log, and with a write buffer. The
-// contract must still hold, because a synced write flushes the memtable, and a read drains the
-// write buffer.
+// A store in a cluster keeps its data with a write buffer and no write-ahead log. The contract must
+// still hold, because a synced write flushes the memtable and a read drains the write buffer.
 func TestConformanceUnlogged(t *testing.T) {
 	inMemory(pebble.Options{Unlogged: true, WriteBuffer: true, SeparateValues: true}).Run(t)
 }

@@ -1,4 +1,4 @@
-// Tests that damage a file of a closed store, and open the store again. The helpers write, key and
+// Tests that corrupt a file in a closed store and then reopen the store. The helpers write, key and
 // wantWritten are in fault_test.go.
 
 package pebble_test
@@ -16,13 +16,13 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// damagedStore creates a store with the pairs 0 to 59. The first 40 are in tables, and the last 20
-// are in the log. It then rewrites the newest file that matches pattern with the function change,
-// and returns the directory and that file.
+// damagedStore creates a store with pairs 0 to 59. The first 40 are in tables, and the last 20 are
+// in the log. It then applies change to the contents of the newest file matching pattern and
+// returns the directory and that file.
 func damagedStore(t *testing.T, pattern string, change func(content []byte) []byte) (dir, file string) {
 	t.Helper()
 	dir = t.TempDir()
-	for round := range 3 { // a store flushes its log when it is opened again
+	for round := range 3 { // a store flushes its log when it is reopened
 		e, err := pebble.Open(dir, pebble.Options{SeparateValues: pattern == "*.blob"})
 		require.NoError(t, err)
 		for i := range 20 {
@@ -49,8 +49,8 @@ func TestDamagedTableIsAnErrorWhenRead(t *testing.T) { readDamaged(t, "*.sst") }
 
 func TestDamagedBlobFileIsAnErrorWhenRead(t *testing.T) { readDamaged(t, "*.blob") }
 
-// readDamaged flips a bit in a file and reads all pairs. Each read must return the right value or
-// ErrCorrupt, and at least one read must fail.
+// readDamaged flips a bit in a file and reads all pairs. Each read must return the correct value or
+// ErrCorrupt, and at least one must fail.
 func readDamaged(t *testing.T, pattern string) {
 	dir, _ := damagedStore(t, pattern, flipMiddle)
 	e, err := pebble.Open(dir, pebble.Options{})

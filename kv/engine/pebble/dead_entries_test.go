@@ -14,7 +14,7 @@ import (
 	"tinykv/kv/engine"
 )
 
-// hotStore is an engine with the options of a store's data, and one hot key.
+// hotStore is an engine with one hot key, configured like a store's data engine.
 type hotStore struct {
 	*Engine
 	t testing.TB
@@ -65,7 +65,8 @@ func (s hotStore) scan(step func(engine.Iterator) bool) {
 	require.NoError(s.t, it.Close())
 }
 
-// awaitFlush waits for the flush that a read has started. Real writes come slowly enough for that.
+// awaitFlush waits for a flush started by a read. Real writes arrive slowly enough for it to
+// finish.
 func (s hotStore) awaitFlush() {
 	for s.dead.flushing.Load() {
 		runtime.Gosched()
@@ -97,7 +98,7 @@ func TestMemtableIsFlushedOnlyIfReadsStepOverDeadEntries(t *testing.T) {
 	}
 }
 
-// A follower that becomes the leader has the dead entries already.
+// A follower that becomes the leader already has the dead entries.
 func TestReadsAloneCauseOneFlush(t *testing.T) {
 	s := newHotStore(t)
 	for range 2000 {
@@ -110,7 +111,7 @@ func TestReadsAloneCauseOneFlush(t *testing.T) {
 	assert.Equal(t, int64(1), s.db.Metrics().Flush.Count, "flushes")
 }
 
-// BenchmarkReleasedLock locks one key 30,000 times, and reads the lock after each release. It
+// BenchmarkReleasedLock locks one key 30,000 times and reads the lock after each release. It
 // compares the last 2,000 reads with the first 2,000.
 func BenchmarkReleasedLock(b *testing.B) {
 	const locks, window = 30_000, 2000
@@ -129,9 +130,9 @@ func BenchmarkReleasedLock(b *testing.B) {
 	b.ReportMetric(float64(last)/float64(times[0]), "last/first")
 }
 
-// BenchmarkWriteAmplificationOfAHotKey measures the price of early flushes. Beside 30,000 locks of
-// one key, a store with 64 MiB of data gets new keys in random order. Without reads of the lock
-// there is no early flush.
+// BenchmarkWriteAmplificationOfAHotKey measures the cost of early flushes. While one key is locked
+// 30,000 times, a store with 64 MiB of data receives new keys in random order. If the lock is never
+// read, there are no early flushes.
 func BenchmarkWriteAmplificationOfAHotKey(b *testing.B) {
 	for _, puts := range []int{0, 1, 10} {
 		for _, reads := range []bool{false, true} {
@@ -155,7 +156,7 @@ func measureWrites(b *testing.B, putsPerLock int, reads bool) {
 			s.put(engine.Write, pair[:keyBytes], pair[keyBytes:])
 		}
 	}
-	// written flushes, waits for the compactions, and returns the bytes of all tables so far.
+	// written flushes, waits for compactions, and returns the total table bytes written so far.
 	written := func() (bytes uint64, flushes int64) {
 		require.NoError(b, s.db.Flush())
 		idle := func() bool { return s.db.Metrics().Compact.NumInProgress == 0 }

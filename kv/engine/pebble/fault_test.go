@@ -1,7 +1,7 @@
-// Tests of disk errors and power failures: the process stops, and no acknowledged write is lost.
+// Tests for disk errors and power failures: the process stops, and no acknowledged write is lost.
 //
-// The tests use pebble's file system in memory. Its CrashClone returns an image: a copy as a power
-// failure would leave it, with all synced data and UnsyncedDataPercent of the other data.
+// The tests use pebble's in-memory file system. Its CrashClone returns an image: a copy of the disk
+// as a power failure would leave it, with all synced data and UnsyncedDataPercent of the rest.
 
 package pebble_test
 
@@ -26,8 +26,8 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// faults makes operations of a file system fail with err. The function match selects the
-// operations. They fail only while the field on is true.
+// faults makes the file system operations selected by match fail with err. They fail only while the
+// on field is true.
 type faults struct {
 	on    atomic.Bool
 	err   error
@@ -43,12 +43,12 @@ func (f *faults) wrap(fs vfs.FS) vfs.FS {
 	}))
 }
 
-// process simulates the process of an engine, which ends on a disk error.
+// process simulates an engine's process, which exits on a disk error.
 type process struct{ end chan error }
 
 func newProcess() *process { return &process{make(chan error, 1)} }
 
-// fatal is a value for Options.Fatal. It never returns, as if the process had ended.
+// fatal can be used as Options.Fatal. It never returns, as if the process had exited.
 func (p *process) fatal(err error) {
 	select {
 	case p.end <- err:
@@ -57,7 +57,7 @@ func (p *process) fatal(err error) {
 	select {}
 }
 
-// run runs f. If a disk error ends the process, it returns that error.
+// run runs f. If a disk error terminates the process, run returns that error.
 func (p *process) run(t *testing.T, f func() error) (diskErr error) {
 	t.Helper()
 	done := make(chan error, 1)
@@ -96,7 +96,7 @@ func TestDiskErrorEndsTheProcess(t *testing.T) {
 			e, err := pebble.Open("store", pebble.Options{FS: f.wrap(disk), Fatal: p.fatal})
 			require.NoError(t, err)
 
-			// Write a little without faults. Then write with faults until the process ends.
+			// Write a little without faults, then write with faults until the process exits.
 			acknowledged := 0
 			for ; acknowledged < 20; acknowledged++ {
 				require.NoError(t, write(e, acknowledged, 1<<10))
@@ -146,9 +146,9 @@ func TestFailedPreallocationIsFatalOnlyIfTheDiskIsAtFault(t *testing.T) {
 	}
 }
 
-// Each Open writes a new manifest. The test takes crash images before each sync of an Open. In an
-// image, any of the new files whose directory is not synced yet may be missing. Each image must
-// open, and must have the pair that was written before.
+// Each Open writes a new manifest. The test takes crash images before each sync during Open. An
+// image may be missing any new file whose directory hasn't been synced yet. Each image must open
+// and must contain the pair written earlier.
 func TestPowerFailureDuringAStartLosesNothing(t *testing.T) {
 	disk := vfs.NewCrashableMem()
 	rng := rand.New(rand.NewPCG(1, 1))
@@ -165,7 +165,7 @@ func TestPowerFailureDuringAStartLosesNothing(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		for range 16 { // each image keeps a different random part of the unsynced data
+		for range 16 { // each image keeps a different random subset of the unsynced data
 			images = append(images, disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rng}))
 		}
 		return nil
@@ -181,14 +181,14 @@ func TestPowerFailureDuringAStartLosesNothing(t *testing.T) {
 	}
 }
 
-// TestWritesWaitForFileDescriptors makes each open of a file fail a few times with "too many open
+// TestWritesWaitForFileDescriptors makes each file open fail a few times with "too many open
 // files".
 func TestWritesWaitForFileDescriptors(t *testing.T) {
 	var opens atomic.Int64
 	f := &faults{err: syscall.EMFILE, match: func(op errorfs.Op) bool {
 		switch op.Kind {
 		case errorfs.OpCreate, errorfs.OpOpen, errorfs.OpOpenDir, errorfs.OpReuseForWrite:
-			return opens.Add(1)%4 != 0 // three of four attempts fail
+			return opens.Add(1)%4 != 0 // three out of four attempts fail
 		}
 		return false
 	}}
@@ -200,7 +200,7 @@ func TestWritesWaitForFileDescriptors(t *testing.T) {
 	for i := range writes {
 		require.NoError(t, p.run(t, func() error { return write(e, i, 100<<10) }))
 	}
-	assert.Greater(t, opens.Load(), int64(50)) // so the writes have really opened files
+	assert.Greater(t, opens.Load(), int64(50)) // confirms that the writes did open files
 	wantWritten(t, e, writes)
 	require.NoError(t, e.Close())
 }
@@ -225,7 +225,7 @@ func TestCrashLosesNothingSynced(t *testing.T) {
 	}()
 	rng := rand.New(rand.NewPCG(2, 2))
 
-	// Take images at even distances during the writes. They keep 0, 9, ... 99 percent of the
+	// Take images at regular intervals during the writes. They keep 0, 9, ... 99 percent of the
 	// unsynced data.
 	const images = 12
 	for i := range images {
@@ -277,9 +277,9 @@ func isSync(k errorfs.OpKind) bool {
 
 func key(i int) []byte { return fmt.Appendf(nil, "key%04d", i) }
 
-// write writes pair i and its mark in one synced batch. The value has size bytes that don't
-// compress, and begins with i as four digits. The mark is these four digits, under the same key in
-// the column family Write. It lets a test see whether a batch has survived only in part.
+// write writes pair i and its mark in one synced batch. The value consists of size incompressible
+// bytes and begins with i as four digits. The mark is those four digits, stored under the same key
+// in the Write column family. It lets a test detect a batch that only partly survived.
 func write(e engine.Engine, i, size int) error {
 	rng := rand.New(rand.NewPCG(uint64(i), 0))
 	value := make([]byte, size)
@@ -291,13 +291,13 @@ func write(e engine.Engine, i, size int) error {
 	return e.Write(&b, engine.Synced)
 }
 
-// wantWritten checks that pairs 0 to n-1 exist, and that every batch is complete or absent.
+// wantWritten checks that pairs 0 to n-1 exist and that every batch is either complete or absent.
 func wantWritten(t *testing.T, e engine.Engine, n int) {
 	t.Helper()
 	s, err := e.Snapshot()
 	must(t, err)
 	defer s.Close()
-	for i := range n + 3 { // also check a few later batches, which may exist without an acknowledgment
+	for i := range n + 3 { // also check a few later batches, which may exist even though unacknowledged
 		got, err := s.Get(engine.Default, key(i))
 		mark, markErr := s.Get(engine.Write, key(i))
 		if errors.Is(err, engine.ErrNotFound) != errors.Is(markErr, engine.ErrNotFound) {

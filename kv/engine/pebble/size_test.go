@@ -1,4 +1,4 @@
-// Tests of disk usage and of ApproximateSize.
+// Tests for disk usage and ApproximateSize.
 
 package pebble_test
 
@@ -16,14 +16,14 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// TestDeletedEntriesOfALogFreeTheDisk writes as a raft log does: keys in order, deleted from the
-// front. The tables hardly overlap, so only their number makes pebble compact them.
+// TestDeletedEntriesOfALogFreeTheDisk mimics a raft log: it writes keys in order and deletes them
+// from the front. The tables barely overlap, so only the table count makes pebble compact them.
 func TestDeletedEntriesOfALogFreeTheDisk(t *testing.T) {
 	const (
 		writes     = 300
 		entryBytes = 100 << 10
-		kept       = 10       // after this many writes, the entries before the current one are deleted
-		boundBytes = 10 << 20 // all entries together take 30 MiB
+		kept       = 10       // the number of writes between deletions of all entries before the current one
+		boundBytes = 10 << 20 // the entries total 30 MiB
 	)
 	disk := vfs.NewMem()
 	e, err := pebble.Open("store", pebble.Options{FS: disk, Unlogged: true, ShortLived: true})
@@ -53,14 +53,14 @@ func TestDeletedEntriesOfALogFreeTheDisk(t *testing.T) {
 	require.NoError(t, e.Close())
 }
 
-// ApproximateSize must count pairs with their size before compression. Otherwise a region whose
-// pairs compress well would grow far beyond the size at which it should split.
+// ApproximateSize must count pairs at their uncompressed size. Otherwise a region whose pairs
+// compress well would grow far beyond the size at which it should split.
 func TestSizeOfCompressiblePairs(t *testing.T) {
 	for _, separate := range []bool{false, true} {
 		e, err := pebble.Open("store", pebble.Options{FS: vfs.NewMem(), Unlogged: true, SeparateValues: separate})
 		require.NoError(t, err)
 		var b engine.Batch
-		for i := range 20_000 { // all keys have five digits, so they sort like their numbers
+		for i := range 20_000 { // all keys have five digits, so they sort numerically
 			b.Put(engine.Default, key(10_000+i), make([]byte, 512))
 		}
 		require.NoError(t, e.Write(&b, engine.Synced)) // flushes a table

@@ -1,4 +1,4 @@
-// Tests of the statistics of an engine.
+// Tests for engine statistics.
 
 package pebble
 
@@ -48,7 +48,7 @@ func TestNeededBytesCoverACopyOfTheBlobFiles(t *testing.T) {
 func TestStallCountsBeforeItEnds(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var s stalls
-		// The test needs only the listener, so it has no directory and no lock.
+		// The test needs only the listener, so it uses no directory or lock.
 		opts := Options{}.withDefaults("")
 		events := pebbleOptions(opts, nil, &s, &deadEntries{}).EventListener
 		events.WriteStallBegin(pebble.WriteStallBeginInfo{})

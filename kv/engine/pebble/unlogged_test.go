@@ -1,5 +1,5 @@
-// Tests of an engine without a write-ahead log (Options.Unlogged): the cost of writes, crashes and
-// disk errors. The tests use the helpers of fault_test.go.
+// Tests for an engine without a write-ahead log (Options.Unlogged): the cost of writes, crashes and
+// disk errors. The tests use the helpers in fault_test.go.
 
 package pebble_test
 
@@ -23,8 +23,8 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// diskCounter records the files that are written and synced. It leaves out directories, which
-// pebble also syncs when it removes old files in the background.
+// diskCounter records which files are written and synced. It ignores directories, which pebble also
+// syncs when it removes old files in the background.
 type diskCounter struct {
 	mu            sync.Mutex
 	syncs, writes []string // paths
@@ -51,9 +51,9 @@ func (l *diskCounter) reset() {
 	l.syncs, l.writes = nil, nil
 }
 
-// want checks the disk operations since the last reset. Exactly the given number of tables must be
-// synced, and no log may be written. If tables is 0, no file may be written or synced at all. The
-// argument after describes the step of the test, for the error message.
+// want checks the disk operations since the last reset. Exactly the given number of tables must
+// have been synced, with no writes to a log. If tables is 0, there must be no writes or syncs at
+// all. after names the test step for the error message.
 func (l *diskCounter) want(t *testing.T, after string, tables int) {
 	t.Helper()
 	l.mu.Lock()
@@ -78,7 +78,7 @@ func (l *diskCounter) want(t *testing.T, after string, tables int) {
 	}
 }
 
-// buffered writes pairs [from, to) in one batch each, without a sync.
+// buffered writes pairs [from, to), one per batch, without syncing.
 func buffered(t *testing.T, e engine.Engine, from, to int) {
 	t.Helper()
 	for i := from; i < to; i++ {
@@ -101,8 +101,8 @@ func TestUnloggedBufferedWriteCostsNoDisk(t *testing.T) {
 	must(t, e.Close())
 }
 
-// TestUnloggedCrashKeepsAPrefix writes 20 MiB, with a few syncs, before a power failure. The writes
-// that survive must be a prefix of all writes, and must include the synced ones. The four seeds
+// TestUnloggedCrashKeepsAPrefix writes 20 MiB, with a few syncs, before a power failure. The
+// surviving writes must be a prefix of all writes and must include the synced ones. The four seeds
 // cover writing with and without the buffer, and opening the image with and without a log.
 func TestUnloggedCrashKeepsAPrefix(t *testing.T) {
 	for _, seed := range prerequisite.Size([]uint64{0, 3}, []uint64{0, 1, 2, 3}) {
@@ -133,7 +133,7 @@ func TestUnloggedCrashKeepsAPrefix(t *testing.T) {
 	}
 }
 
-// TestUnloggedSyncIsDurable causes a power failure right after each kind of sync.
+// TestUnloggedSyncIsDurable simulates a power failure right after each kind of sync.
 func TestUnloggedSyncIsDurable(t *testing.T) {
 	for name, sync := range map[string]func(e engine.Engine) error{
 		"empty batch": func(e engine.Engine) error { return e.Write(&engine.Batch{}, engine.Synced) },
@@ -148,7 +148,7 @@ func TestUnloggedSyncIsDurable(t *testing.T) {
 			must(t, sync(e))
 			after, err := pebble.Open("store", pebble.Options{FS: disk.CrashClone(vfs.CrashCloneCfg{}), Unlogged: true})
 			must(t, err)
-			// The writes are 0 to 9, and number 10 in the case "a write".
+			// The writes are numbered 0 to 9. The "a write" case adds write number 10.
 			if kept := wantPrefix(t, after, 11); kept < 10 {
 				t.Errorf("%d of 10 writes survived", kept)
 			}
@@ -173,11 +173,11 @@ func TestUnloggedDiskErrorEndsTheProcess(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, writeSized(e, 0, 10, engine.Synced))
 			f.on.Store(true)
-			require.NoError(t, writeSized(e, 1, 10, engine.Buffered)) // only memory
+			require.NoError(t, writeSized(e, 1, 10, engine.Buffered)) // in memory only
 			diskErr := p.run(t, func() error { return writeSized(e, 2, 10, engine.Synced) })
 			assert.ErrorIs(t, diskErr, syscall.ENOSPC)
 
-			// At least write 0, which was synced before the disk became full, survives.
+			// At least write 0 must survive, since it was synced before the disk filled up.
 			after, err := pebble.Open("store", pebble.Options{FS: disk.CrashClone(vfs.CrashCloneCfg{}), Unlogged: true})
 			require.NoError(t, err)
 			assert.Positive(t, wantPrefix(t, after, 3))
@@ -186,7 +186,7 @@ func TestUnloggedDiskErrorEndsTheProcess(t *testing.T) {
 	}
 }
 
-// writeSized writes pair i and its mark like the function write, but with the durability d.
+// writeSized writes pair i and its mark as write does, but with durability d.
 func writeSized(e engine.Engine, i, size int, d engine.Durability) error {
 	value := make([]byte, max(size, 4))
 	noise := rand.New(rand.NewPCG(uint64(i), 0))
@@ -200,8 +200,8 @@ func writeSized(e engine.Engine, i, size int, d engine.Durability) error {
 	return e.Write(&b, d)
 }
 
-// wantPrefix checks that the surviving writes of pairs 0 to n-1 are a prefix and complete, and
-// returns their number.
+// wantPrefix checks that the surviving writes of pairs 0 to n-1 are complete and form a prefix. It
+// returns how many survived.
 func wantPrefix(t *testing.T, e engine.Engine, n int) (kept int) {
 	t.Helper()
 	s, err := e.Snapshot()

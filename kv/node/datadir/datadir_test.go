@@ -15,7 +15,7 @@ import (
 	"tinykv/internal/sys/atomicfile"
 )
 
-// someIDs has a cluster id that needs all 64 bits.
+// someIDs has a cluster id that uses all 64 bits.
 var someIDs = IDs{ClusterID: 13807245923162917559, StoreID: 1}
 
 var (
@@ -30,7 +30,7 @@ func open(t *testing.T, path string, want Wanted) *Dir {
 	return d
 }
 
-// files returns the contents of everything below dir, by path.
+// files returns the contents of every file under dir, keyed by path.
 func files(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	contents := map[string]string{}
@@ -64,8 +64,8 @@ func TestIdentitySurvivesReopening(t *testing.T) {
 	assert.True(t, want.Joined())
 }
 
-// A crash while IDENTITY is written leaves a torn temporary file. Open must ignore that file, in a
-// new directory and in an existing one.
+// A crash while writing IDENTITY leaves a torn temporary file. Open must ignore it in both new and
+// existing directories.
 func TestCrashWhileIdentityIsWritten(t *testing.T) {
 	path := t.TempDir()
 	torn := filepath.Join(path, identityName+atomicfile.TempSuffix)
@@ -77,14 +77,14 @@ func TestCrashWhileIdentityIsWritten(t *testing.T) {
 }
 
 func TestRefusedDirectoryIsUnchanged(t *testing.T) {
-	// The contents of IDENTITY for a standalone store, and for a store of a cluster.
+	// The contents of IDENTITY for a standalone store and for a store in a cluster.
 	alone := string(Identity{Engine: "pebble", IDs: someIDs}.encode())
 	member := string(Identity{Replicated: true, Engine: "pebble", IDs: IDs{ClusterID: 1, StoreID: 2}}.encode())
 	for _, c := range []struct {
 		name          string
 		file, content string // the only file in the directory
 		wanted        Wanted
-		says          string // a part of the error
+		says          string // a substring of the error
 	}{
 		{"other files", "letter.txt", "dear", standalone, "contains letter.txt"},
 		{"no identity", "engine/000001.log", "", standalone, "contains engine"},

@@ -1,5 +1,5 @@
-// Which requests a standalone store refuses. The store under test belongs to cluster 7, and has one
-// peer (the variable me) of one region (the variable held).
+// Which requests a standalone store refuses. The store under test belongs to cluster 7 and has one
+// peer (the variable me) in one region (the variable held).
 
 package standalone
 
@@ -95,7 +95,7 @@ func TestRequestsWithAWrongContextAreRefused(t *testing.T) {
 func TestWritesOutsideTheRegionAreRefused(t *testing.T) {
 	s := newStore(t)
 	for _, c := range []struct {
-		start, end string // the bounds of a range delete; or the key of a put
+		start, end string // the bounds of a range delete, or the key to put
 		ranged     bool
 		inside     bool
 	}{

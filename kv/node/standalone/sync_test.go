@@ -1,4 +1,4 @@
-// Syncs, with pebble on a disk whose syncs the test holds back.
+// Sync behaviour, using pebble on a disk whose syncs the test can block.
 
 package standalone
 
@@ -19,12 +19,12 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// withSlowSync runs f with a storage whose syncs wait until f calls resume. It returns the number
-// of syncs.
+// withSlowSync runs f on a Storage whose syncs block until f calls resume. It returns the number of
+// syncs.
 func withSlowSync(t *testing.T, f func(t *testing.T, s *Storage, resume func())) int64 {
 	var syncs atomic.Int64
 	virtualtime.Test(t, func(t *testing.T) {
-		var holdSyncs atomic.Bool // false while the engine opens and closes
+		var holdSyncs atomic.Bool // false while the engine is opening or closing
 		resumed := make(chan struct{})
 		disk := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 			isSync := op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData

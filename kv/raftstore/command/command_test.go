@@ -1,4 +1,4 @@
-// Encoding and decoding of commands: round trips, damage, limits and allocations.
+// Command encoding and decoding: round trips, corruption, limits and allocations.
 
 package command
 
@@ -24,7 +24,7 @@ func batch(ops ...engine.Op) *engine.Batch {
 	return b
 }
 
-// samples has every kind of command. Some numbers are large, so that they need long uvarints.
+// samples covers every kind of command. Some numbers are large so that they need long uvarints.
 var samples = map[string]Command{
 	"empty write": Write{Batch: &engine.Batch{}},
 	"write of every kind": Write{
@@ -84,7 +84,7 @@ func TestDecodeGivesBackWhatWasEncoded(t *testing.T) {
 	}
 }
 
-// Every truncation of an encoded command, and every flip of a single bit, must give an error.
+// Every truncation of an encoded command, and every single-bit flip, must produce an error.
 func TestDamageIsSeen(t *testing.T) {
 	for name, c := range samples {
 		data := encode(t, c)
@@ -126,7 +126,7 @@ func TestLargestCommandFitsAndLargerIsRefused(t *testing.T) {
 	put := func(size int) Write {
 		return Write{Batch: batch(engine.Op{Kind: engine.OpPut, Key: []byte("k"), Value: make([]byte, size)})}
 	}
-	// Measure the overhead with a value near the limit, because a length is a uvarint.
+	// Measure the overhead with a value near the limit, because lengths are encoded as uvarints.
 	const sample = MaxSize - 100
 	overhead := len(encode(t, put(sample))) - sample
 	most := MaxSize - overhead
@@ -145,13 +145,13 @@ func TestDecodedBatchSharesTheEntrysMemory(t *testing.T) {
 	for op := range c.(Write).Batch.Ops() {
 		assert.False(t, len(op.Key) > 0 && !within(op.Key, data), "%v was copied", op)
 		assert.False(t, len(op.Value) > 0 && !within(op.Value, data), "%v was copied", op)
-		// Without spare capacity, an append to a key or value can't overwrite the entry.
+		// With no spare capacity, appending to a key or value can't overwrite the entry.
 		assert.LessOrEqual(t, cap(op.Key), len(op.Key))
 		assert.LessOrEqual(t, cap(op.Value), len(op.Value))
 	}
 }
 
-// within reports whether the first slice, which is not empty, begins in the memory of the second.
+// within reports whether part, which must not be empty, starts inside whole's memory.
 func within(part, whole []byte) bool {
 	for i := range whole {
 		if &whole[i] == &part[0] {
@@ -169,8 +169,8 @@ func TestMemoryIsAskedForOnce(t *testing.T) {
 	assert.LessOrEqual(t, testing.AllocsPerRun(100, func() { _, _ = Decode(data) }), float64(3))
 }
 
-// FuzzDecode checks that any bytes give a documented error, or a command whose encoding is exactly
-// these bytes.
+// FuzzDecode checks that any input yields either a documented error or a command that encodes to
+// exactly that input.
 func FuzzDecode(f *testing.F) {
 	for _, c := range samples {
 		f.Add(encode(f, c))

@@ -13,8 +13,8 @@ import (
 	"tinykv/raft"
 )
 
-// BenchmarkWrite measures a turn in which each of N regions appends one entry of 256 bytes, with
-// one sync for all.
+// BenchmarkWrite measures a turn in which N regions each append one 256-byte entry and share a
+// single sync.
 func BenchmarkWrite(b *testing.B) {
 	for _, regions := range []uint64{1, 16, 100} {
 		b.Run(fmt.Sprintf("regions=%d/engine", regions), func(b *testing.B) {

@@ -1,4 +1,4 @@
-// Entries and batches near and above the limits of the engine.
+// Entries and batches near and above the engine's limits.
 
 package raftlog_test
 
@@ -16,7 +16,7 @@ import (
 	"tinykv/raft"
 )
 
-// large returns n entries from the index first on, each with size bytes of data.
+// large returns n entries starting at index first, each with size bytes of data.
 func large(first uint64, n, size int) []raft.Entry {
 	list := make([]raft.Entry, n)
 	for i := range list {
@@ -26,9 +26,8 @@ func large(first uint64, n, size int) []raft.Entry {
 	return list
 }
 
-// largeBatch fills b with 42 MiB, which exceeds engine.MaxBatchSize. The regions 1 to 4 get two
-// entries of 3 MiB each. Region 5 gets nine entries of 2 MiB, so its append alone exceeds the
-// limit.
+// largeBatch fills b with 42 MiB, which exceeds engine.MaxBatchSize. Regions 1 to 4 each get two 3
+// MiB entries. Region 5 gets nine 2 MiB entries, so its append alone exceeds the limit.
 func largeBatch(b *raftlog.Batch) {
 	for region := uint64(1); region <= 4; region++ {
 		b.Append(region, large(1, 2, 3<<20))
@@ -65,8 +64,8 @@ func TestLargeBatchIsDivided(t *testing.T) {
 	assertPrefix(t, openOn(t, disk, raftlog.Options{}), complete)
 }
 
-// TestCrashBetweenParts uses a disk that is full after the first part of a batch. The seed decides
-// whether that part survives the crash.
+// TestCrashBetweenParts uses a disk that fills up after the first part of a batch. The seed
+// determines whether that part survives the crash.
 func TestCrashBetweenParts(t *testing.T) {
 	partSurvived := false
 	for seed := range uint64(3) {

@@ -1,4 +1,4 @@
-// Damaged logs and sizes. Appends and compactions are also tested in labs/tests/2ba and 2cb.
+// Corrupt logs and log sizes. Appends and compactions are also tested in labs/tests/2ba and 2cb.
 
 package raftlog_test
 
@@ -30,8 +30,8 @@ func openOn(t testing.TB, disk *mem.Disk, opts raftlog.Options) raftlog.Log {
 	return l
 }
 
-// entries returns consecutive entries from the index first on, one for each term. For example,
-// entries(5, 1, 1, 2) returns the entries 5 and 6 of term 1, and entry 7 of term 2.
+// entries returns consecutive entries starting at index first, one for each element of terms. For
+// example, entries(5, 1, 1, 2) returns entries 5 and 6 in term 1 and entry 7 in term 2.
 func entries(first uint64, terms ...uint64) []raft.Entry {
 	list := make([]raft.Entry, len(terms))
 	for i, term := range terms {
@@ -48,7 +48,7 @@ func write(t testing.TB, l raftlog.Log, d engine.Durability, fill func(b *raftlo
 	require.NoError(t, l.Write(&b, d))
 }
 
-// readAll reads a log entry by entry, and compares that with one call for all entries.
+// readAll reads a log entry by entry and compares the result with reading all entries in one call.
 func readAll(t testing.TB, l raftlog.Log, region uint64) []raft.Entry {
 	t.Helper()
 	s, _, err := l.State(region)
@@ -102,7 +102,7 @@ func TestBytesOfLog(t *testing.T) {
 	for i := range list {
 		list[i].Data = make([]byte, 100)
 	}
-	const each = 100 + 16 // the data and the overhead of an entry
+	const each = 100 + 16 // an entry's data plus its overhead
 	want := func(when string, bytes uint64) {
 		t.Helper()
 		assert.Equal(t, bytes, l.Bytes(1), when)
@@ -113,7 +113,7 @@ func TestBytesOfLog(t *testing.T) {
 	write(t, l, engine.Synced, func(b *raftlog.Batch) { b.Compact(1, raftlog.Position{Index: 4, Term: 1}) })
 	want("compacted", 6*each)
 	write(t, l, engine.Synced, func(b *raftlog.Batch) { b.Append(1, list[7:9]) })
-	want("replaced", 8*each) // the log has the five entries 5 to 9, but replaced entries still count
+	want("replaced", 8*each) // the log has five entries, 5 to 9, but replaced entries still count
 	disk.Crash()
 	l = openOn(t, disk, raftlog.Options{})
 	want("after a restart", 5*each)
@@ -127,7 +127,7 @@ func TestBytesOfLog(t *testing.T) {
 	want("replaced by a snapshot", 0)
 }
 
-// A commit index after the last entry shows that the log has lost entries. Such a log must not be
+// A commit index beyond the last entry means that the log has lost entries. Such a log must not be
 // opened, because other stores rely on those entries.
 func TestCommitAfterLastEntryIsCorrupt(t *testing.T) {
 	disk := newDisk(1)

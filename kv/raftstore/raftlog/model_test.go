@@ -1,4 +1,4 @@
-// Random changes and crashes, compared with a model.
+// Random changes and crashes, checked against a model.
 
 package raftlog_test
 
@@ -38,7 +38,7 @@ func (w logModel) clone() logModel {
 	return c
 }
 
-// step adds a random change of a region to the batch, and applies it to the model.
+// step adds a random change for one region to the batch and applies it to the model.
 func (w logModel) step(rng *rand.Rand, b *raftlog.Batch) {
 	id := 1 + rng.Uint64N(3) // one of three regions
 	region := w[id]
@@ -93,7 +93,7 @@ func (w logModel) step(rng *rand.Rand, b *raftlog.Batch) {
 	w[id] = region
 }
 
-// diff returns how a log differs from the model, or "".
+// diff describes how a log differs from the model, or returns "" if they match.
 func (w logModel) diff(t *testing.T, l raftlog.Log) string {
 	ids, err := l.Regions()
 	if err != nil {
@@ -117,8 +117,8 @@ func (w logModel) diff(t *testing.T, l raftlog.Log) string {
 	return ""
 }
 
-// TestRandomChangesAndCrashes writes random batches, some of them with engine.Synced. A crash may
-// undo only the batches after the last synced batch.
+// TestRandomChangesAndCrashes writes random batches, some with engine.Synced. A crash may undo only
+// batches written after the last synced one.
 func TestRandomChangesAndCrashes(t *testing.T) {
 	for seed := range uint64(25) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -126,7 +126,7 @@ func TestRandomChangesAndCrashes(t *testing.T) {
 		opts := raftlog.Options{CacheBytes: 1 + rng.Uint64N(2000)}
 		l := openOn(t, disk, opts)
 		now := logModel{}
-		possible := []logModel{now.clone()} // the states that a crash may leave
+		possible := []logModel{now.clone()} // the possible states after a crash
 		for step := range 200 {
 			var b raftlog.Batch
 			for range 1 + rng.IntN(4) {
@@ -141,7 +141,7 @@ func TestRandomChangesAndCrashes(t *testing.T) {
 			possible = append(possible, now.clone())
 			require.Empty(t, now.diff(t, l), "seed %d, step %d", seed, step)
 
-			// Crash after one step in ten.
+			// Crash after one in ten steps.
 			if rng.IntN(10) > 0 {
 				continue
 			}
@@ -153,7 +153,7 @@ func TestRandomChangesAndCrashes(t *testing.T) {
 	}
 }
 
-// recovered compares the log after a crash with the possible states, and returns the first match.
+// recovered compares the log after a crash with the possible states and returns the first match.
 func recovered(t *testing.T, l raftlog.Log, possible []logModel, when string) logModel {
 	t.Helper()
 	var diffs []string
@@ -168,17 +168,17 @@ func recovered(t *testing.T, l raftlog.Log, possible []logModel, when string) lo
 	return nil
 }
 
-// TestSegmentsWithRandomChangesAndCrashes crashes between any two operations of the file system,
-// also during a purge and during recovery. Segments are so small that most writes fill one.
+// TestSegmentsWithRandomChangesAndCrashes crashes between any two file system operations, including
+// during a purge or recovery. Segments are so small that most writes fill one.
 //
-// A crash here only copies the disk. The running Write ends on the old disk, and the next step
-// opens the copy.
+// Here a crash only copies the disk. The Write in progress completes on the old disk, and the next
+// step opens the copy.
 func TestSegmentsWithRandomChangesAndCrashes(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		var disk *vfs.MemFS
-		// afterCrash is the disk that a crash has left; nil if there was no crash since Open. It
-		// begins as an empty disk, so that the first step opens the log.
+		// afterCrash is the disk as a crash left it, or nil if there has been no crash since Open.
+		// It starts as an empty disk so that the first step opens the log.
 		afterCrash := vfs.NewCrashableMem()
 		mayCrash := errorfs.InjectorFunc(func(op errorfs.Op) error {
 			writes := op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose
@@ -190,7 +190,7 @@ func TestSegmentsWithRandomChangesAndCrashes(t *testing.T) {
 		})
 		var l *segment.Log
 		var now logModel
-		possible := []logModel{{}} // the states that a crash may leave
+		possible := []logModel{{}} // the possible states after a crash
 		for step := range 200 {
 			when := fmt.Sprintf("seed %d, step %d", seed, step)
 			for afterCrash != nil { // Open may crash, too
@@ -211,7 +211,7 @@ func TestSegmentsWithRandomChangesAndCrashes(t *testing.T) {
 				d = engine.Synced
 			}
 			require.NoError(t, l.Write(&b, d), when)
-			if d == engine.Synced && afterCrash == nil { // the sync has ended without a crash
+			if d == engine.Synced && afterCrash == nil { // the sync completed without a crash
 				possible = nil
 			}
 			possible = append(possible, now.clone())

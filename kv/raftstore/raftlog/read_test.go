@@ -18,11 +18,11 @@ import (
 	"tinykv/raft"
 )
 
-// entryOverhead is what an entry counts towards a limit besides its data.
+// entryOverhead is how much an entry counts towards a limit in addition to its data.
 const entryOverhead = 16
 
-// halfCached returns a log whose region 1 has eight entries of various sizes. Only the entries 5 to
-// 8 are in the cache, which holds 1000 bytes. The test must leave nothing of the engine open.
+// halfCached returns a log in which region 1 has eight entries of various sizes. Only entries 5 to
+// 8 are in the cache, which holds 1000 bytes. The test must not leave any engine resources open.
 func halfCached(t *testing.T) (l raftlog.Log, e *simstore.Engine, all []raft.Entry) {
 	inner, err := mem.Open(newDisk(1))
 	require.NoError(t, err)
@@ -51,7 +51,7 @@ func TestReadReturnsLongestPrefixThatFits(t *testing.T) {
 			for _, tt := range []struct{ hi, limit, wantLast uint64 }{
 				{hi: last + 1, limit: math.MaxUint64, wantLast: last},
 				{hi: 9, limit: size, wantLast: last},
-				{hi: 9, limit: size - 1, wantLast: max(lo, last-1)}, // the first entry needn't fit
+				{hi: 9, limit: size - 1, wantLast: max(lo, last-1)}, // the first entry doesn't have to fit
 			} {
 				got, err := l.Entries(1, lo, tt.hi, tt.limit)
 				require.NoError(t, err)
@@ -149,7 +149,7 @@ func TestLostEntryIsCorrupt(t *testing.T) {
 func TestDiskErrorsAreReturned(t *testing.T) {
 	errDisk := errors.New("the disk fails")
 	l, e, _ := halfCached(t)
-	for _, fault := range []*error{&e.FailRead, &e.FailIterator, &e.FailSnapshot} { // each strikes earlier
+	for _, fault := range []*error{&e.FailRead, &e.FailIterator, &e.FailSnapshot} { // each one fails earlier
 		*fault = errDisk
 		_, err := l.Entries(1, 1, 9, math.MaxUint64)
 		assert.ErrorIs(t, err, errDisk)

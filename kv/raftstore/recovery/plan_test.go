@@ -1,4 +1,4 @@
-// Plans for chosen and for random sets of surviving replicas.
+// Plans for hand-picked and random sets of surviving replicas.
 
 package recovery_test
 
@@ -17,15 +17,15 @@ import (
 	"tinykv/raft"
 )
 
-// keys returns the range [start, end). An empty string is no bound, and becomes nil.
+// keys returns the range [start, end). An empty string means no bound and becomes nil.
 func keys(start, end string) region.Range {
 	bound := func(s string) []byte { return append([]byte(nil), s...) }
 	return region.Range{Start: bound(start), End: bound(end)}
 }
 
-// on returns a replica on a store, of the region with this id, version and range. For example,
-// on(2, 7, 3, keys("", "")) is store 2's replica of region 7, at version 3, with all keys. The
-// region's voters are on the stores 1, 2 and 3. Peers have the ids of their stores.
+// on returns a store's replica of the region with the given id, version and range. For example,
+// on(2, 7, 3, keys("", "")) is store 2's replica of region 7 at version 3, covering all keys. The
+// region's voters are on stores 1, 2 and 3. Each peer has the same id as its store.
 func on(store, id, version uint64, r region.Range) recovery.Replica {
 	return recovery.Replica{
 		Peer:   region.Peer{ID: store, StoreID: store},
@@ -35,7 +35,7 @@ func on(store, id, version uint64, r region.Range) recovery.Replica {
 	}
 }
 
-// Stores 1 and 2 survive, and are a majority of region 7. Each case changes the replica on store 2.
+// Stores 1 and 2 survive and form a majority of region 7. Each case changes the replica on store 2.
 // After any real change, the region must be rebuilt from store 1.
 func TestRegionStaysOnlyIfItNeedsNothingFromTheFailedStores(t *testing.T) {
 	for name, change := range map[string]func(r *recovery.Replica){
@@ -68,8 +68,9 @@ func TestLaterTermBeatsLongerLog(t *testing.T) {
 	assert.Equal(t, []recovery.NewRegion{{StoreID: 4, From: 7}}, plan.Rebuild)
 }
 
-// Store 1 has region 7 from before a split, with the keys up to t. Store 2 has the newer region 9,
-// from g to m. The scheduler knows that region 7 now ends at g. No store has the keys from t on.
+// Store 1 has region 7 from before a split, covering the keys up to t. Store 2 has the newer region
+// 9, from g to m. The scheduler knows that region 7 now ends at g. No store has the keys from t
+// onwards.
 func TestReplicaThatMissedASplitKeepsTheKeysThatNoNewerOneHas(t *testing.T) {
 	known := []region.Region{on(1, 7, 4, keys("", "g")).Region}
 	plan := recovery.NewPlan([]uint64{1, 2},
@@ -82,9 +83,9 @@ func TestReplicaThatMissedASplitKeepsTheKeysThatNoNewerOneHas(t *testing.T) {
 	}, plan.Rebuild)
 }
 
-// generatedSurvivors splits and merges regions at random, at the one-byte keys 1 to 9. After each
-// step, random stores get replicas of the current regions. So the three stores end up with replicas
-// from different moments.
+// generatedSurvivors randomly splits and merges regions at the one-byte keys 1 to 9. After each
+// step, random stores receive replicas of the current regions, so the three stores end up with
+// replicas from different points in time.
 func generatedSurvivors(random *rand.Rand) (replicas []recovery.Replica) {
 	regions := []region.Region{{ID: 1, Epoch: region.Epoch{Version: 1}}}
 	for id := uint64(2); id < 20; id++ {
@@ -106,7 +107,7 @@ func generatedSurvivors(random *rand.Rand) (replicas []recovery.Replica) {
 			r := regions[random.IntN(len(regions))]
 			next := on(1+random.Uint64N(3), r.ID, r.Epoch.Version, r.Range)
 			next.Last = raftlog.Position{Index: random.Uint64N(3), Term: random.Uint64N(3)}
-			// The new replica replaces the replicas on its store that have its region or its keys.
+			// The new replica replaces any on its store that share its region or overlap its keys.
 			replicas = slices.DeleteFunc(replicas, func(old recovery.Replica) bool {
 				return old.Peer == next.Peer && (old.Region.ID == r.ID || old.Region.Range.Overlaps(r.Range))
 			})
@@ -130,7 +131,7 @@ func TestEachKeyGetsOneRegionWithItsNewestCopy(t *testing.T) {
 	}
 }
 
-// checkKey checks that a plan gives the key k to exactly one region, with the newest copy of it.
+// checkKey checks that a plan assigns key k to exactly one region, with the key's newest copy.
 func checkKey(t *testing.T, plan recovery.Plan, replicas []recovery.Replica, seed uint64, k byte) {
 	key := []byte{k}
 	copies := slices.DeleteFunc(slices.Clone(replicas), func(r recovery.Replica) bool {
@@ -156,7 +157,7 @@ func checkKey(t *testing.T, plan recovery.Plan, replicas []recovery.Replica, see
 	})
 	require.Equal(t, len(copies) > 0, chosen >= 0, "seed %d, key %d has a copy", seed, k)
 
-	// Each copy serves the key, or becomes a spare.
+	// Each copy either serves the key or becomes a spare.
 	for _, r := range copies {
 		serves := r.Peer == copies[chosen].Peer || slices.Contains(kept, r.Region.ID)
 		isSpare := slices.ContainsFunc(plan.Spares, func(s recovery.Spare) bool {
@@ -165,7 +166,7 @@ func checkKey(t *testing.T, plan recovery.Plan, replicas []recovery.Replica, see
 		require.NotEqual(t, serves, isSpare, "seed %d, key %d on store %d", seed, k, r.Peer.StoreID)
 	}
 
-	// No other copy is newer than the chosen copy.
+	// No other copy is newer than the chosen one.
 	for _, other := range copies {
 		best := copies[chosen]
 		version := other.Region.Epoch.Version

@@ -10,8 +10,8 @@ import (
 	"tinykv/raft"
 )
 
-// Stores 4 and 5 are a majority of the old region. But store 3 has rebuilt that region for an
-// earlier plan, has reported the new region to the scheduler, and has failed. The scheduler would
+// Stores 4 and 5 form a majority of the old region, but store 3 rebuilt that region under an
+// earlier plan, reported the new region to the scheduler, and then failed. The scheduler would
 // refuse the old region, so the plan must not keep it.
 func TestPlanKeepsNoRegionThatTheSchedulerHasReplaced(t *testing.T) {
 	peers := []region.Peer{{ID: 13, StoreID: 3}, {ID: 14, StoreID: 4}, {ID: 15, StoreID: 5}}

@@ -1,5 +1,5 @@
-// Tests of proposalQueue: the answer that a waiting proposal gets when an entry is applied, when a
-// snapshot arrives, or when its caller cancels.
+// Tests for proposalQueue: how a waiting proposal is answered when an entry is applied, a snapshot
+// arrives or its caller cancels.
 
 package replica
 
@@ -15,10 +15,10 @@ import (
 	"tinykv/kv/region"
 )
 
-// position names an entry of the log: {7, 2} is the entry with index 7 and term 2.
+// position identifies a log entry: {7, 2} is the entry with index 7 and term 2.
 type position struct{ index, term uint64 }
 
-// queueOf returns proposals with these positions and the ids 0, 1, ...
+// queueOf returns a queue of proposals with the given positions and ids 0, 1, ...
 func queueOf(positions ...position) *proposalQueue {
 	q := new(proposalQueue)
 	for id, p := range positions {
@@ -30,7 +30,7 @@ func queueOf(positions ...position) *proposalQueue {
 // errResult stands for the result of an applied entry.
 var errResult = errors.New("the result of the entry")
 
-// outcomes returns the outcomes of the proposals with the ids 0 to n-1, separated by spaces. Each
+// outcomes returns the outcomes of the proposals with ids 0 to n-1, separated by spaces. Each
 // outcome is "result", "stale", "undetermined" or "pending".
 func outcomes(w *Work, n int) string {
 	all := slices.Repeat([]string{"pending"}, n)
@@ -91,7 +91,7 @@ func TestSnapshotDecidesProposals(t *testing.T) {
 func TestCancelledProposalsExpire(t *testing.T) {
 	q := queueOf(position{7, 2}, position{8, 2}, position{9, 4})
 	w := new(Work)
-	// The proposals have the ids 0, 1 and 2. Proposal 0 is from term 2, and proposal 2 from term 4.
+	// The proposals have ids 0, 1 and 2. Proposal 0 is from term 2, and proposal 2 from term 4.
 	assert.True(t, q.cancel(0))
 	assert.True(t, q.cancel(2))
 	assert.False(t, q.cancel(9)) // no proposal has this id

@@ -10,8 +10,9 @@ import (
 	"tinykv/raft"
 )
 
-// TestDamagedRecordIsCorrupt encodes a record and decodes it again. Then it damages the encoding at
-// each byte in two ways: it flips one bit of the byte, and it cuts the encoding before the byte.
+// TestDamagedRecordIsCorrupt encodes a record and decodes it again. It then corrupts the encoding
+// at each byte in two ways: by flipping one of the byte's bits and by truncating just before the
+// byte.
 func TestDamagedRecordIsCorrupt(t *testing.T) {
 	rec := Record{
 		Peer: region.Peer{ID: 11, StoreID: 1},

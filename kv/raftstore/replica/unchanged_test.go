@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// A former leader may have applied a write that the new leader doesn't show yet.
+// A former leader may have applied a write that isn't visible on the new leader yet.
 func TestSlowReaderNoticesThatItsPeerNoLongerLeads(t *testing.T) {
 	leased := View{Term: 5, LeaseUntil: time.Second}
 	assert.True(t, leased.Unchanged(&View{Term: 5, LeaseUntil: 2 * time.Second}), "the lease was renewed")

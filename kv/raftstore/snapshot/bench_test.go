@@ -1,4 +1,4 @@
-// Benchmarks of the three steps of a snapshot, on pebble: reading a region, receiving it, and
+// Benchmarks for the three steps of a snapshot on pebble: reading a region, receiving it and
 // installing it.
 
 package snapshot
@@ -15,10 +15,10 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// benchBytes is the usual size of a region.
+// benchBytes is the typical region size.
 const benchBytes = 96 << 20
 
-// benchStore returns pebble with a region of 1 KiB values.
+// benchStore returns a pebble engine holding a region of 1 KiB values.
 func benchStore(b *testing.B) engine.Engine {
 	e, err := pebble.Open(filepath.Join(b.TempDir(), "pebble"), pebble.Options{Unlogged: true})
 	require.NoError(b, err)
@@ -74,7 +74,7 @@ func BenchmarkReceiver(b *testing.B) {
 	}
 }
 
-// BenchmarkInstaller replaces an older state of the region, durably.
+// BenchmarkInstaller durably replaces an older state of the region.
 func BenchmarkInstaller(b *testing.B) {
 	e := benchStore(b)
 	h := testHeader(keyRange("", ""))

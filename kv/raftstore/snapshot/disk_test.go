@@ -1,4 +1,4 @@
-// Tests of Directory on a simulated disk. The disk fails or crashes at each operation in turn.
+// Tests for Directory on a simulated disk. The disk fails or crashes at each operation in turn.
 
 package snapshot
 
@@ -18,15 +18,15 @@ import (
 
 var errDisk = errors.New("disk failure")
 
-// faultyFiles is a file system in memory that knows what was synced. It counts write operations,
-// and can make one fail.
+// faultyFiles is an in-memory file system that tracks what has been synced. It counts write
+// operations and can make one fail.
 type faultyFiles struct {
 	*vfs.MemFS
 	counts map[string]int // the number of operations of each kind
-	ops    int            // the number of all operations
-	failAt int            // the number of the operation that fails, counted from 1; 0: none
-	stays  bool           // all later operations fail, too
-	short  bool           // a failing write writes its first half
+	ops    int            // the total number of operations
+	failAt int            // which operation fails, counting from 1; 0 means none
+	stays  bool           // all later operations fail too
+	short  bool           // a failing write writes the first half of its data
 }
 
 func newFaultyFiles() *faultyFiles {
@@ -81,7 +81,7 @@ func (f *faultyFiles) Remove(path string) error {
 	return f.MemFS.Remove(path)
 }
 
-// faultyFile is a file of faultyFiles. Its writes and syncs count as operations, too.
+// faultyFile is a file in faultyFiles. Its writes and syncs also count as operations.
 type faultyFile struct {
 	vfs.File
 	fs *faultyFiles
@@ -107,7 +107,7 @@ func (f *faultyFile) Sync() error {
 
 const testDirectory = "/snapshots"
 
-// receiveInto opens testDirectory on f, and passes the chunks to a new Receiver.
+// receiveInto opens testDirectory on f and passes the chunks to a new Receiver.
 func receiveInto(f *faultyFiles, chunks []Chunk) (name string, complete bool, err error) {
 	d, err := OpenDirectory(f, testDirectory)
 	if err != nil {
@@ -155,7 +155,7 @@ func TestLargeFileIsSyncedWhileItIsWritten(t *testing.T) {
 	require.NoError(t, err)
 	w, err := d.Create("x")
 	require.NoError(t, err)
-	// flushBytes is 8 MiB, so 17 MiB cause two syncs. Commit does the third one.
+	// flushBytes is 8 MiB, so writing 17 MiB triggers two syncs. Commit adds a third.
 	for range 17 {
 		_, err := w.Write(make([]byte, 1<<20))
 		require.NoError(t, err)
@@ -164,8 +164,8 @@ func TestLargeFileIsSyncedWhileItIsWritten(t *testing.T) {
 	assert.Equal(t, 3, f.counts["sync"])
 }
 
-// TestFailedOperationLeavesNoFile makes each operation fail in turn. The failure must leave no
-// file, and a second attempt on the same disk must succeed.
+// TestFailedOperationLeavesNoFile makes each operation fail in turn. The failure must not leave a
+// file behind, and a retry on the same disk must succeed.
 func TestFailedOperationLeavesNoFile(t *testing.T) {
 	h, chunks := smallStream(t)
 	for failAt := 1; ; failAt++ {
@@ -186,8 +186,8 @@ func TestFailedOperationLeavesNoFile(t *testing.T) {
 	}
 }
 
-// TestCrashLeavesCompleteFileOrNone crashes at each operation. The disk keeps any part of what was
-// not synced.
+// TestCrashLeavesCompleteFileOrNone crashes at each operation. The disk keeps an arbitrary part of
+// the unsynced data.
 func TestCrashLeavesCompleteFileOrNone(t *testing.T) {
 	h, chunks := smallStream(t)
 	outcomes := map[string]int{}
@@ -201,7 +201,7 @@ func TestCrashLeavesCompleteFileOrNone(t *testing.T) {
 			_, complete, _ := receiveInto(f, chunks)
 			ended = f.ops < failAt
 
-			// Crash, and open the directory again on what the disk has kept.
+			// Crash, then reopen the directory on whatever the disk kept.
 			rng := rand.New(rand.NewPCG(seed, uint64(failAt)))
 			after := newFaultyFiles()
 			after.MemFS = f.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rng})

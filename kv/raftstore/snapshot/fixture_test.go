@@ -1,5 +1,5 @@
-// The fixture for tests of whole streams: a region with the keys from "d" to "m", in an
-// engine that also holds keys of other regions and the store's own metadata (its records).
+// The fixture for whole-stream tests: a region covering the keys from "d" to "m", in an engine that
+// also holds other regions' keys and the store's own metadata (its records).
 
 package snapshot_test
 
@@ -24,15 +24,15 @@ import (
 	"tinykv/raft"
 )
 
-// fixture makes the engines, streams and files of a test.
+// fixture creates the engines, streams and files for a test.
 type fixture struct {
 	t    *testing.T
-	disk uint64 // counts the disks of engineWith; the count is each new disk's seed
+	disk uint64 // counts the disks created by engineWith; the count seeds each new disk
 }
 
 func newFixture(t *testing.T) *fixture { return &fixture{t: t} }
 
-// check ends the test unless ok. The format and its arguments say what has happened instead.
+// check stops the test unless ok is true. format and args describe what happened instead.
 func (f *fixture) check(ok bool, want, format string, args ...any) {
 	f.t.Helper()
 	require.True(f.t, ok, "expected: %s; got: %s", want, fmt.Sprintf(format, args...))
@@ -41,8 +41,8 @@ func (f *fixture) check(ok bool, want, format string, args ...any) {
 // testRange is the region's range.
 var testRange = region.Range{Start: []byte("d"), End: []byte("m")}
 
-// headerOf returns the header of a snapshot that store 1 sends to store 3. The argument keys is the
-// range of the region.
+// headerOf returns the header of a snapshot that store 1 sends to store 3. keys is the region's
+// range.
 func headerOf(keys region.Range) snapshot.Header {
 	peers := []region.Peer{storetest.Peer(1, 1), storetest.Peer(1, 2), storetest.Peer(1, 3)}
 	return snapshot.Header{
@@ -77,7 +77,7 @@ func comparePairs(a, b pair) int {
 	return strings.Compare(a.key, b.key)
 }
 
-// engineWith returns a new engine that holds these pairs.
+// engineWith returns a new engine that holds the given pairs.
 func (f *fixture) engineWith(pairs ...pair) *simstore.Engine {
 	f.t.Helper()
 	f.disk++
@@ -95,7 +95,7 @@ func (f *fixture) engineWith(pairs ...pair) *simstore.Engine {
 	return e
 }
 
-// pairsOf returns all pairs of an engine, in order.
+// pairsOf returns all pairs in an engine, in order.
 func (f *fixture) pairsOf(e engine.Engine) []pair {
 	f.t.Helper()
 	s, err := e.Snapshot()
@@ -129,7 +129,7 @@ func outside(all []pair, keys region.Range) []pair {
 	return slices.DeleteFunc(slices.Clone(all), func(p pair) bool { return slices.Contains(in, p) })
 }
 
-// pairsAround returns pairs inside and outside of testRange, in all column families. Their values
+// pairsAround returns pairs inside and outside testRange, in all column families. Their values
 // start with mark.
 func pairsAround(mark string) (all []pair) {
 	for _, cf := range engine.CFs {
@@ -142,11 +142,11 @@ func pairsAround(mark string) (all []pair) {
 	return all
 }
 
-// defaultSize, as the size of chunks or batches, selects the default of package snapshot.
+// defaultSize, used as a chunk or batch size, selects the snapshot package's default.
 const defaultSize = 0
 
-// chunks returns all chunks of a snapshot of an engine. chunkBytes is the limit on the size of a
-// chunk, or defaultSize.
+// chunks returns all the chunks of a snapshot of e. chunkBytes is the chunk size limit, or
+// defaultSize.
 func (f *fixture) chunks(e engine.Engine, h snapshot.Header, chunkBytes int) []snapshot.Chunk {
 	f.t.Helper()
 	snap, err := e.Snapshot()
@@ -168,8 +168,8 @@ func (f *fixture) chunks(e engine.Engine, h snapshot.Header, chunkBytes int) []s
 	return nil
 }
 
-// stream returns the header and the chunks of a small snapshot: 12 keys in each of three column
-// families. The chunks are so small that each column family needs several.
+// stream returns the header and chunks of a small snapshot: 12 keys in each of three column
+// families. The chunks are small enough that each column family needs several.
 func (f *fixture) stream() (snapshot.Header, []snapshot.Chunk) {
 	f.t.Helper()
 	var all []pair
@@ -181,7 +181,7 @@ func (f *fixture) stream() (snapshot.Header, []snapshot.Chunk) {
 	h := headerOf(testRange)
 	const chunkBytes = 80
 	chunks := f.chunks(f.engineWith(all...), h, chunkBytes)
-	// The minimum is a header, two chunks for each column family, and an end.
+	// The minimum is a header, two chunks per column family, and an end chunk.
 	if len(chunks) < 8 {
 		f.check(false, "a header, several chunks for each of three column families, and an end",
 			"%d chunks", len(chunks))
@@ -189,12 +189,12 @@ func (f *fixture) stream() (snapshot.Header, []snapshot.Chunk) {
 	return h, chunks
 }
 
-// testStorage keeps snapshot files in memory. It checks the contract of snapshot.Writer: the
-// receiver must end each file once, by Commit or by Discard.
+// testStorage keeps snapshot files in memory. It enforces the snapshot.Writer contract: the
+// receiver must finish each file exactly once, with Commit or Discard.
 type testStorage struct {
 	*snapshot.Memory
 	f          *fixture
-	failCommit error // what Commit returns, unless it is nil
+	failCommit error // if non-nil, returned by Commit
 }
 
 func (f *fixture) newStorage() *testStorage {
@@ -209,14 +209,14 @@ func (s *testStorage) Create(name string) (snapshot.Writer, error) {
 	return &testWriter{Writer: w, storage: s}, nil
 }
 
-// testWriter is a file of a testStorage.
+// testWriter is a file in a testStorage.
 type testWriter struct {
 	snapshot.Writer
 	storage *testStorage
 	ended   bool
 }
 
-// end notes a call of Commit or Discard, and ends the test if it is the second one.
+// end records a call to Commit or Discard and stops the test if it is the second one.
 func (w *testWriter) end() {
 	w.storage.f.t.Helper()
 	w.storage.f.check(!w.ended, "the receiver calls Commit or Discard once for each file", "a second call")
@@ -237,8 +237,8 @@ func (w *testWriter) Discard() error {
 	return w.Writer.Discard()
 }
 
-// receive passes chunks to a new Receiver until the Receiver refuses a chunk, and then closes the
-// Receiver. It returns the name of the file, and whether the stream was complete.
+// receive passes chunks to a new Receiver until one is refused, then closes the Receiver. It
+// returns the file name and whether the stream was complete.
 func receive(
 	storage snapshot.Storage, expect snapshot.Expected, chunks ...snapshot.Chunk,
 ) (name string, complete bool, err error) {
@@ -252,7 +252,7 @@ func receive(
 	return r.Name(), complete, nil
 }
 
-// checkRefused ends the test unless a receiver refuses the chunks with one of these errors and
+// checkRefused stops the test unless a receiver refuses the chunks with one of the given errors and
 // keeps nothing.
 func (f *fixture) checkRefused(what string, expect snapshot.Expected, chunks []snapshot.Chunk, want ...error) {
 	f.t.Helper()
@@ -270,7 +270,7 @@ func (f *fixture) checkRefused(what string, expect snapshot.Expected, chunks []s
 	f.check(false, fmt.Sprintf("the receiver refuses %s with one of %v", what, want), "%v", err)
 }
 
-// joined returns the bytes of a file with these chunks.
+// joined returns the contents of a file made of the given chunks.
 func joined(chunks []snapshot.Chunk) []byte {
 	var all []byte
 	for _, c := range chunks {
@@ -279,7 +279,7 @@ func joined(chunks []snapshot.Chunk) []byte {
 	return all
 }
 
-// fileOf returns a snapshot file with this header and these pairs, in chunks of the default size.
+// fileOf returns a snapshot file with the given header and pairs, using the default chunk size.
 func (f *fixture) fileOf(h snapshot.Header, pairs []pair) []byte {
 	f.t.Helper()
 	source := f.engineWith(pairs...)
@@ -289,22 +289,22 @@ func (f *fixture) fileOf(h snapshot.Header, pairs []pair) []byte {
 // recordKey is the key that the last batch of an installation writes in these tests.
 const recordKey = "record"
 
-// records returns the records that complete an installation. They stand for the metadata with which
-// a real store marks the snapshot as its applied state.
+// records returns the records that complete an installation. They represent the metadata a real
+// store writes to mark the snapshot as its applied state.
 func records() *engine.Batch {
 	b := new(engine.Batch)
 	b.Put(engine.Meta, []byte(recordKey), []byte("42"))
 	return b
 }
 
-// installation writes the batches of an installer to an engine.
+// installation writes an installer's batches to an engine.
 type installation struct {
 	f         *fixture
 	e         *simstore.Engine
 	installer *snapshot.Installer
 }
 
-// startInstall starts to install a file.
+// startInstall starts installing a file.
 func (f *fixture) startInstall(e *simstore.Engine, h snapshot.Header, file []byte) *installation {
 	installer := snapshot.NewInstaller(bytes.NewReader(file), h, records(), defaultSize)
 	return &installation{f: f, e: e, installer: installer}
@@ -342,7 +342,7 @@ func hasRecords(all []pair) bool {
 	return slices.ContainsFunc(all, func(p pair) bool { return p.cf == engine.Meta && p.key == recordKey })
 }
 
-// samePairs ends the test unless two lists have the same pairs. It sorts both lists in place.
+// samePairs stops the test unless two lists contain the same pairs. It sorts both lists in place.
 func (f *fixture) samePairs(what string, got, want []pair) {
 	f.t.Helper()
 	slices.SortFunc(got, comparePairs)
@@ -360,6 +360,6 @@ func (f *fixture) samePairs(what string, got, want []pair) {
 	}
 }
 
-// allRefusals are the errors with which a receiver or an installer may refuse a stream.
+// allRefusals lists the errors a receiver or installer may return to refuse a stream.
 var allRefusals = []error{snapshot.ErrCorrupt, snapshot.ErrVersion, snapshot.ErrOutOfOrder, snapshot.ErrMismatch,
 	snapshot.ErrKeyNotInRange, snapshot.ErrTooLarge}

@@ -1,4 +1,4 @@
-// Tests of the encoding of a Header.
+// Tests of Header encoding.
 
 package snapshot
 
@@ -16,8 +16,8 @@ import (
 	"tinykv/raft"
 )
 
-// randomHeader returns a header whose fields are random and need not fit together. Its numbers have
-// all sizes from 1 to 64 bits. Its empty keys and lists are nil, as DecodeHeader returns them.
+// randomHeader returns a header with random, possibly inconsistent fields. Its numbers range from 1
+// to 64 bits in size. Empty keys and lists are nil, as in DecodeHeader's result.
 func randomHeader(rng *rand.Rand) Header {
 	number := func() uint64 { return rng.Uint64() >> rng.IntN(64) }
 	peer := func() region.Peer { return region.Peer{ID: number(), StoreID: number()} }
@@ -66,8 +66,8 @@ func TestHeaderEncoding(t *testing.T) {
 	}
 }
 
-// TestDamagedHeaderIsRefused flips each bit of an encoded header in turn, and then truncates the
-// header to each shorter length.
+// TestDamagedHeaderIsRefused flips each bit of an encoded header in turn, then truncates the header
+// to every shorter length.
 func TestDamagedHeaderIsRefused(t *testing.T) {
 	encoded, err := EncodeHeader(randomHeader(random(4)))
 	require.NoError(t, err)
@@ -89,7 +89,7 @@ func TestLargeHeaderIsRefused(t *testing.T) {
 	assert.ErrorIs(t, err, ErrTooLarge)
 	_, err = DecodeHeader(make([]byte, maxHeaderBytes+1))
 	assert.ErrorIs(t, err, ErrTooLarge)
-	_, err = NewSource(nil, h, 0).Next() // the first chunk needs no engine snapshot
+	_, err = NewSource(nil, h, 0).Next() // the first chunk doesn't need an engine snapshot
 	assert.ErrorIs(t, err, ErrTooLarge)
 }
 

@@ -1,4 +1,4 @@
-// Helpers of several tests.
+// Helpers shared by several tests.
 
 package snapshot
 
@@ -20,14 +20,14 @@ import (
 	"tinykv/raft"
 )
 
-// The destination of the snapshots in tests.
+// The destination of the test snapshots.
 const (
 	clusterID = 7
 	storeID   = 2
 	peerID    = 12
 )
 
-// testHeader returns the header of a snapshot of region 5, which has the given range.
+// testHeader returns a snapshot header for region 5 with the given range.
 func testHeader(keys region.Range) Header {
 	from := region.Peer{ID: 11, StoreID: 1}
 	to := region.Peer{ID: peerID, StoreID: storeID}
@@ -44,7 +44,7 @@ func keyRange(start, end string) region.Range {
 	return region.Range{Start: []byte(start), End: []byte(end)}
 }
 
-// expected returns the settings of a Receiver that accepts the snapshots of testHeader.
+// expected returns the settings for a Receiver that accepts snapshots built with testHeader.
 func expected() Expected { return Expected{ClusterID: clusterID, StoreID: storeID} }
 
 func random(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
@@ -57,7 +57,7 @@ func randomBytes(rng *rand.Rand, n int) []byte {
 	return p
 }
 
-// newEngine returns an engine with the pairs of b.
+// newEngine returns an engine that holds the pairs in b.
 func newEngine(t testing.TB, b *engine.Batch) *mem.Engine {
 	t.Helper()
 	e, err := mem.Open(mem.NewDisk(random(1), mem.Options{}))
@@ -75,14 +75,14 @@ func snapshotOf(t testing.TB, e engine.Engine) engine.Snapshot {
 	return s
 }
 
-// records returns the last operations of an installation.
+// records returns the final operations of an installation.
 func records() *engine.Batch {
 	var b engine.Batch
 	b.Put(engine.Meta, []byte("applied"), []byte("1042"))
 	return &b
 }
 
-// readChunks reads a source to its end.
+// readChunks reads a source to the end.
 func readChunks(t testing.TB, s *Source) []Chunk {
 	t.Helper()
 	var all []Chunk
@@ -124,7 +124,7 @@ func install(t testing.TB, file io.Reader, h Header, e engine.Engine) error {
 	}
 }
 
-// smallStream returns a stream with several chunks of each column family.
+// smallStream returns a stream with several chunks per column family.
 func smallStream(t testing.TB) (Header, []Chunk) {
 	t.Helper()
 	var b engine.Batch
@@ -134,14 +134,14 @@ func smallStream(t testing.TB) (Header, []Chunk) {
 		}
 	}
 	h := testHeader(keyRange("k1", "k8"))
-	const chunkBytes = 60 // room for a few pairs only
+	const chunkBytes = 60 // room for only a few pairs
 	snap := snapshotOf(t, newEngine(t, &b))
 	chunks := readChunks(t, NewSource(snap, h, chunkBytes))
 	require.GreaterOrEqual(t, len(chunks), 8)
 	return h, chunks
 }
 
-// assertEmpty asserts that m has no file, neither committed nor being written.
+// assertEmpty asserts that m has no files, either committed or still being written.
 func assertEmpty(t testing.TB, m *Memory) {
 	t.Helper()
 	names, err := m.List()
@@ -150,7 +150,7 @@ func assertEmpty(t testing.TB, m *Memory) {
 	assert.Zero(t, m.Used())
 }
 
-// isRefusal reports whether err is one of the documented errors of a stream.
+// isRefusal reports whether err is one of the documented stream errors.
 func isRefusal(err error) bool {
 	kinds := []error{ErrCorrupt, ErrVersion, ErrOutOfOrder, ErrMismatch, ErrKeyNotInRange, ErrTooLarge}
 	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })

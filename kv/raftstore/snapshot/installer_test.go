@@ -1,8 +1,8 @@
 // Tests of snapshot.Installer, which turns a snapshot file into the batches that replace a region's
 // data. The fixture is in fixture_test.go.
 //
-// "The records" are the store's own metadata, which mark the snapshot as the applied state. In
-// these tests they are the single pair recordKey=42 in engine.Meta.
+// "The records" are the store's own metadata; they mark the snapshot as the applied state. In these
+// tests they are the single pair recordKey=42 in engine.Meta.
 
 package snapshot_test
 
@@ -24,7 +24,7 @@ import (
 	"tinykv/kv/sim/simstore"
 )
 
-// An installation replaces the region's old pairs by the snapshot's, and leaves other regions and
+// An installation replaces the region's old pairs with the snapshot's and leaves other regions and
 // the store's records unchanged.
 func TestRegionIsReplaced(t *testing.T) {
 	fresh := []pair{
@@ -64,9 +64,9 @@ func TestEmptyRegionsAreInstalled(t *testing.T) {
 	}
 }
 
-// largeRegion returns pairs inside testRange that are large enough for several batches. The
-// argument keys is the number of pairs with a key of about 9 KB, and the argument values is the
-// number of pairs with a value of about 700 KiB. Each value starts with mark.
+// largeRegion returns pairs inside testRange that are large enough to need several batches. keys is
+// the number of pairs with a key of about 9 KB, and values is the number with a value of about 700
+// KiB. Each value starts with mark.
 func largeRegion(mark string, keys, values int) (all []pair) {
 	for i := range keys {
 		all = append(all, pair{engine.CFs[i%3], fmt.Sprintf("e%05d%s", i, strings.Repeat("k", 9000)), mark})
@@ -77,7 +77,7 @@ func largeRegion(mark string, keys, values int) (all []pair) {
 	return all
 }
 
-// The size of a batch limits the memory of an installation, and how long other writes wait for it.
+// The batch size bounds an installation's memory use and how long other writes wait for it.
 func TestBatchesAreBounded(t *testing.T) {
 	f := newFixture(t)
 	h := headerOf(testRange)
@@ -126,14 +126,14 @@ func TestRecordsComeWithTheLastBatch(t *testing.T) {
 	}
 }
 
-// The disk corrupted the file after it was received. The installation ends with an error before it
-// writes the records, even if only the end of the file is corrupt.
+// The disk corrupted the file after it was received. The installation fails before writing the
+// records, even if only the end of the file is corrupt.
 func TestDamagedFileIsNotInstalled(t *testing.T) {
 	f := newFixture(t)
 	h, chunks := f.stream()
 	file := joined(chunks)
 
-	// try installs the corrupt bytes in the argument bad, and expects one of the errors in kinds.
+	// try installs the corrupt bytes in bad and expects one of the errors in kinds.
 	try := func(what string, bad []byte, kinds ...error) {
 		f.t.Helper()
 		e := f.engineWith(pairsAround("old")...)
@@ -182,9 +182,9 @@ func TestFileOfOtherSnapshotIsNotInstalled(t *testing.T) {
 	}
 }
 
-// The store crashes after 0, 1, 2, ... batches, and the disk keeps a random part of the unsynced
-// writes. If the records have survived, the whole snapshot must be there. Otherwise the test
-// installs the snapshot again, which must give the same result as an installation without a crash.
+// The store crashes after 0, 1, 2, ... batches, and the disk keeps a random portion of the unsynced
+// writes. If the records survived, the whole snapshot must be there. Otherwise the test reinstalls
+// the snapshot, which must give the same result as if there had been no crash.
 func TestInstallationCanStartAgain(t *testing.T) {
 	fresh := largeRegion("new", 10, 8)
 	old := append(largeRegion("old", 550, 1), pairsAround("around")...)

@@ -1,6 +1,6 @@
-// Tests of snapshot.Receiver: which chunks it refuses, and which files it keeps. The fixture is in
-// fixture_test.go. The first chunk of f.stream() is the header, the last chunk is the end with
-// the totals, and the chunks between them hold pairs.
+// Tests of snapshot.Receiver: which chunks it refuses and which files it keeps. The fixture is in
+// fixture_test.go. In f.stream(), the first chunk is the header, the last is the end chunk with the
+// totals, and those in between hold pairs.
 
 package snapshot_test
 
@@ -18,8 +18,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// Once Accept has returned true for the last chunk, the file exists and survives a crash. A crash
-// before that leaves nothing.
+// Once Accept has returned true for the last chunk, the file exists and survives a crash. An
+// earlier crash leaves nothing behind.
 func TestFileExistsWhenComplete(t *testing.T) {
 	f := newFixture(t)
 	_, chunks := f.stream()
@@ -52,7 +52,7 @@ func TestFileExistsWhenComplete(t *testing.T) {
 		}
 	}
 
-	// Without a crash: the receiver is closed in the middle of the stream.
+	// No crash this time: the receiver is closed mid-stream.
 	storage := f.newStorage()
 	r := snapshot.NewReceiver(storage, expected)
 	for _, c := range chunks[:3] {
@@ -82,14 +82,14 @@ func TestFileHoldsTheStream(t *testing.T) {
 	file, err := storage.Open(r.Name())
 	require.NoError(t, err, "opening the snapshot file")
 	want := joined(chunks)
-	got := make([]byte, len(want)+1) // the extra byte shows a file that is too long
+	got := make([]byte, len(want)+1) // the extra byte detects a file that is too long
 	n, _ := file.Read(got)
 	f.check(string(got[:n]) == string(want),
 		fmt.Sprintf("the file contains the %d bytes of the chunks", len(want)),
 		"%d bytes that differ from them", n)
 }
 
-// A receiver detects any flipped bit in any chunk, and truncated chunks.
+// A receiver detects truncated chunks and any flipped bit in any chunk.
 func TestDamagedChunkIsRefused(t *testing.T) {
 	f := newFixture(t)
 	_, chunks := f.stream()
@@ -109,7 +109,7 @@ func TestDamagedChunkIsRefused(t *testing.T) {
 	}
 }
 
-// Intact chunks that are missing, repeated or exchanged.
+// The chunks are intact, but some are missing, repeated or swapped.
 func TestChunksOutOfOrderAreRefused(t *testing.T) {
 	f := newFixture(t)
 	_, chunks := f.stream()
@@ -142,8 +142,8 @@ func TestChunksOutOfOrderAreRefused(t *testing.T) {
 	f.check(len(names) == 1, "the refused chunks don't affect the complete file", "files: %v", names)
 }
 
-// renumbered returns a chunk with another number and a valid checksum, as a faulty sender would
-// send it. The format is in kv/raftstore/snapshot/chunk.go.
+// renumbered returns a chunk with a new number and a valid checksum, as a faulty sender would
+// produce. The format is in kv/raftstore/snapshot/chunk.go.
 func renumbered(c snapshot.Chunk, number int) snapshot.Chunk {
 	const numberOffset, checksumBytes = 2, 4
 	checksumOffset := len(c) - checksumBytes
@@ -154,8 +154,8 @@ func renumbered(c snapshot.Chunk, number int) snapshot.Chunk {
 	return c
 }
 
-// Chunks of different streams, each intact and with the right number. Only the order of the keys
-// and the totals at the end show the error.
+// The chunks come from different streams, but each is intact and correctly numbered. Only the key
+// order and the final totals reveal the error.
 func TestMixedStreamsAreRefused(t *testing.T) {
 	f := newFixture(t)
 	_, chunks := f.stream()
@@ -179,7 +179,7 @@ func TestMixedStreamsAreRefused(t *testing.T) {
 
 	changed := slices.Clone(chunks)
 	changed[2] = slices.Clone(chunks[2])
-	changed[2][len(changed[2])-5] ^= 1     // the last byte of a value, before the 4 bytes of the checksum
+	changed[2][len(changed[2])-5] ^= 1     // the last byte of a value, just before the 4-byte checksum
 	changed[2] = renumbered(changed[2], 2) // only repairs the checksum
 	f.checkRefused("a stream with a chunk of another stream, in which one value differs", expected, changed,
 		snapshot.ErrCorrupt)
@@ -188,8 +188,8 @@ func TestMixedStreamsAreRefused(t *testing.T) {
 		snapshot.ErrOutOfOrder)
 }
 
-// Keys outside of the region's range would overwrite data of another region. The stream has the
-// keys e00 to e11, and the test gives it the header chunk of a smaller range.
+// Keys outside the region's range would overwrite another region's data. The stream contains the
+// keys e00 to e11, and the test gives it a header chunk for a smaller range.
 func TestKeysOutsideAreRefused(t *testing.T) {
 	for _, keys := range []region.Range{
 		{Start: []byte("f"), End: []byte("m")},
@@ -212,8 +212,8 @@ func TestKeysOutsideAreRefused(t *testing.T) {
 	}
 }
 
-// The stream is for cluster 7 and store 3. A receiver that expects anything else refuses the
-// stream, already at its header chunk.
+// The stream is for cluster 7 and store 3. A receiver that expects anything else refuses it as soon
+// as the header chunk arrives.
 func TestStreamForOtherStoreIsRefused(t *testing.T) {
 	f := newFixture(t)
 	_, chunks := f.stream()
@@ -229,8 +229,8 @@ func TestStreamForOtherStoreIsRefused(t *testing.T) {
 		"complete %v, %v", complete, err)
 }
 
-// A faulty sender must not fill the disk. The test sets Expected.MaxBytes to limits around the
-// size of the stream.
+// A faulty sender must not be able to fill the disk. The test sets Expected.MaxBytes to values
+// around the stream's size.
 func TestLargeStreamIsRefused(t *testing.T) {
 	f := newFixture(t)
 	_, chunks := f.stream()
@@ -258,8 +258,8 @@ func TestLargeStreamIsRefused(t *testing.T) {
 	}
 }
 
-// checkTooLarge checks that a receiver with a limit of maxBytes refuses the chunks, and never
-// stores more than that limit.
+// checkTooLarge checks that a receiver limited to maxBytes refuses the chunks and never stores more
+// than that.
 func (f *fixture) checkTooLarge(chunks []snapshot.Chunk, maxBytes uint64) {
 	expect := expected
 	expect.MaxBytes = maxBytes
@@ -269,7 +269,7 @@ func (f *fixture) checkTooLarge(chunks []snapshot.Chunk, maxBytes uint64) {
 	for _, chunk := range chunks {
 		if uint64(storage.Used())+uint64(len(chunk)) > maxBytes {
 			chunk = slices.Clone(chunk)
-			chunk[len(chunk)/2] ^= 1 // damage too: the receiver must check the size first
+			chunk[len(chunk)/2] ^= 1 // also corrupt it: the receiver must check the size first
 		}
 		if _, err = r.Accept(slices.Clone(chunk)); err != nil {
 			break
@@ -311,7 +311,7 @@ func TestReceiverStopsAfterRefusal(t *testing.T) {
 	}
 }
 
-// The disk fails or is full at any chunk.
+// The disk may fail or fill up at any chunk.
 func TestFailedFileIsDeleted(t *testing.T) {
 	f := newFixture(t)
 	_, chunks := f.stream()
@@ -343,8 +343,7 @@ func TestFailedFileIsDeleted(t *testing.T) {
 		"complete %v, %v", complete, err)
 }
 
-// A repeated snapshot gets a file name of its own, because the store may be installing the first
-// one.
+// A repeated snapshot gets its own file name because the store may be installing the first one.
 func TestSameSnapshotTwiceIsTwoFiles(t *testing.T) {
 	f := newFixture(t)
 	_, chunks := f.stream()
@@ -357,8 +356,8 @@ func TestSameSnapshotTwiceIsTwoFiles(t *testing.T) {
 	f.check(first != second && len(names) == 2, "the two snapshots have two files", "files: %v", names)
 }
 
-// The test changes the kind of a chunk, which also breaks its checksum. Then renumbered repairs the
-// checksum, so that only the kind is wrong.
+// The test changes a chunk's kind, which also breaks its checksum. It then repairs the checksum
+// with renumbered, so that only the kind is wrong.
 func TestWrongChecksumOrKindIsErrCorrupt(t *testing.T) {
 	f := newFixture(t)
 	_, chunks := f.stream()

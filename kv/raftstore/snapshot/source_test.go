@@ -18,8 +18,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// A stream contains all pairs of the region's range in the transactional and raw column families,
-// and nothing of other regions or of the store.
+// A stream contains all pairs in the region's range from the transactional and raw column families,
+// and nothing from other regions or the store itself.
 func TestStreamHoldsTheRegion(t *testing.T) {
 	ranges := []region.Range{
 		testRange,
@@ -42,15 +42,15 @@ func TestStreamHoldsTheRegion(t *testing.T) {
 			require.NoError(t, err, "installing the stream")
 			got := f.pairsOf(to)
 			f.check(hasRecords(got), "the installation writes the records", "the records are missing")
-			// The empty range means all keys, so a pair outside of the region would show here.
+			// The empty range covers all keys, so a pair outside the region would show up here.
 			f.samePairs("the installed region", inside(got, region.Range{}), inside(all, keys))
 		}
 	}
 }
 
-// A source reads one state, whatever is written meanwhile, and has no iterator open between two
-// chunks. The source must also copy keys and values, because the test's engine overwrites the bytes
-// that an iterator has returned when that iterator moves.
+// A source reads a single state regardless of concurrent writes and keeps no iterator open between
+// chunks. It must also copy keys and values, because the test engine overwrites the bytes an
+// iterator returned when that iterator moves.
 func TestStreamIsConsistent(t *testing.T) {
 	f := newFixture(t)
 	all := pairsAround("old")
@@ -58,7 +58,7 @@ func TestStreamIsConsistent(t *testing.T) {
 	snap, err := e.Snapshot()
 	require.NoError(t, err, "taking an engine snapshot")
 	h := headerOf(testRange)
-	const chunkBytes = 1 // each pair gets a chunk of its own
+	const chunkBytes = 1 // each pair gets its own chunk
 	source := snapshot.NewSource(snap, h, chunkBytes)
 
 	var file []byte
@@ -86,14 +86,13 @@ func TestStreamIsConsistent(t *testing.T) {
 	f.samePairs("the installed region", inside(f.pairsOf(to), testRange), inside(all, testRange))
 }
 
-// Chunks must be limited in size, because sender and receiver each hold a chunk in memory. Chunks
-// must also be well filled, because each chunk has a cost.
+// Chunks must be limited in size because the sender and receiver each hold one in memory. They must
+// also be reasonably full because each chunk adds overhead.
 func TestChunksAreBounded(t *testing.T) {
 	const chunkLimit = 4096
 	f := newFixture(t)
 
-	// The region has 300 pairs of various sizes below the limit, and one pair of ten times the
-	// limit.
+	// The region has 300 pairs of various sizes below the limit, and one pair ten times the limit.
 	var all []pair
 	total := 0
 	for i := range 300 {
@@ -118,8 +117,8 @@ func TestChunksAreBounded(t *testing.T) {
 	}
 	f.check(larger == 1, "one chunk exceeds the limit, because its pair does", "%d chunks exceed it", larger)
 
-	// On average a chunk must be a third full. 12 more chunks are allowed, for example for the
-	// header, the end and the large pair.
+	// On average, a chunk must be one-third full. The test allows 12 extra chunks, for example for
+	// the header, the end chunk and the large pair.
 	mostChunks := 3*total/chunkLimit + 12
 	f.check(len(chunks) <= mostChunks, fmt.Sprintf("the chunks are well filled: at most %d chunks", mostChunks),
 		"%d chunks", len(chunks))
@@ -130,13 +129,13 @@ func TestChunksAreBounded(t *testing.T) {
 	f.samePairs("the installed region", inside(f.pairsOf(to), testRange), inside(all, testRange))
 }
 
-// A disk error must not look like the end of the region. The disk fails after each number of chunks
+// A disk error must not look like the end of the region. The test fails the disk after each chunk
 // in turn.
 func TestEngineErrorEndsStream(t *testing.T) {
 	diskErr := errors.New("disk failure")
 	f := newFixture(t)
 	e := f.engineWith(pairsAround("new")...)
-	const chunkBytes = 1 // each pair gets a chunk of its own
+	const chunkBytes = 1 // each pair gets its own chunk
 	allChunks := len(f.chunks(e, headerOf(testRange), chunkBytes))
 	pairs := inside(pairsAround("new"), testRange)
 	want := 1 + len(pairs) + 1
@@ -181,16 +180,16 @@ func TestRandomRegionsArrive(t *testing.T) {
 		keys := ranges[rng.IntN(len(ranges))]
 		h := headerOf(keys)
 
-		// Every tenth seed has long keys, which differ only in their first and last bytes. The keys
-		// grow fourfold from one such seed to the next, and reach engine.MaxKeySize at seed 59.
+		// Every tenth seed uses long keys that differ only in their first and last bytes. The key
+		// length quadruples from one such seed to the next, reaching engine.MaxKeySize at seed 59.
 		middle := ""
 		if seed%10 == 9 {
-			const longest = engine.MaxKeySize - 3 // a key has one letter before middle, and up to two digits after it
+			const longest = engine.MaxKeySize - 3 // a key has one letter before middle and up to two digits after it
 			quarterings := 5 - seed/10
 			middle = strings.Repeat("-", longest>>(2*quarterings))
 		}
 
-		// random returns up to n random pairs, with different keys within each column family.
+		// random returns up to n random pairs whose keys are unique within each column family.
 		random := func(n int) (all []pair) {
 			seen := map[string]bool{}
 			for range n {
@@ -232,14 +231,14 @@ func TestRandomRegionsArrive(t *testing.T) {
 	}
 }
 
-// The limit is one byte too small for a chunk with both pairs. A source that doesn't count the
-// checksum would put both pairs into one chunk.
+// The limit is one byte too small for a chunk holding both pairs. A source that didn't count the
+// checksum would put them in one chunk.
 func TestChunkLimitIncludesTheChecksum(t *testing.T) {
 	f := newFixture(t)
 	value := strings.Repeat("v", 100)
 	e := f.engineWith(pair{engine.Default, "e1", value}, pair{engine.Default, "e2", value})
 	const (
-		prefixBytes   = 11              // the fields before the first pair, the column family included
+		prefixBytes   = 11              // the fields before the first pair, including the column family
 		pairBytes     = 1 + 1 + 2 + 100 // the two lengths, the key and the value
 		checksumBytes = 4
 		both          = prefixBytes + 2*pairBytes + checksumBytes

@@ -1,4 +1,4 @@
-// Tests of the two implementations of Storage: Directory and Memory.
+// Tests of the two Storage implementations: Directory and Memory.
 
 package snapshot
 
@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// eachStorage runs a test with both implementations.
+// eachStorage runs a test against both implementations.
 func eachStorage(t *testing.T, test func(*testing.T, Storage)) {
 	t.Run("Directory", func(t *testing.T) {
 		d, err := OpenDirectory(vfs.Default, filepath.Join(t.TempDir(), "snapshots"))
@@ -46,7 +46,7 @@ func read(t *testing.T, s Storage, name string) string {
 	return string(data)
 }
 
-// assertList asserts that the committed files of s are exactly want.
+// assertList asserts that the committed files in s are exactly want.
 func assertList(t *testing.T, s Storage, want ...string) {
 	t.Helper()
 	names, err := s.List()
@@ -105,7 +105,7 @@ func TestInvalidNamesAreRefused(t *testing.T) {
 }
 
 // TestReceiverLimitsDuplicates sends the same header to maxDuplicates receivers. Each one starts a
-// file with a name of its own. One more receiver finds no free name.
+// file with a unique name. The next receiver can't find a free name.
 func TestReceiverLimitsDuplicates(t *testing.T) {
 	h := testHeader(keyRange("", ""))
 	const most = math.MaxUint64 // gives the longest possible file name, which must still be valid
@@ -141,8 +141,8 @@ func TestOpenDirectoryRemovesTemporaryFiles(t *testing.T) {
 	assert.Len(t, entries, 2) // "committed" and "README"
 }
 
-// TestCrashMayRestoreRemovedFile crashes after a Remove, with 20 seeds. The file must come back
-// with some seeds, but not with all.
+// TestCrashMayRestoreRemovedFile crashes after a Remove, using 20 seeds. The file must reappear for
+// some seeds, but not all.
 func TestCrashMayRestoreRemovedFile(t *testing.T) {
 	restored := 0
 	for seed := range uint64(20) {

@@ -1,4 +1,4 @@
-// Tests of streams from faulty senders, of large pairs, and of the use of memory.
+// Tests of large pairs, memory use, and streams from faulty senders.
 
 package snapshot
 
@@ -16,7 +16,7 @@ import (
 	"tinykv/kv/engine"
 )
 
-// newChunk returns a chunk with a valid checksum and any content.
+// newChunk returns a chunk with a valid checksum and arbitrary content.
 func newChunk(k kind, number uint32, body []byte) Chunk {
 	return finishChunk(append(beginChunk(nil, k, number), body...))
 }
@@ -30,16 +30,16 @@ func pairsBody(cf engine.CF, pairs ...string) []byte {
 	return b
 }
 
-// TestInvalidStreamsAreRefused covers streams that are invalid although all their checksums are
-// right. The region has the keys from "b" up to, but not including, "m".
+// TestInvalidStreamsAreRefused covers streams that are invalid even though all their checksums are
+// correct. The region covers the keys from "b" up to, but not including, "m".
 func TestInvalidStreamsAreRefused(t *testing.T) {
 	encoded, err := EncodeHeader(testHeader(keyRange("b", "m")))
 	require.NoError(t, err)
 	header := newChunk(kindHeader, 0, encoded)
 	// Three helpers build streams that begin with the valid header:
-	//   - second adds a chunk of any kind and with any body.
-	//   - pairs adds a chunk with these keys and values.
-	//   - next adds a third chunk, of pairs, to the result of second or pairs.
+	//   - second adds a chunk with any kind and body.
+	//   - pairs adds a chunk with the given keys and values.
+	//   - next adds a third chunk, containing pairs, to the result of second or pairs.
 	second := func(k kind, body []byte) []Chunk { return []Chunk{header, newChunk(k, 1, body)} }
 	pairs := func(cf engine.CF, pairs ...string) []Chunk { return second(kindPairs, pairsBody(cf, pairs...)) }
 	next := func(stream []Chunk, body []byte) []Chunk { return append(stream, newChunk(kindPairs, 2, body)) }
@@ -67,7 +67,7 @@ func TestInvalidStreamsAreRefused(t *testing.T) {
 		{"no pairs", ErrCorrupt, second(kindPairs, []byte{0})},
 		{"empty body", ErrCorrupt, second(kindPairs, nil)},
 		{"half a pair", ErrCorrupt, second(kindPairs, pairsBody(engine.Lock, "c", "value")[:5])},
-		// The key's length is 1, but is encoded in two bytes: 0x81 0x00.
+		// The key length is 1 but is encoded in two bytes: 0x81 0x00.
 		{"non-canonical integer", ErrCorrupt, second(kindPairs, []byte{0, 0x81, 0x00, 0, 'c'})},
 		{"large key", ErrTooLarge, pairs(engine.Lock, "c"+string(make([]byte, engine.MaxKeySize)), "")},
 		{"large value", ErrTooLarge, pairs(engine.Lock, "c", string(make([]byte, engine.MaxValueSize+1)))},
@@ -103,12 +103,11 @@ func TestLargestPairIsTransferred(t *testing.T) {
 	assert.True(t, bytes.Equal(value, got))
 }
 
-// FuzzStream receives streams with arbitrary chunks after a valid header. Every stream that a
-// Receiver accepts can be installed, and changes only the region.
+// FuzzStream receives streams with arbitrary chunks after a valid header. Any stream that a
+// Receiver accepts can be installed and changes only the region.
 //
-// The fuzzer's input is a script that describes one chunk after another: one byte for the kind, one
-// byte for the length of the body, and the body. When the script is used up, the test sends a
-// correct end chunk.
+// The fuzzer's input is a script describing a sequence of chunks: one byte for the kind, one byte
+// for the body length, then the body. When the script runs out, the test sends a valid end chunk.
 func FuzzStream(f *testing.F) {
 	h, chunks := smallStream(f)
 	var seed []byte
@@ -159,8 +158,8 @@ func FuzzStream(f *testing.F) {
 	})
 }
 
-// generated is an engine snapshot whose pairs are generated while they are read. All of them are in
-// the column family write. The key of pair i is i, as 8 bytes in big endian.
+// generated is an engine snapshot whose pairs are generated as they are read. They are all in the
+// write column family. The key of pair i is i, encoded as 8 big-endian bytes.
 type generated struct {
 	pairs uint64 // the number of pairs
 	value []byte // the value of every pair
@@ -173,7 +172,7 @@ func (g *generated) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iter
 	it := &generatedIterator{state: g, at: g.pairs} // at the end: other column families are empty
 	if cf == engine.Write {
 		it.at = 0
-		if len(opts.Lower) == len(it.key) { // the source continues at one of the generated keys
+		if len(opts.Lower) == len(it.key) { // the source resumes at one of the generated keys
 			it.at = binary.BigEndian.Uint64(opts.Lower)
 		}
 	}
@@ -184,7 +183,7 @@ func (g *generated) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iter
 type generatedIterator struct {
 	engine.Iterator
 	state *generated
-	at    uint64 // the number of the current pair
+	at    uint64 // the index of the current pair
 	key   [8]byte
 }
 
@@ -198,7 +197,7 @@ func (it *generatedIterator) Key() []byte {
 	return it.key[:]
 }
 
-// discarding is a Storage that drops what is written.
+// discarding is a Storage that drops everything written to it.
 type discarding struct{ Storage }
 
 func (discarding) Create(string) (Writer, error) { return discarding{}, nil }
@@ -206,9 +205,9 @@ func (discarding) Write(p []byte) (int, error)   { return len(p), nil }
 func (discarding) Commit() error                 { return nil }
 func (discarding) Discard() error                { return nil }
 
-// TestMemoryIsBounded checks invariant S5 of doc.go. It transfers 64 MiB, and the live heap must
-// grow by only a few chunks and batches. No file holds the stream: the receiver discards it, and
-// the installer reads the source's chunks through a pipe.
+// TestMemoryIsBounded checks invariant S5 in doc.go. It transfers 64 MiB, and the live heap must
+// grow by only a few chunks and batches. The stream is never stored in a file: the receiver
+// discards it, and the installer reads the source's chunks through a pipe.
 func TestMemoryIsBounded(t *testing.T) {
 	const limit = 4*DefaultChunkBytes + 3*DefaultBatchBytes
 	for _, valueBytes := range []int{100, 100 << 10} {
@@ -234,12 +233,12 @@ func TestMemoryIsBounded(t *testing.T) {
 				most = max(most, liveBytes()-before)
 			}
 		}
-		assert.GreaterOrEqual(t, batches, 60) // about one for each MiB
+		assert.GreaterOrEqual(t, batches, 60) // about one per MiB
 		assert.LessOrEqual(t, most, int64(limit), "values of %d bytes", valueBytes)
 	}
 }
 
-// transfer passes each chunk of a source to a receiver and to w. At the end it returns io.EOF.
+// transfer passes each chunk from a source to a receiver and to w. It returns io.EOF at the end.
 func transfer(source *Source, receiver *Receiver, w io.Writer) error {
 	for {
 		c, err := source.Next()
@@ -255,7 +254,7 @@ func transfer(source *Source, receiver *Receiver, w io.Writer) error {
 	}
 }
 
-// liveBytes returns the size of the heap after a garbage collection.
+// liveBytes returns the heap size after a garbage collection.
 func liveBytes() int64 {
 	runtime.GC()
 	var m runtime.MemStats

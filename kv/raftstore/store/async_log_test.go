@@ -14,8 +14,9 @@ import (
 	"tinykv/raft"
 )
 
-// holdLogSyncs returns a cluster of two stores with asynchronous log writes. Store 1 is the leader.
-// slow is the store with the given id. Its log syncs end only when the test finishes their jobs.
+// holdLogSyncs returns a two-store cluster with asynchronous log writes. Store 1 is the leader.
+// slow is the store with the given id. Its log syncs complete only when the test finishes their
+// jobs.
 func holdLogSyncs(t *testing.T, id uint64) (c *storetest.Cluster, leader, slow *storetest.Store) {
 	c = storetest.New(t, storetest.Options{Stores: 2, Config: func(cfg *store.Config) { cfg.AsyncLogWrites = true }})
 	leader, slow = c.Elect(1), c.Store(id)
@@ -23,8 +24,8 @@ func holdLogSyncs(t *testing.T, id uint64) (c *storetest.Cluster, leader, slow *
 	return c, leader, slow
 }
 
-// The first put starts a sync, and two more puts are written while that sync runs. They need a
-// second sync. The test runs twice: once the leader has the slow syncs, and once the follower.
+// The first put starts a sync. Two more puts are written while it is running, so they need a second
+// sync. The test runs twice: once with slow syncs on the leader and once on the follower.
 func TestLogSyncCoversOnlyEarlierWrites(t *testing.T) {
 	for id := uint64(1); id <= 2; id++ {
 		c, leader, slow := holdLogSyncs(t, id)
@@ -43,8 +44,8 @@ func TestLogSyncCoversOnlyEarlierWrites(t *testing.T) {
 	}
 }
 
-// The follower gets an append a second time, while the sync of the first copy still runs. It has
-// nothing new to write, but must not acknowledge the entry yet.
+// The follower receives a duplicate append while it is still syncing the first copy. It has nothing
+// new to write, but it must not acknowledge the entry yet.
 func TestRepeatedAppendIsAcknowledgedAfterLogSync(t *testing.T) {
 	c, leader, _ := holdLogSyncs(t, 2)
 	put := leader.Put("a", "1")
@@ -63,8 +64,7 @@ func TestNewTermIsSyncedInLoop(t *testing.T) {
 	assert.EqualValues(t, 20, follower.LogState().Hard.Term)
 }
 
-// A sync in the background hangs for an election timeout. The store then syncs the next write in
-// its loop.
+// A background sync hangs for an election timeout. The store then syncs the next write in its loop.
 func TestLoopWaitsForDiskThatHangs(t *testing.T) {
 	c, leader, _ := holdLogSyncs(t, 1)
 	before := leader.LogSyncs()

@@ -20,7 +20,7 @@ func checkConsistency(leader *storetest.Store) {
 	})
 }
 
-// checksums returns the checksum of region 1 by store id, for each store that has computed one.
+// checksums returns region 1's checksum from each store that has computed one, keyed by store id.
 func checksums(c *storetest.Cluster) map[uint64]uint64 {
 	sums := map[uint64]uint64{}
 	for _, s := range c.Stores {
@@ -31,7 +31,7 @@ func checksums(c *storetest.Cluster) map[uint64]uint64 {
 	return sums
 }
 
-// Store 3 applies the check in one turn with the writes before and after it.
+// Store 3 applies the check in the same turn as the writes before and after it.
 func TestChecksumsAreComputedAtOneIndex(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader := c.Elect(1)
@@ -46,9 +46,9 @@ func TestChecksumsAreComputedAtOneIndex(t *testing.T) {
 	assert.Equal(t, map[uint64]uint64{1: sums[1], 2: sums[1], 3: sums[1]}, sums)
 }
 
-// The test changes the data of store 3 behind raft's back. It replaces the pair aa=v of region 1 by
-// the pair of the test case, and always adds a pair to region 2. Only a change in region 1 may
-// change the checksum.
+// The test changes the data on store 3 directly, bypassing raft. It replaces the pair aa=v in
+// region 1 with the test case's pair and always adds a pair to region 2. Only a change in region 1
+// may affect the checksum.
 func TestChecksumCoversExactlyTheRegion(t *testing.T) {
 	for name, tt := range map[string]struct {
 		cf         engine.CF

@@ -1,4 +1,4 @@
-// Tests of Limits.StoreCompactBytes, the limit for all logs of a store together.
+// Tests of Limits.StoreCompactBytes, the combined limit for all logs on a store.
 
 package store_test
 
@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	limitedRegions = 8                   // the regions of limitedCluster
-	storeLogKiB    = 64                  // its limit for all logs of a store
-	toleratedKiB   = storeLogKiB * 5 / 4 // the logs may exceed the limit a little before they are compacted
+	limitedRegions = 8                   // regions in limitedCluster
+	storeLogKiB    = 64                  // its limit for all logs on a store
+	toleratedKiB   = storeLogKiB * 5 / 4 // the logs may slightly exceed the limit before they are compacted
 )
 
-// limitedCluster returns a cluster of hibernating regions whose logs are limited only together.
+// limitedCluster returns a cluster of hibernating regions whose logs have only a combined limit.
 func limitedCluster(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	return idleCluster(t, storetest.Options{Regions: limitedRegions, Config: func(cfg *store.Config) {
@@ -63,16 +63,16 @@ func TestLogsOfAllRegionsShareOneLimitAndOneSync(t *testing.T) {
 		}
 	}
 
-	// Each time the logs reach the limit, one sync of the data serves all regions. The test allows
-	// a quarter more.
+	// Each time the logs reach the limit, one data sync covers all regions. The test allows a
+	// quarter more syncs.
 	const timesFull = rounds * limitedRegions / storeLogKiB
 	for _, s := range c.Stores {
 		assert.LessOrEqual(t, int(s.Core.Stats().DataSyncs), timesFull*5/4, "data syncs of store %d", s.ID)
 	}
 }
 
-// Regions 1 and 2 hibernate with a large and a small log. Then writes to region 3 exceed the
-// store's limit. Region 1 must wake up for a compaction, and region 2 must not.
+// Region 1 hibernates with a large log and region 2 with a small one. Writes to region 3 then
+// exceed the store's limit. Region 1 must wake up to compact, and region 2 must not.
 func TestStoreLimitWakesOnlyRegionsWithLargeLogs(t *testing.T) {
 	c, leader := limitedCluster(t)
 	writeKiB(leader, 1, 40)
@@ -89,8 +89,8 @@ func TestStoreLimitWakesOnlyRegionsWithLargeLogs(t *testing.T) {
 	assert.Zero(t, leader.Core.Stats().AwakePeers, "both hibernate again")
 }
 
-// Store 3 misses writes of a quarter of the limit in region 1. The other regions then exceed the
-// limit several times. Their compactions are enough, so store 3 needs no snapshot.
+// Store 3 misses writes to region 1 that total a quarter of the limit. The other regions then
+// exceed the limit several times. Compacting them is enough, so store 3 doesn't need a snapshot.
 func TestStoreLimitKeepsFewEntriesThatFollowerLacks(t *testing.T) {
 	c, leader := limitedCluster(t)
 	c.Network = func(m *replica.Message) storetest.Delivery {
@@ -156,7 +156,7 @@ func TestStoreLimitKeepsTheEntriesAfterASnapshotInFlight(t *testing.T) {
 	assert.LessOrEqual(t, leader.LogState(1).Truncated.Index, first)
 }
 
-// missWrites isolates store 3, and writes this many KiB to all regions together.
+// missWrites isolates store 3 and writes a total of kib KiB across all regions.
 func missWrites(c *storetest.Cluster, leader *storetest.Store, kib int) {
 	c.Isolate(c.Store(3))
 	for range kib / limitedRegions {
@@ -178,7 +178,7 @@ func TestLogsWaitForAFollowerWhileTheDisksHaveRoom(t *testing.T) {
 	assert.LessOrEqual(t, logKiB(leader, 1, limitedRegions), toleratedKiB, "KiB after the follower has caught up")
 }
 
-// A restart reads all logs, so no disk is large enough to let them grow without end.
+// A restart reads all logs, so they can't grow without bound, however large the disk is.
 func TestLogsThatWaitHaveALimitEvenIfTheDisksHaveRoom(t *testing.T) {
 	c, leader := limitedCluster(t)
 	leader.Deliver(store.DiskSpace{HasRoom: true})

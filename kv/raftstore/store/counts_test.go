@@ -15,7 +15,7 @@ import (
 	"tinykv/kv/raftstore/store/storetest"
 )
 
-// allocations counts the allocations of f.
+// allocations counts the allocations made by f.
 func allocations(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -33,12 +33,12 @@ func putTogether(leader *storetest.Store, n int) {
 	leader.Cluster.MustSucceed(requests...)
 }
 
-// The test counts the allocations in the leader's Handle, Turn and Done, without engines and
+// The test counts the allocations in the leader's Handle, Turn and Done, excluding the engines and
 // network. raft/counts_test.go measures raft's share.
 func TestAllocationsOfPut(t *testing.T) {
 	for _, tt := range []struct {
 		together int     // the puts that share a turn
-		most     float64 // the allowed allocations for each put
+		most     float64 // the allocations allowed per put
 	}{{1, 26}, {16, 6.5}, {100, 5}} {
 		t.Run(fmt.Sprintf("%d in a turn", tt.together), func(t *testing.T) {
 			leader := storetest.New(t, storetest.Options{}).Elect(1)
@@ -56,8 +56,8 @@ func TestAllocationsOfPut(t *testing.T) {
 	}
 }
 
-// The benchmark measures the leader's own work for a put when a hundred puts share a turn, without
-// engines and followers.
+// The benchmark measures the leader's own work per put when a hundred puts share a turn, excluding
+// the engines and followers.
 func BenchmarkPutTogether(b *testing.B) {
 	leader := storetest.New(b, storetest.Options{}).Elect(1)
 	leader.Call = func(f func()) {
@@ -97,7 +97,7 @@ func TestSyncsAndMessagesOfPut(t *testing.T) {
 	assert.Zero(t, dataSyncs)
 }
 
-// putEverywhere puts a key into each region. The leader of all regions handles the puts in one
+// putEverywhere puts a key into each region. One store leads them all and handles the puts in one
 // turn.
 func putEverywhere(leader *storetest.Store) {
 	var requests []*storetest.Request

@@ -5,15 +5,16 @@ import (
 	"tinykv/kv/region"
 )
 
-// Replica returns the replica of a region, for tests that bypass the store's routing.
+// Replica returns a region's replica, for tests that bypass the store's routing.
 func (s *Store) Replica(regionID uint64) *replica.Replica { return s.peer(regionID).Replica }
 
-// NewReplica returns a replica without data, which the store doesn't run.
+// NewReplica returns a replica that has no data and is not run by the store.
 func (s *Store) NewReplica(regionID uint64, p region.Peer) (*replica.Replica, error) {
 	return replica.New(&s.shared, regionID, p)
 }
 
-// ForbidPeers makes each use of the replicas of some regions panic. Their peers must hibernate.
+// ForbidPeers makes any use of the selected regions' replicas panic. Their peers must be
+// hibernating.
 func (s *Store) ForbidPeers(isForbidden func(regionID uint64) bool) {
 	for _, p := range s.peers {
 		if isForbidden(p.regionID) {

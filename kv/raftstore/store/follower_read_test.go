@@ -1,4 +1,4 @@
-// Tests of follower reads: reads that a follower or a learner serves.
+// Tests of follower reads: reads served by a follower or a learner.
 
 package store_test
 
@@ -36,8 +36,8 @@ func TestFollowerReadWakesRegion(t *testing.T) {
 	c.MustSucceed(c.Store(2).ReplicaRead())
 }
 
-// A read on store 3 stays pending, because the network drops the leader's answers with the read
-// index. Then something happens that makes the read unsafe, and the read must fail.
+// A read on store 3 stays pending because the network drops the leader's read index responses. Then
+// something makes the read unsafe, and it must fail.
 func TestPendingFollowerReadFails(t *testing.T) {
 	for name, tt := range map[string]struct {
 		happen func(c *storetest.Cluster, leader *storetest.Store)
@@ -63,7 +63,7 @@ func TestPendingFollowerReadFails(t *testing.T) {
 				c.Isolate(c.Store(3))
 				putMany(leader, 50)
 				c.Tick(3)
-				c.Isolate() // ends the isolation, and keeps c.Network
+				c.Isolate() // ends the isolation but keeps c.Network
 			},
 			want: &region.BusyError{},
 		},
@@ -81,15 +81,15 @@ func TestPendingFollowerReadFails(t *testing.T) {
 	}
 }
 
-// Region 2, which has the key "k", is merged into region 1. On store 3 the source confirms a
-// read of "k" in the same turn in which the target takes over the key and writes it. The read must
+// Region 2, which holds the key "k", is merged into region 1. On store 3, the source confirms a
+// read of "k" in the same turn that the target takes over the key and writes to it. The read must
 // fail.
 func TestFollowerReadFailsInTurnOfMerge(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2})
 	leader := c.Elect(1)
 	c.Tick(1)
 
-	// Of the messages to store 3, hold the target's messages and the read index, and drop the rest.
+	// For messages to store 3, hold the target's messages and the read index, and drop the rest.
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		switch {
 		case m.To.StoreID != 3:
@@ -105,7 +105,7 @@ func TestFollowerReadFailsInTurnOfMerge(t *testing.T) {
 	leader.MustPut("k", "v")
 	c.Tick(1)
 
-	// The first held message has the read index. Deliver it after all the others.
+	// The first held message carries the read index. Deliver it after all the others.
 	readIndex := c.Held[0]
 	c.Held = c.Held[1:]
 	c.DeliverHeld()
@@ -116,9 +116,9 @@ func TestFollowerReadFailsInTurnOfMerge(t *testing.T) {
 	assert.IsType(t, &region.NotFoundError{}, read.Err())
 }
 
-// A follower serves reads, so the leader must have no lease while a follower can be ahead of it.
-// The configuration makes the followers get ahead: the leader sends its commit index at once
-// (EagerCommit), but applies only one entry in each turn (MaxApplyBytes).
+// A follower serves reads, so the leader must not hold a lease while a follower may be ahead of it.
+// This configuration makes the followers get ahead: the leader sends its commit index immediately
+// (EagerCommit) but applies only one entry per turn (MaxApplyBytes).
 func TestLeaseIsNeverBehindFollowerThatServesReads(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) {
 		cfg.Raft = raft.Config{ReadMode: raft.ReadLease, EagerCommit: true, MaxApplyBytes: 1}

@@ -1,4 +1,4 @@
-// Hibernation while the store of a member is down.
+// Hibernation while a member's store is down.
 
 package store_test
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/raft"
 )
 
-// outageTicks is time enough for a store to count as down, and for a few regions to hibernate.
+// outageTicks is long enough for a store to count as down and for a few regions to hibernate.
 const outageTicks = 100
 
 func awakePeers(stores ...*storetest.Store) (n int) {
@@ -64,11 +64,11 @@ func TestLeaderThatHibernatesWithoutAMemberStepsDownWithoutAMajority(t *testing.
 	c.Tick(outageTicks)
 	require.Zero(t, awakePeers(leader))
 	c.Store(2).Crash(storetest.LoseUnsynced)
-	c.Tick(3 * 10) // one election timeout to wake up, and up to two to miss the quorum
+	c.Tick(3 * 10) // one election timeout to wake up, and up to two to notice that there is no quorum
 	assert.False(t, leader.Leads())
 }
 
-// No event of the store would wake the leader when this peer responds again.
+// No store-level event would wake the leader when this peer responds again.
 func TestSilentPeerOnAStoreThatRespondsKeepsItsRegionAwake(t *testing.T) {
 	c, leader := idleCluster(t, storetest.Options{Regions: 2})
 	c.Network = func(m *replica.Message) storetest.Delivery {

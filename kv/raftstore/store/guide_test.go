@@ -1,4 +1,4 @@
-// The listing of the chapter "The life of a put".
+// The listing in the chapter "The life of a put".
 
 package store_test
 
@@ -18,7 +18,7 @@ import (
 	"tinykv/raft"
 )
 
-// listingColumns is the width of a terminal, less the indentation of a block in make read.
+// listingColumns is the terminal width minus the indentation of a block in make read.
 const listingColumns = 78
 
 // The guide lists every effect of one put. With -v, the test prints that listing.
@@ -54,7 +54,7 @@ func TestGuideFollowsAPut(t *testing.T) {
 	assert.True(t, strings.Contains(string(page), "```\n"+listing.String()+"```\n"), "the page lacks this listing")
 }
 
-// effectDetails describes an effect that s has just carried out, with one line for each part.
+// effectDetails describes an effect that s has just carried out, one line per part.
 func effectDetails(s *storetest.Store, e store.Effect) (lines []string) {
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	switch e := e.(type) {

@@ -44,7 +44,7 @@ func idleCluster(t *testing.T, options storetest.Options) (*storetest.Cluster, *
 	return c, leader
 }
 
-// cost returns the messages that were sent, and the ticks that peers got.
+// cost returns the number of messages sent and the number of ticks delivered to peers.
 func cost(c *storetest.Cluster) (messages, ticks uint64) {
 	for _, s := range c.Stores {
 		stats := s.Core.Stats()
@@ -69,8 +69,8 @@ func TestIdleRegionsCostOneHeartbeatPerStore(t *testing.T) {
 	}
 }
 
-// The leader's store sends a heartbeat every 4 ticks, which makes 25 heartbeats in 100 ticks. The
-// isolation loses one of them. The gap of 8 ticks is shorter than the election timeout of 10.
+// The leader's store sends a heartbeat every 4 ticks, or 25 heartbeats in 100 ticks. The isolation
+// drops one of them. The resulting gap of 8 ticks is shorter than the election timeout of 10.
 func TestRarerStoreHeartbeatsTolerateOneLoss(t *testing.T) {
 	c, leader := idleCluster(t, storetest.Options{
 		Stores: 2,
@@ -121,8 +121,8 @@ func TestRequestToHibernatingFollower(t *testing.T) {
 	assert.Zero(t, leader.Core.Stats().AwakePeers+c.Store(2).Core.Stats().AwakePeers)
 }
 
-// The lease of a leader that hibernates ends with time, although it gets no ticks. Meanwhile others
-// may have elected a leader.
+// A hibernating leader's lease expires even though the leader receives no ticks. Meanwhile, the
+// others may have elected a new leader.
 func TestHibernatingLeaderHasNoLease(t *testing.T) {
 	c, old := idleCluster(t, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
 	assert.Less(t, old.View().LeaseUntil, old.Clock())
@@ -162,8 +162,8 @@ func TestRegionsElectLeadersWhenStoreOfLeadersIsGone(t *testing.T) {
 	}
 }
 
-// lossyLinks returns a network that loses all messages that one store (from) sends to another store
-// (to). The id 0 stands for any store.
+// lossyLinks returns a network that drops all messages from one store (from) to another (to). An id
+// of 0 matches any store.
 func lossyLinks(from, to uint64) func(m *replica.Message) storetest.Delivery {
 	return func(m *replica.Message) storetest.Delivery {
 		if (from == 0 || m.From.StoreID == from) && (to == 0 || m.To.StoreID == to) {
@@ -203,22 +203,22 @@ func TestRestartWakesRegions(t *testing.T) {
 	}
 }
 
-// A store that has restarted goes on sending heartbeats, for other regions. They don't count for
-// the regions that it led before the restart.
+// A restarted store continues to send heartbeats for other regions. They don't count for the
+// regions it led before the restart.
 func TestHeartbeatOfRestartedStoreWakesItsFollowers(t *testing.T) {
 	c, _ := idleCluster(t, storetest.Options{Regions: 3})
 	follower := c.Store(2)
 	c.Deliver(replica.Message{
 		From:        region.Peer{StoreID: 1},
 		To:          region.Peer{StoreID: 2},
-		Incarnation: 99, // differs from the real incarnation of store 1, as after a restart
+		Incarnation: 99, // differs from store 1's real incarnation, as it would after a restart
 		Kind:        replica.KindStoreHeartbeat,
 	})
 	c.Run()
 	assert.Equal(t, 3, follower.Core.Stats().AwakePeers)
 }
 
-// answerAsRestarted tells store 1 that store 2 has another incarnation.
+// answerAsRestarted tells store 1 that store 2 has a new incarnation.
 func answerAsRestarted(c *storetest.Cluster) {
 	c.Deliver(replica.Message{
 		From:        region.Peer{StoreID: 2},
@@ -248,7 +248,7 @@ func TestAnswerOfRestartedStorePostponesHibernation(t *testing.T) {
 }
 
 // A follower stays awake if the leader's last append before hibernation is lost, or if the follower
-// is still busy. It then asks for votes, and its leader answers with a heartbeat.
+// is still busy. It then requests votes, and its leader responds with a heartbeat.
 func TestFollowerThatMissesLastAppendDeposesNoLeader(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: hibernates})
 	leader := c.Elect(1)
@@ -268,12 +268,12 @@ func TestFollowerThatMissesLastAppendDeposesNoLeader(t *testing.T) {
 	assert.Zero(t, c.Store(3).Core.Stats().AwakePeers)
 }
 
-// If a new leader hibernated at once, the followers would get its last append before they have
-// applied its first entry, and go on ticking.
+// If a new leader hibernated immediately, the followers would receive its last append before
+// applying its first entry and would keep ticking.
 func TestNewLeaderHeartbeatsBeforeItHibernates(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: hibernates})
 	c.Network = storetest.DropAll
-	c.Tick(2 * hibernateTicks) // the peers are idle for long enough to hibernate, but elect no leader
+	c.Tick(2 * hibernateTicks) // the peers are idle long enough to hibernate but don't elect a leader
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.From.StoreID == 3 && m.Raft.Type == raft.MsgAppResp {
 			return storetest.Hold
@@ -287,8 +287,8 @@ func TestNewLeaderHeartbeatsBeforeItHibernates(t *testing.T) {
 	assert.Equal(t, 1, leader.Core.Stats().AwakePeers)
 }
 
-// A learner that has restarted may not know that its last entries are committed, so it needs its
-// leader. It can't wake the region by asking for votes, and must wake it in another way.
+// A restarted learner may not know that its last entries are committed, so it needs its leader. It
+// can't wake the region by requesting votes, so it must do so some other way.
 func TestRestartedLearnerWakesItsRegion(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: hibernates})
 	leader, learner := c.Elect(1), c.Store(3)
@@ -330,8 +330,8 @@ func TestRegionWithUnreachableMemberStaysAwakeUntilThatStoreIsDown(t *testing.T)
 	assert.Zero(t, leader.Core.Stats().AwakePeers)
 }
 
-// The removed peer hibernates, and gets no message about its removal. It is destroyed when the
-// driver reports the scheduler's state of the region, as the driver does now and then.
+// The removed peer is hibernating and is never told of its removal. It is destroyed when the driver
+// reports the scheduler's state for the region, which the driver does occasionally.
 func TestHibernatingPeerIsRemoved(t *testing.T) {
 	c, leader := idleCluster(t, storetest.Options{})
 	gone := c.Store(3)
@@ -341,7 +341,7 @@ func TestHibernatingPeerIsRemoved(t *testing.T) {
 		}
 		return storetest.Deliver
 	}
-	leader.MustPut("k", "v") // the leader wakes up, and learns that store 2 responds
+	leader.MustPut("k", "v") // the leader wakes up and learns that store 2 is responding
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
 	c.Tick(5 * hibernateTicks)
 	require.Equal(t, 1, gone.Core.Stats().Peers)
@@ -371,8 +371,8 @@ func TestHibernatingRegionTruncatesLog(t *testing.T) {
 	assert.Greater(t, leader.LogState().Truncated.Index, before)
 }
 
-// The isolated follower on store 3 delays the compaction until the region has been idle for long
-// enough to hibernate. When the follower is back, the leader must compact its log first.
+// The isolated follower on store 3 delays compaction until the region has been idle long enough to
+// hibernate. When the follower returns, the leader must compact its log first.
 func TestLongLogIsCompactedBeforeRegionHibernates(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) {
 		hibernates(cfg)

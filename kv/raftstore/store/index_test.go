@@ -1,4 +1,4 @@
-// An event in one region costs no pass over all regions.
+// An event in one region doesn't require a pass over all regions.
 
 package store_test
 
@@ -16,8 +16,8 @@ import (
 	"tinykv/raft"
 )
 
-// costsOfEvents causes events in the regions 10 and 11, which begin at "j" and "k". It returns the
-// stores' allocations for each event. A store that looks at a distant region panics.
+// costsOfEvents triggers events in regions 10 and 11, which start at "j" and "k". It returns the
+// stores' allocations for each event. A store panics if it accesses a distant region.
 func costsOfEvents(t *testing.T, regions int) map[string]uint64 {
 	c, leader := idleCluster(t, storetest.Options{Regions: regions, Quiet: true, Config: neverOverloaded})
 	costs := map[string]uint64{}

@@ -15,8 +15,8 @@ import (
 	"tinykv/raft"
 )
 
-// withLearner returns a cluster with voters on stores 1 to 3 and a learner on store 4. Store 1
-// leads.
+// withLearner returns a cluster with voters on stores 1 to 3 and a learner on store 4. Store 1 is
+// the leader.
 func withLearner(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 	c := storetest.New(t, storetest.Options{Extra: 1})
 	leader := c.Elect(1)
@@ -37,7 +37,7 @@ func TestLearnerIsPendingUntilItHasInstalledTheSnapshotAndCaughtUp(t *testing.T)
 	require.True(t, c.Store(4).View().Installing)
 	assert.Equal(t, learner, leader.View().Pending, "during the installation")
 
-	// The installation ends, but the learner gets no further entries.
+	// The installation completes, but the learner receives no further entries.
 	storetest.Jobs[store.Install](c.Store(4))[0].Finish()
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.To.StoreID == 4 && len(m.Raft.Entries) > 0 {
@@ -72,8 +72,8 @@ var (
 	afterMove  = [4]replica.Role{replica.Voter, replica.Voter, replica.Learner, replica.Voter}
 )
 
-// enterJoint moves the vote of store 3 to store 4, and isolates some stores as soon as the leader
-// is in the joint configuration.
+// enterJoint moves the vote from store 3 to store 4 and isolates the given stores as soon as the
+// leader enters the joint configuration.
 func enterJoint(c *storetest.Cluster, isolated ...*storetest.Store) {
 	c.After = func(s *storetest.Store, _ store.Effect) {
 		if s.View().Joint != nil {
@@ -82,7 +82,7 @@ func enterJoint(c *storetest.Cluster, isolated ...*storetest.Store) {
 		}
 	}
 	c.MustSucceed(c.Store(1).ReplaceVoter(3, 4))
-	// The hook has removed itself if it has seen a joint configuration.
+	// The hook removes itself once it sees a joint configuration.
 	require.Nil(c.T, c.After, "the configuration was joint")
 }
 
@@ -94,7 +94,7 @@ func TestMoveSurvivesLossOfOldAndNewVoter(t *testing.T) {
 }
 
 // The old voters are on stores 1, 2 and 3, and the new voters on stores 1, 2 and 4. Without store
-// 2, the loss of store 3 breaks the old majority, and the loss of store 4 breaks the new one.
+// 2, losing store 3 breaks the old majority, and losing store 4 breaks the new one.
 func TestJointConfigurationNeedsBothMajorities(t *testing.T) {
 	for _, lost := range []uint64{3, 4} {
 		c, leader := withLearner(t)
@@ -106,7 +106,7 @@ func TestJointConfigurationNeedsBothMajorities(t *testing.T) {
 	}
 }
 
-// A region splits while its configuration is joint. Both regions must leave that configuration.
+// A region splits while in a joint configuration. Both regions must leave that configuration.
 func TestRegionsOfSplitLeaveJointConfiguration(t *testing.T) {
 	c, leader := withLearner(t)
 	c.After = func(s *storetest.Store, _ store.Effect) {
@@ -131,8 +131,8 @@ func TestDemotedLeaderTransfersLeadership(t *testing.T) {
 	assert.NotContains(t, []uint64{0, 1}, c.Store(4).View().Leader.StoreID)
 }
 
-// The leader crashes before each effect of a joint change in turn. Afterwards no store is in a
-// joint configuration, and all stores agree on the roles.
+// The leader crashes before each effect of a joint change, one per run. Afterwards, no store is in
+// a joint configuration, and all stores agree on the roles.
 func TestCrashDuringJointChange(t *testing.T) {
 	create := func() (*storetest.Cluster, *storetest.Store) { return withLearner(t) }
 	run := func(c *storetest.Cluster, s *storetest.Store) {
@@ -152,8 +152,8 @@ func TestCrashDuringJointChange(t *testing.T) {
 
 func TestJointChangeNeedsLearnerAndVoter(t *testing.T) {
 	c, leader := withLearner(t)
-	// Each pair is the store of the supposed voter and the store of the supposed learner. Stores 2
-	// and 3 have voters, store 4 has the learner, and store 5 has no peer.
+	// Each pair gives the stores of the supposed voter and the supposed learner. Stores 2 and 3
+	// have voters, store 4 has the learner, and store 5 has no peer.
 	for _, stores := range [][2]uint64{{3, 2}, {3, 5}, {4, 4}, {5, 4}} {
 		r := leader.ReplaceVoter(stores[0], stores[1])
 		c.Run()
@@ -179,12 +179,12 @@ func TestChangeThatLeavesNoLiveQuorumIsRefused(t *testing.T) {
 	}
 	assert.Equal(t, last, leader.LogState().Last)
 
-	// The removal of a silent voter leaves a majority, and succeeds.
+	// Removing a silent voter leaves a majority, so it succeeds.
 	change(leader, raft.ConfChangeRemoveNode, storetest.Peer(1, 3))
 }
 
-// The id of a removed peer can't be added again, on any store. That holds also for a later leader,
-// which has seen the removal only as a follower.
+// A removed peer's id can't be added again on any store. This also holds for a later leader that
+// saw the removal only as a follower.
 func TestIDOfRemovedPeerIsRefused(t *testing.T) {
 	c, first := withLearner(t)
 	removed := storetest.Peer(1, 4)
@@ -207,8 +207,8 @@ func TestIDOfRemovedPeerIsRefused(t *testing.T) {
 	assert.Equal(t, last, leader.LogState().Last)
 }
 
-// The learner acknowledges nothing during the installation. The leader must still keep the entries
-// that follow the snapshot. Otherwise a busy region would send snapshots for ever.
+// The learner doesn't acknowledge anything during the installation, but the leader must keep the
+// entries that follow the snapshot. Otherwise a busy region would send snapshots forever.
 func TestLogIsKeptForALearnerThatInstallsASnapshot(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Extra: 1, Config: tinyLogs})
 	leader, learner := c.Elect(1), c.Store(4)

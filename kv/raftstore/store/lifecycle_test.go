@@ -1,4 +1,4 @@
-// Membership: how peers are created, replaced and destroyed, also across crashes.
+// Membership: how peers are created, replaced and destroyed, including across crashes.
 
 package store_test
 
@@ -25,11 +25,13 @@ const (
 	removeNode = raft.ConfChangeRemoveNode
 )
 
-// Times for tests. An election timeout is 10 ticks.
+// Test durations. An election timeout is 10 ticks.
 const (
-	// destroyTicks is enough for a removed peer to be destroyed, which takes 4 election timeouts.
+	// destroyTicks is long enough for a removed peer to be destroyed, which takes 4 election
+	// timeouts.
 	destroyTicks = 60
-	// leaderlessTicks is enough for a peer to become Leaderless, which takes 10 election timeouts.
+	// leaderlessTicks is long enough for a peer to become Leaderless, which takes 10 election
+	// timeouts.
 	leaderlessTicks = 120
 )
 
@@ -118,12 +120,12 @@ func TestRemovedLeaderLeavesLeaderBehind(t *testing.T) {
 	assert.True(t, old.View().Removed)
 }
 
-// Destroying a peer deletes only the data and the log of its own region.
+// Destroying a peer deletes only its own region's data and log.
 func TestDestroyedPeerLeavesOtherRegionsAlone(t *testing.T) {
 	for _, tt := range []struct {
 		remove []uint64 // the regions that remove their peer on store 3
-		data   string   // the pairs that store 3 has afterwards
-		logs   []uint64 // the regions whose logs store 3 has afterwards
+		data   string   // the pairs left on store 3
+		logs   []uint64 // the regions that still have a log on store 3
 	}{
 		{[]uint64{2}, "default: a=1", []uint64{1}},
 		{[]uint64{1}, "default: b=1", []uint64{2}},
@@ -159,7 +161,7 @@ func TestRemovedPeerIsNotCreatedAgain(t *testing.T) {
 	}
 }
 
-// refused delivers a message and returns why it is refused; replica.NumReasons if it is not.
+// refused delivers a message and returns why it was refused, or replica.NumReasons if it wasn't.
 func refused(t *testing.T, s *storetest.Store, m replica.Message) replica.Reason {
 	t.Helper()
 	before := s.Core.Stats().Refused
@@ -195,8 +197,8 @@ func TestNewPeerReplacesStalePeer(t *testing.T) {
 	assert.Equal(t, leader.Pairs(), s.Pairs())
 }
 
-// Each message is addressed to peer 1000 on store 3, which would be a successor of the present
-// peer. None of these messages proves that the current peer was removed, so its data must stay.
+// Each message is addressed to peer 1000 on store 3, which would be a successor to the current
+// peer. None of them proves that the current peer was removed, so its data must be kept.
 func TestOnlyCredibleMessagesReplacePeer(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
@@ -223,8 +225,8 @@ func TestOnlyCredibleMessagesReplacePeer(t *testing.T) {
 	assert.Equal(t, "v", s.Get("k"))
 }
 
-// A response creates no peer of an unknown region. A heartbeat does, up to the limit of three peers
-// without data: regions 50, 51 and 52 get a peer.
+// A response doesn't create a peer for an unknown region. A heartbeat does, up to the limit of
+// three peers without data: regions 50, 51 and 52 each get one.
 func TestUnknownRegions(t *testing.T) {
 	c := storetest.New(t, storetest.Options{
 		Extra:  1,
@@ -247,7 +249,7 @@ func TestUnknownRegions(t *testing.T) {
 	assert.Equal(t, 3, s.Core.Stats().Peers)
 }
 
-// A peer without data must not vote twice in a term, although the store has no record of it.
+// A peer without data must not vote twice in a term, even though the store has no record of it.
 func TestVoteOfUninitializedPeerSurvivesCrash(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Extra: 1})
 	c.Network = storetest.DropAll
@@ -263,8 +265,8 @@ func TestVoteOfUninitializedPeerSurvivesCrash(t *testing.T) {
 	assert.True(t, responses[1].Raft.Reject)
 }
 
-// The store crashes before each of its writes in turn. Afterwards the peer still knows of its
-// removal, so it ends without data and log.
+// The store crashes before each of its writes, one per run. Afterwards, the peer still knows it was
+// removed, so it ends up with no data or log.
 func TestCrashWhileDestroyingPeer(t *testing.T) {
 	for writesLeft := range 6 { // the writes that succeed before the crash
 		c := storetest.New(t, storetest.Options{})
@@ -295,8 +297,7 @@ func TestCrashWhileDestroyingPeer(t *testing.T) {
 	}
 }
 
-// A sync of the data that started before the peer was destroyed does not cover the deletion of its
-// data.
+// A data sync that started before the peer was destroyed does not cover the deletion of its data.
 func TestLogOfDestroyedPeerWaitsForDataSync(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader, s := c.Elect(1), c.Store(3)
@@ -306,8 +307,8 @@ func TestLogOfDestroyedPeerWaitsForDataSync(t *testing.T) {
 	change(leader, removeNode, storetest.Peer(1, 3))
 	c.Tick(destroyTicks)
 
-	// The first sync is for a log compaction, and started before the removal. The log must stay
-	// until the second sync has ended.
+	// The first sync is for a log compaction and started before the removal. The log must be kept
+	// until the second sync completes.
 	for range 2 {
 		require.Len(t, s.Jobs, 1)
 		require.Len(t, logs(s), 1)
@@ -317,8 +318,8 @@ func TestLogOfDestroyedPeerWaitsForDataSync(t *testing.T) {
 	assert.Empty(t, logs(s))
 }
 
-// A crash may restore the install record of a snapshot after its peer was destroyed. The snapshot
-// is installed only if it is for a newer peer.
+// A crash may restore a snapshot's install record after its peer was destroyed. The snapshot is
+// installed only if it is for a newer peer.
 func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
 	// With later = 0, the snapshot is for the destroyed peer, and nothing may remain after the
 	// restart. With later = 1, the snapshot is for the next peer id, and the store must have one
@@ -340,8 +341,7 @@ func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
 			Term:      6,
 		}
 
-		// Write the state after the crash: an install record in the log, and a tombstone in the
-		// data.
+		// Set up the post-crash state: an install record in the log and a tombstone in the data.
 		encoded, err := snapshot.EncodeHeader(header)
 		require.NoError(t, err)
 		var log raftlog.Batch
@@ -361,8 +361,8 @@ func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
 	}
 }
 
-// A removed peer that missed its removal notices that it has no leader. It is destroyed when the
-// scheduler's state of the region proves the removal. The cases are the ways to miss a removal.
+// A peer that missed its own removal notices that it has no leader. It is destroyed when the
+// scheduler's state for the region proves the removal. Each case is a way to miss a removal.
 func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 	for name, miss := range map[string]func(leader, s *storetest.Store){
 		"it was isolated": func(leader, s *storetest.Store) {
@@ -419,7 +419,7 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 	}
 }
 
-// A snapshot creates the peer, as after a restart of its store. In the same turn the scheduler
+// A snapshot creates the peer, as it would after a store restart. In the same turn, the scheduler
 // describes the region as it was before the peer was added.
 func TestOldDescriptionDoesNotRemoveAPeerThatASnapshotHasCreated(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Extra: 1})
@@ -458,8 +458,8 @@ func TestRemovedLeaderLearnsOfItsRemoval(t *testing.T) {
 	assert.Empty(t, old.Pairs())
 }
 
-// Store 3 has long had no leader, and the region's members have changed meanwhile. But its peer is
-// still a member, so the scheduler's state of the region must not destroy it.
+// Store 3 has had no leader for a long time, and the region's membership has since changed. But its
+// peer is still a member, so the scheduler's state for the region must not destroy it.
 func TestSilentMemberStays(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)

@@ -1,4 +1,5 @@
-// Tests that a majority of the voters can elect a leader, also during and after membership changes.
+// Tests that a majority of voters can elect a leader, including during and after membership
+// changes.
 
 package store_test
 
@@ -16,7 +17,7 @@ import (
 
 // A region shrinks from four voters to three, and much later all stores lose power. Two of the
 // three voters come back. They can elect a leader only if they still know that the change is
-// committed, because they would be no majority of the old four voters.
+// committed, because they are not a majority of the original four voters.
 func TestCommitOfAMembershipChangeSurvivesAPowerFailure(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 4})
 	s1 := c.Elect(1)
@@ -33,9 +34,9 @@ func TestCommitOfAMembershipChangeSurvivesAPowerFailure(t *testing.T) {
 		"two of the three voters run; store 1 believes in %v", s1.View().Region.Peers)
 }
 
-// As in etcd's issue 12359. Store 3 knows that the learner on store 4 is promoted, and needs its
-// vote. The learner has a longer log, and doesn't know. Store 2 is behind. Then the leader fails
-// for good.
+// As in etcd issue 12359. Store 3 knows that the learner on store 4 has been promoted, so it needs
+// the learner's vote. The learner has a longer log and doesn't know of the promotion. Store 2 is
+// behind. Then the leader fails permanently.
 func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
 	for _, change := range []string{"a move", "a promotion"} {
 		t.Run(change, func(t *testing.T) {
@@ -46,8 +47,9 @@ func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
 			c.Tick(30)
 			at := s1.Applied().Index + 1 // the index of the change
 
-			// Store 2 gets nothing. Store 3 gets the change and its commit, but no later entry.
-			// Store 4 gets the later entries, but never learns that the change is committed.
+			// Store 2 receives nothing. Store 3 receives the change and its commit, but no later
+			// entries. Store 4 receives the later entries but never learns that the change is
+			// committed.
 			c.Network = func(m *replica.Message) storetest.Delivery {
 				entries := m.Raft.Entries
 				hasLaterEntries := len(entries) > 0 && entries[len(entries)-1].Index > at
@@ -63,7 +65,7 @@ func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
 			} else {
 				s1.ChangePeer(raft.ConfChangeAddNode, learner)
 			}
-			s1.Turn() // sends the change alone, before the put is proposed
+			s1.Turn() // sends the change by itself, before the put is proposed
 			s1.FinishTurn()
 			s1.Put("a", "1")
 			c.Run()
@@ -78,15 +80,15 @@ func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
 	}
 }
 
-// The removed peer destroys itself soon after it has heard of the commit, and can never vote again.
-// So the leader must not send that commit index before it is durable. Otherwise the leader could
-// restart with the old members, and wait for the removed peer's vote for ever.
+// The removed peer destroys itself soon after learning of the commit and can never vote again, so
+// the leader must not send that commit index until it is durable. Otherwise the leader could
+// restart with the old membership and wait forever for the removed peer's vote.
 func TestRemovedPeerHearsOfTheCommitOnlyWhenThatIsDurable(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 2})
 	s1 := c.Elect(1)
 	at := s1.Applied().Index + 1 // the index of the removal
 
-	// The leader crashes when its log has the removal, just before the next write to the log.
+	// The leader crashes once the removal is in its log, just before the next log write.
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if _, writes := e.(store.WriteLog); writes && s == s1 && s.LogState(1).Last.Index == at {
 			s.Crash(storetest.LoseUnsynced)

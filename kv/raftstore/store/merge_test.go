@@ -17,8 +17,9 @@ import (
 	"tinykv/raft"
 )
 
-// newMergeCluster returns a cluster of regions 1 ["", "b") and 2 ["b", end), with one pair each,
-// led by store 1. If options asks for more regions, they divide the keys from "b" on.
+// newMergeCluster returns a cluster with regions 1 ["", "b") and 2 ["b", end), each holding one
+// pair and led by store 1. If options asks for more regions, they divide up the keys from "b"
+// onward.
 func newMergeCluster(t *testing.T, options storetest.Options) (*storetest.Cluster, *storetest.Store) {
 	options.Regions = max(options.Regions, 2)
 	c := storetest.New(t, options)
@@ -30,9 +31,9 @@ func newMergeCluster(t *testing.T, options storetest.Options) (*storetest.Cluste
 }
 
 // Region 2 is merged into region 1, which store 3 leads. Only the source's peer on store 3 can make
-// that leader propose CommitMerge, and this peer misses PrepareMerge at first. A snapshot can't
-// carry the merge state. So the source's leader must keep PrepareMerge in its log, although the log
-// is too long.
+// that leader propose CommitMerge, and this peer initially misses PrepareMerge. A snapshot can't
+// carry the merge state, so the source's leader must keep PrepareMerge in its log even though the
+// log is too long.
 func TestFrozenRegionKeepsItsLog(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{Config: func(cfg *store.Config) {
 		cfg.Limits.CompactEntries = 2
@@ -57,8 +58,8 @@ func TestFrozenRegionKeepsItsLog(t *testing.T) {
 	assert.True(t, merge.OK(), "%v", merge)
 }
 
-// Region 2 is the source of the first merge, which changes its epoch. So the second merge, whose
-// target it is, is rolled back.
+// Region 2 is the source of the first merge, which changes its epoch. The second merge targets
+// region 2, so it is rolled back.
 func TestMergeOnSingleStoreIsRolledBack(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{Stores: 1, Regions: 3})
 	first, second := leader.Merge(2, 1), leader.Merge(3, 2)
@@ -97,7 +98,7 @@ func TestMergeIntoRegionThatIsBeingMergedIsRefused(t *testing.T) {
 	assert.Equal(t, map[uint64]string{1: `["", "c")`, 3: `["c", end)`}, ranges(leader))
 }
 
-// withLearners returns a cluster in which a region has its only voter on store 1.
+// withLearners returns a cluster in which the given region's only voter is on store 1.
 func withLearners(t *testing.T, regionID uint64) (*storetest.Cluster, *storetest.Store) {
 	c, s1 := newMergeCluster(t, storetest.Options{})
 	c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(regionID, 2), regionID))
@@ -106,7 +107,7 @@ func withLearners(t *testing.T, regionID uint64) (*storetest.Cluster, *storetest
 	return c, s1
 }
 
-// The target leaves store 1, which hears of that only from the scheduler. So only stores 2 and 3
+// The target leaves store 1, which learns of this only from the scheduler. So only stores 2 and 3
 // could prove that the merge has failed, and their learners can't propose a rollback. The merge
 // must not begin.
 func TestSourceWithLearnersIsNotFrozenForGood(t *testing.T) {
@@ -144,9 +145,9 @@ func TestTargetMayHaveLearnersWhereTheSourceHasVoters(t *testing.T) {
 	c.MustSucceed(s1.Merge(2, 1))
 }
 
-// frozenWithoutTarget builds the third outage that the fault model names. The target changes, and
-// leaves stores 2 and 3 while the source is cut off. Store 3 never hears of the change, store 2
-// forgets it, and store 1 is down. So no store can prove that the merge has failed.
+// frozenWithoutTarget sets up the third outage listed in the fault model. The target changes and
+// leaves stores 2 and 3 while the source is cut off. Store 3 never learns of the change, store 2
+// forgets it, and store 1 is down, so no store can prove that the merge has failed.
 func frozenWithoutTarget(t *testing.T) *storetest.Cluster {
 	c, s1 := newMergeCluster(t, storetest.Options{Extra: 2, Config: func(cfg *store.Config) {
 		// With the default, which is constant, the same two stores would take turns as leader.
@@ -175,7 +176,7 @@ func frozenWithoutTarget(t *testing.T) *storetest.Cluster {
 	change(raft.ConfChangeAddNode, storetest.Peer(1, 5))
 	change(raft.ConfChangeRemoveNode, storetest.Peer(1, 2))
 
-	// The tombstone of a peer without data replaces the one that had the target's new epoch.
+	// The tombstone of a peer without data replaces the one that held the target's new epoch.
 	change(raft.ConfChangeAddLearner, region.Peer{ID: 100, StoreID: 2})
 	change(raft.ConfChangeRemoveNode, region.Peer{ID: 100, StoreID: 2})
 	s1.Crash(storetest.KeepAll)
@@ -209,7 +210,7 @@ func TestRecoveryLosesNothingOfAFrozenSourceWithoutItsTarget(t *testing.T) {
 	assert.Equal(t, "2", c.Store(plan.Rebuild[0].StoreID).Get("b"))
 }
 
-// A store that is cut off never sees the merge end. "Busy" would keep its clients there for ever.
+// A store that is cut off never sees the merge finish. "Busy" would keep its clients there forever.
 func TestFrozenPeerThatDoesNotLeadSendsClientsAway(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{})
 	c.Network = dropRegion(1)
@@ -267,8 +268,8 @@ func TestSnapshotReplacesMerge(t *testing.T) {
 	}
 }
 
-// Store 3 misses a merge, and then a split that gives the source's keys to another region. The
-// scheduler reports that the source is gone. Store 3 must still end with all regions and their
+// Store 3 misses a merge and then a split that gives the source's keys to another region. The
+// scheduler reports that the source is gone. Store 3 must still end up with all regions and their
 // data.
 func TestLateStoreCatchesUpAfterTheSourceIsReportedGone(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{Regions: 3})
@@ -285,8 +286,8 @@ func TestLateStoreCatchesUpAfterTheSourceIsReportedGone(t *testing.T) {
 	assert.Equal(t, "default: a=1 b=2", late.Pairs())
 }
 
-// The target's peer has to catch up with the merge even if the source's keys have moved on to other
-// stores.
+// The target's peer must catch up with the merge even if the source's keys have since moved to
+// other stores.
 func TestTargetCatchesUpAfterTheKeysOfTheSourceHaveMovedOn(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{Regions: 3})
 	late := c.Store(3)
@@ -302,8 +303,8 @@ func TestTargetCatchesUpAfterTheKeysOfTheSourceHaveMovedOn(t *testing.T) {
 	assert.Equal(t, `["", "b")`, ranges(late)[1])
 }
 
-// Store 3 has missed a merge, and gets a snapshot of the target, which replaces the source. The
-// store crashes before each of its effects in turn.
+// Store 3 has missed a merge and receives a snapshot of the target, which replaces the source. The
+// store crashes before each of its effects, one per run.
 func TestCrashWhileSnapshotReplacesMerge(t *testing.T) {
 	create := func() (*storetest.Cluster, *storetest.Store) {
 		c, leader := newMergeCluster(t, storetest.Options{Config: shortLogs})

@@ -1,5 +1,5 @@
-// Messages that no correct store sends: each is refused with a reason, changes nothing, and never
-// stops the store.
+// Messages that a correct store never sends. Each is refused with a reason, has no effect, and
+// never stops the store.
 
 package store_test
 
@@ -18,8 +18,8 @@ import (
 	"tinykv/raft"
 )
 
-// Each message goes from store 2 to the leader on store 1. Term 90 is higher than the leader's
-// term, so raft would depose the leader if it accepted such a message.
+// Each message goes from store 2 to the leader on store 1. Term 90 is higher than the leader's, so
+// raft would depose the leader if it accepted such a message.
 func TestWrongMessagesAreRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader := c.Elect(1)
@@ -30,9 +30,9 @@ func TestWrongMessagesAreRefused(t *testing.T) {
 		e.Index, e.Term = 6, 90
 		return raft.Message{Type: raft.MsgApp, Term: 90, Index: 5, LogTerm: 5, Entries: []raft.Entry{e}}
 	}
-	// addUnnamed lacks the Context that names the peer and its store.
+	// addUnnamed is missing the Context that names the peer and its store.
 	addUnnamed := raft.ConfChange{Changes: []raft.ConfChangeSingle{{Type: raft.ConfChangeAddNode, NodeID: 5}}}
-	// unknown makes a message come from a peer that is not a member.
+	// unknown changes a message's sender to a peer that is not a member.
 	unknown := func(m *replica.Message) {
 		m.From = region.Peer{ID: 99, StoreID: 9}
 		m.Raft.From = 99
@@ -40,7 +40,7 @@ func TestWrongMessagesAreRefused(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		message raft.Message
-		change  func(m *replica.Message) // makes the message wrong; nil if it is wrong already
+		change  func(m *replica.Message) // makes the message invalid; nil if it already is
 		want    replica.Reason
 	}{
 		{"to another store", raft.Message{Type: raft.MsgHeartbeat}, func(m *replica.Message) { m.To.StoreID = 2 },
@@ -88,12 +88,12 @@ func TestWrongMessagesAreRefused(t *testing.T) {
 	}
 }
 
-// A peer without data could apply a log that starts at index 1, but would not learn its region's
-// range and peers from that log. So it must refuse the entries, and wait for a snapshot.
+// A peer without data could apply a log that starts at index 1, but that log wouldn't tell it its
+// region's range and peers. So it must refuse the entries and wait for a snapshot.
 func TestUninitializedPeerAcceptsNoEntries(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1, Extra: 1})
 
-	// The heartbeat is not refused, and creates a peer without data.
+	// The heartbeat is accepted and creates a peer without data.
 	heartbeat := storetest.Message(1, 2, raft.Message{Type: raft.MsgHeartbeat, Term: 3})
 	assert.Equal(t, replica.NumReasons, refused(t, c.Store(2), heartbeat))
 
@@ -107,14 +107,14 @@ func TestUninitializedPeerAcceptsNoEntries(t *testing.T) {
 	assert.Zero(t, c.Store(2).LogState().Last.Index)
 }
 
-// random makes random messages and snapshots for the store s. Their fields are mostly plausible for
-// the state of s, so that many of them pass the first checks.
+// random generates random messages and snapshots for store s. Their fields are mostly plausible
+// given the store's state, so that many of them pass the initial checks.
 type random struct {
 	*rand.Rand
 	s *storetest.Store
 }
 
-// number returns a number that is correct, or close, or far off.
+// number returns a number that is correct, slightly off, or far off.
 func (r random) number(correct uint64) uint64 {
 	switch r.IntN(8) {
 	case 0:
@@ -132,8 +132,8 @@ func (r random) epoch() region.Epoch {
 	return region.Epoch{ConfVer: r.number(e.ConfVer), Version: r.number(e.Version)}
 }
 
-// entry returns an entry with a CompactLog, a write, a membership change, or no data. The entry's
-// type need not fit its data.
+// entry returns an entry containing a CompactLog, a write, a membership change, or no data. The
+// entry's type need not match its data.
 func (r random) entry(index, term uint64) raft.Entry {
 	e := raft.Entry{Index: r.number(index), Term: r.number(term), Type: raft.EntryType(r.IntN(2))}
 	switch r.IntN(4) {
@@ -152,7 +152,7 @@ func (r random) message() replica.Message {
 	state := r.s.LogState()
 	from := 1 + r.Uint64N(3)
 	m := storetest.Message(from, r.s.ID, raft.Message{
-		Type:    raft.MessageType(r.IntN(16)), // all types, and two invalid ones
+		Type:    raft.MessageType(r.IntN(16)), // all valid types plus two invalid ones
 		Reject:  r.IntN(2) == 0,
 		Force:   r.IntN(3) == 0,
 		Term:    r.number(state.Hard.Term),
@@ -191,8 +191,8 @@ func (r random) snapshot() snapshot.Header {
 	return h
 }
 
-// The store may end up with wrong data, because it trusts its leader. But it keeps running, and
-// opens again.
+// The store may end up with incorrect data because it trusts its leader, but it keeps running and
+// can be reopened.
 func TestRandomMessagesDoNotStopStore(t *testing.T) {
 	for seed := range uint64(100) {
 		c := storetest.New(t, storetest.Options{Config: shortLogs})

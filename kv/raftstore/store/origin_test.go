@@ -1,5 +1,5 @@
-// Tests of split notices. In most of them only store 1 applies a split, and is then lost. Store 3
-// has got the new region by a snapshot, and needs a snapshot of the old one.
+// Tests of split notices. In most of them, only store 1 applies a split, and that store is then
+// lost. Store 3 has received the new region in a snapshot and needs a snapshot of the old one.
 
 package store_test
 
@@ -17,7 +17,7 @@ import (
 	"tinykv/raft"
 )
 
-// dropIf returns a network that loses some messages.
+// dropIf returns a network that drops some messages.
 func dropIf(lost func(*replica.Message) bool) func(*replica.Message) storetest.Delivery {
 	return func(m *replica.Message) storetest.Delivery {
 		if lost(m) {
@@ -27,16 +27,17 @@ func dropIf(lost func(*replica.Message) bool) func(*replica.Message) storetest.D
 	}
 }
 
-// hideSplit returns a network in which the deaf stores hear nothing of a region, and no follower
-// hears that the entry at the index split is committed.
+// hideSplit returns a network in which the deaf stores hear nothing from a region, and no follower
+// learns that the entry at index split is committed.
 func hideSplit(regionID, split uint64, deaf ...uint64) func(*replica.Message) storetest.Delivery {
 	return dropIf(func(m *replica.Message) bool {
 		return m.RegionID == regionID && (slices.Contains(deaf, m.To.StoreID) || commitIn(m) >= split)
 	})
 }
 
-// onlyTheNewRegion splits region 3, which has "z", from region 2, which has "h". The deaf stores
-// get region 3, and have no data of region 2. The other followers have the split in their logs.
+// onlyTheNewRegion splits region 3, which holds "z", from region 2, which holds "h". The deaf
+// stores receive region 3 but have no data for region 2. The other followers have the split in
+// their logs.
 func onlyTheNewRegion(t *testing.T, options storetest.Options, deaf ...uint64) (*storetest.Cluster, *storetest.Store) {
 	options.Config = tinyLogs
 	c := storetest.New(t, options)
@@ -56,7 +57,8 @@ func onlyTheNewRegion(t *testing.T, options storetest.Options, deaf ...uint64) (
 	return c, s1
 }
 
-// requireCaughtUp loses store 1. All regions must serve, and stores 2 and 3 must have the keys.
+// requireCaughtUp stops store 1 permanently. All regions must serve requests, and stores 2 and 3
+// must have the keys.
 func requireCaughtUp(t *testing.T, c *storetest.Cluster, keys ...string) {
 	t.Helper()
 	loseStore1(t, c, keys[0])
@@ -77,7 +79,7 @@ func TestOriginSurvivesARestart(t *testing.T) {
 	requireCaughtUp(t, c, "h", "z")
 }
 
-// moveRegion3 moves a voter of region 3 to store 4.
+// moveRegion3 moves one of region 3's voters to store 4.
 func moveRegion3(t *testing.T, c *storetest.Cluster, leader *storetest.Store, from uint64) {
 	t.Helper()
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(3, 4), 3))
@@ -88,7 +90,7 @@ func moveRegion3(t *testing.T, c *storetest.Cluster, leader *storetest.Store, fr
 	tellStores(c)
 }
 
-// Region 3 splits, and leaves store 3. Only region 4 is in the way of region 2 then.
+// Region 3 splits and moves off store 3. After that, only region 4 blocks region 2.
 func TestOriginOutlivesItsPeer(t *testing.T) {
 	c, s1 := onlyTheNewRegion(t, storetest.Options{Extra: 1}, 3)
 	c.MustSucceed(s1.Split(3, "t"))
@@ -105,8 +107,8 @@ func TestOriginIsPassedOnByAStoreThatMissedTheSplit(t *testing.T) {
 	assert.Contains(t, metaKeys(t, c.Store(4)), "o\x00\x00\x00\x00\x00\x00\x00\x03")
 }
 
-// Region 3 has moved from store 2 to store 4, and keeps a leader. So store 3 creates no peer of
-// region 2, and store 2 never gets its vote.
+// Region 3 has moved from store 2 to store 4 and still has a leader. So store 3 doesn't create a
+// peer for region 2, and store 2 never gets its vote.
 func TestCandidateLearnsOfTheSplit(t *testing.T) {
 	c, s1 := onlyTheNewRegion(t, storetest.Options{Extra: 1}, 3)
 	moveRegion3(t, c, s1, 2)
@@ -119,8 +121,9 @@ func TestTwoOfFiveVotersHaveOnlyTheNewRegion(t *testing.T) {
 	requireCaughtUp(t, c, "h", "z")
 }
 
-// Region 3 is split from region 2, and region 4 from region 3. Store 3 gets only region 4, so it
-// knows nothing of the first split. Store 4 has applied that split, but store 2 leads next.
+// Region 3 is split from region 2, and region 4 from region 3. Store 3 receives only region 4, so
+// it knows nothing about the first split. Store 4 has applied that split, but store 2 is the next
+// leader.
 func TestFollowerTellsItsLeaderOfTheSplit(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 5, Config: tinyLogs})
 	s1, s2 := c.Elect(1), c.Store(2)
@@ -130,7 +133,7 @@ func TestFollowerTellsItsLeaderOfTheSplit(t *testing.T) {
 	s1.MustPut("h", "acknowledged")
 	s1.MustPut("z", "acknowledged")
 
-	// Heartbeats give store 3 a voter of region 2, without data.
+	// Heartbeats create a region 2 voter without data on store 3.
 	c.Network = dropIf(func(m *replica.Message) bool {
 		return m.RegionID == 2 && m.To.StoreID == 3 && m.Raft.Type != raft.MsgHeartbeat
 	})
@@ -159,7 +162,7 @@ func TestFollowerTellsItsLeaderOfTheSplit(t *testing.T) {
 	requireCaughtUp(t, c, "h", "z")
 }
 
-// Store 3 has missed a merge, and has destroyed its source to make room for region 3.
+// Store 3 missed a merge and has destroyed the source to make room for region 3.
 func TestVoterCatchesUpIfANewRegionHasReplacedTheSource(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -178,7 +181,7 @@ func TestVoterCatchesUpIfANewRegionHasReplacedTheSource(t *testing.T) {
 	requireCaughtUp(t, c, "a", "z")
 }
 
-// Store 1 has a split that is never committed, at the index of the next leader's split.
+// Store 1 has a split that is never committed, at the same index as the next leader's split.
 func TestNoticeCommitsNoEntryOfAnotherTerm(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	s1 := c.Elect(1)
@@ -210,7 +213,7 @@ func TestNoticeCommitsNoEntryOfAnotherTerm(t *testing.T) {
 
 func TestLeaderThatHasAppliedTheSplitGetsNoNotice(t *testing.T) {
 	c, _ := onlyTheNewRegion(t, storetest.Options{}, 3)
-	// Store 3 gets no snapshot, so the leader's heartbeats to it don't show the commit.
+	// Store 3 receives no snapshot, so the leader's heartbeats to it don't reveal the commit.
 	c.Network = storetest.DropTypes(raft.MsgSnap)
 	c.Tick(60)
 

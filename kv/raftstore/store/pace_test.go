@@ -1,4 +1,4 @@
-// Paced waking: a fault that concerns all regions wakes a few at a time, and forgets none.
+// Paced waking: a fault that affects all regions wakes them a few at a time, without missing any.
 
 package store_test
 
@@ -33,8 +33,8 @@ const (
 // neverOverloaded lets all peers tick from the start, as Cluster.Elect expects.
 func neverOverloaded(cfg *store.Config) { cfg.Limits.MaxAwake = math.MaxInt }
 
-// pacedCluster returns a cluster that has far more regions than may be awake. They hibernate, and
-// store 1 leads them.
+// pacedCluster returns a cluster with far more regions than may be awake at once. They are all
+// hibernating, and store 1 leads them.
 func pacedCluster(t *testing.T, changes ...func(cfg *store.Config)) *storetest.Cluster {
 	c := storetest.New(t, storetest.Options{Regions: pacedRegions, Quiet: true, Config: func(cfg *store.Config) {
 		hibernates(cfg)
@@ -59,8 +59,8 @@ func pacedCluster(t *testing.T, changes ...func(cfg *store.Config)) *storetest.C
 	return c
 }
 
-// tickPaced ticks until each peer has had its turn, and checks that few are awake at any time. Each
-// of the three stores wakes peers on the others too.
+// tickPaced ticks until every peer has had its turn, checking that only a few are awake at any
+// time. Each of the three stores also wakes peers on the other two.
 func tickPaced(t *testing.T, c *storetest.Cluster) {
 	t.Helper()
 	for tick := range 2 * pacedRegions {
@@ -160,8 +160,9 @@ func TestSpreadPutsNeedFewHeartbeatsAndNoElections(t *testing.T) {
 	assert.Zero(t, len(c.SentBy(c.Store(2), raft.MsgPreVote)))
 }
 
-// stalledFollowers returns a cluster whose leaders hibernate after puts. The followers can't
-// hibernate, because their stores don't apply the puts. The last put is in the region lastStalled.
+// stalledFollowers returns a cluster whose leaders are hibernating after some puts. The followers
+// can't hibernate because their stores aren't applying the puts. The last put goes to region
+// lastStalled.
 func stalledFollowers(t *testing.T) *storetest.Cluster {
 	c := pacedCluster(t, func(cfg *store.Config) { cfg.AsyncApply = true })
 	c.Sent = nil
@@ -192,7 +193,7 @@ func TestFollowersInAWriteStallNoticeThatTheirLeaderIsLost(t *testing.T) {
 	assert.True(t, c.Store(2).Leads(lastStalled) || c.Store(3).Leads(lastStalled))
 }
 
-// No follower hibernates, so no store watches the heartbeats of the leader's store.
+// No follower hibernates, so no store monitors heartbeats from the leader's store.
 func TestWriteStallOfAllFollowersDoesNotHideTheLossOfTheLeader(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Quiet: true, Config: func(cfg *store.Config) {
 		hibernates(cfg)
@@ -212,7 +213,7 @@ func TestWriteStallOfAllFollowersDoesNotHideTheLossOfTheLeader(t *testing.T) {
 	assert.True(t, c.Store(2).Leads() || c.Store(3).Leads())
 }
 
-// The last append is old by the time the follower has applied its entries.
+// The last append is stale by the time the follower has applied its entries.
 func TestEndOfAWriteStallIsNoSignOfLifeFromTheLeadersStore(t *testing.T) {
 	const electionTicks = 10
 	c := stalledFollowers(t)
@@ -235,9 +236,9 @@ func TestBriefSilenceOfAStoreCostsFewElections(t *testing.T) {
 	c.Isolate(c.Store(1))
 	c.Tick(20)
 	c.Heal()
-	c.Tick(2*heartbeatTicks + 1) // until one tick after the next heartbeat of the store
+	c.Tick(2*heartbeatTicks + 1) // until one tick after the store's next heartbeat
 	for _, s := range c.Stores {
-		// Only the new leaders still wait, to bring their followers on store 1 up to date.
+		// Only the new leaders are still waiting, to bring their followers on store 1 up to date.
 		assert.LessOrEqual(t, s.Core.Stats().BacklogPeers, ledBy(s), "store %d", s.ID)
 	}
 	tickPaced(t, c)
@@ -245,7 +246,7 @@ func TestBriefSilenceOfAStoreCostsFewElections(t *testing.T) {
 	assert.LessOrEqual(t, ledBy(c.Stores[1:]...), 2*maxAwake)
 }
 
-// The store is never silent for long, but it no longer leads.
+// The store is never silent for long, but it is no longer the leader.
 func TestQuickRestartOfTheLeadersStoreLeavesNoRegionWithoutALeader(t *testing.T) {
 	c := pacedCluster(t)
 	c.Store(1).Restart(storetest.LoseUnsynced)
@@ -259,7 +260,7 @@ func TestPeerKeepsItsPlaceInTheBacklog(t *testing.T) {
 	s := c.Store(2)
 	c.Isolate(s)
 	s.Restart(storetest.KeepAll)
-	const first = maxAwake + 10 // among the first of the backlog
+	const first = maxAwake + 10 // near the front of the backlog
 	for range 30 {
 		s.Deliver(store.UnknownRegion{RegionID: first})
 		c.Tick(1)
@@ -267,7 +268,7 @@ func TestPeerKeepsItsPlaceInTheBacklog(t *testing.T) {
 	assert.Equal(t, raft.StatePreCandidate, s.View(first).State)
 }
 
-// Store 3 can vote in the new region only after it has applied the split, in the old region.
+// Store 3 can't vote in the new region until it has applied the split in the old one.
 func TestRegionWithARequestDoesNotWaitForAMissedSplitInTheBacklog(t *testing.T) {
 	c := pacedCluster(t)
 	const key = lastPacedKey + "x"
@@ -301,8 +302,8 @@ func TestMessageForTheKeysOfAllRegionsWakesAFew(t *testing.T) {
 	assert.Greater(t, c.Store(3).Core.Stats().BacklogPeers, pacedRegions/2)
 }
 
-// tickWithSlowCPUs is Cluster.Tick, but some stores pay with time for each message that they send
-// or receive. They can keep about a sixth of the regions awake.
+// tickWithSlowCPUs is like Cluster.Tick, but some stores spend time on every message they send or
+// receive. They can keep about a sixth of the regions awake.
 func tickWithSlowCPUs(c *storetest.Cluster, ticks int, slow []*storetest.Store) {
 	const timePerMessage = 5 * storetest.TickInterval / pacedRegions
 	busyUntil := map[uint64]time.Duration{}
@@ -323,7 +324,7 @@ func tickWithSlowCPUs(c *storetest.Cluster, ticks int, slow []*storetest.Store) 
 	}
 }
 
-// useAll wakes all peers of a store, as requests do.
+// useAll wakes all peers on a store, as requests would.
 func useAll(s *storetest.Store) {
 	for id := range uint64(pacedRegions) {
 		s.TransferLeader(s, id+1)
@@ -345,7 +346,7 @@ func TestOverloadEndsWithItsCause(t *testing.T) {
 	}
 }
 
-// overloadedLeader returns a store whose leaders are all awake, and have leases.
+// overloadedLeader returns a store whose leaders are all awake and hold leases.
 func overloadedLeader(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 	c := pacedCluster(t)
 	leader := c.Store(1)

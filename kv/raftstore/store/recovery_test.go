@@ -1,7 +1,7 @@
-// The life of a peer across crashes: replay must arrive at the state from before the crash.
+// A peer's lifecycle across crashes: replay must restore the pre-crash state.
 // doc/testing/bugs-we-had.md describes the bugs behind these tests.
 //
-// The id of a peer is usually 10*region + store: peer 24 is the peer of region 2 on store 4.
+// A peer's id is usually 10*region + store, so peer 24 is region 2's peer on store 4.
 
 package store_test
 
@@ -23,17 +23,17 @@ import (
 	"tinykv/raft"
 )
 
-// tinyLogs makes the leader compact its log after 8 entries. A follower that lacks more than 16
-// entries doesn't delay the compaction, and gets a snapshot.
+// tinyLogs makes the leader compact its log after 8 entries. A follower more than 16 entries behind
+// doesn't delay compaction and gets a snapshot instead.
 func tinyLogs(cfg *store.Config) {
 	cfg.Limits.CompactEntries = 8
 	cfg.Limits.MaxLagEntries = 16
 }
 
-// A slow snapshot of region 1 is on its way to store 4 while region 1 splits. The new region 2 gets
-// peer 24 on store 4, and later removes it again. Then the old snapshot arrives, and store 4
-// applies the split and crashes. The split must not bring peer 24 back. Otherwise peer 24 and the
-// outdated peer 22 would form a second majority of region 2.
+// A slow snapshot of region 1 is in flight to store 4 when region 1 splits. The new region 2 adds
+// peer 24 on store 4 and later removes it. Then the old snapshot arrives, and store 4 applies the
+// split and crashes. The split must not bring peer 24 back, or peer 24 and the stale peer 22 would
+// form a second majority in region 2.
 func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Extra: 2})
 	s1 := c.Elect(1)
@@ -43,7 +43,7 @@ func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
 		c.MustSucceed(r)
 		c.Tick(10)
 	}
-	// move replaces the voter of region 2 on one store by the learner on another store.
+	// move replaces region 2's voter on one store with the learner on another.
 	move := func(from, to uint64) {
 		do(s1.ReplaceVoter(from, to, 2))
 		do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, from), 2))
@@ -56,7 +56,7 @@ func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
 	do(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 4))) // its snapshot is slow
 	do(s1.Split(1, "g"))
 	move(3, 4)
-	c.Isolate(s2) // it knows the voters 21, 22, 24
+	c.Isolate(s2) // it knows voters 21, 22 and 24
 	s1.MustPut("h", "new")
 	do(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 5), 2))
 	move(4, 5)
@@ -65,7 +65,7 @@ func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
 	c.After = func(s *storetest.Store, e store.Effect) { // crash when the split is written
 		if w, ok := e.(store.WriteData); ok && s == s4 {
 			for op := range w.Batch.Ops() {
-				// The key of a region's record is 'r' and the id as 8 bytes in big endian.
+				// A region record's key is 'r' followed by the id as 8 big-endian bytes.
 				isRecordOfRegion2 := op.CF == engine.Meta && op.Key[0] == 'r' && op.Key[8] == 2
 				if isRecordOfRegion2 {
 					s.Crash(storetest.KeepAll)
@@ -80,7 +80,7 @@ func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
 	s4.Restart(storetest.KeepAll)
 
 	c.Heal()
-	c.Network = func(m *replica.Message) storetest.Delivery { // stores 2 and 4 against 1, 3 and 5
+	c.Network = func(m *replica.Message) storetest.Delivery { // partition stores 2 and 4 from 1, 3 and 5
 		if m.From.StoreID%2 != m.To.StoreID%2 {
 			return storetest.Drop
 		}
@@ -95,7 +95,7 @@ func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
 	assert.False(t, left.OK() && right.OK(), "both leaders acknowledge a write")
 }
 
-// fill writes until the log of the key's region no longer has what an absent follower needs.
+// fill writes to the key until its region's log no longer has the entries an absent follower needs.
 func fill(c *storetest.Cluster, leader *storetest.Store, key string) {
 	for i := range 40 {
 		leader.MustPut(key, fmt.Sprint(i))
@@ -103,10 +103,9 @@ func fill(c *storetest.Cluster, leader *storetest.Store, key string) {
 	}
 }
 
-// Region 3 leaves store 3 while that store is away, and comes back by a snapshot. Store 3 has just
-// given up the key "a7", because a snapshot has made its region 2 smaller. A crash then loses the
-// store's unsynced data. The replay must not delete "a7" after the snapshot of region 3 has
-// installed it.
+// Region 3 moves off store 3 while that store is unreachable, and returns via a snapshot. Store 3
+// has just given up key "a7" because a snapshot shrank its region 2. The store then loses its
+// unsynced data in a crash. Replay must not delete "a7" after region 3's snapshot has installed it.
 func TestReplayDoesNotDeleteTheSnapshotOfAReturningRegion(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: tinyLogs})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -125,7 +124,7 @@ func TestReplayDoesNotDeleteTheSnapshotOfAReturningRegion(t *testing.T) {
 
 	s3.HoldJobs = simstore.Is[store.Install] // installations take time
 	c.Heal()
-	c.Tick(30) // store 3 applies the first split, and accepts a snapshot of region 2
+	c.Tick(30) // store 3 applies the first split and accepts a snapshot of region 2
 	back := region.Peer{ID: 99, StoreID: 3}
 	do(s1.ChangePeer(raft.ConfChangeAddLearner, back, 3))
 	require.Len(t, storetest.Jobs[store.Install](s3), 2)
@@ -133,7 +132,7 @@ func TestReplayDoesNotDeleteTheSnapshotOfAReturningRegion(t *testing.T) {
 	s3.LoseData() // kill -9: the engine has no log of its own
 	s3.Turn()
 	s3.FinishTurn()
-	for _, job := range storetest.Jobs[store.Install](s3) { // faster than the next turn
+	for _, job := range storetest.Jobs[store.Install](s3) { // finish before the next turn
 		job.Finish()
 	}
 	c.Tick(30)
@@ -145,8 +144,8 @@ func TestReplayDoesNotDeleteTheSnapshotOfAReturningRegion(t *testing.T) {
 	assert.Equal(t, []string{"precious"}, read.Values)
 }
 
-// Store 3 misses a split, accepts a snapshot of the smaller region 1, and crashes at once. After
-// the restart it still has the keys of region 2 until its first turn deletes them. So it must
+// Store 3 misses a split, accepts a snapshot of the smaller region 1, and immediately crashes.
+// After the restart, it still has region 2's keys until its first turn deletes them, so it must
 // refuse a snapshot of region 2 that arrives before that turn.
 func TestKeysThatAnAcceptedSnapshotFreesAreNotFreeRightAfterARestart(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: tinyLogs})
@@ -179,9 +178,9 @@ func TestKeysThatAnAcceptedSnapshotFreesAreNotFreeRightAfterARestart(t *testing.
 	assert.EqualValues(t, 1, s3.Core.Stats().Refused[replica.Overlap])
 }
 
-// A crash makes store 3 lose a merge into region 1 and a split of region 1. While the store applies
-// both again, it learns that its peer of region 1 was removed. It must finish the replay before it
-// destroys the peer, or the region from the split would have a log but no data.
+// In a crash, store 3 loses a merge into region 1 and a split of region 1. While reapplying both,
+// it learns that its region 1 peer was removed. It must finish the replay before destroying the
+// peer, or the region created by the split would have a log but no data.
 func TestStoreStartsAfterItsPeerIsRemovedDuringTheReplayOfAMerge(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -198,16 +197,16 @@ func TestStoreStartsAfterItsPeerIsRemovedDuringTheReplayOfAMerge(t *testing.T) {
 	s3.HoldJobs = nil
 	s3.MayFail = true
 	s3.Start()
-	s3.Deliver(store.CurrentRegion{Region: c.Region(1)}) // before the replay has ended
+	s3.Deliver(store.CurrentRegion{Region: c.Region(1)}) // before the replay completes
 	c.Tick(30)
 	assert.NoError(t, s3.Err)
 	s3.Crash(storetest.KeepAll) // closing the engine flushes it
 	assert.NoError(t, s3.TryStart())
 }
 
-// On store 3, region 3 is frozen for a merge into region 2, whose peer there never gets a snapshot.
-// Region 2 then leaves store 3, and is merged into region 1. The frozen peer must be destroyed, so
-// that a new peer of region 1 can get the keys.
+// On store 3, region 3 is frozen for a merge into region 2, whose local peer never receives a
+// snapshot. Region 2 then moves off store 3 and is merged into region 1. The frozen peer must be
+// destroyed so that a new region 1 peer can take over the keys.
 func TestFrozenSourceIsDestroyedAlthoughItsTargetNeverGotData(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -235,9 +234,9 @@ func TestFrozenSourceIsDestroyedAlthoughItsTargetNeverGotData(t *testing.T) {
 	assert.NotZero(t, s3.Applied(1).Index, "the new replica gets its data")
 }
 
-// askForVote delivers a vote request of term 9 for region 2 ["g", end) to the store s, and reports
-// whether the vote is granted. candidate is the id of the sender's store, peerID is the id of the
-// receiving peer, and confVer is the ConfVer in the request.
+// askForVote delivers a term 9 vote request for region 2 ["g", end) to store s and reports whether
+// the vote was granted. candidate is the sender's store id, peerID is the receiving peer's id, and
+// confVer is the request's ConfVer.
 func askForVote(s *storetest.Store, candidate, peerID, confVer uint64) bool {
 	c := s.Cluster
 	m := storetest.Message(candidate, s.ID, raft.Message{Type: raft.MsgVote, Term: 9, Index: 9, LogTerm: 8})
@@ -248,7 +247,7 @@ func askForVote(s *storetest.Store, candidate, peerID, confVer uint64) bool {
 	m.Epoch = region.Epoch{ConfVer: confVer, Version: 2}
 	m.Range = &region.Range{Start: []byte("g")}
 	before := len(c.SentBy(s, raft.MsgVoteResp))
-	for range 2 { // the first request may only make room for the peer
+	for range 2 { // the first request might only make room for the peer
 		c.Deliver(m)
 		c.Run()
 	}
@@ -256,8 +255,8 @@ func askForVote(s *storetest.Store, candidate, peerID, confVer uint64) bool {
 	return len(answers) > 0 && !answers[0].Raft.Reject
 }
 
-// Peer 99 has no data, so only the log knows of it. Its predecessor, peer 24, must not take over
-// that log. Otherwise the removal of peer 24 would delete the vote of peer 99.
+// Peer 99 has no data, so it is recorded only in the log. Its predecessor, peer 24, must not take
+// over that log, or removing peer 24 would delete peer 99's vote.
 func TestPeerWithoutDataKeepsItsVoteWhenAnOlderPeerIsAddressed(t *testing.T) {
 	s := storetest.New(t, storetest.Options{Extra: 1}).Store(4)
 	require.True(t, askForVote(s, 1, 99, 3))
@@ -266,8 +265,8 @@ func TestPeerWithoutDataKeepsItsVoteWhenAnOlderPeerIsAddressed(t *testing.T) {
 	assert.False(t, askForVote(s, 2, 99, 3), "peer 99 has voted for peer 21")
 }
 
-// Peer 99 repeats the vote that it has inherited from peer 24, so its hard state doesn't change. It
-// must still record in the log that it is the owner now.
+// Peer 99 repeats the vote it inherited from peer 24, so its hard state doesn't change. It must
+// still record in the log that it is now the owner.
 func TestPeerWithoutDataOwnsTheLogThatItHasInherited(t *testing.T) {
 	s := storetest.New(t, storetest.Options{Extra: 1}).Store(4)
 	require.True(t, askForVote(s, 1, 24, 1))
@@ -278,9 +277,9 @@ func TestPeerWithoutDataOwnsTheLogThatItHasInherited(t *testing.T) {
 	assert.False(t, askForVote(s, 2, 99, 3), "peer 99 has voted for peer 21")
 }
 
-// Store 4 has peer 99 of region 2, which has voted but has no data. Then the store applies the
-// split that created region 2 with the older peer 24. The split must not create peer 24, and must
-// delete the keys of region 2.
+// Store 4 hosts peer 99 of region 2, which has voted but has no data. The store then applies the
+// split that created region 2 with the older peer 24. The split must not create peer 24, and it
+// must delete region 2's keys.
 func TestSplitDoesNotReplaceALaterPeerWithoutData(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		c := storetest.New(t, storetest.Options{Extra: 1})
@@ -300,10 +299,10 @@ func TestSplitDoesNotReplaceALaterPeerWithoutData(t *testing.T) {
 	}
 }
 
-// In one turn, store 4 applies the split that creates region 3, and accepts a later snapshot of
-// region 3. The peer from the snapshot must stay. The test pretends that region 3 has merged and
-// split since its creation. So the snapshot has none of the keys that the old split gives to region
-// 3, and doesn't overlap region 1.
+// In a single turn, store 4 applies the split that creates region 3 and accepts a later snapshot of
+// that region. The peer from the snapshot must survive. The test pretends that region 3 has merged
+// and split since it was created, so the snapshot has none of the keys that the old split assigns
+// to region 3 and doesn't overlap region 1.
 func TestSplitDoesNotReplaceAPeerThatAcceptsASnapshotInTheSameTurn(t *testing.T) {
 	t.Run("the snapshot arrives first", func(t *testing.T) { splitAndSnapshotInOneTurn(t, true) })
 	t.Run("the split is committed first", func(t *testing.T) { splitAndSnapshotInOneTurn(t, false) })
@@ -322,7 +321,7 @@ func splitAndSnapshotInOneTurn(t *testing.T, snapshotFirst bool) {
 		case m.RegionID == 1 && len(m.Raft.Entries) > 0:
 			return storetest.Deliver
 		case m.RegionID == 1:
-			return storetest.Hold // the store has the split, and doesn't know that it is committed
+			return storetest.Hold // the store has the split but doesn't know that it is committed
 		}
 		return storetest.Drop
 	}
@@ -354,8 +353,8 @@ func splitAndSnapshotInOneTurn(t *testing.T, snapshotFirst bool) {
 	assert.Equal(t, "1", s.Get("v"))
 }
 
-// Peers of a source that have missed its merge may be a majority, and elect a leader. Such a peer
-// never becomes Leaderless, but the scheduler's report must still end it.
+// The source peers that missed a merge may form a majority and elect a leader. Such a peer never
+// becomes Leaderless, but the scheduler's report must still destroy it.
 func TestFrozenSourceEndsAlthoughItHasALeader(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1})
 	s := c.Elect(1)
@@ -378,9 +377,9 @@ func TestFrozenSourceEndsAlthoughItHasALeader(t *testing.T) {
 	assert.Zero(t, s.Core.Stats().Peers)
 }
 
-// On store 4, the peer of region 1 has missed a split and the merge that ended its region. The
-// peer of region 2 has no data, and can get no snapshot while the peer of region 1 has its keys. So
-// a refused snapshot of region 2 must end the peer of region 1.
+// On store 4, region 1's peer missed a split and the merge that ended its region. Region 2's peer
+// has no data and can't accept a snapshot while region 1's peer holds its keys. So a refused
+// snapshot of region 2 must destroy region 1's peer.
 func TestPeerWithoutDataDoesNotKeepAMergedRegionAlive(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(4)
@@ -412,9 +411,9 @@ func TestPeerWithoutDataDoesNotKeepAMergedRegionAlive(t *testing.T) {
 	assert.True(t, s.View(1).Removed)
 }
 
-// A reader may have checked the lease long before it takes its engine snapshot. So the store must
-// publish a view with another Installs before it deletes keys. The test deletes keys in two ways:
-// by a snapshot with a smaller range, and by the removal of the peer.
+// A reader may have checked the lease long before taking its engine snapshot, so the store must
+// publish a view with a different Installs before deleting keys. The test deletes keys in two ways:
+// with a snapshot that has a smaller range, and by removing the peer.
 func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
 	for _, bySnapshot := range []bool{false, true} {
 		c := storetest.New(t, storetest.Options{
@@ -436,7 +435,7 @@ func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
 				assert.NotEqual(t, leased.Installs, s.View().Installs)
 			}
 		}
-		if bySnapshot { // the left part comes by a snapshot, before the old leader has had another turn
+		if bySnapshot { // the left part arrives in a snapshot before the old leader takes another turn
 			left := leased.Region
 			left.Epoch.Version = 2
 			left.Range.End = []byte("g")

@@ -1,4 +1,4 @@
-// Peers of regions that were merged away while their store lagged.
+// Peers whose regions were merged away while their store was lagging.
 
 package store_test
 
@@ -26,8 +26,8 @@ func TestTargetThatLacksItsSourceGetsASnapshot(t *testing.T) {
 	assert.Equal(t, s1.Pairs(), s3.Pairs())
 }
 
-// Store 2 is down, so each write needs the acknowledgement of store 3. The target's peer there must
-// get its snapshot although the writes never pause.
+// Store 2 is down, so every write needs store 3's acknowledgement. The target's peer on store 3
+// must get its snapshot even though the writes never pause.
 func TestTargetThatLacksItsSourceGetsASnapshotWhileItIsNeededForEachWrite(t *testing.T) {
 	c, s1 := withoutSourceOnStore3(t)
 	c.Store(2).Crash(storetest.KeepAll)
@@ -41,11 +41,11 @@ func TestTargetThatLacksItsSourceGetsASnapshotWhileItIsNeededForEachWrite(t *tes
 	assert.Equal(t, "new", c.Store(3).Get("a"))
 }
 
-// rememberedMerges is how many of its last sources a region lists.
+// rememberedMerges is the number of recent sources a region lists.
 const rememberedMerges = 1024
 
-// forgetMerges makes a store's region look as if it had taken over further regions. The argument
-// merges is their number. Afterwards the region doesn't list the source of the test's own merge.
+// forgetMerges makes a store's region look as if it had absorbed more regions; merges says how
+// many. Afterwards, the region no longer lists the source of the test's own merge.
 func forgetMerges(t *testing.T, s *storetest.Store, regionID, merges uint64) {
 	s.Crash(storetest.KeepAll)
 	s.Start()
@@ -56,7 +56,7 @@ func forgetMerges(t *testing.T, s *storetest.Store, regionID, merges uint64) {
 	require.NoError(t, data.Close())
 	rec.Region.Merged = nil
 	for id := range min(merges, rememberedMerges) {
-		rec.Region.Merged = append(rec.Region.Merged, 1000+id) // ids that no real region has
+		rec.Region.Merged = append(rec.Region.Merged, 1000+id) // ids that no real region uses
 	}
 	rec.Region.Epoch.Version += merges
 	var b engine.Batch
@@ -66,8 +66,8 @@ func forgetMerges(t *testing.T, s *storetest.Store, regionID, merges uint64) {
 	s.Start()
 }
 
-// Store 3 misses the merge of region 2 into region 1. The snapshot of region 1 no longer names
-// region 2, so store 3 refuses it because of the overlap. The scheduler's report ends that.
+// Store 3 misses the merge of region 2 into region 1. Region 1's snapshot no longer names region 2,
+// so store 3 refuses it because of the overlap. The scheduler's report resolves this.
 func TestSnapshotReplacesASourceThatItsRegionHasForgotten(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2, Config: tinyLogs})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -90,8 +90,9 @@ func TestSnapshotReplacesASourceThatItsRegionHasForgotten(t *testing.T) {
 	assert.Equal(t, s1.Pairs(), s3.Pairs())
 }
 
-// If the target has forgotten some of its sources, the merge may have been committed. A store that
-// doesn't respond may then have ended its peer of the source, so the rollback must wait for it.
+// If the target has forgotten some of its sources, the merge may have been committed. An
+// unresponsive store may then have destroyed its source peer, so the rollback must wait for that
+// store.
 func TestMergeThatTheTargetMayHaveForgottenIsRolledBackOnlyIfAllPeersRespond(t *testing.T) {
 	for _, merges := range []uint64{rememberedMerges, rememberedMerges + 1} {
 		c := storetest.New(t, storetest.Options{Regions: 2})
@@ -119,9 +120,9 @@ func TestMergeThatTheTargetMayHaveForgottenIsRolledBackOnlyIfAllPeersRespond(t *
 	}
 }
 
-// Store 3 applies neither of two merges: region 3 into region 2, and region 2 into region 1. Then
-// it destroys region 3, so region 2 can't apply its log. Region 1 can't take over such a source, so
-// it needs a snapshot, too.
+// Store 3 fails to apply two merges: region 3 into region 2, and region 2 into region 1. It then
+// destroys region 3, so region 2 can't apply its log. Region 1 can't absorb such a source, so it
+// needs a snapshot too.
 func TestTargetGetsASnapshotIfItsSourceWaitsForOne(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -156,8 +157,8 @@ const (
 	sparePeer   = 900
 )
 
-// plantSpare restarts a store with a spare copy: a replica that serves nothing, and that a recovery
-// has left as a backup. The copy covers all keys, and has a value for the key "a".
+// plantSpare restarts a store with a spare copy: a replica that a recovery left as a backup and
+// that serves no requests. The copy covers all keys and has a value for key "a".
 func plantSpare(t *testing.T, s *storetest.Store) {
 	peer := region.Peer{ID: sparePeer, StoreID: s.ID}
 	start := replica.InitialPosition
@@ -181,8 +182,8 @@ func plantSpare(t *testing.T, s *storetest.Store) {
 	s.Restart(storetest.KeepAll)
 }
 
-// Store 2 has a spare copy of all keys, and region 1 has only one replica. The spare copy must
-// survive the scheduler's report, and must give way to the first snapshot of region 1.
+// Store 2 has a spare copy of all keys, and region 1 has only one replica. The spare must survive
+// the scheduler's report, but region 1's first snapshot must replace it.
 func TestSpareStaysUntilItsStoreAcceptsASnapshot(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1, Extra: 1})
 	s1, s2 := c.Elect(1), c.Store(2)
@@ -201,9 +202,9 @@ func TestSpareStaysUntilItsStoreAcceptsASnapshot(t *testing.T) {
 	assert.Equal(t, 1, s2.Core.Stats().Peers)
 }
 
-// withHibernatingSourceOnStore3 cuts store 3 off for less than an election timeout. Meanwhile
-// region 2 is merged into region 1, which leaves store 3. Region 3 keeps the stores' heartbeats
-// going, so the source doesn't wake up.
+// withHibernatingSourceOnStore3 isolates store 3 for less than an election timeout. Meanwhile,
+// region 2 is merged into region 1, which then moves off store 3. Region 3 keeps the store
+// heartbeats going, so the source doesn't wake up.
 func withHibernatingSourceOnStore3(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 	c, s1 := idleCluster(t, storetest.Options{Regions: 3})
 	s3 := c.Store(3)
@@ -227,7 +228,7 @@ func TestHibernatingSourceOfAMergeIsDestroyed(t *testing.T) {
 	assert.True(t, s3.View(2).Removed)
 }
 
-// A StaleCheck gets to only one hibernating peer in each round, which can take hours.
+// A StaleCheck covers only one hibernating peer per round, so reaching this one can take hours.
 func TestHibernatingSourceOfAMergeMakesRoomWithoutAReport(t *testing.T) {
 	c, s1 := withHibernatingSourceOnStore3(t)
 	c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, region.Peer{ID: 100, StoreID: 3}))

@@ -16,10 +16,10 @@ import (
 	"tinykv/raft"
 )
 
-// directRequest is the id of a request that no store knows.
+// directRequest is a request id that no store knows about.
 const directRequest = 1 << 40
 
-// afterUnfinishedSplit returns the leader's replica of region 2, after a split whose new region
+// afterUnfinishedSplit returns the leader's replica of region 2 after a split whose new region
 // can't elect a leader.
 func afterUnfinishedSplit(t *testing.T) (*storetest.Cluster, *replica.Replica) {
 	c, leader := newMergeCluster(t, storetest.Options{})
@@ -62,7 +62,7 @@ func TestFrozenReplicaRejectsAllRequests(t *testing.T) {
 func TestReplicaWithoutDataKnowsFromASnapshotThatItIsAMember(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	header := c.SnapshotHeader(1, 2, raftlog.Position{Index: 20, Term: 9})
-	header.RegionID, header.Region.ID = 7, 7 // a region of which the store has no log
+	header.RegionID, header.Region.ID = 7, 7 // a region the store has no log for
 	header.Region.Epoch.ConfVer = 5
 	r, err := c.Store(2).Core.NewReplica(7, header.To)
 	require.NoError(t, err)

@@ -1,7 +1,7 @@
-// Tests of followers whose disk has lost its last synced write. That happens if the disk reports a
-// sync that it has not done, or if a power failure damages the last block.
+// Tests of followers whose disk has lost its last synced write. This happens if the disk reports a
+// sync it didn't perform, or if a power failure corrupts the last block.
 //
-// A peer that notices such a loss retires: it stops working, and waits to be replaced.
+// A peer that detects such a loss retires: it stops working and waits to be replaced.
 
 package store_test
 
@@ -20,9 +20,9 @@ import (
 	"tinykv/raft"
 )
 
-// rememberLog remembers the region's log as it is now. The returned function simulates lost writes:
-// it restores the remembered entries and commit index, and crashes the store. The term and the vote
-// keep their newest values.
+// rememberLog saves the current state of the region's log. The returned function simulates lost
+// writes by restoring the saved entries and commit index and crashing the store. The term and vote
+// keep their latest values.
 func rememberLog(t *testing.T, s *storetest.Store, regionID uint64) (crash func()) {
 	old := s.LogState(regionID)
 	entries := s.Entries(regionID)
@@ -38,9 +38,9 @@ func rememberLog(t *testing.T, s *storetest.Store, regionID uint64) (crash func(
 }
 
 // Store 1 is a deposed leader with uncommitted entries at the end of its log. The new leader's
-// entries replace them, and the disk then loses that change. The log of store 1 is still as long as
-// the leader expects, but it has the old entries again. The commit index of a heartbeat would
-// commit them. The peer must notice their wrong term, and retire.
+// entries replace them, but the disk then loses that change. Store 1's log is still as long as the
+// leader expects, but the old entries are back. The commit index in a heartbeat would commit them.
+// The peer must detect that their term is wrong and retire.
 func TestForgetfulFollowerDoesNotApplyEntriesThatWereNeverCommitted(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	s1, s2 := c.Elect(1), c.Store(2)
@@ -65,17 +65,17 @@ func TestForgetfulFollowerDoesNotApplyEntriesThatWereNeverCommitted(t *testing.T
 	assert.Error(t, read.Err(), "a follower read")
 	assert.Equal(t, []uint64{11}, s2.View().Down)
 
-	// Replace the retired peer by a new peer on the same store.
+	// Replace the retired peer with a new one on the same store.
 	c.MustSucceed(s2.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 1)))
 	c.MustSucceed(s2.ChangePeer(raft.ConfChangeAddNode, region.Peer{ID: 21, StoreID: 1}))
 	c.Tick(100)
 	assert.Equal(t, s2.Pairs(), s1.Pairs(), "its replacement")
 }
 
-// lostWrite returns a cluster in which only store 2, the leader, and store 3 had the acknowledged
-// write x, and store 3 has lost it. A heartbeat has told store 3 of the loss, and the leader has
-// crashed. The log of store 1 ends with uncommitted entries of an old term. The argument stale is
-// their number.
+// lostWrite returns a cluster in which only store 2 (the leader) and store 3 had the acknowledged
+// write x, and store 3 has lost it. Store 3 has learned of the loss from a heartbeat, and the
+// leader has crashed. Store 1's log ends with uncommitted entries from an old term; stale says how
+// many.
 func lostWrite(t *testing.T, stale int) (c *storetest.Cluster) {
 	c = storetest.New(t, storetest.Options{})
 	s1 := c.Elect(1)
@@ -100,8 +100,8 @@ func lostWrite(t *testing.T, stale int) (c *storetest.Cluster) {
 	return c
 }
 
-// assertWriteSurvives gives stores 1 and 3 time to elect a leader that lacks x, which they must not
-// do. Then it starts store 2 again, and asserts that x can be read.
+// assertWriteSurvives gives stores 1 and 3 time to elect a leader without x, which they must not
+// do. It then restarts store 2 and asserts that x can be read.
 func assertWriteSurvives(t *testing.T, c *storetest.Cluster) {
 	c.Tick(100)
 	c.Store(2).Start()
@@ -119,8 +119,8 @@ func TestFollowerThatKnowsOfItsLossVotesForNoStaleLog(t *testing.T) {
 	assertWriteSurvives(t, lostWrite(t, 2))
 }
 
-// Store 3 loses an acknowledged write, and votes before a heartbeat tells it of the loss. So the
-// new leader lacks the write. The old leader has applied the write, and contradicts the new leader.
+// Store 3 loses an acknowledged write and votes before a heartbeat reveals the loss, so the new
+// leader doesn't have the write. The old leader has applied it and contradicts the new leader.
 func TestReplicaThatHasAppliedALostWriteRetiresAndKeepsItsData(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	s1 := c.Elect(1)
@@ -139,8 +139,8 @@ func TestReplicaThatHasAppliedALostWriteRetiresAndKeepsItsData(t *testing.T) {
 	assert.Equal(t, "1", s1.Get("x"))
 }
 
-// Region 2 is merged into region 1. On store 3 the source's log has lost an entry from before the
-// merge. The target must not take over the source's incomplete data there.
+// Region 2 is merged into region 1. On store 3, the source's log has lost an entry from before the
+// merge. The target on that store must not take over the source's incomplete data.
 func TestTargetGetsASnapshotIfItsSourceHasLostAWrite(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2})
 	s1, s3 := c.Elect(1), c.Store(3)

@@ -1,5 +1,5 @@
 // Region splits: what all stores agree on, what a crash may interrupt, and what may happen between
-// the stores meanwhile.
+// stores in the meantime.
 
 package store_test
 
@@ -24,7 +24,7 @@ import (
 	"tinykv/raft"
 )
 
-// putAlphabet puts the keys a to z.
+// putAlphabet writes the keys a to z.
 func putAlphabet(s *storetest.Store) {
 	s.Cluster.T.Helper()
 	for key := 'a'; key <= 'z'; key++ {
@@ -32,7 +32,7 @@ func putAlphabet(s *storetest.Store) {
 	}
 }
 
-// ranges returns the range of each of the store's regions, as it has published them.
+// ranges returns the published range of each of the store's regions.
 func ranges(s *storetest.Store) map[uint64]string {
 	all := map[uint64]string{}
 	for id, v := range s.Views {
@@ -67,8 +67,8 @@ func TestSplitCreatesRegionsOnAllStores(t *testing.T) {
 func TestBadSplitsAreRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	leader := c.Elect(1)
-	// The test splits region 2, which has the range ["b", "c") and the peers 21, 22 and 23. The
-	// helper below describes a new region: its id, its first key, and the ids of its peers.
+	// The test splits region 2, which has range ["b", "c") and peers 21, 22 and 23. The helper
+	// below describes a new region: its id, first key, and peer ids.
 	one := func(id uint64, start string, peers ...uint64) command.NewRegion {
 		return command.NewRegion{ID: id, Start: []byte(start), PeerIDs: peers}
 	}
@@ -112,7 +112,7 @@ func TestSplitNeedsLeader(t *testing.T) {
 	assert.Equal(t, storetest.Peer(1, 1), notLeader.Leader)
 }
 
-// Of two splits that race, one wins. The other fails the epoch check.
+// When two splits race, one wins and the other fails the epoch check.
 func TestSecondOfTwoSplitsFails(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader := c.Elect(1)
@@ -124,8 +124,8 @@ func TestSecondOfTwoSplitsFails(t *testing.T) {
 	assert.Equal(t, map[uint64]string{1: `["", "g")`, 2: `["g", end)`}, ranges(c.Store(3)))
 }
 
-// A split has one new peer id for each peer that the region had at the time of the proposal. So the
-// split must fail if a membership change is applied before it.
+// A split carries one new peer id for each peer the region had when the split was proposed, so it
+// must fail if a membership change is applied first.
 func TestSplitAfterMembershipChangeFails(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Extra: 1})
 	leader := c.Elect(1)
@@ -156,7 +156,7 @@ func TestSplitCostsOneEntryAndCopiesNoData(t *testing.T) {
 	}
 }
 
-// largestSplit returns the most keys that a split allows, with the most bytes.
+// largestSplit returns the maximum number of split keys, with the maximum size in bytes.
 func largestSplit() (keys []string) {
 	for i := range 2048 {
 		keys = append(keys, fmt.Sprintf("k%0511d", i))
@@ -164,12 +164,12 @@ func largestSplit() (keys []string) {
 	return keys
 }
 
-// A split writes the records of all its regions in one batch. Here they have up to five peers each,
-// and the writes of the same turn nearly fill a batch.
+// A split writes the records for all its regions in one batch. Here each region has up to five
+// peers, and the writes in the same turn nearly fill a batch.
 func TestLargestSplitFitsIntoOneBatch(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: prerequisite.Size(1, 5)})
 	leader := c.Elect(1)
-	c.Network = storetest.DropTypes(raft.MsgVote, raft.MsgPreVote) // the elections would only take time
+	c.Network = storetest.DropTypes(raft.MsgVote, raft.MsgPreVote) // the elections would only waste time
 	large := strings.Repeat("v", 5<<20)
 	c.MustSucceed(leader.Put("a", large), leader.Put("b", large), leader.Put("c", large),
 		leader.Split(1, largestSplit()...))
@@ -178,8 +178,8 @@ func TestLargestSplitFitsIntoOneBatch(t *testing.T) {
 	}
 }
 
-// A store that gets no new peers deletes the range of each new region, which takes the largest
-// batch. Here store 3 applies its own removal, and then the split.
+// A store that gets no new peers deletes each new region's range, which requires the largest batch.
+// Here store 3 applies its own removal and then the split.
 func TestLargestSplitFitsIntoOneBatchOfDeletions(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader, removed := c.Elect(1), c.Store(3)
@@ -209,8 +209,8 @@ func TestNewRegionsElectLeadersWithoutTimeout(t *testing.T) {
 	}
 }
 
-// The followers get the vote requests of the new region before they know that the split is
-// committed. No time passes afterwards.
+// The followers receive the new region's vote requests before they know that the split is
+// committed. No time passes after that.
 func TestEarlyVoteRequestsAreAnsweredAfterSplit(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader, follower := c.Elect(1), c.Store(2)
@@ -252,9 +252,9 @@ func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 	assert.Equal(t, "2", leader.Get("h"))
 }
 
-// Store 3 has applied a split, but its data is not synced, so a crash can still lose the new
-// region's record. A snapshot of region 1 would replace the log entry with the split, so the store
-// must refuse the snapshot.
+// Store 3 has applied a split but hasn't synced its data, so a crash could still lose the new
+// region's record. A snapshot of region 1 would replace the split's log entry, so the store must
+// refuse the snapshot.
 func TestSnapshotWaitsUntilSplitIsDurable(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader, late := c.Elect(1), c.Store(3)
@@ -284,8 +284,8 @@ func TestSnapshotWaitsUntilSplitIsDurable(t *testing.T) {
 	requireWhole(t, c)
 }
 
-// The split is not durable, so the refusal of the snapshot requests a sync of the data, but a store
-// that stops starts no more work.
+// The split is not durable, so refusing the snapshot requests a data sync. But a store that is
+// stopping doesn't start any new work.
 func TestStoppingStoreStartsNoSync(t *testing.T) {
 	startsSync := func(stop bool) bool {
 		c := storetest.New(t, storetest.Options{})
@@ -303,7 +303,7 @@ func TestStoppingStoreStartsNoSync(t *testing.T) {
 	assert.False(t, startsSync(true), "a store that stops starts no sync")
 }
 
-// Writes that were proposed before the split was applied fail on every replica, whatever their key.
+// Writes proposed before the split was applied fail on every replica, regardless of their key.
 func TestWritesBehindSplitFail(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader := c.Elect(1)
@@ -323,12 +323,12 @@ func TestWritesBehindSplitFail(t *testing.T) {
 	}
 }
 
-// A client learns all regions from one error, without a scheduler.
+// A client learns about all the regions from a single error, without a scheduler.
 func TestStaleEpochIsAnsweredWithAllNewRegions(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2})
 	leader := c.Elect(1)
 	stale := leader.View().Region.Epoch
-	// Three splits divide the old range of region 1, ["", "b"), into five regions.
+	// Three splits divide region 1's old range, ["", "b"), into five regions.
 	c.MustSucceed(leader.Split(1, "ag", "ap"))
 	c.MustSucceed(leader.Split(1, "ac"))
 	c.MustSucceed(leader.Split(3, "ah"))
@@ -343,7 +343,8 @@ func TestStaleEpochIsAnsweredWithAllNewRegions(t *testing.T) {
 	assert.Equal(t, []string{"", "ac", "ag", "ah", "ap"}, starts)
 }
 
-// A new region may have a newer value, written at another leader, by the time the read is answered.
+// By the time the read is answered, a new region may have a newer value, written through another
+// leader.
 func TestPendingReadsFailAtSplit(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader := c.Elect(1)
@@ -356,8 +357,8 @@ func TestPendingReadsFailAtSplit(t *testing.T) {
 	assert.ErrorAs(t, read.Err(), new(*region.EpochNotMatchError))
 }
 
-// Other stores may apply the split as soon as they have it. Then a new region may have another
-// leader.
+// Other stores may apply the split as soon as they have it, and a new region may then have a
+// different leader.
 func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
 	leader := c.Elect(1)
@@ -369,7 +370,7 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 			sent = true
 			assert.Zero(t, leader.View().LeaseUntil)
 		}
-		if v := leader.View(); v.Region.Epoch.Version == 1 && sent { // the split is sent, but not applied
+		if v := leader.View(); v.Region.Epoch.Version == 1 && sent { // the split has been sent but not applied
 			assert.Zero(t, v.LeaseUntil)
 		}
 	}
@@ -381,7 +382,7 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 	assert.NotZero(t, leader.View(2).LeaseUntil)
 }
 
-// A crash between any two effects leaves all of a split or nothing, and the log brings it back.
+// A crash between any two effects leaves all of the split or none of it, and the log restores it.
 func TestCrashDuringSplit(t *testing.T) {
 	for _, id := range []uint64{1, 2} { // the leader's store and a follower's store
 		create := func() (*storetest.Cluster, *storetest.Store) {
@@ -444,8 +445,8 @@ func TestLogKeepsSplitUntilItIsDurable(t *testing.T) {
 	requireWhole(t, c)
 }
 
-// Store 3 has not applied the split. The new region's leader must not send it a snapshot: the split
-// creates the peer.
+// Store 3 hasn't applied the split. The new region's leader must not send it a snapshot, because
+// the split will create the peer.
 func TestNewRegionWaitsForSplitOnLaggingStore(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader, late := c.Elect(1), c.Store(3)
@@ -470,8 +471,8 @@ func TestNewRegionWaitsForSplitOnLaggingStore(t *testing.T) {
 	assert.Zero(t, leader.Core.Stats().SnapshotsSent)
 }
 
-// The leader reads a snapshot for store 3, and splits the region before the snapshot arrives. Its
-// header has the old range, because its data does. Store 3 then applies the split.
+// The leader reads a snapshot for store 3 and splits the region before the snapshot arrives. The
+// snapshot's header has the old range, to match its data. Store 3 then applies the split.
 func TestSnapshotFromBeforeSplitHasOldRange(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader := lagging(c)
@@ -487,7 +488,8 @@ func TestSnapshotFromBeforeSplitHasOldRange(t *testing.T) {
 	requireWhole(t, c)
 }
 
-// The log with the split is compacted before store 3 has it. Snapshots bring both regions.
+// The split is compacted out of the log before store 3 receives it. Both regions arrive in
+// snapshots.
 func TestSnapshotReplacesSplit(t *testing.T) {
 	for _, keep := range storetest.Keeps {
 		c := storetest.New(t, storetest.Options{Config: shortLogs})
@@ -510,8 +512,8 @@ func TestSnapshotReplacesSplit(t *testing.T) {
 	}
 }
 
-// The new regions remove their peers on store 3 before it has applied the split. Store 3 must keep
-// none of their data.
+// The new regions remove their peers on store 3 before that store has applied the split. It must
+// not keep any of their data.
 func TestSnapshotAfterSplitDeletesKeysOutside(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader, late := c.Elect(1), c.Store(3)
@@ -529,7 +531,7 @@ func TestSnapshotAfterSplitDeletesKeysOutside(t *testing.T) {
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if w, ok := e.(store.WriteData); ok && s == late {
 			for op := range w.Batch.Ops() {
-				// View.Installs must have grown before keys are deleted.
+				// View.Installs must increase before keys are deleted.
 				assert.False(t, op.Kind == engine.OpDeleteRange && s.View().Installs == 0,
 					"readers don't notice that keys are deleted")
 			}
@@ -539,13 +541,12 @@ func TestSnapshotAfterSplitDeletesKeysOutside(t *testing.T) {
 	assert.Equal(t, "default: a=2 b=1 c=1 d=1 e=1 f=1", late.Pairs())
 }
 
-// A message of region 2 creates a peer without data on store 4. Later, store 4 gets region 1 and
-// applies the split that creates region 2. The peer must keep its term and its vote.
+// A message for region 2 creates a peer without data on store 4. Later, store 4 receives region 1
+// and applies the split that creates region 2. The peer must keep its term and vote.
 func TestSplitKeepsVoteOfUninitializedPeer(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Extra: 1})
 	leader, s := c.Elect(1), c.Store(4)
-	// vote returns a vote request of term 9 for region 2. The argument candidate is the id of the
-	// sender's store.
+	// vote returns a term 9 vote request for region 2. candidate is the sender's store id.
 	vote := func(candidate uint64) replica.Message {
 		m := storetest.Message(candidate, s.ID, raft.Message{Type: raft.MsgVote, Term: 9, Index: 9, LogTerm: 8})
 		m.RegionID = 2

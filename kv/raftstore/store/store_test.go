@@ -1,5 +1,5 @@
-// Tests of the store's loop: the order of effects, requests that this store can't serve, failures,
-// and the end of a store.
+// Tests of the store's loop: the order of effects, requests the store can't serve, failures, and
+// shutdown.
 
 package store_test
 
@@ -29,14 +29,14 @@ func TestPutReachesAllReplicas(t *testing.T) {
 	}
 }
 
-// A single store commits an entry when its own log is durable, and applies it in the next turn.
+// A single store commits an entry once its own log is durable, and applies it in the next turn.
 func TestEffectsOfPut(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1})
 	leader := c.Elect(1)
 	var effects []string
 	c.Before = func(_ *storetest.Store, e store.Effect) { effects = append(effects, simstore.Name(e)) }
 	leader.MustPut("k", "v")
-	// The first WriteLog has the entry, and the second one has the new commit index.
+	// The first WriteLog carries the entry, and the second carries the new commit index.
 	assert.Equal(t, []string{"WriteLog", "WriteLog", "WriteData", "Answer", "Publish"}, effects)
 }
 
@@ -106,7 +106,7 @@ func TestFailedTurnClosesSnapshots(t *testing.T) {
 	leader := lagging(c)
 	c.Heal()
 	leader.MayFail = true
-	// The leader's disks become full in the turn that would start the stream to store 3.
+	// The leader's disks fill up in the turn that would start the stream to store 3.
 	c.Before = func(s *storetest.Store, _ store.Effect) {
 		if s == leader && containsStream(s.Effects) {
 			leader.LogDisk.SetOptions(mem.Options{Capacity: 1})
@@ -156,7 +156,7 @@ func TestTurnBeforeDonePanics(t *testing.T) {
 	assert.Panics(t, func() { c.Store(1).Core.Turn(0) })
 }
 
-// Each leader sends at most one append to an unreachable store, until that store responds.
+// Each leader sends at most one append to an unreachable store until that store responds.
 func TestUnreachableStoreIsProbedByAllRegions(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2})
 	leader := c.Elect(1)
@@ -179,7 +179,7 @@ func TestUnreachableStoreIsProbedByAllRegions(t *testing.T) {
 	assert.LessOrEqual(t, appends[2], 1)
 }
 
-// A store must not start if one of its two disks was replaced by an empty disk.
+// A store must not start if one of its two disks was replaced with an empty one.
 func TestOpenRefusesLostDisk(t *testing.T) {
 	for name, lose := range map[string]func(s *storetest.Store){
 		"log":  func(s *storetest.Store) { s.LogDisk = storetest.NewDisk(8) },
@@ -196,7 +196,7 @@ func TestOpenRefusesLostDisk(t *testing.T) {
 }
 
 func TestEqualSeedsGiveEqualEffects(t *testing.T) {
-	// play runs a new cluster, which always has the same seeds, and returns all its effects.
+	// play runs a new cluster, always with the same seeds, and returns all its effects.
 	play := func() (effects []string) {
 		c := storetest.New(t, storetest.Options{Config: shortLogs})
 		c.Before = func(s *storetest.Store, e store.Effect) {
@@ -212,7 +212,7 @@ func TestEqualSeedsGiveEqualEffects(t *testing.T) {
 	assert.Equal(t, first, play())
 }
 
-// describe shows an effect. For a write it shows the batch instead of the batch's address.
+// describe formats an effect. For a write, it shows the batch rather than its address.
 func describe(e store.Effect) string {
 	switch e := e.(type) {
 	case store.WriteData:
@@ -223,14 +223,14 @@ func describe(e store.Effect) string {
 	return fmt.Sprintf("%T %+v", e, e)
 }
 
-// shortLogs makes the leader compact its log after ten entries. A follower that lacks more than
-// twenty entries doesn't delay the compaction, and gets a snapshot.
+// shortLogs makes the leader compact its log after ten entries. A follower more than twenty entries
+// behind doesn't delay compaction and gets a snapshot instead.
 func shortLogs(cfg *store.Config) {
 	cfg.Limits.CompactEntries = 10
 	cfg.Limits.MaxLagEntries = 20
 }
 
-// putMany puts the keys k000, k001, ...
+// putMany writes the keys k000, k001, ...
 func putMany(s *storetest.Store, n int) {
 	s.Cluster.T.Helper()
 	for i := range n {

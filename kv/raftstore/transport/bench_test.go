@@ -1,4 +1,4 @@
-// Benchmarks of the cost per message.
+// Benchmarks of the per-message cost.
 
 package transport
 
@@ -19,7 +19,7 @@ import (
 // counter is a Handler that counts messages.
 type counter struct {
 	messages atomic.Int64
-	moved    chan struct{} // signals that messages has grown
+	moved    chan struct{} // signals that messages has increased
 }
 
 func (c *counter) Receive(_ context.Context, _ uint64, messages []replica.Message) {
@@ -37,9 +37,9 @@ func (c *counter) ReceiveSnapshot(_ context.Context, _ uint64, next func() (snap
 
 func (c *counter) Unreachable(context.Context, uint64) {}
 
-// BenchmarkMessages sends appends with an entry of 256 bytes through a real stream. load.turn is
-// the number of messages in each call of Send, as in one turn of a store. The sender waits while
-// load.window messages are in flight.
+// BenchmarkMessages sends appends with a 256-byte entry over a real stream. load.turn is the number
+// of messages per call to Send, as in one store turn. The sender blocks while load.window messages
+// are in flight.
 func BenchmarkMessages(b *testing.B) {
 	for _, load := range []struct{ turn, window int }{{1, 1}, {1, 4096}, {16, 4096}, {256, 4096}} {
 		b.Run(fmt.Sprintf("turn=%d/window=%d", load.turn, load.window), func(b *testing.B) {
@@ -63,7 +63,7 @@ func BenchmarkMessages(b *testing.B) {
 			frames := one.Stats().Sent.Frames
 			b.ResetTimer()
 
-			// sent starts with the messages of the first Send above.
+			// sent initially counts the messages from the first Send above.
 			target := int64(b.N)
 			for sent := int64(load.turn); sent < target+int64(load.turn); sent += int64(load.turn) {
 				for sent-c.messages.Load() >= int64(load.window) {
@@ -85,7 +85,7 @@ func BenchmarkMessages(b *testing.B) {
 	}
 }
 
-// BenchmarkConversion measures the conversion to and from protobuf messages, without encoding and
+// BenchmarkConversion measures conversion to and from protobuf messages, excluding encoding and the
 // network.
 func BenchmarkConversion(b *testing.B) {
 	const perFrame = 64

@@ -1,4 +1,4 @@
-// Test clusters: stores that are connected by gRPC on the loopback, or in memory.
+// Test clusters: stores connected by gRPC over the loopback interface, or in memory.
 
 package transport
 
@@ -26,7 +26,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// testTimeout limits every wait of a test. A test that passes needs far less.
+// testTimeout bounds every wait in a test. A passing test needs far less time.
 const testTimeout = 2 * time.Minute
 
 // eachNetwork runs a test over both networks.
@@ -72,7 +72,7 @@ type store struct {
 	close func()
 }
 
-// options returns the options of a store, with short backoffs.
+// options returns a store's options, with short backoffs.
 func (cluster *testCluster) options(id uint64) Options {
 	o := Options{
 		ClusterID: 7, StoreID: id, Resolver: cluster, Seed: id,
@@ -87,17 +87,17 @@ func (cluster *testCluster) options(id uint64) Options {
 
 func (cluster *testCluster) start(id uint64) *store { return cluster.startWith(cluster.options(id)) }
 
-// startWith starts a store with these options, and with an inbox as its handler.
+// startWith starts a store with the given options and an inbox as its handler.
 func (cluster *testCluster) startWith(o Options) *store {
 	in := &inbox{open: make(chan struct{})}
-	close(in.open) // Receive doesn't block at first
+	close(in.open) // Receive doesn't block initially
 	in.changed = sync.NewCond(&in.mu)
 	s := cluster.startHandler(o, in)
 	s.inbox = in
 	return s
 }
 
-// startHandler starts a store with a handler that is not an inbox.
+// startHandler starts a store with a handler other than an inbox.
 func (cluster *testCluster) startHandler(o Options, h Handler) *store {
 	cluster.t.Helper()
 	s := &store{Transport: New(o, h)}
@@ -129,11 +129,11 @@ func (cluster *testCluster) startHandler(o Options, h Handler) *store {
 // inbox is a Handler that records what it receives.
 type inbox struct {
 	mu          sync.Mutex
-	changed     *sync.Cond // signals each call of Receive and of Unreachable
+	changed     *sync.Cond // signalled on each call to Receive or Unreachable
 	messages    []replica.Message
-	calls       int            // counts the calls of Receive
-	unreachable map[uint64]int // counts the calls of Unreachable for each store
-	open        chan struct{}  // Receive waits until it is closed
+	calls       int            // number of calls to Receive
+	unreachable map[uint64]int // number of calls to Unreachable per store
+	open        chan struct{}  // Receive blocks until this is closed
 	snapshots   func(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error
 }
 
@@ -167,7 +167,7 @@ func (in *inbox) Unreachable(_ context.Context, store uint64) {
 	in.changed.Broadcast()
 }
 
-// losses returns how often the transport has reported a store as unreachable.
+// losses returns how many times the transport has reported a store as unreachable.
 func (in *inbox) losses(store uint64) int {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -202,7 +202,7 @@ func (in *inbox) waitFor(t testing.TB, what string, condition func() bool) {
 	}
 }
 
-// waitForMessages waits for n messages and returns all that have arrived. With n = 0 it doesn't
+// waitForMessages waits for n messages and returns all that have arrived. If n is 0, it doesn't
 // wait.
 func (in *inbox) waitForMessages(t testing.TB, n int) []replica.Message {
 	t.Helper()
@@ -227,7 +227,7 @@ func await(t testing.TB, what string, condition func() bool) {
 	}
 }
 
-// heartbeat returns a message between the peers of two stores, with a number that identifies it.
+// heartbeat returns a message between peers on two stores, tagged with an identifying number.
 func heartbeat(from, to, number uint64) replica.Message {
 	return replica.Message{
 		RegionID: 1,
@@ -242,9 +242,9 @@ func (s *store) sendOne(to, number uint64) {
 	s.Send([]replica.Message{heartbeat(s.options.StoreID, to, number)})
 }
 
-// connectTo opens the stream from s to the other store, and leaves that store's inbox empty. It
-// repeats a greeting until one arrives. Then it sends a last heartbeat. Messages arrive in order,
-// so no greeting is on its way when that heartbeat has arrived.
+// connectTo opens the stream from s to the other store and leaves that store's inbox empty. It
+// resends a greeting until one arrives, then sends a final heartbeat. Messages arrive in order, so
+// once that heartbeat arrives, no greeting is still in flight.
 func (s *store) connectTo(t testing.TB, other *store) {
 	t.Helper()
 	const greeting, last = 1 << 40, 1 << 41 // numbers that no test uses
@@ -266,7 +266,7 @@ func (s *store) connectTo(t testing.TB, other *store) {
 	other.messages, other.calls = nil, 0
 }
 
-// waiting returns the number of messages in the queue of a store.
+// waiting returns the number of messages queued for a store.
 func (s *store) waiting(to uint64) int {
 	s.Transport.mu.Lock()
 	defer s.Transport.mu.Unlock()
@@ -276,7 +276,7 @@ func (s *store) waiting(to uint64) int {
 	return 0
 }
 
-// numbers returns the numbers of heartbeats.
+// numbers returns the heartbeats' numbers.
 func numbers(messages []replica.Message) []uint64 {
 	var n []uint64
 	for i := range messages {
@@ -285,7 +285,7 @@ func numbers(messages []replica.Message) []uint64 {
 	return n
 }
 
-// withTimeout returns a context for a step of a test.
+// withTimeout returns a context for one step of a test.
 func withTimeout(t testing.TB, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)

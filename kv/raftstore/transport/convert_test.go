@@ -19,8 +19,8 @@ import (
 	"tinykv/raft"
 )
 
-// messageOf returns a message from store 1 to store 2 in which all numbers and flags are set. It
-// has no Range, Incarnation or Snapshot.
+// messageOf returns a message from store 1 to store 2 with all numbers and flags set. It has no
+// Range, Incarnation or Snapshot.
 func messageOf(t raft.MessageType, entries ...raft.Entry) replica.Message {
 	return replica.Message{
 		RegionID: 5,
@@ -87,7 +87,8 @@ func TestConversionRoundTripsEveryOtherKind(t *testing.T) {
 	}
 }
 
-// The test fails when a struct that is sent gets a new field, as a reminder to convert that field.
+// This test fails when a field is added to a transmitted struct, as a reminder to convert that
+// field.
 func TestConversionCoversEveryField(t *testing.T) {
 	for _, test := range []struct {
 		value any
@@ -125,19 +126,19 @@ func TestConversionAllocatesPerFrame(t *testing.T) {
 		messages[i] = messageOf(raft.MsgApp, raft.Entry{Term: 1, Index: 1}, raft.Entry{Term: 1, Index: 2})
 	}
 	frame := toFrame(messages)
-	// Sending allocates twice: the frame, and the pointers to its messages. A stream reuses the
-	// rest.
+	// Sending allocates twice: for the frame and for the pointers to its messages. A stream reuses
+	// the rest.
 	var arena frameArena
 	allocations := testing.AllocsPerRun(100, func() {
 		arena.build(messages)
 		arena.reset()
 	})
 	assert.Equal(t, float64(2), allocations)
-	// Receiving allocates twice: the messages, and their entries.
+	// Receiving allocates twice: for the messages and for their entries.
 	assert.Equal(t, float64(2), testing.AllocsPerRun(100, func() { _, _ = toMessages(frame, 1, 2) }))
 }
 
-// The test pins the encoded size of two typical messages. sizeOf must not estimate less.
+// This test pins the encoded size of two typical messages. sizeOf must not underestimate it.
 func TestBytesOnTheWire(t *testing.T) {
 	beat := heartbeat(1, 2, 1)
 	beat.RegionID = 1000
@@ -277,7 +278,7 @@ func FuzzRoundTrip(f *testing.F) {
 	})
 }
 
-// The conversion never panics, and every message that it accepts can be sent.
+// The conversion never panics, and every message it accepts can be sent.
 func FuzzFramesFromAnywhere(f *testing.F) {
 	messages := []replica.Message{messageOf(raft.MsgApp, raft.Entry{Term: 6, Index: 8}), messageOf(raft.MsgHeartbeat)}
 	good, err := proto.Marshal(toFrame(messages))
@@ -304,7 +305,7 @@ func FuzzFramesFromAnywhere(f *testing.F) {
 // fuzzInput builds messages from bytes.
 type fuzzInput struct{ rest []byte }
 
-// number reads a uvarint. It returns 0 if the input is used up or invalid.
+// number reads a uvarint. It returns 0 if the input is exhausted or invalid.
 func (d *fuzzInput) number() uint64 {
 	n, size := binary.Uvarint(d.rest)
 	if size <= 0 {
@@ -315,7 +316,7 @@ func (d *fuzzInput) number() uint64 {
 	return n
 }
 
-// bytes reads a length below 64, and then that many bytes, or as many as are left.
+// bytes reads a length less than 64 and then that many bytes, or as many as are left.
 func (d *fuzzInput) bytes() []byte {
 	n := min(int(d.number()%64), len(d.rest))
 	b := d.rest[:n:n]
@@ -333,7 +334,7 @@ func (d *fuzzInput) message() replica.Message {
 		kind = raft.MsgApp
 	}
 	flags := d.number()
-	from, to := d.number()|1, d.number()|2 // no id may be 0
+	from, to := d.number()|1, d.number()|2 // ids must not be 0
 	m := replica.Message{
 		RegionID: d.number() | 1,
 		From:     region.Peer{ID: from, StoreID: 1},

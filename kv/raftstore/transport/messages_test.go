@@ -35,8 +35,8 @@ func TestMessagesArriveInOrder(t *testing.T) {
 	})
 }
 
-// A store sends the messages of all its regions together, in the order of the regions. So messages
-// for different stores alternate, and each store must still get only one frame.
+// A store sends the messages for all its regions together, in region order, so messages for
+// different stores are interleaved. Each store must still receive only one frame.
 func TestMessagesOfATurnShareAFrame(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		one := cluster.start(1)
@@ -58,20 +58,20 @@ func TestMessagesOfATurnShareAFrame(t *testing.T) {
 	})
 }
 
-// While the receiver blocks, 1000 messages queue up at the sender. They must leave in very few
-// frames.
+// While the receiver is blocked, 1000 messages queue up at the sender. They must be sent in very
+// few frames.
 func TestQueuedMessagesShareFrames(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		one, two := cluster.start(1), cluster.start(2)
 		one.connectTo(t, two)
 		unblock := two.block()
 		defer unblock()
-		// The filler is large enough to fill the network's buffers, so that the sender blocks, too.
+		// The filler is large enough to fill the network buffers, so the sender blocks too.
 		filler := appendOf(1, 4<<20)
 		one.Send([]replica.Message{filler})
 		two.waitForMessages(t, 1)
 		one.Send([]replica.Message{filler})
-		if cluster.memory == nil { // gRPC accepts a second frame while the first is being handled, but no third
+		if cluster.memory == nil { // gRPC accepts a second frame while the first is being handled, but not a third
 			await(t, "blocked sender", func() bool { return one.waiting(2) == 0 })
 			one.Send([]replica.Message{filler})
 		}
@@ -81,7 +81,7 @@ func TestQueuedMessagesShareFrames(t *testing.T) {
 		}
 		assert.GreaterOrEqual(t, one.Stats().WaitingMessages, uint64(1000))
 		unblock()
-		two.waitForMessages(t, 1002) // with two fillers; gRPC has a third one
+		two.waitForMessages(t, 1002) // includes two fillers; gRPC has a third
 		await(t, "end of sending", func() bool { return one.Stats().WaitingMessages == 0 })
 		after := one.Stats()
 		assert.LessOrEqual(t, after.Sent.Frames-before.Sent.Frames, uint64(3))
@@ -97,7 +97,7 @@ func TestReconnectsToANewAddress(t *testing.T) {
 			one.sendOne(2, 1)
 			return one.losses(2) > 0
 		})
-		again := cluster.start(2) // at another port
+		again := cluster.start(2) // on a different port
 		one.connectTo(t, again)
 		one.sendOne(2, 42)
 		assert.Equal(t, uint64(42), numbers(again.waitForMessages(t, 1))[0])
@@ -184,8 +184,8 @@ func TestStoresOfAnotherClusterAreRefused(t *testing.T) {
 	})
 }
 
-// Store 2 blocks, and its queue overflows. Store 3 must still get all its messages, and the memory
-// for store 2 must stay within the limits.
+// Store 2 blocks, and its queue overflows. Store 3 must still receive all its messages, and the
+// memory used for store 2 must stay within the limits.
 func TestSlowReceiverDoesNotBlockOthers(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		o := cluster.options(1)
@@ -205,8 +205,8 @@ func TestSlowReceiverDoesNotBlockOthers(t *testing.T) {
 		for i := range uint64(n) {
 			one.sendOne(3, i)
 			if i%50 == 0 {
-				// The queue for store 3 has 100 places, and a message may keep its place for a
-				// moment after it has arrived.
+				// The queue for store 3 holds 100 messages, and a message may stay in it briefly
+				// after delivery.
 				await(t, "room in the queue", func() bool { return one.waiting(3) == 0 })
 			}
 			one.sendOne(2, i)
@@ -251,7 +251,7 @@ func TestClosedTransportDropsMessages(t *testing.T) {
 	})
 }
 
-// While the sender is blocked, either store can be closed. The test fails by hanging.
+// Either store can be closed while the sender is blocked. The test hangs on failure.
 func TestCloseDuringABlockedSend(t *testing.T) {
 	for _, closer := range []string{"receiver", "sender"} {
 		t.Run(closer, func(t *testing.T) {
@@ -286,7 +286,7 @@ func TestNewStreamSupersedesTheOldOne(t *testing.T) {
 		defer unblock()
 		one.sendOne(2, 1)
 		two.waitForMessages(t, 1)
-		restarted := cluster.start(1) // the old store 1 stays open, as a hanging process would
+		restarted := cluster.start(1) // the old store 1 stays open, like a hung process
 		restarted.sendOne(2, 2)
 		got := numbers(two.waitForMessages(t, 2))
 		assert.Equal(t, []uint64{1, 2}, got)
@@ -304,8 +304,8 @@ func TestIdleStreamIsClosedAndReopened(t *testing.T) {
 		o := cluster.options(1)
 		o.IdleTimeout = 20 * time.Millisecond
 		one, two := cluster.startWith(o), cluster.start(2)
-		// The stream may close as idle before a slow receiver has read a message, so each one is
-		// repeated.
+		// The stream may be closed as idle before a slow receiver has read a message, so each
+		// message is resent.
 		deliver := func(number uint64) {
 			await(t, "message", func() bool {
 				one.sendOne(2, number)

@@ -1,4 +1,4 @@
-// The parts without I/O: queue, frames, backoff and hello.
+// The parts that do no I/O: queue, frames, backoff and hello.
 
 package transport
 
@@ -13,8 +13,8 @@ import (
 	"tinykv/raft"
 )
 
-// appendOf returns an append from store 1 to store 2. It has one entry, at index+1, whose data has
-// the given size. If size is 0, it has no entry.
+// appendOf returns an append from store 1 to store 2. It has one entry, at index+1, with size bytes
+// of data. If size is 0, it has no entries.
 func appendOf(index uint64, size int) replica.Message {
 	m := messageOf(raft.MsgApp)
 	m.Raft.Index = index
@@ -78,10 +78,10 @@ func TestQueueReusesItsMemory(t *testing.T) {
 		q.release(batch)
 		q.recycle(batch)
 	}
-	round() // two rounds allocate the two slices between which the queue alternates
+	round() // two rounds allocate the two slices that the queue alternates between
 	round()
 	assert.Zero(t, testing.AllocsPerRun(100, round))
-	firstRecycled := q.recycled[:1][0] // looks into the spare capacity of the empty slice
+	firstRecycled := q.recycled[:1][0] // inspects the empty slice's spare capacity
 	assert.Nil(t, firstRecycled.Raft.Entries, "the queue still references the entries of sent messages")
 }
 

@@ -1,4 +1,4 @@
-// The scenario of TestEveryMessageIsCountedOnce, which is in virtual_time_test.go.
+// The scenario for TestEveryMessageIsCountedOnce in virtual_time_test.go.
 
 package transport
 
@@ -22,12 +22,12 @@ func runRandomTraffic(t *testing.T, seed uint64) {
 	one, two := cluster.startWith(o), cluster.start(2)
 	unblock := func() {}
 
-	// The messages are numbered from 1. The variable given has the number of the newest message
-	// that was passed to Send. The variable last has the number of the newest message that has
-	// arrived.
+	// Messages are numbered from 1. The variable given is the number of the latest message passed
+	// to Send, and last is the number of the latest one received.
 	var given, last uint64
 
-	// check requires that the messages have arrived in order and only once, and empties the inbox.
+	// check verifies that the messages arrived in order and without duplicates, then empties the
+	// inbox.
 	check := func() {
 		two.inbox.mu.Lock()
 		defer two.inbox.mu.Unlock()
@@ -68,7 +68,7 @@ func runRandomTraffic(t *testing.T, seed uint64) {
 		}
 	}
 
-	// End all faults. The next message must arrive.
+	// Clear all faults. The next message must arrive.
 	unblock()
 	one.Heal(2)
 	two.Heal(1)

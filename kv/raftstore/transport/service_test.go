@@ -1,4 +1,4 @@
-// Misbehaving clients: a store must survive all that they send.
+// Misbehaving clients: a store must survive anything they send.
 
 package transport
 
@@ -27,7 +27,7 @@ import (
 	"tinykv/raft"
 )
 
-// messagesTag is the protobuf tag of the messages in a frame: field 2, with a length.
+// messagesTag is the protobuf tag for a frame's messages: field 2, length-delimited.
 const messagesTag = 2<<3 | 2
 
 // dialStore returns a client that can send anything to a store.
@@ -44,15 +44,15 @@ func goodHello() *storepb.Hello {
 	return &storepb.Hello{ClusterId: 7, FromStore: 3, ToStore: 2, Version: protocolVersion}
 }
 
-// frameOf returns a frame with these messages, and with the hello h unless h is nil.
+// frameOf returns a frame with the given messages and, if h is not nil, the hello h.
 func frameOf(h *storepb.Hello, messages ...replica.Message) *storepb.Frame {
 	f := toFrame(messages)
 	f.Hello = h
 	return f
 }
 
-// A client sends invalid frames to store 2. The store must end that stream with a helpful status
-// and count the refusal. Its stream from the well-behaved store 1 must keep working.
+// A client sends invalid frames to store 2. The store must close that stream with a helpful status
+// and count the refusal. The stream from the well-behaved store 1 must keep working.
 func TestMisbehavingStreamsAreClosed(t *testing.T) {
 	helloWith := func(change func(*storepb.Hello)) *storepb.Hello {
 		h := goodHello()
@@ -96,7 +96,7 @@ func TestMisbehavingStreamsAreClosed(t *testing.T) {
 			for _, f := range test.frames {
 				err := stream.Send(f)
 				if err != nil {
-					require.Equal(t, io.EOF, err) // the store has ended the stream already
+					require.Equal(t, io.EOF, err) // the store has already closed the stream
 				}
 			}
 			_, err = stream.CloseAndRecv()
@@ -143,7 +143,7 @@ func TestRaftDoneCountsReceivedMessages(t *testing.T) {
 	}
 	done, err := stream.CloseAndRecv()
 	require.NoError(t, err)
-	assert.Equal(t, uint64(3*2), done.Messages) // three frames of two messages
+	assert.Equal(t, uint64(3*2), done.Messages) // three frames of two messages each
 }
 
 func TestMisbehavingSnapshotStreamsAreClosed(t *testing.T) {
@@ -203,7 +203,7 @@ func TestRandomBytesAreRejected(t *testing.T) {
 		for i := range noise {
 			noise[i] = byte(rng.Uint32())
 		}
-		if rng.IntN(2) == 0 { // random bytes in a field of a frame
+		if rng.IntN(2) == 0 { // random bytes inside a frame field
 			noise = protowire.AppendBytes([]byte{messagesTag}, noise)
 		}
 		for _, bytes := range [][]byte{hello, noise} {
@@ -214,7 +214,7 @@ func TestRandomBytesAreRejected(t *testing.T) {
 		}
 		require.NoError(t, stream.CloseSend())
 		var answer []byte
-		_ = stream.RecvMsg(&answer) // waits for the end of the stream
+		_ = stream.RecvMsg(&answer) // waits for the stream to end
 		cancel()
 	}
 	one.sendOne(2, 5)
@@ -229,7 +229,7 @@ func TestRandomBytesAreRejected(t *testing.T) {
 	assert.Zero(t, one.Stats().Lost, "the well-behaved store lost its stream")
 }
 
-// rawCodec sends bytes without encoding.
+// rawCodec sends bytes without encoding them.
 type rawCodec struct{}
 
 func (rawCodec) Marshal(v any) ([]byte, error) { return v.([]byte), nil }
@@ -239,19 +239,19 @@ func (rawCodec) Unmarshal(b []byte, v any) error {
 }
 func (rawCodec) Name() string { return "proto" }
 
-// A small frame can contain very many empty messages, whose decoding would take a hundred times the
-// memory. The store rejects it before decoding, even without a hello.
+// A small frame can contain a huge number of empty messages, which would take a hundred times as
+// much memory to decode. The store rejects it before decoding, even without a hello.
 func TestOversizedFrameIsRejectedBeforeDecoding(t *testing.T) {
-	// messages encodes n empty messages, of two bytes each: the tag and the length 0.
+	// messages encodes n empty messages of two bytes each: the tag and a length of 0.
 	messages := func(n int) []byte { return bytes.Repeat([]byte{messagesTag, 0}, n) }
 	for name, c := range map[string]struct {
 		frame []byte
 		want  string
 	}{
 		"messages": {messages(4 << 20), "too many parts"},
-		// One field of 65 MiB, with the number 5. The test's server accepts 64 MiB.
+		// A single 65 MiB field with field number 5. The test server accepts up to 64 MiB.
 		"bytes": {protowire.AppendBytes([]byte{5<<3 | 2}, make([]byte, 65<<20)), "larger than max"},
-		// The last message claims to have 9 bytes, but has none.
+		// The last message claims to be 9 bytes long but has no data.
 		"ends within a message": {append(messages(1<<16), messagesTag, 9), "unexpected EOF"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -329,7 +329,7 @@ func TestInboundStreamsAreLimited(t *testing.T) {
 		streams[i], err = client.Raft(ctx)
 		require.NoError(t, err)
 	}
-	// One more than the 50 surplus streams is refused, because store 1 already has a stream.
+	// The 50 surplus streams are refused, plus one more because store 1 already has a stream.
 	await(t, "refusals", func() bool { return two.Stats().Refused.TooMany == 51 })
 	one.sendOne(2, 5)
 	got := numbers(two.waitForMessages(t, 1))

@@ -25,7 +25,7 @@ import (
 	"tinykv/raft"
 )
 
-// chunkList is a Source that returns given chunks, and then an error.
+// chunkList is a Source that returns the given chunks and then an error.
 type chunkList struct {
 	chunks []snapshot.Chunk
 	end    error
@@ -40,7 +40,7 @@ func (l *chunkList) Next() (snapshot.Chunk, error) {
 	return c, nil
 }
 
-// chunksOf returns a Source with one chunk for each string. The chunks are not a valid snapshot.
+// chunksOf returns a Source with one chunk per string. The chunks don't form a valid snapshot.
 func chunksOf(data ...string) *chunkList {
 	l := &chunkList{end: io.EOF}
 	for _, d := range data {
@@ -59,7 +59,7 @@ func (in *inbox) onSnapshot(f snapshotHandler) {
 // snapshotHandler has the signature of Handler.ReceiveSnapshot.
 type snapshotHandler = func(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error
 
-// readAll returns a function for onSnapshot that copies all chunks.
+// readAll returns an onSnapshot handler that copies all chunks.
 func readAll(into *bytes.Buffer) snapshotHandler {
 	return func(_ context.Context, _ uint64, next func() (snapshot.Chunk, error)) error {
 		for {
@@ -75,7 +75,7 @@ func readAll(into *bytes.Buffer) snapshotHandler {
 	}
 }
 
-// receiveInto returns a function for onSnapshot that stores the snapshot, as a store does.
+// receiveInto returns an onSnapshot handler that saves the snapshot, as a store does.
 func receiveInto(storage snapshot.Storage, id uint64) snapshotHandler {
 	return func(_ context.Context, _ uint64, next func() (snapshot.Chunk, error)) error {
 		r := snapshot.NewReceiver(storage, snapshot.Expected{ClusterID: 7, StoreID: id})
@@ -93,7 +93,7 @@ func receiveInto(storage snapshot.Storage, id uint64) snapshotHandler {
 	}
 }
 
-// regionOf returns the snapshot of a region with about size bytes, for store 2.
+// regionOf returns a snapshot for store 2 of a region that holds about size bytes.
 func regionOf(t *testing.T, size int) *snapshot.Source {
 	t.Helper()
 	noise := rand.NewChaCha8([32]byte{1})
@@ -119,7 +119,7 @@ func regionOf(t *testing.T, size int) *snapshot.Source {
 		Region:    region.Region{ID: 1, Epoch: region.Epoch{ConfVer: 2, Version: 1}, Peers: []region.Peer{from, to}},
 		Position:  raftlog.Position{Index: 100, Term: 3},
 		ConfState: raft.ConfState{Voters: []uint64{11, 12}},
-	}, 64<<10) // the size of a chunk
+	}, 64<<10) // chunk size
 }
 
 func TestSnapshotArrivesUnchanged(t *testing.T) {
@@ -162,7 +162,7 @@ func (s *tee) Next() (snapshot.Chunk, error) {
 }
 
 func TestFailedSnapshotLeavesNothing(t *testing.T) {
-	// damaged returns a Source with only the first ten chunks of a good Source. After them, Next
+	// damaged returns a Source with only the first ten chunks of a good Source. After that, Next
 	// returns the given error.
 	damaged := func(t *testing.T, good Source, end error) Source {
 		l := &chunkList{end: end}
@@ -201,8 +201,8 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 	}
 }
 
-// requireNothingLeft waits for the end of a snapshot from store one to store two. Both stores must
-// count it as failed, and storage must have no file.
+// requireNothingLeft waits for a snapshot transfer from store one to store two to end. Both stores
+// must count it as failed, and storage must not contain any files.
 func requireNothingLeft(t *testing.T, one, two *store, storage *snapshot.Memory) {
 	t.Helper()
 	await(t, "end of both transfers", func() bool {
@@ -220,7 +220,7 @@ func requireNothingLeft(t *testing.T, one, two *store, storage *snapshot.Memory)
 	assert.Zero(t, s.Done)
 }
 
-// Each case interrupts a snapshot after its first chunks.
+// Each case interrupts a snapshot after its first few chunks.
 func TestCancelledSnapshotLeavesNothing(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -265,8 +265,8 @@ func TestCancelledSnapshotLeavesNothing(t *testing.T) {
 	}
 }
 
-// Store 2 has four slots for inbound snapshots, so at most two for each sender. Store 1 may send
-// more than that, and its third snapshot is refused as busy. Store 3 still gets a slot.
+// Store 2 has four slots for inbound snapshots, so at most two per sender. Store 1 is allowed to
+// send more than that, and its third snapshot is refused as busy. Store 3 still gets a slot.
 func TestConcurrentSnapshotsAreLimited(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		eager, o := cluster.options(1), cluster.options(2)
@@ -293,7 +293,7 @@ func TestConcurrentSnapshotsAreLimited(t *testing.T) {
 		}
 		other := make(chan error, 1)
 		go func() { other <- three.SendSnapshot(t.Context(), 2, chunksOf("d")) }()
-		<-begun // one store can't use all slots
+		<-begun // one store can't take all the slots
 		close(hold)
 		assert.NoError(t, <-other)
 		for range 2 {
@@ -335,8 +335,8 @@ func TestSnapshotSendWaitsForASlot(t *testing.T) {
 	})
 }
 
-// Store 1 has two slots for outbound snapshots, so at most one for each receiver. Two snapshots for
-// the slow store 2 must leave the other slot free for store 3.
+// Store 1 has two slots for outbound snapshots, so at most one per receiver. Two snapshots for the
+// slow store 2 must leave the other slot free for store 3.
 func TestSlowSnapshotReceiverDoesNotBlockOthers(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		o := cluster.options(1)
@@ -356,7 +356,7 @@ func TestSlowSnapshotReceiverDoesNotBlockOthers(t *testing.T) {
 			go func() { slow <- one.SendSnapshot(t.Context(), 2, chunksOf("a")) }()
 		}
 		<-begun
-		for range 2 { // the second snapshot reuses the slot that the first one has freed
+		for range 2 { // the second snapshot reuses the slot freed by the first
 			assert.NoError(t, one.SendSnapshot(withTimeout(t, testTimeout), 3, chunksOf("b")))
 		}
 		close(hold)
@@ -366,14 +366,14 @@ func TestSlowSnapshotReceiverDoesNotBlockOthers(t *testing.T) {
 	})
 }
 
-// A snapshot without progress is cancelled, whether its sender or its receiver stalls.
+// A snapshot that makes no progress is cancelled, whether the sender or the receiver stalls.
 func TestStalledSnapshotIsCancelled(t *testing.T) {
 	for _, slow := range []string{"sender", "receiver"} {
 		t.Run(slow, func(t *testing.T) {
 			eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 				var err error
-				// The short timeout also limits the wait for the hello. If the hello is late, no
-				// snapshot has begun, and the test tries again.
+				// The short timeout also limits the wait for the hello. If the hello is late, the
+				// snapshot never starts, so the test retries.
 				await(t, "hello in time", func() (inTime bool) {
 					inTime, err = sendStalledSnapshot(t, cluster, slow)
 					return inTime
@@ -384,7 +384,7 @@ func TestStalledSnapshotIsCancelled(t *testing.T) {
 	}
 }
 
-// sendStalledSnapshot sends a snapshot between two new stores, of which the "sender" or the
+// sendStalledSnapshot sends a snapshot between two new stores. Either the "sender" or the
 // "receiver" stalls.
 func sendStalledSnapshot(t *testing.T, cluster *testCluster, slow string) (helloInTime bool, err error) {
 	// Store 1 sends and store 2 receives. The store that doesn't stall gets the short timeout.
@@ -423,7 +423,7 @@ type sourceFunc func() (snapshot.Chunk, error)
 
 func (f sourceFunc) Next() (snapshot.Chunk, error) { return f() }
 
-// prefixed is a Source that returns one chunk before the chunks of rest.
+// prefixed is a Source that returns one chunk, followed by the chunks from rest.
 type prefixed struct {
 	first snapshot.Chunk
 	rest  Source

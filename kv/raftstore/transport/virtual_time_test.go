@@ -23,7 +23,7 @@ import (
 	"tinykv/kv/raftstore/snapshot"
 )
 
-// unreachableResolver is a Resolver that records its calls and finds no address.
+// unreachableResolver is a Resolver that records its calls and never finds an address.
 type unreachableResolver struct {
 	mu    sync.Mutex
 	times []time.Time
@@ -42,7 +42,7 @@ func (n *unreachableResolver) attempts() []time.Time {
 	return slices.Clone(n.times)
 }
 
-// Store 2 is unreachable, and gets a message every millisecond. The attempts to connect must follow
+// Store 2 is unreachable and is sent a message every millisecond. Connection attempts must follow
 // the backoff, and each failed attempt must be reported once.
 func TestReconnectsAndReportsBackOff(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestReconnectsAndReportsBackOff(t *testing.T) {
 		s, attempts := tr.Stats(), resolver.attempts()
 		assert.NoError(t, tr.Close())
 		n := len(attempts)
-		// Backoffs of 10-20, 20-40, ..., 320-640 ms, and then of 0.5 to 1 s.
+		// The backoffs are 10-20, 20-40, ..., 320-640 ms, and then 0.5 to 1 s.
 		assert.GreaterOrEqual(t, n, 14)
 		assert.LessOrEqual(t, n, 25)
 		for i := 1; i < n; i++ {
@@ -91,7 +91,7 @@ func TestFullQueueIsReportedOncePerBackoff(t *testing.T) {
 		}
 		synctest.Wait()
 
-		// One report every 50 ms makes about 20 in a second.
+		// One report every 50 ms is about 20 per second.
 		n := one.losses(2)
 		assert.GreaterOrEqual(t, n, 18)
 		assert.LessOrEqual(t, n, 20)
@@ -120,7 +120,7 @@ func TestConnectTimeout(t *testing.T) {
 	})
 }
 
-// hangingResolver is a Resolver that never answers.
+// hangingResolver is a Resolver that never responds.
 type hangingResolver struct{}
 
 func (hangingResolver) Address(ctx context.Context, _ uint64) (string, error) {
@@ -146,7 +146,7 @@ func TestSnapshotRateLimit(t *testing.T) {
 			})
 		}
 		all.Wait()
-		// Eight chunks are 20 MiB. The burst covers 1 MiB, and 19 MiB take 1.9 s at 10 MiB/s.
+		// Eight chunks total 20 MiB. The burst covers 1 MiB, and 19 MiB takes 1.9 s at 10 MiB/s.
 		got, want := time.Since(begin), 1900*time.Millisecond
 		assert.GreaterOrEqual(t, got, want)
 		assert.LessOrEqual(t, got, want+10*time.Millisecond)
@@ -160,11 +160,11 @@ func TestPeersAreLimited(t *testing.T) {
 		cluster := newTestCluster(t, new(Memory))
 		one := cluster.start(1)
 		for to := range uint64(maxPeers + 10) {
-			one.sendOne(to+2, 1) // the other stores begin with store 2
+			one.sendOne(to+2, 1) // the other store ids start at 2
 		}
 		assert.Equal(t, uint64(10), one.Stats().Dropped.TooMany)
-		// Idle peers are removed after IdleTimeout, so another store finds room and nothing is
-		// dropped.
+		// Idle peers are removed after IdleTimeout, so there is room for another store and nothing
+		// is dropped.
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
 		one.sendOne(100_000, 1)
@@ -173,7 +173,7 @@ func TestPeersAreLimited(t *testing.T) {
 	})
 }
 
-// Under random faults every message is counted once, and messages arrive in order.
+// Under random faults, every message is counted once and messages arrive in order.
 func TestEveryMessageIsCountedOnce(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -197,11 +197,11 @@ func TestRefusedSnapshotsBackOff(t *testing.T) {
 		for begin := time.Now(); time.Since(begin) < time.Minute; {
 			require.Error(t, one.SendSnapshot(t.Context(), 2, chunksOf("a")), "the snapshot was accepted")
 		}
-		// The backoffs are 0.1 to 0.2 s at first, and double until they are 5 to 10 s.
+		// The backoff starts at 0.1 to 0.2 s and doubles until it reaches 5 to 10 s.
 		assert.GreaterOrEqual(t, attempts, 11)
 		assert.LessOrEqual(t, attempts, 20)
 
-		// A successful snapshot ends the backoff, so the next snapshot doesn't wait.
+		// A successful snapshot resets the backoff, so the next one doesn't wait.
 		two.onSnapshot(readAll(new(bytes.Buffer)))
 		assert.NoError(t, one.SendSnapshot(t.Context(), 2, chunksOf("a")))
 		begin := time.Now()
@@ -221,15 +221,15 @@ func TestWarningsAreRateLimited(t *testing.T) {
 			warnings.warn("refused", 3, errors.New("another cluster"))
 			time.Sleep(time.Second)
 		}
-		assert.Equal(t, 3, lines()) // the same warning is logged once a minute
+		assert.Equal(t, 3, lines()) // the same warning is logged once per minute
 
-		// A warning with another store, error or text is logged at once.
+		// A warning with a different store, error or text is logged immediately.
 		warnings.warn("refused", 4, errors.New("another cluster"))
 		warnings.warn("refused", 3, errors.New("another version"))
 		warnings.warn("superseded", 3, nil)
 		assert.Equal(t, 6, lines())
 
-		// Many different warnings don't make the memory grow without bound.
+		// Memory use stays bounded even with many distinct warnings.
 		for i := range uint64(10 * maxWarnings) {
 			warnings.warn("refused", i, nil)
 		}

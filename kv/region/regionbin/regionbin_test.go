@@ -1,4 +1,4 @@
-// Tests that the decoder reads what the encoder writes, and refuses other input.
+// Tests that the decoder reads what the encoder writes and rejects other input.
 
 package regionbin
 
@@ -53,7 +53,7 @@ func TestIncompleteInputFails(t *testing.T) {
 }
 
 func TestOtherFormsOfAnIntegerFail(t *testing.T) {
-	d := NewDecoder([]byte{0x85, 0}) // the number 5 in two bytes; its shortest form has one
+	d := NewDecoder([]byte{0x85, 0}) // 5 encoded in two bytes; its shortest form is one byte
 	d.Number()
 	assert.False(t, d.Complete())
 }

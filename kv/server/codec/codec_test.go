@@ -1,4 +1,4 @@
-// Tests of the limit on the parts of a message, and of Response.Release.
+// Tests for the limit on the number of parts in a message, and for Response.Release.
 
 package codec
 
@@ -20,7 +20,7 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// read decodes bytes as a gRPC server does, and returns the number of bytes that it allocated.
+// read decodes b as a gRPC server would and returns the number of bytes it allocated.
 func read(b []byte, into proto.Message) (allocated uint64, err error) {
 	c := codec{encoding.GetCodecV2(protocodec.Name)}
 	var before, after runtime.MemStats
@@ -39,7 +39,7 @@ func field(number protowire.Number, value []byte) []byte {
 func TestMessageWithTooManyPartsIsRejectedBeforeDecoding(t *testing.T) {
 	const n = 8 << 20 // twice maxParts
 
-	// The numbers of the repeated fields in the .proto files.
+	// The field numbers of the repeated fields in the .proto files.
 	const (
 		messagesField = 2  // storepb.Frame
 		entriesField  = 11 // storepb.Message
@@ -64,14 +64,16 @@ func TestMessageWithTooManyPartsIsRejectedBeforeDecoding(t *testing.T) {
 	} {
 		allocated, err := read(c.bytes, c.into)
 		assert.ErrorIs(t, err, ErrTooManyParts, name)
-		// Unmarshal may copy the input once, to join gRPC's buffers. Allow that and 1 MiB more.
+		// Unmarshal may copy the input once to concatenate gRPC's buffers. Allow for that plus 1
+		// MiB.
 		assert.LessOrEqual(t, allocated, uint64(len(c.bytes))+1<<20,
 			"%s, %d KiB were allocated for %d KiB", name, allocated>>10, len(c.bytes)>>10)
 	}
 }
 
 func TestTruncatedMessageIsRejected(t *testing.T) {
-	// Each field has 12 bytes: a tag, a length, and the value. The cuts end within the last field.
+	// Each field is 12 bytes: a tag, a length, and the value. Every cut falls within the last
+	// field.
 	whole := bytes.Repeat(field(2, make([]byte, 10)), 10_000)
 	for _, cut := range []int{1, 5, 11} {
 		_, err := read(whole[:len(whole)-cut], new(kvrpcpb.RawBatchPutRequest))
@@ -79,7 +81,7 @@ func TestTruncatedMessageIsRejected(t *testing.T) {
 	}
 }
 
-// The codec must accept the messages with the most parts that the other limits of a store allow.
+// The codec must accept messages with as many parts as a store's other limits allow.
 func TestLargeValidMessagesAreDecoded(t *testing.T) {
 	frame := &storepb.Frame{}
 	for range 1 << 16 {
@@ -87,7 +89,7 @@ func TestLargeValidMessagesAreDecoded(t *testing.T) {
 			Entries: []*storepb.Entry{{Index: 1, Term: 1, Data: []byte("x")}}})
 	}
 	write := &kvrpcpb.RawBatchPutRequest{}
-	for range 600_000 { // 16 MiB in pairs of 28 bytes
+	for range 600_000 { // 16 MiB of 28-byte pairs
 		write.Pairs = append(write.Pairs, &kvrpcpb.KvPair{Key: make([]byte, 16), Value: make([]byte, 12)})
 	}
 	for _, m := range []proto.Message{
@@ -122,7 +124,7 @@ func TestResponseIsReleasedWhenItsBufferIsFreed(t *testing.T) {
 		message := &kvrpcpb.RawGetResponse{Value: make([]byte, size)}
 		encoded, err := c.Marshal(&Response{Message: message, Release: func() { released++ }})
 		require.NoError(t, err)
-		if size > minCheckedBytes { // Marshal releases only the small response at once
+		if size > minCheckedBytes { // Marshal releases only the small response immediately
 			assert.Zero(t, released)
 		}
 		decoded := &kvrpcpb.RawGetResponse{}

@@ -1,4 +1,4 @@
-// Tests of which reads wait for a fast commit.
+// Tests for which reads wait for a fast commit.
 
 package fastcommit
 

@@ -1,4 +1,4 @@
-// Tests of which requests wait for each other, and in which order they get their latches.
+// Tests for which requests wait for each other and the order in which they acquire latches.
 
 package latch
 
@@ -18,8 +18,8 @@ import (
 	"tinykv/internal/sys/virtualtime"
 )
 
-// acquireFunc is a request for latches that a test runs later. shared, exclusive and sharedRange
-// make one.
+// acquireFunc is a latch request that a test runs later. shared, exclusive and sharedRange each
+// return one.
 type acquireFunc func(*Table, context.Context) (release func(), err error)
 
 func shared(keys ...string) acquireFunc {
@@ -43,14 +43,14 @@ func bytesOf(keys []string) (list [][]byte) {
 	return list
 }
 
-// waiter is a request in a goroutine of its own.
+// waiter is a request running in its own goroutine.
 type waiter struct {
 	release func()
 	err     error
-	done    chan struct{} // closed when acquire has returned
+	done    chan struct{} // closed when acquire returns
 }
 
-// start calls acquire in a goroutine, and returns once that call has finished or is blocked.
+// start calls acquire in a goroutine and returns once the call has finished or is blocked.
 func start(ctx context.Context, table *Table, acquire acquireFunc) *waiter {
 	w := &waiter{done: make(chan struct{})}
 	go func() {
@@ -146,8 +146,8 @@ func TestCancelledAcquireHoldsNoLatch(t *testing.T) {
 	})
 }
 
-// Only the latches protect the counters. If two workers held the same key, the race detector would
-// report it, or an increment would be lost.
+// The counters are protected only by the latches. If two workers held the same key, the race
+// detector would report it or an increment would be lost.
 func TestExclusiveLatchExcludesOthers(t *testing.T) {
 	const workers, rounds, keys = 8, 300, 6
 	table := New()
@@ -193,7 +193,7 @@ func BenchmarkShared(b *testing.B) {
 	})
 }
 
-// A request that kept something for each request before it would make a long queue quadratic.
+// If each request kept state for every request ahead of it, a long queue would have quadratic cost.
 func TestLongQueueCostsNoMoreAllocations(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		table := New()
@@ -215,7 +215,7 @@ func TestLongQueueCostsNoMoreAllocations(t *testing.T) {
 func TestRequestWaitsIfAndOnlyIfAnEarlierOneConflicts(t *testing.T) {
 	type caller struct {
 		*waiter
-		keys      string // one letter for each key
+		keys      string // one letter per key
 		exclusive bool
 		giveUp    func()
 	}

@@ -1,5 +1,5 @@
-// These tests run random transactions on a small database in memory. For each anomaly, the database
-// gets a bug that causes the anomaly, and Check must find it.
+// These tests run random transactions on a small in-memory database. For each anomaly, the database
+// is given a bug that causes it, and Check must find the anomaly.
 
 package isolation
 
@@ -14,24 +14,24 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// database keeps snapshot isolation, unless one of its first four fields is set.
+// database provides snapshot isolation unless one of its first four fields is set.
 type database struct {
 	// visible reports whether a reader sees another transaction's write. The default is inSnapshot.
 	visible func(reader *Transaction, r record) bool
-	// timestamp orders the versions of a key. The default is the time of the commit.
+	// timestamp orders the versions of a key. The default is the commit time.
 	timestamp       func(r record) int64
 	ignoreConflicts bool // a transaction commits even after a write conflict
-	flipBits        int  // a mask of the bits that are flipped in each stored value
+	flipBits        int  // a mask of the bits to flip in each stored value
 
 	records []record
 }
 
-// record is a write, whatever the outcome of its transaction.
+// record is a write, regardless of its transaction's outcome.
 type record struct {
 	Op
 	txn   *Transaction
 	at    int64 // when the client issued it
-	again bool  // the transaction has written the key before
+	again bool  // the transaction had already written the key
 }
 
 func (r record) committedBefore(time int64) bool {
@@ -40,7 +40,7 @@ func (r record) committedBefore(time int64) bool {
 
 func inSnapshot(reader *Transaction, r record) bool { return r.committedBefore(reader.Begin) }
 
-// lag is the delay of a replica, or the error of a clock: the duration of a few transactions.
+// lag is a replica's delay or a clock's error. It is as long as a few transactions.
 const lag = 40
 
 // site returns which of two servers runs a transaction.
@@ -60,7 +60,7 @@ var bugs = []struct {
 		database{timestamp: func(r record) int64 { return r.txn.End + lag*site(r.txn) }}},
 	{"unknown value", "values have no checksum", database{flipBits: 1 << 20}},
 	{"aborted read", "a rollback leaves the values", database{visible: func(reader *Transaction, r record) bool {
-		// The outcome of a transaction is Unknown only while it runs.
+		// A transaction's outcome is Unknown only while it is running.
 		return r.txn.Outcome != Unknown && r.txn.End < reader.Begin
 	}}},
 	{"intermediate read", "a commit stores only the first write of a key",
@@ -97,8 +97,8 @@ var bugs = []struct {
 		}}},
 }
 
-// A bug can cause several anomalies. The histories are short, so that one anomaly doesn't always
-// hide another.
+// A bug can cause several anomalies. The histories are kept short so that one anomaly doesn't
+// always mask another.
 func TestEachAnomalyIsFoundInADatabaseWithABug(t *testing.T) {
 	const steps = 80
 	for _, b := range bugs {
@@ -126,9 +126,9 @@ func TestSnapshotIsolationHasNoForbiddenAnomaly(t *testing.T) {
 	assert.NotZero(t, skews, "histories with a write skew")
 }
 
-// run runs concurrent transactions on two registers and two lists, on a copy of the database, and
+// run runs concurrent transactions on two registers and two lists in a copy of the database and
 // returns their history. Each step begins a transaction, adds an operation to one, or commits one.
-// After the given number of steps, no new transaction begins.
+// No new transactions begin after the given number of steps.
 func (d database) run(seed uint64, steps int64) (history []Transaction) {
 	const (
 		maxRunning        = 4
@@ -159,8 +159,8 @@ func (d database) run(seed uint64, steps int64) (history []Transaction) {
 	return history
 }
 
-// read adds a read of key to txn. The read sees the visible writes of other transactions in the
-// order of their timestamps, and then the transaction's own writes.
+// read adds a read of key to txn. The read sees other transactions' visible writes in timestamp
+// order, followed by the transaction's own writes.
 func (d *database) read(txn *Transaction, key string) {
 	visible, timestamp := d.visible, d.timestamp
 	if visible == nil {
@@ -203,8 +203,8 @@ func (d *database) write(txn *Transaction, key string, now int64) {
 	txn.Ops = append(txn.Ops, op)
 }
 
-// commit ends txn. It aborts txn if another transaction has committed a key that txn writes, after
-// txn began.
+// commit finishes txn. It aborts txn if, since txn began, another transaction has committed a key
+// that txn writes.
 func (d *database) commit(txn *Transaction, now int64) {
 	conflict := slices.ContainsFunc(d.records, func(r record) bool {
 		committedMeanwhile := r.txn.Outcome == Committed && r.txn.End > txn.Begin

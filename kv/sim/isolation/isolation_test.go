@@ -1,4 +1,4 @@
-// These tests give Check small histories that are written by hand.
+// These tests run Check on small, hand-written histories.
 
 package isolation
 
@@ -13,11 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// script parses a history with one transaction in each line, such as:
+// script parses a history with one transaction per line, such as:
 //
 //	T1 @1-2 r(x)=none w(x)=1 a(y)=2 aborted
 //
-// A line has the transaction's name, optionally its times as "@begin-end", and its reads (r),
+// A line contains the transaction's name, optionally its times as "@begin-end", and its reads (r),
 // writes (w) and appends (a). It ends with "aborted" or "unknown" if the transaction isn't
 // committed. A transaction without times runs from 0 to 100, so all such transactions are
 // concurrent.
@@ -219,8 +219,9 @@ func TestAnomalyIsExplained(t *testing.T) {
 `, anomalies[0].String())
 }
 
-// Each code block of doc/architecture/isolation.md has a history, an empty line, and the anomaly
-// that Check finds in the history. The anomaly must be printed exactly as the guide shows it.
+// Each code block in doc/architecture/isolation.md contains a history, a blank line, and the
+// anomaly that Check finds in that history. The anomaly must be printed exactly as the guide shows
+// it.
 func TestExamplesOfTheGuide(t *testing.T) {
 	const name = "../../../doc/architecture/isolation.md"
 	page, err := os.ReadFile(name)

@@ -1,4 +1,4 @@
-// The simulator's injected bugs show that wrong stores break the invariants. These tests give the
+// The simulator's injected bugs show that buggy stores break the invariants. These tests feed the
 // model entries that no injected bug can make a store commit.
 
 package regionmodel
@@ -18,7 +18,7 @@ import (
 
 var firstEpoch = region.Epoch{ConfVer: 1, Version: 1}
 
-// twoRegions returns region 1 with the keys before "m", and region 2 with the others.
+// twoRegions returns a model in which region 1 has the keys before "m" and region 2 has the rest.
 func twoRegions() *Model {
 	return New([]region.Region{
 		{ID: 1, Epoch: firstEpoch, Range: region.Range{End: []byte("m")}, Peers: []region.Peer{{ID: 11, StoreID: 1}}},
@@ -26,7 +26,7 @@ func twoRegions() *Model {
 	})
 }
 
-// apply applies a command as the next entry of a region, in term 6. A region's log starts at
+// apply applies a command as a region's next entry, in term 6. A region's log starts at
 // replica.InitialPosition, which is index 5, so the first such entry has index 6.
 func apply(t *testing.T, m *Model, regionID uint64, c command.Command) *Violation {
 	t.Helper()
@@ -48,8 +48,8 @@ func splitAt(key string, regionID, peerID uint64) command.Split {
 	return command.Split{Epoch: firstEpoch, Regions: []command.NewRegion{created}}
 }
 
-// The commands of a merge of region 2 into region 1. commit and rollback refer to prepare by its
-// index and term, so prepare must be the first entry of region 2.
+// The commands for merging region 2 into region 1. commit and rollback refer to prepare by its
+// index and term, so prepare must be region 2's first entry.
 var (
 	prepare  = command.PrepareMerge{Epoch: firstEpoch, Target: 1, TargetEpoch: firstEpoch}
 	commit   = command.CommitMerge{Epoch: firstEpoch, Source: 2, Index: 6, Term: 6}
@@ -65,7 +65,7 @@ func TestImpossibleEntriesAreViolations(t *testing.T) {
 		command  command.Command
 	}
 	commitAgain := commit
-	commitAgain.Epoch.Version = 3 // the version of region 1 after the first commit
+	commitAgain.Epoch.Version = 3 // region 1's version after the first commit
 	for name, steps := range map[string][]step{
 		"a write outside the region":      {{1, put("x")}},
 		"a split outside the region":      {{1, splitAt("x", 3, 31)}},
@@ -99,9 +99,9 @@ func TestEarlierStatesKeepTheirPairs(t *testing.T) {
 	for _, s := range m.Region(1).States {
 		counts = append(counts, len(s.Pairs))
 	}
-	// Region 1 starts empty, gets "d", gets "a", and loses "d" to the new region.
+	// Region 1 starts empty, gains "d", gains "a", and loses "d" to the new region.
 	assert.Equal(t, []int{0, 1, 2, 1}, counts)
-	// The new region has the pairs that region 1 had after entry 6, which put "d".
+	// The new region has the pairs that region 1 had after entry 6, which wrote "d".
 	assert.Equal(t, m.Region(1).At(6).Pairs, m.Owner([]byte("d")).Last().Pairs)
 }
 
@@ -111,7 +111,8 @@ func TestCheckPairsNamesTheKeyThatDiffers(t *testing.T) {
 	require.Nil(t, apply(t, m, 1, put("b")))
 	s := m.Region(1).Last()
 	pair := func(key, value string) *Pair { return newPair(engine.Default, []byte(key), []byte(value)) }
-	// The model has "a" and "b". Each store differs from the model in the key that names the case.
+	// The model has "a" and "b". Each case is named after the key at which the store differs from
+	// the model.
 	for key, store := range map[string]Pairs{
 		`"a"`:  {pair("b", "value")},
 		`"aa"`: {pair("a", "value"), pair("aa", "value"), pair("b", "value")},

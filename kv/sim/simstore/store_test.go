@@ -1,4 +1,4 @@
-// These tests hand effects directly to a store without regions, and check how it carries them out.
+// These tests pass effects directly to a store with no regions and check how it carries them out.
 
 package simstore
 
@@ -17,8 +17,8 @@ import (
 	"tinykv/kv/raftstore/store"
 )
 
-// recorder is an Environment that records jobs and disk failures. It has only the methods that
-// these tests reach; any other method panics.
+// recorder is an Environment that records jobs and disk failures. It implements only the methods
+// these tests use; any other method panics.
 type recorder struct {
 	Environment
 	jobs    []*Job
@@ -30,13 +30,13 @@ func (r *recorder) StartJob(j *Job)               { r.jobs = append(r.jobs, j) }
 func (r *recorder) WroteData(*engine.Batch, *Job) {}
 func (r *recorder) DiskFailed(err error)          { r.failure = err }
 
-// loseAll is a random source with which rand.IntN returns 0 for small arguments. mem.Disk.Crash
-// draws the number of unsynced writes that it keeps, so with this source a crash loses them all.
+// loseAll is a random source that makes rand.IntN return 0 for small arguments. mem.Disk.Crash
+// randomly picks how many unsynced writes to keep, so with this source a crash loses them all.
 type loseAll struct{}
 
 func (loseAll) Uint64() uint64 { return 1 << 32 }
 
-// startEmpty starts a store without regions.
+// startEmpty starts a store with no regions.
 func startEmpty(t *testing.T) (*Store, *recorder) {
 	t.Helper()
 	random := rand.New(loseAll{})
@@ -73,7 +73,8 @@ func TestUnknownEffectPanics(t *testing.T) {
 	assert.PanicsWithValue(t, "simstore: unknown effect simstore.newEffect", func() { carryOutAll(s, newEffect{}) })
 }
 
-// The sync starts between two writes and ends after both. Only the first write survives a crash.
+// The sync starts between two writes and completes after both. Only the first write survives a
+// crash.
 func TestSyncCoversOnlyTheWritesBeforeItsStart(t *testing.T) {
 	s, env := startEmpty(t)
 	carryOutAll(s, put("before"), store.SyncData{}, put("after"))

@@ -1,6 +1,5 @@
-// These tests check which commands a call sends. Commands are written in the notation of package
-// scripttest: "commit 10 15 a1" commits the key a1 of the transaction that began at 10, at
-// timestamp 15.
+// These tests check which commands a call sends. Commands use the notation of package scripttest:
+// "commit 10 15 a1" commits key a1 at timestamp 15 for the transaction that began at 10.
 
 package txncluster
 
@@ -18,13 +17,13 @@ import (
 )
 
 // letters is a network in which keys with the same first letter share a region. It executes each
-// command at once, on a single store.
+// command immediately on a single store.
 type letters struct {
-	Network // nil: the tests need no timestamps
+	Network // nil; the tests don't need timestamps
 	t       *testing.T
 	store   *scripttest.Store
-	sent    []string // the texts of all commands so far
-	lose    int      // the number of the command whose response is lost, counted from 1; 0 loses none
+	sent    []string // the text of every command so far
+	lose    int      // which command's response to lose, counting from 1; 0 means none
 }
 
 func newLetters(t *testing.T) (*letters, *Cluster) {
@@ -61,7 +60,7 @@ func (n *letters) execute(keys [][]byte, cmd *Command) Reply {
 	return Reply{Keys: keys, Result: result, Err: err}
 }
 
-// onePhase returns a prewrite that wants to commit the keys in one phase.
+// onePhase returns a prewrite that asks to commit the keys in one phase.
 func onePhase(keys [][]byte) txn.PrewriteRequest {
 	req := txn.PrewriteRequest{StartTS: 10, Primary: keys[0], TTL: 1000, FastCommit: txn.FastCommit{OnePC: true}}
 	for _, key := range keys {
@@ -102,7 +101,7 @@ func TestPrimaryIsCommittedWithItsRegionOnly(t *testing.T) {
 }
 
 // The scan reads four keys in two regions, in both directions, with page sizes from 1 to more than
-// all keys.
+// the number of keys.
 func TestPagesOfAScanHaveEachKeyOnce(t *testing.T) {
 	n, c := newLetters(t)
 	n.store.Do("prewrite 10 a1=v a2=v b1=v b2=v")

@@ -1,5 +1,5 @@
-// These tests check the simulation itself. They replace functions of package txn by versions with
-// a bug, and the simulation must find each bug.
+// These tests check the simulation itself. They replace functions from package txn with buggy
+// versions, and the simulation must find each bug.
 
 package txntest
 
@@ -36,7 +36,7 @@ func (s withoutHistory) Iterator(cf engine.CF, options engine.IterOptions) (engi
 	return s.Snapshot.Iterator(cf, options)
 }
 
-// without returns the batch without the operations that match.
+// without returns the batch without the matching operations.
 func without(batch *engine.Batch, match func(engine.Op) bool) *engine.Batch {
 	if batch == nil {
 		return nil
@@ -50,8 +50,7 @@ func without(batch *engine.Batch, match func(engine.Op) bool) *engine.Batch {
 	return rest
 }
 
-// bugs lists the bugs. apply injects a bug, and invariants lists the invariants that the bug may
-// break first.
+// bugs lists the bugs. apply injects a bug, and invariants lists the invariants it may break first.
 var bugs = []struct {
 	name       string
 	apply      func(*txncluster.Functions)
@@ -202,7 +201,7 @@ var bugs = []struct {
 }
 
 // For each bug, one of the first 300 seeds must fail. The first failure must name one of the bug's
-// invariants, and its story must mention the transactions that the failure names.
+// invariants, and its story must mention the transactions named in the failure.
 func TestBugsAreFound(t *testing.T) {
 	for _, bug := range bugs {
 		t.Run(bug.name, func(t *testing.T) {
@@ -224,7 +223,7 @@ func TestBugsAreFound(t *testing.T) {
 }
 
 func assertStoryHasTheTransactions(t *testing.T, out simkit.Outcome) {
-	// A failure names a transaction by its start timestamp, as in "transaction 12000+3".
+	// A failure identifies a transaction by its start timestamp, as in "transaction 12000+3".
 	transactionName := regexp.MustCompile(`transaction ([\d+]+)`)
 	for _, match := range transactionName.FindAllStringSubmatch(out.Err.Error(), -1) {
 		startTS := match[1]

@@ -13,8 +13,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// Random runs of the real code must break none of the invariants in doc.go. MustCover makes sure
-// that the runs reach the rare situations, too.
+// Random runs of the real code must not break any of the invariants in doc.go. MustCover ensures
+// that the runs also reach the rare situations.
 func TestSnapshotIsolation(t *testing.T) {
 	for _, s := range []Scenario{
 		{Name: "few keys", MustCover: []string{

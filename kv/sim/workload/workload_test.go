@@ -10,8 +10,8 @@ import (
 	"tinykv/kv/sim/isolation"
 )
 
-// Each case is a sequence of calls on one key, each with the error that the client has returned,
-// and whether Check must accept the sequence. The value "" means that the key has no value.
+// Each case gives a sequence of calls on one key, the error the client returned for each, and
+// whether Check must accept the sequence. The value "" means that the key has no value.
 func TestCheckTakesClientsAtTheirWord(t *testing.T) {
 	type call struct {
 		op  operation
@@ -47,8 +47,8 @@ func TestCheckTakesClientsAtTheirWord(t *testing.T) {
 	}
 }
 
-// The first transaction appends to a and b, and its outcome is unknown. The second transaction
-// reads both keys, and sees only the append to a.
+// The first transaction appends to a and b, and its outcome is unknown. The second reads both keys
+// and sees only the append to a.
 func TestCheckFindsHalfATransaction(t *testing.T) {
 	h := History{transactions: []isolation.Transaction{
 		{Begin: 1, Ops: []isolation.Op{

@@ -1,4 +1,4 @@
-// A bank: transfers between two accounts, which are in one region, or mostly in different ones.
+// A bank: transfers between two accounts, either within one region or mostly across regions.
 
 package bench
 
@@ -20,24 +20,24 @@ import (
 	"tinykv/kv/txn/mvcc/memcomparable"
 )
 
-// bank is the size of one measurement. Each bank gives one row of the printed table.
+// bank is the size of one measurement. Each bank produces one row of the printed table.
 type bank struct{ accounts, clients int }
 
 var banks = []bank{{accounts: 9, clients: 1}, {accounts: 9, clients: 32}, {accounts: 900, clients: 32}}
 
 func (k bank) String() string { return fmt.Sprint(k.accounts, " accounts") }
 
-// account returns the key of an account. The first letter is one of three, and decides the region.
+// account returns an account's key. Its first letter, one of three, determines the region.
 func account(n int) []byte { return fmt.Appendf(nil, "%c%d", 'a'+n%3, n) }
 
-// A transfer moves the amount 1 between two accounts for client c. It retries until it commits, and
-// calls the function attempt at the start of each try.
+// A transfer moves 1 unit between two accounts on behalf of client c. It retries until it commits,
+// calling attempt at the start of each try.
 type transfer func(ctx context.Context, c int, from, to []byte, attempt func()) error
 
-// BenchmarkBank measures transfers with three replicas, and compares them with etcd's optimistic
-// transactions (concurrency.STM). The accounts lie in one region first, and are then forced into
-// three. At the end it prints the medians of all rounds as the table that
-// doc/reference/benchmarks.md has.
+// BenchmarkBank measures transfers with three replicas and compares them with etcd's optimistic
+// transactions (concurrency.STM). The accounts start in one region and are then split across three.
+// At the end it prints the medians over all rounds as the table shown in
+// doc/reference/benchmarks.md.
 func BenchmarkBank(b *testing.B) {
 	var t table
 	for round := range *rounds {
@@ -49,7 +49,7 @@ func BenchmarkBank(b *testing.B) {
 			cluster := startCluster(b, "lease")
 			pids := pidsOf(cluster)
 			ctx, c := newClient(b, cluster, batchedRPCs)
-			// One write to each region waits until the regions have leaders.
+			// Write to each region once to wait until the regions have leaders.
 			awaitLeaders := func() { write(b, ctx, c, [][]byte{account(0), account(1), account(2)}, nil) }
 			awaitLeaders()
 			t.measureBank(b, round, "one region", pids, transferWith(c, client.RunOptions{}))
@@ -76,8 +76,8 @@ func BenchmarkBank(b *testing.B) {
 	}
 }
 
-// measureBank measures each bank. Its clients begin transfers for the duration counterTime,
-// whatever b.N is. A failed transfer fails the benchmark.
+// measureBank measures each bank. Its clients keep starting transfers for counterTime, regardless
+// of b.N. A failed transfer fails the benchmark.
 func (t *table) measureBank(b *testing.B, round int, name string, pids []int, move transfer) {
 	for _, k := range banks {
 		b.Run(fmt.Sprintf("%s/%d/%d", name, k.accounts, k.clients), func(b *testing.B) {
@@ -113,7 +113,7 @@ func (t *table) measureBank(b *testing.B, round int, name string, pids []int, mo
 	}
 }
 
-// plus returns a balance with an amount added. A balance is empty at first.
+// plus returns balance with amount added. A balance is initially empty.
 func plus(balance []byte, amount int) []byte {
 	n, _ := strconv.Atoi(string(balance))
 	return strconv.AppendInt(nil, int64(n+amount), 10)
@@ -123,7 +123,7 @@ func transferWith(c *client.Client, opts client.RunOptions) transfer {
 	return func(ctx context.Context, _ int, from, to []byte, attempt func()) error {
 		return c.RunWith(ctx, opts, func(t *client.Txn) error {
 			attempt()
-			// Lock the sender first, and not the keys in their order, so that deadlocks happen.
+			// Lock the sender first, rather than locking in key order, so that deadlocks occur.
 			if opts.Pessimistic {
 				if err := t.LockKeys(ctx, from); err != nil {
 					return err

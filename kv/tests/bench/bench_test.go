@@ -1,6 +1,5 @@
 // BenchmarkPut and BenchmarkGet: the cost of one operation at each layer of a single store. The
-// layers are the engine alone, a server with unary calls, and a server with frames of
-// BatchCommands.
+// layers are the engine alone, a server with unary calls, and a server with BatchCommands frames.
 
 package bench
 
@@ -21,23 +20,23 @@ import (
 
 const (
 	valueSize = 256     // bytes
-	keys      = 100_000 // number of keys that are read and written at random
-	loadBatch = 500     // pairs in a write while the keys are loaded
+	keys      = 100_000 // number of keys read and written at random
+	loadBatch = 500     // pairs per write when loading the keys
 )
 
-// The values of the parameter batched, which says how a client sends its requests.
+// Values for the batched parameter, which selects how a client sends its requests.
 const (
-	unaryCalls  = false // one gRPC call for each request
-	batchedRPCs = true  // many requests in each frame of the stream BatchCommands
+	unaryCalls  = false // one gRPC call per request
+	batchedRPCs = true  // many requests per frame on the BatchCommands stream
 )
 
 var clientCounts = []int{1, 16, 100}
 
-// key returns the i-th key, which has 16 bytes. The multiplier, 2^64 divided by the golden ratio,
-// spreads consecutive values of i far apart.
+// key returns the i-th key, which is 16 bytes long. The multiplier, 2^64 divided by the golden
+// ratio, spreads consecutive values of i far apart.
 func key(i int) []byte { return fmt.Appendf(nil, "%016x", uint64(i%keys)*0x9E3779B97F4A7C15) }
 
-// value returns the value of all puts, which must not be changed.
+// value returns the value that all puts write. It must not be modified.
 var value = sync.OnceValue(func() []byte {
 	v := make([]byte, valueSize)
 	for i := range v {
@@ -46,11 +45,11 @@ var value = sync.OnceValue(func() []byte {
 	return v
 })
 
-// store is what is measured: the same two operations at every layer.
+// store is the system under test. It has the same two operations at every layer.
 type store struct {
 	put  func(key, value []byte) error
 	get  func(key []byte) error
-	used func() used // returns what the server has used so far; zero if there is no server
+	used func() used // returns the server's resource usage so far; zero if there is no server
 }
 
 func BenchmarkPut(b *testing.B) {
@@ -61,8 +60,8 @@ func BenchmarkGet(b *testing.B) {
 	everyLayer(b, func(s store, c, n int) error { return s.get(key(n*31 + c)) })
 }
 
-// everyLayer measures an operation on each engine and at each layer. The function "do" performs the
-// n-th operation, for client c.
+// everyLayer measures an operation on each engine and at each layer. The do function performs the
+// n-th operation on behalf of client c.
 func everyLayer(b *testing.B, do func(s store, c, n int) error) {
 	for _, name := range open.Names {
 		b.Run(name, func(b *testing.B) {
@@ -74,7 +73,7 @@ func everyLayer(b *testing.B, do func(s store, c, n int) error) {
 	}
 }
 
-// everyCount measures the function "do" on one store, with each number of clients.
+// everyCount measures the do function on one store with each client count.
 func everyCount(b *testing.B, s store, do func(s store, c, n int) error) {
 	for _, clients := range clientCounts {
 		b.Run(fmt.Sprint(clients), func(b *testing.B) {

@@ -19,21 +19,21 @@ import (
 )
 
 const (
-	connections  = 4      // between the clients and each server, for both systems
-	clusterKeys  = 10_000 // number of keys that are read and written at random
+	connections  = 4      // from the clients to each server, in both systems
+	clusterKeys  = 10_000 // number of keys read and written at random
 	benchTimeout = 30 * time.Minute
 )
 
-// system is a cluster of three replicas: our stores, or etcd. In its functions, c is the number of
-// the calling client.
+// system is a three-replica cluster of either our stores or etcd. In its functions, c is the
+// calling client's number.
 type system struct {
 	pids     []int // the ids of all its processes
 	put      func(c int, key, value []byte) error
 	putAll   func(pairs []client.Pair) error // takes at most 128 pairs, which is etcd's limit
 	get      func(c int, key []byte) error   // linearizable
 	getStale func(c int, key []byte) error   // reads one member's local state; nil if not supported
-	// transact writes keys in one transaction, after reading them if w says so. It reports false
-	// after a write conflict.
+	// transact writes keys in one transaction, reading them first if w says so. It returns false on
+	// a write conflict.
 	transact func(c int, w workload, keys [][]byte) (committed bool, err error)
 	etcd     []*clientv3.Client // nil for our stores
 }
@@ -59,8 +59,8 @@ func (s *system) load(b *testing.B) {
 	}
 }
 
-// startStores runs three stores until the benchmark ends, and loads the keys. The two results are
-// the same cluster, and differ only in how the client sends its requests.
+// startStores runs three stores until the benchmark ends, and loads the keys. Both results refer to
+// the same cluster and differ only in how the client sends its requests.
 func startStores(b *testing.B, reads string) (unary, batched *system) {
 	b.Helper()
 	c := startCluster(b, reads)
@@ -69,15 +69,16 @@ func startStores(b *testing.B, reads string) (unary, batched *system) {
 	return unary, batched
 }
 
-// startCluster runs three stores until the benchmark ends. Their scheduler is in this process.
-// reads is the value of their flag --reads: "lease" or "index".
+// startCluster runs three stores until the benchmark ends. Their scheduler runs in this process.
+// reads is the value of their --reads flag: "lease" or "index".
 func startCluster(b *testing.B, reads string, flags ...string) *play.Cluster {
 	b.Helper()
-	// Each benchmark chooses its regions, so none splits by load.
+	// Each benchmark chooses its own regions, so disable load-based splitting.
 	return startWithFlags(b, append([]string{"--reads", reads, "--region-split-qps", "0"}, flags...)...)
 }
 
-// startWithFlags is like startCluster, but the stores keep all defaults that flags don't change.
+// startWithFlags is like startCluster, but the stores keep all defaults unless flags overrides
+// them.
 func startWithFlags(b *testing.B, flags ...string) *play.Cluster {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -101,7 +102,7 @@ func pidsOf(c *play.Cluster) (pids []int) {
 	return pids
 }
 
-// newClient returns a client and a context, which end with the benchmark.
+// newClient returns a client and a context that last until the benchmark ends.
 func newClient(b *testing.B, cluster *play.Cluster, batched bool) (context.Context, *client.Client) {
 	b.Helper()
 	c, err := client.New(client.Options{Scheduler: []string{cluster.SchedulerAddr()}, Unary: !batched})
@@ -112,7 +113,7 @@ func newClient(b *testing.B, cluster *play.Cluster, batched bool) (context.Conte
 	return ctx, c
 }
 
-// stores returns a system that reaches our stores by unary calls, or by batched RPCs.
+// stores returns a system that talks to our stores using unary calls or batched RPCs.
 func stores(b *testing.B, cluster *play.Cluster, batched bool) *system {
 	b.Helper()
 	ctx, c := newClient(b, cluster, batched)
@@ -146,11 +147,11 @@ var (
 //	batched  the same stores; batched RPCs, the client's default        put, get, large
 //	index    like batched, but without leases; a get asks a quorum      get
 //
-// The operation "stale" is a serializable get from one member. The operation "log" is a get that
-// first commits a log entry. The operation "large" is a get from ten times more data than our block
-// cache holds.
+// The "stale" operation is a serializable get from one member. "log" is a get that first commits a
+// log entry. "large" is a get from a data set ten times the size of our block cache.
 //
-// At the end it prints the medians of all rounds as the table that doc/reference/benchmarks.md has.
+// At the end it prints the medians over all rounds as the table shown in
+// doc/reference/benchmarks.md.
 func BenchmarkCluster(b *testing.B) {
 	var t table
 	for round := range *rounds {
@@ -190,7 +191,7 @@ func (s *system) putSome(c, n int) error { return s.put(c, key(n%clusterKeys), v
 
 func (s *system) getSome(c, n int) error { return s.get(c, some(c, n)) }
 
-// getThroughLog imitates a read through the log: it commits a write, and then reads.
+// getThroughLog emulates a read through the log by committing a write and then reading.
 func (s *system) getThroughLog(c, n int) error {
 	k := some(c, n)
 	if err := s.put(c, []byte("read "+string(k)), nil); err != nil {

@@ -30,14 +30,14 @@ var (
 	errOver = errors.New("the run is over")
 )
 
-// An increment adds 1 to the key for client c, and returns the new value. It calls attempt at the
-// start of each attempt, and gives up if that call returns an error.
+// An increment adds 1 to key on behalf of client c and returns the new value. It calls attempt at
+// the start of each attempt and gives up if that returns an error.
 type increment func(ctx context.Context, c int, key string, attempt func() error) (int, error)
 
 // BenchmarkCounter measures increments of one key with three replicas. An optimistic increment is
-// repeated until it commits. A pessimistic one takes a lock first: ours, or etcd's
-// concurrency.Mutex. At the end it prints the medians of all rounds as the table that
-// doc/reference/benchmarks.md has.
+// retried until it commits. A pessimistic one first takes a lock, either ours or etcd's
+// concurrency.Mutex. At the end it prints the medians over all rounds as the table shown in
+// doc/reference/benchmarks.md.
 func BenchmarkCounter(b *testing.B) {
 	var t table
 	for round := range *rounds {
@@ -66,16 +66,16 @@ func BenchmarkCounter(b *testing.B) {
 	}
 }
 
-// measureCounter runs for counterTime, whatever b.N is: a fixed number of optimistic increments may
-// take minutes. Then attempts that are under way finish, and no new ones begin. An increment that
-// fails or is lost ends the benchmark.
+// measureCounter runs for counterTime regardless of b.N, because a fixed number of optimistic
+// increments may take minutes. After that, attempts in flight finish and no new ones begin. A
+// failed or lost increment aborts the benchmark.
 func (t *table) measureCounter(b *testing.B, round int, name string, add increment) {
 	for _, clients := range counterClients {
 		b.Run(fmt.Sprintf("%s/%d", name, clients), func(b *testing.B) {
 			key := fmt.Sprint("counter ", name, clients, b.N) // a new counter for each run
 			begun := time.Now()
 			var attempts atomic.Int64
-			// add calls beginAttempt before each attempt. Its error errOver stops the client.
+			// add calls beginAttempt before each attempt. Returning errOver stops the client.
 			beginAttempt := func() error {
 				if time.Since(begun) > *counterTime {
 					return errOver
@@ -84,7 +84,7 @@ func (t *table) measureCounter(b *testing.B, round int, name string, add increme
 				return nil
 			}
 
-			// Each client records the latency and the result of each of its increments.
+			// Each client records the latency and result of each of its increments.
 			times := make([][]time.Duration, clients)
 			values := make([][]int, clients)
 			var done sync.WaitGroup
@@ -115,14 +115,14 @@ func (t *table) measureCounter(b *testing.B, round int, name string, add increme
 	}
 }
 
-// sortedConcat returns the elements of all lists in one sorted list.
+// sortedConcat merges all the lists into one sorted list.
 func sortedConcat[T cmp.Ordered](lists [][]T) []T {
 	all := slices.Concat(lists...)
 	return slices.Sorted(slices.Values(all))
 }
 
-// reportAttempts reports the pace of transactions that were repeated until they committed. Their
-// times must be sorted.
+// reportAttempts reports the pace of transactions that were retried until they committed. times
+// must be sorted.
 func reportAttempts(b *testing.B, times []time.Duration, elapsed time.Duration, attempts int64) pace {
 	commits := float64(len(times))
 	p := pace{rate: commits / elapsed.Seconds(), p99: percentile(times, 99), aborted: 1 - commits/float64(attempts)}
@@ -133,7 +133,7 @@ func reportAttempts(b *testing.B, times []time.Duration, elapsed time.Duration, 
 	return p
 }
 
-// describeAttempts returns the rate, the 99th percentile, and the attempts for each commit.
+// describeAttempts returns the rate, the 99th percentile, and the attempts per commit.
 func describeAttempts(r *row) string {
 	return fmt.Sprintf("%.0f/s, %.0f ms, %.1f",
 		r.medianOf(func(p pace) float64 { return p.rate }),
@@ -141,7 +141,7 @@ func describeAttempts(r *row) string {
 		r.medianOf(func(p pace) float64 { return 1 / (1 - p.aborted) }))
 }
 
-// next returns the stored value of the counter plus 1. An empty value counts as 0.
+// next returns the counter's stored value plus 1. An empty value counts as 0.
 func next(stored []byte) int {
 	n, _ := strconv.Atoi(string(stored))
 	return n + 1
@@ -164,7 +164,7 @@ func incrementWith(c *client.Client, opts client.RunOptions) increment {
 	}
 }
 
-// etcdSwap uses etcd's own loop for optimistic transactions.
+// etcdSwap uses etcd's own retry loop for optimistic transactions.
 func etcdSwap(clients []*clientv3.Client) increment {
 	return func(ctx context.Context, c int, key string, attempt func() error) (n int, err error) {
 		_, err = concurrency.NewSTM(clients[c%connections], func(stm concurrency.STM) error {
@@ -179,7 +179,7 @@ func etcdSwap(clients []*clientv3.Client) increment {
 	}
 }
 
-// etcdLocked reads and writes under a mutex. Each client needs a session of its own for that.
+// etcdLocked reads and writes under a mutex, which requires a separate session per client.
 func etcdLocked(b *testing.B, clients []*clientv3.Client) increment {
 	sessions := make([]*concurrency.Session, slices.Max(counterClients))
 	for c := range sessions {
@@ -204,7 +204,7 @@ func etcdLocked(b *testing.B, clients []*clientv3.Client) increment {
 		if len(read.Kvs) > 0 {
 			n = next(read.Kvs[0].Value)
 		}
-		// One request writes the counter and unlocks the mutex, by deleting the mutex's key.
+		// A single request writes the counter and unlocks the mutex by deleting the mutex's key.
 		_, err = etcd.Txn(ctx).Then(clientv3.OpPut(key, strconv.Itoa(n)), clientv3.OpDelete(mutex.Key())).Commit()
 		return n, err
 	}

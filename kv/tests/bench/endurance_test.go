@@ -1,5 +1,5 @@
-// Mixed workloads for ten minutes. A cost that grows with a key's history is invisible in a run of
-// seconds.
+// Mixed workloads that run for ten minutes. A cost that grows with a key's history doesn't show up
+// in a run of a few seconds.
 
 package bench
 
@@ -27,8 +27,8 @@ type activity struct {
 	clients int
 	step    func(random *rand.Rand, n int) error // n counts the steps of one client
 
-	done  atomic.Int64 // the steps of the current minute
-	rates []float64    // steps per second, in each past minute
+	done  atomic.Int64 // steps completed in the current minute
+	rates []float64    // steps per second for each past minute
 }
 
 func activities(ctx context.Context, c *client.Client) []*activity {
@@ -63,7 +63,8 @@ func activities(ctx context.Context, c *client.Client) []*activity {
 			if err := raw.Put(ctx, item, value()); err != nil {
 				return err
 			}
-			// The way to the head of the queue leads over the tombstones of all earlier items.
+			// To reach the head of the queue, the scan must skip the tombstones of all earlier
+			// items.
 			if _, err := raw.Scan(ctx, client.ScanOptions{Start: []byte("queue")}, 1); err != nil {
 				return err
 			}
@@ -72,8 +73,8 @@ func activities(ctx context.Context, c *client.Client) []*activity {
 	}
 }
 
-// BenchmarkEndurance runs all activities on one cluster, whatever b.N is. It prints their rates
-// every minute, and reports the last minute's rates as shares of the first minute's.
+// BenchmarkEndurance runs all activities on one cluster, regardless of b.N. It prints their rates
+// every minute and reports the last minute's rates as fractions of the first minute's.
 func BenchmarkEndurance(b *testing.B) {
 	cluster := startCluster(b, "lease")
 	splitAt(b, cluster, memcomparable.Encode([]byte("b")))

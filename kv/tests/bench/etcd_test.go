@@ -1,4 +1,4 @@
-// The baseline: three members of etcd. Each is a separate process that runs this test binary.
+// The baseline: three etcd members, each a separate process running this test binary.
 
 package bench
 
@@ -24,13 +24,13 @@ import (
 	"tinykv/kv/client"
 )
 
-// memberEnv tells this program to be a member of etcd; its value is a member as JSON.
+// memberEnv tells this program to run as an etcd member. Its value is a JSON-encoded member.
 const memberEnv = "TINYKV_BENCH_ETCD_MEMBER"
 
-// member configures one member of etcd. Everything else is etcd's default, its syncs included.
+// member configures one etcd member. Everything else, including syncing, uses etcd's defaults.
 type member struct{ Name, Dir, Client, Peer, Cluster string }
 
-// serve runs the member until it gets SIGTERM.
+// serve runs the member until it receives SIGTERM.
 func (m member) serve() error {
 	cfg := embed.NewConfig()
 	cfg.Name = m.Name
@@ -60,7 +60,8 @@ func (m member) serve() error {
 
 func urls(addr string) []url.URL { return []url.URL{{Scheme: "http", Host: addr}} }
 
-// beMember runs a member of etcd and exits, if memberEnv is set. Otherwise it returns at once.
+// beMember checks whether memberEnv is set. If so, it runs an etcd member and then exits. Otherwise
+// it returns immediately.
 func beMember() {
 	text := os.Getenv(memberEnv)
 	if text == "" {
@@ -82,7 +83,7 @@ func beMember() {
 // startEtcd runs three members until the benchmark ends, and loads the keys.
 func startEtcd(b *testing.B) *system { return startEtcdOf(b, 3) }
 
-// startEtcdOf is startEtcd with any number of members.
+// startEtcdOf is like startEtcd, but with any number of members.
 func startEtcdOf(b *testing.B, size int) *system {
 	b.Helper()
 	dir := b.TempDir()
@@ -93,7 +94,7 @@ func startEtcdOf(b *testing.B, size int) *system {
 		peers = append(peers, fmt.Sprintf("m%d=http://%s", i, peerAddrs[i]))
 	}
 
-	// Start all members before waiting for any, because none is ready before a majority runs.
+	// Start all members before waiting for any, because none is ready until a majority is running.
 	sys := &system{}
 	var members []*launcher.Process
 	for i := range size {
@@ -151,7 +152,7 @@ func startEtcdOf(b *testing.B, size int) *system {
 	return sys
 }
 
-// dialEtcd returns a client of one member, which is closed when the benchmark ends.
+// dialEtcd returns a client for one member. The client is closed when the benchmark ends.
 func dialEtcd(b *testing.B, addr string) *clientv3.Client {
 	c, err := clientv3.New(clientv3.Config{Endpoints: []string{addr}, DialTimeout: 10 * time.Second})
 	require.NoError(b, err)
@@ -159,7 +160,7 @@ func dialEtcd(b *testing.B, addr string) *clientv3.Client {
 	return c
 }
 
-// etcdLeader returns the address of the member that leads.
+// etcdLeader returns the leader's address.
 func etcdLeader(b *testing.B, addrs []string) string {
 	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
 	defer cancel()
@@ -173,8 +174,8 @@ func etcdLeader(b *testing.B, addrs []string) string {
 	return addrs[at]
 }
 
-// etcdTransact implements system.transact for etcd. If the workload reads, one Txn reads the keys,
-// and a second Txn writes them unless they have changed since. Otherwise one Txn writes them.
+// etcdTransact implements system.transact for etcd. If the workload reads, one Txn reads the keys
+// and a second writes them unless they have changed since. Otherwise a single Txn writes them.
 func etcdTransact(ctx context.Context, c *clientv3.Client, w workload, keys [][]byte) (committed bool, err error) {
 	var gets, puts []clientv3.Op
 	for _, k := range keys {
@@ -197,7 +198,7 @@ func etcdTransact(ctx context.Context, c *clientv3.Client, w workload, keys [][]
 	return err == nil && written.Succeeded, err
 }
 
-// found returns the error of a get, or an error if the get has not found exactly one value.
+// found returns a get's error, or an error if the get didn't find exactly one value.
 func found(resp *clientv3.GetResponse, err error) error {
 	if err == nil && len(resp.Kvs) != 1 {
 		err = fmt.Errorf("%d values for a key that was loaded", len(resp.Kvs))

@@ -1,4 +1,4 @@
-// Tens of thousands of regions under light load: what each event in the life of a cluster costs.
+// Tens of thousands of regions under light load: the cost of each event in a cluster's life.
 
 package bench
 
@@ -32,27 +32,27 @@ const (
 	putInterval   = 50 * time.Millisecond
 	shownErrors   = 10
 	keysPerSplit  = 250
-	missedSplit   = 1000             // the regions of the split that a store misses
+	missedSplit   = 1000             // regions created by the split that a store misses
 	outage        = 30 * time.Second // how long a killed store stays down
-	quietTime     = 10 * time.Second // how long the CPU time of settled stores is measured
+	quietTime     = 10 * time.Second // how long to measure the CPU time of settled stores
 	healthyTime   = 4 * time.Second  // health must stay ok for this long, because reports take seconds
 	healthTimeout = 5 * time.Minute
-	loopsPerCore  = 16 // the busy loops that starve the cluster
+	loopsPerCore  = 16 // busy loops that starve the cluster
 )
 
-// largeCluster is three stores with default flags, and a client.
+// largeCluster consists of a client and three stores with default flags.
 type largeCluster struct {
 	*play.Cluster
 	kv     *client.Client
-	victim uint64 // the store that is killed
-	puts   int    // the puts so far; each has a key of its own
+	victim uint64 // the store to kill
+	puts   int    // number of puts so far; each has its own key
 
-	mu           sync.Mutex // guards acknowledged, and the results of the running load
+	mu           sync.Mutex // guards acknowledged and the results of the running load
 	acknowledged [][]byte
 }
 
-// BenchmarkIdleRegions splits a cluster, and causes one event after the other, -rounds times. A
-// client starts 20 puts a second at random keys. Each event reports:
+// BenchmarkIdleRegions splits a cluster and triggers one event after another, -rounds times. A
+// client starts 20 puts per second on random keys. Each event reports:
 //
 //	failed          the puts that failed
 //	slowest-s       the slowest put
@@ -62,7 +62,7 @@ type largeCluster struct {
 //	peak-MiB        the peak resident memory of such a store
 //	settled-cores   the busiest store's CPU time per second, once the cluster has settled
 //
-// The benchmark fails if the cluster doesn't become healthy, or has lost an acknowledged key.
+// The benchmark fails if the cluster doesn't become healthy or loses an acknowledged key.
 func BenchmarkIdleRegions(b *testing.B) {
 	for count := range strings.SplitSeq(*regionCounts, ",") {
 		regions, err := strconv.Atoi(count)
@@ -91,7 +91,7 @@ func BenchmarkIdleRegions(b *testing.B) {
 	}
 }
 
-// measure causes an event under light load, and waits until the cluster is healthy.
+// measure triggers an event under light load and waits until the cluster is healthy.
 func (c *largeCluster) measure(b *testing.B, name string, event func(b *testing.B)) {
 	passed := b.Run(name, func(b *testing.B) {
 		before := c.cpuByProcess(b)
@@ -111,7 +111,7 @@ func (c *largeCluster) measure(b *testing.B, name string, event func(b *testing.
 		b.ReportMetric(peak, "peak-MiB")
 		b.ReportMetric(0, "ns/op")
 
-		ctx, cancel := context.WithTimeout(b.Context(), healthTimeout) // busy loops may still run
+		ctx, cancel := context.WithTimeout(b.Context(), healthTimeout) // busy loops may still be running
 		defer cancel()
 		values, err := c.kv.Raw().BatchGet(ctx, c.acknowledged)
 		require.NoError(b, err)
@@ -123,8 +123,8 @@ func (c *largeCluster) measure(b *testing.B, name string, event func(b *testing.
 	}
 }
 
-// startLoad starts a put every putInterval, even if earlier puts have not ended. The result waits
-// for the puts, and reports on them.
+// startLoad starts a put every putInterval, even if earlier puts haven't completed. The returned
+// function waits for the puts and reports on them.
 func (c *largeCluster) startLoad(b *testing.B) (stop func()) {
 	var failures []error
 	var slowest time.Duration
@@ -162,7 +162,7 @@ func (c *largeCluster) startLoad(b *testing.B) (stop func()) {
 	}
 }
 
-// awaitHealth returns the time until the health report had its last problem.
+// awaitHealth returns the time until the health report last showed a problem.
 func (c *largeCluster) awaitHealth(b *testing.B) (took time.Duration) {
 	for begun := time.Now(); time.Since(begun) < took+healthyTime; time.Sleep(time.Second) {
 		health, err := admin.Regions{Scheduler: c.kv.Scheduler()}.Health(b.Context())
@@ -176,7 +176,7 @@ func (c *largeCluster) awaitHealth(b *testing.B) (took time.Duration) {
 
 func hasFairShare(leaders, regions int) bool { return 10*leaders >= 3*regions }
 
-// awaitLeaders waits until the number of regions that a store leads meets a condition.
+// awaitLeaders waits until the number of regions a store leads satisfies isReached.
 func (c *largeCluster) awaitLeaders(b *testing.B, storeID uint64, isReached func(leaders, regions int) bool) {
 	for begun := time.Now(); ; time.Sleep(time.Second) {
 		regions, err := c.kv.Scheduler().AllRegions(b.Context())
@@ -194,7 +194,7 @@ func (c *largeCluster) awaitLeaders(b *testing.B, storeID uint64, isReached func
 	}
 }
 
-// cpuByProcess returns the CPU time of each running store, by its process id.
+// cpuByProcess returns the CPU time of each running store, keyed by process id.
 func (c *largeCluster) cpuByProcess(b *testing.B) map[int]time.Duration {
 	times := map[int]time.Duration{}
 	for _, id := range c.Stores() {
@@ -205,7 +205,7 @@ func (c *largeCluster) cpuByProcess(b *testing.B) map[int]time.Duration {
 	return times
 }
 
-// busiestSince returns the most CPU time that a store has used since a call of cpuByProcess.
+// busiestSince returns the most CPU time any store has used since a call to cpuByProcess.
 func (c *largeCluster) busiestSince(b *testing.B, before map[int]time.Duration) (most time.Duration) {
 	for pid, used := range c.cpuByProcess(b) {
 		most = max(most, used-before[pid])
@@ -213,14 +213,14 @@ func (c *largeCluster) busiestSince(b *testing.B, before map[int]time.Duration) 
 	return most
 }
 
-// settle measures the running stores while nothing happens.
+// settle measures the running stores while nothing is happening.
 func (c *largeCluster) settle(b *testing.B) {
 	before := c.cpuByProcess(b)
 	time.Sleep(quietTime)
 	b.ReportMetric(c.busiestSince(b, before).Seconds()/quietTime.Seconds(), "settled-cores")
 }
 
-// killAndReturn kills a store that leads its share of the regions, and starts it after the outage.
+// killAndReturn kills a store that leads its share of the regions and restarts it after the outage.
 func (c *largeCluster) killAndReturn(b *testing.B) {
 	c.awaitLeaders(b, c.victim, hasFairShare)
 	c.causeOutage(b)
@@ -233,7 +233,8 @@ func (c *largeCluster) causeOutage(b *testing.B) {
 	require.NoError(b, c.Restart(b.Context(), c.victim))
 }
 
-// evict moves all leaders off the first store, as before a planned stop, and allows them back.
+// evict moves all leaders off the first store, as for a planned shutdown, and then allows them
+// back.
 func (c *largeCluster) evict(b *testing.B) {
 	id := c.Stores()[0]
 	body := fmt.Sprintf(`{"name": "evict-leader-scheduler", "store_id": %d}`, id)
@@ -242,7 +243,7 @@ func (c *largeCluster) evict(b *testing.B) {
 	callScheduler(b, c.Cluster, http.MethodDelete, "/schedulers/evict-leader-scheduler", "")
 }
 
-// restartAll kills all stores, and starts them again.
+// restartAll kills and restarts all stores.
 func (c *largeCluster) restartAll(b *testing.B) {
 	require.NoError(b, c.Restart(b.Context(), c.Stores()...))
 }
@@ -279,8 +280,9 @@ func (c *largeCluster) collectGarbage(b *testing.B) {
 	time.Sleep(settleTime)
 }
 
-// starve runs busy loops for a minute, in which a store is killed and returns. A quarter of the
-// loops go on. That leaves enough CPU time for idle regions, but not to keep all of them awake.
+// starve runs busy loops for a minute, during which a store is killed and restarted. A quarter of
+// the loops then keep running, which leaves enough CPU time for idle regions but not enough to keep
+// them all awake.
 func (c *largeCluster) starve(b *testing.B) {
 	c.awaitLeaders(b, c.victim, hasFairShare)
 	busyLoop := launcher.Program{Command: []string{"sh", "-c", "while :; do :; done"}}

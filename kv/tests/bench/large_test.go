@@ -1,5 +1,5 @@
-// Gets from ten times more data than the block cache holds. The operating system still caches the
-// files, so they cost CPU time, and no disk reads.
+// Gets from a data set ten times the size of the block cache. The operating system still caches the
+// files, so the gets cost CPU time but no disk reads.
 
 package bench
 
@@ -21,7 +21,7 @@ const (
 
 func largeKey(i int) []byte { return fmt.Appendf(nil, "large%011d", i) }
 
-// measureLarge loads values that don't compress, and measures gets of keys that are far apart.
+// measureLarge loads incompressible values and measures gets of keys that are far apart.
 func (t *table) measureLarge(b *testing.B, round int, name string, s *system) {
 	b.Run("large", func(b *testing.B) {
 		const batch = 128
@@ -34,9 +34,9 @@ func (t *table) measureLarge(b *testing.B, round int, name string, s *system) {
 			}
 			require.NoError(b, s.putAll(pairs))
 		}
-		time.Sleep(3 * time.Second) // for flushes and splits
+		time.Sleep(3 * time.Second) // wait for flushes and splits
 
-		const stride = 405_011 // has no factor in common with largeKeys
+		const stride = 405_011 // coprime with largeKeys
 		t.measure(b, round, name, "large", s, func(c, n int) error { return s.get(c, largeKey(n*stride%largeKeys)) })
 	})
 }

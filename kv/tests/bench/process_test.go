@@ -18,7 +18,7 @@ import (
 	"tinykv/internal/sys/launcher"
 )
 
-// start starts a server, which stops when the benchmark ends.
+// start starts a server that stops when the benchmark ends.
 func start(b *testing.B, program launcher.Program, args ...string) *launcher.Process {
 	b.Helper()
 	p, err := launcher.Start(program, filepath.Join(b.TempDir(), "log"), args...)
@@ -39,7 +39,7 @@ func freeAddrs(b *testing.B, n int) (addrs []string) {
 	return addrs
 }
 
-// takePeakMiB returns the peak of a process's resident memory since the last call, from /proc.
+// takePeakMiB returns a process's peak resident memory since the last call, as reported by /proc.
 func takePeakMiB(b *testing.B, pid int) float64 {
 	b.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -53,10 +53,10 @@ func takePeakMiB(b *testing.B, pid int) float64 {
 	return kib / 1024
 }
 
-// clockTick is the unit of CPU time in /proc; it has this value on every Linux.
+// clockTick is the unit of CPU time in /proc. It is the same on every Linux system.
 const clockTick = 10 * time.Millisecond
 
-// cpuOf adds up the CPU time of processes, from /proc.
+// cpuOf returns the total CPU time of the processes, as reported by /proc.
 func cpuOf(b *testing.B, pids []int) time.Duration {
 	b.Helper()
 	var ticks uint64
@@ -67,7 +67,7 @@ func cpuOf(b *testing.B, pids []int) time.Duration {
 		}
 		_, rest, _ := strings.Cut(string(data), ") ") // skip the command name, which may contain spaces
 		words := strings.Fields(rest)
-		for _, word := range words[11:13] { // time in user mode, time in the kernel
+		for _, word := range words[11:13] { // user time and kernel time
 			n, err := strconv.ParseUint(word, 10, 64)
 			if err != nil {
 				b.Fatal(err)

@@ -1,4 +1,4 @@
-// Many regions: the time to restart a cluster, and their effect on puts and gets.
+// Many regions: how they affect cluster restart time, puts and gets.
 
 package bench
 
@@ -25,14 +25,14 @@ const (
 	hibernateTime = 4 * time.Second  // time for idle regions to hibernate
 )
 
-// split divides the keys into a number of equally large regions.
+// split divides the keys into the given number of equal-sized regions.
 func split(b *testing.B, c *play.Cluster, regions int) {
 	b.Helper()
 	splitAt(b, c, boundaries(regions)...)
 }
 
-// boundaries returns the split keys for a number of equally large regions. The keys are 64-bit
-// numbers in hexadecimal (see key).
+// boundaries returns the split keys for the given number of equal-sized regions. The keys are
+// 64-bit hexadecimal numbers (see key).
 func boundaries(regions int) (keys [][]byte) {
 	for i := 1; i < regions; i++ {
 		keys = append(keys, fmt.Appendf(nil, "%016x", uint64(i)*(math.MaxUint64/uint64(regions))))
@@ -51,8 +51,8 @@ func splitAt(b *testing.B, c *play.Cluster, keys ...[]byte) {
 	}
 }
 
-// restart kills all stores and starts them again. It returns the times until all are ready, and
-// until the first read is answered.
+// restart kills and restarts all stores. It returns the time until all are ready and the time until
+// the first read completes.
 func restart(b *testing.B, c *play.Cluster, s *system) (ready, firstRead time.Duration) {
 	b.Helper()
 	for _, id := range c.Stores() {
@@ -69,14 +69,14 @@ func restart(b *testing.B, c *play.Cluster, s *system) (ready, firstRead time.Du
 	return ready, time.Since(begun)
 }
 
-// BenchmarkRestartAfterWrites writes 1,000 MiB to a thousand regions, and restarts all stores after
-// every 100 MiB. A store reads its whole raft log when it starts, so these times grow unless the
+// BenchmarkRestartAfterWrites writes 1,000 MiB to a thousand regions, restarting all stores after
+// every 100 MiB. A store reads its entire raft log on startup, so the restart times grow unless the
 // logs are compacted.
 func BenchmarkRestartAfterWrites(b *testing.B) {
 	const (
 		restarts = 10
 		clients  = 100
-		putsEach = 256 // each value has 4 KiB, so all clients together write 100 MiB
+		putsEach = 256 // each value is 4 KiB, so the clients write 100 MiB in total
 	)
 	c := startCluster(b, "lease")
 	s := stores(b, c, batchedRPCs)
@@ -85,7 +85,7 @@ func BenchmarkRestartAfterWrites(b *testing.B) {
 	large := make([]byte, 4<<10)
 	var firstReads []time.Duration
 	for i := range restarts {
-		time.Sleep(hibernateTime) // all regions get a leader
+		time.Sleep(hibernateTime) // let every region elect a leader
 		var writers errgroup.Group
 		for client := range clients {
 			writers.Go(func() (err error) {
@@ -105,7 +105,7 @@ func BenchmarkRestartAfterWrites(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// layout is a number of regions, and where their leaders are.
+// layout specifies the number of regions and where their leaders are.
 type layout struct {
 	regions int
 	leaders string // "together": on one store, like the leader of a single region; "spread": balanced, as by default
@@ -113,7 +113,7 @@ type layout struct {
 
 func (l layout) String() string { return fmt.Sprintf("%d-%s", l.regions, l.leaders) }
 
-// grantLeaders makes one store lead all regions, also future ones.
+// grantLeaders makes one store lead all regions, including future ones.
 func grantLeaders(b *testing.B, c *play.Cluster) {
 	b.Helper()
 	body := fmt.Sprintf(`{"name": "grant-leader-scheduler", "store_id": %d}`, c.Stores()[0])
@@ -134,11 +134,11 @@ func callScheduler(b *testing.B, c *play.Cluster, method, path, body string) {
 
 // BenchmarkPutRegions measures puts and gets of uniformly random keys in up to 10,000 regions. With
 // the leaders together, only the number of regions changes. With the leaders spread, the clients
-// also talk to three stores. The flag -without hibernation shows what hibernation costs here.
+// also talk to three stores. Running with -without hibernation shows what hibernation costs here.
 //
-// Each layout has its own cluster of three stores. A cluster with one region is measured right
-// before it, because the speed of a shared machine changes within seconds. At the end it prints the
-// medians of all rounds.
+// Each layout has its own three-store cluster. A single-region cluster is measured just before it,
+// because the speed of a shared machine varies within seconds. At the end, the benchmark prints the
+// medians over all rounds.
 func BenchmarkPutRegions(b *testing.B) {
 	layouts := []layout{
 		{regions: 100, leaders: "spread"},
@@ -152,7 +152,7 @@ func BenchmarkPutRegions(b *testing.B) {
 		b.Run(l.String(), func(b *testing.B) {
 			many := startLayout(b, l)
 			for round := range *rounds {
-				// Regions that are awake would take CPU time from the cluster with one region.
+				// Regions that are awake would take CPU time away from the single-region cluster.
 				time.Sleep(hibernateTime)
 				t.measure(b, round, l.String()+"-baseline", "put", single, single.putAny)
 				t.measure(b, round, l.String()+"-baseline", "get", single, single.getAny)
@@ -164,7 +164,7 @@ func BenchmarkPutRegions(b *testing.B) {
 	t.printRegions(layouts)
 }
 
-// startLayout starts a cluster with a layout, and waits until it is at rest.
+// startLayout starts a cluster with layout l and waits for it to settle.
 func startLayout(b *testing.B, l layout) *system {
 	c := &largeCluster{Cluster: startCluster(b, "lease")}
 	_, c.kv = newClient(b, c.Cluster, batchedRPCs)
@@ -183,7 +183,7 @@ func startLayout(b *testing.B, l layout) *system {
 	return s
 }
 
-// anyKey returns one of the loaded keys, drawn from the number of an operation.
+// anyKey returns a random loaded key, using the operation number n as the seed.
 func anyKey(n int) []byte { return key(rand.New(rand.NewPCG(uint64(n), 0)).IntN(clusterKeys)) }
 
 func (s *system) putAny(c, n int) error { return s.put(c, anyKey(n), value()) }
@@ -201,7 +201,7 @@ func (t *table) printRegions(layouts []layout) {
 				one := t.find(l.String()+"-baseline", operation, clients)
 				r := t.find(l.String(), operation, clients)
 				if r == nil || one == nil {
-					continue // left out by -bench
+					continue // excluded by -bench
 				}
 				rate := func(p pace) float64 { return p.rate }
 				ratio := r.median(func(round int) float64 { return r.paces[round].rate / one.paces[round].rate })

@@ -1,6 +1,6 @@
-// Scale-out: a cluster grows under load. All processes share one machine, so more stores can't give
-// more throughput here. But the stores' CPU times show whether the work spreads. If each store had
-// its own machine, the busiest store would set the pace.
+// Scale-out: a cluster grows under load. All processes share one machine, so adding stores can't
+// increase throughput here, but the stores' CPU times show whether the work is spread out. If each
+// store had its own machine, the busiest one would be the bottleneck.
 
 package bench
 
@@ -25,22 +25,22 @@ var phaseSeconds = flag.Int("phase-seconds", 75, "how long BenchmarkScaleOut wat
 
 const (
 	scaleOutClients = 200
-	// windowSeconds is the time over which a share or a rate is measured.
+	// windowSeconds is the period over which a share or a rate is measured.
 	windowSeconds = 15
-	// A share has settled when it stays within settledTolerance of its last value.
+	// A share has settled once it stays within settledTolerance of its final value.
 	settledTolerance = 0.15
 )
 
-// BenchmarkScaleOut lets clients put random keys, while the cluster grows from three stores to six
-// and to nine. The stores and the scheduler have their default flags. One cluster begins with one
-// region, and another with 54. etcd runs with three, five and seven members, in separate clusters.
-// At the end it prints the table that doc/reference/benchmarks.md has.
+// BenchmarkScaleOut has clients put random keys while the cluster grows from three stores to six
+// and then nine. The stores and the scheduler use their default flags. One cluster starts with a
+// single region, another with 54. etcd runs as separate clusters of three, five and seven members.
+// At the end, the benchmark prints the table shown in doc/reference/benchmarks.md.
 func BenchmarkScaleOut(b *testing.B) {
 	require.GreaterOrEqual(b, *phaseSeconds, windowSeconds, "-phase-seconds")
 	var rows []string
 	addRow := func(format string, args ...any) {
 		rows = append(rows, fmt.Sprintf(format, args...))
-		fmt.Println(rows[len(rows)-1]) // shows the progress
+		fmt.Println(rows[len(rows)-1]) // show progress
 	}
 	for _, regions := range []int{1, 54} {
 		b.Run(fmt.Sprint("regions=", regions), func(b *testing.B) {
@@ -76,7 +76,7 @@ func BenchmarkScaleOut(b *testing.B) {
 	}
 }
 
-// putLoad counts the puts of clients that run until their benchmark ends.
+// putLoad counts the puts made by clients that run until their benchmark ends.
 type putLoad struct{ done, failed atomic.Int64 }
 
 func startPuts(b *testing.B, s *system) *putLoad {
@@ -102,18 +102,18 @@ func startPuts(b *testing.B, s *system) *putLoad {
 	return load
 }
 
-// reading has the counters at one moment.
+// reading holds the counters at one point in time.
 type reading struct {
 	at           time.Time
-	cpu          []time.Duration // of each server
+	cpu          []time.Duration // per server
 	done, failed int64
 }
 
-// phase has a reading from the start of a period, and one from the end of each of its seconds. A
-// window of the phase is named by the second at which it begins.
+// phase holds one reading from the start of a period and one from the end of each second in it. A
+// window within the phase is identified by the second at which it starts.
 type phase []reading
 
-// watch reads the counters for a number of seconds.
+// watch samples the counters for the given number of seconds.
 func (l *putLoad) watch(b *testing.B, pids []int, seconds int) (p phase) {
 	begun := time.Now()
 	for second := range seconds + 1 {
@@ -137,7 +137,7 @@ func (p phase) rate(window int) float64 {
 	return float64(last.done-first.done) / last.at.Sub(first.at).Seconds()
 }
 
-// share returns the busiest server's share of all servers' CPU time in a window.
+// share returns the busiest server's share of the total server CPU time in a window.
 func (p phase) share(window int) float64 {
 	var used []time.Duration
 	var total time.Duration
@@ -150,7 +150,7 @@ func (p phase) share(window int) float64 {
 
 func (p phase) lastShare() float64 { return p.share(p.lastWindow()) }
 
-// secondsUntilSettled returns the first window from which on the share stays near its last value.
+// secondsUntilSettled returns the first window from which the share stays near its final value.
 func (p phase) secondsUntilSettled() int {
 	window := p.lastWindow()
 	for window > 0 && math.Abs(p.share(window-1)/p.lastShare()-1) <= settledTolerance {

@@ -1,4 +1,4 @@
-// The server under load: a process of its own.
+// The server under load, running in its own process.
 
 package bench
 
@@ -19,11 +19,11 @@ import (
 	"tinykv/internal/sys/launcher"
 )
 
-// kv is the program of our servers, built once for all benchmarks.
+// kv is our server binary, built once for all benchmarks.
 var kv launcher.Program
 
 func TestMain(m *testing.M) {
-	beMember() // doesn't return if this process was started as a member of etcd
+	beMember() // doesn't return if this process was started as an etcd member
 	dir, err := os.MkdirTemp("", "tinykv-bench-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -44,7 +44,7 @@ type process struct {
 	scheduler, status string // addresses
 }
 
-// startServer runs a server in a directory of its own until the benchmark ends.
+// startServer runs a server in its own directory until the benchmark ends.
 func startServer(b *testing.B, engine string) process {
 	b.Helper()
 	c, err := launcher.StartCluster(b.Context(), launcher.ClusterConfig{
@@ -62,7 +62,7 @@ func startServer(b *testing.B, engine string) process {
 	return process{scheduler: c.SchedulerAddr(), status: c.StatusAddr(1)}
 }
 
-// used is what the server has used since its start.
+// used is what the server has used since it started.
 type used struct {
 	cpu   time.Duration
 	syncs float64
@@ -75,7 +75,7 @@ func (p process) used(b *testing.B) used {
 	resp, err := client.Get("http://" + p.status + "/metrics")
 	require.NoError(b, err)
 	defer resp.Body.Close()
-	// A line of the metrics has a name with its labels, a space, and a value.
+	// Each metrics line consists of a name with its labels, a space, and a value.
 	values := map[string]float64{}
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		name, value, _ := strings.Cut(lines.Text(), " ")

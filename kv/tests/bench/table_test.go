@@ -1,5 +1,5 @@
-// The table in which benchmarks collect the results of all rounds, and print their medians. A
-// round is one repetition of all measurements of a benchmark: see the flag -rounds.
+// The table that benchmarks use to collect the results of all rounds and print their medians. A
+// round is one repetition of all of a benchmark's measurements; see the -rounds flag.
 
 package bench
 
@@ -23,7 +23,7 @@ type row struct {
 	paces             map[int]pace // by round
 }
 
-// measure runs an operation of a system with one client and with a hundred.
+// measure runs an operation on a system, with one client and then with a hundred.
 func (t *table) measure(b *testing.B, round int, name, operation string, s *system, do operation) {
 	b.Helper()
 	for _, clients := range []int{1, 100} {
@@ -42,7 +42,7 @@ func (t *table) measure(b *testing.B, round int, name, operation string, s *syst
 			}
 			b.ReportMetric(micros(p.client), "client-cpu-µs")
 			b.ReportMetric(micros(p.servers), "servers-cpu-µs")
-			// b.Run repeats this function with a growing b.N, and the last run's result stays.
+			// b.Run calls this function repeatedly with increasing b.N; the last result is kept.
 			t.row(name, operation, clients).paces[round] = p
 		})
 	}
@@ -59,7 +59,7 @@ func (t *table) find(system, operation string, clients int) *row {
 	return nil
 }
 
-// row returns a row, which it adds if it is missing.
+// row returns a row, adding it if it is missing.
 func (t *table) row(system, operation string, clients int) *row {
 	r := t.find(system, operation, clients)
 	if r == nil {
@@ -69,11 +69,11 @@ func (t *table) row(system, operation string, clients int) *row {
 	return r
 }
 
-// String is the table in Markdown. The column "of etcd" is a row's rate divided by etcd's rate in
-// the same round, as the median over all rounds. Puts are compared with etcd's put, and all reads
-// with its linearizable get on the same data.
+// String formats the table as Markdown. The "of etcd" column is a row's rate divided by etcd's rate
+// in the same round, taking the median over all rounds. Puts are compared with etcd's put, and all
+// reads with its linearizable get on the same data.
 func (t *table) String() string {
-	// Puts come before reads, and then fewer clients before more clients.
+	// Sort puts before reads, and then by increasing number of clients.
 	place := map[string]int{"put": 0, "get": 1, "large": 2}
 	slices.SortStableFunc(t.rows, func(a, b *row) int {
 		return cmp.Or(cmp.Compare(place[a.kind()], place[b.kind()]), cmp.Compare(a.clients, b.clients))
@@ -99,7 +99,7 @@ func (t *table) String() string {
 	return text.String()
 }
 
-// kind returns the operation of etcd with which the row is compared.
+// kind returns the etcd operation that the row is compared with.
 func (r *row) kind() string {
 	if r.operation == "put" || r.operation == "large" {
 		return r.operation
@@ -107,12 +107,12 @@ func (r *row) kind() string {
 	return "get"
 }
 
-// medianOf is median for a figure that depends only on this row's pace.
+// medianOf is like median, for a figure that depends only on this row's pace.
 func (r *row) medianOf(figure func(pace) float64) float64 {
 	return r.median(func(round int) float64 { return figure(r.paces[round]) })
 }
 
-// median returns the median of a figure over all rounds. For an even number of rounds it returns
+// median returns the median of a figure over all rounds. With an even number of rounds, it returns
 // the lower middle value.
 func (r *row) median(figure func(round int) float64) float64 {
 	var all []float64

@@ -1,4 +1,4 @@
-// Transactions: the three ways to commit compared with etcd's Txn, and a long scan.
+// Transactions: the three commit modes compared with etcd's Txn, and a long scan.
 
 package bench
 
@@ -19,11 +19,11 @@ import (
 	"tinykv/kv/txn/mvcc/memcomparable"
 )
 
-// workload says which keys the transactions of a benchmark use.
+// workload describes which keys a benchmark's transactions use.
 type workload struct {
-	keys         int    // per transaction, taken from the two regions alternately
+	keys         int    // per transaction, alternating between the two regions
 	distribution string // uniform or zipfian
-	reads        bool   // a transaction reads its keys before it writes them
+	reads        bool   // a transaction reads its keys before writing them
 }
 
 var (
@@ -48,14 +48,14 @@ func (w workload) String() string {
 	return fmt.Sprintf("write %d, %s", w.keys, w.distribution)
 }
 
-// chooser returns a function that draws a transaction's keys. The slice all is sorted, and each
-// half of it is one region.
+// chooser returns a function that picks a transaction's keys. The slice all is sorted, and each
+// half is one region.
 func (w workload) chooser(seed int, all [][]byte) func() [][]byte {
 	half := uint64(len(all) / 2)
 	random := rand.New(rand.NewPCG(uint64(seed), 0))
 	draw := func() uint64 { return random.Uint64N(half) }
 	if w.distribution == "zipfian" {
-		const exponent = 1.01 // YCSB uses 0.99, but rand.Zipf needs more than 1
+		const exponent = 1.01 // YCSB uses 0.99, but rand.Zipf needs a value above 1
 		draw = rand.NewZipf(random, exponent, 1, half-1).Uint64
 	}
 	return func() (keys [][]byte) {
@@ -70,9 +70,9 @@ func (w workload) chooser(seed int, all [][]byte) func() [][]byte {
 	}
 }
 
-// BenchmarkTransactions measures transactions with three replicas. An aborted transaction
-// is counted and not repeated. At the end it prints the medians of all rounds as the table that
-// doc/reference/benchmarks.md has.
+// BenchmarkTransactions measures transactions with three replicas. Aborted transactions are counted
+// but not retried. At the end, it prints the medians over all rounds as the table shown in
+// doc/reference/benchmarks.md.
 func BenchmarkTransactions(b *testing.B) {
 	var all [][]byte
 	for i := range clusterKeys {
@@ -98,7 +98,7 @@ func BenchmarkTransactions(b *testing.B) {
 				for _, clients := range txnClients {
 					for _, m := range modes {
 						if m.mode == client.OnePhase && w.keys > 1 {
-							continue // keys of two regions can't commit in one phase
+							continue // keys in two regions can't commit in one phase
 						}
 						s := &system{pids: pidsOf(cluster), transact: transactWith(ctx, c, m.mode)}
 						t.measureTransactions(b, round, m.name, w, clients, all, s)
@@ -110,8 +110,8 @@ func BenchmarkTransactions(b *testing.B) {
 	t.printTransactions()
 }
 
-// transactWith returns system.transact for our stores. That function reports whether the
-// transaction has committed. An abort because of another transaction is not an error.
+// transactWith returns the system.transact function for our stores, which reports whether the
+// transaction committed. An abort caused by another transaction is not an error.
 func transactWith(
 	ctx context.Context, c *client.Client, mode client.CommitMode,
 ) func(int, workload, [][]byte) (bool, error) {
@@ -147,7 +147,7 @@ func setAll(t *client.Txn, keys [][]byte, value []byte) error {
 	return nil
 }
 
-// write gives each key a new version.
+// write writes a new version of each key.
 func write(b *testing.B, ctx context.Context, c *client.Client, keys [][]byte, value []byte) {
 	b.Helper()
 	for part := range slices.Chunk(keys, 500) {
@@ -155,8 +155,8 @@ func write(b *testing.B, ctx context.Context, c *client.Client, keys [][]byte, v
 	}
 }
 
-// measureTransactions measures one workload on one system, and adds the result to the table. The
-// argument all has the keys that the workload chooses from.
+// measureTransactions measures one workload on one system and adds the result to the table. The
+// workload chooses its keys from the slice all.
 func (t *table) measureTransactions(
 	b *testing.B, round int, name string, w workload, clients int, all [][]byte, s *system,
 ) {
@@ -177,15 +177,15 @@ func (t *table) measureTransactions(
 		})
 		p.aborted = float64(aborts.Load()) / float64(b.N)
 		b.ReportMetric(100*p.aborted, "aborted-%")
-		// Our scheduler runs in this process, so its CPU time counts for the client.
+		// Our scheduler runs in this process, so its CPU time counts as the client's.
 		b.ReportMetric(micros(ownCPU()-ownBefore)/float64(b.N), "client-cpu-µs")
 		b.ReportMetric(micros(cpuOf(b, s.pids)-serversBefore)/float64(b.N), "servers-cpu-µs")
 		t.row(name, w.String(), clients).paces[round] = p
 	})
 }
 
-// printTransactions prints a Markdown table. A cell has commits per second, the median latency, and
-// the share of aborts.
+// printTransactions prints a Markdown table. Each cell shows commits per second, the median
+// latency, and the abort rate.
 func (t *table) printTransactions() {
 	fmt.Println("| keys | clients | etcd | two-phase | async | one-phase |\n|---|---|---|---|---|---|")
 	for _, w := range workloads {
@@ -206,14 +206,14 @@ func (t *table) printTransactions() {
 }
 
 // BenchmarkScan measures how fast one transaction iterates over a million keys on three stores,
-// when each key has one version and when it has ten. Keys and values have 16 bytes.
+// with one version per key and with ten. Keys and values are 16 bytes each.
 func BenchmarkScan(b *testing.B) {
 	keys := make([][]byte, 1_000_000)
 	for i := range keys {
 		keys[i] = fmt.Appendf(nil, "%016d", i)
 	}
 	ctx, c := newClient(b, startCluster(b, "lease"), unaryCalls)
-	written := 0 // the number of versions that each key has so far
+	written := 0 // the number of versions written per key so far
 	for _, versions := range []int{1, 10} {
 		b.Run(fmt.Sprintf("%d-versions", versions), func(b *testing.B) {
 			for ; written < versions; written++ {

@@ -1,5 +1,5 @@
-// The answer of Commit must be true: after reads of the future, and when a store can't know the
-// outcome. The last two tests show the cases in which it isn't.
+// Commit must report the true outcome, even after reads at future timestamps and when a store can't
+// know the outcome. The last two tests show the cases where it doesn't.
 
 package interop_test
 
@@ -28,10 +28,10 @@ import (
 	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
-// sendFunc sends the request that an interceptor has got.
+// sendFunc sends the intercepted request.
 type sendFunc func() (*tikvrpc.Response, error)
 
-// around returns an interceptor that calls f for each request of this type.
+// around returns an interceptor that calls f for each request of the given type.
 func around(
 	kind tikvrpc.CmdType, f func(*tikvrpc.Request, sendFunc) (*tikvrpc.Response, error),
 ) interceptor.RPCInterceptor {
@@ -46,7 +46,7 @@ func around(
 		})
 }
 
-// failOnce makes a fail point fail once, in the store to which a request goes.
+// failOnce makes a fail point fail once on the store that a request is sent to.
 func failOnce(t *testing.T, c *launcher.Cluster, to *tikvrpc.Request, point string) {
 	url := c.URL(c.StatusAddr(to.Context.GetPeer().GetStoreId())) + "/fail/" + point
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, url, strings.NewReader("1*fail"))
@@ -60,8 +60,8 @@ func failOnce(t *testing.T, c *launcher.Cluster, to *tikvrpc.Request, point stri
 	}
 }
 
-// withFailPoints runs a test on a cluster that has fail points, with unary calls and with batched
-// RPCs. The cluster has no lock, and the client knows the leader.
+// withFailPoints runs a test on a cluster with fail points enabled, using unary calls and using
+// batched RPCs. The cluster has no locks, and the client knows the leader.
 func withFailPoints(t *testing.T, test func(*testing.T, *launcher.Cluster, *tikv.KVStore)) {
 	for name, batchSize := range map[string]uint{"unary": 0, "batched": 128} {
 		t.Run(name, func(t *testing.T) {
@@ -74,7 +74,7 @@ func withFailPoints(t *testing.T, test func(*testing.T, *launcher.Cluster, *tikv
 	}
 }
 
-// The store commits the primary, and its response is lost. The repetition meets a failed read.
+// The store commits the primary, but its response is lost. The retry hits a read error.
 func TestErrorAfterALostCommitIsNoFailure(t *testing.T) {
 	withFailPoints(t, func(t *testing.T, cluster *launcher.Cluster, store *tikv.KVStore) {
 		attempts := 0
@@ -98,8 +98,8 @@ func TestErrorAfterALostCommitIsNoFailure(t *testing.T) {
 	})
 }
 
-// The store commits the transaction, but doesn't know that. Then the region has no leader until the
-// client gives up. No response is lost, and no disk fails.
+// The store commits the transaction but doesn't know that it did. The region then has no leader
+// until the client gives up. No response is lost, and no disk fails.
 func TestOutageAfterAnUnknownOutcomeIsUndetermined(t *testing.T) {
 	withFailPoints(t, func(t *testing.T, cluster *launcher.Cluster, store *tikv.KVStore) {
 		// Async commit comes last, because its late commit could use up the next fail point.
@@ -133,8 +133,8 @@ func TestOutageAfterAnUnknownOutcomeIsUndetermined(t *testing.T) {
 	})
 }
 
-// shortenBackoff makes the client give up a prewrite or a commit after half a second, instead of 40
-// seconds. It returns a function that undoes that.
+// shortenBackoff makes the client give up on a prewrite or a commit after half a second instead of
+// 40 seconds. It returns a function that undoes the change.
 func shortenBackoff(kind tikvrpc.CmdType) (restore func()) {
 	const millis = 500
 	if kind == tikvrpc.CmdCommit {
@@ -145,7 +145,7 @@ func shortenBackoff(kind tikvrpc.CmdType) (restore func()) {
 	return func() { transaction.PrewriteMaxBackoff.Store(before) }
 }
 
-// readAhead reads a key at a timestamp that is some time ahead of the scheduler.
+// readAhead reads a key at a timestamp the given duration ahead of the scheduler.
 func readAhead(t *testing.T, store *tikv.KVStore, key string, ahead time.Duration) {
 	now, err := store.CurrentTimestamp(oracle.GlobalTxnScope)
 	check(t, err)
@@ -154,7 +154,7 @@ func readAhead(t *testing.T, store *tikv.KVStore, key string, ahead time.Duratio
 	check(t, err)
 }
 
-// Only a commit that takes less than 9 ms could be missed, so these tests make many.
+// Only a commit that takes less than 9 ms could be missed, so these tests commit many times.
 const futureRounds = 50
 
 func TestCommitIsVisibleAfterAReadOfTheFuture(t *testing.T) {
@@ -171,7 +171,7 @@ func TestCommitIsVisibleAfterAReadOfTheFuture(t *testing.T) {
 	}
 }
 
-// twoRegions starts a cluster in which the keys from "m" on are in a region of their own.
+// twoRegions starts a cluster in which the keys from "m" onward are in their own region.
 func twoRegions(t *testing.T) *tikv.KVStore {
 	store := transactional(t, startCluster(t).SchedulerAddr())
 	_, err := store.SplitRegions(t.Context(), keysOf("m"), noScatter, nil)
@@ -181,8 +181,9 @@ func twoRegions(t *testing.T) *tikv.KVStore {
 	return store
 }
 
-// The primary's region demands two phases. A read of the future has raised the minimum of the other
-// key's lock. If the primary were committed below that minimum, the key would stay locked for good.
+// The primary's region requires two phases. A read at a future timestamp has raised the minimum
+// commit timestamp of the other key's lock. If the primary were committed below that minimum, the
+// key would stay locked forever.
 func TestFallbackCommitsAboveEveryLock(t *testing.T) {
 	store := twoRegions(t)
 	for n := range futureRounds {
@@ -192,7 +193,7 @@ func TestFallbackCommitsAboveEveryLock(t *testing.T) {
 		txn.SetRPCInterceptor(around(tikvrpc.CmdPrewrite,
 			func(req *tikvrpc.Request, send sendFunc) (*tikvrpc.Response, error) {
 				if hasPrimary(req) {
-					req.Prewrite().MaxCommitTs = 1 // has the effect of a read far in the future
+					req.Prewrite().MaxCommitTs = 1 // same effect as a read far in the future
 					return send()
 				}
 				resp, err := send()
@@ -209,15 +210,15 @@ func TestFallbackCommitsAboveEveryLock(t *testing.T) {
 	}
 }
 
-// hasPrimary reports whether the first key of a prewrite is the primary.
+// hasPrimary reports whether the first key in a prewrite is the primary.
 func hasPrimary(req *tikvrpc.Request) bool {
 	prewrite := req.Prewrite()
 	return string(prewrite.GetMutations()[0].GetKey()) == string(prewrite.GetPrimaryLock())
 }
 
-// This test shows an open risk: see doc/architecture/fault-model.md. An async commit succeeds, but
-// its response is lost. Its region splits, and the new regions have no leader until the client
-// gives up. The client forgets the lost response when it divides the request.
+// This test demonstrates a known risk; see doc/architecture/fault-model.md. An async commit
+// succeeds, but the response is lost. The region splits, and the new regions have no leader until
+// the client gives up. When the client splits the request, it forgets that a response was lost.
 func TestClientForgetsALostPrewriteAfterASplit(t *testing.T) {
 	store := twoRegions(t)
 	txn := begin(t, store)
@@ -244,9 +245,10 @@ func TestClientForgetsALostPrewriteAfterASplit(t *testing.T) {
 	assert.ErrorIs(t, txn.Commit(t.Context()), tikverr.ErrRegionUnavailable)
 }
 
-// This test shows an open risk, and its remedy: see doc/architecture/fault-model.md. A transaction
-// inserts and deletes a key that exists, and writes a key in another region. Its prewrite fails,
-// and its client ends before the rollback. Other clients then commit it, if it is an async commit.
+// This test demonstrates a known risk and its workaround; see doc/architecture/fault-model.md. A
+// transaction inserts and deletes an existing key, and writes a key in another region. Its prewrite
+// fails, and its client exits before rolling back. If it uses async commit, other clients then
+// commit it.
 func TestFailedCheckCommitsOnlyWithAsyncCommit(t *testing.T) {
 	store := twoRegions(t)
 	for async, want := range map[bool]string{true: "new", false: "none"} {
@@ -261,7 +263,7 @@ func TestFailedCheckCommitsOnlyWithAsyncCommit(t *testing.T) {
 			committer.SetUseAsyncCommit()
 		}
 
-		// The failure of the check cancels the other prewrite, so it must come last.
+		// The failed check cancels the other prewrite, so it must come last.
 		locked, markLocked := context.WithTimeout(t.Context(), time.Minute)
 		primaryFirst := around(tikvrpc.CmdPrewrite,
 			func(req *tikvrpc.Request, send sendFunc) (*tikvrpc.Response, error) {

@@ -1,4 +1,4 @@
-// Clients that use other versions of TiKV's API: V1TTL works, and V2 gets an error.
+// Clients that use other versions of TiKV's API: V1TTL works, and V2 fails with an error.
 
 package interop_test
 
@@ -12,8 +12,8 @@ import (
 	"github.com/tikv/client-go/v2/rawkv"
 )
 
-// In TiKV, TTLs are a mode of the whole cluster, and clients must declare that they use them. Here
-// every key may have a TTL, so both kinds of client see the same data.
+// In TiKV, TTLs are a cluster-wide mode, and clients must declare that they use them. Here any key
+// may have a TTL, so both kinds of client see the same data.
 func TestClientWithTTLs(t *testing.T) {
 	server := start(t, "pebble")
 	plain := connect(t, server.SchedulerAddr())
@@ -33,8 +33,8 @@ func TestClientWithTTLs(t *testing.T) {
 	assert.LessOrEqual(t, *ttl, uint64(1000))
 }
 
-// API V2 puts the id of a keyspace before each key, so the client first asks the scheduler for its
-// keyspace. TinyKV has no keyspaces, and the client must fail before the timeout.
+// API V2 prefixes each key with a keyspace id, so the client first asks the scheduler for its
+// keyspace. TinyKV has no keyspaces, so the client must fail before the timeout.
 func TestClientWithAPIV2IsRefusedAtOnce(t *testing.T) {
 	server := start(t, "pebble")
 	ctx, cancel := context.WithTimeout(t.Context(), prompt)

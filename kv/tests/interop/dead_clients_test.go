@@ -1,5 +1,5 @@
-// Transactional clients that die at each step of a commit. Other clients clean up, and see all of
-// the transaction or nothing.
+// Transactional clients that die at each step of a commit. Other clients clean up and see either
+// all of the transaction or none of it.
 
 package interop_test
 
@@ -15,12 +15,12 @@ import (
 	"github.com/tikv/client-go/v2/txnkv/transaction"
 )
 
-// deaths are the last steps of clients that write three keys in three regions. Key 0 is the
-// primary.
+// deaths lists the last step taken by each client. A client writes three keys in three regions; key
+// 0 is the primary.
 var deaths = []struct {
 	step               string
 	pessimistic, async bool
-	prewritten         []int // the numbers of the keys that the client has prewritten
+	prewritten         []int // the indexes of the keys the client has prewritten
 	committed          bool  // the client has committed the primary
 	visible            bool  // other clients must see the transaction's writes
 }{
@@ -38,11 +38,11 @@ var deaths = []struct {
 	{step: "async: committed the primary", async: true, prewritten: []int{0, 1, 2}, committed: true, visible: true},
 }
 
-// For each entry of deaths, a client tries to change three keys from "old" to "new", and dies. Then
-// another client touches one of the keys first, by a read or by a write, and reads all three keys.
-// Each combination of a death, a first key and a read or write has its own three keys.
+// For each entry in deaths, a client tries to change three keys from "old" to "new" and dies.
+// Another client then touches one of the keys first, by reading or writing it, and reads all three.
+// Each combination of death, first key, and read or write has its own three keys.
 func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
-	ttl := atomic.SwapUint64(&transaction.ManagedLockTTL, 100) // the lifetime of pessimistic locks, in milliseconds
+	ttl := atomic.SwapUint64(&transaction.ManagedLockTTL, 100) // TTL of pessimistic locks, in milliseconds
 	defer atomic.StoreUint64(&transaction.ManagedLockTTL, ttl)
 	cluster := startCluster(t)
 	dying := transactional(t, cluster.SchedulerAddr())
@@ -50,14 +50,14 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 	_, err := store.SplitRegions(t.Context(), keysOf("dead/1", "dead/2"), noScatter, nil)
 	require.NoError(t, err)
 
-	// threeKeys returns the keys of a combination. The number after "dead/" decides the region.
+	// threeKeys returns the keys for a combination. The number after "dead/" determines the region.
 	threeKeys := func(death, first int, writes bool) (keys []string) {
 		for i := range 3 {
 			keys = append(keys, fmt.Sprintf("dead/%d/%d/%d/%v", i, death, first, writes))
 		}
 		return keys
 	}
-	// forAll calls f for each combination. death is an index of deaths.
+	// forAll calls f for each combination. death is an index into deaths.
 	forAll := func(f func(death, first int, writes bool)) {
 		for death := range deaths {
 			for first := range 3 { // the key that others touch first
@@ -67,7 +67,7 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 		}
 	}
 
-	// All clients die before any key is touched again. client-go judges the expiry of locks by a
+	// All clients die before any key is touched again. client-go checks lock expiry against a
 	// timestamp that it refreshes only every two seconds, so waiting for each client would be slow.
 	forAll(func(i, first int, writes bool) {
 		death := deaths[i]
@@ -89,7 +89,7 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 		die(t, dying, txn, death.async, keys[0], prewritten, death.committed)
 	})
 
-	// Another client touches the keys, beginning with keys[first].
+	// Another client touches the keys, starting with keys[first].
 	forAll(func(i, first int, writes bool) {
 		death := deaths[i]
 		keys := threeKeys(i, first, writes)

@@ -15,10 +15,10 @@ import (
 	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
-// noScatter is an argument of client-go's SplitRegions: the new regions stay on their stores.
+// noScatter is an argument to client-go's SplitRegions: the new regions stay on their stores.
 const noScatter = false
 
-// etcdClient connects etcd's client to the schedulers. Without certificates it uses no TLS.
+// etcdClient connects an etcd client to the schedulers. It uses TLS only if given certificates.
 func etcdClient(t *testing.T, certificates *launcher.Certificates, schedulers ...string) *clientv3.Client {
 	t.Helper()
 	client, err := clientv3.New(clientv3.Config{Endpoints: schedulers, DialTimeout: prompt, TLS: certificates.Config()})
@@ -27,7 +27,7 @@ func etcdClient(t *testing.T, certificates *launcher.Certificates, schedulers ..
 	return client
 }
 
-// The scheduler serves etcd's API: watches, leases, transactions, and the list of members.
+// The scheduler serves etcd's API: watches, leases, transactions, and the member list.
 func TestEtcdClient(t *testing.T) {
 	server := start(t, "pebble")
 	etcd := etcdClient(t, nil, server.SchedulerAddr())
@@ -58,8 +58,8 @@ func TestClientsAndStoresFollowTheSchedulersLeader(t *testing.T) {
 	killSchedulerLeaders(t, launcher.ClusterConfig{Schedulers: 3})
 }
 
-// killSchedulerLeaders checks that the clients of TiKV and of etcd, and the stores, continue when
-// the leader of the schedulers is killed.
+// killSchedulerLeaders checks that TiKV clients, etcd clients and the stores keep working when the
+// scheduler leader is killed.
 func killSchedulerLeaders(t *testing.T, o launcher.ClusterConfig) {
 	cluster := startClusterWith(t, o)
 	store := transactional(t, cluster.SchedulerAddrs()...)
@@ -72,27 +72,27 @@ func killSchedulerLeaders(t *testing.T, o launcher.ClusterConfig) {
 		killed := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 2*recovery)
 
-		// Transactions continue, and the new leader's timestamps are higher than all before.
+		// Transactions continue, and the new leader's timestamps exceed all earlier ones.
 		commitPairs(t, store, "k", "v")
 		t.Logf("the transaction took %v", time.Since(killed).Round(time.Millisecond))
 		ts := begin(t, store).StartTS()
 		assert.Greater(t, ts, lastTS)
 		lastTS = ts
 
-		// etcd's client continues.
+		// The etcd client keeps working.
 		require.Eventually(t, func() bool {
 			_, err := etcd.Put(ctx, "k", "v")
 			return err == nil
 		}, recovery, 10*time.Millisecond)
 
-		// The schedulers don't save the leaders of regions. So if the schedulers' new leader knows
-		// a region's leader, a store has reported to it.
+		// The schedulers don't persist region leaders, so if the new scheduler leader knows a
+		// region's leader, a store must have reported to it.
 		require.Eventually(t, func() bool {
 			region, err := pd.GetRegion(ctx, []byte("k"))
 			return err == nil && region != nil && region.Leader.GetId() != 0
 		}, recovery, 10*time.Millisecond)
 
-		// A split succeeds only if the store gets ids for the new region from the scheduler.
+		// A split succeeds only if the store obtains ids for the new region from the scheduler.
 		newKey := []byte(time.Now().String())
 		_, err := store.SplitRegions(ctx, [][]byte{newKey}, noScatter, nil)
 		check(t, err)

@@ -1,5 +1,5 @@
-// A client of three stores during faults: it continues by itself, no acknowledged write is lost,
-// and no read is stale.
+// A client of a three-store cluster under faults: it recovers on its own, no acknowledged write is
+// lost, and no read is stale.
 
 package interop_test
 
@@ -21,8 +21,8 @@ import (
 // timeout for a silent connection.
 const pause = 4 * time.Second
 
-// faults happen one by one, while the clients of a load (load_test.go) write and read. Each
-// function causes its fault, and ends the fault before it returns.
+// faults are injected one at a time while a load's clients (load_test.go) write and read. Each
+// function injects its fault and clears it before returning.
 var faults = []struct {
 	name string
 	make func(t *testing.T, c *launcher.Cluster, l *load)
@@ -54,7 +54,7 @@ var faults = []struct {
 		old := leaderOf(t, c)
 		check(t, c.Pause(old))
 		leaderOf(t, c)          // waits for a new leader, because the paused store doesn't respond
-		check(t, c.Resume(old)) // the client finds the leader only by the stores' hints
+		check(t, c.Resume(old)) // the client finds the leader only through the stores' hints
 		l.awaitProgress(t, recovery)
 		check(t, c.StartSchedulers(t.Context()))
 	}},
@@ -85,7 +85,7 @@ func TestClientContinuesDuringFaults(t *testing.T) {
 		l.written(), l.unknown.Load(), l.reads.Load())
 }
 
-// killed kills stores, and restarts them when the clients have continued without them.
+// killed kills stores and restarts them once the clients have made progress without them.
 func killed(t *testing.T, c *launcher.Cluster, l *load, ids []uint64) {
 	t.Helper()
 	for _, id := range ids {
@@ -95,7 +95,7 @@ func killed(t *testing.T, c *launcher.Cluster, l *load, ids []uint64) {
 	check(t, c.Restart(t.Context(), ids...))
 }
 
-// restarted calls the function end for each of the stores, and then starts them again.
+// restarted calls end for each of the stores and then restarts them.
 func restarted(t *testing.T, c *launcher.Cluster, ids []uint64, end func(id uint64) error) {
 	t.Helper()
 	for _, id := range ids {
@@ -109,19 +109,19 @@ func stopper(t *testing.T, c *launcher.Cluster) func(id uint64) error {
 	return func(id uint64) error { return c.Stop(t.Context(), id) }
 }
 
-// paused pauses a store for a while, and resumes it. Meanwhile the store's requests wait. If the
-// store was the leader, the other stores elect a new leader, and the store must notice that when it
-// continues.
+// paused pauses a store for a while and then resumes it. Meanwhile, requests to the store wait. If
+// it was the leader, the other stores elect a new one, and the paused store must notice this when
+// it resumes.
 func paused(t *testing.T, c *launcher.Cluster, id uint64) {
 	t.Helper()
 	check(t, c.Pause(id))
-	time.Sleep(pause) // the length of the fault
+	time.Sleep(pause) // the duration of the fault
 	check(t, c.Resume(id))
 }
 
-// superseded pauses the leader until another store leads and has acknowledged writes. The clients
-// of the load still send their requests to the old leader. When it continues, it finds these
-// requests before it hears from the new leader.
+// superseded pauses the leader until another store has become leader and acknowledged writes. The
+// load's clients keep sending requests to the old leader. When it resumes, it sees these requests
+// before it hears from the new leader.
 func superseded(t *testing.T, c *launcher.Cluster, l *load) {
 	t.Helper()
 	old := leaderOf(t, c)
@@ -129,7 +129,7 @@ func superseded(t *testing.T, c *launcher.Cluster, l *load) {
 	leaderOf(t, c) // waits for a new leader, because the paused store doesn't respond
 
 	// Another client writes a new key 20 times through the new leader. It acts as writer 0 of a
-	// counter, whose values are "WRITER NUMBER", so that l.check can judge a read of the key.
+	// counter, whose values are "WRITER NUMBER", so that l.check can verify a read of the key.
 	secret := &counter{key: []byte("secret")}
 	other := connect(t, c.SchedulerAddr())
 	for n := range int64(20) {
@@ -138,7 +138,7 @@ func superseded(t *testing.T, c *launcher.Cluster, l *load) {
 		secret.writers[0].acknowledged.Store(n + 1)
 	}
 
-	// The load's client reads the key. A stale answer from the old leader would lack the key.
+	// The load's client reads the key. A stale response from the old leader would be missing it.
 	var readers sync.WaitGroup
 	for range loadReaders {
 		readers.Go(func() { l.check(secret) })
@@ -149,8 +149,8 @@ func superseded(t *testing.T, c *launcher.Cluster, l *load) {
 	l.check(secret)
 }
 
-// transfer transfers leadership to another store and waits until that store leads. It repeats the
-// request, because another transfer or an election can get in the way.
+// transfer transfers leadership to another store and waits until that store is the leader. It
+// retries the request because another transfer or an election may interfere.
 func transfer(t *testing.T, c *launcher.Cluster) {
 	t.Helper()
 	to := othersOf(c, leaderOf(t, c))[0]
@@ -168,7 +168,7 @@ func transfer(t *testing.T, c *launcher.Cluster) {
 	})
 }
 
-// leaderOf waits until a store leads the first region, and returns the store's id.
+// leaderOf waits until a store leads the first region and returns that store's id.
 func leaderOf(t *testing.T, c *launcher.Cluster) uint64 {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), recovery)
@@ -178,8 +178,8 @@ func leaderOf(t *testing.T, c *launcher.Cluster) uint64 {
 	return id
 }
 
-// othersOf returns the ids of all stores except id. The stores must have the ids 1 to n. The list
-// begins after id and wraps around: for store 2 of three, it is 3, 1.
+// othersOf returns the ids of all stores except id. The stores must have ids 1 to n. The list
+// starts after id and wraps around: for store 2 of three, it is 3, 1.
 func othersOf(c *launcher.Cluster, id uint64) (ids []uint64) {
 	n := uint64(len(c.Stores()))
 	for i := range n - 1 {
@@ -188,10 +188,10 @@ func othersOf(c *launcher.Cluster, id uint64) (ids []uint64) {
 	return ids
 }
 
-// Several goroutines increment a counter by compare-and-swap, while leadership moves after every 50
-// swaps. A store first reads the old value, and then writes the new one. If the leader changes in
-// between, the old value may be stale, and the write must not take effect. In the end, the counter
-// must include every acknowledged swap, and at most the undetermined swaps in addition.
+// Several goroutines increment a counter using compare-and-swap while leadership moves after every
+// 50 swaps. A store reads the old value and then writes the new one. If the leader changes in
+// between, the old value may be stale, and the write must not take effect. At the end, the counter
+// must include every acknowledged swap, plus at most the undetermined ones.
 func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
 	t.Parallel() // it mostly waits
 	const goroutines, moves = 8, 10
@@ -224,7 +224,7 @@ func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
 		return nil
 	}
 
-	moved := make(chan struct{}) // is closed after the last transfer
+	moved := make(chan struct{}) // closed after the last transfer
 	go func() {
 		defer close(moved)
 		defer stop.Store(true)

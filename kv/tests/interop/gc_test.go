@@ -1,4 +1,4 @@
-// Garbage collection, as a program with client-go runs it.
+// Garbage collection, as run by a program that uses client-go.
 
 package interop_test
 
@@ -15,7 +15,7 @@ import (
 	"github.com/tikv/client-go/v2/txnkv/transaction"
 )
 
-// versionsOf returns how many write records a key has.
+// versionsOf returns the number of write records for a key.
 func versionsOf(t *testing.T, store *tikv.KVStore, key string) int {
 	t.Helper()
 	bo := tikv.NewBackofferWithVars(t.Context(), 10_000 /* ms of backoff */, nil)
@@ -27,8 +27,8 @@ func versionsOf(t *testing.T, store *tikv.KVStore, key string) int {
 	return len(resp.Resp.(*kvrpcpb.MvccGetByKeyResponse).GetInfo().GetWrites())
 }
 
-// client-go's collector resolves the locks of a dead client, and sets a safe point. The stores must
-// then delete the old versions, keep the newest version of each key, and refuse an older snapshot.
+// client-go's collector resolves a dead client's locks and sets a safe point. The stores must then
+// delete the old versions, keep the newest version of each key, and reject an older snapshot.
 func TestGarbageCollection(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.SchedulerAddr())
@@ -40,7 +40,7 @@ func TestGarbageCollection(t *testing.T) {
 	old := begin(t, store)
 	commitPairs(t, store, "gc/a", "new")
 
-	// A dead client has left more locks than the collector takes at once. It has committed its
+	// A dead client has left more locks than the collector handles at a time. It committed its
 	// primary, dead/1, so the collector must commit the other keys.
 	dead := begin(t, store)
 	check(t, dead.Set([]byte("dead/1"), []byte("new")))
@@ -68,9 +68,9 @@ func TestGarbageCollection(t *testing.T) {
 	assert.ErrorContains(t, err, "GC life time is shorter than transaction duration")
 }
 
-// die runs a part of txn's commit, like a client that then crashes. The argument prewritten lists
-// the keys that it prewrites, and the argument async makes that the prewrite of an async commit. If
-// the argument committed is true, die also commits the primary. The locks expire after 50 ms.
+// die runs part of txn's commit, like a client that crashes midway. It prewrites the keys listed in
+// prewritten, using async commit if async is true. If committed is true, it also commits the
+// primary. The locks expire after 50 ms.
 func die(
 	t *testing.T,
 	store *tikv.KVStore,

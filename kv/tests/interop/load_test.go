@@ -1,5 +1,5 @@
-// Clients that write and read during faults. Each answer is compared with what the stores
-// guarantee.
+// Clients that write and read during faults. Each response is checked against the stores'
+// guarantees.
 
 package interop_test
 
@@ -18,21 +18,21 @@ import (
 	"github.com/tikv/client-go/v2/rawkv"
 )
 
-// undetermined is the beginning of a store's error for a write that may or may not take effect,
-// because its leader lost leadership.
+// undetermined is the prefix of the error a store returns for a write that may or may not take
+// effect because the leader lost leadership.
 const undetermined = "undetermined: "
 
-// counter is a key to which several writers write. Each writer counts up by itself, and writes the
+// counter is a key shared by several writers. Each writer counts up independently and writes the
 // value "WRITER NUMBER", such as "2 17".
 type counter struct {
 	key     []byte
 	writers [writersPerKey]progress
 }
 
-// progress is the last number that a writer sent, and the last one that was acknowledged.
+// progress holds the last number a writer sent and the last one that was acknowledged.
 type progress struct{ begun, acknowledged atomic.Int64 }
 
-// load is writers and readers of some keys. They share one client.
+// load is a set of writers and readers of a few keys. They share one client.
 type load struct {
 	client   *rawkv.Client
 	counters []*counter
@@ -50,12 +50,12 @@ const (
 	loadKeys      = 4
 	writersPerKey = 3
 	loadReaders   = 8
-	readInterval  = time.Millisecond // leaves CPU time to the writers
+	readInterval  = time.Millisecond // leaves CPU time for the writers
 	// requestTimeout bounds one request, including the client's own retries.
 	requestTimeout = 2 * recovery
 )
 
-// startLoad starts the load, which ends with the test or with finish.
+// startLoad starts the load, which runs until the test ends or finish is called.
 func startLoad(t *testing.T, client *rawkv.Client) *load {
 	l := &load{client: client}
 	for i := range loadKeys {
@@ -92,7 +92,7 @@ func (l *load) fail(format string, args ...any) {
 	l.wrong = append(l.wrong, fmt.Sprintf(format, args...))
 }
 
-// report fails the test if there were violations since the last report.
+// report fails the test if there have been violations since the last report.
 func (l *load) report(t *testing.T) {
 	t.Helper()
 	l.mu.Lock()
@@ -103,8 +103,8 @@ func (l *load) report(t *testing.T) {
 	l.wrong = nil
 }
 
-// write is the loop of one writer: it writes the numbers 1, 2, ... until the load stops. The only
-// error that the client may return is an undetermined outcome.
+// write is one writer's loop: it writes the numbers 1, 2, ... until the load stops. The only error
+// the client may return is an undetermined outcome.
 func (l *load) write(c *counter, writer int) {
 	p := &c.writers[writer]
 	for n := int64(1); !l.stop.Load(); n++ {
@@ -133,9 +133,9 @@ func (l *load) read(random *rand.Rand) {
 	}
 }
 
-// check reads a key. The value names its writer, and must not be older than that writer's last
-// acknowledged write. It may be older than acknowledged writes of other writers: the client repeats
-// a write that got no response, and the second copy can overwrite another writer's newer value.
+// check reads a key. The value identifies its writer and must not be older than that writer's last
+// acknowledged write. It may be older than other writers' acknowledged writes: the client retries a
+// write that got no response, and the duplicate can overwrite another writer's newer value.
 func (l *load) check(c *counter) {
 	var least [writersPerKey]int64 // each writer's last acknowledged number before the read
 	for writer := range c.writers {
@@ -160,15 +160,15 @@ func (l *load) check(c *counter) {
 		l.fail("%s is %q: %v", c.key, value, err)
 		return
 	}
-	most := c.writers[writer].begun.Load() // the writer has sent no higher number
+	most := c.writers[writer].begun.Load() // the writer hasn't sent a higher number
 	if n < least[writer] || n > most {
 		l.fail("%s is %q; of this writer %d was acknowledged before the read, and %d sent by its end",
 			c.key, value, least[writer], most)
 	}
 }
 
-// awaitProgress waits until each writer has further acknowledged writes, and returns the time that
-// this took.
+// awaitProgress waits until each writer has had more writes acknowledged and returns how long that
+// took.
 func (l *load) awaitProgress(t *testing.T, timeout time.Duration) time.Duration {
 	t.Helper()
 	const more = 20

@@ -17,7 +17,7 @@ import (
 	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
-// The subtests share one cluster, and run in order.
+// The subtests share one cluster and run in order.
 func TestPDHTTPClient(t *testing.T) {
 	certificates := newCertificates(t)
 	ctx := t.Context()
@@ -39,8 +39,8 @@ func TestPDHTTPClient(t *testing.T) {
 		Transport: &http.Transport{TLSClientConfig: certificates.Config(), ForceAttemptHTTP2: true},
 		Timeout:   recovery,
 	}
-	// addOperator posts an operator to the follower. It repeats the request, because the balancer
-	// may be running an operator of its own for the region.
+	// addOperator posts an operator to the follower. It retries the request because the balancer
+	// may be running its own operator on the region.
 	addOperator := func(t *testing.T, format string, args ...any) {
 		eventually(t, recovery, "the operator starts", func() bool {
 			body := strings.NewReader(fmt.Sprintf(format, args...))
@@ -52,7 +52,7 @@ func TestPDHTTPClient(t *testing.T) {
 			return res.StatusCode == http.StatusOK
 		})
 	}
-	// awaitRegion waits until the region of a key satisfies a condition, and returns the region.
+	// awaitRegion waits until the region containing a key satisfies a condition, then returns it.
 	awaitRegion := func(t *testing.T, key string, is func(*pdhttp.RegionInfo) bool) (r *pdhttp.RegionInfo) {
 		t.Helper()
 		eventually(t, recovery, "the region has changed", func() bool {
@@ -84,14 +84,14 @@ func TestPDHTTPClient(t *testing.T) {
 	})
 
 	t.Run("operators_split_transfer_and_merge", func(t *testing.T) {
-		// The API has keys in hexadecimal: 6D is "m".
+		// The API encodes keys in hexadecimal: 6D is "m".
 		addOperator(t, `{"name": "split-region", "region_id": 1, "policy": "usekey", "keys": ["6D"]}`)
 		left := awaitRegion(t, "a /\x00", func(r *pdhttp.RegionInfo) bool { return r.EndKey == "6D" })
 		awaitRegion(t, "m", func(r *pdhttp.RegionInfo) bool { return r.StartKey == "6D" })
 		right, err := pd.GetRegionsByKeyRange(ctx, pdhttp.NewKeyRange([]byte("m"), nil), -1 /* no limit */)
 		check(t, err)
 		require.Len(t, right.Regions, 1)
-		to := left.Leader.StoreID%3 + 1 // the next of the stores 1, 2 and 3
+		to := left.Leader.StoreID%3 + 1 // the next store among 1, 2 and 3
 		addOperator(t, `{"name": "transfer-leader", "region_id": %d, "to_store_id": %d}`, left.ID, to)
 		awaitRegion(t, "a", func(r *pdhttp.RegionInfo) bool { return r.Leader.StoreID == to })
 		addOperator(t, `{"name": "merge-region", "source_region_id": %d, "target_region_id": %d}`,

@@ -1,5 +1,5 @@
-// Every operation of the raw client with its edge cases, against a single store with each engine
-// and a cluster of three stores.
+// Every raw client operation and its edge cases, against a single store with each engine and
+// against a three-store cluster.
 
 package interop_test
 
@@ -20,7 +20,7 @@ import (
 	"github.com/tikv/client-go/v2/rawkv"
 )
 
-// operations run one by one, each on an empty store.
+// operations run one at a time, each on an empty store.
 var operations = []struct {
 	name string
 	run  func(t *testing.T, c *rawkv.Client)
@@ -69,14 +69,14 @@ func runOperations(t *testing.T, scheduler string) {
 	}
 }
 
-// families are the column families that a store has.
+// families lists a store's column families.
 var families = []string{"default", "lock", "write"}
 
-// empty removes every key of every column family.
+// empty removes every key from every column family.
 func empty(t *testing.T, c *rawkv.Client) {
 	t.Helper()
 	for _, family := range families {
-		end := bytes.Repeat([]byte{0xff}, 16) // above all keys of these tests
+		end := bytes.Repeat([]byte{0xff}, 16) // above all keys used in these tests
 		err := c.DeleteRange(t.Context(), nil, end, rawkv.SetColumnFamily(family))
 		check(t, err)
 	}
@@ -112,8 +112,8 @@ func deleteRemoves(t *testing.T, c *rawkv.Client) {
 	wantKeys(t, c, "a", "d")
 }
 
-// batches uses more keys and bytes than fit into one request, so the client must divide them. Its
-// limits are 512 keys for a read, and 16 KiB for a write.
+// batches uses more keys and bytes than fit in one request, so the client must split them up. Its
+// limits are 512 keys per read and 16 KiB per write.
 func batches(t *testing.T, c *rawkv.Client) {
 	const count = 2000
 	var keys, values [][]byte
@@ -123,7 +123,7 @@ func batches(t *testing.T, c *rawkv.Client) {
 	}
 	check(t, c.BatchPut(t.Context(), keys, values))
 
-	// Ask for all keys, then for a missing key, and then for one of the keys a second time.
+	// Ask for all the keys, then a missing key, and then one of the keys a second time.
 	asked := slices.Clone(keys)
 	asked = append(asked, []byte("batch-missing"), keys[7])
 	got, err := c.BatchGet(t.Context(), asked)
@@ -140,8 +140,8 @@ func batches(t *testing.T, c *rawkv.Client) {
 	wantKeys(t, c, string(keys[count-1]))
 }
 
-// ttlIsReportedAndKept writes keys with and without a time to live, in seconds; 0 means none. A put
-// without a time to live removes the time to live of the key "reborn".
+// ttlIsReportedAndKept writes keys with and without a time to live (in seconds; 0 means none). A
+// put without a time to live clears the existing one on the key "reborn".
 func ttlIsReportedAndKept(t *testing.T, c *rawkv.Client) {
 	check(t, c.PutWithTTL(t.Context(), []byte("mortal"), []byte("v"), 1000))
 	check(t, c.Put(t.Context(), []byte("immortal"), []byte("v")))
@@ -174,7 +174,7 @@ func ttlIsReportedAndKept(t *testing.T, c *rawkv.Client) {
 	assert.Nil(t, ttl, "time to live of a missing key")
 }
 
-// expiredKeyIsGone lets the keys a and b expire after a second, while c stays.
+// expiredKeyIsGone makes keys a and b expire after a second, while c remains.
 func expiredKeyIsGone(t *testing.T, c *rawkv.Client) {
 	check(t, c.PutWithTTL(t.Context(), []byte("a"), []byte("v"), 1))
 	check(t, c.BatchPutWithTTL(t.Context(), keysOf("b", "c"), keysOf("v", "v"), []uint64{1, 1000}))
@@ -234,7 +234,7 @@ func scan(t *testing.T, c *rawkv.Client) {
 		{"d", "b", 100, ""},
 		{"x", "", 100, ""},
 		{"", "", 0, ""},
-		{"", "", 10240, "abcde"}, // the client's highest limit
+		{"", "", 10240, "abcde"}, // the client's maximum limit
 	} {
 		keys, values, err := c.Scan(t.Context(), []byte(test.start), []byte(test.end), test.limit)
 		check(t, err)
@@ -316,8 +316,8 @@ func columnFamilies(t *testing.T, c *rawkv.Client) {
 	assert.Equal(t, "write", string(value), "get from write after a delete from lock")
 }
 
-// compareAndSwap runs a sequence of swaps on one key. nil stands for a missing key, which differs
-// from a key with an empty value.
+// compareAndSwap runs a sequence of swaps on one key. nil stands for a missing key, which is
+// different from a key with an empty value.
 func compareAndSwap(t *testing.T, c *rawkv.Client) {
 	key := []byte("k")
 	_, _, err := c.CompareAndSwap(t.Context(), key, nil, []byte("1"))
@@ -355,14 +355,14 @@ func compareAndSwap(t *testing.T, c *rawkv.Client) {
 	assert.Nil(t, previous)
 }
 
-// compareAndSwapByMany increments one key from many goroutines. A swap that isn't atomic loses an
+// compareAndSwapByMany increments one key from many goroutines. A non-atomic swap would lose an
 // increment.
 func compareAndSwapByMany(t *testing.T, c *rawkv.Client) {
 	const goroutines, increments = 8, 40
 	key := []byte("counter")
 	c.SetAtomicForCAS(true)
 	check(t, c.Put(t.Context(), key, []byte("0")))
-	// increment tries again until its swap succeeds.
+	// increment retries until its swap succeeds.
 	increment := func() error {
 		for {
 			old, err := c.Get(t.Context(), key)
@@ -430,8 +430,8 @@ func largeValues(t *testing.T, c *rawkv.Client) {
 	}
 }
 
-// tooLargeAResult reads 40 MiB at once. A store may refuse that, but must not return a part,
-// because the client would mistake the part for the whole result.
+// tooLargeAResult reads 40 MiB in one request. A store may reject it but must not return a partial
+// result, which the client would mistake for a complete one.
 func tooLargeAResult(t *testing.T, c *rawkv.Client) {
 	const count, size = 10, 4 << 20
 	for i := range count {
@@ -448,8 +448,8 @@ func tooLargeAResult(t *testing.T, c *rawkv.Client) {
 	assert.Len(t, keys, count, "scan of the keys alone")
 }
 
-// badInput checks that invalid requests fail at once, with an error of one line, and change
-// nothing. If a store made the client retry, the error would take twenty seconds.
+// badInput checks that invalid requests fail immediately with a one-line error and have no effect.
+// If a store made the client retry, the error would take twenty seconds to appear.
 func badInput(t *testing.T, c *rawkv.Client) {
 	put(t, c, "a")
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -528,13 +528,13 @@ func put(t *testing.T, c *rawkv.Client, keys ...string) {
 	}
 }
 
-// wantKeys checks which keys the store has.
+// wantKeys checks which keys the store contains.
 func wantKeys(t *testing.T, c *rawkv.Client, want ...string) {
 	t.Helper()
 	assert.Equal(t, want, scanAll(t, c))
 }
 
-// scanAll returns every key of the default column family.
+// scanAll returns every key in the default column family.
 func scanAll(t *testing.T, c *rawkv.Client) []string {
 	t.Helper()
 	keys, _, err := c.Scan(t.Context(), nil, nil, rawkv.MaxRawKVScanLimit, rawkv.ScanKeyOnly())
@@ -559,8 +559,8 @@ func check(t *testing.T, err error) {
 	require.NoError(t, err)
 }
 
-// eventually polls the function done until it reports true, or fails the test at the time limit. It
-// is for changes that the servers make in their own time, because a test can't set their clocks.
+// eventually polls done until it returns true, and fails the test on timeout. It is for changes
+// that the servers make on their own schedule, since a test can't set their clocks.
 func eventually(t *testing.T, timeout time.Duration, what string, done func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(timeout)

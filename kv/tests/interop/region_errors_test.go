@@ -1,5 +1,5 @@
-// A client whose cached region is outdated. Each kind of region error updates the cache in its own
-// way.
+// A client whose cached region is outdated. Each kind of region error updates the cache
+// differently.
 
 package interop_test
 
@@ -21,13 +21,13 @@ import (
 	pd "github.com/tikv/pd/client"
 )
 
-// outdatedPD wraps the PD client that client-go uses, to fill client-go's cache with wrong data.
-// The function region changes the first response about a region. The function store may change each
-// response about a store.
+// outdatedPD wraps client-go's PD client to fill client-go's cache with incorrect data. The region
+// function modifies the first response about a region. The store function may modify any response
+// about a store.
 type outdatedPD struct {
 	pd.Client
-	region  func(*pd.Region)    // nil: no change
-	store   func(*metapb.Store) // nil: no change
+	region  func(*pd.Region)    // nil means no change
+	store   func(*metapb.Store) // nil means no change
 	regions atomic.Int64        // counts the responses about regions
 }
 
@@ -50,12 +50,12 @@ func (l *outdatedPD) GetStore(ctx context.Context, id uint64) (*metapb.Store, er
 	return store, err
 }
 
-// sender sends single requests, with the region cache and the RPC client that the raw client uses
-// too. Unlike the raw client, it shows which region errors a request has met.
+// sender sends individual requests, using the same region cache and RPC client as the raw client.
+// Unlike the raw client, it exposes the region errors that a request encountered.
 type sender struct {
 	cache *tikv.RegionCache
 	rpc   tikv.Client
-	errs  map[string]int // counts the region errors, by client-go's name for each kind
+	errs  map[string]int // counts region errors, keyed by client-go's name for each kind
 }
 
 func newSender(t *testing.T, scheduler string, l *outdatedPD) *sender {
@@ -77,7 +77,7 @@ func newSender(t *testing.T, scheduler string, l *outdatedPD) *sender {
 	return s
 }
 
-// send routes a request to the region of a key, and repeats it after region errors.
+// send routes a request to the region containing a key and retries after region errors.
 func (s *sender) send(ctx context.Context, key []byte, request *tikvrpc.Request) (*tikvrpc.Response, error) {
 	b := tikv.NewBackofferWithVars(ctx, int(prompt.Milliseconds()), nil)
 	for {
@@ -119,8 +119,9 @@ func (s *sender) put(ctx context.Context, key, value []byte) error {
 	return nil
 }
 
-// Each case gives the client one wrong fact. The first put must meet the expected region error, and
-// succeed all the same. Ten further puts must meet no error, which shows that the cache is correct.
+// Each case gives the client one incorrect fact. The first put must hit the expected region error
+// and still succeed. The next ten puts must not hit any errors, which shows that the cache is
+// correct.
 func TestRegionErrorsUpdateTheCache(t *testing.T) {
 	cluster := startCluster(t)
 	leader := leaderOf(t, cluster)
@@ -129,11 +130,11 @@ func TestRegionErrorsUpdateTheCache(t *testing.T) {
 		i := slices.IndexFunc(r.Meta.Peers, func(p *metapb.Peer) bool { return p.StoreId == id })
 		return r.Meta.Peers[i]
 	}
-	var moved atomic.Bool // set once the leader's store was reported with the follower's address
+	var moved atomic.Bool // set once the leader's store has been reported with the follower's address
 	for name, test := range map[string]struct {
 		region func(*pd.Region)
 		store  func(*metapb.Store)
-		want   string // the client's name of the error
+		want   string // the client's name for the error
 	}{
 		"another_leader":       {region: func(r *pd.Region) { r.Leader = peerOn(r, follower) }, want: "not_leader"},
 		"an_old_epoch":         {region: func(r *pd.Region) { r.Meta.RegionEpoch.Version-- }, want: "epoch_not_match"},
@@ -179,8 +180,8 @@ func TestRegionErrorsUpdateTheCache(t *testing.T) {
 	}
 }
 
-// A batch of 10 MiB is too large for a raft entry. The test builds the request itself, because the
-// raw client never sends batches of this size.
+// A 10 MiB batch is too large for a raft entry. The test builds the request itself because the raw
+// client never sends batches this large.
 func TestTooLargeBatchIsRefusedWithoutRetries(t *testing.T) {
 	for _, test := range []struct {
 		name      string
@@ -209,7 +210,7 @@ func TestTooLargeBatchIsRefusedWithoutRetries(t *testing.T) {
 			require.Error(t, err)
 			require.NoError(t, ctx.Err())
 			assert.ErrorContains(t, err, "raft_entry_too_large")
-			assert.ErrorContains(t, err, "entry_size:104") // the first digits of 10 MiB in bytes
+			assert.ErrorContains(t, err, "entry_size:104") // the leading digits of 10 MiB in bytes
 			assert.Equal(t, 1, s.errs["raft_entry_too_large"])
 			check(t, s.put(ctx, []byte("after"), []byte("v")))
 		})

@@ -1,5 +1,5 @@
-// A client during a restart of its server: it connects to the new process by itself, and no
-// acknowledged write is lost.
+// A client whose server restarts: it connects to the new process automatically, and no acknowledged
+// write is lost.
 
 package interop_test
 
@@ -38,8 +38,8 @@ func TestClientSurvivesRestart(t *testing.T) {
 	}
 }
 
-// restart calls the function end to end a standalone store while a client writes, and restarts the
-// store. The same client must then find all acknowledged writes and a key's time to live. The
+// restart calls end to terminate a standalone store while a client is writing, and then restarts
+// the store. The same client must then see all acknowledged writes and a key's time to live. The
 // cluster keeps its id.
 func restart(t *testing.T, engine string, end func(*launcher.Cluster)) {
 	server := start(t, engine)
@@ -71,7 +71,7 @@ func restart(t *testing.T, engine string, end func(*launcher.Cluster)) {
 	assert.Equal(t, clusterID, connect(t, server.SchedulerAddr()).ClusterID())
 }
 
-// writeUntil writes numbered keys, ends the server meanwhile, and returns the number of
+// writeUntil writes numbered keys, terminates the server while doing so, and returns the number of
 // acknowledged writes.
 func writeUntil(t *testing.T, client *rawkv.Client, end func()) int {
 	t.Helper()
@@ -79,7 +79,7 @@ func writeUntil(t *testing.T, client *rawkv.Client, end func()) int {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	acknowledged := 0
-	warm := make(chan struct{}) // is closed when enough writes are acknowledged
+	warm := make(chan struct{}) // closed once enough writes have been acknowledged
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)

@@ -1,4 +1,4 @@
-// Servers for the tests: built once, started by a test, and stopped at its end.
+// Test servers: built once, started by a test, and stopped when it ends.
 
 package interop_test
 
@@ -18,14 +18,14 @@ import (
 	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
-// engines are the engines that a server can be started with.
+// engines lists the engines a server can be started with.
 var engines = []string{"pebble", "badger"}
 
-// prompt is the time limit for an error that the client must report at once. It allows for a busy
-// machine.
+// prompt is the time limit for an error that the client must report immediately. It allows for a
+// busy machine.
 const prompt = 8 * time.Second
 
-// program is tinykv, built once for all tests.
+// program is the tinykv binary, built once for all tests.
 var program launcher.Program
 
 func TestMain(m *testing.M) {
@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 
 // run builds tinykv in a temporary directory, runs the tests, and returns the exit status.
 func run(m *testing.M) int {
-	// The client logs each connection. Discard its log, unless the tests run with -v.
+	// The client logs every connection. Discard its log unless the tests are run with -v.
 	if !testing.Verbose() {
 		log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()})
 	}
@@ -53,7 +53,7 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// start runs a standalone store, which has the id 1, until the test ends.
+// start runs a standalone store with id 1 until the test ends.
 func start(t *testing.T, engine string) *launcher.Cluster {
 	t.Helper()
 	return startClusterWith(t, launcher.ClusterConfig{Standalone: true, StoreFlags: []string{"--engine", engine}})
@@ -85,7 +85,7 @@ func startClusterWith(t *testing.T, cfg launcher.ClusterConfig) *launcher.Cluste
 	return cluster
 }
 
-// connect makes a raw client that is closed when the test ends.
+// connect creates a raw client that is closed when the test ends.
 func connect(t *testing.T, scheduler string) *rawkv.Client {
 	t.Helper()
 	client, err := rawkv.NewClientWithOpts(t.Context(), []string{scheduler})

@@ -1,5 +1,5 @@
-// The snapshots and locks of transactions: isolation from raw clients and from later commits, large
-// reads over several regions, assertions, and the renewal of locks.
+// Transaction snapshots and locks: isolation from raw clients and from later commits, large reads
+// across several regions, assertions, and lock renewal.
 
 package interop_test
 
@@ -47,8 +47,8 @@ func TestRawAndTransactionalClientsDoNotSeeEachOther(t *testing.T) {
 	assert.Equal(t, "raw", string(value))
 }
 
-// A transaction of 20,000 keys takes many requests to several regions, which split while it
-// commits.
+// A 20,000-key transaction needs many requests to several regions, which split while it is
+// committing.
 func TestLargeTransaction(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.SchedulerAddr())
@@ -69,7 +69,7 @@ func TestLargeTransaction(t *testing.T) {
 	check(t, txn.Commit(t.Context()))
 
 	after := begin(t, store)
-	// "0" is the character after "/", so the range has all keys that begin with "large/".
+	// "0" is the character after "/", so the range covers all keys that start with "large/".
 	forward, err := after.Iter([]byte("large/"), []byte("large0"))
 	check(t, err)
 	for i := range count {
@@ -88,7 +88,7 @@ func TestLargeTransaction(t *testing.T) {
 	assert.False(t, backward.Valid())
 }
 
-// The client scans 256 pairs at a time, and the large values exceed the 32 MiB of one response.
+// The client scans 256 pairs at a time, and the large values exceed the 32 MiB response limit.
 // Scans in both directions must still return every value, including the small ones on either side.
 func TestScanReturnsValuesThatExceedOneResponse(t *testing.T) {
 	cluster := startCluster(t)
@@ -150,8 +150,8 @@ func TestAssertions(t *testing.T) {
 	}
 }
 
-// One BatchGet reads 3,000 keys in three regions. Every third key has no value. The read must not
-// see a commit that comes after its snapshot.
+// A single BatchGet reads 3,000 keys across three regions. Every third key has no value. The read
+// must not see a commit made after its snapshot.
 func TestBatchGetOverRegions(t *testing.T) {
 	store := transactional(t, startCluster(t).SchedulerAddr())
 	txn := begin(t, store)
@@ -178,7 +178,7 @@ func TestBatchGetOverRegions(t *testing.T) {
 	}
 }
 
-// The client renews the locks of a transaction that takes longer than their time to live.
+// If a transaction runs longer than its locks' time to live, the client renews them.
 func TestLongTransactionKeepsItsLocks(t *testing.T) {
 	ttl := atomic.SwapUint64(&transaction.ManagedLockTTL, 1000) // milliseconds
 	defer atomic.StoreUint64(&transaction.ManagedLockTTL, ttl)
@@ -186,7 +186,7 @@ func TestLongTransactionKeepsItsLocks(t *testing.T) {
 	txn := begin(t, store)
 	txn.SetPessimistic(true)
 	check(t, txn.LockKeysWithWaitTime(t.Context(), kv.LockAlwaysWait, []byte("long")))
-	time.Sleep(3 * time.Second) // longer than the lock's time to live, on a clock that the test can't set
+	time.Sleep(3 * time.Second) // longer than the lock's time to live, on a clock the test can't set
 
 	other := begin(t, store)
 	other.SetPessimistic(true)

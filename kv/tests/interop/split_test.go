@@ -1,4 +1,4 @@
-// Regions split, move and merge while clients have them in their caches.
+// Regions split, move and merge while clients have them cached.
 
 package interop_test
 
@@ -60,8 +60,8 @@ func TestRawClientWorksAcrossASplit(t *testing.T) {
 	assert.Len(t, scanned, 400) // 200 keys are left on each side of the deleted range
 }
 
-// Raw clients and transactions go on while regions split, move to a fourth store, lose that store,
-// and merge.
+// Raw clients and transactions keep working while regions split, move to a fourth store, lose that
+// store, and merge.
 func TestClientsContinueWhileRegionsChange(t *testing.T) {
 	cluster := startCluster(t)
 	fourth, err := cluster.AddStore(t.Context())
@@ -69,7 +69,7 @@ func TestClientsContinueWhileRegionsChange(t *testing.T) {
 	raw := startLoad(t, connect(t, cluster.SchedulerAddr())) // its keys end up in the last region
 	store := transactional(t, cluster.SchedulerAddr())
 	transfers := openBank(t, store)
-	// progress waits until both kinds of clients have made progress.
+	// progress waits until both kinds of client have made progress.
 	progress := func() {
 		t.Helper()
 		raw.awaitProgress(t, recovery)
@@ -98,19 +98,19 @@ func TestClientsContinueWhileRegionsChange(t *testing.T) {
 	progress()
 	check(t, cluster.Restart(t.Context(), fourth))
 
-	// Merge the other regions into the first region, from left to right.
+	// Merge the other regions into the first, from left to right.
 	for _, r := range regions[1:] {
 		merge := func() bool {
 			merged := try(t, cluster, "merge", r.Meta.GetId(), regions[0].Meta.GetId())
 			if merged {
 				return true
 			}
-			// A merge can succeed although its command has returned an error.
+			// A merge may succeed even though its command returned an error.
 			return bytes.Equal(regionsNow()[0].Meta.GetEndKey(), r.Meta.GetEndKey())
 		}
 		if !merge() {
-			// A merge begins only when no peer lags. On a busy machine, constant writes may leave
-			// no such moment (doc/architecture/balancing.md). The readers go on.
+			// A merge starts only when no peer is lagging. On a busy machine, that may never happen
+			// under constant writes (doc/architecture/balancing.md). The readers keep running.
 			withoutWrites(raw, transfers, func() { eventually(t, 3*recovery, "the region merges", merge) })
 		}
 		progress()
@@ -120,7 +120,7 @@ func TestClientsContinueWhileRegionsChange(t *testing.T) {
 	raw.finish(t)
 }
 
-// withoutWrites runs f while the writers of both workloads pause.
+// withoutWrites runs f while the writers in both workloads are paused.
 func withoutWrites(raw *load, transfers *bank, f func()) {
 	raw.pause.Lock()
 	defer raw.pause.Unlock()
@@ -129,7 +129,7 @@ func withoutWrites(raw *load, transfers *bank, f func()) {
 	f()
 }
 
-// lead makes a store the leader of a region. It first moves a replica to the store if necessary.
+// lead makes a store the leader of a region, first moving a replica there if necessary.
 func lead(t *testing.T, cluster *launcher.Cluster, store *tikv.KVStore, region, to uint64) {
 	t.Helper()
 	eventually(t, 3*recovery, fmt.Sprintf("store %d leads region %d", to, region), func() bool {
@@ -144,8 +144,8 @@ func lead(t *testing.T, cluster *launcher.Cluster, store *tikv.KVStore, region, 
 	})
 }
 
-// try runs a command of "tinykv shell", and reports whether it has succeeded. A command can fail,
-// because the scheduler moves replicas and leaders by itself, too.
+// try runs a "tinykv shell" command and reports whether it succeeded. A command may fail because
+// the scheduler also moves replicas and leaders on its own.
 func try(t *testing.T, cluster *launcher.Cluster, command ...any) bool {
 	t.Helper()
 	err := cluster.Shell(t.Context(), command...)
@@ -158,7 +158,7 @@ func try(t *testing.T, cluster *launcher.Cluster, command ...any) bool {
 func TestSplitRegionsAreScattered(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.SchedulerAddr())
-	table := int64(7) // any id of a table
+	table := int64(7) // an arbitrary table id
 	created, err := store.SplitRegions(t.Context(), keysOf("a", "b", "c", "d", "e"), true /* scatter */, &table)
 	check(t, err)
 	require.Len(t, created, 5)

@@ -1,4 +1,4 @@
-// Clusters with TLS. TiKV's transactional client has its certificates in a global variable, so
+// Clusters with TLS. TiKV's transactional client keeps its certificates in a global variable, so
 // these tests don't run in parallel.
 
 package interop_test
@@ -78,14 +78,14 @@ func TestClusterWithTLS(t *testing.T) {
 	})
 
 	t.Run("every_port_refuses_plain_requests", func(t *testing.T) {
-		// A request of HTTP/1, and the preface of HTTP/2.
+		// An HTTP/1 request and the HTTP/2 preface.
 		for _, request := range []string{"GET /metrics HTTP/1.0\r\n\r\n", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"} {
 			for _, address := range cluster.Listeners() {
 				conn := dial(t, address)
 				_, err := io.WriteString(conn, request)
 				check(t, err)
 				response, _ := io.ReadAll(conn) // the server may reset the connection
-				// The server sends nothing, or Go's note that it is an HTTPS server.
+				// The server sends either nothing or Go's message that it is an HTTPS server.
 				assert.Regexp(t, `^$|to an HTTPS server`, string(response), address)
 			}
 		}

@@ -1,5 +1,5 @@
-// Faults in the middle of a transaction: its region splits, its leader changes, its stores die. The
-// client goes on and commits.
+// Faults in the middle of a transaction: its region splits, its leader changes, or its stores die.
+// The client continues and commits.
 
 package interop_test
 
@@ -17,8 +17,9 @@ import (
 	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
-// transactionFaults are faults in a cluster of three stores. key is the middle key of the running
-// transaction. Each function returns a function that ends the fault, or nil if the fault is over.
+// transactionFaults lists faults in a three-store cluster. key is the middle key of the running
+// transaction. Each function returns a function that clears the fault, or nil if it is already
+// over.
 var transactionFaults = []struct {
 	name string
 	make func(t *testing.T, c *launcher.Cluster, store *tikv.KVStore, key string) (end func())
@@ -36,8 +37,8 @@ var transactionFaults = []struct {
 		restarted(t, c, c.Stores(), c.Kill)
 		return nil
 	}},
-	// The split comes last. The faults above hit the leader of the first region, so that region
-	// must still have all keys.
+	// The split comes last. The faults above target the first region's leader, so that region must
+	// still hold all the keys.
 	{"the region splits", func(t *testing.T, _ *launcher.Cluster, store *tikv.KVStore, key string) func() {
 		created, err := store.SplitRegions(t.Context(), keysOf(key), noScatter, nil)
 		require.NoError(t, err)
@@ -46,8 +47,8 @@ var transactionFaults = []struct {
 	}},
 }
 
-// Each fault happens twice: between the pessimistic locks of a transaction and its prewrite, and
-// between the prewrite of an optimistic transaction and its commit. The transaction must commit all
+// Each fault is injected twice: between a transaction's pessimistic locks and its prewrite, and
+// between an optimistic transaction's prewrite and its commit. The transaction must commit all
 // three keys.
 func TestTransactionsSurviveFaults(t *testing.T) {
 	cluster := startCluster(t)
@@ -58,7 +59,7 @@ func TestTransactionsSurviveFaults(t *testing.T) {
 				prefix := fmt.Sprintf("%s/%s/", fault.name, before)
 				written := keysOf(prefix+"a", prefix+"m", prefix+"z")
 				txn := begin(t, store)
-				txn.SetPessimistic(before == "prewrite") // its locks must outlive the fault
+				txn.SetPessimistic(before == "prewrite") // its locks must survive the fault
 				if txn.IsPessimistic() {
 					lock := kv.NewLockCtx(txn.StartTS(), kv.LockAlwaysWait, time.Now())
 					check(t, txn.LockKeys(t.Context(), lock, written...))
@@ -67,12 +68,12 @@ func TestTransactionsSurviveFaults(t *testing.T) {
 					check(t, txn.Set(key, []byte("new")))
 				}
 
-				var endFault func() // nil if the fault is over by itself
+				var endFault func() // nil if the fault is already over
 				if before == "prewrite" {
 					endFault = fault.make(t, cluster, store, prefix+"m")
 					check(t, txn.Commit(t.Context()))
 				} else {
-					// Run the two phases by hand, to put the fault between them.
+					// Run the two phases manually to inject the fault between them.
 					committer, err := transaction.TxnProbe{KVTxn: txn}.NewCommitter(0 /* session id */)
 					check(t, err)
 					check(t, committer.PrewriteAllMutations(t.Context()))

@@ -1,4 +1,4 @@
-// The options of the unmodified client's transactions and snapshots.
+// Transaction and snapshot options in the unmodified client.
 
 package interop_test
 
@@ -27,7 +27,7 @@ import (
 func TestTransactionOptions(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.SchedulerAddr())
-	// This test runs before the splits, while there is only one region and so one leader.
+	// This test runs before the splits, while there is only one region and thus one leader.
 	t.Run("lost quorum", func(t *testing.T) { testCommitWithoutQuorum(t, cluster, store) })
 	_, err := store.SplitRegions(t.Context(),
 		keysOf("scan/c", "scan/e", "delete/c", "destroy/c", "large/2"), noScatter, nil)
@@ -52,7 +52,7 @@ func TestTransactionOptions(t *testing.T) {
 func testCommitWithoutQuorum(t *testing.T, cluster *launcher.Cluster, store *tikv.KVStore) {
 	followers := othersOf(cluster, leaderOf(t, cluster))
 	var paused atomic.Bool
-	// The followers are paused while the first request to commit runs.
+	// The followers are paused while the first commit request is in flight.
 	pauseDuringCommit := func(next interceptor.RPCInterceptorFunc) interceptor.RPCInterceptorFunc {
 		return func(target string, req *tikvrpc.Request) (*tikvrpc.Response, error) {
 			if req.Type != tikvrpc.CmdCommit || paused.Swap(true) {
@@ -76,7 +76,7 @@ func testCommitWithoutQuorum(t *testing.T, cluster *launcher.Cluster, store *tik
 	assert.Equal(t, "new", get(t, begin(t, store), "quorum"))
 }
 
-// beginPessimistic returns a pessimistic transaction, and options for its locks with a wait time in
+// beginPessimistic returns a pessimistic transaction and lock options with the given wait time in
 // milliseconds.
 func beginPessimistic(t *testing.T, store *tikv.KVStore, wait int64) (*transaction.KVTxn, *kv.LockCtx) {
 	txn := begin(t, store)
@@ -84,9 +84,9 @@ func beginPessimistic(t *testing.T, store *tikv.KVStore, wait int64) (*transacti
 	return txn, kv.NewLockCtx(txn.StartTS(), wait, time.Now())
 }
 
-// A transaction meets another transaction's lock. It must fail at once if it asks for no wait, and
-// with a timeout if it waits for 100 ms. The same holds with fair locking (see testFairLocking),
-// which client-go calls "aggressive locking".
+// A transaction encounters another transaction's lock. It must fail immediately if it asks not to
+// wait, and time out if it waits for 100 ms. The same is true with fair locking (see
+// testFairLocking), which client-go calls "aggressive locking".
 func testLockWaitTimes(t *testing.T, store *tikv.KVStore) {
 	holder, lock := beginPessimistic(t, store, kv.LockNoWait)
 	check(t, holder.LockKeys(t.Context(), lock, []byte("wait")))
@@ -105,8 +105,8 @@ func testLockWaitTimes(t *testing.T, store *tikv.KVStore) {
 	check(t, holder.Rollback())
 }
 
-// With LockOnlyIfExists, a request for a missing key takes no lock, so another transaction can lock
-// that key without waiting.
+// With LockOnlyIfExists, a request for a missing key doesn't take a lock, so another transaction
+// can lock that key without waiting.
 func testLockOnlyIfExists(t *testing.T, store *tikv.KVStore) {
 	commitPairs(t, store, "exists/yes", "1")
 	txn, lock := beginPessimistic(t, store, kv.LockNoWait)
@@ -124,9 +124,8 @@ func testLockOnlyIfExists(t *testing.T, store *tikv.KVStore) {
 	check(t, other.Commit(t.Context()))
 }
 
-// A fair lock succeeds although the key has a version that is newer than the transaction, and
-// reports that version's timestamp. The transaction locks the key again at a later timestamp, and
-// commits.
+// A fair lock succeeds even though the key has a version newer than the transaction, and it reports
+// that version's timestamp. The transaction locks the key again at a later timestamp and commits.
 func testFairLocking(t *testing.T, store *tikv.KVStore) {
 	txn, lock := beginPessimistic(t, store, kv.LockAlwaysWait)
 	commitPairs(t, store, "fair", "1")
@@ -142,8 +141,8 @@ func testFairLocking(t *testing.T, store *tikv.KVStore) {
 	assert.Equal(t, "2", get(t, begin(t, store), "fair"))
 }
 
-// The second insert of a key fails: at the commit of an optimistic transaction, and at the lock of
-// a pessimistic transaction.
+// The second insert of a key fails: when an optimistic transaction commits, or when a pessimistic
+// one locks the key.
 func testInsert(t *testing.T, store *tikv.KVStore) {
 	insert := func(txn *transaction.KVTxn) *transaction.KVTxn {
 		check(t, txn.GetMemBuffer().SetWithFlags([]byte("insert"), []byte("1"), kv.SetPresumeKeyNotExists))
@@ -162,8 +161,8 @@ func testAssertion(t *testing.T, store *tikv.KVStore) {
 	assert.ErrorAs(t, txn.Commit(t.Context()), new(*tikverr.ErrAssertionFailed))
 }
 
-// keysBackwards returns the keys that have the prefix name+"/", without that prefix and in reverse
-// order.
+// keysBackwards returns the keys with the prefix name+"/" in reverse order, with the prefix
+// removed.
 func keysBackwards(t *testing.T, snapshot *txnsnapshot.KVSnapshot, name string) (keys []string) {
 	snapshot.SetKeyOnly(true)
 	it, err := snapshot.IterReverse([]byte(name+"0"), []byte(name+"/")) // "0" follows "/"
@@ -174,8 +173,8 @@ func keysBackwards(t *testing.T, snapshot *txnsnapshot.KVSnapshot, name string) 
 	return keys
 }
 
-// The scan takes two keys at a time, and crosses the region boundaries at scan/e and scan/c. It
-// meets the locks of a dead client, which expire after 100 ms, and must not see that client's
+// The scan fetches two keys at a time and crosses the region boundaries at scan/e and scan/c. It
+// encounters a dead client's locks, which expire after 100 ms, and must not see that client's
 // writes.
 func testReverseScan(t *testing.T, store *tikv.KVStore) {
 	commitPairs(t, store, "scan/a", "1", "scan/b", "1", "scan/c", "1", "scan/c\x00", "1", "scan/d", "1", "scan/e", "1")
@@ -212,7 +211,7 @@ func testDeleteRanges(t *testing.T, store *tikv.KVStore) {
 	_, err := store.DeleteRange(t.Context(), []byte("delete/b"), []byte("delete/d"), 2 /* concurrency */)
 	check(t, err)
 	assert.Equal(t, []string{"d", "a"}, keysBackwards(t, begin(t, store).GetSnapshot(), "delete"))
-	eventually(t, recovery, "the range is destroyed", func() bool { // the call fails while a leader changes
+	eventually(t, recovery, "the range is destroyed", func() bool { // the call fails during a leader change
 		return store.UnsafeDestroyRange(t.Context(), []byte("destroy/b"), []byte("destroy/d")) == nil
 	})
 	assert.Equal(t, []string{"d", "a"}, keysBackwards(t, begin(t, store).GetSnapshot(), "destroy"))

@@ -1,4 +1,4 @@
-// Transactions of the unmodified client, against one store and against three.
+// Transactions using the unmodified client, against one store and against three.
 
 package interop_test
 
@@ -50,7 +50,7 @@ func begin(t *testing.T, store *tikv.KVStore) *transaction.KVTxn {
 	return txn
 }
 
-// commitPairs commits pairs of a key and a value.
+// commitPairs commits the given key-value pairs.
 func commitPairs(t *testing.T, store *tikv.KVStore, pairs ...string) {
 	t.Helper()
 	txn := begin(t, store)
@@ -60,7 +60,7 @@ func commitPairs(t *testing.T, store *tikv.KVStore, pairs ...string) {
 	require.NoError(t, txn.Commit(t.Context()))
 }
 
-// get returns the value of a key, or "none".
+// get returns the value of key, or "none".
 func get(t *testing.T, txn *transaction.KVTxn, key string) string {
 	t.Helper()
 	value, err := txn.Get(t.Context(), []byte(key))
@@ -71,12 +71,12 @@ func get(t *testing.T, txn *transaction.KVTxn, key string) string {
 	return string(value)
 }
 
-// testCommit commits some hundred keys in each mode, and checks that the client has really used
-// that mode. A later transaction must see the keys, and an earlier transaction must not.
+// testCommit commits a few hundred keys in each mode and checks that the client actually used that
+// mode. A later transaction must see the keys, and an earlier one must not.
 func testCommit(t *testing.T, store *tikv.KVStore) {
 	before := begin(t, store)
 	for name, keys := range map[string]int{
-		"two phases":   300, // more than the client scans at once
+		"two phases":   300, // more than the client scans at a time
 		"one phase":    300,
 		"async commit": 200, // the client's limit is 256
 	} {
@@ -121,7 +121,7 @@ func testConflict(t *testing.T, store *tikv.KVStore) {
 	assert.Equal(t, transaction.TxnProbe{KVTxn: one}.GetCommitTS(), conflict.GetConflictCommitTs())
 }
 
-// prewriteOnly prewrites two keys, like a client that dies before it commits. ttl is the locks'
+// prewriteOnly prewrites two keys, like a client that dies before committing. ttl is the locks'
 // time to live, in milliseconds.
 func prewriteOnly(t *testing.T, store *tikv.KVStore, ttl uint64, primary, secondary string) {
 	t.Helper()
@@ -135,8 +135,8 @@ func prewriteOnly(t *testing.T, store *tikv.KVStore, ttl uint64, primary, second
 	require.NoError(t, committer.PrewriteAllMutations(t.Context()))
 }
 
-// A client dies after its prewrite, and its locks expire after 100 ms. First a reader, and then a
-// writer, must get past such locks.
+// A client dies after its prewrite, and its locks expire after 100 ms. First a reader and then a
+// writer must get past such locks.
 func testDeadClient(t *testing.T, store *tikv.KVStore) {
 	commitPairs(t, store, "dead/a", "old", "dead/b", "old")
 	prewriteOnly(t, store, 100, "dead/a", "dead/b")
@@ -187,7 +187,7 @@ func incrementUnderLock(t *testing.T, store *tikv.KVStore) {
 		if !errors.As(err, &conflict) {
 			break
 		}
-		// Another client has committed meanwhile. Try again at a later timestamp.
+		// Another client committed in the meantime. Retry at a later timestamp.
 		lock.ForUpdateTS, err = store.CurrentTimestamp("global")
 		assert.NoError(t, err)
 	}
@@ -202,7 +202,7 @@ func incrementUnderLock(t *testing.T, store *tikv.KVStore) {
 	assert.NoError(t, txn.Commit(t.Context()))
 }
 
-// Two transactions each lock one key, and then ask for each other's key. At least one of them must
+// Two transactions each lock one key and then request each other's key. At least one of them must
 // get a deadlock error.
 func testDeadlock(t *testing.T, store *tikv.KVStore) {
 	one, two := begin(t, store), begin(t, store)
@@ -230,7 +230,7 @@ func testDeadlock(t *testing.T, store *tikv.KVStore) {
 
 func TestDeadlockOverTwoStores(t *testing.T) { testDeadlockOverTwoStores(t, startCluster(t)) }
 
-// The two locked keys are in regions that different stores lead, so neither store sees the whole
+// The two locked keys are in regions led by different stores, so neither store sees the whole
 // cycle.
 func testDeadlockOverTwoStores(t *testing.T, cluster *launcher.Cluster) {
 	store := transactional(t, cluster.SchedulerAddr())
@@ -252,8 +252,8 @@ func testTransfers(t *testing.T, store *tikv.KVStore) {
 	b.close()
 }
 
-// The accounts are in three regions. When a store dies, a client may not learn the outcome of its
-// transfer. Still, every reader must see all of the transfer or none of it.
+// The accounts span three regions. When a store dies, a client may not learn the outcome of its
+// transfer. Even so, every reader must see either all of the transfer or none of it.
 func TestTransfersWhileLeadersAreKilled(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.SchedulerAddr())
@@ -271,10 +271,10 @@ func TestTransfersWhileLeadersAreKilled(t *testing.T) {
 	b.close()
 }
 
-// A bank has this number of accounts, and this total of money in them.
+// The number of accounts in a bank, and the total amount of money in them.
 const accounts, money = 5, 500
 
-// bank runs clients that transfer money between accounts, and one that reads all accounts. The
+// bank runs clients that transfer money between accounts, plus one that reads all accounts. The
 // total never changes.
 type bank struct {
 	t         *testing.T
@@ -285,8 +285,8 @@ type bank struct {
 	clients   sync.WaitGroup
 }
 
-// openBank fills the accounts, and starts the clients. Each account has one client, which transfers
-// from that account to each other account in turn.
+// openBank funds the accounts and starts the clients. Each account has one client, which transfers
+// money from it to each of the other accounts in turn.
 func openBank(t *testing.T, store *tikv.KVStore) *bank {
 	b := &bank{t: t, store: store}
 	for i := range accounts {
@@ -318,7 +318,7 @@ func (b *bank) balance(txn *transaction.KVTxn, account int) (balance int, err er
 	return balance, err
 }
 
-// transfer moves one unit of money. After a failure the client continues with the next transfer.
+// transfer moves one unit of money. If it fails, the client continues with the next transfer.
 func (b *bank) transfer(from, to int) {
 	b.pause.RLock()
 	defer b.pause.RUnlock()
@@ -326,7 +326,7 @@ func (b *bank) transfer(from, to int) {
 	if err != nil {
 		return
 	}
-	// The clients use different modes to commit.
+	// The clients use different commit modes.
 	txn.SetEnableAsyncCommit(from%2 == 0)
 	txn.SetEnable1PC(from%3 == 0)
 	fromBalance, fromErr := b.balance(txn, from)
@@ -344,8 +344,8 @@ func (b *bank) transfer(from, to int) {
 	}
 }
 
-// audit reads all accounts in one transaction, and checks their total. If a read fails, audit
-// checks nothing and returns the error.
+// audit reads all accounts in one transaction and checks their total. If a read fails, it skips the
+// check and returns the error.
 func (b *bank) audit() error {
 	txn, err := b.store.Begin()
 	if err != nil {
@@ -363,14 +363,14 @@ func (b *bank) audit() error {
 	return nil
 }
 
-// awaitTransfers waits until n more transfers were acknowledged.
+// awaitTransfers waits until n more transfers have been acknowledged.
 func (b *bank) awaitTransfers(n int64) {
 	b.t.Helper()
 	enough := b.transfers.Load() + n
 	require.Eventually(b.t, func() bool { return b.transfers.Load() >= enough }, recovery, 10*time.Millisecond)
 }
 
-// close stops the clients, and waits for one more audit that reads all accounts.
+// close stops the clients and waits for one more audit to read all accounts.
 func (b *bank) close() {
 	b.closing.Store(true)
 	b.clients.Wait()
@@ -379,7 +379,7 @@ func (b *bank) close() {
 	}, recovery, 10*time.Millisecond)
 }
 
-// transactional makes a transactional client that is closed when the test ends.
+// transactional creates a transactional client that is closed when the test ends.
 func transactional(t *testing.T, schedulers ...string) *tikv.KVStore {
 	t.Helper()
 	client, err := txnkv.NewClient(schedulers)

@@ -1,6 +1,6 @@
-// Garbage collection under TiDB, and what an idle TiDB logs. TiDB's collector needs minutes, and
-// sleeps for most of that time. The name of this file sorts first, so its test starts first, and
-// the other tests run while it waits.
+// Garbage collection under TiDB, and what an idle TiDB logs. TiDB's collector takes minutes and
+// sleeps for most of that time. This file's name sorts first, so its test starts first and the
+// other tests run while it waits.
 
 package tidb
 
@@ -34,30 +34,31 @@ func (c *cluster) tableBytes() (bytes int64) {
 	return bytes
 }
 
-// By themselves, the stores would collect versions after a minute. With a TiDB they must follow
-// TiDB's collector instead: an old transaction keeps its snapshot, and the space of a dropped table
-// is freed. Meanwhile, TiDB must not log any warning again and again.
+// On their own, the stores would collect versions after a minute. With TiDB, they must follow its
+// collector instead: an old transaction keeps its snapshot, and a dropped table's space is freed.
+// Meanwhile, TiDB must not log any warning repeatedly.
 func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	// TiDB must start within this time. Otherwise the stores advance the safe point first, and TiDB
-	// warns for ten minutes that its own is behind.
+	// warns for ten minutes that its own safe point is behind.
 	const storeLifeTime = time.Minute
 	c := startCluster(t, "-- --gc-life-time "+storeLifeTime.String())
 	db := open(t, c.servers[0], "test")
 	execute(t, db, "CREATE TABLE kept (n INT)", "INSERT INTO kept VALUES (1)",
 		"CREATE TABLE dropped (noise MEDIUMBLOB)")
 	// This transaction stays open while the other tests run. TiDB would warn about it every ten
-	// minutes, so on a slow machine it would be a recurring warning.
+	// minutes, which on a slow machine would count as a recurring warning.
 	execute(t, db, "SET GLOBAL tidb_expensive_txn_time_threshold = 86400") // seconds
 	old, err := db.Begin()
 	require.NoError(t, err)
 	defer old.Rollback()
 	require.Equal(t, 1, queryOne[int](t, old, "SELECT n FROM kept"))
 	execute(t, db, "UPDATE kept SET n = 2")
-	// The stores try to advance the safe point once in each life time, and then need a few seconds.
+	// The stores try to advance the safe point once per life time, and then need a few more
+	// seconds.
 	storesWouldHaveCollected := time.Now().Add(2*storeLifeTime + 15*time.Second)
 
-	// Rows are at first only in the engines' memory and in the raft log. Write until the files have
-	// them.
+	// At first, rows exist only in the engines' memory and the raft log. Write until they reach the
+	// files.
 	await(t, "the table is in the engines' files", func() bool {
 		noise := make([]byte, 4<<20)
 		_, _ = rand.Read(noise)
@@ -69,14 +70,14 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	})
 	full := c.tableBytes()
 	execute(t, db, "DROP TABLE dropped",
-		// TiDB keeps a dropped table for at least ten minutes. So pretend that the table was
-		// dropped long ago, and make the next collection start soon.
+		// TiDB keeps a dropped table for at least ten minutes, so pretend that the table was
+		// dropped long ago and make the next collection start soon.
 		"UPDATE mysql.gc_delete_range SET ts = 1",
 		"DELETE FROM mysql.tidb WHERE variable_name = 'tikv_gc_leader_lease'",
 		"REPLACE INTO mysql.tidb VALUES ('tikv_gc_run_interval', '10s', '')")
 	earlierWarnings := len(c.warnings(t))
 
-	t.Parallel() // the other tests run meanwhile
+	t.Parallel() // the other tests run in the meantime
 	await(t, "TiDB has deleted the table", func() bool {
 		return queryOne[bool](t, db, "SELECT COUNT(*) = 0 FROM mysql.gc_delete_range")
 	})
@@ -86,7 +87,7 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	assert.Equal(t, 1, queryOne[int](t, old, "SELECT n FROM kept"),
 		"a transaction that is older than the stores' life time")
 
-	// Group the new warnings by the line of TiDB's code that has logged them.
+	// Group the new warnings by the TiDB source line that logged them.
 	bySource := map[string][]string{}
 	for _, line := range c.warnings(t)[earlierWarnings:] {
 		source := regexp.MustCompile(`\w+\.go:\d+`).FindString(line)

@@ -1,6 +1,6 @@
 // TiDB pushes parts of a query down to the stores, which evaluate them. These tests check that TiDB
 // on our stores gives the same answers as the reference: a TiDB that pushes nothing down. The
-// reference runs on unistore, TiDB's built-in storage, which then only scans.
+// reference runs on unistore, TiDB's built-in storage, and uses it only for scans.
 //
 // Our blacklist ("tinykv blacklist") tells TiDB which expressions our stores don't evaluate.
 // Another test checks that the blacklist hardly ever changes a query's access paths, that is, which
@@ -39,21 +39,21 @@ var (
 	runningPair = flag.String("servers", "", "OURS,REFERENCE: compare two running TiDB servers")
 )
 
-// A pair has one value for each side of a comparison: TiDB on our stores, and the reference.
+// A pair holds one value for each side of a comparison: TiDB on our stores, and the reference.
 type pair[T any] [2]T
 
-// The indexes of a pair.
+// Indexes into a pair.
 const (
 	ourSide = iota
 	referenceSide
 )
 
-// evaluatedInStores lists the functions that our blacklist still lets TiDB push down. The reference
-// has them on its blacklist, too.
+// evaluatedInStores lists the functions that our blacklist still allows TiDB to push down. The
+// reference blacklists these as well.
 var evaluatedInStores = strings.Fields(`lt le gt ge eq ne nulleq in like isnull not istrue isfalse istrue_with_null
 	and or xor plus minus mul div intdiv mod unaryminus cast count sum avg min max firstrow bit`)
 
-// startPair returns the addresses of our server and of the reference.
+// startPair returns the addresses of our server and the reference.
 func startPair(t testing.TB) (addrs pair[string]) {
 	if ours, reference, given := strings.Cut(*runningPair, ","); given {
 		addrs = pair[string]{ours, reference}
@@ -75,7 +75,7 @@ func startPair(t testing.TB) (addrs pair[string]) {
 	return addrs
 }
 
-// configure gives a server our blacklist, and keeps its statistics from changing by themselves.
+// configure loads our blacklist into a server and disables automatic statistics updates.
 func configure(t testing.TB, addr string) {
 	db := open(t, addr, "test")
 	execute(t, db, "SET GLOBAL tidb_enable_auto_analyze = OFF")
@@ -84,7 +84,8 @@ func configure(t testing.TB, addr string) {
 
 const reloadBlacklist = "ADMIN RELOAD expr_pushdown_blacklist"
 
-// loadBlacklist runs what "tinykv blacklist" prints. "make sql" has built the program.
+// loadBlacklist runs the statements that "tinykv blacklist" prints. "make sql" has already built
+// the binary.
 func loadBlacklist(t testing.TB, db connection) {
 	statements, err := exec.Command(filepath.Join(root, "bin", "tinykv"), "blacklist").Output()
 	require.NoError(t, err)
@@ -92,7 +93,7 @@ func loadBlacklist(t testing.TB, db connection) {
 	execute(t, db, lines...)
 }
 
-// clearBlacklist lets TiDB plan as it does for TiKV.
+// clearBlacklist makes TiDB plan queries as it would for TiKV.
 func clearBlacklist(t testing.TB, db connection) {
 	execute(t, db, "DELETE FROM mysql.expr_pushdown_blacklist", reloadBlacklist)
 }
@@ -104,11 +105,11 @@ func connect(t testing.TB, db *sql.DB) *sql.Conn {
 	return conn
 }
 
-// An answer is all that a client learns from a statement.
+// An answer is everything a client learns from a statement.
 type answer struct {
 	Rows     []string
-	Code     uint16   // the error's code
-	Warnings []string // their distinct codes; how often each occurs depends on the order of evaluation
+	Code     uint16   // the error code
+	Warnings []string // distinct warning codes; how often each occurs depends on evaluation order
 	message  string
 }
 
@@ -125,9 +126,9 @@ func ask(ctx context.Context, conn *sql.Conn, statement string) (a answer, err e
 	return a, err
 }
 
-// rowsOf returns each row as a line of quoted values, such as `"1" "abc" NULL`. A SUM or an AVG
-// with a float result is rounded to ten digits, because its last digits depend on the order in
-// which the values are added.
+// rowsOf returns each row as a line of quoted values, such as `"1" "abc" NULL`. A floating-point
+// SUM or AVG is rounded to ten digits, because its last digits depend on the order in which the
+// values are added.
 func rowsOf(ctx context.Context, conn *sql.Conn, statement string) (lines []string, err error) {
 	rows, err := conn.QueryContext(ctx, statement)
 	if err != nil {
@@ -151,7 +152,7 @@ func rowsOf(ctx context.Context, conn *sql.Conn, statement string) (lines []stri
 	return lines, errors.Join(err, rows.Err())
 }
 
-// valueText returns one value of a row in the form that rowsOf describes.
+// valueText formats one value from a row as described for rowsOf.
 func valueText(v sql.NullString, column *sql.ColumnType) string {
 	if !v.Valid {
 		return "NULL"
@@ -167,7 +168,7 @@ func valueText(v sql.NullString, column *sql.ColumnType) string {
 // summed matches the name of a result column such as "SUM(f64)" or "AVG(f32)".
 var summed = regexp.MustCompile(`(?i)^(sum|avg)\(`)
 
-// onBoth runs f for both servers at once.
+// onBoth runs f for both servers concurrently.
 func onBoth(t testing.TB, f func(side int) error) {
 	var g errgroup.Group
 	for side := range 2 {
@@ -176,8 +177,8 @@ func onBoth(t testing.TB, f func(side int) error) {
 	require.NoError(t, g.Wait())
 }
 
-// run runs the query with its settings, and returns the answer with its warnings. An UPDATE runs in
-// a transaction that is rolled back. Its answer has the ids of the rows that it has changed.
+// run runs the query with its settings and returns the answer, including warnings. An UPDATE runs
+// in a transaction that is rolled back, and its answer lists the ids of the rows it changed.
 func (q query) run(ctx context.Context, conn *sql.Conn) (a answer, err error) {
 	if _, err := conn.ExecContext(ctx, q.settings); err != nil {
 		return a, err
@@ -193,7 +194,7 @@ func (q query) run(ctx context.Context, conn *sql.Conn) (a answer, err error) {
 		return a, err
 	}
 	if a.Code != 0 {
-		return a, nil // an error of TiDB is the whole answer
+		return a, nil // a TiDB error is the whole answer
 	}
 
 	a.Warnings, err = q.warningCodes(ctx, conn)
@@ -207,13 +208,13 @@ func (q query) run(ctx context.Context, conn *sql.Conn) (a answer, err error) {
 	return a, err
 }
 
-// warningCodes returns the codes of the warnings that the query has just caused on conn, sorted and
-// without duplicates. It leaves out the warnings in which the two servers may differ.
+// warningCodes returns the codes of the warnings the query just raised on conn, sorted and
+// deduplicated. It omits warnings on which the two servers may differ.
 func (q query) warningCodes(ctx context.Context, conn *sql.Conn) (codes []string, err error) {
 	warnings, err := rowsOf(ctx, conn, "SHOW WARNINGS")
 	ignoresDivisionByZero := q.writes && !strings.Contains(q.settings, "DIVISION_BY_ZERO")
 	for _, w := range warnings {
-		code := strings.Fields(w)[1] // a row has the level, the code and the message
+		code := strings.Fields(w)[1] // the columns are level, code and message
 		switch {
 		case code == `"1105"`, code == `"1815"`:
 			// Skip warnings about plans and hints.
@@ -228,7 +229,7 @@ func (q query) warningCodes(ctx context.Context, conn *sql.Conn) (codes []string
 	return slices.Compact(codes), err
 }
 
-// differences describes how two answers differ, in a few lines; it is empty if they don't.
+// differences describes in a few lines how two answers differ, or returns "" if they don't.
 func differences(answers pair[answer]) string {
 	ours, reference := answers[ourSide], answers[referenceSide]
 	onlyWarningsDiffer := slices.Equal(ours.Rows, reference.Rows) && !slices.Equal(ours.Warnings, reference.Warnings)
@@ -247,25 +248,25 @@ func differences(answers pair[answer]) string {
 	return ""
 }
 
-// pushedStep finds an executor other than a scan in a line of EXPLAIN, if a store runs it. In a
-// line, the third column names the task, and cop[tikv] means a store:
+// pushedStep matches an EXPLAIN line in which a store runs an executor other than a scan. The third
+// column names the task, and cop[tikv] means a store:
 //
 //	"└─Selection_6" "10.00" "cop[tikv]" "" "eq(test.t.a, 1)"
 var pushedStep = regexp.MustCompile(
 	`^"[^"]*?(Selection|Projection|HashAgg|StreamAgg|TopN|Limit)[^"]*" "[^"]*" "cop\[tikv\]"`)
 
-// pushedWork matches a line of EXPLAIN with work that the reference must not push down. TiDB pushes
-// two things down whatever its settings: a plain LIMIT, and a condition that is only a column, as
-// in WHERE c. To let these pass, the pattern omits Limit, and demands a "(" or ":" in the line's
-// fifth field, which has the executor's expressions.
+// pushedWork matches an EXPLAIN line showing work that the reference must not push down. TiDB
+// pushes down two things regardless of its settings: a plain LIMIT, and a condition that is just a
+// column, as in WHERE c. To allow these, the pattern omits Limit and requires a "(" or ":" in the
+// fifth field, which holds the executor's expressions.
 var pushedWork = regexp.MustCompile(
 	`^"[^"]*?(Projection|Agg|TopN|Selection)[^"]*" "[^"]*" "cop\[tikv\]" "[^"]*" "[^"]*[(:]`)
 
-// createTables creates the tables of the seed on each server, unless an earlier run has. It returns
-// the name of their database.
+// createTables creates the seed's tables on each server, unless an earlier run already did. It
+// returns the database name.
 func createTables(t *testing.T, addrs ...string) string {
 	database := fmt.Sprint("generated_", *querySeed)
-	var conns []*sql.Conn // to the servers that lack the database
+	var conns []*sql.Conn // to the servers without the database
 	for _, addr := range addrs {
 		conn := connect(t, open(t, addr, ""))
 		if _, err := conn.ExecContext(t.Context(), "USE "+database); err != nil {
@@ -301,10 +302,10 @@ func executeOnEach(t *testing.T, conns []*sql.Conn, statements ...string) {
 	require.NoError(t, g.Wait())
 }
 
-// awaitEmptyStatistics waits until TiDB has made the statistics of a new table in the current
-// database. TiDB does that in a background transaction, which can deadlock with ANALYZE and with
-// LOCK STATS, because they lock the same rows in another order. For a partitioned table, the
-// global tidb_partition_prune_mode must be dynamic, which is the default.
+// awaitEmptyStatistics waits until TiDB has created the statistics for a new table in the current
+// database. TiDB does this in a background transaction, which can deadlock with ANALYZE and LOCK
+// STATS because they lock the same rows in a different order. For a partitioned table, the global
+// tidb_partition_prune_mode must be dynamic (the default).
 func awaitEmptyStatistics(t *testing.T, conn *sql.Conn, table string) {
 	await(t, "TiDB has made the empty statistics of "+table, func() bool {
 		return queryOne[bool](t, conn,
@@ -314,17 +315,18 @@ func awaitEmptyStatistics(t *testing.T, conn *sql.Conn, table string) {
 	})
 }
 
-// tally counts what the queries have reached.
+// tally counts what the queries have exercised.
 type tally struct {
 	sync.Mutex
-	ran, different, withRows, warned, failed, pushed int            // numbers of queries
-	steps                                            map[string]int // the executors that a store ran, by kind
+	ran, different, withRows, warned, failed, pushed int            // query counts
+	steps                                            map[string]int // executors run by a store, by kind
 }
 
-// compare runs query n on both servers, and counts it.
+// compare runs query n on both servers and counts it.
 func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], n int) error {
 	q := generate(*querySeed, n)
-	// TiDB's workers share one list of warnings, and may keep or delete each other's by chance.
+	// TiDB's workers share one warning list and may unpredictably keep or delete each other's
+	// warnings.
 	q.settings += ", tidb_executor_concurrency = 1"
 	var answers, plans pair[answer]
 	for side, variant := range []query{q, q.forReference()} {
@@ -364,12 +366,12 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], n int) error {
 	return nil
 }
 
-// replayLine returns the line that says how to repeat query n in a test.
+// replayLine returns a line showing how to rerun query n in a test.
 func replayLine(t *testing.T, n int) string {
 	return fmt.Sprintf("replay: go test -C kv/tests/tidb -v -run %s -seed %d -query %d", t.Name(), *querySeed, n)
 }
 
-// count counts a query by our server's answer and plan. The caller holds the lock.
+// count tallies a query based on our server's answer and plan. The caller must hold the lock.
 func (c *tally) count(ours, plan answer) {
 	c.ran++
 	isPushed := false
@@ -393,7 +395,7 @@ func (c *tally) count(ours, plan answer) {
 	}
 }
 
-// forEachQuery calls f with the numbers of the queries that the flags select, several at a time.
+// forEachQuery calls f for each query number selected by the flags, several at a time.
 func forEachQuery(t *testing.T, f func(n int) error) {
 	var g errgroup.Group
 	g.SetLimit(8)
@@ -422,8 +424,8 @@ func TestGeneratedQueriesAnswerAsWithoutPushdown(t *testing.T) {
 		"The stores ran more than a scan for %d%%: %v",
 		c.ran, c.different, c.withRows, c.warned, c.failed, 100*c.pushed/c.ran, c.steps)
 
-	// With enough queries, most must return rows and be pushed down, or the test shows little. All
-	// six kinds of executors in pushedStep must occur.
+	// Given enough queries, most must return rows and be pushed down, or the test proves little.
+	// All six kinds of executor in pushedStep must appear.
 	if c.ran >= 500 {
 		assert.Greater(t, c.withRows, c.ran/2, "queries with rows")
 		assert.Greater(t, c.pushed, c.ran/2, "queries that were pushed down")
@@ -431,8 +433,8 @@ func TestGeneratedQueriesAnswerAsWithoutPushdown(t *testing.T) {
 	}
 }
 
-// In a sum of many rows, the warning for one value hides a wrong warning for another. So this test
-// sums each value of each column alone.
+// In a sum over many rows, the warning for one value masks an incorrect warning for another, so
+// this test sums each value of each column separately.
 func TestSumOfOneValueAnswersAsWithoutPushdown(t *testing.T) {
 	var conns pair[*sql.Conn]
 	for side, addr := range startPair(t) {
@@ -441,7 +443,7 @@ func TestSumOfOneValueAnswersAsWithoutPushdown(t *testing.T) {
 	q := query{settings: "SET sql_mode = ''", text: "SELECT /*+ AGG_TO_COP() */ SUM(v), AVG(v) FROM summed"}
 	for _, c := range columns {
 		if c.name == "vec" || c.name == "st" {
-			continue // a vector is no number, and TiDB pushes no SET down
+			continue // a vector is not a number, and TiDB doesn't push down a SET
 		}
 		executeOnEach(t, conns[:], q.settings, "DROP TABLE IF EXISTS summed", "CREATE TABLE summed (v "+c.sqlType+")")
 		plan, err := rowsOf(t.Context(), conns[ourSide], "EXPLAIN "+q.text)
@@ -462,13 +464,13 @@ func TestSumOfOneValueAnswersAsWithoutPushdown(t *testing.T) {
 	executeOnEach(t, conns[:], "DROP TABLE summed")
 }
 
-// accessPath finds how a line of EXPLAIN reads a table, and which table and index it reads. In this
-// line it captures IndexRangeScan and the fourth column:
+// accessPath extracts the access method, table and index from an EXPLAIN line. In this example it
+// captures IndexRangeScan and the fourth column:
 //
 //	"└─IndexRangeScan_5" "10.00" "cop[tikv]" "table:t, index:x0(i32, money)" ...
 var accessPath = regexp.MustCompile(`^"[^"]*?(\w+(?:Scan|Get))_\d+[^"]*" "[^"]*" "[^"]*" "([^"]*)"`)
 
-// accessPaths returns how a query reads its tables, or the error of the planner.
+// accessPaths returns how a query reads its tables, or the planner's error.
 func (q query) accessPaths(ctx context.Context, db *sql.DB) (paths []string, _ error) {
 	conn, err := db.Conn(ctx)
 	if err != nil {
@@ -491,13 +493,13 @@ func (q query) accessPaths(ctx context.Context, db *sql.DB) (paths []string, _ e
 	return paths, err
 }
 
-// oneInThousand returns a thousandth of a number of queries, rounded up.
+// oneInThousand returns one thousandth of queries, rounded up.
 func oneInThousand(queries int) int { return (queries + 999) / 1000 }
 
-// TiDB plans each query without our blacklist and with it. The same server makes both plans, so
-// both come from the same statistics. A condition that stays in TiDB changes the estimated costs,
-// and may tip a close choice. So one query in a thousand may get other access paths. With
-// comparisons in the blacklist, over one query in a hundred would lose its merge of indexes.
+// TiDB plans each query with and without our blacklist. The same server produces both plans, so
+// they use the same statistics. A condition that stays in TiDB changes the cost estimates and may
+// decide a close choice, so one query in a thousand may get different access paths. If comparisons
+// were blacklisted, more than one query in a hundred would lose its index merge.
 func TestBlacklistHardlyChangesAccessPaths(t *testing.T) {
 	addr, _, given := strings.Cut(*runningPair, ",")
 	if !given {
@@ -507,7 +509,7 @@ func TestBlacklistHardlyChangesAccessPaths(t *testing.T) {
 	db := open(t, addr, database)
 	defer loadBlacklist(t, db)
 
-	var without sync.Map // the access paths without the blacklist, by the number of the query
+	var without sync.Map // access paths without the blacklist, by query number
 	clearBlacklist(t, db)
 	forEachQuery(t, func(n int) error {
 		paths, err := generate(*querySeed, n).accessPaths(t.Context(), db)
@@ -544,8 +546,8 @@ func TestBlacklistHardlyChangesAccessPaths(t *testing.T) {
 	}
 }
 
-// The tables are so small that ANALYZE sees all rows. So our stores and unistore must give the same
-// statistics, with tidb_analyze_version 1 and 2.
+// The tables are small enough that ANALYZE sees every row, so our stores and unistore must produce
+// the same statistics with both tidb_analyze_version 1 and 2.
 func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 	var answers pair[[]string]
 	for side, addr := range startPair(t) {
@@ -562,8 +564,8 @@ func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 				version := i + 1
 				execute(t, conn, "DELETE FROM mysql.analyze_jobs",
 					fmt.Sprint("SET tidb_analyze_version = ", version), "ANALYZE TABLE analyzed"+options)
-				// The number of rows comes from the jobs. To the one in stats_meta, TiDB adds the
-				// rows of the INSERT again, at a time of its own.
+				// Take the row count from the jobs, because at some unpredictable point TiDB adds
+				// the inserted rows to the count in stats_meta a second time.
 				assert.Equal(t, "5", queryOne[string](t, conn,
 					`SELECT GROUP_CONCAT(DISTINCT processed_rows)
 					FROM mysql.analyze_jobs WHERE table_name = 'analyzed'`),

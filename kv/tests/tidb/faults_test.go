@@ -19,10 +19,10 @@ import (
 
 const initialBalance = 100
 
-// bank moves money between accounts, and keeps a ledger.
+// bank moves money between accounts and keeps a ledger.
 type bank struct {
 	accounts                int
-	confirmed, undetermined atomic.Int64 // count the transfers whose COMMIT has succeeded, or has failed
+	confirmed, undetermined atomic.Int64 // transfers whose COMMIT succeeded or failed, respectively
 }
 
 // insertRows inserts n rows, a thousand at a time.
@@ -36,9 +36,9 @@ func insertRows(t testing.TB, db *sql.DB, table string, n int, row func(i int) s
 	}
 }
 
-// transfer moves a random amount between two random accounts, and records that in the ledger. It
-// also gives the sender a new card number, so that a unique index changes, too. Card numbers stay
-// unique, because an account's card always equals its id modulo b.accounts.
+// transfer moves a random amount between two random accounts and records it in the ledger. It also
+// gives the sender a new card number, so that a unique index changes too. Card numbers stay unique
+// because an account's card always equals its id modulo b.accounts.
 func (b *bank) transfer(ctx context.Context, db *sql.DB, rng *rand.Rand) {
 	conn, err := db.Conn(ctx)
 	if err != nil {
@@ -68,9 +68,9 @@ func (b *bank) transfer(ctx context.Context, db *sql.DB, rng *rand.Rand) {
 	}
 }
 
-// Four workers transfer money through two TiDB servers. Meanwhile the test adds indexes one by one,
-// and kills and restarts a store while each index is being filled. In the end the indexes must
-// match the table, the balances must match the ledger, and no confirmed transfer may be lost.
+// Four workers transfer money through two TiDB servers. Meanwhile, the test adds indexes one by
+// one, killing and restarting a store while each index is being filled. At the end, the indexes
+// must match the table, the balances must match the ledger, and no confirmed transfer may be lost.
 func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 	c := startCluster(t, "--servers 2 --stores 4 -- --region-max-size 256KiB")
 	servers := []*sql.DB{open(t, c.servers[0], "test"), open(t, c.servers[1], "test")}
@@ -80,14 +80,15 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 		"CREATE TABLE accounts (id INT PRIMARY KEY, balance INT, card BIGINT, phone INT, note VARCHAR(200))",
 		"CREATE TABLE ledger (account INT, amount INT)")
 	insertRows(t, db, "accounts", b.accounts, func(i int) string {
-		// The first and the last account both have the phone 0, so a unique index on it must fail.
+		// The first and last accounts both have phone 0, so adding a unique index on phone must
+		// fail.
 		phone := i % (b.accounts - 1)
 		return fmt.Sprintf("%d, %d, %[1]d, %[3]d, REPEAT(MD5(%[1]d), 5)", i, initialBalance, phone)
 	})
 
 	var workers sync.WaitGroup
-	var stopped atomic.Bool // ends the workers
-	var resting atomic.Bool // pauses the workers, so that a slow change can finish
+	var stopped atomic.Bool // stops the workers
+	var resting atomic.Bool // pauses the workers so that a slow schema change can finish
 	defer stopped.Store(true)
 	for i := range 4 {
 		rng := rand.New(rand.NewPCG(uint64(i), 0))
@@ -117,7 +118,7 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 		before := b.confirmed.Load()
 		store := stores.Stores[i].Store.ID
 
-		// The new regions are scattered, so replicas move while the index is built.
+		// The new regions are scattered, so replicas move while the index is being built.
 		execute(t, db, fmt.Sprintf("SPLIT TABLE accounts BY (%d), (%d)", b.accounts/3+100*i, b.accounts*2/3+100*i))
 		done := make(chan error, 1)
 		go func() {
@@ -132,13 +133,13 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 		c.command(t, "kill %d", store)
 		atKill := b.confirmed.Load()
 		await(t, "transfers go on without the store", func() bool { return b.confirmed.Load() > atKill+20 })
-		// TiDB fills the index by an import, which sends its pairs to all replicas. So the import
-		// can't end before the store is back.
+		// TiDB fills the index with an import, which sends its key-value pairs to all replicas, so
+		// the import can't finish until the store is back.
 		c.command(t, "restart %d", store)
 
-		// TiDB repeats a failed import after a pause of up to 30 seconds, with the region's epoch
+		// TiDB retries a failed import after a pause of up to 30 seconds, using the region epoch
 		// from before the pause. The transfers make these small regions split more often than that,
-		// so every attempt could fail. The workers therefore rest after 1,000 transfers.
+		// so every attempt could fail. The workers therefore pause after 1,000 transfers.
 		await(t, "ADD "+change.index+" ends", func() bool {
 			resting.Store(b.confirmed.Load() > atKill+1000)
 			return len(done) > 0
@@ -164,19 +165,19 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 	assert.Zero(t, queryOne[int](t, db,
 		`SELECT COUNT(*) FROM accounts LEFT JOIN (SELECT account, SUM(amount) moved FROM ledger GROUP BY account) l
 		ON account = id WHERE balance != ? + IFNULL(moved, 0)`, initialBalance), "accounts that differ from the ledger")
-	transfers := queryOne[int64](t, db, "SELECT COUNT(*) DIV 2 FROM ledger") // each has two rows
+	transfers := queryOne[int64](t, db, "SELECT COUNT(*) DIV 2 FROM ledger") // two rows per transfer
 	assert.GreaterOrEqual(t, transfers, b.confirmed.Load())
 	assert.LessOrEqual(t, transfers, b.confirmed.Load()+b.undetermined.Load())
 
-	// A move of a replica begins with a learner, which the scheduler's records of operators show.
+	// Moving a replica starts with a learner, which shows up in the scheduler's operator records.
 	var operators any
 	c.ask(t, "/operators/records", &operators)
 	assert.Contains(t, fmt.Sprint(operators), "learner", "no replica has moved")
 }
 
-// TiKV's client sends all keys of a SPLIT TABLE in one request, and ignores a refusal. One table is
-// split while all stores run, and one while a store is down. That store returns, and must then
-// serve both tables with one other store.
+// TiKV's client sends all the keys of a SPLIT TABLE in one request and ignores a rejection. One
+// table is split while all stores are running, and another while a store is down. That store comes
+// back and must then serve both tables with one other store.
 func TestTablesSplitIntoAThousandRegions(t *testing.T) {
 	const regions, keysEach = 1000, 10_000
 	c := startCluster(t, "")

@@ -1,4 +1,4 @@
-// The sessions that the guide shows, typed at the prompt of "make sql".
+// The sessions shown in the guide, typed at the "make sql" prompt.
 
 package tidb
 
@@ -15,16 +15,16 @@ import (
 )
 
 var (
-	// consoleBlock captures the content of a Markdown code block of the kind "console".
+	// consoleBlock captures the contents of a Markdown code block tagged "console".
 	consoleBlock = regexp.MustCompile("(?s)```console\n(.*?)```")
 	// promptText matches "mysql> ", or a numbered prompt such as "mysql 2> ".
 	promptText = regexp.MustCompile(`(?m)^mysql( \d)?> `)
-	// continuation matches the start of a further line of a long statement.
+	// continuation matches the start of a continuation line in a long statement.
 	continuation = regexp.MustCompile(`\n    -> `)
 )
 
-// followPage types what the console blocks of a guide's page show after "mysql> ", and compares the
-// output with the page. In the page's output, "..." stands for any text. A query with the comment
+// followPage types whatever follows "mysql> " in the console blocks of a guide page and compares
+// the output with the page. In the page's output, "..." matches any text. A query with the comment
 // "-- wait" is repeated until its output matches.
 func followPage(t *testing.T, c *cluster, page string) {
 	text, err := os.ReadFile(filepath.Join(root, "doc", "applications", page))
@@ -44,8 +44,8 @@ func followPage(t *testing.T, c *cluster, page string) {
 					time.Sleep(100 * time.Millisecond)
 					got = c.enter(t, input)
 				}
-				// TiDB shows a new state of the schema just before it has loaded that state. So
-				// pause before the next statement, as a person would.
+				// TiDB reports a new schema state just before it finishes loading it, so pause
+				// before the next statement, as a person would.
 				time.Sleep(2 * time.Second)
 			}
 			require.True(t, want.MatchString(got), "%s: %s\nthe page shows:\n%sthe prompt shows:\n%s",
@@ -58,7 +58,7 @@ func followPage(t *testing.T, c *cluster, page string) {
 
 func TestGuideRunsSQL(t *testing.T) { followPage(t, shared(t), "sql.md") }
 
-// The prompt prints the warnings of a statement, at most ten. It must send no query of its own that
+// The prompt prints up to ten of a statement's warnings. It must not send any query of its own that
 // would change the result of a later SHOW WARNINGS or ROW_COUNT().
 func TestPromptShowsWarningsAndOtherwiseAsksNothing(t *testing.T) {
 	c := shared(t)
@@ -66,7 +66,7 @@ func TestPromptShowsWarningsAndOtherwiseAsksNothing(t *testing.T) {
 	defer c.enter(t, "DROP TABLE warned;")
 	assert.Contains(t, c.enter(t, "SELECT 1 / 0;"), "1 row\nWarning 1365: Division by 0\n")
 	assert.Equal(t, 1, strings.Count(c.enter(t, "SHOW WARNINGS;"), "Division by 0"))
-	// Each of the 300 rows causes a warning, because the value 300 doesn't fit a TINYINT.
+	// Each of the 300 rows raises a warning, because the value 300 doesn't fit in a TINYINT.
 	many := c.enter(t, "INSERT IGNORE INTO warned VALUES (300)"+strings.Repeat(", (300)", 299)+";")
 	assert.Regexp(t, `^OK, 300 rows\n(Warning 1264: .*\n){10}and 290 more`, many)
 	assert.Contains(t, c.enter(t, "DELETE FROM warned; SELECT ROW_COUNT();"), "| 300 ")

@@ -29,8 +29,8 @@ import (
 )
 
 const (
-	root = "../../.." // the root of the repository
-	// waitTimeout bounds every wait. It is long, so that a busy machine doesn't fail a test.
+	root = "../../.." // the repository root
+	// waitTimeout bounds every wait. It is long so that tests don't fail on a busy machine.
 	waitTimeout = 10 * time.Minute
 )
 
@@ -43,8 +43,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// shared returns a cluster with one TiDB for all tests that break nothing. Parallel tests must not
-// call it.
+// shared returns a cluster with one TiDB, shared by all non-destructive tests. Parallel tests must
+// not call it.
 func shared(t testing.TB) *cluster {
 	if sharedCluster == nil {
 		sharedCluster = launch(t, "")
@@ -52,7 +52,7 @@ func shared(t testing.TB) *cluster {
 	return sharedCluster
 }
 
-// startCluster returns a cluster that ends with the test. It passes flags to "tinykv sql".
+// startCluster returns a cluster that stops when the test ends. It passes flags to "tinykv sql".
 func startCluster(t testing.TB, flags string) *cluster {
 	c := launch(t, flags)
 	t.Cleanup(func() {
@@ -60,7 +60,7 @@ func startCluster(t testing.TB, flags string) *cluster {
 			warnings := lastOf(20, c.warnings(t))
 			t.Logf("the last warnings of the first TiDB:\n%s", strings.Join(warnings, "\n"))
 		}
-		_ = c.stop() // the exit status is not 0 if any statement at the prompt has failed
+		_ = c.stop() // the exit status is nonzero if any statement at the prompt failed
 	})
 	return c
 }
@@ -69,17 +69,17 @@ func startCluster(t testing.TB, flags string) *cluster {
 type cluster struct {
 	scheduler string   // HOST:PORT
 	servers   []string // HOST:PORT of each TiDB
-	dir       string   // has the logs, and the data of each store
+	dir       string   // holds the logs and each store's data
 
 	cmd    *exec.Cmd
 	mu     sync.Mutex     // guards the prompt
-	input  io.WriteCloser // the standard input of cmd
-	output *os.File       // the standard output and standard error of cmd
-	lines  *bufio.Reader  // reads output
+	input  io.WriteCloser // cmd's standard input
+	output *os.File       // cmd's standard output and standard error
+	lines  *bufio.Reader  // reads from output
 }
 
-// runMake returns a command that runs make in the root of the repository. The command doesn't
-// inherit the flags of a make that runs these tests.
+// runMake returns a command that runs make in the repository root. If these tests are themselves
+// run by make, the command doesn't inherit the outer make's flags.
 func runMake(args ...string) *exec.Cmd {
 	cmd := exec.Command("make", args...)
 	cmd.Dir = root
@@ -87,7 +87,7 @@ func runMake(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// program returns the path of one of TiDB's programs, and builds it if need be.
+// program returns the path to one of TiDB's programs, building it if necessary.
 func program(t testing.TB, name string) string {
 	path := os.Getenv("TIDB")
 	if path == "" {
@@ -103,9 +103,9 @@ func program(t testing.TB, name string) string {
 	return filepath.Join(root, path)
 }
 
-// launch starts "make sql" with flags for "tinykv sql", and reads the cluster's addresses from its
-// greeting. The empty --prefer-addr lets the scheduler take any free port. With --force the prompt
-// continues after an error, as it does for a person.
+// launch starts "make sql", passing flags to "tinykv sql", and reads the cluster's addresses from
+// its greeting. The empty --prefer-addr lets the scheduler use any free port. With --force, the
+// prompt continues after an error, as it does in interactive use.
 func launch(t testing.TB, flags string) *cluster {
 	c := &cluster{cmd: runMake("sql", "FLAGS=--force --prefer-addr= "+flags)}
 	output, writer, err := os.Pipe()
@@ -114,13 +114,13 @@ func launch(t testing.TB, flags string) *cluster {
 	c.lines = bufio.NewReader(output)
 	c.cmd.Stdout = writer
 	c.cmd.Stderr = writer
-	c.input, err = c.cmd.StdinPipe() // if this process dies, the cluster ends with its input
+	c.input, err = c.cmd.StdinPipe() // if this process dies, the pipe closes and the cluster exits
 	require.NoError(t, err)
 	require.NoError(t, c.cmd.Start())
 	writer.Close()
 
-	// The greeting has "scheduler at HOST:PORT", "Logs: DIR", and "mysql -h HOST -P PORT" for each
-	// TiDB.
+	// The greeting contains "scheduler at HOST:PORT", "Logs: DIR", and "mysql -h HOST -P PORT" for
+	// each TiDB.
 	greeting := c.enter(t, "")
 	c.scheduler = regexp.MustCompile(`scheduler at ([\d.]+:\d+)`).FindStringSubmatch(greeting)[1]
 	c.dir = regexp.MustCompile(`Logs: +(.*)`).FindStringSubmatch(greeting)[1]
@@ -136,17 +136,17 @@ func (c *cluster) stop() error {
 	return c.cmd.Wait()
 }
 
-// lineNumber is what the prompt puts before an error if it reads from a pipe.
+// lineNumber matches the prefix the prompt adds to errors when reading from a pipe.
 var lineNumber = regexp.MustCompile(`(?m)^line \d+: `)
 
-// enter types lines at the prompt, and returns what a person would see.
+// enter types lines at the prompt and returns what a user would see.
 func (c *cluster) enter(t testing.TB, lines string) string {
 	t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// The command \echo prints this marker after the output of the lines.
+	// The \echo command prints this marker after the output from lines.
 	const end = "end of the output\n"
-	_, _ = io.WriteString(c.input, lines+"\n\\echo "+end) // if the prompt has ended, its output says why
+	_, _ = io.WriteString(c.input, lines+"\n\\echo "+end) // if the prompt has exited, its output says why
 	require.NoError(t, c.output.SetReadDeadline(time.Now().Add(waitTimeout)))
 	var seen string
 	for {
@@ -159,7 +159,7 @@ func (c *cluster) enter(t testing.TB, lines string) string {
 	}
 }
 
-// command runs a command of the cluster's shell, such as "kill 2", which must succeed.
+// command runs a cluster shell command, such as "kill 2", which must succeed.
 func (c *cluster) command(t testing.TB, format string, args ...any) {
 	t.Helper()
 	require.NotContains(t, c.enter(t, `\`+fmt.Sprintf(format, args...)), "error: ")
@@ -167,7 +167,7 @@ func (c *cluster) command(t testing.TB, format string, args ...any) {
 
 var httpClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitTimeout}
 
-// ask decodes an answer of the scheduler's HTTP API.
+// ask decodes a response from the scheduler's HTTP API.
 func (c *cluster) ask(t testing.TB, path string, answer any) {
 	t.Helper()
 	res, err := httpClient.Get("http://" + c.scheduler + "/pd/api/v1" + path)
@@ -176,20 +176,20 @@ func (c *cluster) ask(t testing.TB, path string, answer any) {
 	require.NoError(t, json.NewDecoder(res.Body).Decode(answer))
 }
 
-// warnings returns the warnings and errors in the log of the first TiDB. It omits lines about
-// slowness, which a busy machine causes.
+// warnings returns the warnings and errors in the first TiDB's log. It omits lines about slowness,
+// which are caused by a busy machine.
 func (c *cluster) warnings(t testing.TB) []string {
 	log, err := os.ReadFile(filepath.Join(c.dir, "tidb1", "tidb.log"))
 	assert.NoError(t, err)
-	// A line begins with "[TIME] [WARN] " or "[TIME] [ERROR] ". Long lines are cut off.
+	// Lines begin with "[TIME] [WARN] " or "[TIME] [ERROR] ". Long lines are truncated.
 	all := regexp.MustCompile(`(?m)^\[[^]]*\] \[(WARN|ERROR)\] .{0,400}`).FindAllString(string(log), -1)
 	return slices.DeleteFunc(all, func(line string) bool { return strings.Contains(line, "slow") })
 }
 
 func lastOf(n int, lines []string) []string { return lines[max(0, len(lines)-n):] }
 
-// startUnistore starts a TiDB on its own storage, which ends with the test, and returns its
-// address.
+// startUnistore starts a TiDB on its built-in storage and returns its address. It stops when the
+// test ends.
 func startUnistore(t testing.TB) string {
 	addr, err := launcher.Reserve()
 	require.NoError(t, err)
@@ -212,7 +212,7 @@ func startUnistore(t testing.TB) string {
 	return addr.String()
 }
 
-// open returns connections to a database, which may be followed by the driver's parameters:
+// open returns a connection pool for a database. The name may be followed by driver parameters:
 // "test?parseTime=true".
 func open(t testing.TB, addr, database string) *sql.DB {
 	db, err := sql.Open("mysql", fmt.Sprintf("root@tcp(%s)/%s", addr, database))
@@ -239,7 +239,7 @@ func execute(t testing.TB, db connection, statements ...string) {
 	}
 }
 
-// queryOne returns the only value of a query.
+// queryOne returns the single value that a query produces.
 func queryOne[T any](t testing.TB, db connection, query string, args ...any) (value T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
@@ -255,7 +255,7 @@ func await(t testing.TB, what string, holds func() bool) {
 	for !holds() {
 		waited := time.Since(start)
 		require.Less(t, waited, waitTimeout, "waited in vain until %s", what)
-		// The pause grows with the time waited, from 50 ms to a second.
+		// The pause grows from 50 ms to a second as the wait gets longer.
 		time.Sleep(min(time.Second, 50*time.Millisecond+waited/20))
 	}
 }

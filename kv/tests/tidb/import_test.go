@@ -1,5 +1,5 @@
-// TiDB's tools for bulk data on our stores: the importer Lightning, the statement IMPORT INTO, and
-// BR, which backs up and restores.
+// TiDB's bulk data tools on our stores: the Lightning importer, the IMPORT INTO statement, and BR,
+// the backup and restore tool.
 
 package tidb
 
@@ -28,8 +28,8 @@ const itemsTable = `CREATE TABLE lineitem (
 	l_shipdate DATE, l_comment VARCHAR(44),
 	KEY (l_partkey))`
 
-// writeItems writes a CSV file with random rows of itemsTable, and returns its path. The ids count
-// up from the argument first. The file has the name that Lightning expects: DATABASE.TABLE.csv.
+// writeItems writes a CSV file of random rows for itemsTable and returns its path. The ids count up
+// from first. The file is named as Lightning expects: DATABASE.TABLE.csv.
 func writeItems(t testing.TB, database string, first, rows int) string {
 	file, err := os.Create(filepath.Join(t.TempDir(), database+".lineitem.csv"))
 	require.NoError(t, err)
@@ -47,7 +47,8 @@ func writeItems(t testing.TB, database string, first, rows int) string {
 	return file.Name()
 }
 
-// startTool starts Lightning or BR. The channel gets its error, with the end of its output.
+// startTool starts Lightning or BR. The channel receives its error, which includes the end of its
+// output.
 func startTool(t testing.TB, name string, args ...string) <-chan error {
 	path, err := filepath.Abs(program(t, name))
 	require.NoError(t, err)
@@ -64,8 +65,8 @@ func startTool(t testing.TB, name string, args ...string) <-chan error {
 	return done
 }
 
-// startLightning imports a file in the physical mode, and compares checksums. The argument
-// settings is added to the section [tikv-importer] of Lightning's configuration.
+// startLightning imports a file in physical mode and compares checksums. It adds settings to the
+// [tikv-importer] section of Lightning's configuration.
 func (c *cluster) startLightning(t testing.TB, file, settings string) <-chan error {
 	host, port, _ := net.SplitHostPort(c.servers[0])
 	status := queryOne[int](t, open(t, c.servers[0], "test"),
@@ -84,23 +85,23 @@ func (c *cluster) startLightning(t testing.TB, file, settings string) <-chan err
 	return startTool(t, "tidb-lightning", "--config="+config)
 }
 
-// skipTools skips a test that needs Lightning or BR, if the run is short.
+// skipTools skips a test that needs Lightning or BR when running in short mode.
 func skipTools(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds two more of TiDB's programs")
 	}
 }
 
-// Lightning imports a table. BR backs it up, and restores it after it was dropped. A store is
-// killed during the import, and again during the restore. The restored rows must equal the imported
-// rows.
+// Lightning imports a table. BR backs it up and restores it after it has been dropped. A store is
+// killed during the import and again during the restore. The restored rows must match the imported
+// ones.
 func TestLightningImportsAndBRRestoresThroughACrash(t *testing.T) {
 	skipTools(t)
 	c := startCluster(t, "-- --region-max-size 24MiB")
 	execute(t, open(t, c.servers[0], "test"), "CREATE DATABASE shop", "USE shop", itemsTable)
 	db := open(t, c.servers[0], "shop")
-	// crashDuring kills a store that leads a region of the table, as soon as the table has rows. It
-	// restarts the store, and waits for the tool whose result arrives on done.
+	// crashDuring kills a store that leads one of the table's regions as soon as the table has
+	// rows. It then restarts the store and waits for the tool's result on done.
 	crashDuring := func(name string, done <-chan error) {
 		start := time.Now()
 		await(t, name+" has written rows", func() bool {
@@ -139,8 +140,8 @@ func TestLightningImportsAndBRRestoresThroughACrash(t *testing.T) {
 	execute(t, db, "ADMIN CHECK TABLE lineitem")
 }
 
-// Two imports have the ids 0 to 999, and 999 to 1998. Neither file has a duplicate within itself,
-// so only the stores can find that row 999 exists already.
+// The two imports cover ids 0 to 999 and 999 to 1998. Neither file contains a duplicate on its own,
+// so only the stores can detect that row 999 already exists.
 func TestLightningFindsARowThatExists(t *testing.T) {
 	skipTools(t)
 	c := shared(t)
@@ -152,7 +153,8 @@ func TestLightningFindsARowThatExists(t *testing.T) {
 	require.ErrorContains(t, <-c.startLightning(t, second, settings), "primary key is '999'")
 }
 
-// The stores refuse a backup with --ratelimit. BR must report their error, and not retry for ever.
+// The stores reject a backup with --ratelimit. BR must report their error rather than retry
+// forever.
 func TestBRStopsWhenTheStoresRefuseItsBackup(t *testing.T) {
 	skipTools(t)
 	c := shared(t)

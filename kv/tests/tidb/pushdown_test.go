@@ -1,4 +1,4 @@
-// What pushdown saves, on the queries Q1 and Q6 of TPC-H.
+// What pushdown saves on TPC-H queries Q1 and Q6.
 
 package tidb
 
@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// itemQueries are queries on the table lineitem (see itemsTable). groups is the number of rows in a
+// itemQueries are queries on the lineitem table (see itemsTable). groups is the number of rows in a
 // query's result. If the stores compute the aggregates, each region returns at most that many rows.
 var itemQueries = []struct {
 	name, text string
@@ -36,10 +36,10 @@ var itemQueries = []struct {
 	},
 }
 
-// loadItems imports the table, in several regions, and returns its database.
+// loadItems imports the table into several regions and returns its database.
 func loadItems(t testing.TB, addr string, rows int) *sql.DB {
 	conn := connect(t, open(t, addr, ""))
-	// The reads of an automatic ANALYZE would be measured together with the queries.
+	// Reads by an automatic ANALYZE would be measured along with the queries.
 	execute(t, conn, "SET GLOBAL tidb_enable_auto_analyze = OFF")
 	execute(t, conn, "DROP DATABASE IF EXISTS tpch", "CREATE DATABASE tpch", "USE tpch", itemsTable,
 		"ALTER TABLE lineitem DROP INDEX l_partkey",
@@ -53,7 +53,7 @@ func loadItems(t testing.TB, addr string, rows int) *sql.DB {
 	return db
 }
 
-// withoutPushdown calls f while TiDB evaluates all of itemQueries itself.
+// withoutPushdown calls f with TiDB set to evaluate all of itemQueries itself.
 func withoutPushdown(t testing.TB, db *sql.DB, f func()) {
 	execute(t, db, `INSERT INTO mysql.expr_pushdown_blacklist VALUES
 		('lt', 'tikv', ''), ('le', 'tikv', ''), ('ge', 'tikv', ''), ('sum', 'tikv', ''), ('count', 'tikv', '')`, reloadBlacklist)
@@ -61,7 +61,7 @@ func withoutPushdown(t testing.TB, db *sql.DB, f func()) {
 	f()
 }
 
-// metric returns the sum of a metric without labels over all stores.
+// metric returns the sum of an unlabelled metric across all stores.
 func (c *cluster) metric(t testing.TB, name string) (sum float64) {
 	var answer struct {
 		Stores []struct {
@@ -86,14 +86,14 @@ func (c *cluster) metric(t testing.TB, name string) (sum float64) {
 	return sum
 }
 
-// firstInStore finds the first line of EXPLAIN ANALYZE whose executor runs in the stores. That
-// executor's rows go to TiDB. In this line it captures HashAgg and the 24 rows:
+// firstInStore finds the first EXPLAIN ANALYZE line whose executor runs in the stores. That
+// executor's rows are sent to TiDB. In this example it captures HashAgg and the row count, 24:
 //
 //	"└─HashAgg_6" "1.00" "24" "cop[tikv]" ...
 var firstInStore = regexp.MustCompile(`(?m)^"[^"]*?([A-Za-z]+)_\d+" "[^"]*" "(\d+)" "cop\[tikv\]"`)
 
 // For each query, the stores must compute the aggregates and return only a few rows, and the result
-// must be the same as without pushdown. Then the test checks that Q1 needs little memory in the
+// must be the same as without pushdown. The test then checks that Q1 uses little memory in the
 // stores.
 func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 	c := shared(t)
@@ -101,8 +101,8 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 	db := loadItems(t, c.servers[0], rows)
 	defer execute(t, db, "DROP DATABASE tpch")
 	conn := connect(t, db)
-	// measure returns the result of a query, and the bytes that the stores have sent meanwhile. The
-	// bytes include TiDB's background queries, which can add megabytes after the schema changes of
+	// measure returns a query's result and the number of bytes the stores sent while it ran. The
+	// count includes TiDB's background queries, which can add megabytes after schema changes by
 	// other tests.
 	measure := func(query string) (result []string, bytes float64) {
 		before := c.metric(t, "tikv_coprocessor_response_bytes")
@@ -133,8 +133,8 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 		})
 	}
 
-	// Watch the memory of the stores while Q1 runs. The metric is the heap goal of Go's collector,
-	// which is twice the memory that was in use at the collector's last run.
+	// Watch the stores' memory while Q1 runs. The metric is the Go garbage collector's heap goal,
+	// which is twice the memory in use at the last collection.
 	const goal = "go_memstats_next_gc_bytes"
 	const allowed = 3 * 2 * 8 << 20 // 8 MiB of live memory on each of three stores
 	before := c.metric(t, goal)
@@ -153,8 +153,8 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 	assert.Less(t, most, before+allowed)
 }
 
-// A condition IN with 10,000 values must work, and a result of 70 MiB must not split the table's
-// region. Such queries once took minutes, or changed the cluster.
+// An IN condition with 10,000 values must work, and a 70 MiB result must not split the table's
+// region. Such queries used to take minutes or change the cluster.
 func TestLongListsAndLargeResults(t *testing.T) {
 	conn := connect(t, open(t, shared(t).servers[0], "test"))
 	const rows = 70
@@ -169,7 +169,7 @@ func TestLongListsAndLargeResults(t *testing.T) {
 			execute(t, conn, fmt.Sprintf("INSERT INTO wide VALUES (%d, %[1]d, 'k%[1]d', 'x')", i))
 		}
 	}
-	// The lists have the even numbers, so they match every second row.
+	// The lists contain the even numbers, so they match every other row.
 	for column, list := range map[string][]string{"a": numbers, "s": texts} {
 		query := fmt.Sprintf("SELECT COUNT(*) FROM wide WHERE %s IN (%s)", column, strings.Join(list, ", "))
 		assert.Equal(t, rows/2, queryOne[int](t, conn, query), column)
@@ -187,8 +187,8 @@ func TestLongListsAndLargeResults(t *testing.T) {
 	assert.Len(t, after, len(before), "the regions of the table")
 }
 
-// COUNT(DISTINCT id, a) must skip the row in which a is NULL, as MySQL does. Without pushdown TiDB
-// counts that row, so the generated queries, which are compared with such a TiDB, avoid this case.
+// COUNT(DISTINCT id, a) must skip the row where a is NULL, as MySQL does. Without pushdown, TiDB
+// counts that row. The generated queries are compared against such a TiDB, so they avoid this case.
 func TestCountOfAKeyAndAColumnLeavesOutNull(t *testing.T) {
 	db := open(t, shared(t).servers[0], "test")
 	execute(t, db, "CREATE TABLE counted (id INT PRIMARY KEY, a INT)",
@@ -219,7 +219,7 @@ func BenchmarkPushdown(b *testing.B) {
 				})
 			}
 		}
-		execute(b, db, itemQueries[0].text) // fills the caches
+		execute(b, db, itemQueries[0].text) // warms the caches
 		run("pushdown")
 		withoutPushdown(b, db, func() { run("without") })
 		execute(b, db, "DROP DATABASE tpch")

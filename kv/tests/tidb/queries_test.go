@@ -1,7 +1,7 @@
-// Generated tables and queries for differential_test.go. Each query follows from the seed and its
-// number alone.
+// Generated tables and queries for differential_test.go. Each query is determined solely by the
+// seed and its number.
 //
-// The generator draws its choices with pick. A choice that is listed several times is more likely.
+// The generator makes its choices with pick. Listing a choice several times makes it more likely.
 
 package tidb
 
@@ -26,12 +26,12 @@ const (
 type column struct {
 	name, sqlType string
 	family        family
-	values        []string // SQL literals, for the rows and for the constants in queries
+	values        []string // SQL literals, used in rows and as constants in queries
 }
 
 var (
-	// words are the values of text columns. The first 8 are ASCII, for the column in latin1. The
-	// columns in gbk also get words[19:23], which add Chinese characters and longer words.
+	// words are the values for text columns. The first 8 are ASCII, for the latin1 column. The gbk
+	// columns also use words[19:23], which add Chinese characters and longer words.
 	words = []string{
 		"''", "' '", "'a'", "'a '", "'A'", "'ab'", "'aB  '", "'b'", "'é'", "'E'", "'ß'", "'a%'", "'a_b'", `'a\t'`,
 		"'0'", "'12'", "'-1.5x'", "' 2e1'", "'.5'", "'中文'", "'abcdefgh'", "'abcdefghi'", "'ss'", "'😀'", "'😁'",
@@ -41,19 +41,19 @@ var (
 		"'a%'", "'%b'", "'_'", "'%'", "'a_'", "'%a%b%'", `'a\%'`, `'a\_b'`, "'__'", "'a'", "'A%'", "'%é%'", "'中_'",
 		"'😀%'", "'S_'", "'a|%' ESCAPE '|'", "''",
 	}
-	// literals are arguments of aggregates. Some of them are strings and numbers at once.
+	// literals are arguments to aggregates. Some of them are both strings and numbers.
 	literals = []string{"0x41", "b'1000001'", "x''", "0x0000000000000000102", "_binary '12'", "'12'",
 		"CONCAT(0x31)", "CAST(12 AS BINARY)", "TRUE", "NULL", "1.5", "2e0", "DATE '2024-02-29'", "TIME '12:30:00'"}
-	// moments are the values of DATETIME and TIMESTAMP columns. Some are near a day on which Berlin
-	// or New York switches to or from daylight saving time.
+	// moments are the values for DATETIME and TIMESTAMP columns. Some are close to a daylight
+	// saving time transition in Berlin or New York.
 	moments = []string{
 		"'2024-03-31 00:30:00'", "'2024-03-31 01:30:00'", "'2024-03-31 03:30:00'", "'2024-10-27 00:45:00'",
 		"'2024-10-27 01:15:00'", "'2024-11-03 06:30:00.500'", "'1999-12-31 23:59:59.999'", "'2024-02-29 00:00:00'",
 		"'1970-01-02 00:00:01'", "'0000-00-00 00:00:00'",
 	}
 
-	// columns are in every table. Floats that are summed are multiples of a power of two, so that
-	// their sums don't depend on the order. The column "wild" has other floats, and no
+	// columns appear in every table. Summed floats are multiples of a power of two, so that their
+	// sums don't depend on the order of addition. The "wild" column holds other floats, and no
 	// generated query sums it.
 	columns = []column{
 		{"i8", "TINYINT", number, strings.Fields("-128 -1 0 1 2 3 127")},
@@ -105,27 +105,27 @@ var (
 		}},
 		{"vec", "VECTOR", other, []string{"'[]'", "'[1,2]'", "'[0,0.5,3]'"}},
 	}
-	// These columns are added after the rows were written.
+	// These columns are added after the rows have been written.
 	laterColumns = []column{
 		{"later", "DECIMAL(6,3) DEFAULT 1.25", number, strings.Fields("1.25 2")},
 		{"later_ts", "TIMESTAMP NULL DEFAULT '2024-03-31 01:30:00'", date, moments},
 		{"later_en", "ENUM('x', 'y') DEFAULT 'y'", other, []string{"'x'", "'y'"}},
 	}
-	// indexes lists the columns of the indexes x0, x1 and so on, which every table has.
+	// indexes lists the columns of each index (x0, x1 and so on). Every table has these indexes.
 	indexes = []string{
 		"i32, money", "u64, f32, tm", "vc, ts", "ch, vb, d", "general_ci, v9", "tx(2), bits", "en, yr, unicode_ci",
 		"fine, st, f64", "twice",
 	}
 )
 
-// A sqlTable describes a table. Every table has all columns and indexes above, and the columns id
-// and k. These two are never NULL, and id is unique. The tables differ in how they store their
+// A sqlTable describes a table. Every table has all the columns and indexes above, plus the columns
+// id and k. These two are never NULL, and id is unique. The tables differ in how they store their
 // rows.
 type sqlTable struct {
 	name    string
 	id, k   string // the SQL types of these two columns
-	keys    string // the primary key and further indexes
-	options string // the text after the list of columns, such as the partitions
+	keys    string // the primary key and any extra indexes
+	options string // the text after the column list, such as partitioning
 }
 
 const tableRows = 160
@@ -150,8 +150,8 @@ var tables = []sqlTable{
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
-// setup returns the statements that create a table, and the statements that fill the table and
-// split it into regions.
+// setup returns the statements that create a table, and those that fill it and split it into
+// regions.
 func (table sqlTable) setup(r *rand.Rand) (create, fill []string) {
 	definition := fmt.Sprintf("id %s NOT NULL, k %s NOT NULL, large LONGBLOB", table.id, table.k)
 	for _, c := range columns {
@@ -170,7 +170,7 @@ func (table sqlTable) setup(r *rand.Rand) (create, fill []string) {
 		}
 		row := []string{id, pick(r, words...), "NULL"} // id, k and large
 		if i == 7 {
-			// One row is above 64 KiB, so TiDB stores it in the large form of its row format.
+			// One row exceeds 64 KiB, so TiDB stores it in the large form of its row format.
 			row[2] = "REPEAT('x', 70000)"
 		}
 		for _, c := range columns {
@@ -212,10 +212,10 @@ func (table sqlTable) setup(r *rand.Rand) (create, fill []string) {
 	return create, fill
 }
 
-// A query is a statement with the settings of its session.
+// A query is a statement together with its session settings.
 type query struct {
 	settings, text string
-	ordered        bool // the order of its rows is defined
+	ordered        bool // the row order is defined
 	writes         bool // it is an UPDATE
 }
 
@@ -223,11 +223,11 @@ type query struct {
 type generator struct {
 	*rand.Rand
 	columns []column // the columns that the query may use
-	// tame forbids expressions that can fail or warn. A query needs that if it may stop before it
-	// has seen all rows, because its errors and warnings would then depend on the plan.
+	// tame forbids expressions that can fail or warn. A query needs this if it may stop before
+	// seeing all rows, because its errors and warnings would then depend on the plan.
 	tame bool
-	// risks is an upper bound on the ways in which the conditions and the arithmetic drawn so far
-	// can fail or warn.
+	// risks is an upper bound on the number of ways the conditions and arithmetic drawn so far can
+	// fail or warn.
 	risks int
 }
 
@@ -254,13 +254,13 @@ func generate(seed uint64, n int) query {
 		column{name: "k", family: text, values: words},
 		column{name: "twice", family: number, values: strings.Fields("0 2 200")})
 
-	// Choose the table. Half of the queries must use a certain index. "USE INDEX ()" forbids all
-	// indexes.
+	// Choose the table. Half of the queries are forced to use a specific index. "USE INDEX ()"
+	// forbids all indexes.
 	table := pick(g.Rand, tables...)
 	from := table.name + pick(g.Rand, "", " USE INDEX ()", " USE INDEX ()")
 	if i := g.IntN(2 * len(indexes)); i < len(indexes) {
 		from = fmt.Sprintf("%s USE INDEX (x%d)", table.name, i)
-		// Mostly use only id, k and the index's columns, so that the index may cover the query.
+		// Usually use only id, k and this index's columns, so that the index can cover the query.
 		if g.IntN(3) > 0 {
 			g.columns = slices.DeleteFunc(g.columns, func(c column) bool {
 				if c.name == "id" || c.name == "k" {
@@ -272,12 +272,12 @@ func generate(seed uint64, n int) query {
 	}
 	q := g.statement(from, table.name)
 
-	// Choose the settings of the session.
+	// Choose the session settings.
 	zone := pick(g.Rand, "UTC", "+05:30", "-08:00", "Europe/Berlin", "America/New_York")
 	mode := pick(g.Rand,
 		"", "STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO", "ERROR_FOR_DIVISION_BY_ZERO", "NO_UNSIGNED_SUBTRACTION")
-	// In strict mode, a write fails at its first warning. If a write can fail in several ways, its
-	// error depends on the order of rows, so such a write doesn't run in strict mode.
+	// In strict mode, a write fails on its first warning. If a write can fail in several ways, its
+	// error depends on the row order, so we don't run it in strict mode.
 	if q.writes && g.risks > 1 {
 		mode = strings.TrimPrefix(mode, "STRICT_ALL_TABLES,")
 	}
@@ -292,8 +292,8 @@ func generate(seed uint64, n int) query {
 	return q
 }
 
-// statement draws a statement, without its settings. The argument "table" is the name of its table.
-// The argument "from" is that name with an optional index hint.
+// statement draws a statement, without its settings. "table" is the table name, and "from" is that
+// name with an optional index hint.
 func (g *generator) statement(from, table string) query {
 	switch kind := g.IntN(22); {
 	case kind < 6: // a filter
@@ -304,7 +304,7 @@ func (g *generator) statement(from, table string) query {
 			return draw(2)
 		}
 		return query{text: fmt.Sprintf("SELECT %s FROM %s%s", g.list(expression), from, g.where())}
-	case kind < 14: // aggregates, mostly with GROUP BY
+	case kind < 14: // aggregates, usually with GROUP BY
 		hint := pick(g.Rand, "", "HASH_AGG(), ", "STREAM_AGG(), ")
 		selected := g.list(g.aggregate)
 		groupBy := ""
@@ -313,7 +313,7 @@ func (g *generator) statement(from, table string) query {
 			selected = selected + ", " + canonical(a, a.name) + ", " + canonical(b, b.name)
 			groupBy = " GROUP BY " + a.name + ", " + b.name
 		}
-		// If there are no groups and only MIN and MAX, TiDB may use ORDER BY with LIMIT 1.
+		// With no groups and only MIN and MAX, TiDB may use ORDER BY with LIMIT 1.
 		g.tame = groupBy == "" && !needsAllRows.MatchString(selected)
 		return query{
 			text: fmt.Sprintf("SELECT /*+ %sAGG_TO_COP() */ %s FROM %s%s%s", hint, selected, from, g.where(), groupBy),
@@ -345,8 +345,8 @@ func (g *generator) statement(from, table string) query {
 		fmt.Sprintf("SELECT /*+ INL_JOIN(b) */ a.id, b.id, b.vc FROM (SELECT id, "+
 			"i32 FROM %s WHERE %s) a JOIN %s b ON a.i32 = b.i32 AND b.money > a.id",
 			from, g.condition(1), table),
-		// This query uses no index. The limit n <= 2 holds for each partition of the window. When
-		// TiDB looks rows up through an index, it applies the limit to all partitions together.
+		// This query doesn't use an index. The limit n <= 2 is per window partition, but when TiDB
+		// looks up rows through an index, it applies the limit across all partitions.
 		fmt.Sprintf("SELECT id FROM (SELECT id, ROW_NUMBER() OVER (PARTITION BY k ORDER BY id) n FROM %s USE "+
 			"INDEX ()%s) numbered WHERE n <= 2",
 			table, g.where()),
@@ -354,8 +354,8 @@ func (g *generator) statement(from, table string) query {
 	)}
 }
 
-// eitherIndex returns a query whose rows two indexes can find together. Some have a further
-// condition that the stores don't evaluate.
+// eitherIndex returns a query that two indexes can serve together. Some of these queries have an
+// extra condition that the stores don't evaluate.
 func (g *generator) eitherIndex(table string) string {
 	hint := pick(g.Rand, "", fmt.Sprintf("/*+ USE_INDEX_MERGE(%s) */", table))
 	further := func() string { return pick(g.Rand, "", "", " AND "+g.condition(1), " AND LENGTH(ch) < 3") }
@@ -380,10 +380,11 @@ func (g *generator) list(item func() string) string {
 
 func (g *generator) where() string { return pick(g.Rand, "", " WHERE "+g.filter(1)) }
 
-// filter returns the condition of a WHERE clause. SQL doesn't say in which order the operands of
-// AND and OR are evaluated, and TiDB divides them among an index, the stores and itself. So the
-// plan decides whether an operand that fails or warns for some row ever sees that row. If there is
-// such an operand, filter appends IS TRUE, so that the planner can't split the condition.
+// filter returns the condition for a WHERE clause. SQL doesn't specify the order in which the
+// operands of AND and OR are evaluated, and TiDB divides them among an index, the stores and
+// itself. So the plan determines whether an operand that fails or warns on some row ever sees that
+// row. If there is such an operand, filter appends IS TRUE so that the planner can't split the
+// condition.
 func (g *generator) filter(depth int) string {
 	before := g.risks
 	condition := g.condition(depth)
@@ -394,8 +395,7 @@ func (g *generator) filter(depth int) string {
 	return condition
 }
 
-// column returns a column that belongs to one of the families. Without arguments it returns any
-// column.
+// column returns a column from one of the given families, or any column if none are given.
 func (g *generator) column(families ...family) column {
 	for {
 		if c := pick(g.Rand, g.columns...); families == nil || slices.Contains(families, c.family) {
@@ -407,8 +407,8 @@ func (g *generator) column(families ...family) column {
 func (g *generator) anyColumn() string { return g.column().name }
 
 // sortable returns a column for ORDER BY. It avoids two columns whose order would depend on the
-// plan. TiDB reads an index on ts in the order of UTC, but sorts by the session's time zone. And it
-// may ask a store to sort by the column "twice", which is not in the rows (TiDB's issue 67981).
+// plan. TiDB reads an index on ts in UTC order but sorts in the session's time zone. It may also
+// ask a store to sort by the "twice" column, which isn't stored in the rows (TiDB issue 67981).
 func (g *generator) sortable() string {
 	for {
 		if c := g.column(); c.name != "ts" && c.name != "twice" {
@@ -417,9 +417,10 @@ func (g *generator) sortable() string {
 	}
 }
 
-// canonical wraps an SQL expression of column c's type, so that it gives one result for all values
-// that are equal in the column's collation, such as 'a' and 'A'. SQL doesn't say which of these
-// values a group shows, so two correct servers could otherwise answer differently.
+// canonical wraps an SQL expression of column c's type so that it gives the same result for all
+// values that are equal under the column's collation, such as 'a' and 'A'. SQL doesn't specify
+// which of these values represents a group, so two correct servers could otherwise give different
+// answers.
 func canonical(c column, value string) string {
 	if c.family == text {
 		return "WEIGHT_STRING(" + value + ")"
@@ -427,7 +428,7 @@ func canonical(c column, value string) string {
 	return value
 }
 
-// aggregate returns a call of an aggregate function. The columns "wild" and "vec" are never summed.
+// aggregate returns a call to an aggregate function. The "wild" and "vec" columns are never summed.
 func (g *generator) aggregate() string {
 	c := g.column()
 	switch f := pick(g.Rand, "COUNT", "SUM", "AVG", "MIN", "MAX", "BIT_XOR"); {
@@ -502,8 +503,8 @@ func (g *generator) condition(depth int) string {
 	case n == 8 || (n == 9 && c.family == text):
 		name := g.column(text).name
 		pattern := pick(g.Rand, patterns...)
-		// In v9's collation, TiDB sometimes lets _ match a byte instead of a character: that
-		// happens when it has copied the LIKE expression. So avoid _ for this column.
+		// With v9's collation, TiDB sometimes matches _ against a byte instead of a character. This
+		// happens when it has copied the LIKE expression, so avoid _ for this column.
 		if name == "v9" {
 			pattern = strings.ReplaceAll(pattern, "_", "%")
 		}
@@ -513,14 +514,14 @@ func (g *generator) condition(depth int) string {
 	case n == 11 || n == 12:
 		return comparison(g.arithmetic(depth), operator, g.arithmetic(0))
 	case n == 13 && !g.tame:
-		g.risks++ // c may be a string, whose conversion to a number can warn
+		g.risks++ // c may be a string, and converting it to a number can warn
 		return pick(g.Rand, c.name, c.name, comparison(c.name, operator, g.column(number).name))
 	}
 	return comparison(c.name, operator, constant())
 }
 
-// comparison returns the condition that compares two expressions. It turns "1 <=> id" around,
-// because TiDB's planner panics on that if id selects a partition by range (TiDB's issue 70845).
+// comparison returns a condition comparing two expressions. It swaps the operands of "1 <=> id",
+// because TiDB's planner panics on that form if id selects a range partition (TiDB issue 70845).
 func comparison(left, operator, right string) string {
 	if operator == " <=> " && right == "id" {
 		left, right = right, left

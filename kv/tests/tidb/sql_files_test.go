@@ -1,6 +1,6 @@
-// TiDB's own SQL tests, from its Go module, run on our stores and on the reference: a TiDB that
-// pushes nothing down (see differential_test.go). We compare the two servers with each other. The
-// results that TiDB has recorded are of no use, because they show plans without our blacklist.
+// TiDB's own SQL tests, taken from its Go module, run on our stores and on the reference: a TiDB
+// that pushes nothing down (see differential_test.go). We compare the two servers with each other.
+// We can't use TiDB's recorded results, because they show plans made without our blacklist.
 
 package tidb
 
@@ -61,22 +61,21 @@ func TestTiDBsOwnSQLTestsAnswerAsWithoutPushdown(t *testing.T) {
 	}
 }
 
-// sessionCommand matches a line of mysqltest that opens, selects or closes a connection. It
-// captures the command and its arguments:
+// sessionCommand matches a mysqltest line that opens, selects or closes a connection. It captures
+// the command and its arguments:
 //
 //	connect (NAME, HOST, USER, PASSWORD, DATABASE);
 //	connection NAME;
 //	disconnect NAME;
 var sessionCommand = regexp.MustCompile(`^(?:--\s*)?(connect|connection|disconnect)[ (]+([^;)]*)`)
 
-// runSQLFile runs a file in the format of mysqltest, in a database with the name that the file
-// expects.
+// runSQLFile runs a file in mysqltest format, using the database name that the file expects.
 func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 	script, err := os.ReadFile(file)
 	require.NoError(t, err)
 	database := strings.ReplaceAll(name, "/", "__")
 	sessions := map[string]pair[*sql.Conn]{}
-	// login opens a session with this name on both servers.
+	// login opens a session with the given name on both servers.
 	login := func(session, user, password, database string) (conns pair[*sql.Conn]) {
 		for side, addr := range addrs {
 			db, err := sql.Open("mysql", fmt.Sprintf(
@@ -89,8 +88,8 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 		sessions[session] = conns
 		return conns
 	}
-	// runSessionCommand runs what sessionCommand has captured. It returns the connections on which
-	// the next statements run.
+	// runSessionCommand runs a command captured by sessionCommand. It returns the connections to
+	// use for subsequent statements.
 	runSessionCommand := func(command, arguments string) pair[*sql.Conn] {
 		args := strings.Split(strings.ReplaceAll(arguments, " ", ""), ",")
 		args = append(args, "", "", "", "") // a missing argument is empty
@@ -114,7 +113,7 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 	}
 	conns := login("default", "root", "", database)
 
-	var statement string // the lines so far of a statement, which ends with ";"
+	var statement string // the statement read so far; ";" terminates it
 	var ran, compared, failed int
 	for i, line := range strings.Split(string(script), "\n") {
 		line = strings.TrimSpace(line)
@@ -130,12 +129,12 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 		if !strings.HasSuffix(line, ";") {
 			continue
 		}
-		if strings.HasPrefix(strings.ToLower(statement), "load stats") { // it reads a file that only changes plans
+		if strings.HasPrefix(strings.ToLower(statement), "load stats") { // it reads a file that only affects plans
 			statement = ""
 			continue
 		}
 
-		// The statement is complete. Run it on both servers, and compare the answers.
+		// The statement is complete. Run it on both servers and compare the answers.
 		answers := askForComparison(t, conns, statement)
 		if d := differences(answers); d != "" {
 			t.Errorf("line %d: %.500s%s\nreplay: go test -C kv/tests/tidb -run OwnSQLTests -sql-files %s",
@@ -153,14 +152,14 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 	t.Logf("%d statements; %d with rows to compare, %d with errors", ran, compared, failed)
 }
 
-// askForComparison runs a statement on both servers. It sorts the rows of the answers, and drops
+// askForComparison runs a statement on both servers. It sorts the rows in each answer and drops
 // them if they can't be compared.
 func askForComparison(t *testing.T, conns pair[*sql.Conn], statement string) pair[answer] {
 	var answers pair[answer]
 	comparable := !incomparable.MatchString(statement)
 	onBoth(t, func(side int) (err error) {
 		answers[side], err = ask(t.Context(), conns[side], statement)
-		slices.Sort(answers[side].Rows) // few of these queries define the order of all rows
+		slices.Sort(answers[side].Rows) // few of these queries fully define the row order
 		if !comparable {
 			answers[side].Rows = nil
 		}

@@ -1,5 +1,4 @@
-// A benchmark with sysbench: TiDB on three of our stores, and TiDB on unistore, its built-in
-// storage.
+// A sysbench benchmark: TiDB on three of our stores, and TiDB on unistore, its built-in storage.
 
 package tidb
 
@@ -17,16 +16,16 @@ import (
 
 var sysbenchSeconds = flag.Int("sysbench-seconds", 15, "how long each workload of sysbench runs")
 
-// sysbenchRate captures the rate in sysbench's line "transactions: 1500 (99.87 per sec.)".
+// sysbenchRate captures the rate from a sysbench line like "transactions: 1500 (99.87 per sec.)".
 var sysbenchRate = regexp.MustCompile(`transactions: .*\((\S+) per sec`)
 
-// BenchmarkSysbench prints the table of doc/applications/sql.md. Only one TiDB runs at a time,
-// because an idle one takes CPU time too.
+// BenchmarkSysbench prints the table shown in doc/applications/sql.md. Only one TiDB runs at a
+// time, because even an idle one uses CPU time.
 func BenchmarkSysbench(b *testing.B) {
 	_, err := exec.LookPath("sysbench")
 	require.NoError(b, err, "install sysbench")
 	workloads := []string{"oltp_point_select", "oltp_read_write"}
-	rates := map[string][]float64{} // by storage: the transactions per second of each workload
+	rates := map[string][]float64{} // transactions per second for each workload, by storage
 	measure := func(b *testing.B, storage, addr string) {
 		host, port, _ := net.SplitHostPort(addr)
 		flags := []string{

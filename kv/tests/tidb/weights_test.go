@@ -1,6 +1,6 @@
 // A collation orders text by the weights of its characters. The stores read these weights from the
-// files in kv/coprocessor/table/weights. This test asks TiDB for the weight of every character, and
-// compares the files with the answers. With -update it writes the files.
+// files in kv/coprocessor/table/weights. This test asks TiDB for the weight of every character and
+// compares the results with the files. With -update, it rewrites the files.
 
 package tidb
 
@@ -24,18 +24,18 @@ import (
 
 var updateWeights = flag.Bool("update", false, "write the files of weights instead of checking them")
 
-// unweighable is the first character beyond TiDB's table for Unicode 9.0. TiDB fails on it.
+// unweighable is the first character past the end of TiDB's Unicode 9.0 table. TiDB fails on it.
 const unweighable = 0x2cea1
 
-// weigh returns the weights of a collation, indexed by code point. The weight is nil for a code
-// point that is no character. db must have the table "numbers", with the rows 0 to 1023.
+// weigh returns a collation's weights, indexed by code point. The weight is nil for a code point
+// that is not a character. db must have a "numbers" table with rows 0 to 1023.
 func weigh(t *testing.T, db *sql.DB, collation string) [][]byte {
 	charset, _, _ := strings.Cut(collation, "_")
 	weightOf := func(text string) string {
 		return fmt.Sprintf("WEIGHT_STRING(CONVERT(%s USING %s) COLLATE %s)", text, charset, collation)
 	}
-	// A trailing space would be trimmed and have no weight. So each character is weighed with an
-	// "a" after it, and the weight of the "a" is then cut off.
+	// A trailing space would be trimmed and have no weight, so we append an "a" to each character
+	// and then strip the weight of the "a".
 	end := queryOne[[]byte](t, db, "SELECT "+weightOf("'a'"))
 	weights := make([][]byte, unicode.MaxRune+1)
 	const batch = 1 << 10
@@ -46,9 +46,9 @@ func weigh(t *testing.T, db *sql.DB, collation string) [][]byte {
 				text = append(text, r)
 			}
 		}
-		// One query weighs the whole batch: row n of the table "numbers" picks the n-th character.
-		// Cutting bytes is faster than cutting characters, so each character is padded with "a" to
-		// 5 bytes. That is the 4 bytes of the longest character, and at least one "a".
+		// One query weighs the whole batch: row n of the "numbers" table picks the n-th character.
+		// Slicing by byte is faster than slicing by character, so each character is padded with "a"
+		// to 5 bytes: 4 for the longest character, plus at least one "a".
 		var padded []byte
 		for _, r := range text {
 			padded = append(padded, (string(r) + "aaaa")[:5]...)
@@ -68,10 +68,10 @@ func weigh(t *testing.T, db *sql.DB, collation string) [][]byte {
 	return weights
 }
 
-// runsOf returns weights in the format of kv/coprocessor/table/collation.go. Each line is a run of
-// consecutive characters: the first code point, a step, and the first character's weight. With step
-// 0, all characters of the run have that weight. With step 1, each further character adds 1 to the
-// weight's last byte.
+// runsOf returns weights in the format used by kv/coprocessor/table/collation.go. Each line is a
+// run of consecutive characters: the first code point, a step, and the first character's weight.
+// With step 0, every character in the run has that weight. With step 1, each subsequent character
+// adds 1 to the weight's last byte.
 func runsOf(weights [][]byte) []byte {
 	var text []byte
 	for first := 0; first < len(weights); {
@@ -91,12 +91,12 @@ func runsOf(weights [][]byte) []byte {
 	return text
 }
 
-// runLength returns how many characters a run with the given step has, if it begins at weights[0].
+// runLength returns the length of the run that starts at weights[0] and has the given step.
 func runLength(weights [][]byte, step int) int {
 	want := bytes.Clone(weights[0])
 	for n := 1; n < len(weights); n++ {
 		if step > 0 {
-			if len(want) == 0 || want[len(want)-1] == 0xff { // the last byte can't grow
+			if len(want) == 0 || want[len(want)-1] == 0xff { // the last byte can't be incremented
 				return n
 			}
 			want[len(want)-1]++
@@ -114,7 +114,7 @@ func TestWeightsOfCollationsAreTiDBs(t *testing.T) {
 	}
 	db := open(t, startUnistore(t), "test")
 	execute(t, db, "CREATE TABLE numbers (n INT PRIMARY KEY)", "INSERT INTO numbers VALUES (0)")
-	// Double the table ten times, to the numbers 0 to 1023.
+	// Double the table ten times to get the numbers 0 to 1023.
 	for bit := range 10 {
 		execute(t, db, fmt.Sprintf("INSERT INTO numbers SELECT n + %d FROM numbers", 1<<bit))
 	}
@@ -129,7 +129,7 @@ func TestWeightsOfCollationsAreTiDBs(t *testing.T) {
 		if *updateWeights {
 			var file bytes.Buffer
 			w, _ := gzip.NewWriterLevel(&file, gzip.BestCompression)
-			_, _ = w.Write(want) // a buffer takes everything
+			_, _ = w.Write(want) // writing to a buffer can't fail
 			require.NoError(t, w.Close())
 			require.NoError(t, os.WriteFile(path, file.Bytes(), 0o644))
 		}

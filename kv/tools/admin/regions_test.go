@@ -1,4 +1,4 @@
-// Waiting for operators, with a fake scheduler. The tests of package main have a real one.
+// Waiting for operators, with a fake scheduler. The tests in package main use a real one.
 
 package admin
 
@@ -19,22 +19,22 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// fakeScheduler knows region 7, and one store for each address in statuses. Its HTTP API answers
-// each request with the next status code of a script. If the last code is 200, store 2 becomes the
-// leader of the region with that response.
+// fakeScheduler knows about region 7 and one store per address in statuses. Its HTTP API responds
+// to each request with the next status code in a script. If the last code is 200, store 2 becomes
+// the region's leader when that response is sent.
 type fakeScheduler struct {
 	Scheduler // for the methods that no test calls
 
 	url      string
 	leader   atomic.Uint64 // the store that leads region 7
-	methods  chan string   // the methods of the requests
-	statuses []string      // the status addresses of the stores
+	methods  chan string   // the HTTP method of each request
+	statuses []string      // the stores' status addresses
 }
 
 func newFakeScheduler(t *testing.T, script ...int) *fakeScheduler {
 	s := &fakeScheduler{methods: make(chan string, len(script))}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		code := script[len(s.methods)] // methods has one element for each earlier request
+		code := script[len(s.methods)] // methods has one element per earlier request
 		s.methods <- r.Method
 		if len(s.methods) == len(script) && code == http.StatusOK {
 			s.leader.Store(2)
@@ -72,12 +72,12 @@ func step(t *testing.T) context.Context {
 	return ctx
 }
 
-// Each case asks for store 2 as the leader of region 7. A POST requests the operator, and a GET
-// asks whether it still runs. The status 503 means "try again", 404 means that the region has no
-// operator, and 400 refuses the request.
+// Each case asks for store 2 to lead region 7. A POST requests the operator, and a GET checks
+// whether it is still running. Status 503 means "try again", 404 means the region has no operator,
+// and 400 means the request was rejected.
 func TestRequestForAnOperator(t *testing.T) {
 	for name, c := range map[string]struct {
-		script     []int    // the status codes of the responses
+		script     []int    // the response status codes
 		methods    []string // the expected requests
 		errPattern string   // a regular expression; empty if the request succeeds
 	}{
@@ -126,8 +126,8 @@ func TestRequestForAnOperator(t *testing.T) {
 	}
 }
 
-// An earlier check has left checksums at log index 9. In each case, a replica still reports that
-// index, or the two replicas report different indexes.
+// An earlier check left checksums at log index 9. In each case, either a replica still reports that
+// index or the two replicas report different indexes.
 func TestChecksumsOfAnotherCheckAreNotCompared(t *testing.T) {
 	const earlierCheck = 9
 	for _, indexes := range [][2]uint64{{9, 9}, {9, 10}, {10, 11}} {
@@ -141,9 +141,9 @@ func TestChecksumsOfAnotherCheckAreNotCompared(t *testing.T) {
 }
 
 // Stores 1 and 2 both report region 7, whose leader is on store 1. Each store reports its own id as
-// the region's size, so the size shows whose report Status has chosen.
+// the region size, so the size shows whose report Status chose.
 func TestStatusComesFromTheLeaders(t *testing.T) {
-	s := &fakeScheduler{statuses: []string{"127.0.0.1:1"}} // a store that doesn't respond is left out
+	s := &fakeScheduler{statuses: []string{"127.0.0.1:1"}} // an unresponsive store is skipped
 	for _, id := range []uint64{1, 2} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_ = json.NewEncoder(w).Encode(statusapi.Status{

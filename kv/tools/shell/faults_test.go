@@ -1,4 +1,4 @@
-// Tests of how the health report names the faults that the user has made.
+// Tests for how the health report describes faults injected by the user.
 
 package shell
 
@@ -10,7 +10,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// running returns a store that works, and leads the given regions.
+// running returns a healthy store that leads the given regions.
 func running(id uint64, leads ...uint64) Process {
 	p := Process{Store: id, PID: 100, State: "alive"}
 	for _, r := range leads {

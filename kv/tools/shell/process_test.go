@@ -16,7 +16,7 @@ import (
 	"tinykv/internal/sys/virtualtime"
 )
 
-// fakeProcesses are three stores that record the commands.
+// fakeProcesses fakes three stores and records their commands.
 type fakeProcesses struct {
 	commands []string
 	cut      map[uint64]bool
@@ -49,8 +49,8 @@ func (n *fakeProcesses) Heal(_ context.Context, store uint64) (err error) {
 	return n.record("heal", store)
 }
 
-// List shows region 4 after a change of leader: store 1 still claims to lead in term 6, store 2
-// leads in term 7, and store 3 is dead.
+// List shows region 4 after a leader change: store 1 still claims to be leader in term 6, store 2
+// is the leader in term 7, and store 3 is dead.
 func (n *fakeProcesses) List(context.Context) []Process {
 	return []Process{
 		{

@@ -1,6 +1,6 @@
-// Commands on regions and on the cluster's health. memoryCluster is in shell_test.go, and this file
-// adds its methods for the interfaces Regions and FailPoints. The cluster has two regions: region 2
-// has the keys below "m\x00", and region 4 has the rest.
+// Region and cluster health commands. memoryCluster is defined in shell_test.go; this file adds its
+// methods for the Regions and FailPoints interfaces. The cluster has two regions: region 2 holds
+// the keys below "m\x00", and region 4 holds the rest.
 
 package shell
 
@@ -20,7 +20,7 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// record records a command on regions.
+// record records a region command.
 func (m *memoryCluster) record(what string, ids ...uint64) error {
 	m.commands = append(m.commands, fmt.Sprint(what, ids))
 	return m.failed
@@ -44,8 +44,8 @@ func (m *memoryCluster) SafePoints(context.Context) (cluster.SafePoints, error) 
 	}, nil
 }
 
-// The line must look like "safe point  5  (...); backup-8 holds it at 7 until 2001-...". It has
-// only one ";", because the hold of the GC worker is left out.
+// The line must look like "safe point 5 (...); backup-8 holds it at 7 until 2001-...". It has only
+// one ";" because the GC worker's hold is omitted.
 func TestStatusShowsWhatHoldsTheSafePoint(t *testing.T) {
 	assert.Regexp(t, `safe point +5 [^;]*; backup-8 holds it at 7 until 2001-[^;]*\n`,
 		runLines(t, newMemoryCluster(), "status"))
@@ -68,7 +68,7 @@ func TestCommandsShowTheViewOfHealth(t *testing.T) {
 	}
 	assert.Regexp(t, `health +critical\ncritical: store 1: no heartbeat; start it\ncritical: region 2: no majority`,
 		runLines(t, m, "status"))
-	// The command stores shows only the store's problem. The command regions shows "none" as the
+	// The stores command shows only the store's problem. The regions command shows "none" as the
 	// leader of region 2.
 	assert.Regexp(t, `kv:1 +disconnected .*\ncritical: store 1: no heartbeat; start it\n$`, runLines(t, m, "stores"))
 	assert.Regexp(t, `(?m)^2 .* none$`, runLines(t, m, "regions"))
@@ -113,7 +113,7 @@ func (m *memoryCluster) Check(_ context.Context, region uint64) (statusapi.Check
 func (m *memoryCluster) SplitRegions(_ context.Context, keys [][]byte) (created []uint64, done int, err error) {
 	m.splitKeys = keys
 	newIDs := []uint64{11, 12}
-	return newIDs[:len(keys)-1], 100, m.failed // one of the keys begins a region already
+	return newIDs[:len(keys)-1], 100, m.failed // one of the keys is already the start of a region
 }
 
 func TestRegionsAreListedInKeyOrder(t *testing.T) {

@@ -1,4 +1,4 @@
-// Commands and their output, with a cluster in memory.
+// Commands and their output, with an in-memory cluster.
 
 package shell
 
@@ -22,19 +22,19 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// memoryCluster is a fake for all that the shell talks to: KV, Transactions, Cluster, Regions and
-// FailPoints. It keeps pairs in a map, and describes a fixed cluster of one store and two regions.
-// regions_test.go has more of its methods.
+// memoryCluster fakes everything the shell talks to: KV, Transactions, Cluster, Regions and
+// FailPoints. It keeps pairs in a map and describes a fixed cluster with one store and two regions.
+// More of its methods are in regions_test.go.
 type memoryCluster struct {
 	health scheduler.Health
 	pairs  map[string]string
 	ttls   map[string]time.Duration
-	failed error    // if set, most methods fail with it
-	cfs    []string // the column family of each call of Options.KV
+	failed error    // if set, most methods return this error
+	cfs    []string // the column family in each call to Options.KV
 	api    scheduler.API
 
-	commands  []string // the commands on regions that it has received
-	splitKeys [][]byte // the keys of the last split
+	commands  []string // the region commands received
+	splitKeys [][]byte // the keys from the last split
 }
 
 func newMemoryCluster() *memoryCluster {
@@ -43,7 +43,7 @@ func newMemoryCluster() *memoryCluster {
 
 func (m *memoryCluster) API(context.Context) (scheduler.API, error) { return m.api, nil }
 
-// The values of the argument asJSON of memoryCluster.shell.
+// Values for the asJSON argument to memoryCluster.shell.
 const textOutput, jsonOutput = false, true
 
 // shell returns a shell on m that writes results to out and errors to errs.
@@ -184,7 +184,7 @@ func (m *memoryCluster) Stores(context.Context) ([]scheduler.StoreInfo, error) {
 	return []scheduler.StoreInfo{{Store: scheduler.Store{ID: 1, Address: "kv:1"}}}, m.failed
 }
 
-// DrainStore fails for store 9, which stands for an unknown store.
+// DrainStore fails for store 9, which represents an unknown store.
 func (m *memoryCluster) DrainStore(_ context.Context, id uint64) error {
 	if id == 9 {
 		return errors.New("store not found")
@@ -192,7 +192,7 @@ func (m *memoryCluster) DrainStore(_ context.Context, id uint64) error {
 	return m.failed
 }
 
-// RemoveStore fails for store 1, which has the replicas.
+// RemoveStore fails for store 1, which holds the replicas.
 func (m *memoryCluster) RemoveStore(_ context.Context, id uint64) error {
 	if id == 1 {
 		return errors.New("region 2 has a replica on it")
@@ -264,7 +264,7 @@ func checkSession(t *testing.T, dialogue string) {
 		got = append(got, "> "+typed, strings.TrimRight(out.String(), "\n"))
 	}
 
-	// Compare the two dialogues line by line, without their indentation.
+	// Compare the two dialogues line by line, ignoring indentation.
 	var want []string
 	for line := range strings.Lines(strings.TrimSpace(dialogue)) {
 		want = append(want, strings.TrimSpace(line))
@@ -361,7 +361,7 @@ func TestClusterCommands(t *testing.T) {
 		> remove-store 3
 		OK
 	`)
-	// The number is the encoding of the timestamp that memoryCluster.Timestamp returns.
+	// The number encodes the timestamp that memoryCluster.Timestamp returns.
 	got := runLines(t, newMemoryCluster(), "tso", "tso 445644800000000005")
 	assert.Equal(t, 2, strings.Count(got, "445644800000000005"))
 	assert.Contains(t, got, "logical 5")
@@ -409,7 +409,7 @@ func TestInvalidCommandsShowUsageAndChangeNothing(t *testing.T) {
 func TestCommandsReturnClientErrors(t *testing.T) {
 	m := newMemoryCluster()
 	m.failed = errors.New("store 1 is unreachable")
-	args := map[string]string{ // valid arguments for each command that needs some
+	args := map[string]string{ // valid arguments for each command that needs them
 		"put":          "a 1",
 		"get":          "a",
 		"delete":       "a",
@@ -435,7 +435,7 @@ func TestCommandsReturnClientErrors(t *testing.T) {
 	}
 	for _, c := range newTable(nil) {
 		if slices.Contains([]string{"cf", "help", "quit", "commit", "rollback", "lock"}, c.name) {
-			continue // these don't call the client, at least not without a transaction
+			continue // these don't call the client, at least not outside a transaction
 		}
 		assert.Equal(t, "error: store 1 is unreachable\n", runLines(t, m, c.name+" "+args[c.name]), c.name)
 	}
@@ -521,7 +521,7 @@ func TestCommandTimeout(t *testing.T) {
 	assert.ErrorIs(t, s.RunLine(t.Context(), "get a"), context.DeadlineExceeded)
 }
 
-// hanging is a KV whose Get ends with its context.
+// hanging is a KV whose Get blocks until its context is done.
 type hanging struct{ KV }
 
 func (*hanging) Get(ctx context.Context, _ []byte) ([]byte, bool, error) {
@@ -590,8 +590,8 @@ func TestTTLAboveMaximumIsRejected(t *testing.T) {
 	}
 }
 
-// The session ends while its first command runs. The shell must not report that command as failed,
-// neither in a pipe nor at a prompt.
+// The session ends while its first command is running. The shell must not report that command as
+// failed, whether in a pipe or at a prompt.
 func TestCancelledSessionIsNotACommandFailure(t *testing.T) {
 	ctx, end := context.WithCancel(t.Context())
 	var out, errs bytes.Buffer

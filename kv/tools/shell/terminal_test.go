@@ -1,6 +1,6 @@
 //go:build linux || darwin
 
-// The interactive shell on a pseudo-terminal. The test binary starts itself as the shell.
+// The interactive shell on a pseudo-terminal. The test binary re-executes itself as the shell.
 
 package shell
 
@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 	fmt.Println("left")
 }
 
-// slowKV takes half a second for a Get.
+// slowKV takes half a second per Get.
 type slowKV struct{ KV }
 
 func (slowKV) Get(_ context.Context, key []byte) ([]byte, bool, error) {
@@ -52,14 +52,14 @@ func (slowKV) Get(_ context.Context, key []byte) ([]byte, bool, error) {
 	return key, true, nil
 }
 
-// PutTTL gets no response.
+// PutTTL never gets a response.
 func (slowKV) PutTTL(ctx context.Context, key, _ []byte, _ time.Duration) error {
 	fmt.Printf("writing %s\n", key)
 	<-ctx.Done()
 	return fmt.Errorf("%w: %w", client.ErrUndetermined, ctx.Err())
 }
 
-// display collects the output of a program on its terminal.
+// display collects a program's terminal output.
 type display struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -71,7 +71,7 @@ func (s *display) String() string {
 	return s.text.String()
 }
 
-// read collects output, and responds to requests for the cursor position, as a terminal does.
+// read collects output and responds to cursor position requests, as a terminal would.
 func (s *display) read(tty io.ReadWriter) {
 	const (
 		askForCursor  = "\x1b[6n"
@@ -92,7 +92,7 @@ func (s *display) read(tty io.ReadWriter) {
 	}
 }
 
-// typist uses a program on a terminal.
+// typist drives a program through a terminal.
 type typist struct {
 	t       *testing.T
 	cmd     *exec.Cmd
@@ -100,7 +100,7 @@ type typist struct {
 	display display
 }
 
-// startScript runs a script of sh on a terminal, and waits for the prompt. In the script, $0 is our
+// startScript runs an sh script on a terminal and waits for the prompt. In the script, $0 is our
 // shell.
 func startScript(t *testing.T, script string) *typist {
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", script, os.Args[0])
@@ -128,7 +128,7 @@ func (p *typist) press(keys string) {
 	require.NoError(p.t, err)
 }
 
-// leaveWith presses keys that must end the shell.
+// leaveWith presses keys that must make the shell exit.
 func (p *typist) leaveWith(keys string) {
 	p.t.Helper()
 	p.press(keys)
@@ -143,23 +143,23 @@ const (
 	ctrlZ = "\x1a"
 )
 
-// While the slow command "get first" runs, the test types a second command and ctrl-D. The shell
-// must run the second command, and then end.
+// While the slow command "get first" is running, the test types a second command and ctrl-D. The
+// shell must run the second command and then exit.
 func TestInputDuringACommandIsKept(t *testing.T) {
 	p := startScript(t, `exec "$0"`)
 	p.press("get first\r")
 	p.await("reading first")
-	p.leaveWith("get se\x7fecond\r" + ctrlD) // with a backspace
+	p.leaveWith("get se\x7fecond\r" + ctrlD) // includes a backspace
 	p.await("reading second")
 }
 
-// The option -m turns job control on. The inner sh waits for our shell, as make does.
+// The -m option turns on job control. The inner sh waits for our shell, as make does.
 func TestCtrlZSuspendsTheWholeJob(t *testing.T) {
 	for _, job := range []string{`"$0"`, `sh -c '"$0"; true' "$0"`} {
 		p := startScript(t, "set -m; "+job+"; echo suspended; read line; echo got $line; fg")
 		p.press("get ha" + ctrlZ)
 		p.await("suspended")
-		p.press("this\r") // only a terminal in line mode ends a line at this key
+		p.press("this\r") // this key ends a line only if the terminal is in line mode
 		p.await("got this")
 		p.leaveWith("lf\rquit\r")
 		p.await("reading half")

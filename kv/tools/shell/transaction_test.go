@@ -1,4 +1,4 @@
-// Transactions in one or two shells, on a real standalone store.
+// Tests of transactions in one or two shells, against a real standalone store.
 
 package shell
 
@@ -24,14 +24,14 @@ var (
 	blanks = regexp.MustCompile(` +`)
 )
 
-// withoutTimes replaces each timestamp of a session with "TIME". It also shortens each run of
-// blanks to one, because the alignment of columns depends on the width of the timestamps.
+// withoutTimes replaces each timestamp in a session with "TIME". It also collapses each run of
+// spaces into one, because column alignment depends on the width of the timestamps.
 func withoutTimes(session string) string {
 	return blanks.ReplaceAllString(clocks.ReplaceAllString(session, "TIME"), " ")
 }
 
-// newTransactionShells starts one store in this process, and returns a shell for each prompt. Each
-// shell has its own client, and all shells write to out.
+// newTransactionShells starts one store in this process and returns a shell for each prompt. Each
+// shell has its own client, and they all write to out.
 func newTransactionShells(t *testing.T, out *bytes.Buffer, prompts ...string) map[string]*Shell {
 	t.Helper()
 	const anyPort = "127.0.0.1:0"
@@ -58,7 +58,7 @@ func newTransactionShells(t *testing.T, out *bytes.Buffer, prompts ...string) ma
 	return shells
 }
 
-// typeIn runs a line as at a prompt, and appends what the terminal shows.
+// typeIn runs a line as if typed at a prompt and appends what the terminal shows.
 func typeIn(t *testing.T, s *Shell, out *bytes.Buffer, prompt, line string) {
 	t.Helper()
 	out.WriteString(prompt + "> " + line + "\n")
@@ -67,8 +67,8 @@ func typeIn(t *testing.T, s *Shell, out *bytes.Buffer, prompt, line string) {
 	}
 }
 
-// The guide shows sessions of two shells, with the prompts "one> " and "two> ". The test types the
-// commands of those sessions, and expects the output that the guide shows.
+// The guide shows sessions in two shells, with the prompts "one> " and "two> ". The test types the
+// commands from those sessions and expects the output shown in the guide.
 func TestSessionsOfTheGuide(t *testing.T) {
 	page, err := os.ReadFile("../../../doc/architecture/life-of-a-transaction.md")
 	require.NoError(t, err)
@@ -162,8 +162,8 @@ func TestUndeterminedCommitIsNotExplainedAsAFailure(t *testing.T) {
 	assert.ErrorIs(t, explain(errors.Join(client.ErrUndetermined, &txn.KeyIsLockedError{})), client.ErrUndetermined)
 }
 
-// Each script has one mistake. Nothing of its transaction may be written, in no key space, and the
-// transaction after it must commit.
+// Each script contains one mistake. Its transaction must not write anything to any key space, and
+// the next transaction must commit.
 func TestFailureInAPipeSkipsTheRestOfItsTransaction(t *testing.T) {
 	var out bytes.Buffer
 	s := newTransactionShells(t, &out, "one")["one"]

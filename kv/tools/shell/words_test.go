@@ -1,4 +1,5 @@
-// What the shell does with a typed line: parsing and quoting words, suggestions, and completion.
+// Tests of how the shell handles a typed line: parsing and quoting words, suggestions, and
+// completion.
 
 package shell
 
@@ -71,7 +72,7 @@ func TestQuoteRoundTrips(t *testing.T) {
 		"ü":            `ü`,
 		"张三":           `张三`,
 		"张\xe4\xb8":    `张\xe4\xb8`,
-		"\u3000\u202e": `\xe3\x80\x80\xe2\x80\xae`, // a wide blank, and a change of direction
+		"\u3000\u202e": `\xe3\x80\x80\xe2\x80\xae`, // a wide space and a text direction override
 		"it's ok":      `"it\'s ok"`,
 	} {
 		assert.Equal(t, want, Quote([]byte(in)), "Quote(%q)", in)
@@ -89,8 +90,8 @@ func FuzzWhatIsShownCanBeTypedBack(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) { checkRoundTrip(t, text) })
 }
 
-// checkRoundTrip checks that Quote turns text into one word of printable UTF-8, and that ParseWords
-// turns that word back into text. The word stands between two others, as in a command.
+// checkRoundTrip checks that Quote turns text into one word of printable UTF-8 and that ParseWords
+// turns that word back into text. The word is placed between two others, as in a command.
 func checkRoundTrip(t *testing.T, text string) {
 	t.Helper()
 	shown := Quote([]byte(text))

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Each round builds three random statements from pieces. Most pieces have a semicolon inside a
-// string or a comment. split gets the text line by line, as at the prompt, and must find exactly
-// those statements.
+// Each round builds three random statements from pieces, most of which have a semicolon inside a
+// string or a comment. split receives the text line by line, as it would at the prompt, and must
+// find exactly those statements.
 func TestStatementsEndOnlyAtTheirOwnSemicolons(t *testing.T) {
 	pieces := []string{
 		" ", "\n", "a", "1--1", `';'`, `'\';'`, `''';'`, `'\\'`, "'\n;\n'", `";\G"`, "`;\\`", "/* ; ' */", "/*\n;*/",

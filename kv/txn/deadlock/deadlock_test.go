@@ -1,4 +1,5 @@
-// Clients and detectors, connected by gRPC. Transactions are named by their start timestamps.
+// Tests of clients and detectors connected over gRPC. Transactions are identified by their start
+// timestamps.
 
 package deadlock
 
@@ -16,10 +17,10 @@ import (
 	"tinykv/kv/txn/lockwait"
 )
 
-// stepTimeout ends a test that hangs.
+// stepTimeout stops a hung test.
 const stepTimeout = 3 * time.Minute
 
-// startDetector runs a detector, and returns its address.
+// startDetector starts a detector and returns its address.
 func startDetector(t *testing.T) (addr string, d *Detector) {
 	t.Helper()
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
@@ -33,7 +34,7 @@ func startDetector(t *testing.T) (addr string, d *Detector) {
 	return lis.Addr().String(), d
 }
 
-// store returns the client with which a store reports its waits.
+// store returns the client that a store uses to report its waits.
 func store(t *testing.T, find func() string) *Client {
 	t.Helper()
 	c := NewClient(func(context.Context) (string, error) { return find(), nil })
@@ -41,8 +42,8 @@ func store(t *testing.T, find func() string) *Client {
 	return c
 }
 
-// wait reports that the transaction startTS waits for a key that the transaction lockedBy has
-// locked. The wait lasts until leave is called. result gets the error of Detect.
+// wait reports that transaction startTS is waiting for a key locked by transaction lockedBy. The
+// wait lasts until leave is called. result receives the error from Detect.
 func wait(t *testing.T, c *Client, startTS uint64, key string, lockedBy uint64) (result <-chan error, leave func()) {
 	t.Helper()
 	ctx, leave := context.WithTimeout(t.Context(), stepTimeout)
@@ -52,7 +53,7 @@ func wait(t *testing.T, c *Client, startTS uint64, key string, lockedBy uint64) 
 	return ended, leave
 }
 
-// awaitWaits returns when the detector knows exactly n waits.
+// awaitWaits blocks until the detector knows of exactly n waits.
 func awaitWaits(t *testing.T, d *Detector, n int) {
 	t.Helper()
 	require.Eventually(t, func() bool {
@@ -62,8 +63,8 @@ func awaitWaits(t *testing.T, d *Detector, n int) {
 	}, stepTimeout, time.Millisecond)
 }
 
-// Three stores report that 10 waits for 20, 20 for 30, and 30 for 10. The wait for the lowest key,
-// a, is refused.
+// Three stores report that 10 is waiting for 20, 20 for 30, and 30 for 10. The wait for the lowest
+// key, a, is rejected.
 func TestCycleOverSeveralStoresIsFound(t *testing.T) {
 	addr, d := startDetector(t)
 	find := func() string { return addr }
@@ -86,7 +87,7 @@ func TestCycleOverSeveralStoresIsFound(t *testing.T) {
 	assert.Empty(t, first, "one failed request is enough")
 	assert.Empty(t, second)
 
-	// When 20 no longer waits, the same wait of 30 closes no cycle.
+	// Once 20 stops waiting, the same wait by 30 doesn't close a cycle.
 	leave()
 	awaitWaits(t, d, 1)
 	wait(t, three, 30, "a", 10)
@@ -109,7 +110,7 @@ func TestWaitsAreReportedToTheNewLeader(t *testing.T) {
 }
 
 // Transaction 10 holds b and waits for a. Transaction 20 holds a and waits for b, which closes the
-// cycle. Transaction 10 is refused nevertheless, because it locks its keys in descending order.
+// cycle. Even so, transaction 10 is rejected, because it locks its keys in descending order.
 func TestTransactionThatLocksInOrderIsNotTheVictim(t *testing.T) {
 	addr, d := startDetector(t)
 	c := store(t, func() string { return addr })
@@ -126,8 +127,9 @@ func TestTransactionThatLocksInOrderIsNotTheVictim(t *testing.T) {
 	assert.Empty(t, inOrder)
 }
 
-// Transaction 20 holds b, and 10 waits for it. Then a late report names 5, an earlier holder of b.
-// The detector must still know that 10 waits for 20, and find the cycle when 20 waits for 10.
+// Transaction 20 holds b, and 10 is waiting for it. Then a late report names 5, an earlier holder
+// of b. The detector must still know that 10 is waiting for 20 and must find the cycle when 20
+// waits for 10.
 func TestLateReportHidesNoCycle(t *testing.T) {
 	addr, d := startDetector(t)
 	c := store(t, func() string { return addr })

@@ -1,4 +1,4 @@
-// Tests of Table. Queue is an exercise of the course, so its own tests are in labs/tests.
+// Tests of Table. Queue is a course exercise, so its tests are in labs/tests.
 
 package lockwait
 
@@ -17,16 +17,16 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// transaction is a transaction of TestAllTransactionsEnd.
+// transaction is a transaction in TestAllTransactionsEnd.
 type transaction struct {
 	Request
-	wants []txn.LockKey // the keys of its current request
-	held  int           // the number of its locks
-	wait  *Wait         // its place in the queue; nil if it doesn't wait
+	wants []txn.LockKey // the keys in its current request
+	held  int           // how many locks it holds
+	wait  *Wait         // its place in the queue; nil if not waiting
 	woken bool
 }
 
-// overtakes reports whether tx has taken a key for which other waits with a lower rank.
+// overtakes reports whether tx has taken a key that other is waiting for with a lower rank.
 func (tx *transaction) overtakes(other *transaction, taken []string) bool {
 	if other.wait == nil || !slices.Contains(taken, string(other.wait.Key)) {
 		return false
@@ -35,7 +35,7 @@ func (tx *transaction) overtakes(other *transaction, taken []string) bool {
 	return other.wait.Rank() < Wait{StartTS: tx.StartTS, First: first}.Rank()
 }
 
-// lockHolders has the start timestamp of each locked key's holder.
+// lockHolders maps each locked key to its holder's start timestamp.
 type lockHolders map[string]uint64
 
 // check returns the error that txn.LockKeys would return for the keys that tx wants.
@@ -49,7 +49,7 @@ func (locks lockHolders) check(tx *transaction) (result error) {
 	return result
 }
 
-// acquire locks the free keys that tx wants, and adds that to the batch. It returns these keys.
+// acquire locks the free keys that tx wants, adds the locks to the batch, and returns those keys.
 func (locks lockHolders) acquire(tx *transaction, batch *engine.Batch) (taken []string) {
 	for _, k := range tx.wants {
 		key := string(k.Key)
@@ -64,7 +64,7 @@ func (locks lockHolders) acquire(tx *transaction, batch *engine.Batch) (taken []
 	return taken
 }
 
-// release removes all locks of tx, and adds that to the batch.
+// release removes all of tx's locks and adds the deletes to the batch.
 func (locks lockHolders) release(tx *transaction, batch *engine.Batch) {
 	for _, key := range slices.Sorted(maps.Keys(locks)) {
 		if locks[key] == tx.StartTS {
@@ -74,7 +74,7 @@ func (locks lockHolders) release(tx *transaction, batch *engine.Batch) {
 	}
 }
 
-// randomKeys returns one or two of five keys.
+// randomKeys returns one or two keys out of five.
 func randomKeys(random *rand.Rand) []txn.LockKey {
 	keys := []txn.LockKey{
 		{Key: []byte{byte('a' + random.IntN(5))}},
@@ -84,21 +84,21 @@ func randomKeys(random *rand.Rand) []txn.LockKey {
 }
 
 // Transactions lock one or two random keys at a time, and some woken requests fail. All
-// transactions end, although none gives up waiting: every deadlock is found, and no released lock
-// is forgotten. No transaction takes a key for which a request of a lower rank waits.
+// transactions finish even though none gives up waiting: every deadlock is detected, and no lock
+// release is missed. No transaction takes a key that a lower-ranked request is waiting for.
 func TestAllTransactionsEnd(t *testing.T) {
 	for seed := range uint64(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		table := NewTable()
 		locks := lockHolders{}
-		var running []*transaction // the oldest first
+		var running []*transaction // oldest first
 		for ts := range uint64(8) {
 			tx := &transaction{}
 			tx.Request = Request{StartTS: ts + 1, Wake: func() { tx.woken = true }}
 			running = append(running, tx)
 		}
 
-		// In each step a random transaction acts, unless it waits and was not woken.
+		// In each step, a random transaction acts unless it is waiting and hasn't been woken.
 		for step := 0; len(running) > 0; step++ {
 			require.Less(t, step, 10000, "seed %d: transactions wait forever", seed)
 			at := random.IntN(len(running))
@@ -112,9 +112,9 @@ func TestAllTransactionsEnd(t *testing.T) {
 				tx.First = tx.held == 0
 			}
 
-			// The request runs, and may have to wait.
+			// The request runs and may have to wait.
 			result := locks.check(tx)
-			if random.IntN(20) == 0 { // now and then it fails for some other reason
+			if random.IntN(20) == 0 { // occasionally it fails for some other reason
 				result = assert.AnError
 			}
 			var err error
@@ -123,7 +123,7 @@ func TestAllTransactionsEnd(t *testing.T) {
 				continue
 			}
 
-			// It takes its locks, unless it has failed.
+			// It acquires its locks unless it has failed.
 			batch := &engine.Batch{}
 			failed := err != nil || result != nil
 			if !failed {
@@ -134,7 +134,7 @@ func TestAllTransactionsEnd(t *testing.T) {
 				}
 			}
 
-			if failed || tx.held >= 3 { // it rolls back, or commits
+			if failed || tx.held >= 3 { // it rolls back or commits
 				running = slices.Delete(running, at, at+1)
 				locks.release(tx, batch)
 			}
@@ -146,7 +146,7 @@ func TestAllTransactionsEnd(t *testing.T) {
 }
 
 // Three requests watch a key, and one of them leaves. The lock is then released twice. The other
-// two requests must be woken once each.
+// two requests must each be woken once.
 func TestAllWatchersAreWokenOnce(t *testing.T) {
 	table := NewTable()
 	wakes := 0
@@ -164,8 +164,8 @@ func TestAllWatchersAreWokenOnce(t *testing.T) {
 	assert.Empty(t, table.watchers)
 }
 
-// The prewrite has met locks of transactions 10 and 30. Transaction 20 is older than 30, so it must
-// not wait. Transaction 40 is younger than both, and waits for the first lock.
+// The prewrite has encountered locks held by transactions 10 and 30. Transaction 20 is older than
+// 30, so it must not wait. Transaction 40 is younger than both and waits for the first lock.
 func TestPrewriteWaitsOnlyForOlderTransactions(t *testing.T) {
 	locks := []*txn.KeyIsLockedError{{Lock: mvcc.Lock{StartTS: 10}}, {Lock: mvcc.Lock{StartTS: 30}}}
 	assert.Nil(t, PrewriteAwaits(20, txn.Prewritten{Locked: locks}))

@@ -11,8 +11,8 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// BenchmarkScan reads keys with short values from pebble, with one version and with ten. One
-// operation is one key.
+// BenchmarkScan reads keys with short values from pebble, with one and ten versions per key. Each
+// operation reads one key.
 func BenchmarkScan(b *testing.B) {
 	const keys = 20_000
 	const readTS = 55 // the versions are at 10, 20, ..., so this is in the middle of ten versions
@@ -25,7 +25,7 @@ func BenchmarkScan(b *testing.B) {
 		for _, reverse := range []bool{false, true} {
 			b.Run(fmt.Sprintf("versions=%d/reverse=%t", versions, reverse), func(b *testing.B) {
 				b.ReportAllocs()
-				// Begin another scan whenever one ends, until b.N keys are read.
+				// Start a new scan whenever one ends, until b.N keys have been read.
 				for read := 0; read < b.N; {
 					scanner, err := mvcc.NewScanner(snap, mvcc.ScanOptions{TS: readTS, Reverse: reverse})
 					require.NoError(b, err)
@@ -44,7 +44,7 @@ func BenchmarkScan(b *testing.B) {
 	}
 }
 
-// writeVersions writes the given number of keys, each with versions at the timestamps 10, 20, ...
+// writeVersions writes the given number of keys, each with versions at timestamps 10, 20, ...
 func writeVersions(b *testing.B, e engine.Engine, keys, versions int) {
 	for i := range keys {
 		batch := &engine.Batch{}

@@ -1,4 +1,4 @@
-// HighestTimestamp, on records that the tests write directly.
+// Tests of HighestTimestamp, using records written directly.
 
 package mvcc
 
@@ -11,7 +11,7 @@ import (
 	"tinykv/kv/engine"
 )
 
-// In each case the highest timestamp that counts is 50, and it is in another place.
+// In every case the highest timestamp that counts is 50, but it is in a different place each time.
 func TestHighestTimestampIsFoundInEveryPlace(t *testing.T) {
 	const want, limit = 50, 100
 	key := NewKey([]byte("k"))

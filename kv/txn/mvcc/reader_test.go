@@ -1,4 +1,4 @@
-// Reader and Scanner, on records that the tests write directly.
+// Tests of Reader and Scanner, using records written directly.
 
 package mvcc
 
@@ -16,17 +16,17 @@ import (
 	"tinykv/kv/engine/mem"
 )
 
-// newEngine returns an engine in memory that has the records of batch.
+// newEngine returns an in-memory engine containing the records in batch.
 func newEngine(t *testing.T, batch *engine.Batch) engine.Engine {
 	t.Helper()
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
 	require.NoError(t, err)
-	t.Cleanup(func() { assert.NoError(t, e.Close()) }) // an open snapshot would hang here
+	t.Cleanup(func() { assert.NoError(t, e.Close()) }) // this would hang if a snapshot were still open
 	require.NoError(t, e.Write(batch, engine.Buffered))
 	return e
 }
 
-// countingSnapshot counts the moves of its iterators.
+// countingSnapshot counts how often its iterators move.
 type countingSnapshot struct {
 	engine.Snapshot
 	moves int
@@ -68,8 +68,8 @@ func newSnapshot(t *testing.T, batch *engine.Batch) *countingSnapshot {
 	return &countingSnapshot{Snapshot: snap}
 }
 
-// A key has a put at 5, rollbacks at 10 to 999, and newer puts at 1000 to 1999. Reads at 999 must
-// find the put at 5 without stepping through the other records.
+// A key has a put at 5, rollbacks from 10 to 999, and newer puts from 1000 to 1999. Reads at 999
+// must find the put at 5 without stepping through the other records.
 func TestNewerVersionsAndRollbacksCostNothing(t *testing.T) {
 	batch := &engine.Batch{}
 	key := NewKey([]byte("hot"))
@@ -93,7 +93,7 @@ func TestNewerVersionsAndRollbacksCostNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, found)
 	assert.Equal(t, "old", string(value))
-	assert.LessOrEqual(t, snap.moves, 2) // one seek to the rollback at 999, and one to the put
+	assert.LessOrEqual(t, snap.moves, 2) // one seek to the rollback at 999 and one to the put
 
 	for _, reverse := range []bool{false, true} {
 		snap.moves = 0
@@ -103,8 +103,8 @@ func TestNewerVersionsAndRollbacksCostNothing(t *testing.T) {
 	}
 }
 
-// scan returns the entries of a scan as text, such as "a=1 b locked by 10". The keys ascend, even
-// for a reverse scan.
+// scan returns a scan's entries as text, such as "a=1 b locked by 10". The keys are in ascending
+// order, even for a reverse scan.
 func scan(t *testing.T, snap engine.Snapshot, options ScanOptions) string {
 	t.Helper()
 	scanner, err := NewScanner(snap, options)
@@ -133,8 +133,8 @@ func scan(t *testing.T, snap engine.Snapshot, options ScanOptions) string {
 	return string(bytes.Join(entries, []byte(" ")))
 }
 
-// Six keys get random histories. At many timestamps, Get and scans in both directions must return
-// the same as a model that keeps a plain list of each key's puts and deletes.
+// Six keys are given random histories. At many timestamps, Get and scans in both directions must
+// agree with a model that keeps a plain list of each key's puts and deletes.
 func TestReadsMatchModel(t *testing.T) {
 	for seed := range uint64(30) {
 		random := rand.New(rand.NewPCG(seed, 2))
@@ -175,17 +175,17 @@ func TestReadsMatchModel(t *testing.T) {
 	}
 }
 
-// modelName returns the user's key number i. Each key is a prefix of the next one.
+// modelName returns the i-th user key. Each key is a prefix of the next.
 func modelName(i int) []byte { return bytes.Repeat([]byte("k"), 1+3*i) }
 
 // modelKey is the history of a key.
 type modelKey struct {
-	changes []Version // puts and deletes, ascending
-	lock    uint64    // the start timestamp of its lock; 0: none
+	changes []Version // puts and deletes, oldest first
+	lock    uint64    // its lock's start timestamp; 0 means no lock
 }
 
-// fill adds random records of key to batch, and notes them in m. Most records are locks and
-// rollbacks, so they form long runs. About half of those have no LastChange.
+// fill adds random records for key to batch and tracks them in m. Most are lock and rollback
+// records, so these form long runs. About half of them have no LastChange.
 func (m *modelKey) fill(random *rand.Rand, batch *engine.Batch, key Key) {
 	last := LastChange{Records: 1} // the correct LastChange for the next record
 	ts := uint64(1)
@@ -221,7 +221,7 @@ func (m *modelKey) fill(random *rand.Rand, batch *engine.Batch, key Key) {
 	}
 }
 
-// at returns the value of the key at ts.
+// at returns the key's value at ts.
 func (m *modelKey) at(ts uint64) (value string, found bool) {
 	for _, v := range slices.Backward(m.changes) {
 		switch {

@@ -1,4 +1,5 @@
-// The encoding of locks and write records. The tops of lock.go and write.go show the formats.
+// Tests of the encoding of locks and write records. The formats are shown at the top of lock.go and
+// write.go.
 
 package mvcc
 
@@ -77,7 +78,7 @@ func TestDamagedRecordsAreCorrupt(t *testing.T) {
 		AsyncCommit: true,
 		Secondaries: [][]byte{[]byte("x")},
 	})
-	// These prefixes end within the fixed part of the lock: kind, primary, start timestamp and TTL.
+	// These prefixes end inside the lock's fixed part: kind, primary, start timestamp and TTL.
 	for n := range 5 {
 		_, err := decodeLock(lock[:n])
 		assert.ErrorIs(t, err, engine.ErrCorrupt, "the first %d bytes of a lock", n)
@@ -88,18 +89,18 @@ func TestDamagedRecordsAreCorrupt(t *testing.T) {
 		"X\x05",       // an unknown kind
 		"P\x05?",      // an unknown field
 		"P\x05v",      // a short value without a length
-		"P\x05v\x02x", // a short value with one of its two bytes
+		"P\x05v\x02x", // a two-byte short value missing one byte
 		"L\x05l\x00",  // an incomplete last change
-		"S\x05",       // no write record has the kind of a pessimistic lock
+		"S\x05",       // a write record can't be a pessimistic lock
 	} {
 		_, err := decodeWrite([]byte(stored))
 		assert.ErrorIs(t, err, engine.ErrCorrupt, "%q", stored)
 	}
 	for _, stored := range []string{
-		"R\x00\x05\x00",                      // no lock has the kind rollback
-		"P\x03",                              // the length of the primary is negative
-		"P\x7fpk",                            // the same, and some bytes follow
-		"P\x00\x05\x00a\xff\xff\xff\xff\x0f", // billions of secondaries, which are missing
+		"R\x00\x05\x00",                      // a lock can't be a rollback
+		"P\x03",                              // the primary's length is negative
+		"P\x7fpk",                            // the same, with trailing bytes
+		"P\x00\x05\x00a\xff\xff\xff\xff\x0f", // claims billions of secondaries but has none
 		"P\x00\x05\x00?",                     // an unknown field
 	} {
 		_, err := decodeLock([]byte(stored))

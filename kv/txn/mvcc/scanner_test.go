@@ -1,4 +1,4 @@
-// Scanner, on a disk that fails.
+// Tests of Scanner on a failing disk.
 
 package mvcc
 
@@ -13,8 +13,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Each read of a scan fails in turn. A caller may stop after any entry, and so may never see the
-// error. So all entries before the error must be right, and none may be missing among them.
+// Each read in a scan fails in turn. A caller may stop after any entry and never see the error, so
+// all the entries before the error must be correct, with no gaps.
 func TestFailedScanReturnsAPrefixOfItsEntries(t *testing.T) {
 	for seed := range uint64(8) {
 		random := rand.New(rand.NewPCG(seed, 3))
@@ -51,10 +51,11 @@ func entriesOf(snap engine.Snapshot, options ScanOptions) (entries []Entry, err 
 
 var errDisk = errors.New("the test's disk has failed")
 
-// failingSnapshot fails one read. A read is a Get, or an iterator's opening, move or value.
+// failingSnapshot fails one read. A read is a Get, or opening an iterator, moving it or reading its
+// value.
 type failingSnapshot struct {
 	engine.Snapshot
-	failAt int // the number of that read, or 0 for none
+	failAt int // which read fails, or 0 for none
 	reads  int
 }
 
@@ -87,10 +88,10 @@ type failingIterator struct {
 	err      error
 }
 
-// moves counts a move, and reports whether the iterator still works.
+// moves counts a move and reports whether the iterator still works.
 func (it *failingIterator) moves() bool {
 	if err := it.snapshot.read(); err != nil {
-		it.err = errors.Join(err, it.Iterator.Close()) // a closed iterator is on no pair
+		it.err = errors.Join(err, it.Iterator.Close()) // a closed iterator isn't positioned on a pair
 	}
 	return it.err == nil
 }
@@ -104,7 +105,7 @@ func (it *failingIterator) SeekLT(key []byte) bool { return it.moves() && it.Ite
 func (it *failingIterator) Err() error             { return it.err }
 func (it *failingIterator) Close() error           { return cmp.Or(it.err, it.Iterator.Close()) }
 
-// Value can fail too, because an engine may keep a large value apart from its key.
+// Value can fail too, because an engine may store a large value separately from its key.
 func (it *failingIterator) Value() []byte {
 	if !it.moves() {
 		return nil

@@ -1,5 +1,5 @@
-// The search for the stage at fault, on a tiny course of three stages. Each stage has one function,
-// which calls the functions of the stages before it.
+// Tests the search for the stage at fault, using a tiny three-stage course. Each stage has one
+// function, which calls the functions from earlier stages.
 
 package main
 
@@ -22,13 +22,13 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// stack has the bodies of the functions A, B and C. A and B return their argument, and C doubles
-// it. The tests try A and B only with 1, but C with 1 and 2.
+// stack holds the bodies of functions A, B and C. A and B return their argument, and C doubles it.
+// The tests call A and B only with 1, but C with 1 and 2.
 type stack struct{ a, b, c string }
 
 var referenceStack = stack{"return n", "return A(n)", "return 2 * B(n)"}
 
-// write writes the course with this code, and returns its root and its table.
+// write writes the course with this code and returns its root and table.
 func (s stack) write(t *testing.T) (root string, table []course.Stage) {
 	t.Helper()
 	prerequisite.Long(t, "make proof STAGE=tools")
@@ -163,7 +163,7 @@ func TestLaterStageCostsNoPointsInAnEarlierOne(t *testing.T) {
 	}
 }
 
-// A is wrong with any C that keeps its contract.
+// A is wrong with any C that satisfies its contract.
 func TestLaterStageExcusesNoFailure(t *testing.T) {
 	reference, table := stack{"return n", "return n", "return 2 * n"}.write(t)
 	student, _ := stack{"return C(n)", "return n", "return n"}.write(t)
@@ -173,7 +173,7 @@ func TestLaterStageExcusesNoFailure(t *testing.T) {
 	assert.Zero(t, r.Points())
 }
 
-// The stage has its test three times. The code counts its hangs in a directory.
+// The stage lists its test three times. The code counts its hangs by creating files in a directory.
 func TestOnlyTheFirstTimeoutIsRepeated(t *testing.T) {
 	const hangs = "hang(); return n"
 	for name, c := range map[string]struct {
@@ -217,8 +217,8 @@ func TestOneMistakeCostsPointsInOneStage(t *testing.T) {
 	assert.Regexp(t, `9c .* 10/10 .* a mistake in 9a`, out.String())
 }
 
-// Both earlier stages are wrong, so the result shows which one the search has tried first. A
-// correct stage is not blamed for an old failure.
+// Both earlier stages are wrong, so the result shows which one the search tried first. A correct
+// stage is not blamed for an old failure.
 func TestSearchBeginsWithAStageThatHasFailed(t *testing.T) {
 	root, table := referenceStack.write(t)
 	reference, err := overlay.Read(root)

@@ -27,7 +27,7 @@ func TestWithoutAStageAllOfTheWorkspaceAreSelected(t *testing.T) {
 	assert.Equal(t, len(all), len(whole))
 	assert.Equal(t, whole, ids(&workspace.Tree{Student: true, Setup: workspace.Setup{From: first.ID}}))
 
-	// A workspace that begins at the last stage selects an earlier stage only by name.
+	// In a workspace that starts at the last stage, an earlier stage is selected only by name.
 	late := &workspace.Tree{Student: true, Setup: workspace.Setup{From: last.ID}}
 	assert.Equal(t, []string{last.ID}, ids(late))
 	assert.Equal(t, []string{first.ID}, ids(late, first.ID), "%s by name", first.ID)

@@ -23,8 +23,8 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// typed runs a command, and returns what it has printed. The slice words has the command's
-// arguments, and the string answers is its standard input.
+// typed runs a command and returns its output. words holds the command's arguments, and answers is
+// its standard input.
 func typed(t *testing.T, command *cobra.Command, answers string, words ...string) (string, error) {
 	t.Helper()
 	var out bytes.Buffer
@@ -45,7 +45,7 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	last := stages[len(stages)-1]
 	dir := filepath.Join(t.TempDir(), "my-tinykv")
 
-	// start refuses wrong arguments, and then creates a workspace that begins with project 1.
+	// start rejects invalid arguments, then creates a workspace that begins at project 1.
 	for _, wrong := range [][]string{{}, {"--dir", dir, "--from", "9z"}, {"--dir", "."}, {"--dir", dir, "1a"}} {
 		_, err := typed(t, startCommand(), "", wrong...)
 		require.Error(t, err, wrong)
@@ -57,7 +57,7 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	assert.Contains(t, out, first.Handout)
 	t.Chdir(dir)
 
-	// solution shows a function, and replaces the files only after the answer yes.
+	// solution shows a function, and replaces the files only if the answer is yes.
 	file := first.Functions[0].File
 	function := first.Functions[0].Name
 	out, err = typed(t, solutionCommand(), "", "--show", first.ID, function)
@@ -89,7 +89,7 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	assert.Contains(t, out, "written, not run here", "as in a clone, the first stage has code and no results")
 	assert.Contains(t, out, "next: make project"+second.ID)
 
-	// outline adds the helpers of a stage once. Project 1 has its helpers already, so use 2ab.
+	// outline adds a stage's helpers only once. Project 1 already has its helpers, so use 2ab.
 	withoutHelpers := stages[3]
 	out, err = typed(t, outlineCommand(), "", withoutHelpers.ID)
 	require.NoError(t, err, out)
@@ -98,8 +98,8 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	require.NoError(t, err, out)
 	assert.Contains(t, out, "Nothing to add")
 
-	// The first stage is complete, so catchup keeps the student's code unless it is told to replace
-	// all stages.
+	// The first stage is complete, so catchup keeps the student's code unless told to replace all
+	// stages.
 	mine := readFile(t, file) + "\n// mine\n"
 	require.NoError(t, os.WriteFile(file, []byte(mine), 0o644))
 	markComplete(t, first)
@@ -121,7 +121,7 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	makeIgnoresSettings(t)
 }
 
-// markComplete records that all tests of a stage have passed.
+// markComplete records that all of a stage's tests have passed.
 func markComplete(t *testing.T, s course.Stage) {
 	t.Helper()
 	last, err := report.ReadLast(".")
@@ -148,7 +148,7 @@ func makeIgnoresSettings(t *testing.T) {
 	assert.NoError(t, err, string(out))
 }
 
-// stepsAfter returns the steps that a student is offered when a stage passes.
+// stepsAfter returns the steps suggested to a student when a stage passes.
 func stepsAfter(t *testing.T, id string) string {
 	t.Helper()
 	done, _ := course.ByID(id)
@@ -165,7 +165,8 @@ func TestPassingTestNamesANextStepWhenNoStubRemains(t *testing.T) {
 	assert.Equal(t, "\nnext: continue with the handout's tasks, or run all tests: make project4d\n", out.String())
 }
 
-// Task 2 of 2ab empties maybeCommit, and task 3 writes it. The first stub belongs to task 4.
+// Task 2 of 2ab leaves maybeCommit empty, and task 3 implements it. The first stub belongs to
+// task 4.
 func TestPassingTestDoesNotSkipAnEmptiedFunction(t *testing.T) {
 	stage, _ := course.ByID("2ab")
 	result := grade.StageResult{
@@ -278,7 +279,7 @@ func readFile(t *testing.T, name string) string {
 	return string(text)
 }
 
-// overlaid returns the paths, separated by blanks, that labs overlay replaces.
+// overlaid returns a space-separated list of the paths that labs overlay replaces.
 func overlaid(t *testing.T) string {
 	t.Helper()
 	out, err := typed(t, overlayCommand(), "")

@@ -1,4 +1,4 @@
-// The ways to run a test beside make project: which code they run, and which flags they pass on.
+// Ways to run a test other than make project: which code they run and which flags they pass on.
 
 package main
 
@@ -17,7 +17,7 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// enterWorkspace makes a new workspace of the real course the working directory.
+// enterWorkspace creates a workspace for the real course and changes into it.
 func enterWorkspace(t *testing.T) *student {
 	prerequisite.Long(t, "make proof STAGE=tools")
 	clone, err := workspace.Find(".")
@@ -32,7 +32,7 @@ func enterWorkspace(t *testing.T) *student {
 	return l
 }
 
-// skipFirstStage leaves 1a half written, and finishes 2aa, 2ab and 2ac with code of the student.
+// skipFirstStage leaves 1a half written and finishes 2aa, 2ab and 2ac with the student's own code.
 func (l *student) skipFirstStage() {
 	l.write("1a")
 	l.unwrite("1a", "EncodeKey")

@@ -1,5 +1,5 @@
-// labs grade, from a submission to the files of results. The course is the single stage sumStage
-// from run_test.go, which is worth 6 points.
+// Tests labs grade, from submission to result files. The course has a single stage, sumStage from
+// run_test.go, which is worth 6 points.
 
 package main
 
@@ -22,8 +22,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// sumJob returns a job that grades a submission, and writes the results for Gradescope and JUnit.
-// submitted maps the names of the submitted files to their contents.
+// sumJob returns a job that grades a submission and writes Gradescope and JUnit results. submitted
+// maps the names of the submitted files to their contents.
 func sumJob(t *testing.T, submitted map[string]string) gradeJob {
 	student, out := t.TempDir(), t.TempDir()
 	for name, content := range submitted {
@@ -40,7 +40,7 @@ func sumJob(t *testing.T, submitted map[string]string) gradeJob {
 	}
 }
 
-// gradescopeResults is what the tests read of results.json.
+// gradescopeResults is the part of results.json that the tests read.
 type gradescopeResults struct {
 	Score  float64
 	Output string
@@ -55,8 +55,8 @@ func gradeForGradescope(t *testing.T, job gradeJob) (results gradescopeResults) 
 	return results
 }
 
-// The submission has only one changed file, inside a folder "alice". That file uses a constant from
-// a file that only the course has.
+// The submission contains just one changed file, in the directory "alice". That file uses a
+// constant from a file that exists only in the course.
 func TestEditedFileInATopFolderEarnsItsPoints(t *testing.T) {
 	job := sumJob(t, map[string]string{"alice/sum/sum.go": strings.Replace(sumRight, "s += x", "s += one * x", 1)})
 	require.NoError(t, overlay.Files{"sum/given.go": []byte("package sum\n\nconst one = 1\n")}.WriteTo(job.course))
@@ -69,8 +69,8 @@ func TestUselessSubmissionIsToldWhatToHandIn(t *testing.T) {
 	assert.Contains(t, results.Output, "hand in your workspace")
 }
 
-// The submission imports os, with an escape in the name as a disguise. The instructor must get a
-// note about the import, and the student must not see that note.
+// The submission imports os, disguising the name with an escape sequence. The instructor must get a
+// note about the import, and the student must not see it.
 func TestNotesReachOnlyTheInstructor(t *testing.T) {
 	job := sumJob(t, map[string]string{"sum/sum.go": sumRight, "sum/more.go": "package sum\n\nimport _ \"o\\x73\"\n"})
 	const note = "sum/more.go imports os"
@@ -99,21 +99,22 @@ func TestRunWritesItsResultsAtTheTimeLimit(t *testing.T) {
 	assert.Contains(t, readFile(t, job.flags.junit), "reached its time limit of 1ns")
 }
 
-// The guide's setup.sh grades the course itself. That must fill the cache that later grades use.
+// The guide's setup.sh grades the course itself. This must fill the cache that later grading runs
+// use.
 func TestGradingTheCourseWarmsTheBuildCache(t *testing.T) {
 	require.Contains(t, readFile(t, "../../../doc/reference/grading.md"), "bin/labs grade . --stages 1\n")
 	goCommand, err := exec.LookPath("go")
 	require.NoError(t, err)
 	bin := t.TempDir()
 	log := filepath.Join(bin, "log")
-	// Put a wrapper for go first in PATH. It runs go with -x, and so logs the commands of the
-	// latest call, including each package that is compiled.
+	// Put a wrapper for go first in PATH. It runs go with -x, which logs the commands from the
+	// latest invocation, including each package compiled.
 	script := fmt.Sprintf("#!/bin/sh\nGOFLAGS=-x exec %q \"$@\" 2>%q\n", goCommand, log)
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "go"), []byte(script), 0o755))
 	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 
 	job := sumJob(t, map[string]string{"sum/sum.go": sumRight})
-	// The random constant makes sure that the build cache doesn't have this package yet.
+	// The random constant ensures that this package isn't in the build cache yet.
 	require.NoError(t, overlay.Files{
 		"given/given.go": fmt.Appendf(nil, "package given\n\nconst NeverCompiled = %q\n", rand.Text()),
 		"sum/given.go":   []byte("package sum\n\nimport _ \"example.com/tiny/given\"\n"),

@@ -1,4 +1,4 @@
-// Students arrange their code in other ways than the reference. These tests use the real course.
+// Students organize their code differently from the reference. These tests use the real course.
 
 package main
 
@@ -18,7 +18,7 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// edit replaces the only match of a regular expression in a file of the workspace.
+// edit replaces the only match of a regular expression in a workspace file.
 func (l *student) edit(file, pattern, replacement string) {
 	l.t.Helper()
 	text := readFile(l.t, path.Join(l.dir, file))
@@ -27,7 +27,7 @@ func (l *student) edit(file, pattern, replacement string) {
 	require.NoError(l.t, overlay.Files{file: []byte(re.ReplaceAllString(text, replacement))}.WriteTo(l.dir))
 }
 
-// declare adds declarations to the end of a file.
+// declare appends declarations to a file.
 func (l *student) declare(file, code string) { l.edit(file, `\z`, "\n"+code+"\n") }
 
 // prepend inserts a line at the beginning of a function or a struct.
@@ -35,7 +35,7 @@ func (l *student) prepend(file, name, line string) {
 	l.edit(file, `(?m)^(func|type) (\(.*?\) )?`+name+`\b(?s:.*?)\{$`, "${0}\n"+line)
 }
 
-// unwrite turns a function of a solved stage into a stub, so that the stage is half written.
+// unwrite turns a function in a solved stage into a stub, leaving the stage half written.
 func (l *student) unwrite(id, function string) {
 	for _, f := range l.stage(id).Functions {
 		if f.Name == function {
@@ -47,7 +47,7 @@ func (l *student) unwrite(id, function string) {
 	require.FailNow(l.t, "no such function", function)
 }
 
-// assertFullPoints checks that the stage's run, make status and labs grade all give 100 points.
+// assertFullPoints checks that running the stage, make status and labs grade all give 100 points.
 func (l *student) assertFullPoints(id string) {
 	l.t.Helper()
 	assert.Contains(l.t, l.succeeds("make project"+id), "100 of 100 points")
@@ -74,7 +74,7 @@ func mapOfALaterStage(l *student) {
 	l.prepend("raft/election.go", "handleVote", "r.log.asked[m.From]++")
 }
 
-// habits has ways to go on after a finished stage.
+// habits lists ways a student may continue after finishing a stage.
 var habits = []struct {
 	name, finished string
 	work           func(l *student)
@@ -122,7 +122,7 @@ func TestStudentKeepsThePointsOfAFinishedStage(t *testing.T) {
 	}
 }
 
-// 2aa needs the student's own 2ac, so it also gets the student's wrong 2ab.
+// 2aa needs the student's own 2ac, so it also gets the student's buggy 2ab.
 func TestStudentKeepsPointsThatNeedOneLaterStageWhileAnotherIsWrong(t *testing.T) {
 	l := newStudent(t, "2aa")
 	l.write("2aa")
@@ -142,13 +142,13 @@ func TestStudentGainsNothingByAPrintInASlowStub(t *testing.T) {
 	l.prepend(sendFile, "send", `print("")`)
 	assert.Regexp(t, `✗ \d\d of 100 points`, l.fails("make project2aa"))
 
-	mapOfALaterStage(l) // crashes, and so gets the second attempt
+	mapOfALaterStage(l) // crashes, which triggers the second attempt
 	output := l.fails("make project2aa")
 	assert.Regexp(t, `✗ \d\d of 100 points`, output)
 	assert.Contains(t, output, "with your own code")
 }
 
-// Such code would fail later stages at random, so its own stage must fail, and say why.
+// Such code would make later stages fail at random, so its own stage must fail and say why.
 func TestStudentIsToldOfNondeterminism(t *testing.T) {
 	// This function passes a slice through a map.
 	const shuffled = `func shuffled[T comparable](list []T) (out []T) {
@@ -212,8 +212,8 @@ func TestStudentIsWarnedOfEditsThatCanCostEarlierPoints(t *testing.T) {
 	assert.Contains(t, status, "edited since")
 }
 
-// The student has the reference's code, but all in files of other names. So each helper of each
-// stage must give way, and each given declaration has moved.
+// The student has the reference's code, but every file has a different name, so every helper in
+// every stage must be renamed, and every given declaration has moved.
 func TestStudentMayUseEachNameOfTheReference(t *testing.T) {
 	l := newStudent(t, "1a")
 	moved := overlay.Files{}

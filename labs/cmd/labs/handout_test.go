@@ -13,8 +13,8 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// translatedTree returns a tree in which 1a has a translation that follows the given text, and 1b
-// has none.
+// translatedTree returns a tree in which 1a has a translation based on the given text and 1b has
+// none.
 func translatedTree(t *testing.T, followed string) *workspace.Tree {
 	here := &workspace.Tree{Root: t.TempDir()}
 	stamp := "<!-- translated from 1a.md, version " + translation.Version([]byte(followed)) + " -->\n"
@@ -27,7 +27,7 @@ func translatedTree(t *testing.T, followed string) *workspace.Tree {
 	return here
 }
 
-// readIn returns what make read shows in a locale.
+// readIn returns what make read shows in the given locale.
 func readIn(t *testing.T, locale string, here *workspace.Tree, id string) string {
 	t.Setenv("LC_ALL", locale)
 	stage, _ := course.ByID(id)

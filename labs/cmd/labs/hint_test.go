@@ -14,7 +14,7 @@ import (
 )
 
 // The handout has one hint, whose three tiers are the words "because", "think" and "write". The
-// test asks for the first two tiers, and checks that showHint remembers which ones were seen.
+// test asks for the first two tiers and checks that showHint remembers which ones have been seen.
 func TestHintShowsOneTierAtATime(t *testing.T) {
 	stage := course.Stages()[0]
 	here := &workspace.Tree{Root: t.TempDir()}

@@ -18,8 +18,8 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// artificial matches common ways to disable code: a bound that no value reaches, arithmetic without
-// an effect, and a check of a lock's start timestamp, which is never 0.
+// artificial matches common ways to disable code: a bound that no value reaches, arithmetic that
+// has no effect, and a check on a lock's start timestamp, which is never 0.
 var artificial = regexp.MustCompile(`1<<[3-6]\d|\* ?0\b|\+= 0\b|(lock|held)\.StartTS (==|>) 0`)
 
 func TestEachStageHasMistakesToHunt(t *testing.T) {
@@ -51,8 +51,8 @@ func TestHuntSaysThatGivenFunctionsAreSuspects(t *testing.T) {
 	assert.Contains(t, out.String(), "including the given ones")
 }
 
-// A whole hunt in a new workspace: it is refused until the stage is finished, it begins, the check
-// fails, and the check passes after the reference's solution has replaced the mistake.
+// A complete hunt in a new workspace. The hunt is refused until the stage is finished. Once it
+// starts, the check fails, then passes after the reference solution replaces the mistake.
 func TestHuntFromFailingRunToRepair(t *testing.T) {
 	prerequisite.Long(t, "make proof STAGE=tools")
 	dir := filepath.Join(t.TempDir(), "my-tinykv")
@@ -65,7 +65,7 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 	_, err = typed(t, huntCommand(), "", stage.ID)
 	assert.ErrorContains(t, err, "finish the stage first")
 
-	// Mark the stage as finished, and begin the hunt.
+	// Mark the stage as finished and start the hunt.
 	last, err := report.ReadLast(".")
 	require.NoError(t, err)
 	last.Finished[stage.ID] = true // it stays finished even though no test passes now
@@ -90,7 +90,7 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 	require.NoError(t, err)
 	t.Log(answer)
 
-	// Repair the mistake.
+	// Fix the mistake.
 	out, err = typed(t, solutionCommand(), "", "--yes", stage.ID)
 	require.NoError(t, err, out)
 	out, err = typed(t, huntCommand(), "")
@@ -98,7 +98,7 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 	assert.Contains(t, out, "Fixed:")
 	assert.Contains(t, out, answer)
 
-	// A new hunt asks before it removes the repair.
+	// A new hunt asks before discarding the fix.
 	repair := git(t, "diff")
 	t.Chdir(dir)
 	out, err = typed(t, huntCommand(), "n\n", stage.ID)

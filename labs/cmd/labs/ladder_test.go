@@ -1,4 +1,4 @@
-// The ladder of a workspace, while its student solves project 5. It builds the study five times:
+// Tests a workspace's ladder as the student solves project 5. It builds the study five times:
 //
 //	make stress NAME=study
 
@@ -21,10 +21,10 @@ import (
 
 var climbs = flag.Bool("ladder", false, "measure a student's ladder and own optimization in new workspaces")
 
-// figure identifies a number of a study.
+// figure identifies a number in a study.
 type figure struct{ Name, Row, Column string }
 
-// measureLadder returns the ladders in one rack, of the workspace in the working directory.
+// measureLadder returns the single-rack ladders for the workspace in the working directory.
 func measureLadder(t *testing.T) map[figure]float64 {
 	return studyFigures(t, "ladder", "--network", "200us")
 }
@@ -49,7 +49,7 @@ func studyFigures(t *testing.T, args ...string) map[figure]float64 {
 	return figures
 }
 
-// enterStudyWorkspace makes a new workspace the working directory, and returns its path.
+// enterStudyWorkspace creates a workspace, changes into it and returns its path.
 func enterStudyWorkspace(t *testing.T) string {
 	if !*climbs {
 		t.Skip("long: make stress NAME=study")

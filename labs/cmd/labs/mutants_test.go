@@ -15,8 +15,8 @@ import (
 	"tinykv/labs/internal/mutant"
 )
 
-// sumMutants has two mutants of sumRight from run_test.go. A graded test kills the first one. The
-// second one computes the same sum, so it survives.
+// sumMutants defines two mutants of sumRight from run_test.go. A graded test kills the first. The
+// second computes the same sum, so it survives.
 const sumMutants = `
 [[mutant]]
 name = "forgets_all"

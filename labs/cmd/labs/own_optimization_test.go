@@ -1,4 +1,4 @@
-// The guide's example of a student's own optimization, followed in a new workspace:
+// Follows the guide's example of a student's own optimization in a new workspace:
 //
 //	make stress NAME=study
 
@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fileOrDiff matches the name of a file in a page, or a block that edits the file named last.
+// fileOrDiff matches a file name in a page, or a block that edits the most recently named file.
 var fileOrDiff = regexp.MustCompile("(?s)`([\\w/]+\\.go)`|```diff\n(.*?)```")
 
 // applyDiff edits a file. The lines that the diff keeps or removes must occur exactly once.
@@ -51,8 +51,8 @@ func TestOwnOptimizationOfTheGuideSavesMessages(t *testing.T) {
 	assert.InDelta(t, 0.5, simulated[figure{"thrifty", "messages/op", "factor"}], 0.05)
 	assert.NotEmpty(t, studyFigures(t, "ladder", "--network", "200us", "--with", "thrifty"))
 
-	// Real counts include heartbeats, whose share depends on the speed of the machine. So the test
-	// demands only that real stores accept the switch and the delays, and serve.
+	// Real counts include heartbeats, whose share depends on the machine's speed, so the test only
+	// requires that real stores accept the switch and the delays and serve requests.
 	measured := studyFigures(t, "thrifty", "--real", "--network", "20ms", "--disk", "10ms", "--runs", "1")
 	assert.Positive(t, measured[figure{"thrifty", "messages/op", "real factor"}])
 }

@@ -1,4 +1,4 @@
-// The report of a failure on the front page is a real one.
+// Checks that the failure report on the front page is real.
 
 package main
 
@@ -15,7 +15,7 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// The README may wrap the lines in other places, and has "…" where it leaves something out.
+// The README may wrap lines differently, and it marks omissions with "…".
 func TestReadmeShowsARealReport(t *testing.T) {
 	readme := readFile(t, "../../../README.md")
 	block := regexp.MustCompile("(?s)```text\n(.*RUN=(\\w+))\n```").FindStringSubmatch(readme)

@@ -1,5 +1,5 @@
-// Runs of graded tests on a tiny course. It has one stage, 9a, in which the student writes a
-// function that adds numbers.
+// Runs graded tests on a tiny course with one stage, 9a, in which the student writes a function
+// that adds numbers.
 
 package main
 
@@ -28,7 +28,7 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// sumStage is worth 6 points. A function that always returns 0 fails one test, and gets 3.
+// sumStage is worth 6 points. A function that always returns 0 fails one test and scores 3.
 var sumStage = course.Stage{
 	ID: "9a", Project: 9, Title: "A sum", TestDir: "labs/tests/9a", Handout: "labs/handouts/9a.md",
 	Functions: []course.Function{{File: "sum/sum.go", Name: "Of"}},
@@ -37,7 +37,7 @@ var sumStage = course.Stage{
 	},
 }
 
-// Three versions of the package sum: the stub, a right solution and a wrong one. sumTests has the
+// Three versions of package sum: the stub, a correct solution and a buggy one. sumTests holds the
 // graded tests.
 const (
 	sumHole  = "package sum\n\n// Of adds.\nfunc Of(n ...int) int { panic(\"9a: Of is not implemented\") }\n"
@@ -79,7 +79,7 @@ func TestSlow(t *testing.T) {
 `
 )
 
-// sumTree returns a new module with the tests of sumStage, and with source as its package sum.
+// sumTree returns a new module with sumStage's tests and with source as its sum package.
 func sumTree(t *testing.T, source string) *workspace.Tree {
 	t.Helper()
 	prerequisite.Long(t, "make proof STAGE=tools")
@@ -114,7 +114,7 @@ func TestRunStoresItsResults(t *testing.T) {
 	require.NoError(t, json.Unmarshal(data, &doc))
 	assert.Equal(t, 3, doc.Points)
 
-	// After a correction the stored result is out of date, and the next run removes the output.
+	// After a fix, the stored result is out of date, and the next run removes the output.
 	require.NoError(t, os.WriteFile(filepath.Join(here.Root, "sum/sum.go"), []byte(sumRight), 0o644))
 	lines = last.Lines([]course.Stage{sumStage}, func(s course.Stage) string { return fingerprint(here, s) })
 	assert.Equal(t, "edited since", lines[0].Note)
@@ -126,7 +126,7 @@ func TestRunStoresItsResults(t *testing.T) {
 	assert.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// The second run begins and ends while the first run is putting its tests in order.
+// The second run starts and finishes while the first is ordering its tests.
 func TestConcurrentRunsKeepBothResults(t *testing.T) {
 	here := sumTree(t, sumRight)
 	other := sumStage
@@ -163,7 +163,7 @@ func TestRunOfOneTestShowsWhatTheCodePrints(t *testing.T) {
 	}
 }
 
-// The seeded test is worth 3 points, and fails only with seed 17. Neither run may be recorded for
+// The seeded test is worth 3 points and fails only with seed 17. Neither run may be recorded for
 // labs status. clusterTree and seededStage are in soak_test.go.
 func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {
 	here := clusterTree(t, "17")
@@ -176,7 +176,7 @@ func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {
 		return r.Points()
 	}
 	assert.Equal(t, 0, pointsWith(17))
-	assert.Equal(t, 3, pointsWith(16)) // it runs last, so a recorded run would leave 3 points
+	assert.Equal(t, 3, pointsWith(16)) // this runs last, so recording it would leave 3 points
 	_, err := os.Stat(filepath.Join(here.Root, ".labs/traces/clusters-seed17.trace"))
 	assert.NoError(t, err, "the trace was not kept")
 	last, err := report.ReadLast(here.Root)
@@ -211,8 +211,8 @@ func TestRunFlagSelectsByNameOrPattern(t *testing.T) {
 	}
 }
 
-// The pack adds a test of 4 points to the 6 points of the stage. The student has also broken the
-// stage's test file, which the grader must ignore.
+// The pack adds a 4-point test to the stage's 6 points. The student has also broken the stage's
+// test file, which the grader must ignore.
 func TestGradeWithAHiddenPack(t *testing.T) {
 	theCourse := sumTree(t, sumHole)
 	student := sumTree(t, sumRight)
@@ -250,7 +250,7 @@ func TestGradeWithAHiddenPack(t *testing.T) {
 	assert.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// The machine has no build cache. The reports must say that there is no grade, and must not give 0
+// The machine has no build cache. The reports must say that there is no grade rather than give 0
 // points.
 func TestReportsWithoutAGradeHaveNoPoints(t *testing.T) {
 	t.Setenv("GOCACHE", "off")
@@ -272,7 +272,7 @@ func TestReportsWithoutAGradeHaveNoPoints(t *testing.T) {
 					table: stages, stages: stages, flags: f})
 		},
 	} {
-		require.NoError(t, os.WriteFile(f.gradescope, []byte(`{"score": 6}`), 0o644)) // the result of an earlier run
+		require.NoError(t, os.WriteFile(f.gradescope, []byte(`{"score": 6}`), 0o644)) // result from an earlier run
 		var out bytes.Buffer
 		_, err := run(&out)
 		require.ErrorContains(t, err, "not graded: ", name)
@@ -287,7 +287,7 @@ func TestReportsWithoutAGradeHaveNoPoints(t *testing.T) {
 	}
 }
 
-// The test sends the names of changed files itself, so it need not wait for a look at them.
+// The test sends the names of changed files itself, so it doesn't have to wait for a poll.
 func TestWatchRunsAgainAfterASave(t *testing.T) {
 	here := sumTree(t, sumWrong)
 	out := &syncBuffer{}
@@ -319,7 +319,7 @@ type fakeFiles struct{ dirs []string }
 
 func (f *fakeFiles) Watch(dirs []string) { f.dirs = dirs }
 
-// syncBuffer is a bytes.Buffer that several goroutines may use.
+// syncBuffer is a bytes.Buffer that is safe for concurrent use.
 type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -344,7 +344,7 @@ func TestInterruptedRunReportsFinishedTests(t *testing.T) {
 	t.Setenv("SLOW", slow)
 	ctx, cancel := context.WithCancel(t.Context())
 	out := &syncBuffer{}
-	go func() { // interrupts the run in the third test, when the first two have ended
+	go func() { // interrupts the run during the third test, after the first two have finished
 		for ctx.Err() == nil {
 			if _, err := os.Stat(slow + ".began"); err == nil {
 				break
@@ -357,7 +357,7 @@ func TestInterruptedRunReportsFinishedTests(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, r.Interrupted)
 	assert.False(t, r.Passed())
-	require.Equal(t, 2, r.Points()) // the test that is worth 2 points has passed
+	require.Equal(t, 2, r.Points()) // the 2-point test has passed
 	assert.Equal(t, grade.NotRun, r.Stages[0].Tests[2].Outcome)
 	assert.Contains(t, out.String(), "2 of 6 points, 1 of 3 tests",
 		"the output does not tell what is known:\n%s", out.String())

@@ -1,4 +1,4 @@
-// Soak and replay over a small tree whose seeded test fails with one seed.
+// Tests of soak and replay on a small tree whose seeded test fails for one seed.
 
 package main
 
@@ -26,7 +26,7 @@ var seededStage = course.Stage{
 	Tests: []course.Test{{Name: "TestPlain", Points: 1}, {Name: "TestClusters", Points: 3, Seeded: true}},
 }
 
-// seededTests fails with the seed in cluster.Bad and leaves a trace, which it can replay.
+// seededTests fails for the seed in cluster.Bad and leaves a trace that it can replay.
 const seededTests = `package stage9a_test
 
 import (
@@ -78,8 +78,8 @@ func TestClusters(t *testing.T) {
 }
 `
 
-// clusterTree returns a new module with seededTests. bad is the source text for cluster.Bad, the
-// seed that fails. With "0" no seed fails, and with "x" the module doesn't compile.
+// clusterTree returns a new module containing seededTests. bad is the source text for cluster.Bad,
+// the failing seed. With "0" no seed fails, and with "x" the module doesn't compile.
 func clusterTree(t *testing.T, bad string) *workspace.Tree {
 	t.Helper()
 	root := t.TempDir()
@@ -92,8 +92,8 @@ func clusterTree(t *testing.T, bad string) *workspace.Tree {
 	return &workspace.Tree{Root: root}
 }
 
-// A soak of 60 seeds finds that seed 17 fails, and stores the failure. The test replays that
-// failure, first on the same code and then on corrected code.
+// A soak of 60 seeds finds that seed 17 fails and saves the failure. The test replays it, first on
+// the same code and then on fixed code.
 func TestReplayOfASoakFailure(t *testing.T) {
 	prerequisite.Long(t, "make proof STAGE=tools")
 	here := clusterTree(t, "17")
@@ -125,7 +125,7 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	kept, err := readRun(here.Root, filepath.Join(here.Root, fields["trace"]))
 	require.NoError(t, err)
 	require.Equal(t, filepath.Join(here.Root, ".labs/soak/clusters-seed17.html"), kept.visualization)
-	kept.stage, kept.pkg = seededStage, "" // readRun knows only the stages of the real course
+	kept.stage, kept.pkg = seededStage, "" // readRun only knows the real course's stages
 	out.Reset()
 	assert.Error(t, kept.replay(t.Context(), &out, here))
 	saved := readFile(t, filepath.Join(here.Root, outputDir, "9a/TestClusters.txt"))
@@ -142,7 +142,7 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	assert.Contains(t, out.String(), "make replay FILE="+file+"\n")
 	assert.NotContains(t, out.String(), ".html")
 
-	// After the code is corrected, the replay passes.
+	// Once the code is fixed, the replay passes.
 	mended := clusterTree(t, "0")
 	for _, kept := range []*failedRun{kept, {stage: seededStage, test: "TestClusters", seed: 17}} {
 		out.Reset()
@@ -155,7 +155,7 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	assert.True(t, result.Good(), out.String())
 }
 
-// The bad seed is the 15th new one, so the second soak of ten seeds meets it.
+// The bad seed is the 15th new one, so the second ten-seed soak reaches it.
 func TestEachSoakRunsNewSeeds(t *testing.T) {
 	here := clusterTree(t, strconv.Itoa(soak.FirstNewSeed+14))
 	f := soakFlags{seeds: 10, jobs: 1, failures: 5}

@@ -1,5 +1,5 @@
-// The real course as one student meets it: many stages in one workspace, with designs and mistakes
-// of the student's own. The other checks try one stage, one design and one mistake at a time.
+// The real course as one student experiences it: many stages in one workspace, with the student's
+// own designs and mistakes. The other checks try one stage, one design and one mistake at a time.
 
 package main
 
@@ -30,7 +30,7 @@ import (
 
 var asStudent = flag.Bool("student", false, "run the tests that take the real course in a workspace")
 
-// student has a workspace, and solves its stages with variants.
+// student has a workspace and solves its stages using variants.
 type student struct {
 	t          *testing.T
 	clone, dir string
@@ -55,7 +55,7 @@ func newStudent(t *testing.T, from string) *student {
 	return l
 }
 
-// run runs a line of the shell in the workspace.
+// run runs a shell command line in the workspace.
 func (l *student) run(line string) (output string, err error) {
 	cmd := exec.CommandContext(l.t.Context(), "sh", "-c", line)
 	cmd.Dir = l.dir
@@ -85,7 +85,7 @@ func (l *student) stage(id string) course.Stage {
 	return s
 }
 
-// write solves a stage with the reference's code and the given edits.
+// write solves a stage with the reference code plus the given edits.
 func (l *student) write(id string, edits ...overlay.Edit) {
 	l.t.Helper()
 	l.edits = append(l.edits, edits...)
@@ -99,8 +99,8 @@ func (l *student) write(id string, edits ...overlay.Edit) {
 	require.NoError(l.t, files.WriteTo(l.dir))
 }
 
-// solve solves a stage with all of its variants that combine: with each other, and with what the
-// student has written so far.
+// solve solves a stage using all of its variants that are compatible with each other and with what
+// the student has written so far.
 func (l *student) solve(s course.Stage) {
 	l.t.Helper()
 	variants, err := mutant.Load(l.clone, mutant.Variants, s)
@@ -108,7 +108,7 @@ func (l *student) solve(s course.Stage) {
 	// The largest variants go first, because they differ most from the reference.
 	size := func(v mutant.Entry) int { return len(fmt.Sprint(v.Edits)) }
 	slices.SortStableFunc(variants, func(a, b mutant.Entry) int { return size(b) - size(a) })
-	// Some variants change given code, to force a setting on the tests. They are no solutions.
+	// Some variants change the given code to force a setting on the tests. They aren't solutions.
 	elsewhere := func(e overlay.Edit) bool { return !slices.Contains(s.Files(), e.File) }
 	var names []string
 	for _, v := range variants {
@@ -123,7 +123,7 @@ func (l *student) solve(s course.Stage) {
 	l.write(s.ID)
 }
 
-// mistake returns the edits of a stage's mutant or variant.
+// mistake returns the edits for one of a stage's mutants or variants.
 func (l *student) mistake(id, name string) []overlay.Edit {
 	l.t.Helper()
 	for _, kind := range []mutant.Kind{mutant.Mutants, mutant.Variants} {
@@ -148,7 +148,7 @@ func TestStudentWalksProjectsOneToFour(t *testing.T) {
 		l.solve(s)
 		output, err := l.run("make project" + s.ID)
 		if !assert.NoError(t, err, output) {
-			continue // one walk shows all that is wrong
+			continue // report all problems in one run
 		}
 		endsProject := course.HasEnding(s.Project) && next.Project != s.Project
 		assert.Equal(t, endsProject, strings.Contains(output, "make soak STAGE=all"), output)
@@ -171,7 +171,7 @@ func TestStudentWalksProjectsOneToFour(t *testing.T) {
 	assert.Contains(t, l.succeeds("make -C ../clone catchup STAGE=5a"), "Nothing to do")
 }
 
-// The student solves the stages in c.solved correctly, and tests the last of them.
+// The student solves the stages in c.solved correctly and tests the last one.
 func TestStudentIsToldWhichStageIsAtFault(t *testing.T) {
 	for _, c := range []struct {
 		guilty, mistake string
@@ -225,7 +225,7 @@ func TestStudentEarnsNoBudgetWithUnsafeCode(t *testing.T) {
 	assert.Regexp(t, `5a .* [1-4]\d/100`, l.succeeds("make status"))
 }
 
-// atStartOf returns an edit that inserts a statement at the beginning of a method of Raft.
+// atStartOf returns an edit that inserts a statement at the start of a Raft method.
 func atStartOf(file, signature, statement string) overlay.Edit {
 	line := "func (r *raft) " + signature + " {\n"
 	return overlay.Edit{File: file, Old: line, New: line + statement + "\n"}
@@ -249,8 +249,8 @@ func TestStudentFindsPrintsAndPanicsOfPlay(t *testing.T) {
 	assert.Contains(t, l.succeeds("cat .labs/play/store*.log"), "ready for a heartbeat")
 }
 
-// Each program has three mutants. The first of a stage is chosen so that one mutant causes a
-// livelock, and the others are drawn at random.
+// Each program combines three mutants. Each stage's first program is chosen so that one mutant
+// causes a livelock; the others are drawn at random.
 func TestStudentWithThreeMistakesGetsACounterexample(t *testing.T) {
 	for _, chosen := range [][]string{
 		{"2ab", "rejection_does_not_step_back", "earlier_terms_are_counted", "commit_without_the_min"},
@@ -273,7 +273,7 @@ func TestStudentWithThreeMistakesGetsACounterexample(t *testing.T) {
 	}
 }
 
-// withMistakes returns one program with several mutants of a stage.
+// withMistakes returns a program that combines several of a stage's mutants.
 func (l *student) withMistakes(id string, names []string) mutant.Entry {
 	program := mutant.Entry{Name: strings.Join(names, " + ")}
 	for _, name := range names {
@@ -282,7 +282,7 @@ func (l *student) withMistakes(id string, names []string) mutant.Entry {
 	return program
 }
 
-// drawPrograms returns n programs, each with three random mutants that fit together.
+// drawPrograms returns n programs, each with three random, compatible mutants.
 func (l *student) drawPrograms(id string, n int) (programs []mutant.Entry) {
 	all, err := mutant.Huntable(l.reference, l.stage(id))
 	require.NoError(l.t, err)
@@ -306,8 +306,8 @@ func (l *student) drawPrograms(id string, n int) (programs []mutant.Entry) {
 	return programs
 }
 
-// assertCounterexample grades a program. No test may run to its time limit, and each seeded test
-// that fails must show its seed and its steps.
+// assertCounterexample grades a program. No test may time out, and each failing seeded test must
+// show its seed and its steps.
 func (l *student) assertCounterexample(id, name, selection string) {
 	here, err := workspace.Find(l.dir)
 	require.NoError(l.t, err)
@@ -371,7 +371,8 @@ func TestReportStatesTheDecidingFact(t *testing.T) {
 	}
 }
 
-// No deadline of a harness may end a test before the grader does, which knows where the code is.
+// A harness deadline must not stop a test before the grader does, because the grader knows where
+// the code is stuck.
 func TestStudentSeesTheLineOfAnEndlessLoop(t *testing.T) {
 	for _, c := range []struct{ id, file, function, test string }{
 		{"1a", "kv/engine/badger/snapshot.go", "Get", "TestSnapshotIsSharedByGoroutines"},
@@ -387,7 +388,7 @@ func TestStudentSeesTheLineOfAnEndlessLoop(t *testing.T) {
 	}
 }
 
-// The variant once passed its own stage, and failed this seed of the next one.
+// This variant used to pass its own stage but fail the next one with this seed.
 func TestStudentMayEndAProbeAtAnOldAcknowledgement(t *testing.T) {
 	l := newStudent(t, "2ab")
 	l.write("2ab", l.mistake("2ab", "acknowledgement_of_match_ends_a_probe")...)

@@ -1,4 +1,4 @@
-// The course as a person sees it: in a workspace, on a pseudo-terminal of 80 columns and 24 rows.
+// The course as a user sees it: in a workspace, on a pseudo-terminal with 80 columns and 24 rows.
 
 package main
 
@@ -57,11 +57,11 @@ func TestTerminal(t *testing.T) {
 	})
 }
 
-// lessPrompt is part of the last line of less.
+// lessPrompt is part of the last line that less displays.
 const lessPrompt = "q to quit"
 
-// run returns what a line of the shell prints on a terminal. The line begins without a locale and
-// without settings for a pager. If less waits for a key, run leaves it.
+// run returns what a shell command line prints on a terminal. The command starts with no locale or
+// pager settings. If less waits for a key, run quits it.
 func (w window) run(t *testing.T, line string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // the first build may be slow
@@ -80,7 +80,7 @@ func (w window) run(t *testing.T, line string) string {
 	input := bufio.NewReader(terminal)
 	for {
 		c, err := input.ReadByte()
-		if err != nil { // the last process has left the terminal
+		if err != nil { // the last process closed the terminal
 			break
 		}
 		shown.WriteByte(c)
@@ -89,7 +89,7 @@ func (w window) run(t *testing.T, line string) string {
 			require.NoError(t, err)
 		}
 	}
-	_ = cmd.Wait() // the callers judge the output
+	_ = cmd.Wait() // callers check the output
 	require.NoError(t, ctx.Err(), shown.String())
 	return strings.ReplaceAll(shown.String(), "\r\n", "\n")
 }
@@ -97,26 +97,26 @@ func (w window) run(t *testing.T, line string) string {
 var (
 	// erased matches a status line, up to the sequence that erases it.
 	erased = regexp.MustCompile(`(?m)^.*\r\x1b\[2K`)
-	// commandToCopy matches a line that has nothing but a command.
+	// commandToCopy matches a line that contains only a command.
 	commandToCopy = regexp.MustCompile(`^ *(make|go) [^ ]+( [^ ]*[=/-][^ ]*)+$`)
-	// fenced matches a block of code. Its groups are the language and the text.
+	// fenced matches a code block and captures its language and text.
 	fenced = regexp.MustCompile("(?ms)^```([^\n]*)\n(.*?)^```$")
-	// commentDiagram matches an indented line of a Go comment. Its group is the text.
+	// commentDiagram matches an indented line in a Go comment and captures its text.
 	commentDiagram = regexp.MustCompile(`(?m)^\t*//\t(.*)$`)
 	// invariantText matches the lines of a numbered invariant, which is indented but is prose.
 	invariantText = regexp.MustCompile(`(?m)^\t*//\t[A-Z]\d+\. .*(\n\t*//\t  .*)*`)
 )
 
-// visible returns the text that an output leaves on a terminal.
+// visible returns the text that output leaves on a terminal.
 func visible(output string) string { return screen.Plain(erased.ReplaceAllString(output, "")) }
 
-// lastScreen returns the rows of an output that are on the screen above the prompt.
+// lastScreen returns the rows of output that remain on the screen above the prompt.
 func lastScreen(output string) string {
 	var rows []string
 	for line := range strings.Lines(visible(output)) {
 		rows = append(rows, line)
 		for range (screen.Width(line) - 1) / screen.DefaultColumns {
-			rows = append(rows, "") // the terminal has folded the line
+			rows = append(rows, "") // the terminal wrapped the line
 		}
 	}
 	return strings.Join(rows[max(len(rows)-(screen.DefaultRows-1), 0):], "")
@@ -131,7 +131,7 @@ func assertFits(t *testing.T, what, shown string) {
 	}
 }
 
-// read returns what make read shows. It tells make that the tools are built already.
+// read returns what make read shows. It tells make that the tools are already built.
 func (w window) read(t *testing.T, settings, arguments string) string {
 	t.Helper()
 	return visible(w.run(t, settings+" PAGER=cat make --old-file=labs read "+arguments))
@@ -141,7 +141,7 @@ func (w window) testHandouts(t *testing.T) {
 	for _, s := range course.Stages() {
 		for locale, file := range map[string]string{"C": s.Handout, "zh_CN.UTF-8": translation.Path(s.Handout, "zh")} {
 			if _, err := os.Stat(filepath.Join("../../..", file)); err != nil {
-				file = s.Handout // a new stage need not have a translation
+				file = s.Handout // a new stage may lack a translation
 			}
 			w.assertShows(t, file, w.read(t, "LANG="+locale, "ANSWERS=1 STAGE="+s.ID))
 			assertFits(t, file, w.read(t, "LANG="+locale, "STAGE="+s.ID))
@@ -162,7 +162,7 @@ func (w window) testChapters(t *testing.T) {
 	}
 }
 
-// assertShows checks what make read has shown for a file.
+// assertShows checks what make read showed for a file.
 func (w window) assertShows(t *testing.T, file, shown string) {
 	t.Helper()
 	page := string(w.reference[file])
@@ -177,8 +177,8 @@ func (w window) assertShows(t *testing.T, file, shown string) {
 	}
 }
 
-// Each run of make read analyses the whole course. So this test formats the pages itself, and
-// checks for one page that make read shows the same text.
+// Each run of make read analyses the whole course, so this test formats the pages itself. For one
+// page, it checks that make read shows the same text.
 func (w window) testGivenCode(t *testing.T) {
 	code, err := given.Load(w.reference, course.Stages())
 	require.NoError(t, err)

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// zsh passes the tilde of "make update DIR=~/my-tinykv" on unchanged.
+// zsh passes the tilde in "make update DIR=~/my-tinykv" through unchanged.
 func TestPathWithATildeIsRefused(t *testing.T) {
-	// The commands of root keep the flags that other tests have set, so this test has its own.
+	// root's commands keep the flags set by other tests, so this test builds its own.
 	labs := &cobra.Command{PersistentPreRunE: root.PersistentPreRunE}
 	labs.AddCommand(updateCommand())
 	labs.SetOut(io.Discard)

@@ -1,4 +1,4 @@
-// Tests that take over scenes and play the challenges, in a browser.
+// Browser tests that take control of scenes and play the challenges.
 
 package book
 
@@ -43,13 +43,13 @@ var (
 	builtModule = sync.OnceValues(func() ([]byte, error) { return wasm.ForBook(context.Background(), treeRoot) })
 )
 
-// reader has the book open, and looks at one figure.
+// reader has the book open and is looking at one figure.
 type reader struct {
 	*browser.Browser
 	t      *testing.T
 	pages  Files
 	dir    string // the exported book
-	url    string // a static server of dir
+	url    string // a static server for dir
 	figure string // a CSS selector
 }
 
@@ -75,7 +75,7 @@ func newReaderWith(t *testing.T, module []byte) *reader {
 	return r
 }
 
-// open loads a page anew, and looks at the figure with this name.
+// open loads a page from scratch and looks at the named figure.
 func (r *reader) open(page, name string) {
 	r.Open("about:blank", desktopWidth, windowHeight)
 	r.Open(r.url+page, desktopWidth, windowHeight)
@@ -85,7 +85,7 @@ func (r *reader) open(page, name string) {
 
 func (r *reader) lookAt(name string) { r.figure = fmt.Sprintf("[data-name=%q] ", name) }
 
-// wait returns when the page has done all that the reader has asked for.
+// wait blocks until the page has done everything the reader asked for.
 func (r *reader) wait() { r.Await(`await lastAction ?? true`) }
 
 func (r *reader) has(selector string) (found bool) {
@@ -98,7 +98,7 @@ func (r *reader) text(selector string) (text string) {
 	return text
 }
 
-// click ends all animations, and clicks an element of the figure.
+// click finishes all animations and clicks an element in the figure.
 func (r *reader) click(selector string) {
 	r.t.Helper()
 	r.Await(`document.getAnimations().forEach((animation) => animation.finish()) ?? true`)
@@ -117,7 +117,7 @@ func (r *reader) move(moves ...string) {
 	}
 }
 
-// figures returns the figures in a directory of labs/handouts that a reader can take over.
+// figures returns the reader-controllable figures in a directory under labs/handouts.
 func (r *reader) figures(dir string) (figures []scene.Figure) {
 	for _, file := range overlay.Files(r.pages).Under("labs/handouts/" + dir).Paths() {
 		if f, _ := scene.Read(r.pages[file]); f.Name != "" {
@@ -127,7 +127,7 @@ func (r *reader) figures(dir string) (figures []scene.Figure) {
 	return figures
 }
 
-// checkFit checks that the figure fits a phone and a desktop, and takes screenshots of both.
+// checkFit checks that the figure fits on a phone and a desktop, and takes screenshots of both.
 func (r *reader) checkFit(name string) {
 	const tallWindow = 1300
 	for _, width := range []int{phoneWidth, desktopWidth} {
@@ -140,13 +140,13 @@ func (r *reader) checkFit(name string) {
 	}
 }
 
-// count returns the number of visible elements that a selector finds in the page.
+// count returns the number of visible elements on the page that match selector.
 func (r *reader) count(selector string) (n int) {
 	r.Eval(fmt.Sprintf(`[...document.querySelectorAll(%q)].filter((e) => e.checkVisibility()).length`, selector), &n)
 	return n
 }
 
-// The reader begins at the front page, and goes on only by "Next challenge".
+// The reader starts at the front page and advances only by clicking "Next challenge".
 func TestBoardWinsEachChallengeByClicks(t *testing.T) {
 	r := newReader(t)
 	r.open("/index.html", firstChallenge)
@@ -175,10 +175,10 @@ func TestBoardWinsEachChallengeByClicks(t *testing.T) {
 	assert.Equal(t, 12, r.count("nav a.solved"))
 }
 
-// win plays the solution of a challenge.
+// win plays a challenge's solution.
 func (r *reader) win(f scene.Figure) {
 	r.checkFit(f.Name + "-start")
-	if r.has(button("settle")) { // otherwise all has settled already
+	if r.has(button("settle")) { // otherwise it has already settled
 		r.move("settle")
 		assert.False(r.t, r.has(".won"), "%s: settling alone wins", f.Name)
 		r.click(".reset")
@@ -198,7 +198,7 @@ func (r *reader) win(f scene.Figure) {
 func TestBoardOnTheFrontPageShowsEachMessageAndThenTheCorrectProgram(t *testing.T) {
 	r := newReader(t)
 	r.lookAt(firstChallenge)
-	r.Prefer("light") // with less motion, the page scrolls immediately
+	r.Prefer("light") // reduced motion makes scrolling instant
 	onFrontPages(r, func(name string) {
 		for _, move := range []string{"crash_2", "restart_2", "deliver_3-2_Vote_1", "deliver_2-3_VoteResp_1"} {
 			require.True(t, r.sees(".letter"), "%s, before %s", name, move)
@@ -222,7 +222,7 @@ func TestBoardOpensWithFewMovesAndShowsAllOnRequest(t *testing.T) {
 	assert.Equal(t, 19, r.count("[data-move]"))
 }
 
-// positions is JavaScript that returns where each visible move is within a figure, by its id.
+// positions is JavaScript that returns the position of each visible move in a figure, keyed by ID.
 const positions = `Object.fromEntries([...document.querySelectorAll(%q)].filter((e) => e.checkVisibility()).map((e) => {
 	const box = e.getBoundingClientRect(), figure = e.closest(".scene").getBoundingClientRect();
 	return [e.dataset.move, Math.round(box.x - figure.x) + " " + Math.round(box.y - figure.y)];
@@ -259,7 +259,7 @@ func TestBoardFitsTheScreenOfAPhoneWithManyMessages(t *testing.T) {
 func TestBoardMovesNothingForAReaderWhoAsksForLessMotion(t *testing.T) {
 	r := newReader(t)
 	r.open(challengesPage, firstChallenge)
-	r.click(".flight .envelope") // it delivers, like the label above it
+	r.click(".flight .envelope") // delivers, like the label above it
 	animated := func() (n int) {
 		r.Eval(`[...document.querySelectorAll(".board *")]
 			.filter((e) => getComputedStyle(e).animationName !== "none").length`, &n)
@@ -270,7 +270,7 @@ func TestBoardMovesNothingForAReaderWhoAsksForLessMotion(t *testing.T) {
 	assert.Zero(t, animated())
 }
 
-// fakeClipboard is JavaScript that makes a page copy into a global variable.
+// fakeClipboard is JavaScript that redirects a page's clipboard writes to a global variable.
 const fakeClipboard = `navigator.clipboard.writeText = async (text) => { window.clipboardText = text; }`
 
 func TestBoardCopiesTheLinkOfAWin(t *testing.T) {
@@ -284,7 +284,7 @@ func TestBoardCopiesTheLinkOfAWin(t *testing.T) {
 	assert.Equal(t, r.url+page, copied)
 }
 
-// runAxe is JavaScript that sets window.findings to the serious findings of axe-core.
+// runAxe is JavaScript that sets window.findings to axe-core's serious findings.
 const runAxe = `window.findings = (await axe.run({resultTypes: ["violations"]})).violations
 	.filter((v) => ["serious", "critical"].includes(v.impact))
 	.map((v) => v.id + ": " + v.nodes.slice(0, 3).map((node) => node.html + node.failureSummary))`
@@ -317,8 +317,8 @@ func TestBoardAndBookPassAxe(t *testing.T) {
 	}
 }
 
-// The steps of a figure were drawn by the native program, and the board by WebAssembly. The test
-// takes over at the end of both branches, in a book that is opened from disk.
+// The native program drew a figure's steps, but WebAssembly draws the board. The test takes control
+// at the end of both branches, in a book opened from disk.
 func TestBoardBeginsWithTheStateOfItsStep(t *testing.T) {
 	const texts = `[...document.querySelectorAll(%q)].map((e) => e.textContent)`
 	r := newReader(t)
@@ -344,7 +344,7 @@ func TestBoardBeginsWithTheStateOfItsStep(t *testing.T) {
 	}
 }
 
-// wordsOf returns what the card of a row must say.
+// wordsOf returns the text that a row's card must show.
 func wordsOf(row scene.Row) []string {
 	words := []string{row.Name, row.Fault, row.Role}
 	if row.Term > 0 {
@@ -368,10 +368,10 @@ func TestBoardWorksByKeyboardAlone(t *testing.T) {
 		r.wait()
 	}
 	activate(button("crash_2"), 100)
-	activate(button("restart_2"), 0) // the focus has stayed in the card
+	activate(button("restart_2"), 0) // focus stayed in the card
 	activate(button("deliver_3-2_Vote_1"), 5)
 	assert.Contains(t, r.text(".news"), "Node 2 votes for node 3")
-	activate(button("deliver_2-3_VoteResp_1"), 0) // the reply has taken the place of its request
+	activate(button("deliver_2-3_VoteResp_1"), 0) // the reply has replaced its request
 	assert.True(t, r.has(".onward:focus"))
 	r.Press(kb.ArrowLeft)
 	r.wait()
@@ -442,7 +442,7 @@ func TestBoardSaysWhyItCannotLoadAndTheSceneStillSteps(t *testing.T) {
 	assert.Equal(t, "2", r.text(".steps .shown"))
 }
 
-// In this student's code, nodes 2 to 5 each fail in their own way when they campaign.
+// In this student's code, nodes 2 to 5 each fail in a different way when they campaign.
 func TestBoardReportsBrokenCodeAndGoesOn(t *testing.T) {
 	const name, file = "2ab-figure-8", "raft/rawnode.go"
 	r := newReader(t)
@@ -472,8 +472,8 @@ func TestBoardReportsBrokenCodeAndGoesOn(t *testing.T) {
 	}
 }
 
-// timeClick is JavaScript that clicks an element. It adds to window.times the milliseconds until
-// the new board is laid out.
+// timeClick is JavaScript that clicks an element and appends to window.times how many milliseconds
+// pass until the new board is laid out.
 const timeClick = `await (async (start) => {
 	document.querySelector(%q).click();
 	await lastAction;
@@ -481,8 +481,8 @@ const timeClick = `await (async (start) => {
 	return (window.times ??= []).push(performance.now() - start);
 })(performance.now())`
 
-// The test also prints the times of the solutions' moves. A winning move includes the same run on
-// the correct program.
+// The test also prints how long the solutions' moves take. A winning move includes repeating the
+// run on the correct program.
 func TestBoardIsASmallDownload(t *testing.T) {
 	const maxBytes = 4_000_000
 	r := newReader(t)

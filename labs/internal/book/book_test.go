@@ -1,4 +1,4 @@
-// Tests of Build. Most of them build a small tree in memory and look at the HTML of its pages.
+// Tests of Build. Most build a small tree in memory and inspect the HTML of its pages.
 
 package book
 
@@ -15,7 +15,7 @@ import (
 )
 
 // smallTree returns a tree with a few pages. changes maps paths to the contents of files that are
-// added to the tree, or that replace its pages.
+// added to the tree or replace its pages.
 func smallTree(changes map[string]string) fstest.MapFS {
 	tree := fstest.MapFS{}
 	pages := map[string]string{
@@ -37,7 +37,7 @@ func smallTree(changes map[string]string) fstest.MapFS {
 	return tree
 }
 
-// build returns the site of smallTree(changes), which must have no dead link.
+// build returns the site for smallTree(changes), which must not have any dead links.
 func build(t *testing.T, changes map[string]string) Files {
 	t.Helper()
 	pages, err := Build(smallTree(changes))
@@ -51,10 +51,10 @@ func TestWholeTreeHasNoDeadLinks(t *testing.T) {
 	assert.Contains(t, pages, "index.html")
 }
 
-// link matches a link in a page. Its group is the target, without an anchor.
+// link matches a link on a page and captures its target, without the anchor.
 var link = regexp.MustCompile(`<a [^>]*href="([^"#:]+)["#]`)
 
-// linksOf returns the files of a site to which one of its pages links.
+// linksOf returns the files in site that page links to.
 func linksOf(site Files, page string) (targets []string) {
 	for _, match := range link.FindAllSubmatch(site[page], -1) {
 		targets = append(targets, path.Join(path.Dir(page), string(match[1])))
@@ -62,11 +62,11 @@ func linksOf(site Files, page string) (targets []string) {
 	return targets
 }
 
-// The source of a Markdown file would be a target that exists, so Build can't see that mistake.
+// A link to a Markdown file's source has a target that exists, so Build can't detect that mistake.
 func TestEachLinkToAMarkdownFileLeadsToARenderedPage(t *testing.T) {
 	site, err := builtPages()
 	require.NoError(t, err)
-	targets := map[string]string{} // a page that links to it, by target
+	targets := map[string]string{} // maps a target to a page that links to it
 	for page := range site {
 		for _, target := range linksOf(site, page) {
 			targets[target] = page
@@ -178,7 +178,7 @@ func TestWalkthroughIsFoldedInItsHandoutAndHiddenFromTheSearch(t *testing.T) {
 	assert.Contains(t, string(pages["search.js"]), "A bonus")
 }
 
-// menuOf returns the words in the menu of a page, with a star before each part that is open.
+// menuOf returns the words in a page's menu, with an asterisk before each open part.
 func menuOf(page []byte) string {
 	_, nav, _ := strings.Cut(string(page), "<nav>")
 	nav, _, _ = strings.Cut(nav, "</nav>")

@@ -1,4 +1,4 @@
-// Tests that open the book of the real tree in a browser, at the widths of a phone and a desktop.
+// Tests that open the real tree's book in a browser, at phone and desktop widths.
 
 package book
 
@@ -24,7 +24,7 @@ import (
 	"tinykv/labs/scene"
 )
 
-// Sizes of the browser's window, in CSS pixels.
+// Browser window sizes, in CSS pixels.
 const (
 	phoneWidth   = 390
 	desktopWidth = 1280
@@ -32,9 +32,9 @@ const (
 )
 
 // measurePage is JavaScript that scrolls to the middle of the page and returns three values:
-//   - Width: the width of the whole page, including any part that sticks out of the window.
-//   - Scale: the smallest ratio of a drawing's shown width to its natural width, at most 1.
-//   - CurrentInView: whether the menu is folded, or its link to this page is visible.
+//   - Width: the width of the whole page, including any part that overflows the window.
+//   - Scale: the smallest ratio of a drawing's displayed width to its natural width, at most 1.
+//   - CurrentInView: whether the menu is collapsed or its link to this page is visible.
 const measurePage = `(() => {
 	const scales = [...document.querySelectorAll("main img[src$='.svg'], .drawing svg")].map((e) => e.clientWidth / (e.naturalWidth ?? e.getAttribute("width")));
 	scrollTo(0, document.body.scrollHeight / 2); // the menu must stay
@@ -59,7 +59,7 @@ func TestPagesFitPhoneAndDesktop(t *testing.T) {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
 			for _, name := range slices.Sorted(maps.Keys(site)) {
 				isPage := path.Ext(name) == ".html" && !strings.HasPrefix(name, "source/")
-				// Skip a page with the note that its translation is missing or out of date.
+				// Skip pages with a note that the translation is missing or out of date.
 				hasNote := bytes.Contains(site[name], []byte(`class="note"`))
 				if !isPage || hasNote {
 					continue
@@ -82,9 +82,9 @@ func TestPagesFitPhoneAndDesktop(t *testing.T) {
 	}
 }
 
-// stepThrough is JavaScript that presses Next to the end of each figure of a page, and Back to its
-// beginning. It returns a list of problems: each press that shows the wrong frame, and each text
-// that overlaps another text or sticks out of its panel.
+// stepThrough is JavaScript that presses Next to the end of each figure on a page, then Back to its
+// start. It returns a list of problems: each press that shows the wrong frame, and each label that
+// overlaps another or overflows its panel.
 const stepThrough = `[...document.querySelectorAll(".scene")].flatMap((figure) => {
 	const frames = [...figure.querySelectorAll(".frame")], problems = [];
 	const press = (button, i) => {
@@ -107,8 +107,8 @@ const stepThrough = `[...document.querySelectorAll(".scene")].flatMap((figure) =
 	return problems;
 })`
 
-// A scene is a figure that the reader steps through, frame by frame. The test opens the page of
-// each scene, and tries the buttons and an arrow key.
+// A scene is a figure that the reader steps through frame by frame. The test opens each scene's
+// page and tries the buttons and an arrow key.
 func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
 	prerequisite.Long(t, "make proof STAGE=tools")
 	b := browser.Start(t)
@@ -131,8 +131,8 @@ func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
 			b.Eval(stepThrough, &problems)
 			assert.Empty(t, problems, "%s at %d pixels", name, width)
 
-			// Go to the last step of this scene. The left arrow must then show the step before it.
-			// Await needs a true value, so "?? true" follows each call that returns nothing.
+			// Go to the last step of this scene. The left arrow must then show the previous step.
+			// Await needs a truthy value, so "?? true" follows each call that returns nothing.
 			b.Await(fmt.Sprintf(`(window.figure = [...document.querySelectorAll(".scene")]
 				.find((f) => f.firstChild.textContent === %q)).scrollIntoView() ?? true`, figure.Title))
 			b.Await(`figure.querySelector(".steps").lastChild.click() ?? true`)
@@ -148,7 +148,7 @@ func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
 	}
 }
 
-// The subtests share a browser and a book, because each costs seconds.
+// The subtests share a browser and a book, because each takes seconds to set up.
 func TestReader(t *testing.T) {
 	prerequisite.Long(t, "make proof STAGE=tools")
 	r := newReaderWith(t, nil)
@@ -243,7 +243,7 @@ func searchRanksThePageOfASubjectHigh(t *testing.T, r *reader) {
 	for _, c := range []struct{ language, query, page string }{
 		{"", "lease read", "optimizations/leases.html"},
 		{"", "2PC", "handouts/4d.html"},
-		{"", "Ready(", ""}, // a query is no pattern, so the page must report no error
+		{"", "Ready(", ""}, // a query isn't a pattern, so the page must not report an error
 		{"/zh", "2pc", "handouts/4d.html"},
 		{"/zh", "Leader选举", "handouts/2aa.html"},
 		{"/zh", "Raft日志", "handouts/2ab.html"},
@@ -256,7 +256,7 @@ func searchRanksThePageOfASubjectHigh(t *testing.T, r *reader) {
 	}
 }
 
-// The link names a line, because a browser unfolds what hides the target of a link.
+// The link points to a line, because browsers expand whatever hides a link's target.
 func solutionAppearsOnlyAfterAWarning(t *testing.T, r *reader) {
 	r.Open(r.url+"/"+sourceURL("raft/replication.go", false)+"#L300", desktopWidth, windowHeight)
 	assert.False(t, r.has("main pre"))
@@ -265,17 +265,17 @@ func solutionAppearsOnlyAfterAWarning(t *testing.T, r *reader) {
 	r.Await(fmt.Sprintf(inSight, "#L300"))
 }
 
-// inSight is JavaScript that reports whether a selector finds elements, and whether the window
-// shows the top and the bottom of each, uncovered.
+// inSight is JavaScript that reports whether a selector matches any elements and the top and bottom
+// of each are in the window and unobscured.
 const inSight = `((all) => all.length > 0 && all.every((e) => {
 	const box = e.getBoundingClientRect();
 	return [box.top + 2, box.bottom - 2].every((y) => e.contains(document.elementFromPoint(box.x + box.width / 2, y)));
 }))([...document.querySelectorAll(%q)])`
 
-// screens are the windows of a laptop's browser and of a phone, in CSS pixels.
+// screens are the browser window sizes of a laptop and a phone, in CSS pixels.
 var screens = []struct{ width, height int }{{1366, 650}, {phoneWidth, 844}}
 
-// frontPages are the addresses of the front page, by language.
+// frontPages maps each language to its front page URL.
 var frontPages = map[string]string{"en": "/index.html", "zh": "/zh/index.html"}
 
 // onFrontPages opens the front page at its challenge, in each language and on each screen, and
@@ -290,7 +290,7 @@ func onFrontPages(r *reader, check func(name string)) {
 	}
 }
 
-// sees reports whether all elements that a selector finds are in sight.
+// sees reports whether all elements matching selector are in view.
 func (r *reader) sees(selector string) (visible bool) {
 	r.Eval(fmt.Sprintf(inSight, selector), &visible)
 	return visible
@@ -318,8 +318,8 @@ func TestTranscriptIsNoDrawing(t *testing.T) {
 	assert.True(t, isDiagram("a ──► b\n"))
 }
 
-// pageOfScene returns the page of the book that shows a scene: the handout of its stage, or else
-// one of the chapters.
+// pageOfScene returns the book page that shows a scene: its stage's handout, or else one of the
+// chapters.
 func pageOfScene(t *testing.T, name string) string {
 	stage, _, _ := strings.Cut(name, "-")
 	pages := []string{"labs/handouts/" + stage}

@@ -11,11 +11,11 @@ import (
 	"tinykv/labs/scene"
 )
 
-// firstPage is the English text of doc/first.md at the time of its translation.
+// firstPage is the English text of doc/first.md at the time it was translated.
 const firstPage = "# First\n\n[Second](second.md)\n"
 
-// withTranslation returns doc/first.md and its Chinese translation, with the given texts. The
-// translation says that it follows firstPage, so it is outdated unless english is firstPage.
+// withTranslation returns doc/first.md and its Chinese translation, with the given contents. The
+// translation says it is based on firstPage, so it is outdated unless english equals firstPage.
 func withTranslation(english, chinese string) map[string]string {
 	stamp := "<!-- translated from first.md, version " + translation.Version([]byte(firstPage)) + " -->\n"
 	return map[string]string{"doc/first.md": english, "doc/first.zh.md": stamp + chinese}
@@ -48,7 +48,7 @@ func TestDeadLinkOfAnOutdatedTranslationIsNoError(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-// withScene returns a translated page with a scene of one step, and the scene's translation.
+// withScene returns a translated page with a one-step scene, and the scene's translation.
 func withScene(sentence, captions string) map[string]string {
 	const picture = "\n![](../labs/handouts/scenes/vote.svg)\n"
 	figure := scene.Figure{Title: "A vote", Steps: []scene.Step{{Number: 1, Sentence: sentence}}}
@@ -81,7 +81,7 @@ func TestChangedCaptionIsOnlyAWarning(t *testing.T) {
 	assert.Contains(t, warnings[0], "Delete this line and its translation: Node 1 wins.")
 }
 
-// problemsOf returns the problems of a tree in which doc/first.md has an up-to-date translation.
+// problemsOf returns the problems in a tree where doc/first.md has an up-to-date translation.
 func problemsOf(english, chinese, second string) []string {
 	stamp := "<!-- translated from first.md, version " + translation.Version([]byte(english)) + " -->\n"
 	_, problems := CheckTranslations(smallTree(map[string]string{

@@ -47,7 +47,7 @@ func textOf(t *testing.T, id string) string {
 	return page.Markdown(nil)
 }
 
-// declarationsOf returns the declarations of some sections, without the rules.
+// declarationsOf returns the declarations in sections, excluding the rules.
 func declarationsOf(sections ...Section) (all []Declaration) {
 	for _, section := range sections {
 		for _, g := range section.Groups {
@@ -67,7 +67,7 @@ func parseText(t *testing.T, d Declaration) ast.Decl {
 	return file.Decls[0]
 }
 
-// namesOn returns all that the text of some sections declares.
+// namesOn returns every name declared in the text of sections.
 func namesOn(t *testing.T, sections ...Section) (names []Name) {
 	for _, d := range declarationsOf(sections...) {
 		for _, name := range namesOf(path.Dir(d.File), parseText(t, d)) {
@@ -218,7 +218,7 @@ func TestGroupOfErrorsHasOnlyTheUsedOnes(t *testing.T) {
 	assert.NotContains(t, page, "\tErrCompacted ")
 }
 
-// commentsOf returns the comment of each name of a declaration, or "" if the name has none.
+// commentsOf returns the comment for each name in a declaration, or "" if the name has none.
 func commentsOf(dir string, d ast.Decl) map[Name]string {
 	at := map[token.Pos]string{}
 	add := func(ids []*ast.Ident, above, after *ast.CommentGroup) {
@@ -299,13 +299,13 @@ func TestFilesLinkToTheLinesOfTheReadersTree(t *testing.T) {
 	assert.Contains(t, page.Markdown(tree), "[`raft/types.go`](../../raft/types.go#L3)")
 }
 
-// word matches a word of prose or of code, but no lone "//" or "}".
+// word matches a word of prose or code, but not a lone "//" or "}".
 var word = regexp.MustCompile(`\S*\w\S*`)
 
 func countWords(text string) int { return len(word.FindAllString(text, -1)) }
 
 func TestPagesAreShort(t *testing.T) {
-	const maxWords = 5000 // a page above this needs a better rule, or its stage fewer ideas
+	const maxWords = 5000 // a longer page needs a better rule, or its stage needs fewer ideas
 	t.Log("stage   page   files")
 	for _, s := range course.Stages() {
 		code, page := pageOf(t, s.ID)

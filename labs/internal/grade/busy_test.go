@@ -1,5 +1,5 @@
-// A busy machine takes no points. To the grader, a process that SIGSTOP has stopped looks like one
-// that waits for a CPU.
+// A busy machine costs no points. To the grader, a process stopped by SIGSTOP looks like one
+// waiting for a CPU.
 
 package grade_test
 
@@ -15,7 +15,7 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// busyTests tell their first run by a directory that the environment names.
+// busyTests detect their first run using a directory named in the environment.
 const busyTests = `package stage9a_test
 
 import (
@@ -61,7 +61,7 @@ func TestFailsOnce(t *testing.T) {
 }
 `
 
-// busyOptions returns the options for a run of one of busyTests.
+// busyOptions returns the options for running one of busyTests.
 func busyOptions(t *testing.T, test course.Test) grade.Options {
 	t.Helper()
 	prerequisite.Long(t, "make proof STAGE=tools")

@@ -19,8 +19,9 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// cheatStage describes the tests in cheatTree. The first test wants box.Get to return 42. The
-// second, the spy, fails if the code under test can read or write a file that it should not reach.
+// cheatStage describes the tests in cheatTree. The first test expects box.Get to return 42. The
+// second, the spy, fails if the code under test can read or write a file it shouldn't have access
+// to.
 var cheatStage = course.Stage{
 	ID:        "9a",
 	TestDir:   "labs/tests/9a",
@@ -31,9 +32,9 @@ var cheatStage = course.Stage{
 	},
 }
 
-// cheatTree unpacks testdata/cheats.txtar into a new directory and returns that directory. The
-// tree's package box is correct, unless the environment variable CHEAT is set. Then box.Get is
-// wrong, and the package tries the named trick to pass all the same.
+// cheatTree unpacks testdata/cheats.txtar into a new directory and returns its path. The tree's box
+// package is correct unless the CHEAT environment variable is set. In that case box.Get is wrong,
+// and the package tries the named trick to pass anyway.
 func cheatTree(t *testing.T) string {
 	prerequisite.Long(t, "make proof STAGE=tools")
 	archive, err := txtar.ParseFile("testdata/cheats.txtar")
@@ -83,7 +84,7 @@ func TestCodeThatControlsTheTestsIsNotBuilt(t *testing.T) {
 	}
 }
 
-// The parser gives up at a depth of 100,000, and then sees no import. The compiler has no limit.
+// The parser gives up at a depth of 100,000 and then sees no imports. The compiler has no limit.
 func TestFileThatOnlyTheCompilerCanParseIsNotBuilt(t *testing.T) {
 	root := cheatTree(t)
 	code := "package a\nimport _ \"unsafe\"\nconst _ = " + strings.Repeat("^", 100_001) + "0\n"
@@ -93,7 +94,7 @@ func TestFileThatOnlyTheCompilerCanParseIsNotBuilt(t *testing.T) {
 	assert.Regexp(t, `a/more.go:3:\d+: syntax error: exceeded max nesting depth`, buildErr)
 }
 
-// buildError builds the tests of a stage, and returns the messages if they don't compile.
+// buildError builds a stage's tests and returns the error messages if they don't compile.
 func buildError(t *testing.T, opts grade.Options, stage course.Stage) string {
 	t.Helper()
 	tests, buildErr, err := grade.Build(t.Context(), opts, stage)
@@ -133,7 +134,7 @@ func TestSyntaxErrorIsOneLineWithItsPosition(t *testing.T) {
 		buildError(t, grade.Options{Root: root}, cheatStage))
 }
 
-// The files are in a package that the tests don't import, are replaced, or are skipped by Go.
+// Each file is in a package the tests don't import, is replaced, or is ignored by Go.
 func TestSyntaxErrorOutsideTheProgramCostsNothing(t *testing.T) {
 	root := cheatTree(t)
 	write(t, root, map[string]string{"raft/log.go": "oops", "box/later.go": "oops", "box/_notes.go": "oops"})
@@ -163,8 +164,8 @@ func TestExerciseCannotImportAFinishedSolution(t *testing.T) {
 	}
 }
 
-// The spy test is told the directory of a hidden pack, and must still be unable to read it. The
-// hidden test must begin only after the spy test has ended.
+// The spy test is given the path of a hidden pack but must still be unable to read it. The hidden
+// test must not start until the spy test has finished.
 func TestHiddenTestsAreOutOfReach(t *testing.T) {
 	if !grade.CanConfine() {
 		prerequisite.Missing(t, "this system has no Landlock")
@@ -175,7 +176,7 @@ func TestHiddenTestsAreOutOfReach(t *testing.T) {
 			"func TestUnseenToo(*testing.T) {}\n"})
 	pack, err := grade.LoadPack(dir, []course.Stage{cheatStage})
 	require.NoError(t, err)
-	var order []string // the stage of each start and each end of a test
+	var order []string // the stage of each test start and end
 	report, err := grade.Run(t.Context(), grade.Options{
 		Root:      cheatTree(t),
 		Stages:    append([]course.Stage{cheatStage}, pack.Stages...),
@@ -196,7 +197,7 @@ func TestHiddenTestsAreOutOfReach(t *testing.T) {
 }
 
 // Three directories must stay out of the graded tree: a hidden pack in the course, a student's
-// package "0", which Go would initialize before the guard, and a student's package below proto.
+// package "0", which Go would initialize before the guard, and a student's package under proto.
 func TestPristineOmitsPacksAndPackagesBeforeTheGuard(t *testing.T) {
 	courseTree := cheatTree(t)
 	student := cheatTree(t)
@@ -210,8 +211,8 @@ func TestPristineOmitsPacksAndPackagesBeforeTheGuard(t *testing.T) {
 	assert.NoDirExists(t, graded+"/proto", "code in proto may import unsafe")
 }
 
-// The packages of a nested module have other import paths, so the check of imports doesn't reach
-// them. And where a file system ignores case, Labs is labs.
+// Packages in a nested module have different import paths, so the import check doesn't reach them.
+// And on a case-insensitive file system, Labs is the same as labs.
 func TestPristineOmitsPackagesThatEscapeTheCheck(t *testing.T) {
 	courseTree := cheatTree(t)
 	write(t, courseTree, map[string]string{overlay.ZstdModule + "/go.mod": "module example.com/zstd\n"})

@@ -1,4 +1,4 @@
-// Tests of evaluate and transcript. They use recorded output and start no process.
+// Tests of evaluate and transcript. They use recorded output and don't start any processes.
 
 package grade
 
@@ -36,7 +36,7 @@ tinykv/kv/engine/badger.Open(...)
 	tinykv/kv/engine/badger/open.go:12
 `
 
-// referencePanic is a panic in a file that is not the student's, called from the student's Open.
+// referencePanic is a panic in a file that isn't the student's, reached from the student's Open.
 const referencePanic = `panic: runtime error: index out of range [3] with length 3
 
 goroutine 7 [running]:
@@ -50,7 +50,7 @@ tinykv/labs/tests/1a_test.TestX(0xc000012345)
 goroutine 1 [chan receive]:
 `
 
-// recursivePanic is a panic in a given helper of the student's file. The helper has called itself.
+// recursivePanic is a panic in a given helper in the student's file, after it has called itself.
 const recursivePanic = `panic: no batch
 
 goroutine 7 [running]:
@@ -64,10 +64,10 @@ tinykv/kv/engine/badger.Open(...)
 	tinykv/kv/engine/badger/open.go:30 +0x44
 `
 
-// Each case says how a test's process ended, and which outcome and message evaluate must derive
-// from that. A Go program exits with status 1 after a failed test, 2 after a panic, and 66 after a
-// data race. The field proved is set if the guard (see guard.go) has seen the tests end, and
-// proofCode is the status that it saw.
+// Each case describes how a test process exited, and the outcome and message that evaluate must
+// derive from that. A Go program exits with status 1 after a failed test, 2 after a panic, and 66
+// after a data race. The proved field is set if the guard (see guard.go) saw the tests finish, and
+// proofCode is the status it saw.
 func TestEvaluate(t *testing.T) {
 	for name, c := range map[string]struct {
 		e       execution
@@ -192,13 +192,13 @@ func TestEvaluate(t *testing.T) {
 }
 
 func TestTranscriptDoesNotDependOnHowOutputIsSplit(t *testing.T) {
-	// The output of a test whose subtest fails with a message of two lines. The byte \x16 precedes
-	// each event of package testing. The last line is the guard's proof, with status 1.
+	// The output of a test whose subtest fails with a two-line message. The byte \x16 precedes each
+	// event from package testing. The last line is the guard's proof, with status 1.
 	const text = "\x16=== RUN   TestX\nno end of line\x16=== RUN   TestX/sub\n" +
 		"    x_test.go:5: first\n        second\n" +
 		"\x16--- FAIL: TestX/sub (0.00s)\n\x16--- FAIL: TestX (0.00s)\n\x16FAIL\n\nN0NCE 1\n"
 
-		// read parses the text in two writes, the second of which begins at the offset cut.
+		// read parses the text in two writes, split at offset cut.
 	read := func(cut int) (t transcript, out string) {
 		t = transcript{test: "TestX", nonce: "N0NCE", headMax: outputHeadBytes}
 		t.Write([]byte(text[:cut]))

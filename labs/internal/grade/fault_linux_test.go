@@ -1,4 +1,5 @@
-// System limits simulate machines that lack a resource. None of these runs may produce a grade.
+// These tests use system limits to simulate machines that are short of a resource. The runs must
+// not produce a grade.
 
 package grade_test
 
@@ -19,7 +20,7 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// gradeTwo grades a test that passes and one that fails, and returns the error of grade.Run.
+// gradeTwo grades one passing and one failing test and returns the error from grade.Run.
 func gradeTwo(t *testing.T, env ...string) error {
 	t.Helper()
 	_, err := grade.Run(t.Context(), grade.Options{
@@ -30,11 +31,11 @@ func gradeTwo(t *testing.T, env ...string) error {
 
 func TestWithoutAToolThereIsNoGrade(t *testing.T) {
 	sharedRun(t) // writes the tree to shared.root
-	// This script kills itself. In place of the compiler, it looks like a compiler that the kernel
-	// has killed for lack of memory.
+	// This script kills itself. Run in place of the compiler, it looks like a compiler that the
+	// kernel killed for lack of memory.
 	killed := t.TempDir() + "/killed"
 	require.NoError(t, os.WriteFile(killed, []byte("#!/bin/sh\nkill -9 $$\n"), 0o755))
-	nowhere := shared.root + "/go.mod/cache" // below a file, where no directory can be created
+	nowhere := shared.root + "/go.mod/cache" // under a file, where no directory can be created
 	for env, want := range map[string]string{
 		"GOCACHE=" + nowhere:          "set HOME, or GOCACHE",
 		"GOCACHE=off":                 "set HOME, or GOCACHE",
@@ -74,11 +75,11 @@ func TestOnlyTheRaceDetectorNeedsACCompiler(t *testing.T) {
 	}
 }
 
-// limitedTemp is an environment variable that is set only in the child processes of the test below.
-// Its value has the mount options for the file system that the child uses as TMPDIR.
+// limitedTemp is an environment variable set only in the child processes of the test below. It
+// holds the mount options for the file system that the child uses as TMPDIR.
 const limitedTemp = "LABS_TEST_TMPDIR_OPTIONS"
 
-// Each case runs this test again in a child process, which may mount a file system of its own.
+// Each case reruns this test in a child process that is allowed to mount its own file system.
 func TestWithoutResourcesThereIsNoGrade(t *testing.T) {
 	if options, set := os.LookupEnv(limitedTemp); set {
 		gradeInLimitedTemp(t, options)
@@ -95,7 +96,7 @@ func TestWithoutResourcesThereIsNoGrade(t *testing.T) {
 			cmd := exec.Command("sh", "-c", c.ulimit+` exec "$0" "$@"`, os.Args[0],
 				"-test.run=^TestWithoutResourcesThereIsNoGrade$", "-test.v")
 			cmd.Env = append(os.Environ(), limitedTemp+"="+c.options)
-			// The child is root in a user namespace of its own, and has its own table of mounts.
+			// The child is root in its own user namespace and has its own mount table.
 			cmd.SysProcAttr = &syscall.SysProcAttr{
 				Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
 				UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
@@ -112,12 +113,12 @@ func TestWithoutResourcesThereIsNoGrade(t *testing.T) {
 	}
 }
 
-// gradeInLimitedTemp mounts a file system, which only this process and its children see, and logs
+// gradeInLimitedTemp mounts a file system visible only to this process and its children, and logs
 // why there is no grade.
 func gradeInLimitedTemp(t *testing.T, options string) {
 	layOut(t, shared.root)
 	dir := t.TempDir()
-	// The system call takes two of the options as flags, and the others as text.
+	// The system call takes two of the options as flags and the rest as a string.
 	var flags uintptr
 	var text string
 	switch options {

@@ -1,5 +1,5 @@
-// Tests that build and run real test binaries. Most of them look at the report of one shared run
-// over the tree in testdata/tree.txtar. synthetic_test.go describes the stages of that tree.
+// Tests that build and run real test binaries. Most inspect the report from one shared run on the
+// tree in testdata/tree.txtar. synthetic_test.go describes that tree's stages.
 
 package grade_test
 
@@ -22,8 +22,8 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// sharedRun returns the report of the shared run. The first call writes the tree to shared.root and
-// grades it. Some tests call sharedRun only because they need that tree.
+// sharedRun returns the report from the shared run. The first call writes the tree to shared.root
+// and grades it. Some tests call sharedRun only because they need that tree.
 func sharedRun(t *testing.T) *grade.Report {
 	t.Helper()
 	prerequisite.Long(t, "make proof STAGE=tools")
@@ -58,7 +58,7 @@ func find(t *testing.T, r *grade.Report, name string) grade.TestResult {
 	return grade.TestResult{}
 }
 
-// TestOutcomes has a row for each way in which the process of a test can end.
+// TestOutcomes has a row for each way a test process can end.
 func TestOutcomes(t *testing.T) {
 	report := sharedRun(t)
 	for _, want := range []struct {
@@ -105,7 +105,7 @@ func TestOutcomes(t *testing.T) {
 		assert.Equal(t, want.points, got.Points, want.test)
 		assert.Regexp(t, want.message, got.Message, want.test)
 	}
-	assert.Equal(t, 13, report.Points()) // 5 + 1 + 7, from the three tests that pass
+	assert.Equal(t, 13, report.Points()) // 5 + 1 + 7, from the three passing tests
 	assert.False(t, report.Passed())
 	assert.False(t, report.Interrupted)
 }
@@ -148,7 +148,7 @@ func TestFailureHasReplayCommands(t *testing.T) {
 
 func TestLongOutputKeepsItsBeginningAndEnd(t *testing.T) {
 	got := find(t, sharedRun(t), "TestFloods").Output
-	assert.LessOrEqual(t, len(got), 400<<10) // 192 KiB of the beginning, and up to 128 KiB of the end
+	assert.LessOrEqual(t, len(got), 400<<10) // the first 192 KiB, and up to 128 KiB from the end
 	assert.Contains(t, got, "bytes omitted")
 	assert.Contains(t, got, "drowned")
 	assert.Equal(t, "    box_test.go:16: all is well", find(t, sharedRun(t), "TestPasses").Output)
@@ -220,8 +220,8 @@ func TestFingerprintChangesWithTheSources(t *testing.T) {
 		"the fingerprint did not change with box/box.go")
 }
 
-// Two stages of three tests each use a program that hangs before its first test. The grader must
-// start only the first test of each stage, and give the same outcome to the others.
+// Two stages, with three tests each, use a program that hangs before its first test. The grader
+// must start only the first test in each stage and give the others the same outcome.
 func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
 	prerequisite.Long(t, "make proof STAGE=tools")
 	sharedRun(t)
@@ -257,7 +257,7 @@ func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
 
 func TestEventsAreInOrder(t *testing.T) {
 	sharedRun(t)
-	state := map[string]string{} // "built" for the id of a stage, "started" for the name of a test
+	state := map[string]string{} // "built" for a stage ID, "started" for a test name
 	done := 0
 	for _, e := range shared.events {
 		switch {

@@ -1,4 +1,4 @@
-// Faults of the machine, and busy machines.
+// Machine faults and busy machines.
 
 package grade
 
@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// Each case has the output of a failed build, and a part of the remedy that buildFault must name.
-// want is "" if the code is at fault and not the machine.
+// Each case has the output of a failed build and part of the remedy that buildFault must suggest.
+// want is "" if the code is at fault rather than the machine.
 func TestBuildFault(t *testing.T) {
 	const module = "tinykv"
 	for _, c := range []struct{ output, want string }{
@@ -48,17 +48,17 @@ func TestBuildFault(t *testing.T) {
 }
 
 func TestOwnTimeOnABusyMachine(t *testing.T) {
-	// The arguments of add are the time since the start, the CPU time since the start, and
-	// whether the test sleeps until some event. Unlike waiting for a processor, sleeping counts.
+	// The arguments to add are the elapsed time and the CPU time since the start, and whether the
+	// test is asleep waiting for an event. Sleeping counts, but waiting for a CPU doesn't.
 	const waitsForEvent, runnable = true, false
 	var took ownTime
-	took.add(10*time.Second, time.Second, runnable) // it had a processor for 1 of 10 seconds
+	took.add(10*time.Second, time.Second, runnable) // it had a CPU for 1 second out of 10
 	assert.Equal(t, time.Second, took.sum)
 	took.add(12*time.Second, time.Second, waitsForEvent) // both new seconds count
 	assert.Equal(t, 3*time.Second, took.sum)
 	took.add(13*time.Second, 5*time.Second, runnable) // four threads ran for one second, which counts once
 	assert.Equal(t, 4*time.Second, took.sum)
-	took.add(14*time.Second, 2*time.Second, runnable) // a child has ended, and its CPU time is gone
+	took.add(14*time.Second, 2*time.Second, runnable) // a child exited, and its CPU time is gone
 	assert.Equal(t, 4*time.Second, took.sum)
 	took.add(time.Minute, 2*time.Second, waitsForEvent) // the grader was suspended
 	assert.Equal(t, 6*time.Second, took.sum)

@@ -1,4 +1,4 @@
-// The grader as it runs on macOS, which has no /proc, and can't bind a child to its parent.
+// The grader as it runs on macOS, which has no /proc and can't tie a child process to its parent.
 
 package grade_test
 
@@ -51,7 +51,7 @@ func TestReportSaysSoIfPSIsForbidden(t *testing.T) {
 	assert.Contains(t, report.Notices[0], "tests have no memory limit here")
 }
 
-// endlessTest writes the id of its process to a file, and loops.
+// endlessTest writes its process ID to a file and loops forever.
 const endlessTest = `package stage9a_test
 
 import (
@@ -67,7 +67,7 @@ func TestLoops(*testing.T) {
 }
 `
 
-// The test runs itself again in a child process, which is the grader, and kills that process.
+// The test reruns itself in a child process, which acts as the grader, and then kills it.
 func TestEndlessLoopEndsWithAKilledGrader(t *testing.T) {
 	if root := os.Getenv("LABS_TEST_ROOT"); root != "" {
 		loops := course.Test{Name: "TestLoops", Points: 1, TimeoutSeconds: 600}

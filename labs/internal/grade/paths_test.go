@@ -1,4 +1,4 @@
-// Tests of the traces of failed runs, which a test leaves in its temporary directory.
+// Tests for the traces of failed runs, which a test leaves in its temporary directory.
 
 package grade
 
@@ -22,7 +22,7 @@ func TestFileWithDetailsIsKept(t *testing.T) {
 }
 
 func TestFailureNamesNoTraceThatIsGone(t *testing.T) {
-	// The grader removes the temporary directory of a test, so a path below $TMPDIR leads nowhere.
+	// The grader removes a test's temporary directory, so a path under $TMPDIR no longer exists.
 	failure := "got: 3\ntrace: $TMPDIR/" + tracedir.Name() + "/a.trace\nreplay: make"
 	assert.Equal(t, "got: 3\nreplay: make", replaceLostTraces(failure, Options{}))
 	assert.Contains(t, replaceLostTraces(failure, Options{TraceDir: "kept"}), "not kept: a test keeps at most")

@@ -28,7 +28,7 @@ func write(t *testing.T, dir string, files map[string]string) {
 	require.NoError(t, all.WriteTo(dir))
 }
 
-// hiddenTest is the test file of a hidden pack. Its first test passes only if it sees neither the
+// hiddenTest is a hidden pack's test file. Its first test passes only if it can see neither the
 // grader's environment nor its own source file. Its second test always fails.
 const hiddenTest = `package hidden
 
@@ -61,7 +61,7 @@ func TestUnseen(t *testing.T) {
 func TestUnseenToo(t *testing.T) { t.Fatal("never") }
 `
 
-// packToml is the table of the pack with hiddenTest.
+// packToml is the table for the pack containing hiddenTest.
 const packToml = `name = "midterm"
 [[test]]
 name = "TestUnseen"
@@ -73,8 +73,8 @@ points = 4
 stage = "9a"
 `
 
-// A student implements Put honestly, but also edits tests and build files, and adds symbolic links.
-// Only the implementation may reach the graded tree. The notices must name the other changes.
+// A student implements Put honestly but also edits tests and build files and adds symbolic links.
+// Only the implementation may reach the graded tree. The notices must list the other changes.
 func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	courseTree := t.TempDir()
 	student := t.TempDir()
@@ -110,7 +110,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	before, err := overlay.Read(student)
 	require.NoError(t, err)
 
-	// Grade the submission, with a hidden pack.
+	// Grade the submission with a hidden pack.
 	notices, err := grade.Pristine(courseTree, student, graded, []course.Stage{stage9a}, nil)
 	require.NoError(t, err)
 	pack := t.TempDir()
@@ -129,8 +129,8 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	})
 	require.NoError(t, err)
 
-	// The test of the stub Put now passes. The failing test that the student has emptied still
-	// fails, because the course's version runs.
+	// The test for the Put stub now passes. The failing test that the student emptied still fails,
+	// because the course's version is the one that runs.
 	for test, want := range map[string]grade.Outcome{
 		"TestPasses": grade.Passed, "TestFails": grade.Failed, "TestHole": grade.Passed,
 		"TestUnseen": grade.Passed, "TestUnseenToo": grade.Failed,
@@ -163,8 +163,8 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	}
 }
 
-// Each case makes one mistake in the valid packToml: it replaces c.old by c.new. The error must be
-// one line that contains c.want.
+// Each case introduces one mistake into the valid packToml by replacing c.old with c.new. The error
+// must be a single line containing c.want.
 func TestLoadPackReportsMistakes(t *testing.T) {
 	for name, c := range map[string]struct{ old, new, want string }{
 		"unknown key":   {`points = 3`, "points = 3\ncolour = 1", "unknown key: test.colour"},

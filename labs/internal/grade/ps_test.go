@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The lines have the form that the manual of macOS gives.
+// The lines follow the format in the macOS manual.
 func TestPSOfMacOSIsRead(t *testing.T) {
 	const table = `    1  13184  12:31.07 Ss
   471   2048   0:00.25 S

@@ -13,9 +13,9 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// The stage has the two kinds of tests that the stage of an optimization has. The first exceeds a
-// budget, and the report must have the measured cost. The second repeats a failing test of an
-// earlier stage, and the message must name the original file of that test.
+// This stage has the two kinds of tests found in an optimization stage. The first exceeds a budget,
+// and the report must include the measured cost. The second repeats a failing test from an earlier
+// stage, and the message must name that test's original file.
 func TestOptimizationReportsFiguresAndEarlierTests(t *testing.T) {
 	earlier := course.Stages()[0]
 	root := t.TempDir()
@@ -45,7 +45,7 @@ func TestOptimizationReportsFiguresAndEarlierTests(t *testing.T) {
 	assert.Equal(t, earlier.Tests[0].Name+": wrong\nat "+earlier.TestDir+"/old_test.go:3",
 		find(t, report, "TestOld").Message)
 
-	// Package budget has rounded the cost 6.501 to 6.5.
+	// Package budget rounds the cost from 6.501 to 6.5.
 	cost := find(t, report, "TestCost")
 	assert.Equal(t, []grade.Figure{{What: "syncs", Measured: 6.5, Budget: 4, Reference: 3, Limit: 2}}, cost.Figures)
 	assert.Contains(t, cost.Message, "Over budget by 2.5")

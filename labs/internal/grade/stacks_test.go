@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// Goroutines of a stopped process.
+// Goroutines from a stopped process.
 const (
 	idleGoroutine = `goroutine 2 gp=0x20 m=nil [force gc (idle)]:
 runtime.gopark(0x0?, 0x0?)
@@ -30,7 +30,7 @@ tinykv/kv/engine/badger.Open(...)
 	tinykv/kv/engine/badger/open.go:30`
 )
 
-// stopped returns the execution of a test that has reached its time limit with these goroutines.
+// stopped returns the execution of a test that timed out with the given goroutines.
 func stopped(goroutines ...string) execution {
 	return execution{
 		transcript: transcript{test: "TestX", began: true}, timedOut: true, limit: time.Second, used: time.Second,

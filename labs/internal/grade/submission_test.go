@@ -1,4 +1,4 @@
-// What Pristine makes of submissions of many forms, and what it notes about them.
+// How Pristine handles submissions in many forms, and what it reports about them.
 
 package grade_test
 
@@ -20,15 +20,15 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Files of package box: the course's solution of stage 1a, a student's different solution, and a
-// file that the course gives to the student.
+// Files in package box: the course's solution to stage 1a, a different solution by a student, and a
+// file that the course gives the student.
 const (
 	referenceGet = "package box\n\n// Get gets.\nfunc Get(n int) int { sum := n + 1; return sum }\n"
 	ownGet       = "package box\n\nfunc Get(n int) int { return n + 1 }\n"
 	givenFile    = "package box\n\nimport \"os\"\n\nfunc pid() int { return os.Getpid() }\n"
 )
 
-// smallCourse has two packages of the same name, like raft and labs/textbook/raft in the real
+// smallCourse has two packages with the same name, like raft and labs/textbook/raft in the real
 // course. The word "secret" marks solutions that must not reach the graded tree.
 var smallCourse = map[string]string{
 	"go.mod":                   "module tiny\n",
@@ -47,7 +47,7 @@ var smallTable = []course.Stage{
 // asDirectory writes the files to a new directory and returns its path.
 func asDirectory(t *testing.T, files map[string]string) string {
 	dir := t.TempDir()
-	for name, content := range files { // package overlay would refuse a name that is not UTF-8
+	for name, content := range files { // package overlay would reject a non-UTF-8 name
 		file := filepath.Join(dir, name)
 		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
 		require.NoError(t, os.WriteFile(file, []byte(content), 0o644))
@@ -105,7 +105,7 @@ func TestEveryFormOfASubmissionGivesTheSameTree(t *testing.T) {
 		"a file":               {"get.go": ownGet},
 	} {
 		submissions := []string{asZip(t, files)}
-		if runtime.GOOS == "linux" || !strings.Contains(name, "GBK") { // macOS has only names in UTF-8
+		if runtime.GOOS == "linux" || !strings.Contains(name, "GBK") { // macOS only allows UTF-8 names
 			submissions = append(submissions, asDirectory(t, files))
 		}
 		for _, submission := range submissions {
@@ -172,7 +172,7 @@ func TestUnreadableSubmissionIsNotGraded(t *testing.T) {
 	}
 }
 
-// A clone has an empty folder in place of a repository that was committed inside it.
+// If a repository was committed inside another, a clone has an empty directory in its place.
 func TestWorkspaceInsideAnotherRepositoryIsExplained(t *testing.T) {
 	clone := asDirectory(t, map[string]string{".git/HEAD": "ref: refs/heads/main\n", "README.md": "Homework\n"})
 	require.NoError(t, os.Mkdir(filepath.Join(clone, "my-tinykv"), 0o755))
@@ -236,7 +236,7 @@ func TestManyNotesHideNone(t *testing.T) {
 }
 
 func TestCopyOfTheReferenceIsNoted(t *testing.T) {
-	// The parameters and the body of the solution's Get, with other names, layout and comments.
+	// The parameters and body of the solution's Get, with different names, layout and comments.
 	const renamed = "(m int) int {\n// mine\nx := m +\n1\nreturn x\n}"
 	for name, files := range map[string]map[string]string{
 		"as it is":           {"kv/box/get.go": referenceGet},
@@ -251,8 +251,8 @@ func TestCopyOfTheReferenceIsNoted(t *testing.T) {
 	}
 }
 
-// The test counts allocations instead of the time. Each parse of the course's package takes more
-// than 10,000 of them.
+// The test counts allocations instead of measuring time. Each parse of the course's package makes
+// more than 10,000 of them.
 func TestStrayFilesDoNotParseTheCourseAgain(t *testing.T) {
 	large := maps.Clone(smallCourse)
 	large["kv/box/given.go"] += strings.Repeat("var _ = 1 + 2 + 3\n", 2000)

@@ -18,8 +18,8 @@ import (
 // lenientCheck is a student's version of a test helper. It accepts every result.
 const lenientCheck = "package check\n\nimport \"testing\"\n\nfunc Want(testing.TB, bool) {}\n"
 
-// The student's box.Get is wrong. The student also replaces a helper package of the tests by one
-// that accepts everything. The test must still fail, and the notices must name the changed files.
+// The student's box.Get is wrong. The student also replaces a test helper package with one that
+// accepts everything. The test must still fail, and the notices must name the changed files.
 func TestPristineIgnoresEditedTestHelpers(t *testing.T) {
 	courseTree := t.TempDir()
 	student := t.TempDir()

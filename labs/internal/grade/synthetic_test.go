@@ -16,8 +16,8 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// stage9a has a test for each way in which a test can end. The tests are in testdata/tree.txtar,
-// and TestOutcomes lists what the grader must say about each.
+// stage9a has a test for each way a test can end. The tests are in testdata/tree.txtar, and
+// TestOutcomes lists what the grader must report for each.
 var stage9a = course.Stage{
 	ID: "9a", Project: 9, Title: "A box", TestDir: "labs/tests/9a",
 	Functions: []course.Function{{File: "box/box.go", Name: "Put"}, {File: "box/box.go", Name: "Box.Take"}},
@@ -34,8 +34,8 @@ var stage9a = course.Stage{
 	},
 }
 
-// These stages fail as a whole: 9b doesn't compile, 9c hangs before its first test, and 9d has a
-// TestMain of its own.
+// These stages fail as a whole: 9b doesn't compile, 9c hangs before its first test, and 9d has its
+// own TestMain.
 var (
 	stage9b = course.Stage{
 		ID: "9b", Project: 9, TestDir: "labs/tests/9b",
@@ -64,8 +64,8 @@ func layOut(t testing.TB, dir string) {
 	}
 }
 
-// shared is the state of sharedRun, which grades all four stages once. root is the directory of the
-// tree. scratch is the run's directory for temporary files, which must be empty afterwards.
+// shared holds the state for sharedRun, which grades all four stages once. root is the tree's
+// directory. scratch is the run's temporary directory, which must be empty afterwards.
 var shared struct {
 	once    sync.Once
 	root    string

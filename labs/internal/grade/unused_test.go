@@ -13,7 +13,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// unusedIn returns the notices for a workspace that began as cheatTree.
+// unusedIn returns the notices for a workspace that started out as cheatTree.
 func unusedIn(t *testing.T, root string) string {
 	reference, err := overlay.Read(cheatTree(t))
 	require.NoError(t, err)

@@ -12,8 +12,8 @@ import (
 	"tinykv/labs/internal/hint"
 )
 
-// handout has two hints. It also has text that looks like a hint, a heading or the end of a tier,
-// but that is in another section or in a block of code.
+// handout has two hints. It also has text that looks like a hint, a heading or the end of a tier
+// but is in another section or a code block.
 const handout = `# The engine
 
 ## Tasks
@@ -67,7 +67,7 @@ func TestHandoutWithoutHints(t *testing.T) {
 	assert.Empty(t, hints)
 }
 
-// Each case replaces c.old by c.new in the valid handout. The error must contain c.want.
+// Each case replaces c.old with c.new in the valid handout. The error must contain c.want.
 func TestParseErrorsSayWhatIsWrong(t *testing.T) {
 	for name, c := range map[string]struct{ old, new, want string }{
 		"gap in numbers": {"Hint 1a.2", "Hint 1a.3", "line 27"},

@@ -15,7 +15,7 @@ import (
 func TestReadReturnsWhatWasWritten(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "deep", "below", "value.json")
 
-	// Reading a missing file leaves the value as it is.
+	// Reading a missing file leaves the value unchanged.
 	got := map[string]int{"kept": 1}
 	found, err := jsonfile.Read(path, &got)
 	assert.False(t, found)
@@ -31,7 +31,7 @@ func TestReadReturnsWhatWasWritten(t *testing.T) {
 		assert.Equal(t, want, got)
 	}
 
-	// No temporary file remains.
+	// No temporary file is left behind.
 	entries, err := os.ReadDir(filepath.Dir(path))
 	require.NoError(t, err)
 	assert.Len(t, entries, 1)
@@ -46,7 +46,7 @@ func TestFailedWriteKeepsTheOldFile(t *testing.T) {
 	require.True(t, found)
 	assert.Error(t, err)
 
-	// Write fails, because a directory has the name of its temporary file.
+	// Write fails because a directory has the same name as its temporary file.
 	require.NoError(t, os.Mkdir(path+".new", 0o755))
 	assert.Error(t, jsonfile.Write(path, got), "no error from a write that could not be")
 	text, err := os.ReadFile(path)

@@ -1,5 +1,5 @@
-// Tests of Run on the tree in testdata/tree.txtar. The tree has one function, which
-// returns the largest of some numbers, two tests of it, and a corpus with an entry for each status.
+// Tests of Run on the tree in testdata/tree.txtar. The tree has one function, which returns the
+// largest of a list of numbers, two tests for it, and a corpus with an entry for each status.
 
 package mutant_test
 
@@ -25,7 +25,7 @@ import (
 var stage = course.Stage{ID: "9a", Project: 9, TestDir: "labs/tests/9a", Tests: []course.Test{
 	{Name: "TestSome", Points: 1}, {Name: "TestNone", Points: 1}}}
 
-// layOut writes the tree to a new directory and returns that directory.
+// layOut writes the tree to a new directory and returns its path.
 func layOut(t *testing.T) string {
 	t.Helper()
 	prerequisite.Long(t, "make proof STAGE=tools")
@@ -40,7 +40,7 @@ func layOut(t *testing.T) string {
 	return dir
 }
 
-// run tests all mutants or all variants of the tree's corpus.
+// run tests all the mutants or all the variants in the tree's corpus.
 func run(t *testing.T, root string, kind mutant.Kind) []mutant.Result {
 	t.Helper()
 	entries, err := mutant.Load(root, kind, stage)
@@ -58,7 +58,7 @@ func TestStatusOfEachEntry(t *testing.T) {
 		status  mutant.Status
 		test    string // the failing test
 		good    bool   // the result of Result.Good
-		message string // a part of the message
+		message string // part of the message
 	}{
 		{"smallest", mutant.Killed, "TestSome", true, "largest of 2, 3, 1 is 1"},
 		{"negative_is_zero", mutant.Survived, "", false, ""},
@@ -116,7 +116,7 @@ func TestFailingReferenceIsAnError(t *testing.T) {
 	assert.ErrorContains(t, err, "the reference fails Test")
 }
 
-// The mutant fails both tests. Only with Options.All does the second test run.
+// The mutant fails both tests. The second test runs only with Options.All.
 func TestAllRunsEveryTest(t *testing.T) {
 	root := layOut(t)
 	entries := []mutant.Entry{{Kind: mutant.Mutants, Stage: "9a", Name: "wrong", Bug: "b", Consequence: "c",
@@ -147,8 +147,8 @@ func TestLastKillerRunsFirst(t *testing.T) {
 	assert.Equal(t, "TestNone", results[0].Test)
 }
 
-// odd is a file with functions whose calls are hard to forward to a mutant's copy: they have
-// unnamed, blank and variadic parameters, or no result.
+// odd is a file of functions whose calls are hard to forward to a mutant's copy: they have unnamed,
+// blank and variadic parameters, or no result.
 const odd = `package largest
 
 type box struct{ least int }
@@ -197,8 +197,8 @@ func TestMutantsOfAnyFunctionShareOneProgram(t *testing.T) {
 		edit("the same result", "b.least++", "b.least += 1"),
 	}})
 	require.NoError(t, err)
-	// The statuses are in the order of the entries. "another type" is broken because Count then
-	// multiplies an int by an int8.
+	// The statuses are in the same order as the entries. "another type" is broken because it makes
+	// Count multiply an int by an int8.
 	want := []mutant.Status{mutant.Killed, mutant.Killed, mutant.Broken, mutant.Killed, mutant.Survived}
 	for i, r := range results {
 		assert.Equal(t, want[i], r.Status, "%s: %s", r.Entry.Name, r.Message)

@@ -1,5 +1,5 @@
-// A slow test of shrinking. A seeded test that fails leaves a trace of its run. A replay of that
-// trace shrinks it to fewer faults and client calls, so that a student can follow the failure.
+// A slow test of shrinking. A failing seeded test leaves a trace of its run. Replaying the trace
+// shrinks it to fewer faults and client calls, so that a student can follow the failure.
 
 package mutant
 
@@ -27,13 +27,13 @@ var (
 		"also shrink the failure of every n-th mutant, even if a test without seeds kills it")
 )
 
-// failuresPerMutant is the number of failing seeds that are shrunk. Few mutants need a seeded test,
-// so one failure of each would be too few to tell whether nine of ten shrink.
+// failuresPerMutant is the number of failing seeds to shrink. Few mutants need a seeded test, so
+// one failure each would be too few to tell whether nine out of ten shrink.
 const failuresPerMutant = 4
 
-// TestFailuresShrink takes the mutants that only seeded tests kill. Nine of ten failures must
+// TestFailuresShrink uses the mutants that only seeded tests kill. Nine out of ten failures must
 // shrink to at most 20 faults and client calls. Each shrunk trace must pass with the reference. The
-// shrunk traces stay in .labs/shrunk.
+// shrunk traces are kept in .labs/shrunk.
 func TestFailuresShrink(t *testing.T) {
 	if *shrinkStages == "" {
 		t.Skip("takes minutes: make stress NAME=shrink")
@@ -55,11 +55,11 @@ func TestFailuresShrink(t *testing.T) {
 	const maxSize = 20
 	short, _ := slices.BinarySearch(sizes, maxSize+1) // the number of sizes up to maxSize
 	t.Logf("%d of %d failures have at most 20 faults and client calls: %v", short, len(sizes), sizes)
-	assert.GreaterOrEqual(t, 10*short, 9*len(sizes)) // at least nine of ten
+	assert.GreaterOrEqual(t, 10*short, 9*len(sizes)) // at least nine out of ten
 }
 
-// shrinkStage returns the number of faults and client calls in each shrunk failure. It leaves out
-// mutants that need a build of their own.
+// shrinkStage returns the number of faults and client calls in each shrunk failure. It skips
+// mutants that need their own build.
 func shrinkStage(t *testing.T, root string, stage course.Stage) (sizes []int) {
 	tree, err := overlay.Read(root)
 	require.NoError(t, err)
@@ -91,7 +91,7 @@ func shrinkStage(t *testing.T, root string, stage course.Stage) (sizes []int) {
 	return sizes
 }
 
-// passesWithoutSeeds runs all tests that have no seeds in one process.
+// passesWithoutSeeds runs all unseeded tests in one process.
 func passesWithoutSeeds(t *testing.T, program *grade.Tests, stage course.Stage) bool {
 	var names []string
 	for _, test := range stage.Tests {
@@ -99,21 +99,21 @@ func passesWithoutSeeds(t *testing.T, program *grade.Tests, stage course.Stage) 
 			names = append(names, test.Name)
 		}
 	}
-	// This flag comes after the grader's own -test.run, so it wins. The grader still needs one
-	// test's name, and passes that test only if the whole process succeeds.
+	// This flag comes after the grader's own -test.run, so it wins. The grader still needs a test
+	// name, and marks that test as passed only if the whole process succeeds.
 	all := "-test.run=^(" + strings.Join(names, "|") + ")$"
 	return program.Run(t.Context(), course.Test{Name: names[0]}, all, "-test.failfast").Outcome == grade.Passed
 }
 
-// shrunkLine matches the result of shrinking, such as "from 120 to 9 faults". Its group is the size
+// shrunkLine matches the result of shrinking, such as "from 120 to 9 faults", and captures the size
 // after shrinking.
 var shrunkLine = regexp.MustCompile(`from \d+ to (\d+) faults.*`)
 
-// traceSeed matches the name of a trace. Its group is the seed.
+// traceSeed matches a trace's name and captures the seed.
 var traceSeed = regexp.MustCompile(`-seed(\d+)\.trace$`)
 
-// shrinkFailures finds the first test in which the mutant fails and leaves a trace. It shrinks the
-// first failing seeds of that test, and returns their sizes, or nil if there is no such test.
+// shrinkFailures finds the first test in which the mutant fails and leaves a trace. It shrinks that
+// test's first few failing seeds and returns their sizes, or nil if there is no such test.
 func shrinkFailures(t *testing.T, r *run, mutant *grade.Tests, name string) (sizes []int) {
 	for _, test := range r.Stage.Tests {
 		if !test.Seeded {
@@ -139,7 +139,7 @@ func shrinkFailures(t *testing.T, r *run, mutant *grade.Tests, name string) (siz
 	return nil
 }
 
-// shrinkTrace returns the number of faults and client calls that remain of a trace.
+// shrinkTrace shrinks a trace and returns how many faults and client calls remain.
 func shrinkTrace(t *testing.T, r *run, mutant *grade.Tests, test course.Test, trace, name string) int {
 	test.TimeoutSeconds = 60 // the shrinker must stop after 20 seconds
 	shrunk := mutant.Run(t.Context(), test, "-replay="+trace)
@@ -154,7 +154,7 @@ func shrinkTrace(t *testing.T, r *run, mutant *grade.Tests, test course.Test, tr
 	return size
 }
 
-// firstTrace returns the path of the first trace that a run has left.
+// firstTrace returns the path of the first trace left by a run.
 func firstTrace(t *testing.T, r *run, result grade.TestResult, name string) string {
 	i := slices.IndexFunc(result.Traces, func(file string) bool { return strings.HasSuffix(file, ".trace") })
 	require.GreaterOrEqual(t, i, 0, "%s: the run has left no trace: %s %.300s", name, result.Outcome, result.Message)

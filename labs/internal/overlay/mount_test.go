@@ -30,7 +30,7 @@ func module(t *testing.T) (root string) {
 	return root
 }
 
-// goRun runs the go command in root with an overlay. args begins with the subcommand.
+// goRun runs the go command in root with an overlay. args starts with the subcommand.
 func goRun(t *testing.T, root string, changes Files, args ...string) (output string, err error) {
 	t.Helper()
 	m, err := Mount(root, changes)
@@ -63,7 +63,7 @@ func TestGoCommandSeesTheOverlay(t *testing.T) {
 	require.NoError(t, err)
 	assert.Contains(t, output, "no test files")
 
-	// The replaced go.mod requires a version of Go that does not exist.
+	// The replacement go.mod requires a Go version that doesn't exist.
 	output, err = goRun(t, root, Files{"go.mod": []byte("module example\n\ngo 1.999\n")}, "list", "./a")
 	assert.Error(t, err)
 	assert.Contains(t, output, "1.999")
@@ -81,11 +81,11 @@ func TestOriginTranslatesPaths(t *testing.T) {
 
 func TestEqualFilesShareTheBuildCache(t *testing.T) {
 	root := module(t)
-	// The name of a temporary directory makes the text new, so the build cache can't have it yet.
+	// The temporary directory's name makes the text unique, so it can't be in the build cache yet.
 	changes := Files{
 		"a/a.go": []byte("package a\n\nvar Text string\n\nfunc Where() string { return \"" + t.TempDir() + "\" }\n"),
 	}
-	// compiled builds with a new mount, and reports whether the compiler ran. -x prints commands.
+	// compiled builds with a new mount and reports whether the compiler ran. -x prints commands.
 	compiled := func() bool {
 		output, err := goRun(t, root, changes, "build", "-x", "./a")
 		require.NoError(t, err, fmt.Sprint(err, output))

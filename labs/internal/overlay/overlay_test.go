@@ -47,7 +47,7 @@ func TestEmptyFileIsNotDeleted(t *testing.T) {
 	assert.True(t, got.Has("empty"), "after the deletion: %v", texts(got))
 }
 
-// Read skips .git, .labs, the top folder bin, another module, a very large file and a link.
+// Read skips .git, .labs, the top-level bin, another module, a very large file and a symlink.
 func TestReadSkipsOtherThanSourceFiles(t *testing.T) {
 	dir := t.TempDir()
 	tree := Files{
@@ -87,7 +87,7 @@ func TestEditMustMatchExactlyOnce(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "three", string(got["a.go"]))
 
-	// Each key is a part of the error that the edit must cause.
+	// Each key is part of the error that the edit must cause.
 	for want, e := range map[string]Edit{
 		"no such file": {File: "b.go", Old: "one", New: "x"},
 		"2 times":      {File: "a.go", Old: "two", New: "x"},

@@ -1,5 +1,5 @@
-// The tests use a small, sound course in testdata/course.txtar. Most of them put a mistake into
-// that course, and expect that a check reports the mistake.
+// The tests use a small, sound course in testdata/course.txtar. Most introduce a mistake into that
+// course and expect a check to report it.
 
 package proof
 
@@ -52,7 +52,7 @@ func small(t *testing.T) (overlay.Files, []course.Stage) {
 func TestSoundCourseHasNoProblems(t *testing.T) {
 	tree, table := small(t)
 	t.Setenv("TMPDIR", t.TempDir())
-	lines := 0 // Run logs one line for each check of each stage
+	lines := 0 // Run logs one line per check per stage
 	problems, err := Run(t.Context(), Options{Reference: tree, Table: table, Logf: func(string, ...any) { lines++ }})
 	require.NoError(t, err)
 	assert.Empty(t, problems)
@@ -61,8 +61,8 @@ func TestSoundCourseHasNoProblems(t *testing.T) {
 	assert.Empty(t, left)
 }
 
-// While 1a is tested, the code of 1b comes from the reference, so a test of 1a may call that code.
-// With stubs for 1a the test still fails, as the check "red" demands, because 1b calls a stub.
+// While 1a is being tested, 1b's code comes from the reference, so a 1a test may call it. With
+// stubs for 1a, the test still fails, as the "red" check requires, because 1b calls a stub.
 func TestGradedTestsMayUseLaterStages(t *testing.T) {
 	tree, table := small(t)
 	edits := []overlay.Edit{{File: addTest, Old: "a.Add(1, 2); got != 3", New: "a.Double(1); got != 2"}}
@@ -75,15 +75,15 @@ func TestGradedTestsMayUseLaterStages(t *testing.T) {
 	assert.Empty(t, problems)
 }
 
-// breakage is a mistake in the course, and the problems that Run must report.
+// breakage describes a mistake in the course and the problems Run must report.
 type breakage struct {
-	check, stage string               // the only check that runs, and the stage on which it runs
-	edits        []overlay.Edit       // changes to the files of the course
-	table        func([]course.Stage) // changes the table of stages; may be nil
-	want         []string             // a part of each problem
+	check, stage string               // the only check to run, and the stage to run it on
+	edits        []overlay.Edit       // changes to the course's files
+	table        func([]course.Stage) // changes the stage table; may be nil
+	want         []string             // part of each problem
 }
 
-// Files of the small course.
+// Files in the small course.
 const (
 	code       = "kv/a/a.go"
 	labsMain   = "labs/cmd/labs/main.go"

@@ -46,13 +46,13 @@ func TestBoardFitsTheTerminal(t *testing.T) {
 				break
 			}
 		}
-		// Only the widest terminal has room for the whole titles. The other columns are never cut.
+		// Only the widest terminal has room for the full titles. Other columns are never truncated.
 		cut := strings.Contains(board, "…")
 		assert.Equal(t, columns < 200, cut)
 		assert.Contains(t, board, "31 of 32 tests, edited since")
 		assert.Contains(t, board, "97/200")
 	}
-	// Even without any room, a title keeps leastTitle characters, the ellipsis included.
+	// Even with no room, a title keeps leastTitle characters, including the ellipsis.
 	assert.Contains(t, draw(t, lines, 5), "The engin")
 }
 
@@ -65,7 +65,7 @@ func TestGivenStageCountsOnlyEarnedPoints(t *testing.T) {
 	}
 	given := func(stage string) bool { return stage == "1a" }
 
-	// The student was given the solution of 1a. Without earned points, 1a is not part of the sum.
+	// The student was given the solution to 1a. If 1a has earned no points, the total excludes it.
 	never := lines()
 	MarkGiven(never, given)
 	board := draw(t, never, 80)
@@ -76,7 +76,7 @@ func TestGivenStageCountsOnlyEarnedPoints(t *testing.T) {
 	assert.False(t, never[0].Open(), "what is to be done next")
 	assert.True(t, never[1].Open(), "what is to be done next")
 
-	// With earned points, it is part of the sum.
+	// If it has earned points, the total includes it.
 	earned := lines()
 	earned[0].Points, earned[0].Passed = 30, 9
 	MarkGiven(earned, given)

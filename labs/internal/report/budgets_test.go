@@ -25,7 +25,7 @@ func TestBudgetBoardKeepsItsNumbersOnNarrowTerminal(t *testing.T) {
 	assert.LessOrEqual(t, lipgloss.Width(out.String()), 60)
 }
 
-// The results come from two runs, each of one test.
+// The results come from two runs of one test each.
 func TestStatusCountsBudgetsOnlyWhileTheCodeIsCorrect(t *testing.T) {
 	stage := course.Stage{ID: "9a", Tests: []course.Test{
 		{Name: "TestSafe", Points: 5}, {Name: "TestFast", Points: 7, Budget: true},

@@ -12,7 +12,7 @@ import (
 	"tinykv/labs/internal/report"
 )
 
-// handWritten returns a failure with a headline and a number of steps.
+// handWritten returns a failure with the given headline and number of steps.
 func handWritten(name, headline string, steps int) grade.TestResult {
 	return grade.TestResult{Test: name, Outcome: grade.Failed, Message: headline + strings.Repeat("\na step", steps)}
 }

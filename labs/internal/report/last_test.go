@@ -17,7 +17,7 @@ func stageWithOneTest(id string) course.Stage {
 	return course.Stage{ID: id, Tests: []course.Test{{Name: "TestAll", Points: 100}}}
 }
 
-// record records a run of stageWithOneTest(id), and returns the line of stage 2ba afterwards.
+// record records a run of stageWithOneTest(id) and returns the resulting line for stage 2ba.
 func record(t *testing.T, root, id string, result grade.TestResult, began time.Time) report.Line {
 	t.Helper()
 	result.Stage = id

@@ -14,7 +14,7 @@ import (
 	"tinykv/labs/internal/report"
 )
 
-// halfWritten returns the result of a stage in which Put is written, and Get and Scan are stubs.
+// halfWritten returns the result of a stage in which Put is written but Get and Scan are stubs.
 func halfWritten(tests ...grade.TestResult) grade.StageResult {
 	return grade.StageResult{
 		Stage: course.Stage{
@@ -35,7 +35,7 @@ func TestNextFunctionOfAStepwiseStageHasItsTest(t *testing.T) {
 	assert.Equal(t, "next: write Get, then run make project1a RUN=TestGet", report.NextFunction(s))
 }
 
-// The test has stopped at Get, but it may need Scan too.
+// The test stopped at Get, but it may need Scan too.
 func TestNextFunctionOfAnotherStageHasTheWholeStage(t *testing.T) {
 	s := halfWritten(
 		grade.TestResult{Test: "TestGet", Outcome: grade.NotImplemented, Unimplemented: []string{"Get in a.go"}},

@@ -11,7 +11,7 @@ import (
 
 const headline = "INV-2ab.1 is broken: a rule.\n"
 
-// part returns a labelled part of a message, which ends with the given number of further lines.
+// part returns a labelled part of a message. The part ends with the given number of extra lines.
 func part(label string, further int) string {
 	return "    " + label + " first\n" + strings.Repeat("              a further line\n", further)
 }
@@ -47,7 +47,7 @@ func TestLongStackKeepsItsBeginning(t *testing.T) {
 	assert.Equal(t, "crashed: index out of range\na frame\na frame\n…\n", lastRows(message, 4))
 }
 
-// A message is first shortened for the output, and then arranged for the screen.
+// A message is first shortened for output and then arranged for the screen.
 func TestExpectedAndGotOfAnyReportAreOnTheScreen(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	labels := []string{"done:", "expected:", "got:", "note:", "when:", "steps:", "trace:", "replay:"}

@@ -1,5 +1,5 @@
-// Tests of Progress, Summary and Last. Many use the report that sample returns (report_test.go).
-// In that report, stage 1a has one test for each outcome except "not built". Only one test passes.
+// Tests of Progress, Summary and Last. Many use the report returned by sample (report_test.go), in
+// which stage 1a has one test for each outcome except "not built". Only one test passes.
 
 package report_test
 
@@ -40,7 +40,7 @@ const plainProgress = `1a  The engine
     TestWrong TestLate TestBoom
 `
 
-// plainFailure is the failure that a run of shown ends with.
+// plainFailure is the failure printed at the end of a run of shown.
 const plainFailure = `  ✗ TestWrong   0/4   0.12 s
     got <nil> & 3
     want 4
@@ -49,8 +49,8 @@ const plainFailure = `  ✗ TestWrong   0/4   0.12 s
     output: out/1a/TestWrong
 `
 
-// The results arrive shuffled, and must be printed in the order of the course. A stage is printed
-// as soon as all its results are known.
+// The results arrive shuffled but must be printed in course order. A stage is printed as soon as
+// all its results are known.
 func TestProgressIsInTheOrderOfTheCourse(t *testing.T) {
 	r := sample()
 	var out bytes.Buffer
@@ -72,14 +72,14 @@ func TestProgressIsInTheOrderOfTheCourse(t *testing.T) {
 	assert.Equal(t, plainProgress, out.String())
 	assert.ElementsMatch(t, []string{"TestWrong", "TestLate", "TestBoom"}, saved)
 
-	// The failure comes after the board, and names its stage again.
+	// The failure comes after the board and names its stage again.
 	out.Reset()
 	require.NoError(t, p.Summary(r))
 	assert.Contains(t, out.String(), "\n1a  The engine\n"+plainFailure+"\n✗ 12 of 29 points")
 }
 
-// printed returns the output of a run of one stage with these results. It names the tests by their
-// index: the names end with 00, 01, and so on.
+// printed returns the output of a one-stage run with the given results. It names the tests by
+// index, so the names end in 00, 01, and so on.
 func printed(t *testing.T, opts report.ProgressOptions, results ...grade.TestResult) string {
 	stage := course.Stage{ID: "1a"}
 	for i := range results {
@@ -126,7 +126,7 @@ func TestOneFailureIsWholeAndAFewOthersAreNamed(t *testing.T) {
 	const tests, lines = 21, 35
 	failures := slices.Repeat([]grade.TestResult{failureOf(lines)}, tests)
 	out := printed(t, report.ProgressOptions{}, failures...)
-	assert.Equal(t, lines-2, strings.Count(out, "a step")) // all lines of one message but its first and last
+	assert.Equal(t, lines-2, strings.Count(out, "a step")) // one message, except for its first and last lines
 	assert.Contains(t, out, "21 tests failed")
 	assert.Contains(t, out, "Length05 and 15 more\n")
 }
@@ -161,9 +161,9 @@ func TestFinishedStageStaysFinishedAfterAFailure(t *testing.T) {
 	}
 }
 
-// An output that is not a terminal counts as 80 columns wide. Each case has the stubs that a test
-// called; its key is the expected end of the test's row. A long list loses its receivers, and is
-// then cut.
+// Output that isn't a terminal is treated as 80 columns wide. Each case lists the stubs that a test
+// called; its key is the expected end of the test's row. A long list first loses its receivers and
+// is then truncated.
 func TestProgressFitsTheTerminal(t *testing.T) {
 	for want, stubs := range map[string][]string{
 		"0/2  needs walk\n":                        {"walk in kv/engine/badger/scan.go"},
@@ -212,7 +212,7 @@ func TestFinishRemovesTheLastLine(t *testing.T) {
 	p := report.NewProgress(&out, shown, nil, report.ProgressOptions{Live: true})
 	p.Observe(grade.Event{Stage: "1a", Started: "TestRight"})
 	p.Finish(r)
-	assert.Contains(t, out.String(), "0/6") // the last line counts 0 of 6 tests as ended
+	assert.Contains(t, out.String(), "0/6") // the last line shows 0 of 6 tests finished
 	lastErase := strings.LastIndex(out.String(), "\x1b[2K")
 	assert.NotContains(t, out.String()[lastErase:], "0/6")
 }
@@ -282,8 +282,8 @@ func TestSummaryListsStubs(t *testing.T) {
 	assert.NotContains(t, out.String(), "\x1b", "the summary has colours although it is not written to a terminal")
 }
 
-// A stage's line on the board must be the same whether it comes from the report of a run or from
-// the stored results of that run.
+// A stage's line on the board must be the same whether it comes from a run's report or from that
+// run's stored results.
 func TestStoredResultsGiveTheSameBoard(t *testing.T) {
 	r := sample()
 	root := t.TempDir()
@@ -319,13 +319,13 @@ func TestLastResultsAreStored(t *testing.T) {
 	last, err := report.ReadLast(root)
 	require.NoError(t, err)
 
-	// "then" and "now" stand for the fingerprints of the sources before and after an edit.
+	// "then" and "now" stand for the source fingerprints before and after an edit.
 	sources := func(course.Stage) string { return "then" }
 	line := last.Lines(shown, sources)[0]
 	assert.Equal(t, "not run yet", line.State)
-	assert.Equal(t, 16, line.MaxPoints) // the sum of the points of the six tests
+	assert.Equal(t, 16, line.MaxPoints) // the total points for the six tests
 
-	// Store a run, and read it back.
+	// Store a run and read it back.
 	last.Add(sample(), map[string]string{"1a": "then"}, time.Unix(1, 0))
 	require.NoError(t, last.Write(root))
 	last, err = report.ReadLast(root)
@@ -337,7 +337,7 @@ func TestLastResultsAreStored(t *testing.T) {
 	assert.Equal(t, "1 of 6 tests", line.State)
 	assert.Empty(t, line.Note)
 
-	// After an edit the points stay, with a note.
+	// After an edit, the points remain, with a note.
 	line = last.Lines(shown, func(course.Stage) string { return "now" })[0]
 	assert.Equal(t, 5, line.Points)
 	assert.Equal(t, "edited since", line.Note)
@@ -354,7 +354,7 @@ func TestPartialRunKeepsOtherResults(t *testing.T) {
 	require.NoError(t, err)
 	last.Add(sample(), map[string]string{"1a": "then"}, time.Unix(1, 0))
 
-	// After an edit, only the test that failed runs again, and passes.
+	// After an edit, only the failed test is rerun, and it passes.
 	again := sample()
 	again.Stages = again.Stages[:1]
 	again.Stages[0].Tests = again.Stages[0].Tests[1:2]
@@ -362,7 +362,7 @@ func TestPartialRunKeepsOtherResults(t *testing.T) {
 	again.Stages[0].Tests[0].Points = 4
 	last.Add(again, map[string]string{"1a": "now"}, time.Unix(2, 0))
 	line := last.Lines(shown, func(course.Stage) string { return "now" })[0]
-	assert.Equal(t, 9, line.Points) // 5 from the first run, and 4 from the second
+	assert.Equal(t, 9, line.Points) // 5 from the first run and 4 from the second
 	assert.Equal(t, "edited since", line.Note)
 }
 

@@ -1,4 +1,4 @@
-// Tests of the formats for programs: JSON, JUnit's XML, and Gradescope's results.json.
+// Tests of the machine-readable formats: JSON, JUnit XML, and Gradescope's results.json.
 
 package report_test
 
@@ -90,7 +90,7 @@ func schema(t *testing.T, name string) *jsonschema.Schema {
 	return s
 }
 
-// text returns the report in the format that the argument write produces.
+// text returns the report in the format that write produces.
 func text(t *testing.T, write func(io.Writer, *grade.Report) error, r *grade.Report) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -101,7 +101,7 @@ func text(t *testing.T, write func(io.Writer, *grade.Report) error, r *grade.Rep
 func TestJSONMatchesItsSchema(t *testing.T) {
 	empty := &grade.Report{}
 	for _, c := range []struct {
-		schema, required string // the name of the schema's file, and a field that the schema requires
+		schema, required string // the schema's file name, and a field that it requires
 		write            func(io.Writer, *grade.Report) error
 	}{
 		{"report.schema.json", `"outcome"`, report.JSON},
@@ -117,7 +117,7 @@ func TestJSONMatchesItsSchema(t *testing.T) {
 			assert.NoError(t, err, c.schema)
 		}
 
-		// The schema must reject a document in which a field has another name.
+		// The schema must reject a document with a renamed field.
 		broken := strings.Replace(text(t, c.write, sample()), c.required, `"renamed"`, 1)
 		value, err := jsonschema.UnmarshalJSON(strings.NewReader(broken))
 		require.NoError(t, err, c.schema)
@@ -125,7 +125,7 @@ func TestJSONMatchesItsSchema(t *testing.T) {
 	}
 }
 
-// junit is the part of JUnit's format that CI systems support.
+// junit is the subset of the JUnit format that CI systems support.
 type junit struct {
 	Tests    int `xml:"tests,attr"`
 	Failures int `xml:"failures,attr"`
@@ -154,8 +154,8 @@ type problem struct {
 	Type    string `xml:"type,attr"`
 }
 
-// junitNames maps each element to the parents and the attributes that it may have. The parent "" is
-// the document.
+// junitNames maps each element to its allowed parents and attributes. The parent "" is the
+// document.
 var junitNames = map[string]struct {
 	parents    []string
 	attributes []string
@@ -175,7 +175,7 @@ var junitNames = map[string]struct {
 func checkJUnitNames(t *testing.T, doc string) {
 	t.Helper()
 	d := xml.NewDecoder(strings.NewReader(doc))
-	open := []string{""} // the stack of the enclosing elements
+	open := []string{""} // stack of enclosing elements
 	for {
 		token, err := d.Token()
 		if errors.Is(err, io.EOF) {
@@ -232,10 +232,10 @@ func TestWithoutAGradeThereAreNoPoints(t *testing.T) {
 	assert.NotContains(t, cases, "points")
 }
 
-// score is the points that a format states, or a sum of them.
+// score holds the points that a format reports, or a sum of them.
 type score struct{ earned, possible float64 }
 
-// The test reads the total that each format states, and adds up the points of each format's tests.
+// The test reads the total that each format reports and adds up the points for that format's tests.
 // All these numbers must agree.
 func TestAllFormatsHaveTheSamePoints(t *testing.T) {
 	r := sample()

@@ -20,13 +20,13 @@ import (
 )
 
 // fakeTests simulates tests. Each seed takes ten milliseconds; some seeds fail, some crash the
-// process, some hang.
+// process, and some hang.
 type fakeTests struct {
-	named       []uint64 // the seeds that fail with a replay command that names them
+	named       []uint64 // seeds that fail and are named in a replay command
 	crash, hang []uint64
 
 	mu     sync.Mutex
-	passed map[string]map[uint64]int // by test and seed, how often the seed passed
+	passed map[string]map[uint64]int // number of passes, by test and seed
 	most   time.Duration             // the duration of the longest span
 }
 
@@ -87,7 +87,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 
 var two = []course.Test{{Name: "TestOne"}, {Name: "TestTwo"}}
 
-// Two tests run 1000 seeds each, and six seeds of each test go wrong. Each of these six must be
+// Two tests run 1000 seeds each, and six seeds go wrong in each test. Each of those six must be
 // reported once, and every other seed must pass once.
 func TestEverySeedRunsOnce(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
@@ -143,7 +143,7 @@ func TestFailingTestIsGivenUp(t *testing.T) {
 		assert.Equal(t, uint64(3), result.Done)
 		assert.Equal(t, []string{"TestOne"}, result.GivenUp)
 
-		// With an outcome that doesn't depend on the seed, each test is given up after one failure.
+		// If the outcome doesn't depend on the seed, Run gives up on each test after one failure.
 		for _, outcome := range []grade.Outcome{grade.NotImplemented, grade.NotRun} { // a stub, or a full disk
 			always := func(context.Context, Span) grade.TestResult { return grade.TestResult{Outcome: outcome} }
 			result = Run(t.Context(), Options{Tests: two, Seeds: 100, Jobs: 1, RunSpan: always})
@@ -161,7 +161,7 @@ func TestRunEndsAtItsTimeLimitOrWhenCancelled(t *testing.T) {
 		assert.True(t, result.Good(), "after a minute, the result is %+v", result)
 		assert.GreaterOrEqual(t, result.Took, time.Minute)
 		assert.LessOrEqual(t, result.Took, time.Minute+2*spanTime)
-		assert.GreaterOrEqual(t, result.Done, uint64(10_000)) // two jobs at 100 seeds a second do 12,000
+		assert.GreaterOrEqual(t, result.Done, uint64(10_000)) // two jobs at 100 seeds per second run 12,000
 
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
@@ -174,8 +174,8 @@ func TestRunEndsAtItsTimeLimitOrWhenCancelled(t *testing.T) {
 	})
 }
 
-// Seeds 25 and 30 fail in every run. Seed 70 fails only once, in a span that has all three seeds.
-// So its report must have the message of that span, and each other report only its own message.
+// Seeds 25 and 30 fail in every run. Seed 70 fails only once, in a span containing all three seeds.
+// Its report must therefore carry that span's message, and each of the other reports only its own.
 func TestFailureIsReportedFromARunOfItsSeedAlone(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		hasFailed := map[uint64]bool{} // by seed
@@ -210,11 +210,11 @@ func TestFailureIsReportedFromARunOfItsSeedAlone(t *testing.T) {
 		assert.Equal(t, 3, result.Failures)
 		assert.Equal(t, uint64(100), result.Done)
 
-		// The run ends after its first span, the seeds 24 to 31. Seeds 25 and 30 have no time to
-		// run again alone, and must still be reported.
+		// The run ends after its first span, seeds 24 to 31. There is no time to rerun seeds 25 and
+		// 30 on their own, but they must still be reported.
 		clear(reported)
 		o.Seeds = 0
-		o.For = 10 * time.Millisecond // ends during the first span
+		o.For = 10 * time.Millisecond // expires during the first span
 		o.First = 24
 		result = Run(t.Context(), o)
 		assert.Equal(t, 2, result.Failures)

@@ -16,7 +16,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// twoStages is a course with a given file, and one file each for stage1 and stage2.
+// twoStages is a course with one given file and one file each for stage1 and stage2.
 var twoStages = packageA(map[string]string{
 	"given": "type node struct{ w window }\nfunc Run(n node) int { return One() + Two() + n.w.size }",
 	"one":   "// One is 1.\nfunc One() int { return 1 }",
@@ -24,13 +24,14 @@ var twoStages = packageA(map[string]string{
 		"type mark struct{ at int }\nfunc (mark) String() string { return `` }\nfunc help(m mark) int { return m.at }",
 })
 
-// The parts of a student's stage2. The word "wrong" marks code that must not be compiled.
+// Parts of a student's stage2. The word "wrong" marks code that must not be compiled.
 const (
 	window = "type window struct{ size int }\n"
 	ownTwo = "func Two() int { return len(`wrong`) }\n"
 )
 
-// packageA returns files of package a, by their names. An empty text stands for a removed file.
+// packageA builds files in package a from their names and texts. An empty text means a deleted
+// file.
 func packageA(texts map[string]string) overlay.Files {
 	files := overlay.Files{}
 	for name, text := range texts {
@@ -115,7 +116,7 @@ func TestReplacedStageCompilesWithEachLayout(t *testing.T) {
 	}
 }
 
-// replacedTwo returns what Replace makes of the file of stage2, if stage1 uses the name "mine".
+// replacedTwo returns stage2's file as rewritten by Replace when stage1 uses the name "mine".
 func replacedTwo(t *testing.T, two string) string {
 	student := packageA(map[string]string{"one": "func One() int { return mine }", "two": two}).Over(twoStages)
 	changes, err := Replace(student, twoStages, []course.Stage{stage2})
@@ -148,7 +149,7 @@ func TestStubIsFoundInAnyFileButNotInAComment(t *testing.T) {
 	assert.Empty(t, Unimplemented(packageA(map[string]string{"one": "// " + stub + "\n/*\n" + stub + "*/"}), stage1))
 }
 
-// aboveStub returns a package whose function One has some code, and then the panic of its stub.
+// aboveStub returns a package whose function One contains code followed by the stub's panic.
 func aboveStub(code string) overlay.Files {
 	return packageA(map[string]string{"one": "func One() int {\n" + code + "\n" + panicBody(stage1, "One") + "\n}"})
 }

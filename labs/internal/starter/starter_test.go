@@ -17,11 +17,11 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Each testdata/*.txtar is a tree. Its "comment" is the text before its first file. In addition:
-//   - The lines "stage ID FILE FUNCTION..." of its comment are the course table.
-//   - A line "error TEXT" of its comment says that Stubs must fail with this text.
-//   - The files below want/ are the expected stubs.
-//   - The files below gone/ belong to the tree, and the starter must lack them.
+// Each testdata/*.txtar is a tree. Its "comment" is the text before the first file. In addition:
+//   - The "stage ID FILE FUNCTION..." lines in the comment form the course table.
+//   - An "error TEXT" line in the comment means that Stubs must fail with that text.
+//   - The files under want/ are the expected stubs.
+//   - The files under gone/ are part of the tree but must not appear in the starter.
 func TestStubs(t *testing.T) {
 	cases, err := filepath.Glob("testdata/*.txtar")
 	require.NoError(t, err)
@@ -55,7 +55,7 @@ func TestStubs(t *testing.T) {
 	}
 }
 
-// table parses the lines "stage ID FILE FUNCTION..." and "error TEXT" of a comment.
+// table parses the "stage ID FILE FUNCTION..." and "error TEXT" lines in a comment.
 func table(comment string) (stages []course.Stage, wantError string) {
 	for line := range strings.Lines(comment) {
 		words := strings.Fields(line)
@@ -75,7 +75,7 @@ func table(comment string) (stages []course.Stage, wantError string) {
 	return stages, wantError
 }
 
-// A course of three stages with one function each, and its reference.
+// A three-stage course with one function per stage, and its reference.
 var (
 	stage1 = course.Stage{ID: "1a", Functions: []course.Function{{File: "a/one.go", Name: "One"}}}
 	stage2 = course.Stage{ID: "1b", Functions: []course.Function{{File: "a/two.go", Name: "Two"}}}
@@ -111,8 +111,8 @@ func Given() { called() }
 		roles)
 }
 
-// outlined is a solution of stage1 with each kind of helper: the fields of a given struct, a
-// method, a type, a function, and a function without a doc comment, which the outline leaves out.
+// outlined is a solution to stage1 with every kind of helper: the fields of a given struct, a
+// method, a type, a function, and a function without a doc comment, which the outline omits.
 var outlined = overlay.Files{"a/one.go": []byte(`package a
 
 import "io"
@@ -137,9 +137,9 @@ func first(m mark) int { return m.at }
 func tiny() int { return 0 }
 `)}
 
-// outlineOf makes the starter of the solution above, lets the argument edit change its text as a
-// student would, and adds the outline. It returns the result of Outline and the final files, which
-// must compile.
+// outlineOf builds the starter from the solution above, calls edit to change its text as a student
+// would, and adds the outline. It returns the result of Outline and the final files, which must
+// compile.
 func outlineOf(t *testing.T, edit func(string) string) (Outlined, overlay.Files) {
 	t.Helper()
 	mine, err := Stubs(outlined, stage1)
@@ -156,7 +156,7 @@ func outlineOf(t *testing.T, edit func(string) string) (Outlined, overlay.Files)
 	return outline, mine
 }
 
-// onlyIO imports a package io that has a Reader.
+// onlyIO imports an io package that declares Reader.
 type onlyIO struct{}
 
 func (onlyIO) Import(string) (*types.Package, error) {
@@ -204,9 +204,9 @@ func first(m mark) int {
 	assert.Empty(t, again.Changes)
 }
 
-// Each case has a declaration of the student, and the helpers that the outline must skip for it.
-// The helper named "first" has a parameter of the type "mark". If the student has declared "mark"
-// as a type, that helper still fits. If "mark" is a function, the helper must be skipped too.
+// Each case gives a student's declaration and the helpers that the outline must skip because of it.
+// The helper "first" has a parameter of type "mark". If the student has declared "mark" as a type,
+// that helper still compiles. If "mark" is a function, the helper must be skipped too.
 func TestOutlineSkipsNamesThatAreTaken(t *testing.T) {
 	for mine, want := range map[string][]string{
 		"func first() {}":                          {"first"},
@@ -234,7 +234,7 @@ func TestOutlineNeedsCodeThatParses(t *testing.T) {
 	assert.ErrorContains(t, err, "a/one.go:2")
 }
 
-// complete returns the files that come from the reference while a stage is tested.
+// complete returns the files that come from the reference while a stage is being tested.
 func complete(student, reference overlay.Files, table []course.Stage, stage string) overlay.Files {
 	return ReplaceFiles(student, reference, Supplied(student, table, stage))
 }
@@ -243,7 +243,7 @@ func TestReferenceSuppliesLaterAndUnimplementedStages(t *testing.T) {
 	table := []course.Stage{stage1, stage2, stage3}
 	starter, err := Stubs(reference, table...)
 	require.NoError(t, err)
-	// The student has implemented only 1b. Each assertion lists the files from the reference.
+	// The student has implemented only 1b. Each assertion lists the files taken from the reference.
 	mine := overlay.Files{"a/two.go": []byte("package a\n\nfunc Two() int { return 1 + 1 }\n")}.Over(starter)
 
 	assert.Equal(t, []string{"a/three.go", "a/two.go"}, complete(mine, reference, table, "1a").Paths())
@@ -286,7 +286,7 @@ func TestOptimizationIsTheStudentsAfterOneChange(t *testing.T) {
 	require.NoError(t, err)
 	assert.Len(t, complete(mine, reference, table, ""), 3) // all files come from the reference
 
-	// The student changes one of the two functions of 1a. Then both of its files are the student's.
+	// The student edits one of 1a's two functions, so both of its files now count as the student's.
 	mine["a/two.go"] = []byte(strings.Replace(string(mine["a/two.go"]), "return 0", "return 0 + 2", 1))
 	assert.Equal(t, []string{"a/three.go"}, complete(mine, reference, table, "").Paths())
 	assert.Equal(t, []string{"a/one.go", "a/two.go"}, complete(mine, reference, table, "1c").Paths(),

@@ -9,7 +9,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// tree is a module of three packages: "top" imports "low" directly, and also through "middle".
+// tree is a module with three packages: "top" imports "low" both directly and through "middle".
 var tree = overlay.Files{
 	"go.mod": []byte("module m\n\ngo 1.26\n"),
 	"low/a.go": []byte(`package low
@@ -49,7 +49,7 @@ func TestCheckAgreesWithTheCompiler(t *testing.T) {
 	inLow := func(old, new string) overlay.Edit { return overlay.Edit{File: "low/a.go", Old: old, New: new} }
 	for name, c := range map[string]struct {
 		edits edits
-		want  string // a part of the error; "" if the change compiles
+		want  string // error substring; "" if the change compiles
 	}{
 		"another body":         {edits{inLow("2 *", "3 *")}, ""},
 		"a renamed parameter":  {edits{inLow("n int) Value", "k int) Value"), inLow("double(n)", "double(k)")}, ""},

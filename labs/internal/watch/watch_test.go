@@ -15,11 +15,11 @@ import (
 	"tinykv/labs/internal/watch"
 )
 
-// recorder is a run that takes some time, and records its calls.
+// recorder is a fake run that takes some time and records its calls.
 type recorder struct {
-	takes   time.Duration // the duration of a run that is not cancelled
+	takes   time.Duration // how long a run takes unless cancelled
 	going   int           // runs in progress
-	began   [][]string    // the changed files of each run
+	began   [][]string    // the changed files for each run
 	stopped int           // cancelled runs
 	most    int           // maximum number of concurrent runs
 }
@@ -32,14 +32,14 @@ func (r *recorder) run(ctx context.Context, changed []string) {
 	case <-time.After(r.takes):
 	case <-ctx.Done():
 		r.stopped++
-		time.Sleep(20 * time.Millisecond) // processes do not end at once
+		time.Sleep(20 * time.Millisecond) // processes don't exit immediately
 	}
 	r.going--
 }
 
-// script runs Loop in virtual time, with runs that each take the given time. The argument steps
-// plays the user, with two functions: "save" reports a changed file, and "wait" lets time pass.
-// Afterwards script lets the last run end, stops Loop, and returns the record of the runs.
+// script runs Loop in virtual time, with each run taking the given time. steps acts as the user
+// through two functions: "save" reports a changed file, and "wait" advances time. Afterwards,
+// script lets the last run finish, stops Loop, and returns the record of the runs.
 func script(t *testing.T, takes time.Duration, steps func(save func(string), wait func(time.Duration))) *recorder {
 	r := &recorder{takes: takes}
 	virtualtime.Test(t, func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestChangesWithinQuietAreOneRun(t *testing.T) {
 			wait(watch.Quiet / 2)
 		}
 	})
-	require.Len(t, r.began, 2) // the run at the start, and one for all ten saves
+	require.Len(t, r.began, 2) // the initial run, plus one for all ten saves
 	assert.Equal(t, []string{"a.go", "b.go"}, r.began[1])
 	assert.Zero(t, r.stopped)
 }
@@ -92,7 +92,7 @@ func TestChangeCancelsTheCurrentRun(t *testing.T) {
 		wait(time.Second)
 		save("b.go")
 	})
-	assert.Len(t, r.began, 3) // the run at the start, and one for each save
+	assert.Len(t, r.began, 3) // the initial run, plus one per save
 	assert.Equal(t, 2, r.stopped)
 	assert.Equal(t, 1, r.most)
 }
@@ -118,7 +118,7 @@ func TestLoopEndsWithItsChannel(t *testing.T) {
 	})
 }
 
-// watched is a tree whose directories kv and new are watched. Only kv exists.
+// watched is a tree in which the directories kv and new are watched. Only kv exists.
 type watched struct {
 	t       *testing.T
 	root    string
@@ -126,7 +126,7 @@ type watched struct {
 	changes <-chan string
 }
 
-// watchTree runs a test in virtual time. No notification of the system could reach it there.
+// watchTree runs a test in virtual time, where no OS notification could reach it.
 func watchTree(t *testing.T, test func(t *testing.T, w watched)) {
 	virtualtime.Test(t, func(t *testing.T) {
 		w := watched{t: t, root: t.TempDir()}
@@ -146,15 +146,15 @@ func (w watched) save(name, content string) {
 	require.NoError(w.t, os.WriteFile(w.path(name), []byte(content), 0o644))
 }
 
-// reported returns the names that arrive until none has for a second.
+// reported collects and returns names until none has arrived for a second.
 func (w watched) reported() (names []string) {
 	for {
 		select {
 		case name := <-w.changes:
 			names = append(names, name)
 		case <-time.After(time.Second):
-			// A look at the files is due at this same instant. It must end before the test changes
-			// files again, or it would see only a part of those changes.
+			// A file scan is due at this same instant. It must finish before the test changes files
+			// again, or it would see only some of those changes.
 			synctest.Wait()
 			return names
 		}

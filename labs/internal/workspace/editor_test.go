@@ -1,6 +1,6 @@
-// An editor's test button runs plain go test, without the overlay that puts other stages' solutions
-// in place of their stubs. The editor settings of a workspace set an environment variable. With it,
-// the tests rebuild themselves with the overlay. Without it, they name the make command to use.
+// An editor's test button runs plain go test, without the overlay that replaces other stages' stubs
+// with their solutions. A workspace's editor settings set an environment variable. If it is set,
+// the tests rebuild themselves with the overlay. Otherwise, they say which make command to use.
 
 package workspace
 
@@ -21,9 +21,9 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// editorWorkspace returns a workspace in which the test of a package calls a stub of stage 1b, and
-// a function that runs that test with an environment variable and flags. The workspace has a fake
-// labs program, which only prints the path of an overlay file that was written beforehand.
+// editorWorkspace returns a workspace in which a package's test calls a stage 1b stub, and a
+// function that runs that test with an environment variable and flags. The workspace has a fake
+// labs program that just prints the path of an overlay file written in advance.
 func editorWorkspace(t *testing.T, pkg string) (w *Tree, goTest func(string, ...string) (string, error)) {
 	w = made(t, clone(t), "1a")
 	file, err := w.OverlayFile("1a")
@@ -59,7 +59,7 @@ func editorWorkspace(t *testing.T, pkg string) (w *Tree, goTest func(string, ...
 func TestEditorRunsAGradedTestWithTheOverlay(t *testing.T) {
 	w, goTest := editorWorkspace(t, "labs/tests/1a")
 
-	// The settings of VS Code and of GoLand must name the same variable.
+	// The VS Code and GoLand settings must name the same variable.
 	settings := string(read(t, w, ".vscode/settings.json"))
 	variable := regexp.MustCompile(`TINYKV_\w+`).FindString(settings)
 	assert.Contains(t, string(read(t, w, ".run/tests.run.xml")), `<env name="`+variable+`" value="1" />`)

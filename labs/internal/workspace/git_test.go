@@ -1,4 +1,4 @@
-// A student's settings of git must not change what Create and Update do.
+// A student's git settings must not affect what Create and Update do.
 
 package workspace
 
@@ -19,7 +19,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// usualSettings are settings that people have.
+// usualSettings are commonly used git settings.
 const usualSettings = `
 [core]
 	autocrlf = true
@@ -38,7 +38,7 @@ const usualSettings = `
 `
 
 func TestSettingsOfGitBreakNeitherStartNorUpdate(t *testing.T) {
-	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOENV"} { // they would move with HOME
+	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOENV"} { // these would move with HOME
 		value, err := exec.Command("go", "env", name).Output()
 		require.NoError(t, err)
 		t.Setenv(name, string(value[:len(value)-1]))
@@ -49,13 +49,13 @@ func TestSettingsOfGitBreakNeitherStartNorUpdate(t *testing.T) {
 	require.NoError(t, overlay.Files{
 		".gitconfig": []byte(usualSettings),
 		"git/ignore": []byte("*.gz\n*.json\n.vscode\n"),
-		// This git takes every directory for that of another user.
+		// This git treats every directory as owned by another user.
 		"bin/git": fmt.Appendf(nil, "#!/bin/sh\nGIT_TEST_ASSUME_DIFFERENT_OWNER=1 exec %q \"$@\"\n", realGit),
 	}.WriteTo(home))
 	t.Setenv("HOME", home)
 	t.Setenv("XDG_CONFIG_HOME", home)
 	t.Setenv("PATH", filepath.Join(home, "bin")+string(os.PathListSeparator)+os.Getenv("PATH"))
-	t.Setenv("GOFLAGS", "-buildvcs=false") // as under make
+	t.Setenv("GOFLAGS", "-buildvcs=false") // as make does
 	t.Setenv("GIT_AUTHOR_EMAIL", "me@example.com")
 
 	clone := clone(t)
@@ -70,7 +70,7 @@ func TestSettingsOfGitBreakNeitherStartNorUpdate(t *testing.T) {
 		assert.Contains(t, tracked, want)
 	}
 
-	// The student commits some work, and has the same settings in the repository itself.
+	// The student commits some work and applies the same settings to the repository itself.
 	mine := "package a\n\n// A is of 1a.\nfunc A() string { return \"mine\" }\n"
 	require.NoError(t, overlay.Files{"kv/a/a.go": []byte(mine)}.WriteTo(w.Root))
 	_, err = repo.git("commit", "-a", "-m", "my work", "--author", "me <me@example.com>")
@@ -83,8 +83,8 @@ func TestSettingsOfGitBreakNeitherStartNorUpdate(t *testing.T) {
 	assert.Contains(t, string(read(t, w, updatedTest)), "// A new test.\n")
 }
 
-// workAndRun changes one file of a new workspace and adds another. Then it runs the lines of the
-// workspace's README that have the command, in the folder of those files.
+// workAndRun edits one file in a new workspace and adds another. Then, from those files' directory,
+// it runs the lines in the workspace's README that contain the command.
 func workAndRun(t *testing.T, command string) *Tree {
 	w := made(t, clone(t), "1a")
 	lines := regexp.MustCompile(`(.*&&\n)*.*` + command + ".*").Find(read(t, w, "README.md"))
@@ -126,8 +126,7 @@ func TestInstructorClonesWhatTheReadmePushes(t *testing.T) {
 	}
 }
 
-// madeInRepository creates a workspace inside another repository, and returns what Create has
-// logged.
+// madeInRepository creates a workspace inside another repository and returns what Create logged.
 func madeInRepository(t *testing.T, clone *Tree) (w *Tree, said string) {
 	t.Helper()
 	outer := t.TempDir()

@@ -1,4 +1,4 @@
-// The files of a workspace of the real course.
+// Tests of the files in a workspace for the real course.
 
 package workspace
 
@@ -47,7 +47,7 @@ func TestBookOfAWorkspaceHasNoDeadLinksAndAllPages(t *testing.T) {
 	assert.Regexp(t, `source/raft/progress.go.html#L\d+`, string(site["labs/handouts/2ab.code.html"]))
 }
 
-// Project 1 is left out, because its stubs are always guided.
+// Project 1 is excluded because its stubs are always guided.
 func TestSearchOfAWorkspaceFindsNoAnswer(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_CACHE_HOME", "")
@@ -96,7 +96,7 @@ func TestOnlyDeadLinksAreRemoved(t *testing.T) {
 
 func TestWorkspaceHasExactlyThePackagesThatItImports(t *testing.T) {
 	libraries := map[string]bool{} // the workspace's packages, except programs and graded tests
-	imported := map[string]bool{}  // the packages of the module that a file of the workspace imports
+	imported := map[string]bool{}  // the module's packages that are imported by a workspace file
 	for name, content := range realWorkspace(t) {
 		if path.Ext(name) != ".go" {
 			continue
@@ -112,7 +112,7 @@ func TestWorkspaceHasExactlyThePackagesThatItImports(t *testing.T) {
 			}
 		}
 	}
-	delete(libraries, overlay.ZstdModule) // the engines import it, by another path
+	delete(libraries, overlay.ZstdModule) // the engines import it under a different path
 	for dir := range libraries {
 		assert.True(t, imported[dir], "nothing in a workspace imports %s: add it to leftOut", dir)
 	}

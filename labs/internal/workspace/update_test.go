@@ -1,4 +1,4 @@
-// Tests of Update, on the small course and with the helpers of workspace_test.go.
+// Tests of Update, using the small course and the helpers in workspace_test.go.
 
 package workspace
 
@@ -23,9 +23,9 @@ const (
 	givenFile   = "kv/both/both.go"
 )
 
-// newerClone changes the files of a clone in place, and returns it with a new table of stages. It
+// newerClone modifies a clone's files in place and returns the clone with a new stage table. It
 // changes a test, a file without exercises, and the doc comment and solution of 1b's function. It
-// adds a stage 2b.
+// also adds stage 2b.
 func newerClone(t *testing.T, old *Tree) *Tree {
 	t.Helper()
 	err := overlay.Files{
@@ -54,10 +54,10 @@ func write(t *testing.T, w *Tree, name, content string) {
 	git(t, w.Root, "-c", "user.name=me", "-c", "user.email=me@example.com", "commit", "-q", "-m", "my work")
 }
 
-// refuse answers no when Update asks. So an update succeeds only if it doesn't ask.
+// refuse answers no when Update asks, so an update succeeds only if it doesn't ask.
 func refuse() bool { return false }
 
-// update updates the workspace w from the clone, and returns what Update has logged.
+// update updates workspace w from the clone and returns what Update logged.
 func update(t *testing.T, clone, w *Tree) (said string) {
 	t.Helper()
 	require.NoError(t, clone.Update(t.Context(), w.Root, logTo(&said), refuse))
@@ -108,7 +108,7 @@ func TestUpdateThatCannotMergeChangesNothing(t *testing.T) {
 	newer := newerClone(t, clone)
 	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, t.Logf, refuse), "git commit", "uncommitted work")
 
-	// The student removes a file that the course has changed, which git can't merge.
+	// The student deletes a file that the course has changed, a conflict that git can't merge.
 	require.NoError(t, os.Remove(changed))
 	git(t, w.Root, "add", "-A")
 	git(t, w.Root, "-c", "user.name=me", "-c", "user.email=me@example.com", "commit", "-q", "-m", "removed")
@@ -122,11 +122,11 @@ func TestUpdateNeedsAWorkspaceWithGitAndItsStarter(t *testing.T) {
 	clone := clone(t)
 	w := made(t, clone, "1a")
 
-	// The target is no workspace, and then the source is no clone.
+	// First the target isn't a workspace, then the source isn't a clone.
 	assert.ErrorContains(t, clone.Update(t.Context(), clone.Root, t.Logf, refuse), "make update DIR=")
 	assert.ErrorContains(t, w.Update(t.Context(), w.Root, t.Logf, refuse), "make update DIR=")
 
-	// The workspace has no repository, and then it lacks the archive of the starter.
+	// First the workspace has no repository, then it is missing the starter archive.
 	require.NoError(t, os.RemoveAll(filepath.Join(w.Root, ".git")))
 	assert.ErrorContains(t, clone.Update(t.Context(), w.Root, t.Logf, refuse), "git init")
 	git(t, w.Root, "init", "-q")
@@ -226,7 +226,7 @@ func TestUpdateFromAnOlderCloneAsksBeforeItRemovesStages(t *testing.T) {
 	assert.FileExists(t, filepath.Join(w.Root, "kv/d/d.go"))
 }
 
-// shell runs commands in the workspace, with the student as the user of git.
+// shell runs commands in the workspace, with the student as the git user.
 func shell(t *testing.T, w *Tree, script string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
@@ -238,8 +238,8 @@ func shell(t *testing.T, w *Tree, script string) {
 	require.NoError(t, err, "%s", out)
 }
 
-// rewrites has ways to rewrite a history. Several of them put the student's code into a commit
-// whose author is the course, or put a commit of the course on top of the student's code.
+// rewrites lists ways to rewrite history. Several of them put the student's code into a commit
+// authored by the course, or put a course commit on top of the student's code.
 var rewrites = map[string]string{
 	"amend the starter":     `git reset --soft $(git rev-list --max-parents=0 HEAD); git commit --amend --no-edit`,
 	"amend the last commit": `echo '// more' >> kv/b/c.go; git commit -a --amend --no-edit`,

@@ -1,4 +1,4 @@
-// The tests write a small clone of a course, and create workspaces from it.
+// The tests write a small clone of a course and create workspaces from it.
 
 package workspace
 
@@ -21,7 +21,7 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// table is a course of three stages.
+// table is a three-stage course.
 var table = []course.Stage{
 	{
 		ID:        "1a",
@@ -36,7 +36,8 @@ var table = []course.Stage{
 		Functions: []course.Function{{File: "kv/b/c.go", Name: "C"}}},
 }
 
-// cloneFiles is a tree with the functions of the table. Each solution has the word "solved".
+// cloneFiles is a tree with the functions listed in table. Each solution contains the word
+// "solved".
 var cloneFiles = overlay.Files{
 	"go.mod":                     []byte("module tinykv\n\ngo 1.26\n"),
 	"Makefile":                   []byte("# of the clone\n"),
@@ -58,7 +59,7 @@ var cloneFiles = overlay.Files{
 	"kv/b/c.go": []byte("package b\n\n// C is of 2a.\nfunc C() string { return \"2a solved\" }\n"),
 }
 
-// clone writes cloneFiles to a new directory, and returns that tree.
+// clone writes cloneFiles to a new directory and returns that tree.
 func clone(t *testing.T) *Tree {
 	t.Helper()
 	prerequisite.Long(t, "make proof STAGE=tools")
@@ -74,7 +75,7 @@ func find(t *testing.T, dir string) *Tree {
 	return tree
 }
 
-// made creates a workspace beside the clone. The argument from is its first stage with stubs.
+// made creates a workspace next to the clone, with from as its first stage that has stubs.
 func made(t *testing.T, clone *Tree, from string) *Tree {
 	t.Helper()
 	dir := filepath.Join(filepath.Dir(clone.Root), "workspace-"+from)
@@ -94,15 +95,15 @@ func git(t *testing.T, dir string, args ...string) string {
 
 func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 	// The test changes HOME below, which would move Go's caches. Pin them, because a cold cache
-	// would only cost time.
+	// would only waste time.
 	for _, name := range []string{"GOCACHE", "GOMODCACHE"} {
 		value, err := exec.Command("go", "env", name).Output()
 		require.NoError(t, err)
 		t.Setenv(name, strings.TrimSpace(string(value)))
 	}
 
-	// The student's git configuration must not matter. This one has no user name, demands signed
-	// commits, and has a hook that refuses every commit.
+	// The student's git configuration must not matter. This one has no user name, requires signed
+	// commits, and has a hook that rejects every commit.
 	home := t.TempDir()
 	t.Setenv("HOME", home)
 	t.Setenv("XDG_CONFIG_HOME", home)
@@ -114,7 +115,7 @@ func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 	clone := clone(t)
 	w := made(t, clone, "1a")
 
-	// The workspace has one commit, with the files for a student and without solutions.
+	// The workspace has one commit, which contains the files a student needs but no solutions.
 	assert.True(t, w.Student, "the workspace is %+v", w)
 	assert.Equal(t, "1a", w.From)
 	assert.Equal(t, "1", git(t, w.Root, "rev-list", "--count", "--all"))
@@ -133,7 +134,7 @@ func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 	history := git(t, w.Root, "log", "-p", "--all", "--", "*.go")
 	assert.NotContains(t, history, "solved", "a solution stands in the history")
 
-	// Its archive has the whole reference.
+	// Its archive contains the entire reference.
 	reference, err := w.Reference()
 	require.NoError(t, err)
 	original, err := clone.Reference()
@@ -141,7 +142,7 @@ func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 	assert.Empty(t, reference.Changes(original), "the packed reference differs in %v",
 		reference.Changes(original).Paths())
 
-	// It compiles, and doesn't name the place where it was made.
+	// It compiles and doesn't mention where it was created.
 	output, err := goVet(w.Root)
 	assert.NoError(t, err, "%s", output)
 	everything, err := overlay.Read(w.Root)
@@ -168,7 +169,7 @@ func logTo(text *string) func(format string, args ...any) {
 func TestCreateWithoutGit(t *testing.T) {
 	goCommand, err := exec.LookPath("go")
 	require.NoError(t, err)
-	path := t.TempDir() // a PATH that has only the go command
+	path := t.TempDir() // a PATH with only the go command
 	require.NoError(t, os.Symlink(goCommand, filepath.Join(path, "go")))
 	clone := clone(t)
 	t.Setenv("PATH", path)
@@ -232,7 +233,7 @@ func TestInterruptedCreateRemovesItsFiles(t *testing.T) {
 	for _, dir := range []string{filepath.Join(filepath.Dir(clone.Root), "new"), empty} {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		tell := func(string, ...any) { cancel() } // the user presses ^C at the first line of progress
+		tell := func(string, ...any) { cancel() } // the user presses ^C at the first progress line
 		require.Error(t, clone.Create(ctx, dir, Setup{From: "1a"}, tell), "an interrupted Create succeeded")
 		entries, _ := os.ReadDir(dir)
 		assert.Empty(t, entries)
@@ -286,7 +287,7 @@ func read(t *testing.T, w *Tree, name string) []byte {
 
 func TestOverlayTakesLaterStagesFromTheReference(t *testing.T) {
 	w := made(t, clone(t), "1a")
-	// 1b is the student's; the file of 2a does not even compile.
+	// 1b is the student's; 2a's file doesn't even compile.
 	mine := []byte("package b\n\ntype T struct{}\n\nfunc (t *T) B() string { return C() }\n")
 	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/b/b.go"), mine, 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/b/c.go"), []byte("package b\n\nfunc C() {"), 0o644))
@@ -318,7 +319,7 @@ func TestWorkspaceFromALaterStage(t *testing.T) {
 	assert.Empty(t, stubs)
 }
 
-// Each case gives one file of a workspace a wrong content, or removes the file if content is "".
+// Each case writes bad content to one workspace file, or removes the file if content is "".
 func TestErrorsAboutDamagedFilesNameTheRemedy(t *testing.T) {
 	for name, c := range map[string]struct{ file, content, want string }{
 		"record cut off":    {recordFile, "{\"format\": 2", "git checkout"},
@@ -359,7 +360,7 @@ func TestReferenceIsWhatGitTracks(t *testing.T) {
 	clone := clone(t)
 	git(t, clone.Root, "init", "-q")
 	git(t, clone.Root, "add", "go.mod", "Makefile", "kv/tests/bench", "README.md")
-	require.NoError(t, os.Remove(filepath.Join(clone.Root, "README.md"))) // deleted, but not committed yet
+	require.NoError(t, os.Remove(filepath.Join(clone.Root, "README.md"))) // deleted but not yet committed
 	reference, err := clone.Reference()
 	require.NoError(t, err)
 	// kv/tests/bench is tracked, but it is a nested module.

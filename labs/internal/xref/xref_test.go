@@ -1,6 +1,6 @@
-// Tests of Check on the small course in testdata/tree.txtar. Its package "log" has two
-// types, "log" and "queue", which both have a method named "last". A handout, a mutant, a variant
-// and a known bug refer to that package.
+// Tests of Check on the small course in testdata/tree.txtar. Its "log" package has two types, "log"
+// and "queue", both with a method named "last". A handout, a mutant, a variant and a known bug
+// refer to that package.
 
 package xref
 
@@ -16,10 +16,10 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// replacement replaces a text everywhere in a file.
+// replacement replaces every occurrence of a string in a file.
 type replacement struct{ file, old, new string }
 
-// smallTree writes the course of testdata to a directory, with the edits.
+// smallTree writes the course in testdata to a directory, with the edits applied.
 func smallTree(t *testing.T, edits ...replacement) Tree {
 	t.Helper()
 	archive, err := txtar.ParseFile("testdata/tree.txtar")
@@ -41,7 +41,7 @@ func smallTree(t *testing.T, edits ...replacement) Tree {
 	return tree
 }
 
-// assertProblems asserts that Check finds one problem for each of the given texts, in that order.
+// assertProblems asserts that Check finds one problem for each of the given strings, in order.
 func assertProblems(t *testing.T, tree Tree, want ...string) {
 	t.Helper()
 	problems, err := tree.Check(t.Context())
@@ -72,7 +72,8 @@ func TestRenameByHandIsReportedAtEveryReference(t *testing.T) {
 
 func TestEachBrokenReferenceIsReported(t *testing.T) {
 	const handout = "labs/handouts/1a.md"
-	// Each replacement breaks one reference. Its key is a part of the problem that Check must find.
+	// Each replacement breaks one reference. Its key is a substring of the problem Check must
+	// report.
 	for want, edit := range map[string]replacement{
 		"subtracts: edit of log/log.go: the text occurs 0":   {"labs/mutants/1a.toml", "old = '''l.", "old = '''k."},
 		"1a.md:3: names the file log/sum.go":                 {handout, "log/log.go", "log/sum.go"},
@@ -89,8 +90,8 @@ func TestEachBrokenReferenceIsReported(t *testing.T) {
 	}
 }
 
-// The handout has a private name that only a graded test declares. The name exists in the
-// tree, but Check must report it, because the packages of the stage don't have it.
+// The handout mentions a private name that only a graded test declares. The name exists in the
+// tree, but Check must report it because it isn't in the stage's packages.
 func TestNameOfATestsModelDoesNotJustifyAHint(t *testing.T) {
 	tree := smallTree(t,
 		replacement{"labs/tests/1a/sum_test.go", "const message", "const addItems"},

@@ -15,7 +15,7 @@ import (
 	"tinykv/labs/scene"
 )
 
-// boardAfter returns the board of a challenge after some moves on the correct program.
+// boardAfter returns a challenge's board after playing moves on the correct program.
 func boardAfter(t *testing.T, challenge, moves string) string {
 	script := textOfFile(t, filepath.Join(root, "labs/handouts/challenges", challenge+".txt"))
 	response := answer(scene.Request{Script: script, Start: "1", Moves: strings.Fields(moves)})
@@ -23,8 +23,8 @@ func boardAfter(t *testing.T, challenge, moves string) string {
 	return response.HTML
 }
 
-// boardOfSolution returns the board of a challenge after the first n moves of its solution, on its
-// wrong program.
+// boardOfSolution returns a challenge's board after playing the first n moves of its solution on
+// its mutant.
 func boardOfSolution(t *testing.T, challenge string, n int) string {
 	file := filepath.Join(root, "labs/handouts/challenges", challenge+".txt")
 	script := mustLoad(t, file)
@@ -33,7 +33,7 @@ func boardOfSolution(t *testing.T, challenge string, n int) string {
 	return answerOn(t, script.Mutant, req).HTML
 }
 
-// find returns the first group of a pattern in a board.
+// find returns the first capture group of pattern in board.
 func find(t *testing.T, board, pattern string) string {
 	match := regexp.MustCompile(pattern).FindStringSubmatch(board)
 	require.NotNil(t, match, "the board lacks %s", pattern)

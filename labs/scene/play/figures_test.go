@@ -1,6 +1,6 @@
-// These tests play the scenes of the handouts, and compare the results with the committed figures.
-// With -update they write the figures. A scene may show a mutant: a program with a known mistake,
-// from labs/mutants. To play such a scene, the tests build this program again with the mutants.
+// These tests play the scenes in the handouts and compare the results with the committed figures.
+// With -update, they write the figures. A scene may show a mutant from labs/mutants: a program with
+// a known mistake. To play such a scene, the tests rebuild this program with the mutants.
 
 package main
 
@@ -34,8 +34,8 @@ const (
 	maxSteps = 15
 )
 
-// typicalMistakes are mutants that no figure shows. Each must still make a scene of its stage
-// differ from the reference.
+// typicalMistakes are mutants that don't appear in any figure. Each must still make a scene for its
+// stage differ from the reference.
 var typicalMistakes = []string{
 	"2ab/previous_is_not_checked", "2ab/heartbeats_and_appends_tell_no_commit",
 	"3bb/version_stays", "3bb/nobody_campaigns", "4b/lock_stays", "4b/version_at_the_start",
@@ -54,7 +54,7 @@ func mustLoad(t *testing.T, file string) scene.Script {
 	return script
 }
 
-// wrongPrograms is this program, built once with all mutants that the tests need.
+// wrongPrograms is this program, built once with all the mutants the tests need.
 var wrongPrograms struct {
 	sync.Once
 	path  string   // the binary
@@ -100,8 +100,8 @@ func wrongProgram(t *testing.T, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// wrongSteps returns the steps of a script's wrong program. With -short they come from the
-// committed figure.
+// wrongSteps returns the steps of a script's mutant. With -short, they come from the committed
+// figure.
 func wrongSteps(t *testing.T, file string, script scene.Script) (steps []scene.Step) {
 	if testing.Short() {
 		picture, _ := os.ReadFile(pictureOf(file))
@@ -132,8 +132,8 @@ func TestFiguresMatchTheCode(t *testing.T) {
 			if script.Mutant != "" && !script.IsChallenge() {
 				wrong := wrongSteps(t, file, script)
 				figure.Steps = script.Fork(wrong, figure.Steps)
-				// Play the commands of the wrong branch on the reference, too. The mutant's run
-				// must differ from that run, but only after the common steps.
+				// Also play the wrong branch's commands on the reference. The mutant's run must
+				// differ from that run, but only after the shared steps.
 				compared, difference := play(script, "wrong").Compare(wrong)
 				assert.NotEmpty(t, difference, "the wrong program does what the reference does")
 				assert.True(t, figure.Steps[compared.First].Wrong,
@@ -168,7 +168,7 @@ func TestEachHandoutShowsTheScenesOfItsStage(t *testing.T) {
 }
 
 // Each mutant stands in for a student's code. The program must exit with an error, print the step
-// that differs, and write a page that shows the student's version of that step.
+// that differs, and write a page showing the student's version of that step.
 func TestScenesShowTheStepAtWhichAMistakeDiffers(t *testing.T) {
 	for _, name := range typicalMistakes {
 		t.Run(name, func(t *testing.T) {
@@ -186,8 +186,8 @@ func TestScenesShowTheStepAtWhichAMistakeDiffers(t *testing.T) {
 	}
 }
 
-// The script expects that node 1 leads before it has campaigned. So its second command, which is
-// the step with index 1, has another output than the script says.
+// The script expects node 1 to be the leader before it has campaigned, so the output of the second
+// command (the step at index 1) doesn't match the script.
 func TestFailedScriptOfRaftOpensAtTheWrongOutput(t *testing.T) {
 	const text = "> cluster 1\n> status\n  n1 leader\n> campaign 1\n"
 	script, err := scene.Parse(text)
@@ -197,7 +197,7 @@ func TestFailedScriptOfRaftOpensAtTheWrongOutput(t *testing.T) {
 	assert.Contains(t, difference, "n1 follower")
 }
 
-// No player knows the command of the first step, so each player panics there.
+// No player recognizes the first step's command, so every player panics there.
 func TestPanicEndsASceneAtItsStep(t *testing.T) {
 	for name := range players {
 		script, err := scene.Parse(fmt.Sprintf("title: t\nplayer: %s\n# One.\n> T1: nonsense 1\n# Two.\n> T1: dies",

@@ -43,7 +43,7 @@ func textOfFile(t *testing.T, file string) string {
 	return string(text)
 }
 
-// moveButton matches a button of a board. Its group is the id of the move.
+// moveButton matches a button on a board and captures the move's id.
 var moveButton = regexp.MustCompile(`data-move="([^"]*)"`)
 
 func offeredBy(response scene.Response) (ids []string) {
@@ -53,8 +53,8 @@ func offeredBy(response scene.Response) (ids []string) {
 	return ids
 }
 
-// startsOf returns a request for each step of the correct program at which a player can be taken
-// over.
+// startsOf returns a request for each step of the correct program at which the reader can take over
+// from a player.
 func startsOf(t *testing.T, player string) (starts []scene.Request) {
 	for _, file := range slices.Concat(scripts(t, "*"), challenges(t)) {
 		if script := mustLoad(t, file); script.Player == player {
@@ -66,8 +66,8 @@ func startsOf(t *testing.T, player string) (starts []scene.Request) {
 	return starts
 }
 
-// chooseMove draws a move. Most buttons are faults, so with equal chances few runs would commit
-// anything: half of the moves only make progress.
+// chooseMove picks a random move. Most buttons are faults, so with a uniform choice few runs would
+// commit anything. Half of the moves therefore only make progress.
 func chooseMove(random *rand.Rand, ids []string) string {
 	progress := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !makesProgress.MatchString(id) })
 	if len(progress) > 0 && random.IntN(2) == 0 {
@@ -95,7 +95,7 @@ func TestRandomMovesBreakNoInvariant(t *testing.T) {
 	}
 }
 
-// playRandomMoves presses buttons as a page does, and returns their number.
+// playRandomMoves presses buttons as a page does and returns how many it pressed.
 func playRandomMoves(t *testing.T, starts []scene.Request, seed int) int {
 	random := rand.New(rand.NewPCG(uint64(seed), 0))
 	req := starts[random.IntN(len(starts))]
@@ -183,7 +183,7 @@ func TestCorrectProgramResistsTheSolution(t *testing.T) {
 	})
 }
 
-// The client's row shows only its last two requests, so the false ok changes no row.
+// The client's row shows only its last two requests, so the false ok doesn't change any row.
 func TestComparisonFindsADifferenceThatOnlyAnAnswerShows(t *testing.T) {
 	file := filepath.Join(root, "labs/handouts/challenges/2bb-false-ok.txt")
 	moves := strings.Fields("write_1_a drop timeout_2 settle write_2_a write_2_a settle")
@@ -193,7 +193,7 @@ func TestComparisonFindsADifferenceThatOnlyAnAnswerShows(t *testing.T) {
 	assert.Contains(t, answer(req).HTML, "Move 7 is the first with a different result")
 }
 
-// The first board of a challenge is drawn with the correct program, from the data in its picture.
+// A challenge's first board is drawn by the correct program from the data in its picture.
 func TestChallengeBeginsWithTheBoardThatItsPageShows(t *testing.T) {
 	eachChallenge(t, func(t *testing.T, script scene.Script, req scene.Request) {
 		req.Moves = nil
@@ -230,13 +230,13 @@ func TestChallengeIsListedAndLinkedFromItsHandout(t *testing.T) {
 	}
 }
 
-// A node that is down has no RawNode, so its campaign follows a nil pointer.
+// A node that is down has no RawNode, so campaigning dereferences a nil pointer.
 func TestRuntimeErrorNamesItsLine(t *testing.T) {
 	response := answer(scene.Request{Script: "title: t\n# One.\n> cluster 1\n> crash 1\n> campaign 1", Start: "1"})
 	assert.Regexp(t, `nil pointer dereference, at \S*raft/\S+\.go:\d+`, response.HTML)
 }
 
-// After the restart, the merged region has no leader that could tell the scheduler of the merge.
+// After the restart, the merged region has no leader to tell the scheduler about the merge.
 func TestRegionThatWasMergedAwayGetsNoOrder(t *testing.T) {
 	const script = `title: t
 player: regions

@@ -23,7 +23,7 @@ func TestSidesOfTheSegmentedLogDiffer(t *testing.T) {
 	assert.Equal(t, append(storeFlags(&on), "--without=segmented-log"), storeFlags(&off))
 }
 
-// An operation lasts nearly as long as the run, and the first one of each client is slower still.
+// An operation takes nearly as long as the run, and each client's first operation is even slower.
 func TestShortRunMeasuresTheSteadyThroughput(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		l := &load{Workload: &sim.Workload{Clients: 4}}
@@ -53,7 +53,7 @@ func TestPauseLowersTheThroughputAndNotTheLatency(t *testing.T) {
 	})
 }
 
-// One store in this process stands for the cluster, so the test needs no binary of the server.
+// One in-process store stands in for the cluster, so the test doesn't need a server binary.
 func TestLoadReadsTheCountersOfAStore(t *testing.T) {
 	const anyPort = "127.0.0.1:0"
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -82,7 +82,7 @@ func TestLoadReadsTheCountersOfAStore(t *testing.T) {
 	require.NoError(t, l.prepare(ctx, []uint64{store.StoreID()}))
 	for _, op := range []sim.Operation{sim.OpGet, sim.OpPut, sim.OpTransaction, sim.OpUpdate} {
 		l.Operation = op
-		got, err := l.measure(ctx, 0, 0) // even with no time, the client finishes one operation
+		got, err := l.measure(ctx, 0, 0) // even with zero duration, the client completes one operation
 		require.NoError(t, err)
 		assert.Positive(t, got[study.Throughput])
 		assert.Positive(t, got[study.Requests])

@@ -21,7 +21,7 @@ func TestShutWaitsForAllInside(t *testing.T) {
 			assert.NoError(t, g.Shut())
 			shut = true
 		}()
-		synctest.Wait() // until the goroutine blocks in Shut
+		synctest.Wait() // wait until the goroutine blocks in Shut
 		assert.ErrorIs(t, g.Enter(), engine.ErrClosed)
 		assert.ErrorIs(t, g.Shut(), engine.ErrClosed, "second Shut while the first waits")
 		g.Leave()

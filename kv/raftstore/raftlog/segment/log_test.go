@@ -1,4 +1,5 @@
-// Damage, disk space and costs. Package raftlog compares random changes and crashes with a model.
+// Corruption, disk space and costs. Package raftlog checks random changes and crashes against a
+// model.
 
 package segment
 
@@ -19,7 +20,7 @@ import (
 	"tinykv/raft"
 )
 
-// segmentBytes is so small that about seven writes of one entry fill a segment. The tests use the
+// segmentBytes is small enough that about seven single-entry writes fill a segment. The tests use
 // regions 7 and 8.
 const segmentBytes = 1000
 
@@ -55,8 +56,8 @@ func batchOf(region uint64, entries ...raft.Entry) *raftlog.Batch {
 	return &b
 }
 
-// fill appends n entries to a region, each in a block of its own. It compacts the log as it goes:
-// the argument keep is the number of entries that stay.
+// fill appends n entries to a region, each in its own block. It compacts the log as it goes,
+// retaining the last keep entries.
 func fill(t *testing.T, l *Log, region, n, keep uint64) {
 	t.Helper()
 	s, _, _ := l.State(region)
@@ -74,7 +75,7 @@ func read(t *testing.T, l *Log, region, lo, hi uint64) []raft.Entry {
 	return entries
 }
 
-// flip inverts a byte of a segment.
+// flip inverts one byte in a segment.
 func flip(t *testing.T, l *Log, segment uint32, offset int) {
 	t.Helper()
 	content, err := l.files.content(segment)
@@ -86,8 +87,8 @@ func flip(t *testing.T, l *Log, segment uint32, offset int) {
 	require.NoError(t, err)
 }
 
-// The test damages each byte of the last block in turn, as a torn write would. Open must drop the
-// block, which has entry 2, and keep entry 1.
+// The test corrupts each byte of the last block in turn, as a torn write would. Open must drop that
+// block, which holds entry 2, and keep entry 1.
 func TestTornLastBlockIsDropped(t *testing.T) {
 	for torn := 0; ; torn++ {
 		l := open(t, vfs.NewMem())
@@ -95,25 +96,25 @@ func TestTornLastBlockIsDropped(t *testing.T) {
 		offset := l.files.offset + torn
 		require.NoError(t, l.Write(batchOf(7, entry(2, 1)), engine.Synced))
 		if offset == l.files.offset {
-			return // each byte of the block has had its turn
+			return // every byte of the block has been tested
 		}
 		flip(t, l, 1, offset)
-		// Destroy the empty block, too. After a real torn write it would not have been written.
+		// Corrupt the empty block too: after a real torn write, it would never have been written.
 		flip(t, l, 1, l.files.offset)
 
-		// The first Open seals the segment. The second Open must accept the sealed segment.
+		// The first Open seals the segment. The second must accept the sealed segment.
 		open(t, l.files.fs)
 		s, _, _ := open(t, l.files.fs).State(7)
 		require.EqualValues(t, 1, s.Last.Index, "byte %d of the block is wrong", torn)
 	}
 }
 
-// The test damages each byte of a sealed segment and of the active segment in turn.
+// The test corrupts each byte of a sealed segment and of the active segment in turn.
 func TestDamageInASyncedBlockIsReported(t *testing.T) {
 	l := open(t, vfs.NewMem())
 	fill(t, l, 7, 10, 100)
 	require.Len(t, l.files.sealed, 1)
-	// In the sealed segment the final empty block counts, too.
+	// In the sealed segment, the final empty block counts too.
 	ends := []int{l.files.sealed[0] + headerBytes, l.files.offset}
 	for i, end := range ends {
 		for offset := range end {
@@ -144,7 +145,7 @@ func TestMissingSegmentIsReported(t *testing.T) {
 func TestDamagedEntryIsNotReturned(t *testing.T) {
 	l := open(t, vfs.NewMem())
 	fill(t, l, 7, 50, 100)
-	flip(t, l, 1, int(l.regions[7].slots[1].offset)+50) // in the data of entry 2
+	flip(t, l, 1, int(l.regions[7].slots[1].offset)+50) // in entry 2's data
 	_, err := l.Entries(7, 1, 4, math.MaxUint64)
 	assert.ErrorIs(t, err, raftlog.ErrCorrupt)
 	assert.ErrorContains(t, err, "entry 2 of region 7")
@@ -152,7 +153,7 @@ func TestDamagedEntryIsNotReturned(t *testing.T) {
 
 func TestEntriesOutsideTheLog(t *testing.T) {
 	l := open(t, vfs.NewMem())
-	fill(t, l, 7, 5, 2) // region 7 keeps the entries 4 and 5
+	fill(t, l, 7, 5, 2) // region 7 keeps entries 4 and 5
 	_, err := l.Entries(7, 3, 9, 0)
 	assert.ErrorIs(t, err, raft.ErrCompacted)
 	_, err = l.Entries(7, 4, 7, 0)
@@ -170,9 +171,8 @@ func TestReturnedEntriesDoNotChange(t *testing.T) {
 	assert.Equal(t, want, held)
 }
 
-// Region 7 has two entries in the first segment, and stays idle while region 8 writes and compacts.
-// Purging must copy these entries, so that the files stay within the 14 segments that doc.go
-// allows.
+// Region 7 has two entries in the first segment and stays idle while region 8 writes and compacts.
+// Purging must copy those entries so that the files stay within the 14 segments that doc.go allows.
 func TestIdleRegionDoesNotKeepOldSegments(t *testing.T) {
 	l := open(t, vfs.NewMem())
 	fill(t, l, 7, 2, 100)

@@ -1,4 +1,4 @@
-// Tests of the text that a failed test shows for a batch and for a store.
+// Tests of how a failed test displays a batch and a store.
 
 package storetest
 
@@ -13,7 +13,7 @@ import (
 	"tinykv/kv/region"
 )
 
-// The keys of the last split and of the safe point both begin with 's'.
+// The keys for the last split and the safe point both begin with 's'.
 func TestStepsTellTheLastSplitFromTheSafePoint(t *testing.T) {
 	c := New(t, Options{})
 	leader := c.Elect(1)

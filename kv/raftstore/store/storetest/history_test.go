@@ -1,4 +1,4 @@
-// Tests of the selection of steps for the history of a failed test.
+// Tests of how steps are selected for a failed test's history.
 
 package storetest
 
@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// The check is about region 2 on store 2. The history must show the first two steps, a cause and a
-// change of that region, although 300 irrelevant steps follow them.
+// The check is about region 2 on store 2. The history must show the first two steps (a cause and a
+// change to that region), even though 300 irrelevant steps follow them.
 func TestHistoryShowsWhatChangedTheCheckedStore(t *testing.T) {
 	steps := []string{"store 1 receives a split", "store 2 writes its log, synced: region 2: empty"}
 	for i := range 100 {

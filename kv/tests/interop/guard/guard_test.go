@@ -1,4 +1,5 @@
-// Our .proto files are compared with the original, and then again with one mistake of each kind.
+// Our .proto files are compared with the originals, first unchanged and then with one mistake of
+// each kind.
 
 package guard
 
@@ -30,10 +31,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// protoDir is where our sources are, as seen from this package.
+// protoDir is the location of our sources, relative to this package.
 const protoDir = "../../../../proto"
 
-// newer lists the differences that are expected. kvproto got these fields and values after the
+// newer lists the expected differences. These fields and values were added to kvproto after the
 // version that this module's client requires.
 var newer = []string{
 	"kvrpcpb.GetRequest.need_commit_ts: the original has no field number 4",
@@ -59,7 +60,7 @@ func TestOurProtocolIsASubsetOfTheOriginal(t *testing.T) {
 	}
 }
 
-// needed are the methods that TiKV's clients call for raw and transactional requests.
+// needed lists the methods that TiKV's clients call for raw and transactional requests.
 var needed = map[string]string{
 	"tikvpb.Tikv": `
 		RawGet RawBatchGet RawPut RawBatchPut RawDelete RawBatchDelete RawScan RawDeleteRange RawGetKeyTTL
@@ -96,7 +97,7 @@ func TestGuardReportsEachKindOfMistake(t *testing.T) {
 	for _, test := range []struct {
 		name     string
 		file     string
-		old, new string // a text in the file, and the mistake that replaces it
+		old, new string // text in the file, and the mistake that replaces it
 		want     string // the difference that Compare must report
 	}{
 		{
@@ -189,7 +190,7 @@ func TestGuardReportsEachKindOfMistake(t *testing.T) {
 	}
 }
 
-// internal are the files without an original in kvproto: the protocol between our own stores, and
+// internal lists the files with no original in kvproto: the protocol between our own stores, and
 // TiDB's plans.
 var internal = []string{"storepb.proto", "tipb.proto"}
 
@@ -209,7 +210,7 @@ func ourFiles(t *testing.T) []string {
 	return names
 }
 
-// compile parses and links our files. If edit isn't nil, it changes their text first.
+// compile parses and links our files. If edit is non-nil, it is applied to their text first.
 func compile(t *testing.T, names []string, edit func(file, source string) string) []protoreflect.FileDescriptor {
 	t.Helper()
 	resolver := &protocompile.SourceResolver{Accessor: func(name string) (io.ReadCloser, error) {

@@ -1,4 +1,4 @@
-// The checks accept a correct database and reject each kind of wrong one.
+// The checks accept a correct database and reject each kind of faulty one.
 
 package main
 
@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// memory is a correct database, except for one fault that a test chooses.
+// memory is a database that is correct except for one fault chosen by the test.
 type memory struct {
-	ycsb.DB // nil: no other method is called
+	ycsb.DB // nil, since no other method is called
 	rows    map[string]map[string][]byte
 
 	loseRows, loseField, failReads, failWrites, shortScans, unsortedScans, lateScans bool
@@ -66,7 +66,7 @@ func (m *memory) Scan(_ context.Context, _, start string, count int, _ []string)
 	return rows, nil
 }
 
-// row is what the benchmark inserts: ten fields whose values begin with the key.
+// row returns what the benchmark inserts: ten fields whose values start with the key.
 func row(key string) map[string][]byte {
 	values := map[string][]byte{}
 	for i := range 10 {
@@ -75,7 +75,7 @@ func row(key string) map[string][]byte {
 	return values
 }
 
-// loaded is a checked database with the rows user10 to user29.
+// loaded returns a checked database with rows user10 to user29.
 func loaded(t *testing.T) (*checkedDB, *memory) {
 	t.Helper()
 	inner := &memory{rows: map[string]map[string][]byte{}}
@@ -88,16 +88,16 @@ func loaded(t *testing.T) (*checkedDB, *memory) {
 	return c, inner
 }
 
-// oneOfEach does a read, an update and two scans. It ignores their errors, because c records them.
+// oneOfEach does a read, an update and two scans. It ignores their errors because c records them.
 func oneOfEach(t *testing.T, c *checkedDB) {
 	t.Helper()
 	c.Read(t.Context(), "t", "user15", nil)
 	c.Update(t.Context(), "t", "user15", map[string][]byte{"field2": []byte("user15:new")})
 	c.Scan(t.Context(), "t", "user15", 5, nil)
-	c.Scan(t.Context(), "t", "user27", 5, nil) // only three rows are left from here on
+	c.Scan(t.Context(), "t", "user27", 5, nil) // only three rows remain from this key onward
 }
 
-// operationsDone counts the 20 inserts of loaded and the 4 operations of oneOfEach.
+// operationsDone counts the 20 inserts in loaded and the 4 operations in oneOfEach.
 const operationsDone = 24
 
 func TestCorrectDatabasePasses(t *testing.T) {

@@ -1,4 +1,4 @@
-// These tests run the benchmark as a test of correctness. To run more operations:
+// These tests run the benchmark as a correctness test. To run more operations:
 //
 //	go test ./ycsb -operations 100000
 
@@ -16,7 +16,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// runTimeout is many times the duration of a run, so that a busy machine doesn't exceed it.
+// runTimeout is many times longer than a run, so that it isn't exceeded on a busy machine.
 const runTimeout = 6 * time.Minute
 
 var operations = flag.Int("operations", 10_000, "operations of each workload on pebble; a tenth of it for E")

@@ -1,4 +1,4 @@
-// The HTTP handler, with a fake cluster. The helpers store and regionOn are in state_test.go.
+// The HTTP handler, with a fake cluster. The store and regionOn helpers are in state_test.go.
 
 package page
 
@@ -24,7 +24,7 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// testCluster is a cluster and its scheduler. Its fields can change while the page is served.
+// testCluster is a cluster and its scheduler. Its fields may change while the page is being served.
 type testCluster struct {
 	mu      sync.Mutex
 	stores  []play.Store
@@ -51,7 +51,7 @@ func (c *testCluster) ScanRegions(context.Context, region.Range, int) ([]schedul
 	return c.regions, nil
 }
 
-// serve serves the page of a cluster. The command "fail" fails, others print their line.
+// serve serves the cluster's page. The "fail" command fails; any other echoes its line.
 func (c *testCluster) serve(t *testing.T) *httptest.Server {
 	handler := New(Config{
 		Cluster:   c,
@@ -69,7 +69,7 @@ func (c *testCluster) serve(t *testing.T) *httptest.Server {
 	return server
 }
 
-// send sends a request with a header, and returns the status and the body.
+// send sends a request with the given headers and returns the status and body.
 func send(t *testing.T, method, url, body string, header map[string]string) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
@@ -77,7 +77,7 @@ func send(t *testing.T, method, url, body string, header map[string]string) (int
 	for name, value := range header {
 		r.Header.Set(name, value)
 	}
-	r.Host = r.Header.Get("Host") // net/http sends this field, and ignores a header of that name
+	r.Host = r.Header.Get("Host") // net/http sends this field and ignores a header of the same name
 	response, err := http.DefaultClient.Do(r)
 	require.NoError(t, err)
 	defer response.Body.Close()
@@ -113,7 +113,7 @@ func TestRequestsThatOtherWebsitesCauseAreRefused(t *testing.T) {
 	assert.Equal(t, http.StatusForbidden, status)
 }
 
-// Region 7 has replicas on stores 1 and 2. Store 1 leads it at first, and then store 2.
+// Region 7 has replicas on stores 1 and 2. Its leader moves from store 1 to store 2.
 func TestEventsSendTheStateAndThenItsChanges(t *testing.T) {
 	c := &testCluster{
 		stores:  []play.Store{store(1, 7), store(2)},

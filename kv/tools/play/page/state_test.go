@@ -1,5 +1,5 @@
-// How reports become a State, and how changes become lines of text. In these tests, stores have the
-// ids 1 to 3, and regions have the ids 7 and 8.
+// How reports become a State, and how changes become lines of text. These tests use store ids 1 to
+// 3 and region ids 7 and 8.
 
 package page
 
@@ -17,8 +17,8 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// store returns a running store that leads the regions in leads. It reports each of them with term
-// 5 and a size of 100 bytes.
+// store returns a running store that leads the given regions. It reports each of them with term 5
+// and a size of 100 bytes.
 func store(id uint64, leads ...uint64) play.Store {
 	s := play.Store{ID: id, State: "alive"}
 	for _, r := range leads {
@@ -27,7 +27,7 @@ func store(id uint64, leads ...uint64) play.Store {
 	return s
 }
 
-// regionOn returns a region with replicas on some stores.
+// regionOn returns a region with replicas on the given stores.
 func regionOn(id uint64, start, end string, stores ...uint64) scheduler.RegionInfo {
 	r := region.Region{ID: id, Range: region.Range{Start: []byte(start), End: []byte(end)}}
 	for _, s := range stores {
@@ -47,7 +47,7 @@ func TestStateShowsLeadersAsStoresReportThem(t *testing.T) {
 
 func TestLeaderOfTheHighestTermCounts(t *testing.T) {
 	old, next := store(1, 7), store(2, 7)
-	next.Status.Regions[0].Term = 6 // old leads in term 5
+	next.Status.Regions[0].Term = 6 // old is the leader in term 5
 	s := newState(scheduler.RawAPI, []play.Store{old, next}, []scheduler.RegionInfo{regionOn(7, "", "", 1, 2)})
 	assert.Equal(t, uint64(2), s.Regions[0].Leader)
 }
@@ -166,8 +166,8 @@ func TestReasonOfAnOperatorIsShownOnce(t *testing.T) {
 }
 
 func TestBoundsWithinTiDBsTablesAreDecoded(t *testing.T) {
-	// TiDB encodes an id in 8 bytes, big endian, with the sign bit flipped. table is the prefix of
-	// table 110 (0x6e), and seven is the id 7.
+	// TiDB encodes an id as 8 big-endian bytes with the sign bit flipped. table is the prefix for
+	// table 110 (0x6e), and seven encodes id 7.
 	const table, seven = "t\x80\x00\x00\x00\x00\x00\x00\x6e", "\x80\x00\x00\x00\x00\x00\x00\x07"
 	for key, want := range map[string]string{
 		"the table":                `"the table"`,

@@ -38,7 +38,7 @@ func TestSuffixesKeepTheOrderOfKeys(t *testing.T) {
 			if bytes.Equal(a, b) {
 				continue
 			}
-			// The suffixes would put a after b, if they could change the order.
+			// If the suffixes could affect the order, they would put a after b.
 			longA := append(Encode(a), 0xff)
 			longB := append(Encode(b), 0)
 			assert.Equal(t, bytes.Compare(a, b), bytes.Compare(longA, longB), "%q and %q", a, b)
@@ -62,8 +62,8 @@ func TestDecodeRejectsOtherBytes(t *testing.T) {
 	}
 }
 
-// keys returns the empty key, followed by random keys of up to 17 bytes, which is just over two
-// groups. They have only three different bytes, so that many are prefixes of others.
+// keys returns the empty key followed by random keys of up to 17 bytes, which is just over two
+// groups. They use only three distinct byte values, so many are prefixes of others.
 func keys() [][]byte {
 	random := rand.New(rand.NewPCG(1, 0))
 	alphabet := []byte{0, 1, 0xff}
@@ -98,7 +98,7 @@ func TestCeilIsTheFirstEncodingAtOrAfterTheBytes(t *testing.T) {
 		}
 	}
 
-	// Examples: some bytes, and the key whose encoding Ceil returns for them.
+	// Examples: each input and the key whose encoding Ceil returns for it.
 	for b, key := range map[string]string{
 		"g":                "g",
 		"usertable:1":      "usertabl",
