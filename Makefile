@@ -1,24 +1,24 @@
-# A short list of targets. `make` alone lists them.
+# A short list of targets. Run `make` with no arguments to see them.
 
 include labs/go.mk
 
 export DIR FROM
 
-# The tools of the course. Their tests build and run many programs, so make proof has them, and make test doesn't.
+# The course tools. Their tests build and run many programs, so they are part of make proof, not make test.
 TOOLS = ./labs/cmd/labs ./labs/internal/...
 
 guided = $(if $(filter-out 0,$(GUIDED)),--guided)
 
-# Some systems have a NAME in the environment.
+# Some systems set NAME in the environment.
 name = $(if $(filter command line,$(origin NAME)),$(NAME))
 
-# given passes a variable on as a flag, but only from the command line: an environment may have an ADDR or a SEED.
+# given passes a variable as a flag, but only if set on the command line, since ADDR or SEED may be in the environment.
 given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
 
 .DEFAULT_GOAL := help
 .PHONY: help play sql start book study test redis mongo orders update soak replay hunt contribute FORCE
 
-# labs/help.awk explains the comments that make up this list.
+# labs/help.awk describes the comments that this list is built from.
 help:
 	@awk -f labs/help.awk Makefile
 
@@ -45,8 +45,8 @@ book: labs ## read the course and the guide in a browser | EXPORT=site ADDR=127.
 study: labs ## measure each optimization's benefits and costs | NAME=ladder FLAGS='--disk 5ms'
 	@$(LABS) study $(name) $(FLAGS)
 
-# Many tests wait for timers, so more packages run at a time than there are cores. But a package can take 1 GB, and a
-# laptop may have only 8. The go command starts the packages in the order given.
+# Many tests wait on timers, so we run more packages in parallel than there are cores. But a package can use 1 GB, and a
+# laptop may have only 8. The go command starts packages in the order given.
 test: modules ## run the database's short tests and the graded tests
 	@echo "This takes about four minutes on two cores, and up to ten the first time,"
 	@echo "when the dependencies are compiled."

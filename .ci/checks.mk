@@ -1,6 +1,6 @@
-# The targets for contributors. `make contribute` lists them.
+# Targets for contributors. `make contribute` lists them.
 
-# A sans-I/O package has no goroutine, so nothing in it can race: make race leaves it out.
+# Sans-I/O packages have no goroutines, so they can't have data races, and make race skips them.
 PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balance|cluster|sim|tso))(/|$$)
 
 # A plain go test skips the long tests: see internal/prerequisite.
@@ -31,8 +31,8 @@ tidb: $(if $(TIDB),,bin/tidb-server) ## unmodified TiDB, Lightning and BR on our
 	go vet -C kv/tests/tidb .
 	cd kv/tests/tidb && $(call select_tests,.) && $(go_test) -count=1 -timeout 90m -v $(short) -run "$$run" . $(seed)
 
-# A target is found by its signature. go test fuzzes only one at a time.
-# Go 1.26 sometimes reports the end of -fuzztime as a failure (golang/go#75804). Then the target runs again, and must pass.
+# Fuzz targets are found by signature, and go test fuzzes only one at a time. Go 1.26 sometimes reports a failure when
+# -fuzztime expires (golang/go#75804). In that case the target is rerun and must pass.
 fuzz: ## run each fuzz target for a while | TIME=10s PKG=kv/raftstore
 	@targets=$$(git grep -oE '^func Fuzz[[:alnum:]_]*\(' -- '$(or $(PKG),.)/*_test.go') || { echo "no fuzz targets in $(PKG)" >&2; exit 1; }; \
 	log=$$(mktemp) && trap 'rm -f "$$log"' EXIT; \
@@ -46,8 +46,8 @@ fuzz: ## run each fuzz target for a while | TIME=10s PKG=kv/raftstore
 		grep -qx '    context deadline exceeded' "$$log" && fuzz "$${file%/*}" "$$target" || exit 1; \
 	done
 
-# TiKV's client can't be built for macOS without a C compiler for it, so the interop tests that import it are left out.
-# So is TiDB's module, which is a large download.
+# Building TiKV's client for macOS requires a macOS C compiler, so the interop tests that import it are skipped. So is
+# TiDB's module, which is a large download.
 macos: ## vet the modules and their tests for macOS
 	@for mod in $$(git ls-files go.mod '*/go.mod' ':!kv/tests/tidb'); do \
 		packages=./...; [ $$mod != kv/tests/interop/go.mod ] || packages=./guard; \
@@ -82,7 +82,7 @@ bench: ## a measurement, such as NAME=layers; without NAME, list them
 
 ## Course checks
 
-# These checks run make in workspaces, which must not inherit the STAGE of this run.
+# These checks run make in workspaces, which must not inherit this run's STAGE.
 unstaged := env -u STAGE -u MAKEFLAGS -u MFLAGS
 proof: labs ## test the course's tools, and each stage's starter and handout | STAGE=1a STAGE=tools GUIDED=1 PAUSE=3s
 	$(if $(filter tools,$(or $(STAGE),tools)),$(unstaged) go test -count=1 -vet=off -timeout 40m $(TOOLS) ./labs/scene/...)
@@ -106,12 +106,12 @@ pictures: ## regenerate the pictures; the screenshot needs Chromium
 proto: ## regenerate the Go code in proto/
 	go run ./proto/generate
 
-# choose runs the rule "$(1)/NAME" below, or lists all those rules.
+# choose runs the "$(1)/NAME" rule below, or lists all such rules.
 list   = awk -v parent=$(1) -f labs/help.awk .ci/checks.mk
 choose = $(if $(name),grep -q '^$(1)/$(name):' .ci/checks.mk || { echo "make $(1) has no NAME=$(name):"; $(list); exit 1; } >&2; \
 	$(MAKE) --no-print-directory $(1)/$(name),$(list))
 
-# The names of make stress.
+# NAME values for make stress.
 
 stress/transactions: ## simulate transactions with faults and garbage collection | SEEDS=1000 SEED=1
 	go test -count=1 -timeout 12h -run '^TestSnapshotIsolation$$' ./kv/sim/txntest -seeds $(or $(SEEDS),1000) $(seed)
@@ -175,18 +175,18 @@ stress/study: ## the pages in doc/optimizations and a student's studies
 	go test -count=1 ./labs/study/...
 	go test -count=1 -timeout 60m -v -run '^Test(Ladder|OwnOptimization)' ./labs/cmd/labs -ladder
 
-# On arm64 Go fuses multiply and add, so a computation with floats can differ in its last bit.
+# On arm64, Go fuses multiply and add, so floating-point results may differ in the last bit.
 stress/arm64: ## projects 1 to 4 and the figures on emulated arm64 | SHORT=1
 	GOARCH=arm64 CGO_ENABLED=0 go test -short -vet=off -timeout 3h -exec 'env -u GOARCH qemu-aarch64-static' \
 		./labs/scene/play ./labs/study/... ./scheduler/sim $(if $(SHORT),./labs/tests/2ab ./labs/tests/3cb ./labs/tests/4b,./labs/tests/[1-4]*)
 
-# The scheduler's port is what make play takes. A lone server takes the other two as well.
+# make play uses the scheduler's port. A standalone server also uses the other two.
 stress/ports: modules ## the short tests must pass while the default ports are in use
 	go build -o bin/tinykv ./kv/cmd/tinykv
 	@dir=$$(mktemp -d) || exit 1; ./bin/tinykv serve --data-dir "$$dir/data" & \
 	trap 'kill $$!; wait; rm -rf "$$dir"' EXIT; GOFLAGS="$$GOFLAGS -count=1" $(MAKE) --no-print-directory test && kill -0 $$!
 
-# SHORT leaves out TiDB's module, whose dependencies take 2 GB.
+# SHORT skips TiDB's module, whose dependencies take up 2 GB.
 stress/tidy: ## each go.mod and go.sum must be tidy | SHORT=1
 	@for mod in $$(git ls-files go.mod '*/go.mod' $(if $(SHORT),':!kv/tests/tidb')); do \
 		dir=$$(dirname $$mod); echo "tidy $$dir"; \
@@ -196,7 +196,7 @@ stress/tidy: ## each go.mod and go.sum must be tidy | SHORT=1
 stress/release: ## publish and tag a copy; grade the last release's solutions
 	go test -count=1 -timeout 60m -v -run '^Test(Published|SolutionsOfTheLastRelease)' ./internal/repocheck
 
-# The names of make bench.
+# NAME values for make bench.
 
 bench/layers: ## throughput, latency and CPU of each layer, vs. etcd
 	cd kv/tests/bench && go test -timeout 2h -run '^$$' -bench . ./...
@@ -205,8 +205,8 @@ bench/layers: ## throughput, latency and CPU of each layer, vs. etcd
 bench/scale-out: ## grow from three to nine stores under load, vs. etcd (9 min)
 	cd kv/tests/bench && go test -timeout 40m -run '^$$' -bench ScaleOut -benchtime 1x .
 
-# measured stores the figures of all experiments on real processes, without descriptions and predictions.
-# The flag --value changes no workload, but leaves out the one experiment that has no cluster.
+# measured saves the results of all experiments on real processes, without descriptions or predictions. The --value flag
+# doesn't change any workload, but it excludes the one experiment that has no cluster.
 measured = $(LABS) study --real --runs 3 --value 256 --csv $(2) > bin/$(1) && \
 	sed 's/,".*",/,/' bin/$(1) | cut -d, -f1-4 | grep ',real ' > labs/study/testdata/$(1)
 delays = --network 20ms --disk 10ms

@@ -1,7 +1,7 @@
 version: 2
 updates:
-  # These modules import the root module, so they change together. kv/tests/interop and kv/tests/tidb are left out: they pin
-  # the releases of TiKV's client and of TiDB whose protocol we implement.
+  # These modules import the root module, so they are updated together. kv/tests/interop and kv/tests/tidb are excluded
+  # because they pin the TiKV client and TiDB releases whose protocol we implement.
   - package-ecosystem: gomod
     directories: [/, /examples, /internal/zstd, /kv/tests/bench, /raft/bench]
     schedule:

@@ -1,11 +1,11 @@
-# make runs this in place of go test, which succeeds even if no test runs. It leaves out the packages without tests,
-# and its last line is the verdict.
+# make runs this script instead of go test, which succeeds even if no tests run. The script omits packages without tests
+# and prints the verdict on its last line.
 # shellcheck shell=sh
 
 passed='All tests passed.'
 tab=$(printf '\t')
 
-# A pipe loses the exit status of go test, so the last line carries it.
+# The exit status of go test is lost in the pipe, so the last line carries it.
 { go test "$@" 2>&1 && echo "$passed"; } | {
 	failed='' last='' ran=''
 	while IFS= read -r line; do

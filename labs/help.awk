@@ -1,13 +1,13 @@
-# Lists the targets of a Makefile, for the clone and for a workspace. It reads three kinds of line:
+# Lists the targets in the clone's or a workspace's Makefile. It recognizes three kinds of lines:
 #
 #	## A heading
 #	target: prerequisites ## what it does | OPTION=example OTHER=example
 #	target/name: prerequisites ## what "make target NAME=name" does | OPTION=example
 #
-# The first group is printed last, so that it is on the screen when the prompt returns.
-# With -v parent=stress, it lists the names of that target instead.
+# The first group is printed last, so that it is still on screen when the prompt returns. With -v parent=stress, the
+# script lists that target's names instead.
 
-# Adds one command to its group, with its description in the column after width, and its options where they fit.
+# Adds a command to its group, with its description starting after column width, and its options where they fit.
 function show(command, width,    part, line) {
 	split(substr($0, index($0, " ## ") + 4), part, / \| /)
 	line = sprintf("  %-" (width - 3) "s %s", command, part[1])

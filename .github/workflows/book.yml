@@ -1,4 +1,4 @@
-# Publishes the book. In the settings of the repository, the source of Pages must be "GitHub Actions".
+# Publishes the book. In the repository settings, the Pages source must be set to "GitHub Actions".
 name: Book
 
 on:

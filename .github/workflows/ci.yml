@@ -1,4 +1,4 @@
-# The checks themselves are in .ci/run, so that they run in the same way on your machine.
+# The checks themselves are in .ci/run, so that they run the same way locally.
 name: CI
 
 on:
@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 90
     container:
       image: golang:1.26-bookworm # Debian 12 has Redis 7.0, with which the Redis example is compared
-      # Tests kill processes, whose orphans must be reaped. They also create namespaces and mount file systems.
+      # Tests kill processes, leaving orphans that must be reaped. They also create namespaces and mount file systems.
       options: --init --privileged
     env:
       GOCACHE: /go/cache
@@ -38,7 +38,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
 
-  # What a student runs, on the machines that students have.
+  # The commands students run, on the kinds of machines they use.
   student:
     strategy:
       fail-fast: false
@@ -57,5 +57,5 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: ${{ matrix.go }}
-      # setup-go sets GOTOOLCHAIN, and a student doesn't.
+      # setup-go sets GOTOOLCHAIN, but students don't.
       - run: env -u GOTOOLCHAIN make test readme project1

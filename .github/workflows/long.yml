@@ -1,4 +1,4 @@
-# The checks that are too long for every change. They are in .ci/long, so that they run in the same way on your machine.
+# Checks that take too long to run on every change. They are in .ci/long, so that they run the same way locally.
 name: Long checks
 
 on:
@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 360
     container:
       image: golang:1.26-bookworm # Debian 12 has Redis 7.0, with which the Redis example is compared
-      # Tests kill processes, whose orphans must be reaped. They also create namespaces and mount file systems.
+      # Tests kill processes, leaving orphans that must be reaped. They also create namespaces and mount file systems.
       options: --init --privileged
     env:
       GOCACHE: /go/cache

@@ -1,5 +1,5 @@
-# Looks for known vulnerabilities in the code that we call. It is not in .ci/run, because it asks a database on the network,
-# and its result can change without a commit.
+# Looks for known vulnerabilities in the code we call. This isn't part of .ci/run because it queries an online database,
+# so its result can change without a commit.
 name: Vulnerabilities
 
 on:

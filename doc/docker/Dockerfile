@@ -1,4 +1,4 @@
-# An image with the program tinykv. Its context is the root of the repository: see compose.yaml.
+# An image containing the tinykv binary. The build context is the repository root: see compose.yaml.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./

@@ -1,4 +1,4 @@
-# The cluster of ../operations/deployment.md, with a container for each process.
+# The cluster from ../operations/deployment.md, with one container per process.
 name: tinykv
 
 x-kv: &kv

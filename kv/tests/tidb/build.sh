@@ -11,7 +11,7 @@ package=github.com/pingcap/tidb/$package
 mkdir -p "$2"
 output=$(cd "$2" && pwd)/$1
 cd "$(dirname "$0")"
-# Other flags would compile everything again. Leaving out debugging information saves time and space.
+# Different flags would recompile everything. Omitting debug information saves time and space.
 export GOFLAGS='-trimpath -buildvcs=false' GOWORK=off GOGC=400
 
 trap 'rm -f "$output.log"' EXIT
@@ -23,9 +23,9 @@ if ! packages=$(go list -deps "$package" 2>"$output.log"); then
 fi
 rm -f "$output"
 flags='-s -w'
-# The source has a placeholder where a release names its version. go.mod has the commit of this release.
+# The source has a placeholder for the release version. go.mod pins this release's commit.
 [ "$1" != tidb-server ] || flags="$flags -X github.com/pingcap/tidb/pkg/parser/mysql.TiDBReleaseVersion=v8.5.4"
-# go build names each package that it compiles. Other lines are errors.
+# go build prints the name of each package it compiles. All other lines are errors.
 go build -v -gcflags=all=-dwarf=false -ldflags="$flags" -o "$output" "$package" 2>&1 | while read -r line; do
 	case $line in
 	*" "*) echo "$line" ;;

@@ -1,19 +1,19 @@
-# The commands of the course. `make` alone lists them.
+# The course commands. Run `make` with no arguments to list them.
 
 include labs/go.mk
 
-# need ends a command that lacks STAGE with a usage message.
+# need stops a command with a usage message if STAGE isn't set.
 need = $(if $(STAGE),,echo "specify a stage: make $(1)" >&2; exit 1;)
 
-# given passes a variable on as a flag, but only from the command line: an environment may have a SEED.
+# given passes a variable as a flag, but only if set on the command line, since SEED may be in the environment.
 given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
 
-# graded names the stages whose tests are in PKG. code gives such tests the same code as make project does.
+# graded lists the stages whose tests are in PKG. code selects the same code for those tests as make project does.
 graded = $(if $(PKG),$(shell GOWORK=off GOFLAGS='$(GOFLAGS)' go list -e $(PKG) | sed -nE 's|.*labs/tests/([0-9][a-z]+)$$|\1|p; s|.*labs/together$$|all|p'))
 one_stage = $(if $(word 2,$(1)),$(error PKG matches tests from several stages: specify one),$(1))
 code = $(or $(call given,STAGE),$(call one_stage,$(graded)),--current)
 
-# idle names the stages and projects that make play doesn't run. A standalone store has no Raft.
+# idle lists the stages and projects that make play doesn't run. A standalone store doesn't use Raft.
 badger = $(filter badger,$(ENGINE))
 standalone = $(or $(badger),$(filter 1,$(STORES)))
 idle = $(if $(badger),,1a) $(if $(standalone),2 3a 3b 5) $(if $(findstring async-apply,$(WITH)),,5d) 6
@@ -36,7 +36,7 @@ project%: labs FORCE ## grade a stage; make project{{.First.Project}} grades the
 status: labs ## points per stage, and what is not implemented | STAGE=2aa
 	@$(LABS) status $(STAGE)
 
-# Without the segmented log, the stores use the log that you write in 2ba.
+# Without the segmented log, the stores use the log that you implement in stage 2ba.
 play: labs ## run your code on three stores that you can kill | ENGINE=badger WITH=async-apply
 	@[ -x bin/tinykv ] || echo "building the server; this takes a few minutes the first time"
 	@overlay=$$($(LABS) overlay --idle '$(idle)') && go build -overlay="$$overlay" -o bin/tinykv ./kv/cmd/tinykv
@@ -99,7 +99,7 @@ replay: labs ## replay and explain a failed run: make replay FILE=...
 hunt: labs ## find a planted bug from a failing run: make hunt STAGE=2ab | SEED=1 ANSWER=1
 	@$(LABS) hunt $(STAGE) $(if $(SEED),--seed $(SEED)) $(if $(ANSWER),--answer)
 
-# Some systems have a NAME in the environment.
+# Some systems set NAME in the environment.
 study: labs ## measure each optimization's benefits and costs | NAME=pipelining FLAGS='--disk 5ms'
 	@$(LABS) study $(if $(filter command line,$(origin NAME)),$(NAME)) $(FLAGS)
 
