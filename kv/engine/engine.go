@@ -72,8 +72,8 @@ var (
 	// ErrUnknownCF means there is no column family with this name.
 	ErrUnknownCF = errors.New("engine: unknown column family")
 	// ErrTooLarge means a key, a value or the batch exceeds MaxKeySize, MaxValueSize or
-	// MaxBatchSize. Badger also returns it for a range whose keys total more than MaxBatchSize,
-	// because it deletes them one by one. Nothing was written; split the batch or the range.
+	// MaxBatchSize. Badger deletes ranges key by key, so for that engine the deleted keys count
+	// towards the size of the batch. Nothing was written; split the batch or the range.
 	ErrTooLarge = errors.New("engine: key, value or batch too large")
 	// ErrInUse means the directory is already open, in this process or another.
 	ErrInUse = errors.New("engine: directory is in use")

@@ -47,6 +47,11 @@ func (e *Engine) stage(txn *transaction, batches []*engine.Batch) error {
 			return err
 		}
 	}
+	// Each range is limited on its own, but a batch may have several, and puts as well.
+	if txn.size > maxTransactionBytes {
+		return fmt.Errorf("%w: the batch's ranges have too many keys in total; delete them in parts",
+			engine.ErrTooLarge)
+	}
 	return txn.raw.Set(bytes.Clone(sequenceKey), binary.BigEndian.AppendUint64(nil, e.sequence+1))
 }
 

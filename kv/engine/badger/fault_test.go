@@ -181,6 +181,31 @@ func TestHugeRangeDeleteIsRefused(t *testing.T) {
 	assert.Zero(t, size)
 }
 
+// Badger ignores write errors in a transaction that overflows its log buffer, so several ranges
+// must not add up to such a transaction.
+func TestRangeDeletesThatAreHugeTogetherAreRefused(t *testing.T) {
+	e := openForTest(t)
+	key := func(i int) []byte { return fmt.Appendf(nil, "%0*d", engine.MaxKeySize, i) } // padded to MaxKeySize
+	const keys = engine.MaxBatchSize / engine.MaxKeySize * 2 / 3                        // per column family
+
+	var deleteAll engine.Batch
+	for _, cf := range []engine.CF{engine.Default, engine.Write} {
+		var b engine.Batch
+		for i := range keys {
+			b.Put(cf, key(i), nil)
+		}
+		require.NoError(t, e.Write(&b, engine.Synced))
+		deleteAll.DeleteRange(cf, nil, nil)
+	}
+
+	require.ErrorIs(t, e.Write(&deleteAll, engine.Synced), engine.ErrTooLarge)
+	snap, err := e.Snapshot()
+	require.NoError(t, err)
+	defer snap.Close()
+	_, err = snap.Get(engine.Default, key(0))
+	assert.NoError(t, err, "a refused batch must not delete anything")
+}
+
 // openToFail opens an engine whose writes will hang, so it is never closed.
 func openToFail(t *testing.T) *Engine {
 	t.Helper()

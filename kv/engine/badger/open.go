@@ -28,6 +28,10 @@ const (
 	// entry has up to 30 bytes of overhead, which MaxBatchSize includes (engine.OpOverhead). The
 	// extra MiB leaves room for the sequence key.
 	logBufferBytes = engine.MaxBatchSize + 1<<20
+
+	// maxTransactionBytes keeps a transaction and its sequence key within that buffer. Only a batch
+	// with range deletes can exceed it.
+	maxTransactionBytes = logBufferBytes - 1<<10
 )
 
 func badgerOptions(dir string, opts Options) badger.Options {

@@ -14,13 +14,16 @@ import (
 
 // transaction sees its own writes and the pairs committed before it began. Multiple goroutines may
 // read from a read-only transaction concurrently.
-type transaction struct{ raw *badger.Txn }
+type transaction struct {
+	raw  *badger.Txn
+	size int // an upper bound on the bytes that the writes take up in badger's log
+}
 
 // beginRead begins a read-only transaction.
-func (e *Engine) beginRead() *transaction { return &transaction{e.db.NewTransaction(false)} }
+func (e *Engine) beginRead() *transaction { return &transaction{raw: e.db.NewTransaction(false)} }
 
 // beginWrite begins a read-write transaction.
-func (e *Engine) beginWrite() *transaction { return &transaction{e.db.NewTransaction(true)} }
+func (e *Engine) beginWrite() *transaction { return &transaction{raw: e.db.NewTransaction(true)} }
 
 // discard ends the transaction. All of its cursors must be closed first, and no method may be
 // called afterwards.
@@ -28,12 +31,16 @@ func (t *transaction) discard() { t.raw.Discard() }
 
 // put sets key to value when the transaction commits. It copies key and value.
 func (t *transaction) put(key, value []byte) error {
+	t.size += len(key) + len(value) + engine.OpOverhead
 	return t.raw.Set(bytes.Clone(key), encodeValue(key, value))
 }
 
 // delete removes key when the transaction commits. It copies key. It may be called while a cursor
 // is open.
-func (t *transaction) delete(key []byte) error { return t.raw.Delete(bytes.Clone(key)) }
+func (t *transaction) delete(key []byte) error {
+	t.size += len(key) + engine.OpOverhead
+	return t.raw.Delete(bytes.Clone(key))
+}
 
 // get returns a copy of the value for key. The copy is never nil.
 //
