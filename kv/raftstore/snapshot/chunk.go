@@ -156,7 +156,7 @@ func readChunk(r io.Reader) (Chunk, error) {
 	}
 	length := Chunk(header[:]).length()
 	if length > MaxChunkBytes-prefixBytes-sumBytes {
-		return nil, fmt.Errorf("%w: chunk is only %d bytes", ErrCorrupt, length)
+		return nil, fmt.Errorf("%w: chunk declares %d bytes, which is too many", ErrCorrupt, length)
 	}
 	c := make(Chunk, prefixBytes+length+sumBytes)
 	copy(c, header[:])
