@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -60,6 +61,7 @@ type Node struct {
 	self         selfHealth
 	space        diskSpace
 	err          chan error // see Err
+	startErr     error      // why Start failed; nil if it didn't
 
 	closing sync.Once
 	closed  error                             // the result of Close
@@ -84,6 +86,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	defer func() {
 		if err != nil {
+			n.startErr = err
 			abort, cancel := context.WithTimeout(context.Background(), abortTimeout)
 			defer cancel()
 			_ = n.Close(abort) // the caller needs err, not the shutdown errors
@@ -316,15 +319,21 @@ func (n *Node) openDirectory() error {
 		return err
 	}
 	n.dir = dir
-	if len(entries) > 0 {
-		return nil // the directory is not new, so it is never removed
+	wasMissing := errors.Is(listErr, fs.ErrNotExist)
+	wasEmpty := listErr == nil && len(entries) == 0
+	if !wasMissing && !wasEmpty {
+		return nil // the directory may hold data, so it is never removed
 	}
 	n.onClose(func(context.Context) error {
+		// The directory may hold data if this node has run, or if another one got there first.
+		if n.startErr == nil || errors.Is(n.startErr, engine.ErrInUse) {
+			return nil
+		}
 		// Once the scheduler may know the store's id, the directory must be kept.
 		if n.registration != nil && n.registration.registered {
 			return nil
 		}
-		if listErr != nil { // the directory did not exist before
+		if wasMissing {
 			return files.RemoveAll(path)
 		}
 		return removeContents(files, path)
