@@ -343,6 +343,11 @@ func (l *leadership) renew() {
 // still take effect later. If the leadership continued, that late write could overwrite one of its
 // newer writes.
 func (l *leadership) Save(records map[string][]byte) error {
+	select {
+	case <-l.done: // the leader key may still be in place, so etcd would accept the write
+		return server.ErrNotLeader
+	default:
+	}
 	var writes []clientv3.Op
 	for name, value := range records {
 		if value == nil {

@@ -92,6 +92,20 @@ func TestDeposedLeaderWritesNothing(t *testing.T) {
 	assert.Equal(t, records("k", "new"), got)
 }
 
+// A failed write ends the leadership but leaves the leader key in place. That write may still take
+// effect, so it could overwrite any later one.
+func TestEndedLeadershipWritesNothing(t *testing.T) {
+	m := newTestMember(t)
+	l, err := m.Campaign(step(t))
+	require.NoError(t, err)
+	defer l.Resign(step(t))
+	l.(*leadership).stop()
+	assert.ErrorIs(t, l.Save(records("k", "v")), server.ErrNotLeader)
+	got, err := m.Load(step(t), "k")
+	require.NoError(t, err)
+	assert.Empty(t, got)
+}
+
 func TestLeadershipEndsWithItsLease(t *testing.T) {
 	m := newTestMember(t)
 	l, err := m.Campaign(step(t))
