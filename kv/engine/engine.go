@@ -141,7 +141,8 @@ type Snapshot interface {
 	Iterator(cf CF, opts IterOptions) (Iterator, error)
 
 	// Close releases the view. Every later call, including a second Close, returns ErrClosed. Other
-	// goroutines may call Get and Iterator during Close, but they must not move an iterator.
+	// goroutines may call Get and Iterator during Close, but they must not move or close an
+	// iterator.
 	Close() error
 }
 
