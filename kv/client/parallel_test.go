@@ -25,7 +25,7 @@ const roundTrip = 100 * time.Millisecond
 // sum.
 type slowTransport struct {
 	mu       sync.Mutex
-	requests int // the warnings so far
+	requests int // requests sent so far
 	running  int // requests in flight
 	most     int // peak value of running
 }

@@ -173,7 +173,7 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 	require.NoError(t, err)
 	defer pd.Close()
 
-	var mu sync.Mutex // guards the fields below
+	var mu sync.Mutex // guards last and ids
 	var last uint64   // the highest timestamp so far
 	ids := map[uint64]bool{}
 	// allocate gets a timestamp and an id. The timestamp must be greater than every timestamp that

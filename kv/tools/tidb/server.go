@@ -19,7 +19,7 @@ import (
 // startTimeout bounds server startup. Bootstrapping takes a few seconds on an idle machine.
 const startTimeout = 10 * time.Minute
 
-// Config describes the cluster that Start starts.
+// Config describes the server that Start starts.
 type Config struct {
 	Program   string // the path to tidb-server
 	Dir       string // for its log and temporary files; created if missing
