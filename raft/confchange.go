@@ -69,7 +69,8 @@ func (cc *ConfChange) leavesJoint() bool { return len(cc.Changes) == 0 }
 //	transition u8 | number of changes uvarint | (type u8, node id uvarint)* |
 //	context: the rest
 //
-// The change that leaves a joint configuration encodes to zero bytes if it has no context.
+// The change that leaves a joint configuration encodes to zero bytes if it has no context and its
+// Transition is ConfChangeAuto.
 func (cc ConfChange) Encode() []byte {
 	if cc.leavesJoint() && cc.Transition == ConfChangeAuto && len(cc.Context) == 0 {
 		return nil
@@ -83,7 +84,7 @@ func (cc ConfChange) Encode() []byte {
 	return append(b, cc.Context...)
 }
 
-// DecodeConfChange parses the output of Encode. It returns ErrBadConfChange for any other input.
+// DecodeConfChange parses the output of Encode. It returns ErrBadConfChange for malformed input.
 func DecodeConfChange(b []byte) (ConfChange, error) {
 	if len(b) == 0 {
 		return ConfChange{}, nil

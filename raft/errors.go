@@ -10,8 +10,8 @@ var (
 	// wait, possibly on another node.
 	ErrProposalDropped = errors.New("raft: proposal dropped")
 
-	// ErrNoLeader means that the request needs a leader and none is known. Retry after the next
-	// election.
+	// ErrNoLeader means that the request needs a leader and none is known, or that it was forwarded
+	// to a node that isn't the leader. Retry after the next election.
 	ErrNoLeader = errors.New("raft: no leader")
 
 	// ErrConfChangePending means that only one configuration change may be pending at a time (§6).
@@ -24,7 +24,8 @@ var (
 	ErrBadConfChange = errors.New("raft: invalid configuration change")
 
 	// ErrNotPromotable means that this node may not campaign because it is not a voter, has
-	// committed configuration changes to apply, or must respect a leader's lease.
+	// committed configuration changes to apply or a snapshot to install, or must respect a leader's
+	// lease.
 	ErrNotPromotable = errors.New("raft: this node may not campaign")
 
 	// ErrBadTransfer means that the target of the leadership transfer is not a voter.

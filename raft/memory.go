@@ -84,8 +84,7 @@ func (s *MemoryStorage) Term(index uint64) (uint64, error) {
 func (s *MemoryStorage) Snapshot() (Snapshot, error) { return s.snap, nil }
 
 // Append stores the entries from a Ready. They must start at most one index past the last entry,
-// and they replace any existing entries from that point on. Entries covered by the snapshot are
-// skipped.
+// and they replace any existing entries from that point on. Compacted entries are skipped.
 func (s *MemoryStorage) Append(entries []Entry) error {
 	base := s.ents[0].Index
 	for len(entries) > 0 && entries[0].Index <= base {

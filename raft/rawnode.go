@@ -57,9 +57,9 @@ func (rn *RawNode) Campaign() error { return rn.r.campaignNow() }
 // Propose returns ErrProposalDropped, the call had no effect.
 func (rn *RawNode) Propose(data []byte) error { return rn.r.propose(EntryNormal, data) }
 
-// ProposeConfChange proposes a configuration change, like Propose. It also returns
+// ProposeConfChange proposes a configuration change, like Propose. On the leader, it also returns
 // ErrConfChangePending while another change is pending, and ErrBadConfChange for a change that the
-// current configuration doesn't permit.
+// current configuration doesn't permit. A follower forwards the change without checking it.
 func (rn *RawNode) ProposeConfChange(cc ConfChange) error {
 	return rn.r.propose(EntryConfChange, cc.Encode())
 }
@@ -109,7 +109,8 @@ func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) { rn.r.repor
 func (rn *RawNode) PauseApply(pause bool) { rn.r.log.applyPaused = pause }
 
 // BroadcastCommit makes the leader send its commit index to all members in the next Ready. Use it
-// when followers should apply an entry immediately, or when the group will get no ticks.
+// when followers should apply an entry immediately, or when the group will get no ticks. A member
+// that can't be sent an append yet gets the index later.
 func (rn *RawNode) BroadcastCommit() {
 	if rn.r.role == StateLeader {
 		rn.r.broadcastCommit()

@@ -15,7 +15,8 @@ import (
 
 // RequestSnapshot sets whether the application needs a snapshot even though the log is complete.
 // While one is wanted, a follower requests it after each heartbeat. A leader doesn't get one and
-// should transfer leadership. The request is cleared when a Ready contains a snapshot.
+// should transfer leadership. The request is cleared when the node accepts a snapshot that covers
+// its last entry.
 func (rn *RawNode) RequestSnapshot(wanted bool) { rn.r.wantsSnapshot = wanted }
 
 // stepWhileWantingSnapshot processes a message from this term's leader.

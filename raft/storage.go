@@ -3,7 +3,7 @@ package raft
 // Storage gives this package read-only access to the durable state; Ready tells the caller what to
 // write. Storage must contain everything that Advance (or Persisted) has acknowledged. The returned
 // slices are immutable (see "Ownership" in the package documentation). Errors not listed here are
-// returned to the caller of NewRawNode, Step or Ready, and leave the node's state unchanged.
+// returned to the caller of NewRawNode, Step or Ready, and a running node remains usable.
 type Storage interface {
 	// InitialState returns the hard state, and the configuration as of the applied index. If the
 	// application stores no configuration, InitialState returns the snapshot's configuration.

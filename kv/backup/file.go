@@ -137,7 +137,7 @@ func NewWriter(out io.Writer) *Writer {
 }
 
 // Add appends a pair. The caller may reuse the pair's slices afterwards. Add fails if the key is
-// not greater than the previous one.
+// not greater than the previous one, or if the pair exceeds 16 MiB.
 func (w *Writer) Add(p Pair) error {
 	if p.Deleted {
 		p.Value = nil

@@ -35,7 +35,7 @@ const (
 	// closeTimeout bounds how long Close waits for committed transactions that still hold locks.
 	closeTimeout = 2 * time.Second
 	// maxUnfinished is how many transactions may be releasing their locks in the background. Beyond
-	// that, Commit waits.
+	// that, Commit and Rollback wait.
 	maxUnfinished = 64
 )
 
@@ -72,9 +72,9 @@ var (
 	ErrUndetermined = percolator.ErrUndetermined
 	// ErrRefused means that the request is invalid or the store has failed. A retry won't help.
 	ErrRefused = errors.New("the store refused the request")
-	// ErrTooLarge is an ErrRefused: the response would exceed a store's limit. Request less data.
-	// Scans, batch gets and LockKeys automatically retry with fewer pairs, so they return this
-	// error only if a single pair is too large.
+	// ErrTooLarge is an ErrRefused: the request or its response would exceed a store's limit. Send
+	// or request less data. Scans, batch gets and LockKeys automatically retry with fewer pairs, so
+	// they return this error only if a single pair is too large.
 	ErrTooLarge = fmt.Errorf("%w: the response would be too large", ErrRefused)
 	// ErrTxnEnded means that the transaction has already been committed or rolled back.
 	ErrTxnEnded = percolator.ErrEnded

@@ -27,7 +27,7 @@ const (
 // maxAge is how long a transaction keeps its locks if its client never ends it.
 const maxAge = time.Hour
 
-// rollbackWait limits how long Rollback or a failed Commit waits for the stores.
+// rollbackWait limits how long Rollback or a failed Commit waits for a background rollback.
 const rollbackWait = 250 * time.Millisecond
 
 // Txn is a transaction: it reads from a single snapshot of all keys, and its writes become visible

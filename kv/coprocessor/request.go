@@ -46,7 +46,8 @@ const (
 var ErrTooLarge = errors.New("a region's result needs too much memory or work for one response: turn on " +
 	"tidb_enable_paging and don't use a LIMIT below the page size, or split the table")
 
-// Request is a computation over the pairs that a read sees in a set of ranges.
+// Request is a computation over the pairs that a read sees in a set of ranges. PageRows is ignored
+// unless the ranges are ascending and disjoint.
 type Request struct {
 	Kind     int64
 	Plan     []byte

@@ -44,7 +44,8 @@
 // # Invariants
 //
 //  1. Start returns either a serving node or a one-line error. After an error, nothing is left
-//     running, and the data directory is removed if Start created it.
+//     running. A data directory that Start created is removed, unless the scheduler may already
+//     know the store's id.
 //  2. A store saves its id before the scheduler learns of it, so no two stores have the same id.
 //  3. When a disk fails, the node stops acknowledging writes, and Err reports why. The program
 //     should exit.

@@ -138,8 +138,8 @@ type storage interface {
 	EachView(yield func(*replica.View) bool)
 	// View returns what the store knows about its peer in one region, or nil.
 	View(regionID uint64) *replica.View
-	// Changed returns a channel that is closed when a leader, an epoch or the list of regions
-	// changes.
+	// Changed returns a channel that is closed when a region is added or removed, or when its
+	// leader, its epoch, or its number of learners, pending peers or down peers changes.
 	Changed() <-chan struct{}
 	// TakeChanges returns the ids of the regions with such changes since the last call.
 	TakeChanges() []uint64
@@ -179,8 +179,9 @@ func (n *Node) ClusterID() uint64 { return n.dir.Identity().ClusterID }
 func (n *Node) StoreID() uint64 { return n.dir.Identity().StoreID }
 
 // Err returns a channel that receives the first error that stops the node from serving: a disk or
-// listener failure. All acknowledged writes are durable, and the program should exit. If the error
-// is ErrRestart, the program should instead close the node and start it again.
+// listener failure, or the store's removal from the cluster. All acknowledged writes are durable,
+// and the program should exit. If the error is ErrRestart, the program should instead close the
+// node and start it again.
 func (n *Node) Err() <-chan error { return n.err }
 
 // fail sends err on the Err channel, unless an error is already waiting there.

@@ -1,5 +1,5 @@
 // Background work: syncs, asynchronous apply, and snapshots. This work is slow and must not delay
-// the store's loop (loop.go). Each job sends the loop an event when it finishes.
+// the store's loop (loop.go). Most jobs send the loop an event when they finish.
 
 package raftstore
 

@@ -162,7 +162,7 @@ func (s *RaftStore) TransferLeader(ctx context.Context, regionID, to uint64) err
 // change is applied locally. A new peer has no data yet, so the leader sends it a snapshot. Errors:
 // any error from package region, including EpochNotMatchError if the region has changed since the
 // caller saw it; raft.ErrConfChangePending or store.ErrNoQuorum (try again later);
-// raft.ErrBadConfChange; ctx's error.
+// raft.ErrBadConfChange; store.ClusterError; ctx's error.
 func (s *RaftStore) ChangePeer(
 	ctx context.Context, rc *kvrpcpb.Context, kind raft.ConfChangeType, peer region.Peer,
 ) error {
@@ -183,7 +183,7 @@ func (s *RaftStore) ReplaceVoter(ctx context.Context, rc *kvrpcpb.Context, voter
 
 // SplitRegion splits a region that this store leads. It returns nil once the split is applied
 // locally. The new regions elect their leaders shortly afterwards. Errors: any error from package
-// region; store.ErrBadSplit; ctx's error.
+// region; store.ErrBadSplit; store.ClusterError; ctx's error.
 func (s *RaftStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, regions []command.NewRegion) error {
 	if err := regionpb.CheckContext(rc); err != nil {
 		return err
@@ -228,9 +228,9 @@ const (
 )
 
 // proposeChange is like propose, but for a change to a region's membership or range. It retries the
-// request as long as the answer is a replica.NewRegionError. That condition usually clears within
-// milliseconds, but TiKV's client would back off for seconds after the error, and so would the
-// scheduler.
+// request for up to newRegionWait while the answer is a replica.NewRegionError. That condition
+// usually clears within milliseconds, but TiKV's client would back off for seconds after the error,
+// and so would the scheduler.
 func (s *RaftStore) proposeChange(ctx context.Context, e store.Event) error {
 	end := time.Now().Add(newRegionWait)
 	for pause := time.Millisecond; ; pause = min(2*pause, newRegionMaxBackoff) {

@@ -28,6 +28,7 @@ func (s *RaftStore) beginWait(w wait) { s.waits[w].Store(int64(s.now()) + 1) }
 func (s *RaftStore) endWait(w wait) { s.waits[w].Store(0) }
 
 // DiskWait returns how long the oldest write or sync has been running, or 0 if none is running.
+// Writes for snapshots don't count.
 func (s *RaftStore) DiskWait() (longest time.Duration) {
 	for i := range s.waits {
 		if begun := time.Duration(s.waits[i].Load()); begun != 0 {
@@ -37,7 +38,7 @@ func (s *RaftStore) DiskWait() (longest time.Duration) {
 	return longest
 }
 
-// wroteLog records the duration of a write to the raft log.
+// wroteLog records the duration of a write to the raft log, if it was synced.
 func (s *RaftStore) wroteLog(d engine.Durability, took time.Duration) {
 	s.metrics.wroteLog(d, took)
 	if d == engine.Synced {

@@ -145,7 +145,7 @@ type RaftStore struct {
 }
 
 // Open opens the replicas on disk and starts the store. Any error is a single line that says what
-// to do.
+// is wrong.
 func Open(o Options) (*RaftStore, error) {
 	o = o.withDefaults()
 	c, err := store.Open(store.Config{

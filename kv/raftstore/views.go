@@ -37,7 +37,7 @@ type cell struct {
 }
 
 // RegionChanged returns a channel that is closed the next time the region changes its leader or
-// epoch, or leaves this store.
+// epoch, or leaves this store. It is already closed if this store has no peer of the region.
 func (s *RaftStore) RegionChanged(regionID uint64) <-chan struct{} {
 	if c := s.views.cell(regionID); c != nil {
 		return *c.changed.Load()

@@ -14,7 +14,8 @@ import (
 
 // FindExpired reads at most limit pairs, beginning at start, and returns the keys of the expired
 // ones. next is where to resume, or nil at the end of the column family. The pairs may be rewritten
-// before the caller deletes them; see DeleteExpired. Errors come from the snapshot.
+// before the caller deletes them; see DeleteExpired. Errors: engine.ErrCorrupt; errors from the
+// snapshot.
 func FindExpired(snap engine.Snapshot, cf engine.CF, start []byte, limit int, now uint64,
 ) (keys [][]byte, next []byte, err error) {
 	it, err := snap.Iterator(cf, engine.IterOptions{Lower: start})

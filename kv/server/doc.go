@@ -20,14 +20,15 @@
 //
 //  1. An acknowledged write is durable. A failed write has no effect, unless its error says that it
 //     is undetermined.
-//  2. A request reads one snapshot and writes one batch.
+//  2. A request reads one snapshot and writes one batch, unless it waits for a lock or does bulk
+//     work, such as resolving a transaction's locks.
 //  3. No other request writes the keys of a compare-and-swap or a transactional command between
 //     that operation's read and its write. Latches exclude requests sent to this process. Requests
 //     sent to other leaders are excluded because the write fails if the Raft term has changed since
 //     the snapshot.
 //  4. Each request in a BatchCommands frame gets one response, unless the stream ends. The response
-//     has the request's id and the matching type. It has no type if the store withholds the outcome
-//     of a commit from TiKV's client (errors.go).
+//     has the request's id and the matching type. It has no type, or is not sent, if the store
+//     withholds the outcome of a commit from TiKV's client (errors.go).
 //  5. All errors are translated in errors.go.
 //  6. No request makes a handler panic. A panic means a broken invariant and terminates the
 //     process.

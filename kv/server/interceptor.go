@@ -28,7 +28,8 @@ type handler func(ctx context.Context) (any, error)
 
 // serve runs a request within the process's limits. A large response comes with a memory
 // reservation (memory_limit.go), which the caller releases once the response is sent. Errors:
-// errTooManyRequests, errDeadlineExceeded, raw.ErrResultTooLarge, errors from the handler.
+// errTooManyRequests, errDeadlineExceeded, raw.ErrResultTooLarge, errors from checkUnknownFields,
+// checkRoom and the handler.
 func (s *Server) serve(
 	ctx context.Context, method string, req any, h handler,
 ) (resp proto.Message, held *reservation, err error) {

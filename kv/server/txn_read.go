@@ -58,7 +58,8 @@ func (s *Server) batchGet(
 //
 // If the values don't fit in one response, KvScan returns the keys, each with an error instead of
 // its value. TiKV's Go client then reads each value separately, as it does for a locked key.
-// Returning fewer pairs wouldn't work, because clients would skip the rest of the region.
+// Returning fewer pairs wouldn't work, because clients would skip the rest of the region. With a
+// limit above raw.MaxScanLimit, such a scan fails instead.
 func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb.ScanResponse, error) {
 	read := readOptions(req.GetContext(), req.GetVersion())
 	options := txn.ScanOptions{
@@ -111,8 +112,8 @@ func scanWithoutValues(snap engine.Snapshot, options txn.ScanOptions, read txn.R
 	return pairs, nil
 }
 
-// KvScanLock returns the locks of transactions that started at or below max_version. After the
-// call, no transaction without such a lock commits at or below max_version.
+// KvScanLock returns up to limit locks in a range, from transactions that started at or below
+// max_version. After the call, no transaction without such a lock commits at or below max_version.
 func (s *Server) KvScanLock(ctx context.Context, req *kvrpcpb.ScanLockRequest) (*kvrpcpb.ScanLockResponse, error) {
 	resp := &kvrpcpb.ScanLockResponse{}
 	maxTS := req.GetMaxVersion()

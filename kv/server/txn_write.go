@@ -21,7 +21,7 @@ import (
 )
 
 // KvPrewrite locks keys and stores their new values. With use_async_commit or try_one_pc, the
-// response includes the commit timestamp. If that timestamp is 0, the client must commit in two
+// response includes min_commit_ts or one_pc_commit_ts. If both are 0, the client must commit in two
 // phases. KvPrewrite waits briefly for locks held by older transactions.
 func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (*kvrpcpb.PrewriteResponse, error) {
 	if err := checkOperations(req.GetMutations()); err != nil {
@@ -163,8 +163,9 @@ func (s *Server) KvBatchRollback(
 	return &kvrpcpb.BatchRollbackResponse{}, err
 }
 
-// KvCleanup rolls back a transaction on one key if its lock has expired. If the transaction has
-// committed, the response includes the commit timestamp.
+// KvCleanup rolls back a transaction on one key, unless its lock there is still live at current_ts.
+// A current_ts of 0 skips that check. If the transaction has committed, the response includes the
+// commit timestamp.
 func (s *Server) KvCleanup(ctx context.Context, req *kvrpcpb.CleanupRequest) (*kvrpcpb.CleanupResponse, error) {
 	keys := [][]byte{req.GetKey()}
 	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), keys,
@@ -178,7 +179,8 @@ func (s *Server) KvCleanup(ctx context.Context, req *kvrpcpb.CleanupRequest) (*k
 	return &kvrpcpb.CleanupResponse{}, err
 }
 
-// KvCheckTxnStatus returns a transaction's status according to its primary.
+// KvCheckTxnStatus returns a transaction's status according to its primary. It may also roll the
+// transaction back or raise its minimum commit timestamp: see txn.CheckStatus.
 func (s *Server) KvCheckTxnStatus(
 	ctx context.Context, req *kvrpcpb.CheckTxnStatusRequest,
 ) (*kvrpcpb.CheckTxnStatusResponse, error) {
@@ -204,7 +206,8 @@ func (s *Server) KvCheckTxnStatus(
 }
 
 // KvCheckSecondaryLocks inspects secondary keys of an async commit. It returns the transaction's
-// locks on those keys, or its commit timestamp if it has committed.
+// locks on those keys, or its commit timestamp if it has committed. If it finds a key that is
+// neither prewritten nor committed, it rolls that key back and returns no locks.
 func (s *Server) KvCheckSecondaryLocks(
 	ctx context.Context, req *kvrpcpb.CheckSecondaryLocksRequest,
 ) (*kvrpcpb.CheckSecondaryLocksResponse, error) {
@@ -346,7 +349,8 @@ func lockResponse(req *kvrpcpb.PessimisticLockRequest, locked []txn.LockedKey) *
 }
 
 // KVPessimisticRollback releases a transaction's pessimistic locks on the keys in the request. If
-// the request has no keys, it releases them across the whole region.
+// the request has no keys, it releases them across the whole region. It keeps locks acquired at a
+// timestamp above for_update_ts.
 func (s *Server) KVPessimisticRollback(
 	ctx context.Context, req *kvrpcpb.PessimisticRollbackRequest,
 ) (*kvrpcpb.PessimisticRollbackResponse, error) {
@@ -366,7 +370,7 @@ func (s *Server) KVPessimisticRollback(
 }
 
 // KvDeleteRange atomically removes all versions and locks in a range. No transaction may use the
-// range during the call.
+// range during the call. With notify_only, it does nothing.
 func (s *Server) KvDeleteRange(
 	ctx context.Context, req *kvrpcpb.DeleteRangeRequest,
 ) (*kvrpcpb.DeleteRangeResponse, error) {

@@ -34,8 +34,8 @@ type StatusRequest struct {
 	CallerStartTS uint64 // start timestamp of a read that found the lock and wants to read past it; 0 for a write
 	CurrentTS     uint64 // the current time, which determines whether the lock has expired
 
-	// RollbackIfNotExist rolls the transaction back if there is no trace of it. If unset, that case
-	// returns TxnNotFoundError.
+	// RollbackIfNotExist rolls the transaction back if there is no trace of it, unless
+	// ResolvingPessimisticLock is set. Without RollbackIfNotExist, that case is a TxnNotFoundError.
 	RollbackIfNotExist bool
 	// ForceSyncCommit treats an async commit as a two-phase commit, because some key was prewritten
 	// for two phases.
@@ -57,7 +57,8 @@ type Status struct {
 
 // CheckStatus returns a transaction's status and the batch, if any, that changes it:
 //
-//   - It rolls the transaction back if the primary lock has expired.
+//   - It rolls the transaction back if the primary lock has expired, or if there is no trace of the
+//     transaction and req.RollbackIfNotExist is set. For pessimistic locks, see [Status].
 //   - It raises the lock's MinCommitTS above CallerStartTS so that the caller doesn't have to wait
 //     for the commit. This applies to locks that have a MinCommitTS, since their clients can handle
 //     a raised value.

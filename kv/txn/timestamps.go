@@ -240,7 +240,8 @@ func (t *Timestamps) Prewrite(
 
 // inFuture reports whether a fast commit at ts may be above the next timestamp the scheduler
 // allocates. If it is, a transaction that begins after the commit would not see it. This happens
-// after a client reads at a timestamp that the scheduler has not allocated.
+// after a client reads at a timestamp that the scheduler has not allocated. inFuture returns false
+// if ts is at most uncheckedMillis ahead of a timestamp known to be allocated.
 func (t *Timestamps) inFuture(req *PrewriteRequest, ts uint64, allocate func() (uint64, error)) bool {
 	const margin = uncheckedMillis << 18 // a timestamp stores its milliseconds above the low 18 bits
 	allocated := max(req.StartTS, req.ForUpdateTS, req.MinCommitTS, t.allocated.Load())

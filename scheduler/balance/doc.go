@@ -57,8 +57,8 @@
 // [Balancer.Health] reports what is wrong with the cluster and what the balancer is doing about it.
 //
 // Moving a replica or a leader manually also starts an operator (manual.go); stores take no orders
-// from any other source. For a minute after such a change, the region only gets replicas it is
-// missing. Otherwise the next patrol could undo the administrator's change.
+// from any other source. For a minute after such a change, patrols only repair the region and apply
+// leader policies. Otherwise the next patrol could undo the administrator's change.
 //
 // Clients can ask the balancer to scatter a group of regions, which spreads the group evenly across
 // the stores.

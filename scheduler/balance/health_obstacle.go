@@ -63,9 +63,9 @@ func (v *healthView) obstacleOnStore(storeID uint64) obstacle {
 	return greatest
 }
 
-// lacksMajority reports whether at least half of r's voters are on failing stores or aren't
-// responding to the leader. A leader may report the latter shortly before it steps down, long
-// before the scheduler notices that their stores' heartbeats have stopped.
+// lacksMajority reports whether at least half of r's voters are on failing stores, or at least half
+// aren't responding to the leader. A leader may report the latter shortly before it steps down,
+// long before the scheduler notices that their stores' heartbeats have stopped.
 func (v *healthView) lacksMajority(r *cluster.RegionInfo) bool {
 	voters := len(r.Region.Peers) - len(r.Learners)
 	down := 0

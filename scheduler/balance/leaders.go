@@ -128,8 +128,9 @@ func transfer(r *cluster.RegionInfo, reason string, to *store) *Operator {
 
 // ScatterLeaders spreads the leaders of the regions in a range evenly across the stores that hold
 // their replicas, and returns the new operators. It copies no data. Regions that have an operator
-// are skipped. The others count as manually changed, so patrols leave them alone for a minute.
-// During that time, patrols use regions outside the range to even out the stores' leader counts.
+// or no possible successor are skipped. The others count as manually changed, so patrols leave them
+// alone for a minute. During that time, patrols use regions outside the range to even out the
+// stores' leader counts.
 func (b *Balancer) ScatterLeaders(c *cluster.Cluster, keys region.Range, now int64) (started []Operator) {
 	all := b.survey(c, now)
 	regions := c.ScanRegions(keys, math.MaxInt)

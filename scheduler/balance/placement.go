@@ -34,7 +34,7 @@ const tolerance = 0.02
 // replicas by health: the caller removes an extra replica that is silent, Down or Pending, and
 // reassigns a move's target to a less healthy replica that needs it.
 //
-// settled is false after an administrator has changed r. In that case, check only handles a
+// If settled is false (for example, after an administrator has changed r), check only handles a
 // learner, adds a missing replica, or moves a replica off a lost store.
 func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {

@@ -115,8 +115,8 @@ func (c *Client) PutStore(ctx context.Context, s Store) error {
 }
 
 // RemoveStore removes a store permanently: it can't rejoin, and another store may take over its
-// address. Errors: ErrNotBootstrapped, ErrUnknownStore; ErrInvalid while any region has a replica
-// on the store.
+// address. Errors: ErrNotBootstrapped, ErrUnknownStore; ErrInvalid while any region has, or may
+// have, a replica on the store.
 func (c *Client) RemoveStore(ctx context.Context, id uint64) error {
 	return c.putStore(ctx, "remove", Store{ID: id, State: Tombstone})
 }
@@ -138,7 +138,8 @@ func (c *Client) putStore(ctx context.Context, verb string, s Store) error {
 }
 
 // StoreHeartbeat reports a store's statistics and returns the problems with that store that only
-// the scheduler can see. Errors: ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
+// the scheduler can see. The result also says which other stores may be short of space, and whether
+// a recovery is waiting for this store. Errors: ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
 func (c *Client) StoreHeartbeat(ctx context.Context, stats StoreStats) (health Health, err error) {
 	// PD's protocol has no fields for the StoreReport or for the Health in the response, so both
 	// are sent as JSON in the gRPC metadata.
@@ -311,7 +312,8 @@ func (c *Client) ReportBatchSplit(ctx context.Context, parts []region.Region) er
 
 // SplitRegions makes each key the start of a region and returns the ids of the new regions. done is
 // the percentage of keys that are region boundaries afterwards. The call fails if none of the keys
-// ends up as a boundary.
+// ends up as a boundary. In a transactional cluster, each key is first rounded up to a
+// memcomparable-encoded key.
 func (c *Client) SplitRegions(ctx context.Context, keys [][]byte) (created []uint64, done int, err error) {
 	err = c.call(ctx, "split regions", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.SplitRegions(ctx, &pdpb.SplitRegionsRequest{Header: h, SplitKeys: keys})

@@ -78,7 +78,7 @@ type OrderKind uint8
 
 // The kinds of orders.
 const (
-	AddLearner     OrderKind = iota // add a non-voting replica
+	AddLearner     OrderKind = iota // add a non-voting replica, or demote the peer if it is a voter
 	Promote                         // make the learner a voter
 	TransferLeader                  // make the peer the leader
 	Remove                          // remove the replica

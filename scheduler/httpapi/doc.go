@@ -2,8 +2,8 @@
 // most, plus metrics and profiles.
 //
 //	/pd/api/v1/members, leader, ping            members.go      every scheduler responds
-//	/pd/api/v1/health                           health.go       every scheduler responds
-//	/pd/api/v1/problems, /healthz               health.go       ┐
+//	/pd/api/v1/health, /healthz                 health.go       every scheduler responds
+//	/pd/api/v1/problems                         health.go       ┐
 //	/pd/api/v1/stores, store                    stores.go       │
 //	/pd/api/v1/regions, region, hotspot         regions.go      │
 //	/pd/api/v1/operators                        operators.go    │ the leader responds, and the others redirect to it

@@ -48,7 +48,7 @@ func (a *api) problems(r *http.Request) (any, error) { return a.view(r) }
 
 // healthz responds with this scheduler's problems as text. The status is 503 if any of them is
 // critical. Problems in other processes are omitted: a supervisor restarts this scheduler when its
-// /healthz probe fails, and a restart would not fix them.
+// /healthz probe fails, and a restart would not fix them. The lack of a leader is always reported.
 func (a *api) healthz(w http.ResponseWriter, r *http.Request) {
 	health, err := a.view(r)
 	if err != nil {

@@ -31,8 +31,7 @@ const (
 	leaderKey    = "/tinykv/scheduler/leader"
 	recordPrefix = "/tinykv/scheduler/record/"
 
-	// leaseSeconds is how long a crashed leader blocks the next election. etcd doesn't support
-	// shorter leases.
+	// leaseSeconds is how long a crashed leader blocks the next election.
 	leaseSeconds = 2
 	// aloneLeaseSeconds lets a standalone scheduler remain leader when its machine is under heavy
 	// load. The long lease doesn't delay the election after a restart, because a member that finds

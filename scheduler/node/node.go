@@ -221,7 +221,8 @@ func (n *Node) Operators() (started []server.StartedOperator) {
 func (n *Node) Err() <-chan error { return n.err }
 
 // Close stops the scheduler. If it is the leader, another one is elected immediately. In-flight
-// calls may continue until ctx is done. Calling Close again has no effect.
+// calls have up to a second to finish, or less if ctx is done first. Calling Close again has no
+// effect.
 func (n *Node) Close(ctx context.Context) (err error) {
 	n.closing.Do(func() {
 		if n.server != nil {

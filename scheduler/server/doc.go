@@ -32,7 +32,7 @@
 //  2. A scheduler that is no longer the leader doesn't save anything or issue ids or timestamps:
 //     every write is conditional on its leadership.
 //  3. Every response contains the cluster id, which is never 0, and a request with a different
-//     cluster id is rejected.
+//     cluster id is rejected, except by GetMembers and GetClusterInfo.
 //  4. Close ends all streams. Later calls fail with an error that makes clients look for the
 //     leader.
 //

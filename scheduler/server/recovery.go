@@ -11,8 +11,8 @@ import (
 )
 
 // RemoveFailedStore marks a store as a tombstone, even if it still has replicas. It returns
-// balance.ErrNotNow if the store has sent a heartbeat recently. Other errors come from
-// cluster.Cluster.RemoveFailedStore.
+// balance.ErrNotNow if the store has sent a heartbeat recently. Other errors are ErrNotLeader and
+// those of cluster.Cluster.RemoveFailedStore.
 func (s *Server) RemoveFailedStore(storeID uint64) error {
 	l, err := s.leading()
 	if err != nil {

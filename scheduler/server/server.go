@@ -157,7 +157,8 @@ func (o Options) withDefaults() Options {
 
 // AwaitLeader waits until there is a leader and reads the cluster id from the records. If
 // Options.Recover is set, it waits until this server is the leader. It fails if a record is corrupt
-// or ctx is done. The error is a single line that includes the remedy.
+// or conflicts with Options.API or Options.Recover, or if ctx is done. The error is a single line
+// that includes the remedy.
 func (s *Server) AwaitLeader(ctx context.Context) error {
 	for {
 		select {

@@ -47,10 +47,12 @@ type Cluster interface {
 	// Heartbeat raises the TTL of the primary's lock to ttl milliseconds.
 	Heartbeat(ctx context.Context, primary []byte, startTS, ttl uint64) error
 
-	// CheckStatus returns the status of another transaction.
+	// CheckStatus returns the status of another transaction, and may change it: see
+	// txn.CheckStatus.
 	CheckStatus(ctx context.Context, req txn.StatusRequest) (txn.Status, error)
 	// CheckSecondaryLocks returns the locks that transaction startTS holds on the keys. It also
-	// returns the commit timestamp if any of the keys is committed.
+	// returns the commit timestamp if any of the keys is committed. It may roll back a key that is
+	// neither prewritten nor committed.
 	CheckSecondaryLocks(ctx context.Context, keys [][]byte, startTS uint64) (txn.SecondaryStatus, error)
 	// Resolve commits the locks that transaction startTS holds on the keys. If commitTS is 0, it
 	// rolls them back instead.
@@ -62,7 +64,8 @@ type Cluster interface {
 	// If the values are large, LockKeys may stop early and return values for only the first keys
 	// (at least one). The caller then requests the rest.
 	LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error)
-	// UnlockKeys removes the pessimistic locks that transaction startTS holds on the keys.
+	// UnlockKeys removes the pessimistic locks that transaction startTS holds on the keys, except
+	// those acquired at a timestamp above forUpdateTS.
 	UnlockKeys(ctx context.Context, keys [][]byte, startTS, forUpdateTS uint64) error
 }
 

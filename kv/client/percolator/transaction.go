@@ -92,7 +92,7 @@ func (t *Transaction) BatchGet(ctx context.Context, keys [][]byte) (map[string][
 
 // Changes returns the changes to keys from lower (inclusive) to upper (exclusive), in order. An
 // empty key means no bound. To scan the transaction, scan its Snapshot and apply these changes.
-// Error: ErrEnded.
+// Errors: ErrEnded, or the error of a failed LockKeys.
 func (t *Transaction) Changes(lower, upper []byte) ([]Change, error) {
 	var changes []Change
 	for key, c := range t.changes {
@@ -106,7 +106,8 @@ func (t *Transaction) Changes(lower, upper []byte) ([]Change, error) {
 	return changes, t.failed
 }
 
-// Set gives a key a new value when the transaction commits. Errors: ErrTooLarge, ErrEnded.
+// Set gives a key a new value when the transaction commits. Errors: ErrTooLarge, ErrEnded, or the
+// error of a failed LockKeys.
 func (t *Transaction) Set(key, value []byte) error {
 	copied := append([]byte{}, value...) // never nil, unlike the result of bytes.Clone
 	return t.change(Change{Key: bytes.Clone(key), Value: copied, Found: true, op: txn.OpPut})

@@ -64,7 +64,8 @@ func HoldsBefore(r region.Range, end []byte) bool {
 
 // Insert adds a region and removes any regions that overlap it. If one of them is newer, Insert
 // does nothing and returns false, because the scheduler may briefly return outdated regions after a
-// split. A cached region marked Outdated never counts as newer.
+// split. A cached region marked Outdated never counts as newer. Insert also rejects a region with
+// no peers or an empty range.
 func (c *Cache) Insert(r region.Region, leader region.Peer) bool {
 	if len(r.Peers) == 0 || r.Range.IsEmpty() {
 		return false
@@ -117,7 +118,7 @@ func (c *Cache) SetLeader(r region.Region, peer region.Peer) {
 
 // MarkUnreachable records that at.Peer didn't respond and selects the region's next peer, which may
 // know the leader. Once the region has had as many failures as it has peers, it is marked as
-// outdated.
+// outdated. The call does nothing if the cached region or its selected peer has since changed.
 func (c *Cache) MarkUnreachable(at Location) {
 	i, ok := c.index(at.Region)
 	if !ok || c.entries[i].Peer != at.Peer {

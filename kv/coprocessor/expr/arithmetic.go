@@ -1,5 +1,5 @@
-// Arithmetic. A result that doesn't fit in its type is an error, and division by zero yields NULL
-// with a warning.
+// Arithmetic. A result that doesn't fit in its type is an error. Depending on Env.Flags, division
+// by zero either fails or yields NULL with a warning.
 //
 // A builder is a function that creates the evaluator for one call in a plan; see the call type.
 

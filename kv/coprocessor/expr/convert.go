@@ -292,7 +292,7 @@ func castStringToReal(c *call, a datum) (datum, error) {
 }
 
 // castIntToDecimal implements CAST(a AS DECIMAL(precision, scale)). A number with too many digits
-// is clamped to the largest one that fits.
+// is clamped to the largest one that fits, which counts as a truncation.
 func castIntToDecimal(c *call, a datum) (_ datum, err error) {
 	const maxPrecision = 65
 	precision := c.field.GetFlen()

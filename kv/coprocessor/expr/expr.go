@@ -21,7 +21,7 @@ var null datum
 
 // Expr is a compiled expression.
 type Expr struct {
-	// Eval returns the value for a row. Errors: *Error; ErrInvalid.
+	// Eval returns the value for a row. Errors: *Error; ErrInvalid, ErrUnsupported.
 	Eval func(table.Row) (table.Datum, error)
 
 	typ      table.Type

@@ -4,8 +4,8 @@ package mem
 
 // Crash simulates a process exit or a power failure. A random prefix of the unsynced records
 // survives. The next record may be torn: truncated at a random byte, or left with a zero-filled
-// hole. From then on, all methods of the open engine, its snapshots and its iterators return
-// engine.ErrClosed.
+// hole. From then on, calls to the open engine and reads through its snapshots and iterators fail
+// with engine.ErrClosed.
 func (d *Disk) Crash() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

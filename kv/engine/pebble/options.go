@@ -22,7 +22,7 @@ type Options struct {
 	Logger *slog.Logger // receives messages from pebble and this package; if nil, errors go to standard error
 	FS     vfs.FS       // nil means the real file system. Tests use one that crashes or fails.
 
-	CacheBytes int64 // the size of the block cache; 0 means DefaultCacheBytes
+	CacheBytes int64 // the block cache size (ignored if ShortLived); 0 means DefaultCacheBytes
 
 	// Unlogged disables the write-ahead log. It is for data that can be rebuilt from another
 	// source, such as a replica's data from its raft log. A Buffered write then uses only memory
@@ -42,8 +42,8 @@ type Options struct {
 	// Open to the next.
 	SeparateValues bool
 
-	// Advice is appended to every error about corrupt files and tells the operator what to do. If
-	// it is empty, the errors recommend restoring a backup.
+	// Advice tells the operator what to do about corrupt files. Open and the default Fatal append
+	// it to errors about corruption. If it is empty, the errors recommend restoring a backup.
 	Advice string
 
 	// Fatal is called when the disk reports an error or pebble can't continue. It must not return.

@@ -40,7 +40,7 @@ func New(e engine.Engine, opts Options) *Storage {
 }
 
 // Snapshot returns a snapshot that contains every write acknowledged before the call. The caller
-// must Close it. Errors: ClusterError, errors from package region, ctx.Err(), engine.ErrClosed.
+// must Close it. Errors: ClusterError, ctx.Err(), errors from package region or the engine.
 func (s *Storage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err

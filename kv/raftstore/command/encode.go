@@ -49,7 +49,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Encode encodes a command into a new buffer, using one allocation. c must be a value such as
+// Encode encodes a command into a new buffer, which it allocates once. c must be a value such as
 // Write{...}, not a pointer to one. Errors: ErrTooLarge, ErrNotAValue.
 func Encode(c Command) ([]byte, error) {
 	size := sizeOf(c)
@@ -209,7 +209,7 @@ func IsWrite(data []byte) bool { return len(data) > headBytes && data[1] == kind
 func IsCommitMerge(data []byte) bool { return len(data) > headBytes && data[1] == kindCommitMerge }
 
 // EpochOf returns the epoch at which an encoded command was proposed, without decoding the rest.
-// The result is zero if the command has no epoch or data is not a command.
+// The result is zero if the command has no epoch or data is empty. It doesn't validate data.
 func EpochOf(data []byte) region.Epoch {
 	if len(data) <= headBytes || data[1] == kindCompactLog || data[1] == kindRollbackMerge {
 		return region.Epoch{}

@@ -43,7 +43,8 @@ type Log interface {
 
 	// Entries returns a region's entries in [lo, hi): at least the first one, and as many more as
 	// fit in maxBytes. lo must be less than hi. The slice is immutable. Errors: raft.ErrCompacted
-	// if lo is at or before Truncated; raft.ErrUnavailable if hi is past Last.Index+1; ErrCorrupt.
+	// if lo is at or before Truncated; raft.ErrUnavailable if hi is past Last.Index+1 or the region
+	// has no log; ErrCorrupt.
 	Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error)
 
 	// Term returns the term of the entry at index, which may be Truncated.Index. It returns the

@@ -35,7 +35,8 @@ var _ Log = (*engineLog)(nil)
 
 // Open opens the log in e and takes ownership of the engine. It reads every entry once, so a
 // corrupt log is detected before the store starts. Raft treats everything in the log as durable, so
-// Open syncs what it finds. Errors: ErrCorrupt, errors from the engine.
+// Open syncs what it finds. Errors: ErrCorrupt, errors from the engine, and an error if a newer
+// version wrote the log.
 func Open(e engine.Engine, opts Options) (Log, error) {
 	if opts.CacheBytes == 0 {
 		opts.CacheBytes = defaultCacheBytes

@@ -69,8 +69,9 @@ func (r *Replica) RequestCompaction() { r.compact.requested = r.applied.Index }
 // asked. If this persists, a member needs the entries.
 func (r *Replica) CompactionPending() bool { return r.compact.target < r.compact.requested }
 
-// ForceCompaction is like RequestCompaction, but gives up on members that are missing at least half
-// of the applied entries in the log. They will receive a snapshot.
+// ForceCompaction is like RequestCompaction, but gives up on members that are missing more than
+// half of the applied entries in the log. They will receive a snapshot. It doesn't give up on a
+// member that is already receiving one.
 func (r *Replica) ForceCompaction() {
 	r.RequestCompaction()
 	r.compact.abandoned = (r.compact.target + r.applied.Index + 1) / 2

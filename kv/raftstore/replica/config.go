@@ -87,7 +87,7 @@ type Limits struct {
 	// Default: 65536.
 	MaxReads int
 
-	// MaxWrites limits a peer's pending proposals. Further proposals fail with region.BusyError.
+	// MaxWrites limits a peer's pending proposals. Further writes fail with region.BusyError.
 	// Raft limits their total size (MaxUncommittedBytes). Default: 65536.
 	MaxWrites int
 

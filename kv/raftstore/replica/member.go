@@ -202,7 +202,8 @@ func (r *Replica) tickRemoval() {
 const removalElections = 4
 
 // ReadyToDestroy reports whether the store may destroy this peer: its [removal] is more than
-// [removalElections] election timeouts old, and no background job can still write its data.
+// [removalElections] election timeouts old, and no background job can still write its data. The
+// store checks for apply tasks separately ([Replica.Applying]).
 func (r *Replica) ReadyToDestroy() bool {
 	return r.removed != nil && r.removed.ticks > removalElections*r.cfg.Raft.ElectionTicks && !r.installing()
 }
@@ -223,10 +224,10 @@ const removedReason = "the peer was removed from its region"
 // Afterwards, no request is waiting for it ([removedReason]), it holds no received snapshots, and
 // its last [View] has only Region, Peer and Removed.
 //
-// All that remains of the peer in the data engine is a tombstone: a [Record] with the peer and its
-// whole region, from which the source of a merge can learn what happened to its target. A crash
-// leaves either just the tombstone or the intact peer. Other regions don't lose anything. The store
-// removes the log later.
+// The region's origin record (origin.go) may stay. Apart from that, all that remains of the peer in
+// the data engine is a tombstone: a [Record] with the peer and its whole region, from which the
+// source of a merge can learn what happened to its target. A crash leaves either just the tombstone
+// or the intact peer. Other regions don't lose anything. The store removes the log later.
 //
 // See [Replica.FailPending], [Replica.discardSnapshots] and [Replica.deleteRange].
 func (r *Replica) Destroy(w *Work) {

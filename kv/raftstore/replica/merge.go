@@ -235,7 +235,8 @@ func (s *appliedState) CheckMerging() error {
 //
 // The source's peer ends ([Replica.endMerged]), and its pairs now belong to the target. Apart from
 // them, all it leaves in the data engine is a tombstone with its frozen region, and no applied
-// position ([appliedKey]). After a restart, either all of the merge is visible or none of it.
+// position ([appliedKey]). Its origin record (origin.go) may also stay. After a restart, either all
+// of the merge is visible or none of it.
 //
 // err wraps ErrCorrupt if freeze or [checkMerge] fails.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
@@ -404,7 +405,8 @@ func (r *Replica) proposeOnce(c command.Command) {
 }
 
 // postponeMerges returns the committed entries before the first CommitMerge. The CommitMerge and
-// all later entries wait for applyPostponed, and raft returns no more entries until then.
+// all later entries wait for applyPostponed. Without Config.AsyncApply, raft returns no more
+// entries until then.
 func (r *Replica) postponeMerges(entries []raft.Entry) []raft.Entry {
 	n := countBeforeMerge(entries)
 	if n < len(entries) {
@@ -452,8 +454,8 @@ func (r *Replica) applyPostponed(w *Work) error {
 }
 
 // waitsForSource reports whether a CommitMerge can't be applied yet because the source's local peer
-// has not applied all entries before PrepareMerge. A CommitMerge that has no effect doesn't wait.
-// If the result is true, r.merge.awaited identifies the source.
+// is missing, has retired, or has not applied all entries before PrepareMerge. A CommitMerge that
+// has no effect doesn't wait. If the result is true, r.merge.awaited identifies the source.
 func (r *Replica) waitsForSource(e *raft.Entry) bool {
 	decoded, err := command.Decode(e.Data)
 	if err != nil {

@@ -21,8 +21,8 @@ type Message struct {
 	From, To region.Peer
 	Epoch    region.Epoch // the region epoch the sender has applied
 	// Range is the region's range as applied by the sender. It is set only in messages that can
-	// create the receiving peer: vote requests, and heartbeats from a leader that has not heard
-	// from the receiver in its term. Otherwise it is nil.
+	// create the receiving peer: vote requests, and heartbeats to a peer that has not acknowledged
+	// entries in the leader's term. Otherwise it is nil.
 	Range *region.Range
 	// Incarnation is the number the sender's store chose at startup. It is set in a leader's last
 	// append before the region hibernates, and in store heartbeats. Otherwise it is 0.

@@ -21,8 +21,8 @@ const (
 	UnknownRegion
 	// StalePeer means that it is addressed to a peer that was removed or replaced.
 	StalePeer
-	// StaleEpoch means that its epoch is older than the region's and the sender is no longer a
-	// member.
+	// StaleEpoch means that its epoch is older than the region's and, for a message, that the
+	// sender is no longer a member.
 	StaleEpoch
 	// BadMessage means that no correct peer would send it. This includes messages that fail raft's
 	// term and index checks.
@@ -44,7 +44,7 @@ const (
 	Overlap
 	// SplitPending means that another region on this store holds keys of the message's region. The
 	// message probably comes from a new region whose split is not yet applied here, or not yet
-	// durable.
+	// durable. For a snapshot, it can mean that the peer must first apply a split in its log.
 	SplitPending
 	// TooMany means that the store has Limits.MaxPeers peers, or Limits.MaxUninitialized peers
 	// without data.

@@ -88,8 +88,9 @@ func (r *Replica) splitPending() bool {
 }
 
 // checkSplit returns ErrBadSplit unless the keys are inside the region and in ascending order, each
-// new region has as many peers as the old one, and all ids are new. The result depends only on the
-// arguments, so it is the same on every replica.
+// new region has as many peers as the old one, and all ids are new and nonzero. There must be 1 to
+// maxNewRegions keys. No key may exceed engine.MaxKeySize, and their total size may not exceed
+// maxSplitBytes. The result depends only on the arguments, so it is the same on every replica.
 func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	if len(regions) == 0 || len(regions) > maxNewRegions {
 		return fmt.Errorf("%w: %d new regions, must be 1 to %d", ErrBadSplit, len(regions), maxNewRegions)

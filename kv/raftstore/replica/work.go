@@ -75,9 +75,9 @@ type Answer struct {
 	ID   uint64
 	Read bool // the request is a read
 	Err  error
-	// Term is the term in which this peer was leader when the write was applied or the read
-	// confirmed, or 0 on error. A client whose write depends on what it has read can require the
-	// same term (Write.Term).
+	// Term is the term in which this peer, as leader, proposed the write or confirmed the read. It
+	// is 0 for an error, a merge or a follower read. A client whose write depends on what it has
+	// read can require the same term (Write.Term).
 	Term uint64
 	// RegionID is the region that served a successful read. Package store sets it.
 	RegionID uint64
@@ -99,7 +99,7 @@ type View struct {
 	// Learners holds the ids of the region's non-voting peers.
 	Learners []uint64
 	// Down holds the ids of peers that aren't responding to this leader. Pending holds the ids of
-	// peers that need a snapshot and of learners that haven't caught up.
+	// peers that need a snapshot or are lagging, including learners that haven't caught up.
 	Down, Pending []uint64
 	// Joint is the configuration while it is joint, and nil otherwise. See Role.
 	Joint *raft.ConfState

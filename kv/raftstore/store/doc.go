@@ -13,7 +13,7 @@
 //	                      WriteData
 //	                      Answer
 //	                      Publish
-//	                      SyncData Stream Install Discard   (in the background; an event reports the end)
+//	                      SyncData Stream Install Discard   (in the background)
 //	   Done(now)
 //
 // Two drivers run it: kv/raftstore with real goroutines, files and sockets, and kv/sim/simstore

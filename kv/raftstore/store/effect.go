@@ -12,8 +12,8 @@
 //	SyncData, Stream, Install, Discard    start work in the background
 //	Stopped     the last effect of a store
 //
-// Config.AsyncApply adds Apply, and Config.AsyncLogWrites adds SyncLog. Both come as early in the
-// turn as they can.
+// Config.AsyncApply adds Apply, and Config.AsyncLogWrites adds SyncLog. Both come early in the
+// turn if they can.
 
 package store
 

@@ -128,8 +128,8 @@ func (s *Store) endsReplaced(keys region.Range) bool {
 // occupied reports whether a peer is running, or has been destroyed but still has its log.
 func (sl *slot) occupied() bool { return sl.peer != nil || sl.state >= destroyed }
 
-// isInitialMessage reports whether a message can be the first one for a new peer: it comes from a
-// leader or a candidate and carries the region's range.
+// isInitialMessage reports whether a message can be the first one for a new peer: it is a leader's
+// heartbeat or snapshot, or a vote or pre-vote request, and carries the region's range.
 func isInitialMessage(msg *replica.Message) bool {
 	namesRegion := msg.RegionID != 0 && msg.Range != nil
 	namesPeers := msg.To.ID != raft.None && msg.From.ID != raft.None && msg.From.StoreID != 0

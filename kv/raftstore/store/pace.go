@@ -33,7 +33,8 @@ const (
 	fastestPace = 10
 	slowestPace = 40
 
-	// Leaders hibernate early while more than MaxAwake/earlyDivisor peers are awake.
+	// Leaders hibernate early while more than MaxAwake/earlyDivisor peers are awake, if the store
+	// has more than MaxAwake peers.
 	earlyDivisor = 8
 )
 

@@ -8,7 +8,7 @@ import "tinykv/kv/raftstore/replica"
 type Stats struct {
 	Events    uint64 // events passed to Handle
 	Turns     uint64 // turns that had effects
-	Proposals uint64 // client proposals accepted by raft
+	Proposals uint64 // client writes accepted by raft
 	Reads     uint64 // client reads accepted by a peer
 
 	MessagesSent     uint64

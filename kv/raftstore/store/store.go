@@ -106,7 +106,7 @@ type Store struct {
 	followerChecks   int            // ticks counted by checkFollowerStores
 	heartbeatTicks   int            // ticks between heartbeats to remote stores
 	heartbeatElapsed int            // ticks since the last heartbeats to remote stores
-	incarnation      uint64         // a nonzero random number that tells other stores this one has restarted
+	incarnation      uint64         // random, so others notice a restart; 0 without hibernation
 
 	backlog list.List     // the region ids of peers waiting to wake up, oldest first: see pace.go
 	pacedAt time.Duration // the value of nextTick when pace last acted
@@ -253,7 +253,8 @@ func (s *Store) Handle(now time.Duration, e Event) {
 
 // Fail reports that one of the current turn's effects failed: a write to the log or the data
 // engine. The driver must skip the remaining effects and call Fail instead of Done. The next Turn
-// answers all pending requests and ends with Stopped.
+// answers all pending requests and ends with Stopped. If background work fails, the driver calls
+// Fail between turns.
 func (s *Store) Fail(err error) {
 	s.fail(err)
 	if s.turn.running {

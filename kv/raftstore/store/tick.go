@@ -17,7 +17,7 @@ func (s *Store) NextTick() time.Duration { return s.nextTick }
 // A late call must neither shift that schedule nor extend a lease.
 //
 // After a long pause, the peers receive only the latest [maxTicks] ticks. A store that has ended
-// delivers no ticks.
+// delivers no ticks and need not advance s.nextTick.
 //
 // See [Store.tickAwake] and [Store.enqueueAll].
 func (s *Store) tick(now time.Duration) {

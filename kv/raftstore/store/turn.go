@@ -303,8 +303,8 @@ func (s *Store) countLogWrite(d engine.Durability) {
 	}
 }
 
-// background appends the effects that run in the background and complete with an event. A store
-// that has ended doesn't start any.
+// background appends the effects that run in the background. A store that has ended doesn't start
+// any.
 func (s *Store) background(list []Effect, w *replica.Work) []Effect {
 	if s.ended() {
 		return list

@@ -27,7 +27,7 @@ type outboundSnapshot interface {
 	// already responded.
 	send(chunk snapshot.Chunk) error
 	// finish ends the snapshot and returns the receiver's response: nil if it has the whole
-	// snapshot, or a RefusedError.
+	// snapshot, or a RefusedError. Any other error means that the transfer itself failed.
 	finish() error
 	// close releases all resources, in any state.
 	close()

@@ -39,14 +39,15 @@ type outboundStream interface {
 	send(messages []replica.Message) error
 	// ended returns a channel that is closed when the receiver ends the stream.
 	ended() <-chan struct{}
-	// err returns the reason the stream ended, once ended is closed or send has failed.
+	// err returns the reason the stream ended, once ended is closed.
 	err() error
 	// close releases all resources.
 	close()
 }
 
 // RefusedError means that another store refused a stream or a snapshot. If Busy is set, retry
-// later. Otherwise, an operator must first fix the configuration, as described in Reason.
+// later. Otherwise, Reason describes a configuration error that an operator must fix, or says why
+// the store's Handler rejected the snapshot.
 type RefusedError struct {
 	Store  uint64
 	Busy   bool

@@ -105,11 +105,11 @@ func (x *transfer) count(to *Transfers, err error) {
 }
 
 // SendSnapshot sends all chunks from source to a store over a dedicated connection, and returns nil
-// once the snapshot is durable there. It waits for a free slot (Options.SnapshotSends), for a
-// backoff if the store refused the last snapshot, and for the shared rate limit. On error, the
+// once the snapshot is durable there. It waits for a backoff if the last snapshot to that store
+// failed, for a free slot (Options.SnapshotSends), and for the shared rate limit. On error, the
 // store keeps no partial snapshot, but it may have the whole snapshot if only its response was
-// lost. The caller closes source. Errors: ErrCut, ErrClosed, ErrSnapshotStalled, RefusedError, and
-// errors from ctx, source and the network.
+// lost. The caller releases any resources that source uses. Errors: ErrCut, ErrClosed,
+// ErrSnapshotStalled, RefusedError, and errors from ctx, source and the network.
 func (t *Transport) SendSnapshot(ctx context.Context, to uint64, source Source) error {
 	if err := t.sendSnapshot(ctx, to, source); err != nil {
 		return fmt.Errorf("send a snapshot to store %d: %w", to, err)
@@ -140,7 +140,7 @@ func (t *Transport) sendSnapshot(ctx context.Context, to uint64, source Source) 
 	return err
 }
 
-// snapshotBackoff delays the next snapshot to a store that refused the last one, because a snapshot
+// snapshotBackoff delays the next snapshot to a store after a failed transfer, because a snapshot
 // is expensive to read and send, and the region's leader sends another immediately.
 type snapshotBackoff struct {
 	backoff backoff

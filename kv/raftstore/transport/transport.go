@@ -40,8 +40,9 @@ type Handler interface {
 	// return an error, whose text is passed to the sender.
 	ReceiveSnapshot(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error
 
-	// Unreachable reports that messages to a store were lost. It is called at most once per backoff
-	// interval for each store.
+	// Unreachable reports that messages to a store may have been lost. It is called when a
+	// connection fails or the store's queue is full. A full queue is reported at most once per
+	// backoff interval.
 	Unreachable(ctx context.Context, store uint64)
 }
 
@@ -69,20 +70,20 @@ type Options struct {
 
 	QueueMessages int // max messages queued per store; default 8192
 	QueueBytes    int // max bytes queued per store; default 16 MiB
-	FrameBytes    int // max frame size; default 1 MiB
+	FrameBytes    int // max frame size, unless one message needs more; default 1 MiB
 
 	MinBackoff     time.Duration // the delay after the first failure to reach a store; default 20 ms
 	MaxBackoff     time.Duration // the delay after many failures; default 1 s
 	ConnectTimeout time.Duration // bounds each connection attempt; default 3 s
-	HelloTimeout   time.Duration // bounds the wait for the first message on an inbound stream; default 10 s
+	HelloTimeout   time.Duration // bounds the wait for the hello on a message stream; default 10 s
 	IdleTimeout    time.Duration // an idle stream is closed after this long; default 1 min
 
-	SnapshotBytesPerSecond int           // the combined rate of all snapshots; default 100 MiB
+	SnapshotBytesPerSecond int           // the combined rate of outbound snapshots; default 100 MiB
 	SnapshotSends          int           // concurrent sends, at most half of them to one store; default 4
 	SnapshotReceives       int           // concurrent receives, at most half of them from one store; default 4
 	SnapshotStallTimeout   time.Duration // the maximum time between chunks; default 30 s
-	SnapshotMinBackoff     time.Duration // the delay after a store refuses a snapshot; default 200 ms
-	SnapshotMaxBackoff     time.Duration // the delay after it refuses many snapshots; default 10 s
+	SnapshotMinBackoff     time.Duration // the delay after a failed snapshot; default 200 ms
+	SnapshotMaxBackoff     time.Duration // the delay after many failed snapshots; default 10 s
 }
 
 const (
@@ -116,7 +117,7 @@ type Transport struct {
 	peers            map[uint64]*peer            // the sender for each store; a peer here is a store, not a raft peer
 	sessions         map[uint64]*session         // the stream from each store
 	transfers        map[*transfer]bool          // snapshots in either direction
-	snapshotBackoffs map[uint64]*snapshotBackoff // for stores that refused their last snapshot
+	snapshotBackoffs map[uint64]*snapshotBackoff // for stores whose last snapshot failed
 	cut              map[uint64]bool             // the stores cut off by Cut
 	inbound          int                         // streams from other stores, including those with no hello yet
 	unreachable      []uint64                    // stores waiting to be reported to Unreachable
@@ -280,9 +281,9 @@ func (t *Transport) wakePeer(store uint64) {
 	}
 }
 
-// Responds reports whether a store has responded to an append or a heartbeat within the given time,
-// on a stream that is still open. Other messages don't count, because a store may be able to send
-// even though it receives nothing.
+// Responds reports whether a store has sent a response (replica.Message.IsResponse) within the
+// given time, on a stream that is still open. Other messages don't count, because a store may be
+// able to send even though it receives nothing.
 func (t *Transport) Responds(store uint64, within time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

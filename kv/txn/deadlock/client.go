@@ -43,9 +43,9 @@ func NewClient(find func(context.Context) (addr string, err error), options ...g
 }
 
 // Detect reports a request as waiting for a lock until ctx is done. If the detector moves to
-// another store, Detect reports the wait there. Errors: lockwait.DeadlockError if the transaction
-// is waiting for itself. Any other error means that ctx is done or that no detector is currently
-// reachable.
+// another store, Detect reports the wait there. Errors: lockwait.DeadlockError if the detector
+// rejects this wait to break a cycle. Any other error means that ctx is done or that no detector is
+// currently reachable.
 func (c *Client) Detect(ctx context.Context, w lockwait.Wait) error {
 	for backoff := minBackoff; ; backoff *= 2 {
 		begun := time.Now()

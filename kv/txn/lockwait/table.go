@@ -22,8 +22,8 @@ type Request struct {
 	First   bool   // see txn.LockRequest
 	Wake    func() // must not call the table; may be called again before the request has run
 
-	// HandedOver may be nil. It is called when the request is still queued but is now waiting for a
-	// different transaction. It must not call the table.
+	// HandedOver may be nil. It is called when the request is still queued and its key passes to a
+	// new holder, which may be its own transaction. It must not call the table.
 	HandedOver func()
 
 	wait    Wait   // see Request.Wait
@@ -60,7 +60,8 @@ func NewTable() *Table {
 //
 // The request waits for the first of its keys that is locked or is reserved for a request ahead of
 // it. Enqueue returns that wait, and the caller must not write the batch from txn.LockKeys. If
-// there is no such key, Enqueue returns nil. Error: DeadlockError.
+// there is no such key, or result is an error other than txn.KeyIsLockedError, Enqueue returns nil.
+// Error: DeadlockError.
 func (t *Table) Enqueue(r *Request, keys []txn.LockKey, result error) (*Wait, error) {
 	at, holder := t.firstBlocked(r, keys, result)
 	if at == len(keys) {

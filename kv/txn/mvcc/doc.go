@@ -24,8 +24,8 @@
 //     put or delete below it (LastChange). That pointer stays correct: provided that all start
 //     timestamps come from the scheduler, no transaction later writes a put or delete between the
 //     two records.
-//  5. The number of steps in a read doesn't depend on how many newer versions the key has, or how
-//     many records from failed transactions.
+//  5. The number of steps in a read doesn't depend on how many newer versions the key has. Records
+//     from failed transactions don't slow it down either, provided that they have a LastChange.
 //  6. Results belong to the caller. A corrupt record is reported as engine.ErrCorrupt.
 //
 // The layout and the records match TiKV's, so its documentation for them applies here too.

@@ -68,7 +68,7 @@ func splitVersion(stored []byte) (k Key, ts uint64, err error) {
 
 // KeyOf returns the key that a stored key in cf belongs to. For a version or a value, this is the
 // stored key without its timestamp. The result shares memory with the argument. KeyOf returns false
-// for a column family that transactions don't use.
+// for a column family that transactions don't use, or if a required timestamp is missing.
 //
 // A region may start only at a key returned by KeyOf, so that a key's lock and all its versions
 // stay in the same region.
