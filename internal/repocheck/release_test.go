@@ -65,7 +65,8 @@ func TestPublishedTreeWorks(t *testing.T) {
 }
 
 // A class may update mid-term, so a solution written for the last release must keep its points
-// after make update. That command also merges changes to the given code into the student's files.
+// after make update. That command also merges changes to the provided code into the student's
+// files.
 func TestSolutionsOfTheLastReleaseEarnAllPoints(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=release")
 	t.Chdir(treeRoot)

@@ -1,5 +1,6 @@
-// How long clients take to leave a hung leader. The test pauses the leader by isolating its
-// machine, since clients and peers can't tell a paused process from one whose packets don't arrive.
+// How long clients take to fail over from a hung leader. The test pauses the leader by isolating
+// its machine, since clients and peers can't tell a paused process from one whose packets don't
+// arrive.
 
 package node
 

@@ -5,7 +5,8 @@
 //	                       │            (at most streamRequests)            │
 //	                       └── takes no frame while that many run           └── all that are ready go into one frame
 //
-// The receiver is the frames method, the loop is receive, and the sender is send.
+// The frames, receive and send methods implement the receiver, the loop and the sender,
+// respectively.
 //
 // The client needs no limit of its own, because a full stream slows it down. While streamRequests
 // requests are in flight, the loop accepts no more frames. The receiver then stops receiving, and

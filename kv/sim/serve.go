@@ -45,7 +45,7 @@ func (c *Cluster) receiveRequest(a *attempt) {
 	p.write(a)
 }
 
-// names returns the bytes that determine which regions a call's keys belong to.
+// names returns the byte strings used to route a call's keys to their regions.
 func (c *Cluster) names(call *call) (names [][]byte) {
 	for _, key := range call.keys {
 		names = append(names, c.keyspace.name(key))

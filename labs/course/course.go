@@ -65,8 +65,8 @@ func (s Stage) Command(test string) string {
 // not exist.
 func (s Stage) Walkthroughs() string { return "labs/walkthroughs/" + s.ID + ".md" }
 
-// GivenCode returns the path of the stage's given code page in the book. The page is generated, so
-// no such file exists.
+// GivenCode returns the path of the stage's provided code page in the book. The page is generated,
+// so no such file exists.
 func (s Stage) GivenCode() string { return strings.TrimSuffix(s.Handout, ".md") + ".code.md" }
 
 // AlwaysGuided reports whether the stage's stubs contain their walkthroughs in every workspace.

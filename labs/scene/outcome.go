@@ -73,7 +73,7 @@ func (r *Run) isCrowded() bool {
 // message is excluded because it comes from the network.
 func (r *Run) sentBy(name string, chosen Flight) (phrases []string) {
 	if r.isCrowded() {
-		return nil // a message that is new to its slot may be old
+		return nil // a message may be stale even if its slot hasn't seen it before
 	}
 	var kinds []string
 	receivers := map[string][]string{} // by kind

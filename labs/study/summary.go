@@ -55,7 +55,8 @@ func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error
 		}
 	}
 	if len(leftOut) > 0 {
-		text := "Skipped because the flags don't suit them (use NAME= to see why): " + strings.Join(leftOut, ", ") + "."
+		text := "Skipped because they are incompatible with the flags (use NAME= to " +
+			"see why): " + strings.Join(leftOut, ", ") + "."
 		fmt.Fprintln(l.progress, screen.Fit(text, screen.DefaultColumns))
 	}
 	for _, e := range chosen {

@@ -129,6 +129,7 @@ func (l *leader) majoritiesHaveReported() bool {
 // recoveryProblem appears in the health report during a recovery.
 var recoveryProblem = cluster.Problem{
 	Kind: cluster.Recovering, Critical: true,
-	What:   "the scheduler has lost its records and won't grant timestamps until the stores have reported theirs",
+	What: "the scheduler has lost its records and won't grant timestamps until the stores have reported their " +
+		"highest ones",
 	Remedy: "start a majority of each region's stores; they will read all their versions once, which may take minutes",
 }

@@ -1,7 +1,7 @@
 // Paced waking. A restart, or the loss or return of another store, affects all regions at once. If
 // they all woke up, their heartbeats would delay each other past the election timeout. The
 // resulting elections would keep the regions awake, so the overload would outlast its cause
-// (Bronson and others, "Metastable Failures in Distributed Systems", HotOS 2021).
+// (Bronson et al., "Metastable Failures in Distributed Systems", HotOS 2021).
 //
 // A store with Limits.MaxAwake awake peers is therefore considered overloaded, and peers that the
 // store itself wants to wake are queued in a backlog. See activity.go for their states.

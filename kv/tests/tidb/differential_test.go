@@ -219,8 +219,8 @@ func (q query) warningCodes(ctx context.Context, conn *sql.Conn) (codes []string
 		case code == `"1105"`, code == `"1815"`:
 			// Skip warnings about plans and hints.
 		case code == `"1365"` && ignoresDivisionByZero:
-			// Skip this division by zero. TiDB itself ignores it, but its protocol can only tell a
-			// store to warn.
+			// Skip this division by zero. TiDB itself ignores it, but its protocol can't tell a
+			// store to do the same, only to raise a warning.
 		default:
 			codes = append(codes, code)
 		}

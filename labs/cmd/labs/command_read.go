@@ -1,4 +1,4 @@
-// labs read: shows a handout (without its answers) or its stage's given code in the terminal.
+// labs read: shows a handout (without its answers) or its stage's provided code in the terminal.
 
 package main
 
@@ -116,7 +116,7 @@ var challengeLinks = regexp.MustCompile(`(?m)^.*/challenges\.md#.*$`)
 // languageLinks matches the line in a handout that links to the other language.
 var languageLinks = regexp.MustCompile(`(?m)^\[?English\b.* · .*$`)
 
-// renderGivenCode returns the page showing a stage's given code, formatted for w.
+// renderGivenCode returns the page showing a stage's provided code, formatted for w.
 func renderGivenCode(w io.Writer, here *workspace.Tree, stage course.Stage) (string, error) {
 	reference, err := here.Reference()
 	if err != nil {

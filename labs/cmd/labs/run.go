@@ -219,7 +219,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	return r, cmp.Or(progress.Summary(r), report.Record(root, r, sources, began), f.writeReports(r))
 }
 
-// redeclaredNotices warns a student who has changed a name or signature in the given code.
+// redeclaredNotices warns a student who has changed a name or signature in the provided code.
 func redeclaredNotices(here *workspace.Tree) []string {
 	redeclared, err := here.Redeclared()
 	if err != nil {
@@ -228,7 +228,7 @@ func redeclaredNotices(here *workspace.Tree) []string {
 	if len(redeclared) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("you changed the meaning of a name in the given code: %s. The reference relies on "+
+	return []string{fmt.Sprintf("you changed the meaning of a name in the provided code: %s. The reference relies on "+
 		"it, so finished stages may lose their points. Undo the change.", redeclared[0])}
 }
 

@@ -108,7 +108,8 @@ func (l *student) solve(s course.Stage) {
 	// The largest variants go first, because they differ most from the reference.
 	size := func(v mutant.Entry) int { return len(fmt.Sprint(v.Edits)) }
 	slices.SortStableFunc(variants, func(a, b mutant.Entry) int { return size(b) - size(a) })
-	// Some variants change the given code to force a setting on the tests. They aren't solutions.
+	// Some variants change the provided code to force a setting on the tests. They aren't
+	// solutions.
 	elsewhere := func(e overlay.Edit) bool { return !slices.Contains(s.Files(), e.File) }
 	var names []string
 	for _, v := range variants {

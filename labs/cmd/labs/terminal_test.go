@@ -49,7 +49,7 @@ func TestTerminal(t *testing.T) {
 
 	t.Run("handouts fit, with their diagrams unchanged", w.testHandouts)
 	t.Run("chapters fit, with their diagrams unchanged", w.testChapters)
-	t.Run("pages of given code fit, with their diagrams unchanged", w.testGivenCode)
+	t.Run("pages of provided code fit, with their diagrams unchanged", w.testGivenCode)
 	t.Run("less shows text and colours with any settings", w.testLess)
 	t.Run("a failure is on the screen when the prompt returns", w.testFailure)
 	t.Run("the first commands are on the screen after make", func(t *testing.T) {
@@ -190,7 +190,7 @@ func (w window) testGivenCode(t *testing.T) {
 		if s.ID == "2ba" {
 			require.Equal(t, shown, w.read(t, "", "STAGE=2ba.code"))
 		}
-		require.Contains(t, shown, s.ID+". The given code")
+		require.Contains(t, shown, s.ID+". The provided code")
 		assertFits(t, s.GivenCode(), shown)
 		text := invariantText.ReplaceAllString(page.Markdown(nil), "")
 		for _, line := range commentDiagram.FindAllStringSubmatch(text, -1) {

@@ -1,4 +1,5 @@
-// The given code pages. Each belongs to a handout and is left out of the menu and the search index.
+// The provided code pages. Each belongs to a handout and is left out of the menu and the search
+// index.
 
 package book
 
@@ -13,7 +14,7 @@ import (
 	"tinykv/labs/course"
 )
 
-// stageOf returns the stage that has c as its handout, if the tree has its given code.
+// stageOf returns the stage that has c as its handout, if the tree has its provided code.
 func (b *builder) stageOf(c chapter) (course.Stage, bool) {
 	stages := course.Stages()
 	i := slices.IndexFunc(stages, func(s course.Stage) bool { return s.Handout == c.Source })
@@ -23,7 +24,7 @@ func (b *builder) stageOf(c chapter) (course.Stage, bool) {
 	return stages[i], true
 }
 
-// linkGivenCode turns the command that shows a stage's given code into a link to that page.
+// linkGivenCode turns the command that shows a stage's provided code into a link to that page.
 func (b *builder) linkGivenCode(c *chapter) {
 	if s, ok := b.stageOf(*c); ok {
 		command := fmt.Appendf(nil, "`make read STAGE=%s.code`", s.ID)
@@ -32,7 +33,7 @@ func (b *builder) linkGivenCode(c *chapter) {
 	}
 }
 
-// addGivenCode adds the given code page if the chapter is a handout. v is the handout's view.
+// addGivenCode adds the provided code page if the chapter is a handout. v is the handout's view.
 func (b *builder) addGivenCode(handout chapter, l language, v view) error {
 	s, ok := b.stageOf(handout)
 	if !ok {

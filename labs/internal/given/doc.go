@@ -1,4 +1,4 @@
-// Package given generates a stage's given code page: the declarations a student needs, with doc
+// Package given generates a stage's provided code page: the declarations a student needs, with doc
 // comments but without bodies. It saves reading whole files, which are mostly about other stages.
 // The page has a section for each function the student writes.
 //

@@ -67,7 +67,7 @@ func Load(reference overlay.Files, table []course.Stage) (*Code, error) {
 	return c, nil
 }
 
-// Page is the given code for a stage.
+// Page is the provided code for a stage.
 type Page struct {
 	Stage    course.Stage
 	Sections []Section // in the order of the stage's functions
@@ -124,7 +124,7 @@ func (c *Code) nextPage() (Page, error) {
 	s := c.table[len(c.pages)]
 	needed, err := c.needs(s)
 	if err != nil {
-		return Page{}, fmt.Errorf("find the given code for stage %s: %w", s.ID, err)
+		return Page{}, fmt.Errorf("find the provided code for stage %s: %w", s.ID, err)
 	}
 	used := maps.Clone(needed)
 	c.addEmbedded(needed)
@@ -140,7 +140,7 @@ func (c *Code) nextPage() (Page, error) {
 	for _, dir := range slices.Concat(own, slices.Sorted(maps.Keys(others))) {
 		files, err := c.starterFiles(dir)
 		if err != nil {
-			return Page{}, fmt.Errorf("read the given code for stage %s: %w", s.ID, err)
+			return Page{}, fmt.Errorf("read the provided code for stage %s: %w", s.ID, err)
 		}
 		selection := selection{Code: c, stage: s, dir: dir, isOwn: !others[dir], used: used, needed: needed}
 		if selection.isOwn {

@@ -238,7 +238,7 @@ func (s selection) firstToCite(rule string) int {
 // file names link to the relevant lines in that tree.
 func (p Page) Markdown(tree overlay.Files) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# %s. The given code\n\n", p.Stage.ID)
+	fmt.Fprintf(&b, "# %s. The provided code\n\n", p.Stage.ID)
 	b.WriteString("Read each section when you start its function. It lists the declarations\n" +
 		"that this function is the first to need, without their bodies. A type's\n" +
 		"fields appear in the first section that includes the type.\n")

@@ -166,7 +166,7 @@ func (p place) firstFrame(trace string) (file, line string) {
 	return file, line
 }
 
-// maxCallers is enough to get from a given helper to the student's function that calls it.
+// maxCallers is enough to get from a provided helper to the student's function that calls it.
 const maxCallers = 3
 
 // at formats the result of firstFrame as a message suffix. The suffix also lists, without

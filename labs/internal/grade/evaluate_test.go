@@ -50,7 +50,7 @@ tinykv/labs/tests/1a_test.TestX(0xc000012345)
 goroutine 1 [chan receive]:
 `
 
-// recursivePanic is a panic in a given helper in the student's file, after it has called itself.
+// recursivePanic is a panic in a provided helper in the student's file, after it has called itself.
 const recursivePanic = `panic: no batch
 
 goroutine 7 [running]:
@@ -104,7 +104,7 @@ func TestEvaluate(t *testing.T) {
 			"panic: runtime error: index out of range [3] with length 3\nat kv/engine/badger/checksum.go:12\n" +
 				"called from kv/engine/badger/open.go:30",
 		},
-		"a panic in given code of the student's file": {
+		"a panic in provided code of the student's file": {
 			execution{output: recursivePanic, exit: 2}, Crashed,
 			"panic: no batch\nat kv/engine/badger/open.go:50\ncalled from kv/engine/badger/open.go:55\n" +
 				"called from kv/engine/badger/open.go:30",

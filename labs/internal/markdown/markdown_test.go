@@ -92,7 +92,7 @@ func TestStyleContinuesAfterCode(t *testing.T) {
 	assert.Equal(t, "\x1b[1ma \x1b[35mb\x1b[0m\x1b[1m c\x1b[0m\n", got)
 }
 
-// The test for make read covers the handouts and the given code pages.
+// The test for make read covers the handouts and the provided code pages.
 func TestWalkthroughsAndToursFitTheTerminal(t *testing.T) {
 	for _, pattern := range []string{"labs/walkthroughs/*.md", "doc/architecture/life-of-a-*.md"} {
 		files, err := filepath.Glob("../../../" + pattern)

@@ -161,7 +161,8 @@ func checkFirst(ctx context.Context, p *prover, s course.Stage) ([]string, error
 			}
 		}
 		if len(rest.Functions) == len(s.Functions) {
-			return []string{fmt.Sprintf("%s:%d: no function is named before its first test", s.Handout, b.line)}, nil
+			return []string{fmt.Sprintf("%s:%d: a first test is listed with no function name before it",
+				s.Handout, b.line)}, nil
 		}
 		stubs, err := starter.Stubs(p.Reference, rest)
 		if err != nil {

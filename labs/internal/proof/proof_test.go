@@ -166,7 +166,7 @@ var breakages = map[string]breakage{
 	},
 	"a contract that names a removed helper by a plain word": {
 		check: "handout", stage: "1a",
-		edits: []overlay.Edit{{File: code, Old: "as usual in Go.", New: "as usual. Call the given helper\n// pad."}},
+		edits: []overlay.Edit{{File: code, Old: "as usual in Go.", New: "as usual. Call the provided helper\n// pad."}},
 		want:  []string{"names the helper pad"},
 	},
 	"a comment of another stage's file that names a removed helper": {
@@ -247,7 +247,7 @@ var breakages = map[string]breakage{
 	"a first test that needs another function": {
 		check: "first", stage: "1b",
 		edits: []overlay.Edit{{File: doubleText, Old: "Write `Double()`", New: "Write it"}},
-		want:  []string{"1b.md:6: no function is named before its first test"},
+		want:  []string{"1b.md:6: a first test is listed with no function name before it"},
 	},
 	"a step whose test needs a later function": {
 		check: "steps", stage: "1a",

@@ -289,8 +289,8 @@ func (p *pkg) keep(matches func(ast.Node, *ast.Ident) bool) {
 	}
 }
 
-// keepUsed visits the given code within a node and removes everything that code uses from p.absent.
-// It also records in p.called which entry points the code uses.
+// keepUsed visits the provided code within a node and removes everything that code uses from
+// p.absent. It also records in p.called which entry points the code uses.
 func (p *pkg) keepUsed(root ast.Node) {
 	p.inspectGiven(root, func(n ast.Node) {
 		id, ok := n.(*ast.Ident)

@@ -93,7 +93,7 @@ func TestDeclarationsHaveTheirRoles(t *testing.T) {
 	tree := overlay.Files{"a/one.go": []byte(`package a
 // One is exported.
 func One() { inner(); help() }
-// called is called by given code.
+// called is called by provided code.
 func called() {}
 // inner is only called by One.
 func inner() {}

@@ -43,7 +43,7 @@ func TestBookOfAWorkspaceHasNoDeadLinksAndAllPages(t *testing.T) {
 
 	handout := string(site["labs/handouts/2ab.html"])
 	assert.True(t, strings.Contains(handout, "<summary>raft.maybeCommit</summary>"), "2ab has no walkthroughs")
-	assert.True(t, strings.Contains(handout, `labs/handouts/2ab.code.html"`), "2ab has no link to its given code")
+	assert.True(t, strings.Contains(handout, `labs/handouts/2ab.code.html"`), "2ab has no link to its provided code")
 	assert.Regexp(t, `source/raft/progress.go.html#L\d+`, string(site["labs/handouts/2ab.code.html"]))
 }
 

@@ -13,8 +13,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Pages returns the tree's files, together with the pages that aren't on disk: each stage's given
-// code and the reference's walkthroughs. These pages don't appear in directory listings.
+// Pages returns the tree's files, together with the pages that aren't on disk: each stage's
+// provided code and the reference's walkthroughs. These pages don't appear in directory listings.
 func (t *Tree) Pages() (fs.FS, error) {
 	reference, err := t.Reference()
 	if err != nil {

@@ -120,8 +120,8 @@ func TestRejectedPreVoteCarriesTerm(t *testing.T) {
 	for _, asked := range []uint64{5, 6} { // neither term is higher than the node's
 		ms := n.Receive(raft.Message{Type: raft.MsgPreVote, From: 2, Term: asked, Index: 9, LogTerm: 1})
 		if len(find(ms, raft.MsgPreVoteResp, 2)) == 0 {
-			c.Broken("a rejection with term 6. Node 2 has the better log, and will request this term forever unless "+
-				"it learns that the term has begun", format(ms))
+			c.Broken("a rejection with term 6. Node 2's log is more up to date, and it will keep campaigning for "+
+				"this term unless it learns that the term has begun", format(ms))
 		}
 		for _, m := range find(ms, raft.MsgPreVoteResp, 2) {
 			if !m.Reject || m.Term != 6 {

@@ -80,7 +80,7 @@ func TestLinearBacktrackStepsByOne(t *testing.T) {
 	sent := n.Receive(reject(2, 2, 4, 0, 0))
 	ms := find(sent, raft.MsgApp, 2)
 	if len(ms) != 1 || ms[0].Index == 0 || ms[0].Index > 3 {
-		c.Broken("an append after entry 3: with LinearBacktrack, the given code changes the hint to 3/1", format(ms))
+		c.Broken("an append after entry 3: with LinearBacktrack, the provided code changes the hint to 3/1", format(ms))
 	}
 
 	c = newCluster(t, convergence)

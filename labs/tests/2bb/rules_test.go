@@ -173,7 +173,7 @@ func checkData(c *storetest.Cluster, s *storetest.Store) {
 		}
 	}
 	if got := s.Pairs(); got != m.String() {
-		c.Fail(fmt.Sprintf("store %d has the result of the entries up to %d, its applied index: %s", s.ID, applied, m),
+		c.Fail(fmt.Sprintf("store %d reflects all entries up to its applied index (%d): %s", s.ID, applied, m),
 			"%s", got)
 	}
 }

@@ -25,8 +25,8 @@ const clearly = 1.1
 // silentMillis is how long a store can go without a heartbeat before it counts as unresponsive.
 const silentMillis = 20_000
 
-// The given code postpones a leadership transfer while this many are in progress to the same store
-// or from the same store, respectively (B6 in package balance).
+// The provided code postpones a leadership transfer while this many are in progress to the same
+// store or from the same store, respectively (B6 in package balance).
 const maxTransfersTo, maxTransfersFrom = 32, 64
 
 // model is a cluster under test, along with the state its stores will be in once the running
@@ -181,7 +181,8 @@ func (m *model) patrol(thorough bool) {
 	}
 }
 
-// mayWaitForTransfers reports whether the given code may have postponed a transfer for this region.
+// mayWaitForTransfers reports whether the provided code may have postponed a transfer for this
+// region.
 func (m *model) mayWaitForTransfers(r cluster.RegionInfo) bool {
 	for _, s := range m.placement(r.Region.ID).canLead {
 		if s.transfersTo >= maxTransfersTo || m.stores[r.Leader.StoreID].transfersFrom >= maxTransfersFrom {
@@ -355,7 +356,7 @@ func (p *placement) checkOperator(steps []balance.Step) {
 			"store %d leads next: it leads fewer regions", s)
 	}
 	if to != nil && from != nil && p.isDead(from) && slices.ContainsFunc(p.peers, isLost) {
-		return // the given code uses a lost replica's target to replace a dead replica instead
+		return // the provided code uses a lost replica's target to replace a dead replica instead
 	}
 	repairs := to != nil && (from == nil || from.lost)
 	p.forbid(settled, p.paused && !repairs, "only a missing or lost replica is replaced while a region isn't settled")
@@ -486,7 +487,7 @@ func (p *placement) checkNoNeed(atRest bool) {
 		p.forbid(complete, v.from.lost, "the replica on lost store %d moves", v.from)
 	}
 	if slices.ContainsFunc(p.peers, p.isDead) {
-		return // the given code postpones the other moves
+		return // the provided code postpones the other moves
 	}
 	for _, v := range moves {
 		p.forbid(apart, !p.paused && v.apart > 0,

@@ -30,7 +30,7 @@
 //
 // S4 lets Open tell corruption from a torn write. An invalid block followed by a valid one must
 // have been synced, so it is corrupt. Without S4, Open would drop a corrupt last block, and with it
-// entries or a vote that the store has acknowledged (Alagappan and others, Protocol-Aware Recovery,
+// entries or a vote that the store has acknowledged (Alagappan et al., Protocol-Aware Recovery,
 // §3.3.3).
 //
 // The files take up at most about twice the live bytes, plus 14 segments. After a large compaction,
