@@ -49,7 +49,7 @@ func (g *group) removeMember(t *testing.T, peer string) {
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		_, err := etcd.MemberRemove(step(t), id)
 		assert.NoError(c, err)
-	}, stepLimit, 250*time.Millisecond)
+	}, stepTimeout, 250*time.Millisecond)
 }
 
 // assertSurvivesAFailure checks that the members are exactly g.peers and that they all respond. It
@@ -59,7 +59,7 @@ func (g *group) assertSurvivesAFailure(t *testing.T) {
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		health := problemsAt(c, nil, g.addrs[0])
 		assert.False(c, health.Has(cluster.SchedulerDown) || health.Has(cluster.NoScheduler), health)
-	}, stepLimit, 250*time.Millisecond)
+	}, stepTimeout, 250*time.Millisecond)
 	assert.ElementsMatch(t, g.peers, slices.Collect(maps.Keys(g.memberIDs(t))))
 	pd := g.connect(t)
 	g.killLeader(t, pd)

@@ -138,5 +138,5 @@ func TestStoreAddressIsRefusedAsScheduler(t *testing.T) {
 	// A store keeps waiting for its schedulers and logs the reason.
 	waiting := run(t, program, "serve", "--data-dir", t.TempDir(), "--addr", anyPort, "--status-addr", anyPort,
 		"--scheduler", addr)
-	assert.Eventually(t, func() bool { return strings.Contains(waiting.Log(), says) }, stepLimit, 50*time.Millisecond)
+	assert.Eventually(t, func() bool { return strings.Contains(waiting.Log(), says) }, stepTimeout, 50*time.Millisecond)
 }
