@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/engine/open"
 	"tinykv/kv/node/datadir"
 )
 
@@ -53,12 +54,30 @@ func TestFailedStartKeepsADirectoryItCouldNotList(t *testing.T) {
 	assert.DirExists(t, cfg.DataDir)
 }
 
-// Two stores start at the same time, and both find that the directory doesn't exist yet.
+// Two stores start at the same time, and both find that the directory doesn't exist yet. The other
+// store is the first to open the engine.
 func TestFailedStartKeepsADirectoryThatIsInUse(t *testing.T) {
 	cfg := config(t)
-	start(t, cfg)
-	_, err := Start(step(t), withFailingList(cfg, fs.ErrNotExist))
+	dir, err := datadir.Open(realSystem.fs, cfg.DataDir, datadir.Wanted{Engine: "pebble"})
+	require.NoError(t, err)
+	db, err := open.Open("pebble", dir.Engine(), open.Options{})
+	require.NoError(t, err)
+	defer db.Close()
+
+	_, err = Start(step(t), withFailingList(cfg, fs.ErrNotExist))
 	require.ErrorIs(t, err, engine.ErrInUse)
+	assert.DirExists(t, cfg.DataDir)
+}
+
+// The same race, but the other store has already joined a cluster.
+func TestFailedStartKeepsADirectoryThatAnotherStoreHasClaimed(t *testing.T) {
+	cfg := config(t)
+	dir, err := datadir.Open(realSystem.fs, cfg.DataDir, datadir.Wanted{Engine: "pebble"})
+	require.NoError(t, err)
+	require.NoError(t, dir.Join(datadir.IDs{ClusterID: 7, StoreID: 1}))
+
+	_, err = Start(step(t), withFailingList(cfg, fs.ErrNotExist))
+	require.Error(t, err, "the directory doesn't have the scheduler's data")
 	assert.DirExists(t, cfg.DataDir)
 }
 

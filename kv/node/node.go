@@ -322,7 +322,7 @@ func (n *Node) openDirectory() error {
 	n.dir = dir
 	wasMissing := errors.Is(listErr, fs.ErrNotExist)
 	wasEmpty := listErr == nil && len(entries) == 0
-	if !wasMissing && !wasEmpty {
+	if (!wasMissing && !wasEmpty) || dir.Identity().Joined() {
 		return nil // the directory may hold data, so it is never removed
 	}
 	n.onClose(func(context.Context) error {

@@ -82,7 +82,8 @@ func (id Identity) check(want Wanted) error {
 // create makes a new data directory where none exists.
 func (d *Dir) create(want Wanted) (*Dir, error) {
 	entries, err := atomicfile.List(d.fs, d.path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	wasMissing := errors.Is(err, fs.ErrNotExist)
+	if err != nil && !wasMissing {
 		return nil, fmt.Errorf("cannot read the data directory: %w; choose another one", err)
 	}
 	for _, name := range entries {
@@ -99,7 +100,7 @@ func (d *Dir) create(want Wanted) (*Dir, error) {
 	}
 	identity := Identity{Replicated: want.Replicated, Engine: want.Engine, LogInEngine: want.LogInEngine}
 	if err := d.save(identity); err != nil {
-		if len(entries) == 0 {
+		if wasMissing { // an existing path may be a link to another disk
 			_ = d.fs.Remove(d.path)
 		}
 		return nil, err

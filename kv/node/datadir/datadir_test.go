@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -135,4 +136,19 @@ func TestNewDirectorySurvivesAPowerFailure(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, someIDs, d.Identity().IDs, path)
 	}
+}
+
+// fullDisk is a file system on which no file can be created.
+type fullDisk struct{ vfs.FS }
+
+func (fullDisk) Create(string, vfs.DiskWriteCategory) (vfs.File, error) { return nil, syscall.ENOSPC }
+
+// Without the link, the next start would create the directory on the wrong disk.
+func TestFailedCreateKeepsALinkToTheDirectory(t *testing.T) {
+	link := filepath.Join(t.TempDir(), "data")
+	require.NoError(t, os.Symlink(t.TempDir(), link))
+	_, err := Open(fullDisk{vfs.Default}, link, replicated)
+	require.ErrorIs(t, err, syscall.ENOSPC)
+	_, err = os.Readlink(link)
+	assert.NoError(t, err)
 }
