@@ -203,7 +203,7 @@ const removalElections = 4
 
 // ReadyToDestroy reports whether the store may destroy this peer: its [removal] is more than
 // [removalElections] election timeouts old, and no background job can still write its data. The
-// store checks for apply tasks separately ([Replica.Applying]).
+// store checks for apply tasks separately.
 func (r *Replica) ReadyToDestroy() bool {
 	return r.removed != nil && r.removed.ticks > removalElections*r.cfg.Raft.ElectionTicks && !r.installing()
 }

@@ -43,8 +43,8 @@ var (
 		Says: "a newer peer replaces the old one on its store, " +
 			"but only if the message proves that the old one was removed"}
 	stillVotes = explain.Rule{ID: "INV-3ba.8",
-		Says: "a removed peer keeps voting for a few election timeouts, or until another store proves the removal. " +
-			"Then it is destroyed, unless it is installing a snapshot"}
+		Says: "a removed peer keeps voting for a few election timeouts, or until another store proves that it has " +
+			"been removed. Then it is destroyed, unless it is installing a snapshot"}
 	nothingLeft = explain.Rule{ID: "INV-3ba.9",
 		Says: "a destroyed peer leaves behind only a tombstone, and other regions keep all their data"}
 	logGoesLast = explain.Rule{ID: "INV-3ba.10",
