@@ -308,7 +308,7 @@ func (v *healthView) checkOperator(regionID uint64) {
 	if o == nil {
 		return
 	}
-	stepBegan := o.deadline - o.Steps[0].limit().Milliseconds()
+	stepBegan := o.deadline - o.Steps[0].timeout().Milliseconds()
 	t, timedOut := v.timeouts[regionID]
 	switch {
 	case v.now-stepBegan >= slowStep.Milliseconds():

@@ -62,9 +62,9 @@ type Operator struct {
 	repeat   int64  // when to order it again; 0 means only after a heartbeat
 }
 
-// limit returns how long a step may take. A learner may have to wait for a large snapshot. A
+// timeout returns how long a step may take. A learner may have to wait for a large snapshot. A
 // transfer succeeds immediately, unless its target isn't responding.
-func (s Step) limit() time.Duration {
+func (s Step) timeout() time.Duration {
 	switch s.Kind {
 	case AddLearner:
 		return 10 * time.Minute
@@ -133,7 +133,7 @@ func (o *Operator) beginStep(r *cluster.RegionInfo, now int64) {
 	if o.Steps[0].changed(r) {
 		o.confVer-- // the epoch already includes this step's change
 	}
-	o.deadline = now + o.Steps[0].limit().Milliseconds()
+	o.deadline = now + o.Steps[0].timeout().Milliseconds()
 	o.ordered = 0
 }
 
