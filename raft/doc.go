@@ -37,7 +37,7 @@
 //	commitIndex, lastApplied     raftLog.committed, raftLog.applied
 //	nextIndex, matchIndex        progress.next, progress.match
 //
-// This package differs from the paper in these ways:
+// The main differences from the paper are:
 //
 //   - A request and its response are separate messages, not an RPC.
 //   - A heartbeat is its own message type, not an empty AppendEntries request.
