@@ -181,7 +181,7 @@ func (b board) addLastMove(c *canvas) {
 		c.add(`<p class="last"><b>Your move.</b> Nothing happens until you say so.</p>`)
 	}
 	if b.mistake != "" {
-		c.add(`<p class="wrong"><b>A wrong program: %v</b></p>`, b.mistake)
+		c.add(`<p class="wrong"><b>Buggy program: %v</b></p>`, b.mistake)
 	}
 }
 

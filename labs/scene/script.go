@@ -224,12 +224,12 @@ func (s Script) Fork(wrong, right []Step) []Step {
 	}
 	steps := append([]Step{}, right[:common]...)
 	for _, step := range wrong[common:] {
-		step.Program = "A wrong program: " + s.Mistake
+		step.Program = "Buggy program: " + s.Mistake
 		step.Wrong = true
 		steps = append(steps, step)
 	}
 	for _, step := range right[common:] {
-		step.Program = fmt.Sprintf("The correct program, again from step %d", common+1)
+		step.Program = fmt.Sprintf("Correct program, replayed from step %d", common+1)
 		steps = append(steps, step)
 	}
 	return steps

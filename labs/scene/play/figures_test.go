@@ -72,7 +72,7 @@ func TestMain(m *testing.M) {
 // wrongProgram returns the command that runs this program with a mutant.
 func wrongProgram(t *testing.T, name string, args ...string) *exec.Cmd {
 	if testing.Short() {
-		t.Skip("builds wrong programs: run it without -short")
+		t.Skip("builds mutants: run it without -short")
 	}
 	w := &wrongPrograms
 	w.Do(func() {
@@ -135,7 +135,7 @@ func TestFiguresMatchTheCode(t *testing.T) {
 				// Also play the wrong branch's commands on the reference. The mutant's run must
 				// differ from that run, but only after the shared steps.
 				compared, difference := play(script, "wrong").Compare(wrong)
-				assert.NotEmpty(t, difference, "the wrong program does what the reference does")
+				assert.NotEmpty(t, difference, "the mutant behaves the same as the reference")
 				assert.True(t, figure.Steps[compared.First].Wrong,
 					"the programs part before the fork, at %s", difference)
 			}

@@ -173,7 +173,7 @@ func TestSolutionWinsWithItsLastMove(t *testing.T) {
 func TestCorrectProgramResistsTheSolution(t *testing.T) {
 	eachChallenge(t, func(t *testing.T, script scene.Script, req scene.Request) {
 		recording := answerOn(t, script.Mutant, req).Compare
-		require.Equal(t, script.Mutant != "", recording != nil, "only a wrong program's run is compared")
+		require.Equal(t, script.Mutant != "", recording != nil, "only a buggy program's run is compared")
 		if recording != nil {
 			response := answer(scene.Request{Script: req.Script, Start: req.Start, Compare: recording})
 			assert.False(t, response.Won)
