@@ -5,7 +5,7 @@ import "fmt"
 // Linearizable reads without a log entry (dissertation §6.4). A read is linearizable if the state
 // includes every entry that was committed when the read arrived. The leader's commit index covers
 // those entries, but the leader must confirm that it is still the leader. To do so, it starts a
-// round of heartbeats after the request arrives. If a quorum responds, no other leader had been
+// heartbeat round after the request arrives. If a quorum responds, no other leader had been
 // elected when the round began. A single round confirms all the requests waiting for it.
 //
 // A leader numbers its rounds. Heartbeats and appends carry the latest round number, and responses

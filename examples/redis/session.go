@@ -53,7 +53,7 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 			last = true
 		case err != nil:
 			return
-		case len(words) == 0: // an empty command gets no answer
+		case len(words) == 0: // an empty command gets no reply
 		case isHTTP(words[0]):
 			return
 		case strings.EqualFold(words[0], "quit"):

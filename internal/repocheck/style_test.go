@@ -126,7 +126,7 @@ func styleFaults(t *testing.T, path, source string) (faults []fault) {
 		case *ast.RangeStmt:
 			grades := strings.HasPrefix(path, gradedTests) || strings.HasPrefix(path, "internal/explain/")
 			if grades && mapLiteralType(n.X) != nil {
-				report(n, "use explain.InOrder, so that a wrong program fails at the same case in each run")
+				report(n, "use explain.InOrder, so that a buggy program fails on the same case in every run")
 			}
 		}
 	}

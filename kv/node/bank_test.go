@@ -135,11 +135,11 @@ func TestBankInEachMixOfModesAndOrders(t *testing.T) {
 				optimisticRate = cmp.Or(optimisticRate, got.rate) // the first bank has only optimistic clients
 				assert.Greater(c.t, got.rate, optimisticRate/2, "commits per second")
 				assert.Less(c.t, got.slowest, lockTTL, "the slowest transfer")
-				assert.LessOrEqual(c.t, got.requests, 11.0, "requests for each commit")
-				assert.LessOrEqual(c.t, got.timestamps, 5.0, "timestamps for each commit")
+				assert.LessOrEqual(c.t, got.requests, 11.0, "requests per commit")
+				assert.LessOrEqual(c.t, got.timestamps, 5.0, "timestamps per commit")
 				assert.GreaterOrEqual(c.t, got.timestamps, 2.0, "each commit has a start and a commit timestamp")
 				if b.pessimistic == bankClients {
-					assert.LessOrEqual(c.t, got.attempts, 1.1, "attempts for each commit")
+					assert.LessOrEqual(c.t, got.attempts, 1.1, "attempts per commit")
 				}
 				c.assertNoTimeouts()
 			})

@@ -555,7 +555,7 @@ func (c *virtualCluster) checkConverged() error {
 	var next []byte // the key where the next region must begin
 	for _, r := range regions {
 		if !bytes.Equal(r.Region.Range.Start, next) {
-			return fmt.Errorf("the scheduler knows no region at %q", next)
+			return fmt.Errorf("the scheduler has no region at %q", next)
 		}
 		next = r.Region.Range.End
 		if err := checkReplicas(&r, replicas[r.Region.ID], wantReplicas); err != nil {
@@ -563,7 +563,7 @@ func (c *virtualCluster) checkConverged() error {
 		}
 	}
 	if len(regions) == 0 || len(next) > 0 {
-		return fmt.Errorf("the scheduler knows no region at %q", next)
+		return fmt.Errorf("the scheduler has no region at %q", next)
 	}
 	return nil
 }

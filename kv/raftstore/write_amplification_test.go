@@ -161,7 +161,7 @@ func TestWriteAmplification(t *testing.T) {
 	})
 	ofLog := float64(log.bytes.Load()) / clientBytes
 	ofData := float64(data.bytes.Load()) / clientBytes
-	t.Logf("%.2f bytes for each byte of the clients: %.2f of the raft log, %.2f of the data",
+	t.Logf("%.2f bytes written per client byte: %.2f to the raft log, %.2f to the data engine",
 		ofLog+ofData, ofLog, ofData)
 	assert.LessOrEqual(t, ofLog+ofData, 4.0)
 	assert.Greater(t, min(ofLog, ofData), 0.9, "both must hold every byte")

@@ -525,7 +525,7 @@ type Message struct {
 	Reject bool `protobuf:"varint,12,opt,name=reject,proto3" json:"reject,omitempty"`
 	// For a rejected append: the last index at which the logs may still match.
 	Hint uint64 `protobuf:"varint,13,opt,name=hint,proto3" json:"hint,omitempty"`
-	// Identifies a round of heartbeats, a batch of reads, or the target peer of a leadership transfer.
+	// Identifies a heartbeat round, a batch of reads, or the target peer of a leadership transfer.
 	Context uint64 `protobuf:"varint,14,opt,name=context,proto3" json:"context,omitempty"`
 	// In a vote request: the leader requested this election, so voters must not refuse on the grounds
 	// that they have an active leader.

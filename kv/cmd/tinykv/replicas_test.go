@@ -51,7 +51,7 @@ func TestReplicasFollowTheStores(t *testing.T) {
 
 	require.NoError(t, c.Kill(2))
 	l.awaitReplicas(t, 1, 3, fourth)
-	replacing := l.report(t, "a store is killed for good")
+	replacing := l.report(t, "a store is permanently lost")
 
 	fifth, err := c.AddStore(step(t))
 	require.NoError(t, err)

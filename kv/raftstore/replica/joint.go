@@ -32,7 +32,7 @@ import (
 
 // ErrNoQuorum means that the responsive voters would not form a majority after the membership
 // change. Retry when the other voters' stores are back. A leader that has been hibernating needs a
-// round of heartbeats to find out which voters are responding.
+// heartbeat round to find out which voters are responding.
 var ErrNoQuorum = errors.New("the change would not leave a majority of responsive voters")
 
 // Role says which majorities a peer counts towards.

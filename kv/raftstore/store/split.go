@@ -124,7 +124,7 @@ func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err er
 	if err != nil {
 		return 0, err
 	}
-	// A peer without data may have voted already. If the new log lost that vote, the peer could
+	// A peer without data may have already voted. If the new log lost that vote, the peer could
 	// vote twice in one term. A running peer may have a newer vote than the one in the log.
 	hard := state.Hard
 	if p := s.peer(regionID); p != nil {

@@ -1,4 +1,4 @@
-// labs hunt: a debugging exercise. The command plants a mistake (one of the stage's mutants) in a
+// labs hunt: a debugging exercise. The command plants a bug (one of the stage's mutants) in a
 // scratch copy of the reference and shows one failing run. The student finds and fixes the mistake.
 
 package main
@@ -119,7 +119,7 @@ func findHunt(here *workspace.Tree) (*hunt, error) {
 	return nil, nil
 }
 
-// beginHunt picks a stage the student has finished, plants a mistake in a new scratch copy, and
+// beginHunt picks a stage the student has finished, plants a bug in a new scratch copy, and
 // prints a failing run. seed determines the stage and the mistake.
 func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages []course.Stage, seed uint64) error {
 	last, err := report.ReadLast(here.Root)
@@ -181,7 +181,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 	return fmt.Errorf("no test in stage %s fails on the planted bugs: try another stage", h.stage.ID)
 }
 
-// save records the planted mistake and the failing test, then commits the scratch copy.
+// save records the planted bug and the failing test, then commits the scratch copy.
 func (h *hunt) save(ctx context.Context, mistake mutant.Entry, test string) error {
 	h.Stage = h.stage.ID
 	h.Test = test

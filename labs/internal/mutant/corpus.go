@@ -35,7 +35,7 @@ type Entry struct {
 	Bug         string         `toml:"bug"`         // mutants only: what is wrong
 	Consequence string         `toml:"consequence"` // mutants only: the effect on the system
 	Survives    string         `toml:"survives"`    // mutants only: why no test can kill it, if none can
-	Arbitrary   bool           `toml:"arbitrary"`   // mutants only: nobody would make this mistake
+	Arbitrary   bool           `toml:"arbitrary"`   // mutants only: an unrealistic mistake
 	Why         string         `toml:"why"`         // variants only: why it is correct
 	Variant     string         `toml:"variant"`     // mutants only: the variant it changes; "" means the reference
 	Edits       []overlay.Edit `toml:"edit"`

@@ -127,7 +127,7 @@ func TestPessimisticLocksOfDeadClients(t *testing.T) {
 		records a                      ->
 		status 10s a --rollback --pessimistic -> rolled back LockNotExistDoNothing
 		records a                      ->
-		# a client that has met a lock with a value needs a decision
+		# a client that has found a lock with a value needs a decision
 		lock 20s 20s b                 -> none
 		status 20s b --now=22s         -> rolled back TTLExpireRollback
 		records b                      -> 20s+0:rollback@20s+0

@@ -78,7 +78,7 @@ func (c *Cluster) StartEmpty(id uint64, conf raft.ConfState, options ...Option) 
 // node 2.
 func (c *Cluster) StartOutdated(logTerms ...uint64) *Node {
 	c.T.Helper()
-	c.Logf("node 2 was added while node 1 was away, so node 1 only knows of voters 1 3 4")
+	c.Logf("node 2 was added while node 1 was offline, so node 1 only knows of voters 1 3 4")
 	return c.Start(1, LogOf(Voters(1, 3, 4), logTerms...))
 }
 
