@@ -1,11 +1,11 @@
 // A failed start removes the data directory it created. These tests check that no other directory
-// is ever removed.
+// is ever removed or overwritten.
 
 package node
 
 import (
 	"context"
-	"io/fs"
+	"path/filepath"
 	"sync"
 	"syscall"
 	"testing"
@@ -14,8 +14,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/kv/engine"
-	"tinykv/kv/engine/open"
 	"tinykv/kv/node/datadir"
 )
 
@@ -47,38 +45,53 @@ func TestFailedStartKeepsADirectoryItCouldNotList(t *testing.T) {
 	_, err := datadir.Open(realSystem.fs, cfg.DataDir, datadir.Wanted{Replicated: true, Engine: "pebble"})
 	require.NoError(t, err)
 
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	_, err = Start(ctx, withFailingList(cfg, syscall.EIO))
-	require.ErrorContains(t, err, "context canceled")
-	assert.DirExists(t, cfg.DataDir)
+	_, err = Start(step(t), withFailingList(cfg, syscall.EIO))
+	require.ErrorIs(t, err, syscall.EIO)
+	assert.FileExists(t, filepath.Join(cfg.DataDir, "IDENTITY"))
 }
 
-// Two stores start at the same time, and both find that the directory doesn't exist yet. The other
-// store is the first to open the engine.
-func TestFailedStartKeepsADirectoryThatIsInUse(t *testing.T) {
-	cfg := config(t)
-	dir, err := datadir.Open(realSystem.fs, cfg.DataDir, datadir.Wanted{Engine: "pebble"})
-	require.NoError(t, err)
-	db, err := open.Open("pebble", dir.Engine(), open.Options{})
-	require.NoError(t, err)
-	defer db.Close()
-
-	_, err = Start(step(t), withFailingList(cfg, fs.ErrNotExist))
-	require.ErrorIs(t, err, engine.ErrInUse)
-	assert.DirExists(t, cfg.DataDir)
+// stalledCreate is a file system that calls stall before it creates its first file.
+type stalledCreate struct {
+	vfs.FS
+	stall func()
+	first sync.Once
 }
 
-// The same race, but the other store has already joined a cluster.
+func (f *stalledCreate) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f.first.Do(f.stall)
+	return f.FS.Create(name, category)
+}
+
+// The first store has found the directory empty and is about to write IDENTITY. If the second store
+// could start now, the first would overwrite its ids.
+func TestSecondStoreCannotTakeANewDirectory(t *testing.T) {
+	second := config(t)
+	first := second
+	first.system = realSystem
+	first.system.fs = &stalledCreate{FS: realSystem.fs, stall: func() {
+		n, err := Start(step(t), second)
+		if err == nil {
+			t.Cleanup(func() { assert.NoError(t, n.Close(context.Background())) })
+		}
+		assert.ErrorIs(t, err, datadir.ErrInUse, "starting the second store")
+	}}
+	start(t, first)
+}
+
+// The store finds no directory, but another store uses it before this one gets the lock.
 func TestFailedStartKeepsADirectoryThatAnotherStoreHasClaimed(t *testing.T) {
 	cfg := config(t)
-	dir, err := datadir.Open(realSystem.fs, cfg.DataDir, datadir.Wanted{Engine: "pebble"})
-	require.NoError(t, err)
-	require.NoError(t, dir.Join(datadir.IDs{ClusterID: 7, StoreID: 1}))
+	cfg.system = realSystem
+	cfg.system.lock = func(path string) (func() error, error) {
+		dir, err := datadir.Open(realSystem.fs, path, datadir.Wanted{Engine: "pebble"})
+		require.NoError(t, err)
+		require.NoError(t, dir.Join(datadir.IDs{ClusterID: 7, StoreID: 1}))
+		return datadir.Lock(path)
+	}
 
-	_, err = Start(step(t), withFailingList(cfg, fs.ErrNotExist))
+	_, err := Start(step(t), cfg)
 	require.Error(t, err, "the directory doesn't have the scheduler's data")
-	assert.DirExists(t, cfg.DataDir)
+	assert.FileExists(t, filepath.Join(cfg.DataDir, "IDENTITY"))
 }
 
 // A scheduler that has lost its state may reject a running store when that store registers again.

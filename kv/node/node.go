@@ -304,42 +304,59 @@ func checkReachable(store string, schedulers []string) error {
 	return nil
 }
 
-// openDirectory opens the data directory. If Start fails before the scheduler knows about the
-// store, a newly created directory is removed.
+// openDirectory locks and opens the data directory. If Start fails before the scheduler knows about
+// the store, a new directory is restored to its previous state: empty or missing.
 func (n *Node) openDirectory() error {
 	files := n.cfg.system.fs
 	path := n.cfg.DataDir
-	entries, listErr := atomicfile.List(files, path)
+	_, err := files.Stat(path)
+	wasMissing := errors.Is(err, fs.ErrNotExist)
+	if wasMissing {
+		if err := atomicfile.MakeDir(files, path, 0o755); err != nil {
+			return fmt.Errorf("cannot create the data directory: %w; choose another one", err)
+		}
+	}
+
+	if n.cfg.system.lock != nil {
+		unlock, err := n.cfg.system.lock(path)
+		if err != nil {
+			return err
+		}
+		n.onClose(func(context.Context) error { return unlock() })
+	}
+
+	// If the directory is empty while we hold the lock, anything it contains later is ours.
+	entries, err := atomicfile.List(files, path)
+	if err != nil {
+		return fmt.Errorf("cannot read the data directory: %w; choose another one", err)
+	}
+	if len(entries) == 0 {
+		n.onClose(func(context.Context) error { return n.undoFirstStart(wasMissing) })
+	}
+
 	tuning, _ := n.cfg.tuning() // Start has called Config.check, which returns this error
-	dir, err := datadir.Open(files, path, datadir.Wanted{
+	n.dir, err = datadir.Open(files, path, datadir.Wanted{
 		Replicated:  !n.cfg.standalone(),
 		Engine:      n.cfg.Engine,
 		LogInEngine: tuning.LogInEngine,
 	})
-	if err != nil {
+	return err
+}
+
+// undoFirstStart removes the files that a failed Start wrote to an empty data directory. If
+// wasMissing is set, it also removes the directory.
+func (n *Node) undoFirstStart(wasMissing bool) error {
+	if n.startErr == nil {
+		return nil // the node has run, so the directory may hold data
+	}
+	if n.registration != nil && n.registration.registered {
+		return nil // the scheduler may know the store's id
+	}
+	files := n.cfg.system.fs
+	if err := removeContents(files, n.cfg.DataDir); err != nil || !wasMissing {
 		return err
 	}
-	n.dir = dir
-	wasMissing := errors.Is(listErr, fs.ErrNotExist)
-	wasEmpty := listErr == nil && len(entries) == 0
-	if (!wasMissing && !wasEmpty) || dir.Identity().Joined() {
-		return nil // the directory may hold data, so it is never removed
-	}
-	n.onClose(func(context.Context) error {
-		// The directory may hold data if this node has run, or if another one got there first.
-		if n.startErr == nil || errors.Is(n.startErr, engine.ErrInUse) {
-			return nil
-		}
-		// Once the scheduler may know the store's id, the directory must be kept.
-		if n.registration != nil && n.registration.registered {
-			return nil
-		}
-		if wasMissing {
-			return files.RemoveAll(path)
-		}
-		return removeContents(files, path)
-	})
-	return nil
+	return files.Remove(n.cfg.DataDir)
 }
 
 func removeContents(files vfs.FS, dir string) error {

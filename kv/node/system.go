@@ -16,6 +16,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/open"
+	"tinykv/kv/node/datadir"
 	"tinykv/kv/security"
 	"tinykv/proto/kvrpcpb"
 )
@@ -24,6 +25,7 @@ import (
 // scheduler always use the real ones.
 type system struct {
 	fs      vfs.FS
+	lock    func(dir string) (unlock func() error, err error) // nil if no other process can use fs
 	listen  func(network, addr string) (net.Listener, error)
 	dial    []grpc.DialOption
 	http    http.RoundTripper    // nil means Config.TLS's transport
@@ -44,7 +46,7 @@ type storageWatcher interface {
 	writes(rc *kvrpcpb.Context, batch *engine.Batch) (ended func(error))
 }
 
-var realSystem = system{fs: vfs.Default, listen: net.Listen, crash: killSelf}
+var realSystem = system{fs: vfs.Default, lock: datadir.Lock, listen: net.Listen, crash: killSelf}
 
 // killSelf kills this process, like kill -9.
 func killSelf() {

@@ -25,6 +25,9 @@ const (
 	recoveryName  = "RECOVERY"
 )
 
+// ErrInUse means that another store has locked the directory.
+var ErrInUse = errors.New("the directory is in use")
+
 // Dir is an open data directory.
 type Dir struct {
 	fs       vfs.FS

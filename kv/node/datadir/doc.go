@@ -27,5 +27,6 @@
 //		err = dir.Join(ids)
 //	}
 //
-// The package has no lock of its own: the engine locks its directory.
+// A store calls [Lock] before Open. The engine's own lock would be too late: two stores that start
+// at the same time could both find the directory empty and overwrite each other's IDENTITY.
 package datadir
