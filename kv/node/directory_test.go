@@ -1,52 +1,36 @@
-// A failed start removes the data directory it created. These tests check that no other directory
-// is ever removed or overwritten.
+// A failed first start removes the store's own files. These tests check that nothing else is ever
+// removed or overwritten.
 
 package node
 
 import (
 	"context"
+	"os"
 	"path/filepath"
+	"runtime"
 	"sync"
-	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/open"
 	"tinykv/kv/node/datadir"
 )
 
-// failingList is a file system whose first List fails with err.
-type failingList struct {
-	vfs.FS
-	err   error
-	first sync.Once
-}
-
-func (f *failingList) List(dir string) (names []string, err error) {
-	f.first.Do(func() { err = f.err })
-	if err != nil {
-		return nil, err
-	}
-	return f.FS.List(dir)
-}
-
-// withFailingList returns cfg with a file system whose first List fails with err.
-func withFailingList(cfg Config, err error) Config {
-	cfg.system = realSystem
-	cfg.system.fs = &failingList{FS: realSystem.fs, err: err}
-	return cfg
-}
-
-func TestFailedStartKeepsADirectoryItCouldNotList(t *testing.T) {
+// The first start wrote IDENTITY and then crashed.
+func TestFailedStartKeepsADirectoryItDidNotCreate(t *testing.T) {
 	cfg := config(t)
 	cfg.Schedulers = []string{"127.0.0.1:1"}
 	_, err := datadir.Open(realSystem.fs, cfg.DataDir, datadir.Wanted{Replicated: true, Engine: "pebble"})
 	require.NoError(t, err)
 
-	_, err = Start(step(t), withFailingList(cfg, syscall.EIO))
-	require.ErrorIs(t, err, syscall.EIO)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err = Start(ctx, cfg)
+	require.ErrorContains(t, err, "context canceled")
 	assert.FileExists(t, filepath.Join(cfg.DataDir, "IDENTITY"))
 }
 
@@ -62,20 +46,28 @@ func (f *stalledCreate) Create(name string, category vfs.DiskWriteCategory) (vfs
 	return f.FS.Create(name, category)
 }
 
-// The first store has found the directory empty and is about to write IDENTITY. If the second store
-// could start now, the first would overwrite its ids.
+// withStalledCreate returns cfg with a file system that calls stall when the store has found its
+// directory empty and is about to write IDENTITY.
+func withStalledCreate(cfg Config, stall func()) Config {
+	cfg.system = realSystem
+	cfg.system.fs = &stalledCreate{FS: realSystem.fs, stall: stall}
+	return cfg
+}
+
+// If the second store could start, the first would overwrite its ids.
 func TestSecondStoreCannotTakeANewDirectory(t *testing.T) {
-	second := config(t)
-	first := second
-	first.system = realSystem
-	first.system.fs = &stalledCreate{FS: realSystem.fs, stall: func() {
-		n, err := Start(step(t), second)
-		if err == nil {
-			t.Cleanup(func() { assert.NoError(t, n.Close(context.Background())) })
+	if runtime.GOOS == "windows" {
+		t.Skip("needs flock")
+	}
+	cfg := config(t)
+	var secondErr error
+	start(t, withStalledCreate(cfg, func() {
+		var second *Node
+		if second, secondErr = Start(step(t), cfg); secondErr == nil {
+			assert.NoError(t, second.Close(step(t)))
 		}
-		assert.ErrorIs(t, err, datadir.ErrInUse, "starting the second store")
-	}}
-	start(t, first)
+	}))
+	assert.ErrorIs(t, secondErr, datadir.ErrInUse)
 }
 
 // The store finds no directory, but another store uses it before this one gets the lock.
@@ -92,6 +84,36 @@ func TestFailedStartKeepsADirectoryThatAnotherStoreHasClaimed(t *testing.T) {
 	_, err := Start(step(t), cfg)
 	require.Error(t, err, "the directory doesn't have the scheduler's data")
 	assert.FileExists(t, filepath.Join(cfg.DataDir, "IDENTITY"))
+}
+
+// Another store, which the directory lock failed to exclude, is the first to open the engine.
+func TestFailedStartKeepsADirectoryWhoseEngineIsInUse(t *testing.T) {
+	cfg := config(t)
+	_, err := Start(step(t), withStalledCreate(cfg, func() {
+		db, err := open.Open("pebble", filepath.Join(cfg.DataDir, "engine"), open.Options{})
+		require.NoError(t, err)
+		t.Cleanup(func() { assert.NoError(t, db.Close()) })
+	}))
+	require.ErrorIs(t, err, engine.ErrInUse)
+	assert.DirExists(t, filepath.Join(cfg.DataDir, "engine"))
+}
+
+// While a new store waits for its scheduler, someone starts that scheduler in a subdirectory.
+func TestFailedStartKeepsFilesItDidNotCreate(t *testing.T) {
+	cfg := config(t)
+	cfg.Schedulers = []string{"127.0.0.1:1"}
+	foreign := filepath.Join(cfg.DataDir, "scheduler")
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	_, err := Start(ctx, withStalledCreate(cfg, func() {
+		require.NoError(t, os.Mkdir(foreign, 0o755))
+		interrupt()
+	}))
+	require.ErrorContains(t, err, "context canceled")
+
+	left, err := realSystem.fs.List(cfg.DataDir)
+	require.NoError(t, err)
+	assert.Equal(t, []string{"scheduler"}, left)
 }
 
 // A scheduler that has lost its state may reject a running store when that store registers again.

@@ -9,13 +9,11 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
@@ -304,8 +302,8 @@ func checkReachable(store string, schedulers []string) error {
 	return nil
 }
 
-// openDirectory locks and opens the data directory. If Start fails before the scheduler knows about
-// the store, a new directory is restored to its previous state: empty or missing.
+// openDirectory locks and opens the data directory. If the directory is new and Start fails before
+// the scheduler knows about the store, the store's files are removed.
 func (n *Node) openDirectory() error {
 	files := n.cfg.system.fs
 	path := n.cfg.DataDir
@@ -325,46 +323,36 @@ func (n *Node) openDirectory() error {
 		n.onClose(func(context.Context) error { return unlock() })
 	}
 
-	// If the directory is empty while we hold the lock, anything it contains later is ours.
-	entries, err := atomicfile.List(files, path)
-	if err != nil {
-		return fmt.Errorf("cannot read the data directory: %w; choose another one", err)
-	}
-	if len(entries) == 0 {
-		n.onClose(func(context.Context) error { return n.undoFirstStart(wasMissing) })
-	}
-
 	tuning, _ := n.cfg.tuning() // Start has called Config.check, which returns this error
 	n.dir, err = datadir.Open(files, path, datadir.Wanted{
 		Replicated:  !n.cfg.standalone(),
 		Engine:      n.cfg.Engine,
 		LogInEngine: tuning.LogInEngine,
 	})
-	return err
-}
-
-// undoFirstStart removes the files that a failed Start wrote to an empty data directory. If
-// wasMissing is set, it also removes the directory.
-func (n *Node) undoFirstStart(wasMissing bool) error {
-	if n.startErr == nil {
-		return nil // the node has run, so the directory may hold data
-	}
-	if n.registration != nil && n.registration.registered {
-		return nil // the scheduler may know the store's id
-	}
-	files := n.cfg.system.fs
-	if err := removeContents(files, n.cfg.DataDir); err != nil || !wasMissing {
+	if err != nil {
 		return err
 	}
-	return files.Remove(n.cfg.DataDir)
+	if n.dir.IsNew() {
+		n.onClose(func(context.Context) error { return n.undoFirstStart(wasMissing) })
+	}
+	return nil
 }
 
-func removeContents(files vfs.FS, dir string) error {
-	entries, err := atomicfile.List(files, dir)
-	for _, name := range entries {
-		err = errors.Join(err, files.RemoveAll(filepath.Join(dir, name)))
+// undoFirstStart removes the files that a failed Start wrote to a new data directory. If wasMissing
+// is set, it also removes the directory, provided that nothing else is in it.
+func (n *Node) undoFirstStart(wasMissing bool) error {
+	switch {
+	case n.startErr == nil:
+		return nil // the node has run, so the directory may hold data
+	case errors.Is(n.startErr, engine.ErrInUse):
+		return nil // the directory lock doesn't exclude a store on another NFS client
+	case n.registration != nil && n.registration.registered:
+		return nil // the scheduler may know the store's id
 	}
-	return err
+	if err := n.dir.Discard(); err != nil || !wasMissing {
+		return err
+	}
+	return n.cfg.system.fs.Remove(n.cfg.DataDir)
 }
 
 func (n *Node) openEngine(path string, options open.Options) (engine.Engine, error) {

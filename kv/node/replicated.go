@@ -66,7 +66,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 		return nil, err
 	}
 	disks := diskMetrics{system: n.cfg.system, dir: n.dir.Engine(), engines: map[string]engine.Engine{"kv": data}}
-	log, syncLog, err := n.openLog(&disks) // after the data, whose lock keeps other processes out
+	log, syncLog, err := n.openLog(&disks) // after the data engine, whose lock also works over NFS
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@
 package datadir
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -33,6 +34,7 @@ type Dir struct {
 	fs       vfs.FS
 	path     string
 	identity Identity
+	isNew    bool
 }
 
 // Wanted is what the caller expects a directory to be. See Identity for the fields.
@@ -108,7 +110,43 @@ func (d *Dir) create(want Wanted) (*Dir, error) {
 		}
 		return nil, err
 	}
+	d.isNew = true
 	return d, nil
+}
+
+// IsNew reports whether Open found the directory missing or empty.
+func (d *Dir) IsNew() bool { return d.isNew }
+
+// checkUnchanged returns an error if IDENTITY differs from what this store last read or wrote. A
+// new store may wait a long time for its scheduler, and someone may mount another store's volume
+// over the directory in the meantime.
+func (d *Dir) checkUnchanged() error {
+	data, err := d.read(identityName)
+	if err != nil {
+		return fmt.Errorf("cannot read the data directory: %w; start the store again", err)
+	}
+	if !bytes.Equal(data, d.identity.encode()) {
+		return fmt.Errorf("%s changed while the store was starting: start it again", d.file(identityName))
+	}
+	return nil
+}
+
+// Discard removes the files that a store creates before it registers, and leaves all others. If
+// IDENTITY has changed on disk, it removes nothing and returns an error.
+func (d *Dir) Discard() error {
+	if err := d.checkUnchanged(); err != nil {
+		return err
+	}
+	paths := []string{d.Engine(), d.Scheduler()}
+	if d.identity.Replicated {
+		paths = []string{d.Engine(), d.Raft(), d.Snapshots()}
+	}
+	for _, path := range paths {
+		if err := d.fs.RemoveAll(path); err != nil {
+			return err
+		}
+	}
+	return d.fs.Remove(d.file(identityName))
 }
 
 // Identity returns the contents of IDENTITY.
@@ -138,7 +176,11 @@ func (d *Dir) Ballast() string { return d.file("BALLAST") }
 func (d *Dir) Recovery() string { return d.file(recoveryName) }
 
 // Join saves the store's ids. Call it before the store uses them: see invariant 3 in doc.go.
+// If IDENTITY has changed on disk, it saves nothing and returns an error.
 func (d *Dir) Join(ids IDs) error {
+	if err := d.checkUnchanged(); err != nil {
+		return err
+	}
 	id := d.identity
 	id.IDs = ids
 	return d.save(id)

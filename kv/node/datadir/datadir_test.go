@@ -152,3 +152,18 @@ func TestFailedCreateKeepsALinkToTheDirectory(t *testing.T) {
 	_, err = os.Readlink(link)
 	assert.NoError(t, err)
 }
+
+func TestReplacedDirectoryIsLeftAlone(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "data")
+	waiting, err := Open(vfs.Default, path, replicated)
+	require.NoError(t, err)
+	require.NoError(t, os.Rename(path, path+".old"))
+	other, err := Open(vfs.Default, path, replicated)
+	require.NoError(t, err)
+	require.NoError(t, other.Join(someIDs))
+	require.NoError(t, os.Mkdir(other.Engine(), 0o755))
+
+	assert.ErrorContains(t, waiting.Join(IDs{ClusterID: 8, StoreID: 9}), "changed while the store was starting")
+	assert.ErrorContains(t, waiting.Discard(), "changed while the store was starting")
+	assert.DirExists(t, other.Engine())
+}

@@ -21,6 +21,8 @@
 //
 // Example:
 //
+//	unlock, err := datadir.Lock("data")
+//	defer unlock()
 //	dir, err := datadir.Open(vfs.Default, "data", datadir.Wanted{Engine: "pebble"})
 //	db, err := open.Open(dir.Identity().Engine, dir.Engine(), open.Options{})
 //	if !dir.Identity().Joined() {

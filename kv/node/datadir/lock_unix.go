@@ -1,5 +1,5 @@
 // The directory lock. It is an flock on the directory itself, so it needs no file, and the
-// operating system releases it when the process exits.
+// operating system releases it when the process exits. It excludes only processes on this machine.
 
 //go:build unix
 
