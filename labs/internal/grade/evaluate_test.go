@@ -275,3 +275,13 @@ func FuzzTranscript(f *testing.F) {
 		require.LessOrEqual(t, len(tr.replays), maxReplays)
 	})
 }
+
+// Tests run concurrently, so one may time out at startup before another reports that it began.
+func TestAStageDoesNotHangOnceATestHasBegun(t *testing.T) {
+	r, s := &runner{}, &stageRun{}
+	r.noteBeginning(s, execution{}, evaluation{outcome: NeverBegan, message: "timed out"})
+	require.True(t, r.hangs(s), "before any test has begun")
+
+	r.noteBeginning(s, execution{transcript: transcript{began: true}}, evaluation{})
+	assert.False(t, r.hangs(s), "after a test has begun")
+}

@@ -364,16 +364,17 @@ func (r *runner) hangs(s *stageRun) bool {
 func (r *runner) noteBeginning(s *stageRun, e execution, v evaluation) {
 	r.mu.Lock()
 	s.began = s.began || e.began
-	// If another test in the stage has begun, the program doesn't always hang.
-	hangs := v.outcome == NeverBegan && !s.began
-	newHang := hangs && s.hang == ""
+	if s.began {
+		s.hang = "" // a test has begun, so the program doesn't always hang
+	}
+	newHang := v.outcome == NeverBegan && !s.began && s.hang == ""
 	if newHang {
 		s.hang = printable(v.message)
 		r.hung = true
 	}
 	r.mu.Unlock()
 	if newHang {
-		r.observe(Event{Stage: s.ID, Hangs: s.hang})
+		r.observe(Event{Stage: s.ID, Hangs: printable(v.message)})
 	}
 }
 
