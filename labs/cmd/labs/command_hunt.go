@@ -1,5 +1,5 @@
 // labs hunt: a debugging exercise. The command plants a bug (one of the stage's mutants) in a
-// scratch copy of the reference and shows one failing run. The student finds and fixes the mistake.
+// scratch copy of the reference and shows one failing run. The student finds and fixes the bug.
 
 package main
 
@@ -120,7 +120,7 @@ func findHunt(here *workspace.Tree) (*hunt, error) {
 }
 
 // beginHunt picks a stage the student has finished, plants a bug in a new scratch copy, and
-// prints a failing run. seed determines the stage and the mistake.
+// prints a failing run. seed determines the stage and the bug.
 func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages []course.Stage, seed uint64) error {
 	last, err := report.ReadLast(here.Root)
 	if err != nil {

@@ -38,7 +38,7 @@ func checkRestart(c *storetest.Cluster, s *storetest.Store, snapshotPairs string
 	c.T.Helper()
 	record := s.LogState().Install
 	logStart := s.LogState().Truncated                    // the snapshot's last entry, if the store has accepted it
-	hasSnapshotData := strings.Contains(s.Pairs(), "k0=") // k0 was written while the store was offline
+	hasSnapshotData := strings.Contains(s.Pairs(), "k0=") // k0 was written while the store was cut off
 	switch {
 	case s.Applied().Index >= logStart.Index && hasSnapshotData:
 		c.Check(s.Pairs() == snapshotPairs, "a store with the snapshot's applied index has its data: "+snapshotPairs,

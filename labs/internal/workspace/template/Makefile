@@ -27,7 +27,7 @@ help:
 
 ## Start here
 
-read: labs ## a handout: make read STAGE={{.First.ID}}; its code: STAGE={{.First.ID}}.code | ANSWERS=1 STAGE=put|split|transaction
+read: labs ## a handout: make read STAGE={{.First.ID}}; provided code: STAGE={{.First.ID}}.code | ANSWERS=1 STAGE=put|split|transaction
 	@$(call need,read STAGE={{.First.ID}}) $(LABS) read $(STAGE) $(if $(ANSWERS),--answers)
 
 project%: labs FORCE ## grade a stage; make project{{.First.Project}} grades the whole project | RUN=TestName SEED=7 RACE=1
