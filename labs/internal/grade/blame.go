@@ -186,7 +186,7 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 		earnsPoints = passesAlone || in.passes(ctx, in.mix(ctx, in.suspects[i:i+1]), test)
 		// A stage that doesn't compile or that hangs at startup makes every test fail. That
 		// explains this test's failure only if the test passes without that stage.
-		neverRan := in.stage.buildErr != "" || in.runner.hangs(in.stage)
+		neverRan := in.stage.buildErr != "" || in.stage.hangs()
 		if neverRan && !earnsPoints {
 			return Blame{}, false
 		}

@@ -280,8 +280,8 @@ func FuzzTranscript(f *testing.F) {
 func TestAStageDoesNotHangOnceATestHasBegun(t *testing.T) {
 	r, s := &runner{}, &stageRun{}
 	r.noteBeginning(s, execution{}, evaluation{outcome: NeverBegan, message: "timed out"})
-	require.True(t, r.hangs(s), "before any test has begun")
+	require.True(t, s.hangs(), "before any test has begun")
 
 	r.noteBeginning(s, execution{transcript: transcript{began: true}}, evaluation{})
-	assert.False(t, r.hangs(s), "after a test has begun")
+	assert.False(t, s.hangs(), "after a test has begun")
 }

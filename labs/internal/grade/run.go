@@ -166,9 +166,9 @@ type stageRun struct {
 	// unexplained is set if the search for the stage at fault did not finish.
 	unexplained bool
 
-	// guarded by runner.mu
-	began bool   // a test has begun
-	hang  string // why the program hangs before its first test, if it does
+	mu    sync.Mutex // guards the fields below, because several runners may share a stage
+	began bool       // a test has begun
+	hang  string     // why the program hangs before its first test, if it does
 }
 
 func (r *runner) observe(e Event) {
@@ -314,7 +314,7 @@ func (r *runner) runOnce(ctx context.Context, s *stageRun, t course.Test) TestRe
 		message := fmt.Sprintf("there is no %s in %s", t.Name, s.TestDir)
 		return r.result(s, t, evaluation{outcome: NotBuilt, message: message}, execution{})
 	}
-	if r.hangs(s) {
+	if s.hangs() {
 		v := evaluation{outcome: NeverBegan, message: "not run: the program hangs before any test begins"}
 		return r.result(s, t, v, execution{})
 	}
@@ -354,28 +354,31 @@ func (r *runner) startTimeout() time.Duration {
 }
 
 // hangs reports whether the stage's program hangs before its first test.
-func (r *runner) hangs(s *stageRun) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (s *stageRun) hangs() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	return s.hang != ""
 }
 
 // noteBeginning records whether a stage's program hangs before its first test.
 func (r *runner) noteBeginning(s *stageRun, e execution, v evaluation) {
-	r.mu.Lock()
-	s.began = s.began || e.began
-	if s.began {
-		s.hang = "" // a test has begun, so the program doesn't always hang
+	s.mu.Lock()
+	if e.began {
+		s.began, s.hang = true, "" // the program doesn't always hang
 	}
 	newHang := v.outcome == NeverBegan && !s.began && s.hang == ""
 	if newHang {
 		s.hang = printable(v.message)
-		r.hung = true
 	}
+	s.mu.Unlock()
+	if !newHang {
+		return
+	}
+
+	r.mu.Lock()
+	r.hung = true
 	r.mu.Unlock()
-	if newHang {
-		r.observe(Event{Stage: s.ID, Hangs: printable(v.message)})
-	}
+	r.observe(Event{Stage: s.ID, Hangs: printable(v.message)})
 }
 
 // goTestSeed matches a go test command that replays a seed. It captures the package, the test and
