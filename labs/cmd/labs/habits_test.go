@@ -205,10 +205,10 @@ func TestStudentIsWarnedOfEditsThatCanCostEarlierPoints(t *testing.T) {
 	l.prepend("raft/raft.go", "becomeFollower", "r.vote = None")
 
 	run := strings.Join(strings.Fields(l.fails("make project2ab")), " ")
-	assert.Contains(t, run, "means: raft.handleHeartbeat")
+	assert.Contains(t, run, "in the provided code: raft.handleHeartbeat")
 	assert.Contains(t, run, "To check its points: make project2aa")
 	status := strings.Join(strings.Fields(l.succeeds("make status")), " ")
-	assert.Contains(t, status, "means: raft.handleHeartbeat")
+	assert.Contains(t, status, "in the provided code: raft.handleHeartbeat")
 	assert.Contains(t, status, "edited since")
 }
 
