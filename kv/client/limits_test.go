@@ -144,3 +144,37 @@ func TestScanReturnsValuesThatExceedOneResponse(t *testing.T) {
 		}
 	})
 }
+
+// A store refuses a whole request because of one invalid key.
+func TestCommitOfAnInvalidKeyLeavesNoLocks(t *testing.T) {
+	for name, invalid := range map[string]string{"empty": "", "too long": strings.Repeat("c", txn.MaxKeySize+1)} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+				x := begin(t, cluster.connect(&link{}))
+				require.NoError(t, x.LockKeys(t.Context(), []byte("a"), []byte("b")))
+				require.NoError(t, set(x, invalid, "1"))
+				require.ErrorIs(t, x.Commit(t.Context()), client.ErrRefused)
+				assert.Empty(t, cluster.locks())
+			})
+		})
+	}
+}
+
+// The primary lock of an async commit lists the other keys. If one of them were invalid, no client
+// could check it, and the lock of a dead client would stay forever.
+func TestDeadClientWithAnEmptyKeyLeavesNoLockForever(t *testing.T) {
+	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
+		dead := begin(t, cluster.connect(&link{last: 3})) // one lock request and two prewrites
+		require.NoError(t, dead.LockKeys(t.Context(), []byte("z")))
+		require.NoError(t, set(dead, "z", "1", "", "1"))
+		require.Error(t, dead.Commit(t.Context()))
+		time.Sleep(time.Hour)
+
+		others := cluster.connect(&link{})
+		_, _, err := begin(t, others).Get(t.Context(), []byte("z"))
+		assert.NoError(t, err, "a read")
+		_, err = others.CollectGarbage(t.Context(), cluster.timestamp(1))
+		assert.NoError(t, err, "garbage collection")
+		assert.Empty(t, cluster.locks())
+	})
+}

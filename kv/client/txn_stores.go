@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"tinykv/kv/client/percolator"
@@ -278,6 +279,10 @@ func (s txnStores) Commit(ctx context.Context, keys [][]byte, startTS, commitTS 
 
 // Rollback implements percolator.Cluster.
 func (s txnStores) Rollback(ctx context.Context, keys [][]byte, startTS uint64) error {
+	// An invalid key has no lock, and a store would refuse the whole request because of it.
+	invalid := func(key []byte) bool { return len(key) == 0 || len(key) > txn.MaxKeySize }
+	keys = slices.DeleteFunc(slices.Clone(keys), invalid)
+
 	what := "roll back " + describeKeys(keys)
 	build := func(keys [][]byte, kv *kvrpcpb.Context) request {
 		return kvBatchRollback(&kvrpcpb.BatchRollbackRequest{Context: kv, StartVersion: startTS, Keys: keys})

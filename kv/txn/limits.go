@@ -114,6 +114,11 @@ func (req *PrewriteRequest) check() error {
 	if err := checkKey(req.Primary); err != nil {
 		return fmt.Errorf("the primary: %w", err)
 	}
+	for _, key := range req.Secondaries { // other clients must be able to check each of them
+		if err := checkKey(key); err != nil {
+			return fmt.Errorf("a secondary: %w", err)
+		}
+	}
 	for _, m := range req.Mutations {
 		if err := checkKey(m.Key); err != nil {
 			return err

@@ -72,9 +72,9 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 	if err := checkKeys([][]byte{req.Primary}, req.StartTS); err != nil {
 		return nil, nil, err
 	}
-	if req.ForUpdateTS > MaxTimestamp {
-		return nil, nil, fmt.Errorf("%w: transaction %d can't lock keys as of %d",
-			ErrBadTimestamp, req.StartTS, req.ForUpdateTS)
+	if req.MinCommitTS > MaxTimestamp || req.ForUpdateTS > MaxTimestamp {
+		return nil, nil, fmt.Errorf("%w: transaction %d has MinCommitTS %d and ForUpdateTS %d",
+			ErrBadTimestamp, req.StartTS, req.MinCommitTS, req.ForUpdateTS)
 	}
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()

@@ -20,6 +20,7 @@ func TestPessimisticLocks(t *testing.T) {
 			commit 10 15 a b      -> ok
 			lock 12 14 a          -> WriteConflict(PessimisticRetry, 15)
 			lock 20 latest a      -> ErrBadTimestamp
+			lock 20 25 a --min-commit=latest -> ErrBadTimestamp
 			lock 20 25 a          -> exists`,
 		"a commit at the timestamp of another commit": `
 			prewrite 15 k=U       -> ok
