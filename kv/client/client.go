@@ -248,8 +248,8 @@ func (c *Client) refreshRegion(ctx context.Context, outdated region.Region, key 
 	})
 }
 
-// maxKey is greater than any key a store accepts, since keys are at most 8 KiB.
-var maxKey = bytes.Repeat([]byte{0xff}, 8<<10+1)
+// maxKey is greater than any region boundary. Keys are at most 8 KiB, and encoding adds an eighth.
+var maxKey = bytes.Repeat([]byte{0xff}, 10<<10)
 
 // locateBefore returns the region that holds the keys just below end. An empty end means past the
 // last key.

@@ -178,3 +178,10 @@ func TestDeadClientWithAnEmptyKeyLeavesNoLockForever(t *testing.T) {
 		assert.Empty(t, cluster.locks())
 	})
 }
+
+func TestReverseScanFindsTheRegionOfTheLargestKey(t *testing.T) {
+	inVirtualTime(t, []string{strings.Repeat("\xff", txn.MaxKeySize)}, func(t *testing.T, cluster *txnCluster) {
+		_, err := begin(t, cluster.connect(&link{})).Scan(t.Context(), client.ScanOptions{Reverse: true}, 1)
+		assert.NoError(t, err)
+	})
+}
