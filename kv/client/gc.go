@@ -23,8 +23,8 @@ const (
 // upTo. It first resolves locks left by dead clients.
 //
 // It returns the new safe point, the timestamp up to which the stores may now delete. The safe
-// point is below upTo if upTo is in the future, if an older transaction is still alive, or if a
-// service such as a backup is holding it back.
+// point is below upTo if upTo is in the future, if an older transaction still holds locks, or if
+// a service such as a backup is holding it back.
 func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uint64, err error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()

@@ -252,11 +252,14 @@ type Checksum struct {
 }
 
 // Checksum returns the checksum of a range in the "default" column family. The protocol doesn't
-// support checksums for other column families.
+// support checksums for other column families, so for them it returns ErrRefused.
 func (r Raw) Checksum(ctx context.Context, keys region.Range) (Checksum, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
 	what := fmt.Sprintf("checksum the range %v", keys)
+	if r.cf != "" && r.cf != "default" {
+		return Checksum{}, fmt.Errorf(`%s: %w: only the "default" column family has checksums`, what, ErrRefused)
+	}
 	var sum Checksum
 	build := func(part region.Range, kv *kvrpcpb.Context) request {
 		ranges := []*kvrpcpb.KeyRange{{StartKey: part.Start, EndKey: part.End}}

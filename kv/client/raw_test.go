@@ -208,6 +208,8 @@ func TestDeleteRangeAndChecksumCrossRegions(t *testing.T) {
 			assert.Equal(t, uint64(14), sum.Bytes)
 			assert.NotZero(t, sum.XOR)
 		}
+		_, err = kv.CF("lock").Checksum(ctx, region.Range{})
+		assert.ErrorIs(t, err, client.ErrRefused, "another column family")
 		require.NoError(t, kv.DeleteRange(ctx, region.Range{Start: []byte("b"), End: []byte("f")}))
 		sum, err = kv.Checksum(ctx, region.Range{Start: []byte("a"), End: []byte("g")})
 		if assert.NoError(t, err) {
