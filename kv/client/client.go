@@ -35,7 +35,7 @@ const (
 	// closeTimeout bounds how long Close waits for committed transactions that still hold locks.
 	closeTimeout = 2 * time.Second
 	// maxUnfinished is how many transactions may be releasing their locks in the background. Beyond
-	// that, Commit and Rollback wait.
+	// that, Commit waits for its own locks to be released, until its context is done.
 	maxUnfinished = 64
 )
 

@@ -41,7 +41,7 @@ type Txn struct {
 	stores    mortalStores
 	core      *percolator.Transaction
 	snapshot  percolator.Snapshot // at the start timestamp, unless Run locked keys first
-	stopBeats func()              // stops the heartbeats; nil until keepLocks starts them
+	stopBeats func()              // stops the heartbeats; nil until keepLocks or finish
 	released  bool                // finish released the locks or is doing so in the background
 	// rollingBack is closed when a background rollback completes. It is nil if there is none to
 	// wait for.
@@ -280,7 +280,14 @@ func (t *Txn) commit(ctx context.Context) error {
 		t.rollBack(ctx)
 		return t.stores.explain(err)
 	}
-	t.finish()
+
+	// The client must not commit transactions faster than it can release their locks.
+	if released, overLimit := t.finish(); overLimit {
+		select {
+		case <-released:
+		case <-ctx.Done():
+		}
+	}
 	return nil
 }
 
@@ -293,7 +300,7 @@ func (t *Txn) Rollback() { t.rollBack(context.Background()) }
 // rollBack implements Rollback. If ctx is done first, a later call resumes the wait.
 func (t *Txn) rollBack(ctx context.Context) {
 	t.core.Rollback()
-	if released := t.finish(); released != nil {
+	if released, _ := t.finish(); released != nil {
 		t.rollingBack = released
 	}
 	if t.rollingBack == nil {
@@ -309,32 +316,29 @@ func (t *Txn) rollBack(ctx context.Context) {
 }
 
 // finish stops the heartbeats and releases the locks left by Commit or Rollback. It releases them
-// in a goroutine, unless the client already has too many such goroutines. The returned channel is
-// closed when the goroutine exits. It is nil if finish didn't start one.
-func (t *Txn) finish() (released <-chan struct{}) {
+// in a goroutine. The returned channel is closed when the goroutine exits. It is nil if finish
+// didn't start one. overLimit means that the client already had maxUnfinished such goroutines.
+func (t *Txn) finish() (released <-chan struct{}, overLimit bool) {
 	if t.stopBeats != nil {
 		t.stopBeats()
 	}
+	t.stopBeats = func() {} // from now on, keepLocks does nothing
 	if t.released || !t.core.Unfinished() {
-		return nil
+		return nil, false
 	}
 	t.released = true
-	release := func() {
-		ctx, cancel := withDeadline(t.c.ctx)
-		defer cancel()
-		_ = t.core.Finish(ctx) // if this fails, the next client to encounter the locks releases them
-	}
-	if !t.c.unfinished.TryAcquire(1) {
-		release()
-		return nil
-	}
+	counted := t.c.unfinished.TryAcquire(1)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		defer t.c.unfinished.Release(1)
-		release()
+		if counted {
+			defer t.c.unfinished.Release(1)
+		}
+		ctx, cancel := withDeadline(t.c.ctx)
+		defer cancel()
+		_ = t.core.Finish(ctx) // if this fails, the next client to encounter the locks releases them
 	}()
-	return done
+	return done, !counted
 }
 
 // keepLocks starts the heartbeats, which keep the transaction's locks from expiring. The first one

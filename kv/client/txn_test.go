@@ -6,7 +6,9 @@ package client_test
 import (
 	"errors"
 	"fmt"
+	"runtime/pprof"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -328,6 +330,18 @@ func TestTransactionThatHasEndedRefusesAllCalls(t *testing.T) {
 		for _, err := range txn.All(t.Context(), client.ScanOptions{}) {
 			assert.ErrorIs(t, err, client.ErrTxnEnded)
 		}
+	})
+}
+
+func TestTransactionThatHasEndedStartsNoHeartbeats(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		txn := begin(t, cluster.connect(&link{}))
+		txn.Rollback()
+		require.ErrorIs(t, txn.LockKeys(t.Context(), []byte("a")), client.ErrTxnEnded)
+		time.Sleep(time.Minute)
+		var stacks strings.Builder
+		require.NoError(t, pprof.Lookup("goroutine").WriteTo(&stacks, 1))
+		assert.False(t, strings.Contains(stacks.String(), "sendHeartbeats"), "a goroutine is sending heartbeats")
 	})
 }
 

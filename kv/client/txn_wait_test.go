@@ -334,3 +334,31 @@ func TestRunLocksOnlyTheKeysOfItsLastAttempt(t *testing.T) {
 		assert.Equal(t, 10, attempts)
 	})
 }
+
+// The requests that release locks are lost, so more and more transactions are unfinished.
+func TestCallsEndInTimeWhileManyTransactionsAreUnfinished(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{arrives: func(req any) bool {
+			return !isA[*kvrpcpb.CommitRequest](req) && !isA[*kvrpcpb.BatchRollbackRequest](req)
+		}})
+		const timeout = 100 * time.Millisecond
+		for i := range 70 {
+			txn := begin(t, c)
+			txn.Mode = client.AsyncCommit
+			require.NoError(t, set(txn, strconv.Itoa(i), "1"))
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			begun := time.Now()
+			require.NoError(t, txn.Commit(ctx))
+			cancel()
+			if !assert.LessOrEqual(t, time.Since(begun), timeout, "commit %d", i) {
+				return
+			}
+		}
+		txn := begin(t, c)
+		require.NoError(t, txn.LockKeys(t.Context(), []byte("a")))
+		begun := time.Now()
+		txn.Rollback()
+		assert.Less(t, time.Since(begun), time.Second, "the rollback")
+		time.Sleep(2 * client.DefaultTimeout) // until the client has given up on all of them
+	})
+}
