@@ -36,6 +36,15 @@
 //     raw writes, its commands may be sent twice.
 //  7. Once a call has returned, the client doesn't retain any slice that it received from the
 //     caller or gave to the caller. So the caller may modify keys, values and scan bounds.
+//  8. No sequence of calls on a Txn loses an update. If a transaction reads a key, writes or locks
+//     it, and commits, no other transaction has changed the key in between.
+//
+// # Lock before you read
+//
+// As in PostgreSQL's REPEATABLE READ, locking a key that may have changed since the transaction
+// read it is a conflict, and Run retries. The client can't tell whether the program still relies on
+// the old value. So a program that reads a key, locks it and reads it again is correct, but under
+// contention it needs about twice as many attempts as one that locks first. See [Txn.LockKeys].
 //
 // # Where to start
 //

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"tinykv/kv/client/percolator"
@@ -48,11 +49,6 @@ type Txn struct {
 	rollingBack <-chan struct{}
 
 	pessimistic bool // see RunOptions
-	// readUnlocked is set once the transaction has read keys without locking them. Normally a
-	// pessimistic transaction's Commit starts by calling LockKeys on the written keys. It must not
-	// do so after such a read: LockKeys succeeds even if another transaction has written the key
-	// since the read, so the other transaction's update would be lost.
-	readUnlocked bool
 }
 
 // Begin starts a transaction. The caller must end it with Commit or Rollback.
@@ -72,10 +68,10 @@ func (c *Client) Begin(ctx context.Context) (*Txn, error) {
 // RunOptions specifies how RunWith deals with other transactions.
 type RunOptions struct {
 	// Pessimistic makes the transaction wait for others instead of conflicting with them, which
-	// suits keys that many clients write. Get and BatchGet call LockKeys first, like SQL's SELECT
-	// FOR UPDATE, and Commit locks the keys that were only written. Scan, All and GetCommitted take
-	// no locks; after one of these calls, keys that were only written can still conflict. Locking
-	// reads don't form a snapshot; see LockKeys.
+	// suits keys that many clients write. Get, BatchGet and GetCommitted call LockKeys first, like
+	// SQL's SELECT FOR UPDATE, and Commit locks the keys that were only written. Scan and All take
+	// no locks, so the keys in their ranges can still conflict. Locking reads don't form a
+	// snapshot; see LockKeys.
 	Pessimistic bool
 	// Attempts is the maximum number of times RunWith calls its function. 0 means retry until the
 	// context is done. If the last attempt hits a conflict, RunWith returns that conflict.
@@ -193,23 +189,34 @@ func (t *Txn) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 
 // batchGet returns the values by key. A pessimistic transaction locks the keys first.
 func (t *Txn) batchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
-	if t.pessimistic {
-		if err := t.LockKeys(ctx, keys...); err != nil {
-			return nil, err
-		}
+	if err := t.beginGet(ctx, keys); err != nil {
+		return nil, err
 	}
 	values, err := t.reader().BatchGet(ctx, keys)
 	return values, t.stores.explain(err)
 }
 
+// beginGet locks the keys that a pessimistic transaction is about to read. In any other
+// transaction, it records the read.
+func (t *Txn) beginGet(ctx context.Context, keys [][]byte) error {
+	if t.pessimistic {
+		return t.LockKeys(ctx, keys...)
+	}
+	t.core.RecordGet(keys)
+	return nil
+}
+
 // GetCommitted returns the value of key in the snapshot, ignoring the transaction's own writes, and
 // the timestamp at which that value was committed. The timestamp is 0 if the key has no value.
 // Every committed Set changes the timestamp, even if it writes the same value, so the timestamp can
-// serve as the version in a compare-and-swap that spans two transactions.
+// serve as the version in a compare-and-swap that spans two transactions. For a key that the
+// transaction has locked, GetCommitted returns the latest version instead.
 func (t *Txn) GetCommitted(ctx context.Context, key []byte) (value []byte, commitTS uint64, err error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	t.readUnlocked = true
+	if err := t.beginGet(ctx, [][]byte{key}); err != nil {
+		return nil, 0, err
+	}
 	value, commitTS, err = t.reader().GetCommitted(ctx, key)
 	return value, commitTS, t.stores.explain(err)
 }
@@ -229,13 +236,20 @@ func (t *Txn) Delete(key []byte) error { return t.core.Delete(key) }
 // It doesn't stop others from inserting a key into a scanned range (a phantom). To prevent that,
 // all transactions on the range must lock a single key that represents it.
 //
-// LockAtCommit has no effect on a key that is also passed to LockKeys. In that case Commit doesn't
-// detect a write by another transaction before LockKeys, so read such a key only after LockKeys.
+// LockAtCommit has no effect on a key that is also passed to LockKeys. LockKeys itself fails if the
+// key may have changed since the transaction read it.
 func (t *Txn) LockAtCommit(keys ...[]byte) error { return t.core.LockAtCommit(keys...) }
 
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked
 // any of them. The transaction then sees the latest values of these keys, and they can't cause a
 // conflict. After an error, roll the transaction back.
+//
+// Lock a key before reading it. If the transaction has already read a key, or scanned a range that
+// contains it, and the key may have changed since the transaction began, LockKeys returns
+// txn.WriteConflictError. Otherwise an update could be lost. The check errs on the safe side. A key
+// counts as changed if another transaction has only locked it, and all keys count as changed once
+// this transaction has waited about a second for a lock. All keys count as read once it has read
+// more than 1,000 keys or ranges without a lock.
 //
 // If a client stalls for seconds, its locks expire and others may modify the keys. So only a
 // successful Commit proves that the values of the locked keys existed at the same time.
@@ -269,8 +283,10 @@ func (t *Txn) Commit(ctx context.Context) error {
 func (t *Txn) commit(ctx context.Context) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	if t.pessimistic && !t.readUnlocked {
-		if err := t.LockKeys(ctx, t.core.Keys()...); err != nil {
+	if t.pessimistic {
+		// A scanned key that has changed conflicts with or without a lock, so it gets none.
+		unread := slices.DeleteFunc(t.core.Keys(), t.core.HasRead)
+		if err := t.LockKeys(ctx, unread...); err != nil {
 			t.rollBack(ctx)
 			return err
 		}

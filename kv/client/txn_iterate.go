@@ -34,7 +34,7 @@ func (c *Client) AllAt(ctx context.Context, ts uint64, opts ScanOptions) iter.Se
 	return c.all(ctx, snapshotReader{c, snapshot}, opts, math.MaxInt)
 }
 
-// Scan returns the first pairs in a range, up to limit, and asks the stores for no more than it
+// Scan returns the first pairs in a range, up to limit, and asks no region for more pairs than it
 // needs. A negative limit is an error.
 func (t *Txn) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, error) {
 	ctx, cancel := withDeadline(ctx)
@@ -70,15 +70,18 @@ func (t *Txn) explainEach(stored iter.Seq2[Pair, error]) iter.Seq2[Pair, error] 
 	}
 }
 
-// beginScan returns the transaction's changes within a range, in scan order. It also records that
-// the transaction has read keys without locking them.
+// beginScan records that the transaction reads a range. It returns the transaction's changes within
+// the range, in scan order.
 func (t *Txn) beginScan(opts ScanOptions) ([]percolator.Change, error) {
-	t.readUnlocked = true
-	if !opts.Reverse {
-		return t.core.Changes(opts.Start, opts.End)
+	lower, upper := opts.Start, opts.End
+	if opts.Reverse {
+		lower, upper = upper, lower
 	}
-	changes, err := t.core.Changes(opts.End, opts.Start) // in a reverse scan, End is the lower bound
-	slices.Reverse(changes)
+	t.core.RecordScan(lower, upper)
+	changes, err := t.core.Changes(lower, upper)
+	if opts.Reverse {
+		slices.Reverse(changes)
+	}
 	return changes, err
 }
 

@@ -4,6 +4,8 @@
 package client_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -215,5 +217,165 @@ func TestPessimisticRunLosesNoUpdateOfAScannedKey(t *testing.T) {
 			return set(txn, "a", string(pairs[0].Value)+" and mine")
 		})
 		assert.True(t, client.IsConflict(err), "wanted a conflict, got %v", err)
+	})
+}
+
+// Each of these programs is correct, so every increment that succeeds must be counted.
+func TestConcurrentIncrementsAreAllCounted(t *testing.T) {
+	key := []byte("counter")
+	increment := func(txn *client.Txn, old []byte) error { return txn.Set(key, append(old, '+')) }
+	programs := map[string]struct {
+		pessimistic bool
+		run         func(ctx context.Context, txn *client.Txn) error
+	}{
+		"Get, LockKeys, Set": {run: func(ctx context.Context, txn *client.Txn) error {
+			old, _, err := txn.Get(ctx, key)
+			return errors.Join(err, txn.LockKeys(ctx, key), increment(txn, old))
+		}},
+		"LockKeys, GetCommitted, Set": {run: func(ctx context.Context, txn *client.Txn) error {
+			lockErr := txn.LockKeys(ctx, key)
+			old, _, err := txn.GetCommitted(ctx, key)
+			return errors.Join(lockErr, err, increment(txn, old))
+		}},
+		"Scan, Set, Get": {pessimistic: true, run: func(ctx context.Context, txn *client.Txn) error {
+			pairs, err := txn.Scan(ctx, client.ScanOptions{}, 1)
+			if err != nil {
+				return err
+			}
+			setErr := increment(txn, pairs[0].Value)
+			_, _, err = txn.Get(ctx, key)
+			return errors.Join(setErr, err)
+		}},
+	}
+	for name, program := range programs {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+				const clients, each = 8, 10
+				c := cluster.connect(&link{})
+				put(t, c, "counter", "")
+				opts := client.RunOptions{Pessimistic: program.pessimistic}
+				run := func(txn *client.Txn) error { return program.run(t.Context(), txn) }
+				var done sync.WaitGroup
+				for range clients {
+					done.Go(func() {
+						for range each {
+							assert.NoError(t, c.RunWith(t.Context(), opts, run))
+						}
+					})
+				}
+				done.Wait()
+				assert.Len(t, get(t, begin(t, c), "counter"), clients*each)
+			})
+		})
+	}
+}
+
+// Reading its own write doesn't show the transaction the other one's update, so the lock that this
+// read takes must not hide the conflict.
+func TestPessimisticRunLosesNoUpdateOfAKeyThatItReadsBack(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		put(t, c, "a", "first")
+		var once sync.Once
+		require.NoError(t, c.RunWith(t.Context(), client.RunOptions{Pessimistic: true}, func(txn *client.Txn) error {
+			pairs, err := txn.Scan(t.Context(), client.ScanOptions{}, 1)
+			require.NoError(t, err)
+			once.Do(func() { put(t, c, "a", "other") })
+			require.NoError(t, set(txn, "a", string(pairs[0].Value)+" and mine"))
+			_, _, err = txn.Get(t.Context(), []byte("a"))
+			return err
+		}))
+		assert.Equal(t, "other and mine", get(t, begin(t, c), "a"))
+	})
+}
+
+// The loop locks z before the iterator reaches it, but the iterator still yields z's old value.
+func TestPessimisticRunLosesNoUpdateOfAKeyThatItLocksDuringAll(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		put(t, c, "a", "first", "z", "first")
+		var once sync.Once
+		require.NoError(t, c.RunWith(t.Context(), client.RunOptions{Pessimistic: true}, func(txn *client.Txn) error {
+			once.Do(func() { put(t, c, "z", "other") })
+			for pair, err := range txn.All(t.Context(), client.ScanOptions{}) {
+				require.NoError(t, err)
+				require.NoError(t, set(txn, string(pair.Key), string(pair.Value)+" and mine"))
+				if string(pair.Key) == "a" {
+					if _, _, err := txn.Get(t.Context(), []byte("z")); err != nil {
+						return err
+					}
+				}
+			}
+			return nil
+		}))
+		assert.Equal(t, "other and mine", get(t, begin(t, c), "z"))
+	})
+}
+
+// A transaction remembers a limited number of reads. It must not forget the earlier ones.
+func TestLockOfAChangedKeyConflictsAfterManyReads(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		var keys [][]byte
+		for i := range 2500 {
+			keys = append(keys, fmt.Append(nil, i))
+		}
+		txn := begin(t, c)
+		defer txn.Rollback()
+		_, err := txn.BatchGet(t.Context(), keys)
+		require.NoError(t, err)
+		put(t, c, "0", "other")
+		assert.ErrorContains(t, txn.LockKeys(t.Context(), keys[0]), `"0": it may have changed`)
+		assert.True(t, client.IsConflict(txn.Commit(t.Context())), "a commit after the failed lock")
+	})
+}
+
+// A program that locks each key before reading it never conflicts, however many keys it reads.
+func TestReadsOfLockedKeysCauseNoConflict(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		txn := begin(t, c)
+		defer txn.Rollback()
+		require.NoError(t, txn.LockKeys(t.Context(), []byte("a")))
+		for range 2500 {
+			get(t, txn, "a")
+		}
+		put(t, c, "b", "other")
+		assert.NoError(t, txn.LockKeys(t.Context(), []byte("b")))
+	})
+}
+
+// A locked key can't conflict, so an outdated timestamp would let a compare-and-swap overwrite the
+// newer version.
+func TestCommitTimestampOfALockedKeyIsTheLatest(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		page := []byte("page")
+		put(t, c, "page", "draft")
+		txn := begin(t, c)
+		defer txn.Rollback()
+		put(t, c, "page", "edited")
+		_, latest, err := begin(t, c).GetCommitted(t.Context(), page)
+		require.NoError(t, err)
+
+		require.NoError(t, txn.LockKeys(t.Context(), page))
+		value, commitTS, err := txn.GetCommitted(t.Context(), page)
+		require.NoError(t, err)
+		assert.Equal(t, "edited", string(value))
+		assert.Equal(t, latest, commitTS)
+	})
+}
+
+// Get locks the key at its latest version, so GetCommitted must already have done the same.
+func TestPessimisticRunReturnsTheLatestCommitTimestamp(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		put(t, c, "page", "draft")
+		require.NoError(t, c.RunWith(t.Context(), client.RunOptions{Pessimistic: true}, func(txn *client.Txn) error {
+			put(t, c, "page", "edited")
+			value, _, err := txn.GetCommitted(t.Context(), []byte("page"))
+			assert.Equal(t, get(t, txn, "page"), string(value))
+			return err
+		}))
 	})
 }

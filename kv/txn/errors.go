@@ -54,6 +54,10 @@ func (e *WriteConflictError) Error() string {
 	if e.Reason == SelfRolledBack {
 		return fmt.Sprintf("transaction %d was rolled back on key %s", e.StartTS, quote(e.Key))
 	}
+	if e.Reason == PessimisticRetry && e.ConflictStartTS == 0 { // a client has detected the conflict
+		return fmt.Sprintf("write conflict on key %s: it may have changed since transaction %d read it",
+			quote(e.Key), e.StartTS)
+	}
 	if e.ConflictCommitTS == 0 {
 		return fmt.Sprintf("write conflict on key %s: transaction %d found a lock held by transaction %d",
 			quote(e.Key), e.StartTS, e.ConflictStartTS)

@@ -9,14 +9,15 @@ import (
 )
 
 // GetCommitted returns key's value in the snapshot and the value's commit timestamp, which is 0 if
-// there is no value. Errors come from BatchGet.
+// there is no value. A locked key is read as of its lock, if that is later than the snapshot.
+// Errors come from BatchGet.
 func (t *Transaction) GetCommitted(ctx context.Context, key []byte) (value []byte, commitTS uint64, err error) {
 	if t.failed != nil {
 		return nil, 0, t.failed
 	}
 	// Snapshot.BatchGet resolves locks but returns only values.
 	reader := &commitTSReader{Cluster: t.Cluster}
-	snapshot := Snapshot{Cluster: reader, TS: t.TS}
+	snapshot := Snapshot{Cluster: reader, TS: max(t.TS, t.changes[string(key)].lockedAt)}
 	values, err := snapshot.BatchGet(ctx, [][]byte{key})
 	return values[string(key)], reader.commitTS, err
 }

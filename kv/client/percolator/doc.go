@@ -30,8 +30,10 @@
 //     be.
 //  4. If a transaction's outcome is unknown, its keys are left alone: the next client to encounter
 //     its locks decides the outcome.
+//  5. A lock never hides a lost update: LockKeys fails if a key may have changed since a read that
+//     the caller has recorded.
 //
 // # Reading order
 //
-// cluster.go, transaction.go, commit.go, resolve.go, lock.go, lock_first.go, doubt.go.
+// cluster.go, transaction.go, commit.go, resolve.go, lock.go, reads.go, lock_first.go, doubt.go.
 package percolator

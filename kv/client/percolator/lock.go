@@ -5,6 +5,7 @@ package percolator
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,8 @@ const (
 //
 // After an error, the transaction can only be rolled back. Errors: KeyIsLockedError if ctx is done
 // while waiting; errors from the cluster, such as a deadlock; ErrTooLarge, because the values of
-// locked keys count towards the transaction's size.
+// locked keys count towards the transaction's size; WriteConflictError if one of the keys may have
+// changed since a recorded read (see reads.go).
 func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	if t.failed != nil {
 		return t.failed
@@ -77,9 +79,10 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 			t.failed = fmt.Errorf("transaction %d can't lock its keys: %w", t.TS, err)
 			break
 		}
-		t.recordLocks(req.Keys[:len(values)], values)
+		locked := req.Keys[:len(values)]
 		req.Keys = req.Keys[len(values):]
-		t.failed = checkSize(t.bytes)
+		t.recordLocks(locked, values)
+		t.failed = cmp.Or(t.checkReads(locked), checkSize(t.bytes))
 	}
 	return t.failed
 }

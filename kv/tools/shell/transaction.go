@@ -56,8 +56,9 @@ func transactionCommands() []command {
 			min:   1,
 			max:   -1,
 			short: "lock keys until the transaction ends",
-			long:  "Other transactions must wait to lock or write them. get then returns the newest value.",
-			run:   runLock,
+			long: "Other transactions must wait to lock or write them. get then returns the newest value.\n" +
+				"  Lock a key before you read it: locking a key that may have changed since you read it is a conflict.",
+			run: runLock,
 		},
 		{
 			name:    "mvcc",
@@ -161,6 +162,9 @@ func explain(err error) error {
 		return err
 	case errors.As(err, &gone), errors.As(err, &conflict) && conflict.Reason == txn.SelfRolledBack:
 		return errors.New("the transaction took too long, and another client rolled it back: begin again")
+	case errors.As(err, &conflict) && conflict.Reason == txn.PessimisticRetry:
+		return fmt.Errorf("conflict: %s may have changed since it was read: begin again, and lock it first",
+			truncate(conflict.Key))
 	case errors.As(err, &conflict) && conflict.ConflictCommitTS == 0:
 		return fmt.Errorf("conflict: transaction %s has locked %s; nothing was written: begin again",
 			formatTS(conflict.ConflictStartTS), truncate(conflict.Key))

@@ -158,6 +158,16 @@ func TestConflictNamesTheHolderOfTheLock(t *testing.T) {
 	assert.ErrorContains(t, err, "transaction "+formatTS(shells["older"].txn.StartTS())+" has locked a")
 }
 
+func TestLockOfAKeyThatChangedAfterItWasReadIsAConflict(t *testing.T) {
+	var out bytes.Buffer
+	shells := newTransactionShells(t, &out, "reader", "writer")
+	for _, line := range []string{"begin", "get a"} {
+		require.NoError(t, shells["reader"].RunLine(t.Context(), line))
+	}
+	require.NoError(t, shells["writer"].RunSession(t.Context(), "begin\nput a 1\ncommit"))
+	assert.ErrorContains(t, shells["reader"].RunLine(t.Context(), "lock a"), "a may have changed since it was read")
+}
+
 func TestUndeterminedCommitIsNotExplainedAsAFailure(t *testing.T) {
 	assert.ErrorIs(t, explain(errors.Join(client.ErrUndetermined, &txn.KeyIsLockedError{})), client.ErrUndetermined)
 }

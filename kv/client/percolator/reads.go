@@ -1,0 +1,70 @@
+// The keys that a transaction has read without locking them.
+//
+// A prewrite normally detects a lost update: it fails if a key has changed since the start
+// timestamp. But it skips this check for a key with a pessimistic lock, and LockKeys accepts any
+// version. So if a transaction reads a key first and locks it later, only the client can notice
+// that the value it read is outdated. PostgreSQL reports the same conflict under REPEATABLE READ.
+
+package percolator
+
+import (
+	"bytes"
+	"slices"
+
+	"tinykv/kv/txn"
+)
+
+// maxReads is how many reads a transaction remembers individually, which bounds its memory use.
+// Beyond that, all keys count as read.
+const maxReads = 1000
+
+// span is the range of keys from lower (inclusive) to upper (exclusive). An empty key means no
+// bound.
+type span struct{ lower, upper string }
+
+func (s span) contains(key []byte) bool {
+	belowUpper := s.upper == "" || string(key) < s.upper
+	return string(key) >= s.lower && belowUpper
+}
+
+// RecordGet records that the caller reads keys. From now on, LockKeys fails with a
+// WriteConflictError if one of them may have changed since the transaction began.
+func (t *Transaction) RecordGet(keys [][]byte) {
+	for _, key := range keys {
+		if !t.changes[string(key)].locked { // a locked key can no longer change
+			t.recordRead(span{lower: string(key), upper: string(key) + "\x00"})
+		}
+	}
+}
+
+// RecordScan is like RecordGet but for all keys in a range. The bounds are the same as in Changes.
+func (t *Transaction) RecordScan(lower, upper []byte) {
+	t.recordRead(span{lower: string(lower), upper: string(upper)})
+}
+
+func (t *Transaction) recordRead(read span) {
+	if len(t.reads) == maxReads {
+		allKeys := span{}
+		t.reads = []span{allKeys}
+	}
+	t.reads = append(t.reads, read)
+}
+
+// HasRead reports whether key counts as read without a lock.
+func (t *Transaction) HasRead(key []byte) bool {
+	return slices.ContainsFunc(t.reads, func(s span) bool { return s.contains(key) })
+}
+
+// checkReads returns a WriteConflictError if the transaction may have read an outdated version of
+// one of the keys that it has just locked.
+func (t *Transaction) checkReads(locked []txn.LockKey) error {
+	for _, k := range locked {
+		// A lock at the start timestamp proves that the key has no newer version. A later lock
+		// proves nothing: the key has a newer record, or a long wait has raised forUpdateTS.
+		mayHaveChanged := t.changes[string(k.Key)].lockedAt > t.TS
+		if mayHaveChanged && t.HasRead(k.Key) {
+			return &txn.WriteConflictError{StartTS: t.TS, Key: bytes.Clone(k.Key), Reason: txn.PessimisticRetry}
+		}
+	}
+	return nil
+}
