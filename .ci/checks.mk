@@ -115,6 +115,7 @@ choose = $(if $(name),grep -q '^$(1)/$(name):' .ci/checks.mk || { echo "make $(1
 
 stress/transactions: ## simulate transactions with faults and garbage collection | SEEDS=1000 SEED=1
 	go test -count=1 -timeout 12h -run '^TestSnapshotIsolation$$' ./kv/sim/txntest -seeds $(or $(SEEDS),1000) $(seed)
+	go test -count=1 -timeout 12h -run '^TestGeneratedPrograms' ./kv/client -seeds $(or $(SEEDS),1000) $(seed)
 
 stress/nodes: ## integration tests with fault injection, in virtual time | RUNS=1000 SEED=1
 	go test -count=1 -cpu 1 -timeout 12h -v -run '^Test(WholeNodes|RollingRestartCostsNothing|LostStoreTakesNoKeyWithIt)$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)

@@ -290,3 +290,20 @@ func (cluster *txnCluster) locks() []*txn.KeyIsLockedError {
 	assert.NoError(cluster.t, err)
 	return locks
 }
+
+// newest returns the engine's newest matching record of key at or below ts, or the zero Version.
+func (cluster *txnCluster) newest(key string, ts uint64, matches func(mvcc.Version) bool) mvcc.Version {
+	snap, err := cluster.engine.Snapshot()
+	require.NoError(cluster.t, err)
+	defer snap.Close()
+	reader := mvcc.NewReader(snap)
+	defer reader.Close()
+	for {
+		v, found, err := reader.Newest(txnKey(key), ts)
+		require.NoError(cluster.t, err)
+		if !found || matches(v) {
+			return v
+		}
+		ts = v.CommitTS - 1
+	}
+}
