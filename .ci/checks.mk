@@ -146,7 +146,7 @@ stress/chaos: ## kill real stores, some at fail points; check histories | ROUNDS
 
 stress/recovery: ## quorum loss and unsafe recovery | RUNS=100 SEED=1
 	go test -count=1 -run '^TestSurvivorOfThree' ./kv/cmd/tinykv
-	go test -count=1 -cpu 1 -timeout 12h -v -run '^TestLossOfAMajority$$|^TestRecoveryIncludes|^TestInterruptedBackup' ./kv/node -regions 50 -runs $(or $(RUNS),20) -seed $(or $(SEED),1)
+	go test -count=1 -cpu 1 -timeout 12h -v -run '^TestLossOfAMajority$$|^TestRecoveryIncludes|^TestInterruptedBackup|^TestSuspended' ./kv/node -regions 50 -runs $(or $(RUNS),20) -seed $(or $(SEED),1)
 
 stress/backup: ## back up and restore a busy cluster: checksums, memory, speed | MIB=1024
 	go test -count=1 -timeout 90m -v -run '^TestBackupOfABusyCluster' ./kv/cmd/tinykv -backup-mib $(or $(MIB),256)

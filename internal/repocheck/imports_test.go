@@ -163,7 +163,7 @@ var directions = map[string][]string{
 	},
 	"kv/tools/backup": {
 		"kv/backup", "kv/client", "internal/sys/atomicfile", "kv/security", "kv/tools/admin", "kv/txn/mvcc",
-		"scheduler/client", "scheduler/cluster",
+		"scheduler/client", "scheduler/cluster", "kv/node/datadir",
 	},
 	"kv/tools/admin": {
 		"kv/node/statusapi", "kv/raftstore/recovery", "internal/sys/failpoint", "kv/region", "kv/security",

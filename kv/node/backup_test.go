@@ -64,7 +64,7 @@ func withBackupCluster(t *testing.T, seed uint64, test func(c *backupCluster)) {
 // count is an interceptor that counts the job's writes and interrupts the job after its last
 // permitted call.
 func (c *backupCluster) count(ctx context.Context, rpc client.RPC) (client.Response, error) {
-	if strings.HasSuffix(rpc.Method, "Put") || strings.HasSuffix(rpc.Method, "Prewrite") {
+	if slices.Contains([]string{"RawBatchPut", "RawCompareAndSwap", "KvPrewrite"}, rpc.Method) {
 		c.writes.Add(1)
 	}
 	left := c.callsLeft.Add(-1) // negative if no interruption is planned

@@ -10,6 +10,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -118,6 +119,35 @@ func TestRecoveryIncludesStoresThatJoinWhileItAsks(t *testing.T) {
 		require.NoError(s.t, err)
 		assert.True(s.t, found, out.String())
 		assert.NotContains(s.t, out.String(), "ALL ITS DATA IS LOST")
+	})
+}
+
+// A run is suspended before it stops the last store, and a second run completes the recovery. If
+// the first one then made a plan from what it remembers, two regions would serve the same keys.
+func TestSuspendedRecoveryStartsOverAfterAnother(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		failed := []uint64{s.follower.id(), s.other.id()}
+		s.follower.takeDown(forGood, (*process).kill)
+		s.other.takeDown(forGood, (*process).kill)
+		added := s.awaitStart(s.addStore())
+		last := s.awaitStart(s.addStore())
+		kv, network := s.connectAdministrator()
+		yes := func() error { return nil }
+		second := admin.Recovery{Scheduler: kv.Scheduler(), Transport: network, Out: io.Discard, Confirm: yes}
+
+		first := second
+		suspended := false
+		first.Transport = roundTripper(func(req *http.Request) (*http.Response, error) {
+			if !suspended && req.Method == http.MethodPost && req.URL.Host == last.cfg.StatusAddr {
+				suspended = true
+				require.NoError(s.t, second.RemoveFailedStores(s.ctx, failed))
+				s.awaitStores(time.Minute, s.leader, added, last)
+			}
+			return network.RoundTrip(req)
+		})
+		require.NoError(s.t, first.RemoveFailedStores(s.ctx, failed))
+		s.machines = []*machine{s.leader, added, last}
+		s.assertServes("k")
 	})
 }
 

@@ -40,7 +40,10 @@ const recoveryStepTimeout = 10 * time.Minute
 // heartbeat intervals.
 const silentAfter = 20 * time.Second
 
-var errNoStore = errors.New("no stores are left: start a new cluster and use tinykv restore")
+var (
+	errNoStore   = errors.New("no stores are left: start a new cluster and use tinykv restore")
+	errTakenOver = errors.New("another removal of failed stores has taken over")
+)
 
 // Recovery removes failed stores from a cluster.
 type Recovery struct {
@@ -156,6 +159,13 @@ func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusap
 			return nil, errNoStore
 		}
 		stillRuns := func(s scheduler.StoreInfo) bool { return states[s.Store.ID].Stop == 0 }
+		if !slices.ContainsFunc(stores, stillRuns) {
+			// While this run was suspended, another one may have resumed the stores. A plan based
+			// on their old states could give the same keys to two regions.
+			if err := r.refresh(ctx, states, stop); err != nil {
+				return nil, err
+			}
+		}
 		at := slices.IndexFunc(stores, stillRuns)
 		if at < 0 {
 			return states, nil
@@ -166,6 +176,24 @@ func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusap
 			return nil, err
 		}
 	}
+}
+
+// refresh reads the stores' states again. It returns errTakenOver if another run has stopped one of
+// the stores.
+func (r Recovery) refresh(ctx context.Context, states map[uint64]statusapi.RecoveryState, stop uint64) error {
+	for _, id := range slices.Sorted(maps.Keys(states)) {
+		err := retryStep(ctx, func(ctx context.Context) (err error) {
+			states[id], err = r.state(ctx, id)
+			if err == nil && states[id].Stop != 0 && states[id].Stop != stop {
+				return errTakenOver
+			}
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("store %d: %w", id, err)
+		}
+	}
+	return nil
 }
 
 // survey returns the states of the surviving stores: all stores except tombstones and those listed
@@ -348,9 +376,11 @@ func (r Recovery) drive(
 			return nil
 		}
 		if state.Stop > req.Stop {
-			return errors.New("another removal of failed stores has taken over")
+			return errTakenOver
 		}
-		if err := r.callStore(ctx, id, http.MethodPost, "/recovery/"+path, body, ignoreBody); err != nil {
+		// Another run may have just resumed the store, which then doesn't serve /recovery/resume.
+		err = r.callStore(ctx, id, http.MethodPost, "/recovery/"+path, body, ignoreBody)
+		if err != nil && !errors.Is(err, errNotFound) {
 			return err
 		}
 		return fmt.Errorf("%w: it has not finished", ErrRetry)

@@ -6,6 +6,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,7 +35,8 @@ type Scheduler interface {
 // change. If their context is done first, the operator keeps running. Errors are one line long.
 type Regions struct {
 	Scheduler Scheduler
-	TLS       *security.TLS // nil means plain connections
+	TLS       *security.TLS     // nil means plain connections
+	Transport http.RoundTripper // for requests to the scheduler; nil: TLS.Transport()
 }
 
 // retryInterval is the time between attempts. Most operators take a few milliseconds.
@@ -220,7 +222,8 @@ func (r Regions) askScheduler(ctx context.Context, method, path string, body []b
 	if err != nil {
 		return err
 	}
-	return call(ctx, r.TLS, method, api+path, bytes.NewReader(body), read)
+	transport := cmp.Or(r.Transport, r.TLS.Transport())
+	return callVia(ctx, transport, method, r.TLS.Scheme()+"://"+api+path, bytes.NewReader(body), read)
 }
 
 // schedulerAPI returns the URL of the scheduler leader's HTTP API, without the scheme.

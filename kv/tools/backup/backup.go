@@ -46,6 +46,9 @@ const (
 // errCollected means that garbage collection has advanced past a backup's timestamp.
 var errCollected = errors.New("may already have been deleted")
 
+// errReplaced means that the directory is no longer the one that a backup has locked.
+var errReplaced = errors.New("has been removed or replaced, so this backup has stopped")
+
 // Backup saves the cluster to the directory, which must be missing, be empty, or hold an
 // interrupted backup of this cluster.
 func (j Job) Backup(ctx context.Context) (*Manifest, error) {
@@ -67,6 +70,9 @@ func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 		return nil, err
 	}
 	defer lock.Close()
+	if j.lockFile, err = os.Stat(filepath.Join(j.Dir, lockName)); err != nil {
+		return nil, err
+	}
 	m, err := j.begin(ctx)
 	if err != nil {
 		return nil, err
@@ -79,11 +85,15 @@ func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 	m.Complete = true
 	m.Starts = nil
 	m.Files = files
-	if err := errors.Join(atomicfile.SyncDir(vfs.Default, j.Dir), m.save(j.Dir)); err != nil {
+	if err := atomicfile.SyncDir(vfs.Default, j.Dir); err != nil {
 		return nil, err
 	}
-	_ = j.hold(ctx, m, 0) // if this fails, the hold expires on its own
+	if err := j.saveManifest(m); err != nil {
+		return nil, err
+	}
+	// Remove the lock file before the next request, after which it might belong to another run.
 	_ = os.Remove(filepath.Join(j.Dir, lockName))
+	_ = j.hold(ctx, m, 0) // if this fails, the hold expires on its own
 	return m, nil
 }
 
@@ -105,6 +115,27 @@ func (j Job) lockDirectory() (io.Closer, error) {
 		return nil, fmt.Errorf("another backup may be writing to %s: %w", j.Dir, err)
 	}
 	return lock, nil
+}
+
+// checkLock returns errReplaced unless the directory still has the file that this run locked. While
+// the run was suspended, the user may have removed the directory and made another backup there. So
+// a backup calls checkLock immediately before it creates or renames a file.
+func (j Job) checkLock() error {
+	found, err := os.Stat(filepath.Join(j.Dir, lockName))
+	removed := errors.Is(err, fs.ErrNotExist)
+	replaced := err == nil && !os.SameFile(found, j.lockFile)
+	if removed || replaced {
+		return fmt.Errorf("%s or its %s file %w", j.Dir, lockName, errReplaced)
+	}
+	return err
+}
+
+// saveManifest writes m to the directory, provided that this run still owns it.
+func (j Job) saveManifest(m *Manifest) error {
+	if err := j.checkLock(); err != nil {
+		return err
+	}
+	return m.save(j.Dir)
 }
 
 // saveRanges saves all ranges and returns their files, ordered by kind and then by key.
@@ -133,8 +164,11 @@ func (j Job) saveRanges(ctx context.Context, m *Manifest, kinds []Kind) ([]File,
 
 // adviseBackup adds advice for the user to an error that interrupted a backup. It also renews the
 // hold, giving the user holdTime to resume. If garbage collection has already advanced past the
-// backup, it returns that error instead.
+// backup, or the directory has been replaced, it returns that error instead.
 func (j Job) adviseBackup(ctx context.Context, m *Manifest, err error) error {
+	if lockErr := j.checkLock(); errors.Is(lockErr, errReplaced) {
+		return lockErr
+	}
 	if holdErr := j.hold(ctx, m, holdTime); errors.Is(holdErr, errCollected) {
 		return holdErr
 	}
@@ -195,7 +229,7 @@ func (j Job) begin(ctx context.Context) (*Manifest, error) {
 	if err := j.hold(ctx, m, holdTime); err != nil {
 		return nil, err
 	}
-	return m, m.save(j.Dir)
+	return m, j.saveManifest(m)
 }
 
 // hold asks the scheduler to keep the GC safe point below m.TS for duration d. A duration of 0
@@ -280,6 +314,9 @@ func scanOfRange(m *Manifest, kind Kind, i int) (scan client.ScanOptions, err er
 // If the scan is empty, it leaves no file behind. Only the name and kind are set in f; saveFile
 // returns it with all fields filled in.
 func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOptions) (_ File, more bool, err error) {
+	if err := j.checkLock(); err != nil {
+		return f, false, err
+	}
 	path := filepath.Join(j.Dir, f.Name)
 	out, err := os.Create(path + atomicfile.TempSuffix)
 	if err != nil {
@@ -315,7 +352,7 @@ func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOp
 	if f.Pairs == 0 {
 		return f, false, nil // the deferred call removes the empty file
 	}
-	if err := errors.Join(out.Sync(), out.Close()); err != nil {
+	if err := errors.Join(out.Sync(), out.Close(), j.checkLock()); err != nil {
 		return f, false, err
 	}
 	return f, more, os.Rename(out.Name(), path)

@@ -29,6 +29,8 @@ const (
 	// attempts is how many times a step is tried. Within each attempt, the client retries for
 	// client.DefaultTimeout.
 	attempts = 5
+	// insistTimeout bounds an attempt that Ctrl-C doesn't interrupt.
+	insistTimeout = 3 * time.Second
 	// progressInterval is the time between progress lines.
 	progressInterval = 2 * time.Second
 )
@@ -41,6 +43,9 @@ type Job struct {
 	Concurrency int       // 0: DefaultConcurrency
 	FileBytes   uint64    // a backup starts a new file after this many bytes of keys and values; 0 means 32 MiB
 	Out         io.Writer // for progress messages
+
+	lockFile fs.FileInfo // the file that a backup has locked
+	mark     []byte      // the value that a restore writes to markKey
 }
 
 // Kind is a key space: the transactional keys, or a column family of raw pairs.
@@ -84,10 +89,6 @@ func (j Job) timestamp(ctx context.Context) (uint64, error) {
 	return ts.Uint64(), err
 }
 
-// markKey is the key of the mark: a pair in the raw column family "lock" that exists while a
-// restore is unfinished. Its value identifies the backup being restored.
-var markKey = []byte("\xff\xffunfinished restore")
-
 // retry retries a step while the cluster is unavailable.
 func (j Job) retry(ctx context.Context, try func() error) (err error) {
 	for range attempts {
@@ -99,11 +100,23 @@ func (j Job) retry(ctx context.Context, try func() error) (err error) {
 	return err
 }
 
+// insist is like retry but for a short step that must be attempted once even if ctx is cancelled.
+func (j Job) insist(ctx context.Context, try func(context.Context) error) error {
+	return j.retry(ctx, func() error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), insistTimeout)
+		defer cancel()
+		return try(ctx)
+	})
+}
+
 // isPermanent reports whether another attempt would fail in the same way.
 func isPermanent(err error) bool {
 	return errors.Is(err, client.ErrRefused) ||
 		errors.Is(err, backupfile.ErrDamaged) ||
 		errors.Is(err, errDiffers) ||
+		errors.Is(err, errFinished) ||
+		errors.Is(err, errTakenOver) ||
+		errors.Is(err, errReplaced) ||
 		errors.As(err, new(*fs.PathError))
 }
 

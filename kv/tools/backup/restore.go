@@ -2,7 +2,7 @@
 //
 //  1. Check the cluster, all files, and the stores' free space.
 //  2. Advance the cluster's timestamps past the backup's.
-//  3. Write the mark: a pair at markKey indicating that the restore is unfinished.
+//  3. Write the mark, which says that the restore is unfinished (mark.go).
 //  4. Split and scatter the regions.
 //  5. Write each file to the cluster and read it back.
 //  6. Remove the mark.
@@ -14,6 +14,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ import (
 
 	backupfile "tinykv/kv/backup"
 	"tinykv/kv/client"
+	"tinykv/kv/node/datadir"
 	"tinykv/kv/tools/admin"
 	"tinykv/kv/txn/mvcc"
 	"tinykv/scheduler/cluster"
@@ -51,42 +53,77 @@ func (j Job) Restore(ctx context.Context) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	mark := fmt.Appendf(nil, "cluster %d at timestamp %d", m.ClusterID, m.TS)
-	if _, err := j.checkCluster(ctx, m, mark); err != nil {
+
+	// Only this lock can tell a suspended run from a dead one. If locking fails, as it may on NFS,
+	// the run relies on the mark, like a run on another machine.
+	unlock, err := datadir.Lock(j.Dir)
+	switch {
+	case errors.Is(err, datadir.ErrInUse):
+		return nil, fmt.Errorf("another restore is using %s and may be suspended: let it finish, or kill it", j.Dir)
+	case err != nil:
+		fmt.Fprintf(j.Out, "can't lock %s: make sure that no earlier restore is still alive\n", j.Dir)
+	default:
+		defer unlock()
+	}
+
+	if _, err := j.checkCluster(ctx, m); err != nil {
 		return nil, err
 	}
-	resumed, err := j.prepare(ctx, m, mark)
+	found, now, err := j.prepare(ctx, m)
 	if err != nil {
 		return nil, fmt.Errorf("%w; nothing was written", err)
 	}
-	if err := j.load(ctx, m, mark, resumed); err != nil {
+	j.mark = fmt.Appendf(markPrefix(m), "%d", now)
+	if err := j.claim(ctx, found); err != nil {
+		return nil, err
+	}
+
+	resumed := found != nil
+	loadErr := j.load(ctx, m, resumed)
+
+	// If another run has replaced this one, loadErr and its advice would be misleading: any
+	// difference from the backup may be a legitimate write by a client.
+	markErr := j.insist(ctx, j.checkMark)
+	if errors.Is(markErr, errTakenOver) {
+		return nil, markErr
+	}
+	if errors.Is(markErr, errFinished) {
+		// This run may have announced the restore again after the other one finished.
+		return nil, errors.Join(markErr, j.announce(ctx, 0))
+	}
+
+	err = cmp.Or(loadErr, markErr)
+	if err == nil {
+		err = j.finish(ctx)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w; the cluster holds part of the backup: %s", err, adviseRestore(err))
 	}
 	return m, nil
 }
 
 // prepare runs all checks that can reject a backup and advances the cluster's timestamps past the
-// backup's. resumed reports whether the cluster has the mark.
-func (j Job) prepare(ctx context.Context, m *Manifest, mark []byte) (resumed bool, err error) {
+// backup's. It returns the cluster's mark, or nil if there is none, and a new timestamp.
+func (j Job) prepare(ctx context.Context, m *Manifest) (found []byte, now uint64, err error) {
 	stored, err := j.checkFiles(ctx, m)
 	if err != nil {
-		return false, err
+		return nil, 0, err
 	}
 	// Check the cluster again, because it may have changed while the files were being read.
-	resumed, err = j.checkCluster(ctx, m, mark)
+	found, err = j.checkCluster(ctx, m)
 	if err != nil {
-		return false, err
+		return nil, 0, err
 	}
-	if !resumed { // after an interruption, the amount left to write is unknown
+	if found == nil { // after an interruption, the amount left to write is unknown
 		if err := j.checkRoom(ctx, m, stored); err != nil {
-			return false, err
+			return nil, 0, err
 		}
 	}
-	now, err := j.timestamp(ctx)
+	now, err = j.timestamp(ctx)
 	if err == nil && now <= m.TS {
 		err = admin.Regions{Scheduler: j.Client.Scheduler(), TLS: j.TLS}.AdvanceTimestamps(ctx, m.TS)
 	}
-	return resumed, err
+	return found, now, err
 }
 
 // adviseRestore returns advice for an error in the middle of a restore.
@@ -102,58 +139,60 @@ func adviseRestore(err error) string {
 	return adviseRetry(err)
 }
 
-// checkCluster returns an error unless the cluster can accept the backup. resumed reports whether
-// it has the mark.
-func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resumed bool, err error) {
+// checkCluster returns an error unless the cluster can accept the backup. It returns the mark of an
+// unfinished restore of this backup, or nil if the cluster is empty.
+func (j Job) checkCluster(ctx context.Context, m *Manifest) (found []byte, err error) {
 	kinds, err := j.kinds(ctx)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	hasUnsupportedKind := func(f File) bool { return !slices.Contains(kinds, f.Kind) }
 	if slices.ContainsFunc(m.Files, hasUnsupportedKind) {
-		return false, errors.New("the backup contains transactional data, but the cluster has only the raw API: " +
+		return nil, errors.New("the backup contains transactional data, but the cluster has only the raw API: " +
 			"create one with --api txn")
 	}
 
 	found, marked, err := j.raw(RawLock).Get(ctx, markKey)
-	if err != nil {
-		return false, err
-	}
-	if bytes.Equal(found, mark) {
-		return true, nil
-	}
-	if marked {
-		return false, fmt.Errorf("the cluster is not empty: it holds part of another backup (%s). Finish that "+
+	switch {
+	case err != nil:
+		return nil, err
+	case !marked:
+		return nil, j.checkEmpty(ctx)
+	case !bytes.HasPrefix(found, markPrefix(m)):
+		return nil, fmt.Errorf("the cluster is not empty: it holds part of another backup (%s). Finish that "+
 			"restore, or use a new cluster", found)
 	}
-
-	// A cluster without a mark must be empty.
-	now, err := j.timestamp(ctx)
-	if err != nil {
-		return false, err
-	}
-	for _, kind := range kinds {
-		// One key is enough to reject the cluster, so this loop exits at the first pair.
-		for p, err := range j.scan(ctx, kind, now, client.ScanOptions{KeyOnly: true}) {
-			if err != nil {
-				return false, err
-			}
-			return false, fmt.Errorf(
-				"the cluster is not empty: it has the key %.60q (%s). Restore into a new cluster", p.Key, kind)
-		}
-	}
-	return false, nil
+	return found, nil
 }
 
-// load marks the cluster, writes all files to it, and removes the mark.
-func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) error {
+// checkEmpty returns an error if the cluster has any pair other than the mark.
+func (j Job) checkEmpty(ctx context.Context) error {
+	kinds, err := j.kinds(ctx)
+	if err != nil {
+		return err
+	}
+	now, err := j.timestamp(ctx)
+	if err != nil {
+		return err
+	}
+	for _, kind := range kinds {
+		for p, err := range j.scan(ctx, kind, now, client.ScanOptions{KeyOnly: true}) {
+			if err != nil {
+				return err
+			}
+			if kind != RawLock || !bytes.Equal(p.Key, markKey) {
+				return fmt.Errorf(
+					"the cluster is not empty: it has the key %.60q (%s). Restore into a new cluster", p.Key, kind)
+			}
+		}
+	}
+	return nil
+}
+
+// load writes all files to the cluster.
+func (j Job) load(ctx context.Context, m *Manifest, resumed bool) error {
 	if resumed {
 		fmt.Fprintln(j.Out, "resuming an interrupted restore")
-	} else {
-		putMark := func() error { return j.raw(RawLock).Put(ctx, markKey, mark) }
-		if err := j.retry(ctx, putMark); err != nil {
-			return err
-		}
 	}
 	const forever = math.MaxInt64 // seconds
 	if err := j.announce(ctx, forever); err != nil {
@@ -167,15 +206,17 @@ func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) e
 	restore := func(ctx context.Context, i int, written *atomic.Uint64) error {
 		return j.restoreFile(ctx, m.Files[i], resumed, written)
 	}
-	if err := j.parallel(ctx, "restored files", len(m.Files), restore); err != nil {
-		return err
-	}
+	return j.parallel(ctx, "restored files", len(m.Files), restore)
+}
+
+// finish declares the restore complete.
+func (j Job) finish(ctx context.Context) error {
 	// End the announcement before removing the mark. Without the mark, a later run would reject the
 	// cluster as non-empty and so could not end the announcement.
 	if err := j.announce(ctx, 0); err != nil {
 		return err
 	}
-	return j.retry(ctx, func() error { return j.raw(RawLock).Delete(ctx, markKey) })
+	return j.retry(ctx, func() error { return j.removeMark(ctx) })
 }
 
 // restoreFile writes a file to the cluster and reads it back. A resumed restore skips the file if
@@ -262,18 +303,30 @@ func (j Job) writeFile(ctx context.Context, f File, written *atomic.Uint64) erro
 	return flush()
 }
 
-// write writes one batch to the cluster: transactional pairs in one transaction, and raw pairs with
-// their remaining time to live. It skips expired raw pairs.
+// write writes one batch to the cluster, provided that the mark still belongs to this run.
 func (j Job) write(ctx context.Context, kind Kind, batch []backupfile.Pair) error {
-	if kind == Txn {
-		return j.Client.Run(ctx, func(t *client.Txn) error {
-			for _, p := range batch {
-				if err := t.Set(p.Key, p.Value); err != nil {
-					return err
-				}
+	if kind != Txn {
+		return j.writeRaw(ctx, kind, batch)
+	}
+	return j.Client.Run(ctx, func(t *client.Txn) error {
+		// The transaction has already begun, so it conflicts with any write that a client makes
+		// after this check.
+		if err := j.checkMark(ctx); err != nil {
+			return err
+		}
+		for _, p := range batch {
+			if err := t.Set(p.Key, p.Value); err != nil {
+				return err
 			}
-			return nil
-		})
+		}
+		return nil
+	})
+}
+
+// writeRaw writes raw pairs with their remaining time to live. It skips expired pairs.
+func (j Job) writeRaw(ctx context.Context, kind Kind, batch []backupfile.Pair) error {
+	if err := j.checkMark(ctx); err != nil {
+		return err
 	}
 	var pairs []client.Pair
 	now := uint64(time.Now().Unix())
@@ -290,7 +343,16 @@ func (j Job) write(ctx context.Context, kind Kind, batch []backupfile.Pair) erro
 			})
 		}
 	}
-	return j.raw(kind).BatchPut(ctx, pairs)
+	err := j.raw(kind).BatchPut(ctx, pairs)
+
+	// A raw batch can't conflict, so nothing stops it if the run was suspended just after the
+	// first check. All we can do is tell the user.
+	if errors.Is(j.insist(ctx, j.checkMark), errFinished) {
+		fmt.Fprintf(j.Out, "this run may have overwritten later writes to the keys from %q to %q (%s)\n",
+			batch[0].Key, batch[len(batch)-1].Key, kind)
+		return errFinished
+	}
+	return err
 }
 
 // compare reads a file's key range from the cluster and returns errDiffers unless both contain the
