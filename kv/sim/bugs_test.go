@@ -415,7 +415,7 @@ var storeBugs = []injectedBug{
 	},
 	{
 		name:       "one vote counts for two",
-		opts:       Options{Stores: 5, Bias: BiasLeaderFaults, Raft: raft.Config{DisablePreVote: true}},
+		opts:       Options{Stores: 5, Regions: 8, Raft: raft.Config{DisablePreVote: true}},
 		invariants: []string{"election-quorum"},
 		store: faultyStore{
 			event: func(_ *faultyStore, e store.Event) eventList {
@@ -434,6 +434,13 @@ var storeBugs = []injectedBug{
 		store: faultyStore{
 			event: func(_ *faultyStore, e store.Event) eventList {
 				m, ok := e.(store.Receive)
+				// From a heartbeat, a follower would notice that the leader overestimates its log.
+				// That would break another invariant first.
+				if ok && m.Raft.Type == raft.MsgHeartbeat {
+					m.Raft.Commit = 0
+					m.Raft.LogTerm = 0 // the heartbeat names no entry
+					return eventList{m}
+				}
 				if !ok || m.Raft.Type != raft.MsgAppResp || m.Raft.Reject {
 					return eventList{e}
 				}

@@ -120,11 +120,15 @@ var regionBugs = []injectedBug{
 	},
 	{
 		name: "readers don't notice that keys are deleted",
+		// The bug shows only if a peer is removed while it still believes that it leads. So the
+		// peers move constantly, and elections are quick enough to fit into a leader's pause.
 		opts: Options{
-			Bias:        BiasRegions,
+			Bias:        BiasAll,
 			ExtraStores: 2,
-			MaxRegions:  6,
-			Raft:        raft.Config{ReadMode: raft.ReadLease},
+			Regions:     3,
+			Clients:     1,
+			Ticks:       2000,
+			Raft:        raft.Config{ReadMode: raft.ReadLease, ElectionTicks: 4},
 		},
 		invariants: []string{"view-withdrawn"},
 		store: faultyStore{
