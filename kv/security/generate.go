@@ -30,6 +30,9 @@ func Generate(dir string, hosts ...string) (Files, error) {
 		KeyUsage:              x509.KeyUsageCertSign,
 		IsCA:                  true,
 		BasicConstraintsValid: true,
+		// All generated CAs have the same name. OpenSSL tells them apart by this id, and its strict
+		// check requires the certificate to repeat it.
+		SubjectKeyId: []byte(rand.Text()),
 	}
 	cert := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: "TinyKV"},

@@ -2,6 +2,7 @@ package security
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"log"
 	"net"
@@ -97,6 +98,15 @@ func TestLoadSaysWhichFileIsWrong(t *testing.T) {
 		_, err := files.Load()
 		assert.ErrorContains(t, err, want)
 	}
+}
+
+// All generated CAs have the same name. When a file holds two of them, as it does during a renewal,
+// OpenSSL tries only the first, unless the certificate identifies its CA's key.
+func TestGeneratedCertificateIdentifiesTheKeyOfItsCA(t *testing.T) {
+	chain, err := generate(t, "a").last.Load().verify(x509.ExtKeyUsageServerAuth, "a")
+	require.NoError(t, err)
+	require.NotEmpty(t, chain[0].AuthorityKeyId)
+	assert.Equal(t, chain[1].SubjectKeyId, chain[0].AuthorityKeyId)
 }
 
 func TestGenerateOverwritesNothing(t *testing.T) {
