@@ -172,7 +172,8 @@ func (s *Shell) RunArgs(ctx context.Context, args []string) error {
 		if err != nil {
 			return fmt.Errorf("argument %s: %w", truncate([]byte(arg)), err)
 		}
-		hadEscape := text != arg // as in ParseWords, a word with an escape is never a flag
+		// As in ParseWords, an escape keeps a word from being a flag, unless it is in the value.
+		hadEscape := strings.Contains(withoutFlagValue(arg), `\`)
 		words = append(words, Word{Text: text, Quoted: hadEscape})
 	}
 	return s.RunOnce(ctx, words)

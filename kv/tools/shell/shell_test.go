@@ -508,6 +508,19 @@ func TestRunArgs(t *testing.T) {
 	assert.Error(t, s.RunArgs(t.Context(), []string{"get", `\q`}), "an invalid escape was accepted")
 }
 
+func TestValueOfAFlagMayHaveQuotesAndEscapes(t *testing.T) {
+	m := newMemoryCluster()
+	m.pairs = map[string]string{"a b": "1", "z": "2", "--prefix=a b": "3"}
+	const want = "\"a b\"  1\n(1 pair)\n"
+	assert.Equal(t, want, runLines(t, m, `scan --prefix="a b"`))
+	assert.Equal(t, want, runLines(t, m, `scan --prefix=a\x20`))
+	assert.Equal(t, "3\n", runLines(t, m, `get "--prefix=a b"`), "a quoted key")
+
+	var out bytes.Buffer
+	require.NoError(t, m.shell(&out, &out, textOutput).RunArgs(t.Context(), []string{"scan", `--prefix=a\x20`}))
+	assert.Equal(t, want, out.String(), "on the command line")
+}
+
 func TestColumnFamilyIsKeptForTheSession(t *testing.T) {
 	m := newMemoryCluster()
 	runLines(t, m, "get a", "cf write", "get a", "cf default", "get a")

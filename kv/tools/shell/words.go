@@ -19,7 +19,15 @@ import (
 // Word is one word in a line. A quoted word is never a flag.
 type Word struct {
 	Text   string // arbitrary bytes
-	Quoted bool   // the word had quotes or an escape
+	Quoted bool   // the word had quotes or an escape, other than in the value of --name=value
+}
+
+// withoutFlagValue returns the "--name" of "--name=value", and any other text unchanged.
+func withoutFlagValue(text string) string {
+	if strings.HasPrefix(text, "--") {
+		text, _, _ = strings.Cut(text, "=")
+	}
+	return text
 }
 
 // ParseWords splits a line into words. Errors give the column of the unclosed quote or invalid
@@ -33,19 +41,21 @@ func ParseWords(line string) ([]Word, error) {
 		case line[i] == '#':
 			return words, nil
 		default:
-			word, next, err := parseWord(line, i)
+			text, next, err := parseWord(line, i)
 			if err != nil {
 				return nil, err
 			}
-			words = append(words, word)
+			quoted := strings.ContainsAny(withoutFlagValue(line[i:next]), `"'\`)
+			words = append(words, Word{Text: text, Quoted: quoted})
 			i = next
 		}
 	}
 	return words, nil
 }
 
-// parseWord parses the word that begins at start and returns where it ends.
-func parseWord(line string, start int) (word Word, next int, err error) {
+// parseWord parses the word that begins at start. It returns the word without its quotes and
+// escapes, and the position where it ends.
+func parseWord(line string, start int) (word string, next int, err error) {
 	var text strings.Builder
 	quote, opened := byte(0), 0 // the open quote (0 if none) and its position
 	i := start
@@ -55,10 +65,9 @@ func parseWord(line string, start int) (word Word, next int, err error) {
 		case b == '\\':
 			value, size, err := parseEscape(line[i:])
 			if err != nil {
-				return Word{}, 0, fmt.Errorf("column %d: %w", i+1, err)
+				return "", 0, fmt.Errorf("column %d: %w", i+1, err)
 			}
 			text.WriteByte(value)
-			word.Quoted = true
 			i += size
 			continue
 		case quote != 0 && b == quote: // the closing quote
@@ -68,20 +77,17 @@ func parseWord(line string, start int) (word Word, next int, err error) {
 		case b == '"' || b == '\'':
 			quote = b
 			opened = i
-			word.Quoted = true
 		case isBlank(b):
-			word.Text = text.String()
-			return word, i, nil
+			return text.String(), i, nil
 		default:
 			text.WriteByte(b)
 		}
 		i++
 	}
 	if quote != 0 {
-		return Word{}, 0, fmt.Errorf("column %d: unclosed quote %c", opened+1, quote)
+		return "", 0, fmt.Errorf("column %d: unclosed quote %c", opened+1, quote)
 	}
-	word.Text = text.String()
-	return word, i, nil
+	return text.String(), i, nil
 }
 
 // simpleEscapes are the single-character escapes.
