@@ -297,7 +297,7 @@ func runRemoveStore(ctx context.Context, s *Shell, in input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return okResult{true}, s.opts.Cluster.RemoveStore(ctx, id)
+	return okResult{true}, mayTakeEffect(ctx, s.opts.Cluster.RemoveStore(ctx, id))
 }
 
 func runDrain(ctx context.Context, s *Shell, in input) (result, error) {
@@ -305,7 +305,7 @@ func runDrain(ctx context.Context, s *Shell, in input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return okResult{true}, s.opts.Cluster.DrainStore(ctx, id)
+	return okResult{true}, mayTakeEffect(ctx, s.opts.Cluster.DrainStore(ctx, id))
 }
 
 func runUndrain(ctx context.Context, s *Shell, in input) (result, error) {
@@ -313,7 +313,16 @@ func runUndrain(ctx context.Context, s *Shell, in input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return okResult{true}, s.opts.Regions.Undrain(ctx, id)
+	return okResult{true}, mayTakeEffect(ctx, s.opts.Regions.Undrain(ctx, id))
+}
+
+// mayTakeEffect takes the error from changing a store's state. If ctx is done, it adds a warning,
+// because the scheduler may have received the request anyway.
+func mayTakeEffect(ctx context.Context, err error) error {
+	if err == nil || ctx.Err() == nil {
+		return err
+	}
+	return fmt.Errorf("the change may still take effect, so run stores to check: %w", err)
 }
 
 func parseStoreID(arg []byte) (id uint64, err error) {

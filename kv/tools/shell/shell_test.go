@@ -534,6 +534,19 @@ func TestCommandTimeout(t *testing.T) {
 	assert.ErrorIs(t, s.RunLine(t.Context(), "get a"), context.DeadlineExceeded)
 }
 
+func TestInterruptedChangeToAStoreMayTakeEffect(t *testing.T) {
+	const warning = "may still take effect"
+	m := newMemoryCluster()
+	m.failed = errors.New("no response")
+	s := m.shell(new(bytes.Buffer), new(bytes.Buffer), textOutput)
+	interrupted, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	for _, line := range []string{"drain 2", "undrain 2", "remove-store 2"} {
+		assert.ErrorContains(t, s.RunLine(interrupted, line), warning, line)
+		assert.EqualError(t, s.RunLine(t.Context(), line), "no response", line)
+	}
+}
+
 // hanging is a KV whose Get blocks until its context is done.
 type hanging struct{ KV }
 
