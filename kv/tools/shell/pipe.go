@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"strings"
 	"syscall"
+	"unicode"
 
 	"tinykv/kv/client"
 )
@@ -18,6 +19,9 @@ import (
 // maxLineBytes limits the length of a line. It leaves room for the largest value with every byte
 // escaped, plus a key.
 const maxLineBytes = 64 << 20
+
+// byteOrderMark is an invisible character that some editors write at the start of a file.
+const byteOrderMark = "\ufeff"
 
 // ErrFailed means that a piped command failed. The failure was reported when it happened.
 var ErrFailed = errors.New("a command failed")
@@ -47,6 +51,9 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 		lineNumber++
 		if l.err != nil {
 			return fmt.Errorf("line %d: %w", lineNumber, l.err)
+		}
+		if lineNumber == 1 {
+			l.text = strings.TrimPrefix(l.text, byteOrderMark)
 		}
 		name := s.commandName(l.text)
 		endsTransaction := name == "commit" || name == "rollback"
@@ -115,7 +122,9 @@ func (s *Shell) commandName(line string) string {
 	if c, err := s.table.find(words[0].Text); err == nil {
 		return c.name
 	}
-	if near, ok := s.table.nearest(strings.ToLower(words[0].Text)); ok && near == "begin" {
+	// Pasted or concatenated text may have invisible characters, such as a no-break space.
+	letters := strings.TrimFunc(words[0].Text, func(r rune) bool { return !unicode.IsLetter(r) })
+	if near, ok := s.table.nearest(strings.ToLower(letters)); ok && near == "begin" {
 		return near
 	}
 	return ""

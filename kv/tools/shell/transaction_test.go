@@ -186,6 +186,8 @@ func TestFailureInAPipeSkipsTheRestOfItsTransaction(t *testing.T) {
 		"a failed begin":      "begin now; put a 1; commit",
 		"a misspelt begin":    "begn; put a 1; commit",
 		"a begin in capitals": "BEGIN; put a 1; commit",
+		"a no-break space":    "\u00a0begin; put a 1; commit",
+		"a byte-order mark":   "# a second file follows; \ufeffbegin; put a 1; commit",
 		"almost a commit":     "begin; put a 1; comment x; put c 1; commit",
 		"a failed commit":     "begin; put a 1; commit --die-after lunch",
 		"up to the rollback":  "begin; put a; put c 1; rollback",
@@ -197,6 +199,13 @@ func TestFailureInAPipeSkipsTheRestOfItsTransaction(t *testing.T) {
 		assert.Contains(t, out.String(), "the transaction was rolled back", name)
 		assert.Contains(t, withoutTimes(out.String()), "(0 pairs)\ntransaction TIME\nnext 1\n(1 pair)\n", name)
 	}
+}
+
+func TestScriptMayBeginWithAByteOrderMark(t *testing.T) {
+	var out bytes.Buffer
+	s := newTransactionShells(t, &out, "one")["one"]
+	require.NoError(t, s.RunPipe(t.Context(), strings.NewReader("\ufeffbegin\r\nput a 1\r\ncommit\r\nscan\r\n")))
+	assert.Contains(t, out.String(), "(0 pairs)", "the raw pairs")
 }
 
 func TestQuitEndsAPipeThatSkipsATransaction(t *testing.T) {
