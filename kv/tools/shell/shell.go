@@ -100,6 +100,9 @@ type Shell struct {
 	table table
 	cf    string      // column family for commands; "" means default
 	txn   *client.Txn // the open transaction, or nil
+	// oneCall is true if the session ends with the current call to RunOnce or RunSession, so the
+	// user's next command starts a new session.
+	oneCall bool
 }
 
 // New returns a Shell.
@@ -180,8 +183,9 @@ func (s *Shell) RunArgs(ctx context.Context, args []string) error {
 }
 
 // RunOnce runs a command in its own session. Leaving a transaction open is an error, and the
-// transaction is rolled back.
+// transaction is rolled back. Changing the column family is also an error.
 func (s *Shell) RunOnce(ctx context.Context, words []Word) error {
+	s.oneCall = true
 	defer s.rollback()
 	err := s.Run(ctx, words)
 	if err != nil && !errors.Is(err, errQuit) {
@@ -192,6 +196,7 @@ func (s *Shell) RunOnce(ctx context.Context, words []Word) error {
 
 // RunSession is like RunOnce, but for multiple lines. It stops at the first error.
 func (s *Shell) RunSession(ctx context.Context, lines string) error {
+	s.oneCall = true
 	defer s.rollback()
 	for _, line := range strings.Split(lines, "\n") {
 		err := s.RunLine(ctx, line)
