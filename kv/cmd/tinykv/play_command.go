@@ -164,6 +164,9 @@ func withPlayground(
 	surviveBrokenPipe()
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
+	// Ctrl-C cancels only the startup. After that, the shell decides what it means.
+	starting, releaseCtrlC := signal.NotifyContext(ctx, os.Interrupt)
+	defer releaseCtrlC()
 	dir, err := os.MkdirTemp("", "tinykv-play-")
 	if err != nil {
 		return fmt.Errorf("cannot create a temporary directory (%w): set TMPDIR to a writable directory",
@@ -180,11 +183,16 @@ func withPlayground(
 			filepath.Join(f.logDir, "store*.log"))
 	}
 
-	cluster, err := launchCluster(ctx, f.clusterConfig(dir, serveFlags), t)
+	cluster, err := launchCluster(starting, f.clusterConfig(dir, serveFlags), t)
+	if err == nil {
+		defer cluster.Close()
+	}
+	if starting.Err() != nil {
+		return errors.New("stopped by a signal")
+	}
 	if err != nil {
 		return err
 	}
-	defer cluster.Close()
 
 	// A scheduler failure cancels ctx and becomes the returned error.
 	ctx, cancel := context.WithCancelCause(ctx)

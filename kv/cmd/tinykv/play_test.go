@@ -238,6 +238,19 @@ func TestPlayEndedByASignalLeavesNothing(t *testing.T) {
 	})
 }
 
+func TestPlayInterruptedWhileStartingLeavesNothing(t *testing.T) {
+	c := newCommand(t, "play")
+	c.start()
+	require.Eventually(t, func() bool {
+		created, _ := filepath.Glob(filepath.Join(c.tmp, "tinykv-play-*"))
+		return len(created) > 0
+	}, stepTimeout, time.Millisecond)
+	require.NoError(t, c.Process.Signal(syscall.SIGINT))
+	assert.EqualError(t, c.Wait(), "exit status 1")
+	assert.Contains(t, c.err.String(), "stopped by a signal")
+	c.assertNoDirectory()
+}
+
 // leaderInSummary finds the leader in the summary at the end of the "status" output.
 var leaderInSummary = regexp.MustCompile(`^region 1: leader is store (\d)`)
 
