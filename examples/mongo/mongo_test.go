@@ -456,3 +456,16 @@ func TestConnectionSurvivesAMalformedMessage(t *testing.T) {
 		assert.Equal(t, 1.0, field(send(ping), "ok"), "the next message")
 	}
 }
+
+// A small command can make many documents large. The front must give up at the size limit of a
+// transaction instead of first building all the documents. The last one can't be updated, so its
+// error would show that the front got that far.
+func TestUpdateStopsAtTheSizeOfATransaction(t *testing.T) {
+	const textBytes = maxDocumentBytes / 2
+	c := newCollection(t)
+	docs := slices.Repeat([]any{bson.D{}}, maxChangedBytes/textBytes+1)
+	_, err := c.InsertMany(t.Context(), append(docs, document("_id", true, "a", 1))) // true sorts after an ObjectID
+	require.NoError(t, err)
+	_, err = c.UpdateMany(t.Context(), bson.D{}, document("$set", document("a.b", strings.Repeat("x", textBytes))))
+	assert.ErrorContains(t, err, "the transaction is too large")
+}

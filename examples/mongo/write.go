@@ -6,6 +6,7 @@ package main
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -129,6 +130,9 @@ func oneOrAll(all bool) int64 {
 	return 1
 }
 
+// maxChangedBytes is the cluster's limit on the size of a transaction.
+const maxChangedBytes = 100 << 20
+
 // updated is the result of an update.
 type updated struct {
 	matched, modified int
@@ -154,6 +158,7 @@ func (r *request) update(c collection, docs []stored, f filter, u update, upsert
 	// Compute all the new documents before the first write so that an invalid update changes
 	// nothing.
 	var changed []client.Pair
+	changedBytes := 0
 	for _, old := range docs {
 		const inserts = false
 		doc, err := u.apply(old.doc, inserts)
@@ -167,6 +172,11 @@ func (r *request) update(c collection, docs []stored, f filter, u update, upsert
 		}
 		if before, _ := c.encode(old.doc); !bytes.Equal(before.Value, after.Value) || u.rewrites(old.doc) {
 			changed = append(changed, after)
+			changedBytes += len(after.Value)
+		}
+		// Set has the same limit, but the front could run out of memory before the first Set.
+		if changedBytes > maxChangedBytes {
+			return updated{}, fmt.Errorf("%w: update fewer documents at a time", client.ErrTxnTooLarge)
 		}
 	}
 	for _, pair := range changed {
