@@ -3,9 +3,11 @@
 package main
 
 import (
+	"bytes"
 	"math"
 	"math/big"
 	"math/rand/v2"
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -35,6 +37,40 @@ func FuzzMessage(f *testing.F) {
 			if command, err := parseMessage(opcode, body); err == nil {
 				sortKey(command)
 			}
+		}
+	})
+}
+
+// FuzzRepeatedElements is like FuzzMessage, but for a document that holds many copies of the same
+// elements. Together with a small stack, this lets a few bytes overflow the stack if they get past
+// the nesting limit.
+func FuzzRepeatedElements(f *testing.F) {
+	const (
+		stackBytes       = 4 << 20
+		maxElementsBytes = 32
+		manyCopies       = 20_000
+	)
+	defer debug.SetMaxStack(debug.SetMaxStack(stackBytes))
+	for _, value := range []any{
+		nil,
+		"text",
+		bson.A{nil},
+		document("", nil),
+		bson.Regex{Pattern: "a"},
+		bson.Binary{Data: []byte("\x00\x00\x00\x00\xffk\x00")},
+	} {
+		doc, err := bson.Marshal(document("", value))
+		require.NoError(f, err)
+		f.Add(doc[4:len(doc)-1], uint16(1)) // without the length and the terminating zero
+	}
+	f.Add([]byte(elementInOldBinary), uint16(1))
+	f.Add([]byte(unterminatedDocument), uint16(manyCopies))
+	f.Fuzz(func(t *testing.T, elements []byte, copies uint16) {
+		if len(elements) > maxElementsBytes {
+			return
+		}
+		if doc, _, err := cutDocument(rawDocument(bytes.Repeat(elements, int(copies)))); err == nil {
+			sortKey(doc)
 		}
 	})
 }

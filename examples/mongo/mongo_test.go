@@ -469,3 +469,25 @@ func TestUpdateStopsAtTheSizeOfATransaction(t *testing.T) {
 	_, err = c.UpdateMany(t.Context(), bson.D{}, document("$set", document("a.b", strings.Repeat("x", textBytes))))
 	assert.ErrorContains(t, err, "the transaction is too large")
 }
+
+// Package bson's decoder reads these elements differently than their lengths suggest.
+const (
+	// The value has 7 bytes, but its second length is 0, so the other 3 bytes become a MinKey.
+	elementInOldBinary = "\x05b\x00\x07\x00\x00\x00\x02\x00\x00\x00\x00\xffk\x00"
+	// The document's last byte ends the name of a null, so the document itself never ends.
+	unterminatedDocument = "\x03\x00\x06\x00\x00\x00\x0a\x00"
+)
+
+// rawDocument returns a BSON document that consists of the given encoded elements.
+func rawDocument(elements []byte) bson.Raw {
+	const overhead = 5 // the length and the terminating zero
+	length := little.AppendUint32(nil, uint32(len(elements)+overhead))
+	return slices.Concat(length, elements, []byte{0})
+}
+
+// An element that checkDocument doesn't see could have any type and any depth.
+func TestDocumentCannotHideElements(t *testing.T) {
+	for _, element := range []string{elementInOldBinary, unterminatedDocument} {
+		assert.Error(t, checkDocument(rawDocument([]byte(element)), maxDepth), "%q", element)
+	}
+}

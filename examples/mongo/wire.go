@@ -202,6 +202,11 @@ func checkDocument(raw bson.Raw, depth int) error {
 	if depth == 0 {
 		return badValue.errorf("the document is nested too deeply")
 	}
+	// Values accepts a document without its terminating zero. The decoder would then nest the
+	// elements that follow inside that document.
+	if raw.Validate() != nil {
+		return errMalformed
+	}
 	values, err := raw.Values()
 	if err != nil {
 		return errMalformed
@@ -212,7 +217,13 @@ func checkDocument(raw bson.Raw, depth int) error {
 			if err := checkDocument(v.Value, depth-1); err != nil {
 				return err
 			}
-		case bson.TypeNull, bson.TypeInt32, bson.TypeInt64, bson.TypeDouble, bson.TypeString, bson.TypeBinary,
+		case bson.TypeBinary:
+			// This subtype has a second length. If the two disagree, the decoder reads the data as
+			// more elements, which nothing has checked.
+			if subtype := v.Value[4]; subtype == bson.TypeBinaryBinaryOld { // it follows the first length
+				return notImplemented.errorf("binary values of the deprecated subtype %d are not supported", subtype)
+			}
+		case bson.TypeNull, bson.TypeInt32, bson.TypeInt64, bson.TypeDouble, bson.TypeString,
 			bson.TypeObjectID, bson.TypeBoolean, bson.TypeDateTime, bson.TypeTimestamp, bson.TypeRegex:
 		default:
 			return notImplemented.errorf("values of type %v are not supported", v.Type)
