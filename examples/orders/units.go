@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,9 +17,6 @@ import (
 type Units struct {
 	routes  *Routes
 	timeout time.Duration // bounds a call to one unit
-	// Accounts live in units 1 to accountUnits. Units added later get no accounts, because existing
-	// accounts would have to move.
-	accountUnits int
 
 	mu        sync.Mutex   // guards the fields below
 	condemned map[int]bool // units that failed their last probe (a test order; see Probe)
@@ -27,12 +25,12 @@ type Units struct {
 
 // NewUnits returns the service. routes must have at least one unit.
 func NewUnits(routes *Routes, timeout time.Duration) *Units {
+	routes.change(func(t *Table) { t.AccountUnits = cmp.Or(t.AccountUnits, len(t.Units)) })
 	return &Units{
-		routes:       routes,
-		timeout:      timeout,
-		accountUnits: len(routes.Table().Units),
-		condemned:    map[int]bool{},
-		credits:      map[int]int{},
+		routes:    routes,
+		timeout:   timeout,
+		condemned: map[int]bool{},
+		credits:   map[int]int{},
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // home returns the unit that holds an account. Units are numbered from 1.
-func (u *Units) home(account int) int { return 1 + account%u.accountUnits }
+func (u *Units) home(account int) int { return 1 + account%u.routes.Table().AccountUnits }
 
 // Open implements Service.
 func (u *Units) Open(ctx context.Context, account int, cents int64) error {

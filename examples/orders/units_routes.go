@@ -23,6 +23,9 @@ type Route struct {
 type Table struct {
 	Units      []Route           // unit n is at index n-1. Units are never removed: their orders keep their numbers.
 	Partitions map[string]string // each merchant's partition (a group of units); "" if it isn't listed
+	// Accounts live in units 1 to AccountUnits, which the first NewUnits sets. Units added later
+	// get no accounts, because existing accounts would have to move.
+	AccountUnits int
 }
 
 // Routes holds a Table that may change while in use.
@@ -43,7 +46,9 @@ func (r *Routes) Table() Table {
 func (r *Routes) change(f func(*Table)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	next := Table{slices.Clone(r.table.Units), map[string]string{}}
+	next := r.table
+	next.Units = slices.Clone(r.table.Units)
+	next.Partitions = map[string]string{}
 	maps.Copy(next.Partitions, r.table.Partitions)
 	f(&next)
 	r.table = next

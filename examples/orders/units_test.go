@@ -243,6 +243,14 @@ func TestGrowthMovesNoOrder(t *testing.T) {
 	assert.Equal(t, []int64{3, 3, 3, 2}, f.calls(), "the creations and the queries, and nothing else")
 }
 
+func TestInstanceStartedAfterGrowthFindsTheAccounts(t *testing.T) {
+	f := newFixture(t, 4)
+	require.NoError(t, f.Open(t.Context(), 3, 100))
+	f.routes.Add(Route{DB: f.links[3], Weight: 10})
+	require.NoError(t, NewUnits(f.routes, testcluster.Timeout).Open(t.Context(), 3, 100))
+	assert.EqualValues(t, 100, sum(t, f), "the account is opened only once")
+}
+
 // Unit 1 moves to cold storage. The first attempt fails because cold storage is down, and the
 // second succeeds. After that, an old order can be refunded without the old database, and the unit
 // receives no new orders.
