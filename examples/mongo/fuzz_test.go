@@ -15,8 +15,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// parseMessage must not panic on any message body. Every command it accepts must have a sort key
-// (sortKey panics on an unknown type).
+// parseMessage and abortRejected must not panic on any message body. Every accepted command must
+// have a sort key (sortKey panics on an unknown type).
 func FuzzMessage(f *testing.F) {
 	g := generator{rand.New(rand.NewPCG(1, 1))}
 	for range 20 {
@@ -24,6 +24,8 @@ func FuzzMessage(f *testing.F) {
 		message := encodeReply(opMsg, 0, g.command())
 		f.Add(message[headerBytes:], false)
 	}
+	// This command belongs to a transaction and has an unsupported type.
+	f.Add(encodeReply(opMsg, 0, startWithInsert("session", bson.MinKey{}))[headerBytes:], false)
 	// An OP_MSG whose only section is an array "d" holding one empty document.
 	f.Add([]byte("\x00\x00\x00\x00\x01\x0b\x00\x00\x00d\x00\x05\x00\x00\x00\x00"), false)
 	// An OP_QUERY on "admin.$cmd" with an empty command. The last argument to Add selects OP_QUERY.
@@ -36,6 +38,8 @@ func FuzzMessage(f *testing.F) {
 			}
 			if command, err := parseMessage(opcode, body); err == nil {
 				sortKey(command)
+			} else {
+				newServer(nil).abortRejected(t.Context(), findCommand(opcode, body))
 			}
 		}
 	})

@@ -202,6 +202,10 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 		"a failed statement": func(id string) {
 			s.handle(ctx, inTransaction(id, "insert", "c", "documents", bson.A{document("_id", id)}))
 		},
+		"a second start": func(id string) { s.handle(ctx, startWithInsert(id, "other")) },
+		"an invalid session field": func(id string) {
+			s.handle(ctx, inTransaction(id, "find", "c", "startTransaction", "no"))
+		},
 		"old age": func(string) { s.expire(time.Now().Add(2 * transactionTTL)) },
 	} {
 		t.Run(name+" ends the transaction", func(t *testing.T) {
@@ -229,6 +233,43 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 		assertError(t, losing.handle(ctx, commit("lost")), maxTimeExpired, labelUnknown)
 		assert.True(t, exists("u"))
 	})
+}
+
+// Each command is rejected before it reaches its session. The application ignores the error and
+// commits, which must not write half of the transaction.
+func TestCommandThatCannotBeParsedAbortsItsTransaction(t *testing.T) {
+	c := newCollection(t)
+	nested := bson.D{}
+	for range 2 * maxDepth {
+		nested = document("a", nested)
+	}
+	for name, rejected := range map[string]func(context.Context) error{
+		"an unsupported type in an array section": func(ctx context.Context) error {
+			_, err := c.InsertOne(ctx, document("price", bson.NewDecimal128(0, 1)))
+			return err
+		},
+		"an unsupported type in the command": func(ctx context.Context) error {
+			return c.FindOneAndDelete(ctx, document("a", bson.MinKey{})).Err()
+		},
+		"deep nesting": func(ctx context.Context) error { return c.FindOneAndDelete(ctx, nested).Err() },
+	} {
+		session, err := c.Database().Client().StartSession()
+		require.NoError(t, err)
+		require.NoError(t, session.StartTransaction())
+		ctx := mongo.NewSessionContext(t.Context(), session)
+		_, err = c.InsertOne(ctx, bson.D{})
+		require.NoError(t, err)
+		require.Error(t, rejected(ctx), name)
+		assert.ErrorContains(t, session.CommitTransaction(ctx), "the transaction was aborted", name)
+	}
+	assert.Zero(t, countAll(t, c))
+}
+
+// The Go driver sends the command first, but the protocol allows any order.
+func TestCommandIsFoundAfterAnArray(t *testing.T) {
+	const flags, emptyArray = "\x00\x00\x00\x00", "\x01\x06\x00\x00\x00d\x00"
+	command := rawDocument([]byte("\x0aping\x00"))
+	assert.Equal(t, command, findCommand(opMsg, append([]byte(flags+emptyArray+"\x00"), command...)))
 }
 
 // The front rejects a snapshot read outside a transaction but serves it inside one.

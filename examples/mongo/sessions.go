@@ -55,6 +55,9 @@ func (s *server) inSession(ctx context.Context, command bson.D, run func(*client
 	args := newArguments(command)
 	id := required[bson.D](args, "lsid")
 	number := required[int64](args, "txnNumber")
+	if args.err != nil {
+		return args.err
+	}
 	start := optional(args, "startTransaction", false)
 	if optional(args, "autocommit", true) {
 		args.fail(illegalOperation.errorf(
@@ -63,9 +66,6 @@ func (s *server) inSession(ctx context.Context, command bson.D, run func(*client
 	name := command[0].Key
 	if name == "commitTransaction" { // server.run checks the other commands
 		args.fail(checkGeneralFields(command))
-	}
-	if args.err != nil {
-		return args.err
 	}
 
 	ses, err := s.session(sortKey(id))
@@ -83,9 +83,15 @@ func (s *server) inSession(ctx context.Context, command bson.D, run func(*client
 
 	// A driver numbers a session's transactions in increasing order. A higher number without
 	// startTransaction belongs to a transaction whose start is unknown to this front.
+	if number < ses.number || number == ses.number && start {
+		args.fail(transactionTooOld.errorf("the session has already started transaction %d", ses.number))
+	}
 	switch {
-	case number < ses.number, number == ses.number && start:
-		return transactionTooOld.errorf("the session has already started transaction %d", ses.number)
+	case args.err != nil:
+		if number == ses.number {
+			ses.abort()
+		}
+		return args.err
 	case start:
 		ses.abort()
 		ses.number = number
@@ -100,6 +106,18 @@ func (s *server) inSession(ctx context.Context, command bson.D, run func(*client
 		return errAborted
 	}
 	return ses.run(ctx, name, run)
+}
+
+// abortRejected aborts the transaction of a command that parseMessage has rejected. Otherwise a
+// commit would succeed without that command's writes. It does nothing unless the command's session
+// id and txnNumber are readable.
+func (s *server) abortRejected(ctx context.Context, command bson.Raw) {
+	id, _, err := cutDocument(command.Lookup("lsid").Value)
+	number, hasNumber := command.Lookup("txnNumber").Int64OK()
+	if err == nil && hasNumber {
+		// The reply doesn't matter: an abort fails only if that transaction isn't open.
+		s.handle(ctx, document("abortTransaction", 1, "lsid", id, "txnNumber", number, "autocommit", false))
+	}
 }
 
 // run runs a command in the session's last transaction.

@@ -74,6 +74,7 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 
 		var reply bson.D
 		if command, err := parseMessage(opcode, body); err != nil {
+			s.abortRejected(ctx, findCommand(opcode, body))
 			reply = errorReply(err)
 		} else {
 			reply = s.handle(ctx, command)
@@ -118,8 +119,7 @@ func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
 	case len(body) > maxMessageBytes:
 		return nil, objectTooLarge.errorf("the message exceeds %d bytes", maxMessageBytes)
 	case opcode == opQuery:
-		_, rest, _ = bytes.Cut(rest, []byte{0}) // the collection; 8 bytes for skip and limit follow
-		command, _, err = cutDocument(rest[min(8, len(rest)):])
+		command, _, err = cutDocument(findCommand(opcode, body))
 		return command, err
 	case flags&0xffff&^(flagChecksum|flagMoreToCome) != 0:
 		// A receiver must reject a message with an unknown flag in the low 16 bits.
@@ -147,6 +147,23 @@ func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
 		err = errMalformed
 	}
 	return append(command, arrays...), err
+}
+
+// findCommand returns the bytes of a message from the start of its command, without checking them.
+// The result is empty if there is no command. It takes the same arguments as parseMessage.
+func findCommand(opcode uint32, body []byte) bson.Raw {
+	rest := body[4:]
+	if opcode == opQuery {
+		_, rest, _ = bytes.Cut(rest, []byte{0}) // the collection; 8 bytes for skip and limit follow
+		return rest[min(8, len(rest)):]
+	}
+	for len(rest) > 0 && rest[0] != 0 { // skip the arrays that precede the command
+		var err error
+		if _, rest, err = cutSized(rest[1:]); err != nil {
+			return nil
+		}
+	}
+	return rest[min(1, len(rest)):]
 }
 
 // cutSized splits b after its first part, a length-prefixed document or section.
