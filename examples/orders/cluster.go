@@ -22,19 +22,25 @@ func (c Cluster) run(ctx context.Context, f func(records) error) error {
 }
 
 // Create implements Service. The transaction that creates the order also writes a record mapping
-// the cart to the order number. Create can therefore safely retry after a commit with an unknown
+// the cart to its new order. Create can therefore safely retry after a commit with an unknown
 // outcome: if the first attempt took effect, the second finds its order.
 func (c Cluster) Create(ctx context.Context, cart Cart) (number string, err error) {
 	key := fmt.Sprintf("cart/%q/%s", cart.Merchant, cart.ID)
 	for range createAttempts {
 		err = c.run(ctx, func(r records) (err error) {
-			if err := r.get(key, &number); !errors.Is(err, ErrNotFound) {
-				return err // nil if the cart already has an order, in which case number is now set
+			var first Order
+			err = r.get(key, &first)
+			number = first.Number
+			if err == nil && first.Cart.Cents != cart.Cents {
+				return ErrID
+			}
+			if !errors.Is(err, ErrNotFound) {
+				return err // nil if the cart already has an order
 			}
 			if number, err = r.create("", cart); err != nil { // the number needs no prefix here
 				return err
 			}
-			return r.put(key, number)
+			return r.put(key, Order{number, cart, Created})
 		})
 		if !errors.Is(err, client.ErrUndetermined) {
 			break

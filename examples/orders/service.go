@@ -8,12 +8,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"unicode/utf8"
 
 	"tinykv/kv/client"
 )
 
-// Service is an order system. If a call returns an error other than ErrNotFound, ErrState or
-// ErrAmount, it may or may not have taken effect.
+// Service is an order system. If a call returns an error other than ErrNotFound, ErrState,
+// ErrAmount or ErrID, it may or may not have taken effect.
 type Service interface {
 	// Create returns an order number for a cart.
 	Create(ctx context.Context, cart Cart) (number string, err error)
@@ -38,6 +39,7 @@ var (
 	ErrNotFound = errors.New("no such order or account")
 	ErrState    = errors.New("the order's state doesn't allow that")
 	ErrAmount   = errors.New("the amount isn't positive, or exceeds the balance")
+	ErrID       = errors.New("the id belongs to a different request, or isn't valid UTF-8")
 )
 
 // createAttempts is how many times each design tries to create an order.
@@ -71,12 +73,16 @@ const (
 // stateBefore maps each state to the only state an order can reach it from.
 var stateBefore = map[State]State{Paid: Created, Closed: Created, Refunded: Paid}
 
-// Transfer is a payment between two accounts.
+// Transfer is a payment between two accounts. The sender chooses its ID.
 type Transfer struct {
 	ID       string
 	From, To int
 	Cents    int64
 }
+
+// key identifies a transfer. It includes the sender because a unit can't know which ids the senders
+// in other units have used.
+func (t Transfer) key() string { return fmt.Sprintf("%d/%s", t.From, t.ID) }
 
 // Database runs transactions. client.Client implements it.
 type Database interface {
@@ -88,8 +94,8 @@ type Database interface {
 //	order/NUMBER     the order
 //	payment/NUMBER   the cents that the buyer has paid
 //	account/N        the balance
-//	debit/ID         the transfer has left its account
-//	credit/ID        the transfer has reached its account
+//	debit/FROM/ID    a transfer that has left its account
+//	credit/FROM/ID   a transfer that has reached its account
 type records struct {
 	ctx    context.Context
 	txn    *client.Txn
@@ -183,25 +189,33 @@ func (r records) debit(t Transfer) error {
 	if t.Cents <= 0 {
 		return ErrAmount
 	}
-	return r.book("debit/"+t.ID, t.From, -t.Cents)
+	if !utf8.ValidString(t.ID) { // JSON would change the id
+		return ErrID
+	}
+	return r.book("debit/", t, t.From, -t.Cents)
 }
 
-func (r records) credit(t Transfer) error { return r.book("credit/"+t.ID, t.To, t.Cents) }
+func (r records) credit(t Transfer) error { return r.book("credit/", t, t.To, t.Cents) }
 
-// book adds cents, which may be negative, to an account's balance. It also writes a record, with
-// entry as its key, to mark the change as done. If that record already exists, book does nothing.
-func (r records) book(entry string, account int, cents int64) error {
-	var balance int64
-	if err := r.get(entry, new(int64)); !errors.Is(err, ErrNotFound) {
-		return err // nil if the amount is already booked
+// book adds cents, which may be negative, to an account's balance. It also saves t in a record of
+// the given kind to mark the change as done. If that record already exists, book changes nothing.
+func (r records) book(kind string, t Transfer, account int, cents int64) error {
+	var booked Transfer
+	err := r.get(kind+t.key(), &booked)
+	if err == nil && booked != t {
+		return ErrID
 	}
+	if !errors.Is(err, ErrNotFound) {
+		return err // nil if the call is a retry
+	}
+	var balance int64
 	if err := r.get(accountKey(account), &balance); err != nil {
 		return err
 	}
 	if balance+cents < 0 {
 		return ErrAmount
 	}
-	if err := r.put(entry, cents); err != nil {
+	if err := r.put(kind+t.key(), t); err != nil {
 		return err
 	}
 	return r.put(accountKey(account), balance+cents)

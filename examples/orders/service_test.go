@@ -76,6 +76,7 @@ func TestInvalidRequestsChangeNothing(t *testing.T) {
 		assert.ErrorIs(t, s.Transfer(ctx, Transfer{ID: "b", From: 0, To: 1, Cents: -1}), ErrAmount)
 		assert.ErrorIs(t, s.Transfer(ctx, Transfer{ID: "c", From: 0, To: 2, Cents: 1}), ErrNotFound)
 		assert.ErrorIs(t, s.Transfer(ctx, Transfer{ID: "d", From: -5, To: 1, Cents: 1}), ErrNotFound)
+		assert.ErrorIs(t, s.Transfer(ctx, Transfer{ID: "\xff", From: 0, To: 1, Cents: 1}), ErrID)
 		assert.EqualValues(t, 200, sum(t, s))
 	})
 }
@@ -92,6 +93,41 @@ func TestRepeatedTransferMovesMoneyOnce(t *testing.T) {
 		assert.NoError(t, s.Transfer(ctx, Transfer{ID: "rest", From: 0, To: 1, Cents: 40}))
 		assert.EqualValues(t, 100, sum(t, s))
 	})
+}
+
+// With units, the three accounts are in different units. The sender has no money left, so a second
+// credit would create money.
+func TestTransferIDCannotBeReused(t *testing.T) {
+	inBothDesigns(t, func(t *testing.T, s Service) {
+		ctx := t.Context()
+		for account := range 3 {
+			require.NoError(t, s.Open(ctx, account, 100))
+		}
+		require.NoError(t, s.Transfer(ctx, Transfer{ID: "a", From: 0, To: 1, Cents: 100}))
+		assert.ErrorIs(t, s.Transfer(ctx, Transfer{ID: "a", From: 0, To: 2, Cents: 100}), ErrID, "another receiver")
+		assert.ErrorIs(t, s.Transfer(ctx, Transfer{ID: "a", From: 0, To: 1, Cents: 5}), ErrID, "another amount")
+		assert.EqualValues(t, 300, sum(t, s))
+	})
+}
+
+func TestTwoSendersMayChooseTheSameTransferID(t *testing.T) {
+	inBothDesigns(t, func(t *testing.T, s Service) {
+		ctx := t.Context()
+		for account := range 3 {
+			require.NoError(t, s.Open(ctx, account, 100))
+		}
+		require.NoError(t, s.Transfer(ctx, Transfer{ID: "a", From: 0, To: 2, Cents: 100}))
+		require.NoError(t, s.Transfer(ctx, Transfer{ID: "a", From: 1, To: 2, Cents: 100}))
+		assert.NoError(t, s.Transfer(ctx, Transfer{ID: "all", From: 2, To: 0, Cents: 300}), "both have arrived")
+	})
+}
+
+func TestCartIDCannotBeReusedInTheCluster(t *testing.T) {
+	s := Cluster{DB: testcluster.Start(t, 1).Client}
+	_, err := s.Create(t.Context(), Cart{ID: "a", Cents: 1})
+	require.NoError(t, err)
+	_, err = s.Create(t.Context(), Cart{ID: "a", Cents: 500})
+	assert.ErrorIs(t, err, ErrID)
 }
 
 // The test runs the whole fault schedule on both designs and checks the counts. None of them

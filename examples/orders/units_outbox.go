@@ -34,7 +34,7 @@ func (u *Units) Transfer(ctx context.Context, t Transfer) error {
 		if err := r.debit(t); err != nil {
 			return err
 		}
-		return r.put("outbox/"+t.ID, t)
+		return r.put("outbox/"+t.key(), t)
 	})
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (u *Units) deliver(ctx context.Context, t Transfer) error {
 		return err
 	}
 	return u.write(ctx, u.home(t.From), func(r records) error {
-		return r.txn.Delete([]byte(r.prefix + "outbox/" + t.ID))
+		return r.txn.Delete([]byte(r.prefix + "outbox/" + t.key()))
 	})
 }
 
