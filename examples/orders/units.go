@@ -82,7 +82,8 @@ func (u *Units) Change(ctx context.Context, number string, to State) error {
 }
 
 // inEachUnit calls f in one read transaction per unit, continuing even if a unit fails. The
-// transactions run sequentially, so they don't share a snapshot.
+// transactions run sequentially, so they don't share a snapshot. With a stale route table, it
+// misses the units that were added later.
 func (u *Units) inEachUnit(ctx context.Context, f func(records) error) error {
 	var errs []error
 	for i := range u.routes.Table().Units {

@@ -4,11 +4,17 @@
 // those writes would be lost. To prevent this, the move first sets a fence key in the old database.
 // Every transaction reads that key and fails if it is set. A transaction that writes also locks the
 // key, so it conflicts with a move that sets the key concurrently.
+//
+// Such a service may also repeat the move. The fence therefore holds the id of the destination, so
+// the unit can't move to a second one. And the copy never overwrites a record, because the
+// destination's record may be newer.
 
 package main
 
 import (
+	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
@@ -43,15 +49,20 @@ func (u *Units) read(ctx context.Context, unit int, f func(records) error) error
 	ctx, cancel := context.WithTimeout(ctx, u.timeout)
 	defer cancel()
 	return units[unit-1].DB.Run(ctx, func(txn *client.Txn) error {
-		_, fenced, err := txn.Get(ctx, fenceKey(unit, txn.StartTS()))
-		switch {
-		case err != nil:
+		if err := checkFence(ctx, txn, unit); err != nil {
 			return err
-		case fenced:
-			return errMoved
 		}
 		return f(records{ctx, txn, unitPrefix(unit)})
 	})
+}
+
+// checkFence returns errMoved if a unit's fence is set.
+func checkFence(ctx context.Context, txn *client.Txn, unit int) error {
+	_, fenced, err := txn.Get(ctx, fenceKey(unit, txn.StartTS()))
+	if err == nil && fenced {
+		return errMoved
+	}
+	return err
 }
 
 // write is like read but also locks the fence key, so the transaction can't commit after the fence
@@ -66,26 +77,35 @@ func (u *Units) write(ctx context.Context, unit int, f func(records) error) erro
 }
 
 // MoveToCold moves a unit's records to another database, which may also hold other units. The
-// orders keep their numbers but are unavailable during the copy. If it fails, call it again.
+// orders keep their numbers but are unavailable during the copy. If it fails, call it again with
+// the same database.
 func (u *Units) MoveToCold(ctx context.Context, unit int, cold Database) error {
 	hot := u.routes.Table().Units[unit-1].DB
 	if hot == cold {
 		return nil
+	}
+	destination, err := destinationID(ctx, cold, unit)
+	if err != nil {
+		return err
 	}
 
 	// Stop sending new orders to the unit, and set the fence. After that, its records can't change.
 	u.routes.Edit(unit, func(r *Route) { r.Full = true })
 	var fence []client.Pair
 	for n := range uint64(fenceKeys) {
-		fence = append(fence, client.Pair{Key: fenceKey(unit, n)})
+		fence = append(fence, client.Pair{Key: fenceKey(unit, n), Value: destination})
 	}
-	if err := setAll(ctx, hot, fence); err != nil {
+	fenced, err := setMissing(ctx, hot, fence)
+	if err != nil {
 		return err
+	}
+	if !bytes.Equal(fenced[0], destination) { // an earlier move chose another database
+		return errMoved
 	}
 
 	// Copy the records, then switch the route.
 	var pairs []client.Pair
-	err := hot.Run(ctx, func(txn *client.Txn) (err error) {
+	err = hot.Run(ctx, func(txn *client.Txn) (err error) {
 		pairs, err = txn.Scan(ctx, below(unitPrefix(unit)), math.MaxInt)
 		return err
 	})
@@ -93,7 +113,7 @@ func (u *Units) MoveToCold(ctx context.Context, unit int, cold Database) error {
 		return err
 	}
 	for batch := range slices.Chunk(pairs, copyBatch) {
-		if err := setAll(ctx, cold, batch); err != nil {
+		if _, err := setMissing(ctx, cold, batch); err != nil {
 			return err
 		}
 	}
@@ -101,14 +121,40 @@ func (u *Units) MoveToCold(ctx context.Context, unit int, cold Database) error {
 	return nil
 }
 
-// setAll writes pairs in one transaction.
-func setAll(ctx context.Context, db Database, pairs []client.Pair) error {
-	return db.Run(ctx, func(txn *client.Txn) error {
-		for _, pair := range pairs {
+// destinationID returns the random id of a database that a unit is about to move to. It returns
+// errMoved if the unit has already left that database, because a fence is never removed.
+func destinationID(ctx context.Context, db Database, unit int) ([]byte, error) {
+	if err := db.Run(ctx, func(txn *client.Txn) error { return checkFence(ctx, txn, unit) }); err != nil {
+		return nil, err
+	}
+	ids, err := setMissing(ctx, db, []client.Pair{{Key: []byte("orders/id"), Value: []byte(rand.Text())}})
+	if err != nil {
+		return nil, err
+	}
+	return ids[0], nil
+}
+
+// setMissing writes the pairs whose keys don't exist yet, in one transaction. It returns the value
+// that each key has afterwards.
+func setMissing(ctx context.Context, db Database, pairs []client.Pair) (values [][]byte, err error) {
+	var keys [][]byte
+	for _, pair := range pairs {
+		keys = append(keys, pair.Key)
+	}
+	err = db.Run(ctx, func(txn *client.Txn) (err error) {
+		if values, err = txn.BatchGet(ctx, keys); err != nil {
+			return err
+		}
+		for i, pair := range pairs {
+			if values[i] != nil {
+				continue
+			}
+			values[i] = pair.Value
 			if err := txn.Set(pair.Key, pair.Value); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+	return values, err
 }

@@ -251,14 +251,14 @@ func TestInstanceStartedAfterGrowthFindsTheAccounts(t *testing.T) {
 	assert.EqualValues(t, 100, sum(t, f), "the account is opened only once")
 }
 
-// Unit 1 moves to cold storage. The first attempt fails because cold storage is down, and the
+// Unit 1 moves to cold storage. The first attempt fails because cold storage goes down, and the
 // second succeeds. After that, an old order can be refunded without the old database, and the unit
 // receives no new orders.
 func TestOrdersKeepTheirNumbersInColdStorage(t *testing.T) {
 	f := newFixture(t, 5)
 	number := create(t, f, 3)[0]
 	require.NoError(t, f.Change(t.Context(), number, Paid))
-	f.links[4].down.Store(true)
+	f.links[0].beforeCommit = func() { f.links[4].down.Store(true) } // while the move sets the fence
 	require.ErrorIs(t, f.MoveToCold(t.Context(), 1, f.links[4]), errDown)
 	f.links[4].down.Store(false)
 	require.NoError(t, f.MoveToCold(t.Context(), 1, f.links[4]))
@@ -277,6 +277,33 @@ func TestMoveToColdStorageLosesNoPayment(t *testing.T) {
 	f.links[0].beforeCommit = func() { require.NoError(t, f.MoveToCold(t.Context(), 1, f.links[4])) }
 	assert.ErrorIs(t, stale.Change(t.Context(), number, Paid), errMoved, "a payment that began before the move")
 	assert.Equal(t, Created, stateOf(t, f, number))
+}
+
+func TestRepeatedMoveToColdStorageUndoesNoPayment(t *testing.T) {
+	f := newFixture(t, 5)
+	number := create(t, f, 1)[0]
+	stale := NewUnits(&Routes{table: f.routes.Table()}, testcluster.Timeout)
+	require.NoError(t, f.MoveToCold(t.Context(), 1, f.links[4]))
+	require.NoError(t, f.Change(t.Context(), number, Paid))
+	require.NoError(t, stale.MoveToCold(t.Context(), 1, f.links[4]))
+	assert.Equal(t, Paid, stateOf(t, f, number))
+}
+
+// With two live copies, an order could be paid in one and closed in the other.
+func TestUnitCannotMoveToTwoDatabases(t *testing.T) {
+	f := newFixture(t, 5)
+	stale := NewUnits(&Routes{table: f.routes.Table()}, testcluster.Timeout)
+	require.NoError(t, f.MoveToCold(t.Context(), 1, f.links[4]))
+	assert.ErrorIs(t, stale.MoveToCold(t.Context(), 1, testcluster.Start(t, 1).Client), errMoved)
+}
+
+// The old database still has its fence, so the unit's orders would be unreachable there.
+func TestUnitCannotMoveBack(t *testing.T) {
+	f := newFixture(t, 5)
+	number := create(t, f, 1)[0]
+	require.NoError(t, f.MoveToCold(t.Context(), 1, f.links[4]))
+	assert.ErrorIs(t, f.MoveToCold(t.Context(), 1, f.links[0]), errMoved)
+	assert.NoError(t, f.Change(t.Context(), number, Paid))
 }
 
 // The service crashes while transferring 30 cents between two units, after 1, 2 or 3 of the
