@@ -59,7 +59,7 @@ func Main(name, port, try string, newServer func(*client.Client) Server) {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	listener, err := net.Listen("tcp", *addr)
+	listener, err := listen(*addr)
 	if err != nil {
 		log.Fatalf("%v: choose another address with -addr (or ADDR= with make)", err)
 	}
@@ -69,6 +69,14 @@ func Main(name, port, try string, newServer func(*client.Client) Server) {
 	fmt.Printf("There is no authentication: any program that can reach this address can read and change the data.\n")
 	fmt.Printf("Try:  "+try+"\nctrl-C stops this front end. The data stays in the cluster.\n", actualPort)
 	Serve(ctx, listener, newServer(c))
+}
+
+// listen listens on addr. It rejects an empty address, which would mean every interface.
+func listen(addr string) (net.Listener, error) {
+	if addr == "" {
+		return nil, errors.New("the address to listen on is empty")
+	}
+	return net.Listen("tcp", addr)
 }
 
 // SurviveBrokenPipe makes a write to a closed output fail instead of killing the process. If the

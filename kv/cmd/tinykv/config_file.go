@@ -19,8 +19,6 @@ import (
 
 	"github.com/BurntSushi/toml"
 	"github.com/spf13/cobra"
-
-	"tinykv/internal/sys/tilde"
 )
 
 // configFlag is the flag that names the file.
@@ -60,7 +58,10 @@ func applyConfig(cmd *cobra.Command, path string) error {
 			return fmt.Errorf("%s: %s: %w", path, name, err)
 		}
 	}
-	return tilde.CheckFlags(cmd.Flags())
+	if err := checkFlags(cmd.Flags()); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
 }
 
 // settingText formats a TOML value as a command-line argument.

@@ -26,7 +26,6 @@ import (
 
 	"tinykv/internal/screen"
 	"tinykv/internal/screen/help"
-	"tinykv/internal/sys/tilde"
 )
 
 func main() {
@@ -48,7 +47,7 @@ func newRootCommand() *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return tilde.CheckFlags(cmd.Flags()) },
+		PersistentPreRunE: checkCommandLine,
 	}
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
