@@ -31,20 +31,32 @@ import (
 // so the server holds such a response until the client reads it.
 const largeBytes = 4 * smallBytes
 
-// countingStorage counts snapshots and writes.
+// countingStorage counts snapshots, writes, and the bytes that its snapshots return from Get.
 type countingStorage struct {
 	engineStorage
-	snapshots, writes atomic.Int64
+	snapshots, writes, bytesRead atomic.Int64
 }
 
 func (s *countingStorage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
 	s.snapshots.Add(1)
-	return s.engineStorage.Snapshot(ctx, rc)
+	snap, err := s.engineStorage.Snapshot(ctx, rc)
+	return countingSnapshot{snap, &s.bytesRead}, err
 }
 
 func (s *countingStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *engine.Batch) error {
 	s.writes.Add(1)
 	return s.engineStorage.Write(ctx, rc, b)
+}
+
+type countingSnapshot struct {
+	engine.Snapshot
+	bytesRead *atomic.Int64
+}
+
+func (s countingSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
+	value, err := s.Snapshot.Get(cf, key)
+	s.bytesRead.Add(int64(len(value)))
+	return value, err
 }
 
 // withLargeValue runs f in virtual time, with a server that has a large value under the key
@@ -370,6 +382,26 @@ func TestScanOmitsValuesThatExceedOneResponse(t *testing.T) {
 	require.Len(t, scan.GetPairs(), 1, "one pair without a key carries the error of the whole scan")
 	assert.Empty(t, scan.GetPairs()[0].GetKey())
 	assert.Contains(t, scan.GetPairs()[0].GetError().GetAbort(), txn.ErrResultTooLarge.Error())
+}
+
+// A scan must stop reading values once it knows that it will omit them. A standalone store has only
+// one region, so nothing else bounds that work, and our client repeats it for every page.
+func TestScanDoesNotReadTheValuesItOmits(t *testing.T) {
+	storage := &countingStorage{}
+	storage.engineStorage, _ = newEngineStorage(t)
+	srv := newTestServer(t, storage, Options{})
+	mutations, keys := rows(0, txn.MaxResultSize/txn.MaxValueSize+2, make([]byte, txn.MaxValueSize))
+	for i, key := range keys {
+		prewrite := &kvrpcpb.PrewriteRequest{StartVersion: 1, PrimaryLock: key, Mutations: mutations[i : i+1]}
+		require.Empty(t, must(srv.kv.KvPrewrite(srv.ctx(), prewrite)).GetErrors())
+	}
+	commit := &kvrpcpb.CommitRequest{StartVersion: 1, CommitVersion: 2, Keys: keys}
+	require.Nil(t, must(srv.kv.KvCommit(srv.ctx(), commit)).GetError())
+
+	storage.bytesRead.Store(0)
+	scan := must(srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Limit: 100, Version: 5}))
+	require.Len(t, scan.GetPairs(), len(keys))
+	assert.LessOrEqual(t, storage.bytesRead.Load(), int64(txn.MaxResultSize+txn.MaxValueSize))
 }
 
 // The primary keys in the locks add up to more than txn.MaxResultSize. Requests that would return

@@ -89,27 +89,25 @@ func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb
 // Locked keys keep their own error. Empty values are returned as they are, because TiKV's Go client
 // would skip their keys if it had to read them separately.
 func scanWithoutValues(snap engine.Snapshot, options txn.ScanOptions, read txn.Read) ([]txn.Pair, error) {
-	keysOnly := options
-	keysOnly.KeyOnly = true
-	pairs, err := txn.Scan(snap, keysOnly, read)
-	if err != nil {
-		return nil, err
-	}
-	values, err := txn.NewIterator(snap, options, read) // visits the same keys
-	if err != nil {
-		return nil, err
-	}
-	for i := range pairs {
-		pair, ok := values.Next()
-		isEmpty := ok && pair.Err == nil && len(pair.Value) == 0
-		if !isEmpty && pairs[i].Err == nil {
-			pairs[i].Err = txn.ErrResultTooLarge
+	pairs, err := txn.Scan(withoutLongValues{snap}, options, read)
+	for i, pair := range pairs {
+		if len(pair.Value) > 0 {
+			pairs[i] = txn.Pair{Key: pair.Key, Err: txn.ErrResultTooLarge}
 		}
 	}
-	if err := values.Close(); err != nil {
-		return nil, err
+	return pairs, err
+}
+
+// withoutLongValues is a snapshot that returns a one-byte placeholder for every long value. A long
+// value is never empty, and the long values of one scan can add up to gigabytes.
+type withoutLongValues struct{ engine.Snapshot }
+
+// Get implements engine.Snapshot.
+func (s withoutLongValues) Get(cf engine.CF, key []byte) ([]byte, error) {
+	if cf == engine.Default {
+		return []byte{0}, nil
 	}
-	return pairs, nil
+	return s.Snapshot.Get(cf, key)
 }
 
 // KvScanLock returns up to limit locks in a range, from transactions that started at or below
