@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -329,6 +330,8 @@ func (c *Client) connect(addr string) (*grpc.ClientConn, error) {
 		// Use fixed flow-control window sizes. Otherwise gRPC answers each timestamp with a ping to
 		// measure bandwidth.
 		grpc.WithStaticStreamWindowSize(1 << 20), grpc.WithStaticConnWindowSize(1 << 20),
+		// A list of regions with long keys exceeds gRPC's default limit of 4 MiB.
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		// Region heartbeats get no response, so the sender can't tell when the scheduler is hung or
 		// unreachable. An unanswered keepalive ping ends the heartbeat stream.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: attemptTimeout}),

@@ -504,3 +504,27 @@ func TestInvalidAddressIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// One page of these regions is larger than gRPC's default limit of 4 MiB.
+func TestAllRegionsWithLongKeys(t *testing.T) {
+	const regions = 150
+	n := newNetwork()
+	n.scheduler(t, addr, newMember())
+	c := n.client(t, addr)
+	bootstrap(t, c)
+	var start []byte
+	for i := uint64(1); i <= regions; i++ {
+		r := region.Region{
+			ID: 2 * i, Range: region.Range{Start: start}, Epoch: region.Epoch{ConfVer: 1, Version: regions},
+			Peers: []region.Peer{{ID: 2*i + 1, StoreID: 1}},
+		}
+		if i < regions {
+			r.Range.End = fmt.Appendf(nil, "%08192d", i)
+		}
+		require.NoError(t, c.ReportBatchSplit(t.Context(), []region.Region{r}))
+		start = r.Range.End
+	}
+	all, err := c.AllRegions(t.Context())
+	require.NoError(t, err)
+	assert.Len(t, all, regions)
+}

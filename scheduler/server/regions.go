@@ -21,7 +21,7 @@ import (
 
 const (
 	// defaultScanLimit applies to a ScanRegions call with no limit. maxScanLimit caps the response
-	// at about 10 MB.
+	// at about 10 MB if the keys are short.
 	defaultScanLimit = 128
 	maxScanLimit     = 65536
 	// regionSaveInterval is the minimum time between writes of the regions. A burst of splits costs
