@@ -3,6 +3,7 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -122,6 +123,8 @@ func (s *Server) SplitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest
 		}
 	}
 
+	slices.SortFunc(left, bytes.Compare)
+	left = slices.CompactFunc(left, bytes.Equal) // otherwise a repeated key would count as finished
 	total := len(left)
 	backoff := minSplitBackoff
 	retries := cmp.Or(req.GetRetryLimit(), defaultSplitRetries)

@@ -110,6 +110,7 @@ func TestSplitRegionsAsksTheLeadersStore(t *testing.T) {
 	res := split("g") // no leader has been reported yet
 	assert.Contains(t, res.Header.Error.GetMessage(), "leader")
 	assert.Zero(t, res.FinishedPercentage)
+	assert.Zero(t, split("g", "g").FinishedPercentage, "a repeated key counts once")
 
 	// Report the leader of region 2. A valid heartbeat gets no response, so follow it with an
 	// invalid one, whose response shows that the server has processed the first.
