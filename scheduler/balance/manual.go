@@ -83,6 +83,8 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 		case !target.accepts:
 			return nil, notNow("store %d can't take a replica: it is disconnected, stuck or low on space, "+
 				"or a learner has just failed there", to)
+		case !onTarget && target.adding >= all.addLimit:
+			return nil, notNow("store %d is busy receiving other replicas: wait, or raise max-snapshot-count", to)
 		}
 	}
 

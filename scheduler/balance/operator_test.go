@@ -180,6 +180,21 @@ func TestOrderWithoutAResultIsRepeatedLessAndLessOften(t *testing.T) {
 	assert.Equal(t, []int64{100, 200, 400, 800, 1600, 3200, 6400}, repeated)
 }
 
+func TestAdministratorWaitsForAStoreThatReceivesEnoughReplicas(t *testing.T) {
+	s := balancetest.New(test{t}, fixedSeed, balance.Options{AddLimit: 1}, storesWithoutZone(3)...)
+	s.AddRegions(2, replicasPerRegion)
+	target := s.Join("", oneTiB)
+	first, second := s.Regions()[0].Region.ID, s.Regions()[1].Region.ID
+	_, err := s.Balancer.MoveReplica(s.View, first, 3, target, s.Now)
+	require.NoError(t, err)
+	_, err = s.Balancer.MoveReplica(s.View, second, 3, target, s.Now)
+	require.ErrorIs(t, err, balance.ErrNotNow)
+
+	s.Balancer.Cancel(first, s.Now)
+	_, err = s.Balancer.MoveReplica(s.View, second, 3, target, s.Now)
+	assert.NoError(t, err)
+}
+
 func TestAdministratorRemovesALearnerThatDoesNotCatchUp(t *testing.T) {
 	s := moving(t)
 	id := s.Regions()[0].Region.ID
