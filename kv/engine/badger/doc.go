@@ -14,6 +14,8 @@
 //     writes a number and reads it back (commit.go).
 //   - A failed flush only logs an error message, and later writes hang: any such message terminates
 //     the process (open.go).
+//   - If a flush can't write the manifest, badger reports nothing and deletes old logs anyway, and
+//     later writes hang: we keep enough logs for a restart to find every write (open.go).
 //   - A point get in an old snapshot can miss a key: reads use an iterator (transaction.go).
 //   - Tables have no checksums: each value has one (checksum.go).
 //   - Badger modifies the keys and values we pass to it: we pass copies (transaction.go).

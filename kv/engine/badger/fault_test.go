@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/Connor1996/badger"
 	"github.com/stretchr/testify/assert"
@@ -49,7 +50,7 @@ func TestFailedSyncIsNotAcknowledged(t *testing.T) {
 	require.NoError(t, err)
 	defer r.Close()
 	defer w.Close()
-	replaceLog(t, e, w)
+	replaceFile(t, e, ".vlog", w)
 	assert.ErrorIs(t, fatalError(t, e, 10), errLostCommit)
 }
 
@@ -61,7 +62,7 @@ func TestFailedWriteIsNotAcknowledged(t *testing.T) {
 		prerequisite.Missing(t, "needs /dev/full: %v", err)
 	}
 	defer full.Close()
-	replaceLog(t, e, full)
+	replaceFile(t, e, ".vlog", full)
 	assert.ErrorIs(t, fatalError(t, e, 10), errLostCommit)
 }
 
@@ -88,6 +89,48 @@ func TestFailedFlushEndsTheProcess(t *testing.T) {
 		}
 	}()
 	assert.ErrorContains(t, <-end, "opening file")
+}
+
+// If badger can't write its manifest, it stops flushing without a message, but treats the flush as
+// done and deletes the logs behind it. Writes continue until all memtables are full.
+func TestFailedManifestWriteLosesNothing(t *testing.T) {
+	e := openToFail(t)
+	value := strings.Repeat("x", 1<<20)
+	acknowledged := 0
+	writeUpTo := func(n int) {
+		for ; acknowledged < n; acknowledged++ {
+			require.NoError(t, e.Write(oneForTest(fmt.Sprint(acknowledged), value), engine.Synced))
+		}
+	}
+
+	// A memtable holds 7 values and a log 16, so the third flush is the first to pass a log.
+	writeUpTo(20)
+	require.Eventually(t, func() bool { return len(e.db.Tables()) == 2 }, time.Minute, 10*time.Millisecond)
+	r, w, err := os.Pipe() // a pipe can't be synced
+	require.NoError(t, err)
+	defer r.Close()
+	defer w.Close()
+	replaceFile(t, e, "MANIFEST", w)
+	writeUpTo(22)
+
+	// Wait until the third flush has sent its manifest record into the pipe.
+	require.NoError(t, r.SetReadDeadline(time.Now().Add(time.Minute)))
+	_, err = r.Read(make([]byte, 1))
+	require.NoError(t, err)
+	writeUpTo(40)
+
+	restarted := filepath.Join(t.TempDir(), "copy")
+	require.NoError(t, os.CopyFS(restarted, os.DirFS(e.dir)))
+	e, err = Open(restarted, Options{NoCompaction: true})
+	require.NoError(t, err)
+	defer e.Close()
+	s, err := e.Snapshot()
+	require.NoError(t, err)
+	defer s.Close()
+	for i := range acknowledged {
+		_, err := s.Get(engine.Default, fmt.Append(nil, i))
+		assert.NoError(t, err, "write %d", i)
+	}
 }
 
 // TestOldSnapshotFindsItsKeys checks that our point read, unlike badger's own, doesn't miss keys in
@@ -238,8 +281,9 @@ func oneForTest(key, value string) *engine.Batch {
 	return &b
 }
 
-// replaceLog replaces badger's open log file with f, keeping the same file descriptor.
-func replaceLog(t *testing.T, e *Engine, f *os.File) {
+// replaceFile replaces badger's open file whose name ends in suffix with f, keeping the same file
+// descriptor.
+func replaceFile(t *testing.T, e *Engine, suffix string, f *os.File) {
 	t.Helper()
 	const fds = "/proc/self/fd"
 	entries, err := os.ReadDir(fds)
@@ -248,7 +292,7 @@ func replaceLog(t *testing.T, e *Engine, f *os.File) {
 	}
 	for _, entry := range entries {
 		target, err := os.Readlink(filepath.Join(fds, entry.Name()))
-		if err != nil || filepath.Dir(target) != e.dir || !strings.HasSuffix(target, ".vlog") {
+		if err != nil || filepath.Dir(target) != e.dir || !strings.HasSuffix(target, suffix) {
 			continue
 		}
 		var fd int
@@ -258,5 +302,5 @@ func replaceLog(t *testing.T, e *Engine, f *os.File) {
 		unix.CloseOnExec(fd)
 		return
 	}
-	t.Fatal("badger has no log file open in", e.dir)
+	t.Fatalf("badger has no file *%s open in %s", suffix, e.dir)
 }

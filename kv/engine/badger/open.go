@@ -23,6 +23,11 @@ const (
 	cacheBytes    = 16 << 20 // for table blocks
 	valueLogBytes = 16 << 20 // preallocated: most of a fresh store's disk usage
 
+	// valueLogFiles is how many log files badger keeps. It may delete older ones before its
+	// manifest lists their tables, so these must hold everything that can be unflushed: four
+	// memtables, and the transactions that reach into them at either end.
+	valueLogFiles = 6
+
 	// logBufferBytes is the size of the write buffer for badger's value log. When the buffer is
 	// full, badger writes it out and ignores any error, so it must hold a whole transaction. Each
 	// entry has up to 30 bytes of overhead, which MaxBatchSize includes (engine.OpOverhead). The
@@ -41,6 +46,7 @@ func badgerOptions(dir string, opts Options) badger.Options {
 	o.MaxTableSize = tableBytes
 	o.MaxCacheSize = cacheBytes
 	o.ValueLogFileSize = valueLogBytes
+	o.ValueLogMaxNumFiles = valueLogFiles
 	o.ValueThreshold = 0 // keep all values in tables; blob files would need garbage collection
 	o.LevelOneSize = 8 * tableBytes
 	o.NumMemtables = 2
