@@ -166,6 +166,9 @@ func (it *iterator) Value() []byte {
 	if it.at != onPair {
 		return nil
 	}
+	if it.value == nil { // an empty value, before the buffer has been allocated
+		return []byte{}
+	}
 	return it.value
 }
 
