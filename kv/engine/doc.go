@@ -16,7 +16,7 @@
 //     recent of the other batches, but if a batch survives, so do all earlier ones.
 //  4. After a disk error, the engine rejects all writes: see doc/architecture/fault-model.md.
 //  5. Corrupt data results in ErrCorrupt, either when the engine is opened or when the data is
-//     read. A read never returns a wrong value.
+//     read. A read never returns a wrong value. Badger checks only values: see its package comment.
 //  6. Column families are independent.
 //
 // Example:

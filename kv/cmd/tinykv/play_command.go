@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -116,7 +115,7 @@ failed.`,
 			return runPlay(cmd.Context(), f, t)
 		},
 	}
-	cmd.Flags().StringVar(&f.engine, "engine", open.Default, "storage engine: "+strings.Join(open.Names, ", "))
+	cmd.Flags().StringVar(&f.engine, "engine", open.Default, engineUsage)
 	cmd.Flags().IntVar(&f.stores, "stores", 3,
 		"number of stores; 1 means a standalone store, the only one that can use badger")
 	cmd.Flags().StringVar(&f.with, "with", "",

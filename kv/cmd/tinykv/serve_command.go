@@ -44,6 +44,10 @@ var clusterFlags = []string{
 // readModes are the values of --reads.
 var readModes = map[string]raft.ReadMode{"lease": raft.ReadLease, "index": raft.ReadQuorum}
 
+// engineUsage is the help text for --engine.
+var engineUsage = "storage engine: " + strings.Join(open.Names, ", ") +
+	"; only the default engine keeps all the promises in doc/architecture/fault-model.md"
+
 // serveFlags holds the flags for "serve".
 type serveFlags struct {
 	node.Config
@@ -101,7 +105,7 @@ Any flag can be set by name in a TOML file: --config FILE. The command line take
 	}
 	f.process.add(cmd, "127.0.0.1:20160")
 	flags := cmd.Flags()
-	flags.StringVar(&f.Engine, "engine", open.Default, "storage engine: "+strings.Join(open.Names, ", "))
+	flags.StringVar(&f.Engine, "engine", open.Default, engineUsage)
 	flags.Var((*byteSize)(&f.BlockCacheSize), blockCacheFlag, "memory for caching data that pebble has read from disk")
 	flags.StringVar(&f.StatusAddr, "status-addr", "",
 		"address for metrics, profiles and status (default: port 20180 on the host of --addr)")

@@ -39,7 +39,7 @@ func decodeValue(encodedKey, stored []byte) ([]byte, error) {
 	return nil, fmt.Errorf("%w: the value of key %q fails its checksum", engine.ErrCorrupt, encodedKey)
 }
 
-// valueChecksum covers the key as well as the value, so it also detects a corrupt key.
+// valueChecksum covers the key as well as the value, so a scan also detects a corrupt key.
 func valueChecksum(key, value []byte) uint32 {
 	return crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, value)
 }

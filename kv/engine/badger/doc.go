@@ -26,5 +26,6 @@
 //
 // What it leaves out: cheap range deletes (deleting more keys than a batch may hold returns
 // engine.ErrTooLarge) and cheap size estimates. Badger mistakes corruption in its value log or
-// manifest for a torn write and drops everything after it.
+// manifest for a torn write and drops everything after it. A corrupt key in a table makes its pair
+// look missing.
 package badger
