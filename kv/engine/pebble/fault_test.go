@@ -86,6 +86,7 @@ func TestDiskErrorEndsTheProcess(t *testing.T) {
 		"log_create":     func(op errorfs.Op) bool { return isLog(op.Path) && op.Kind == errorfs.OpCreate },
 		"table_write":    func(op errorfs.Op) bool { return isTable(op.Path) && op.Kind == errorfs.OpFileWrite },
 		"table_create":   func(op errorfs.Op) bool { return isTable(op.Path) && op.Kind == errorfs.OpCreate },
+		"table_stat":     func(op errorfs.Op) bool { return isTable(op.Path) && op.Kind == errorfs.OpFileStat },
 		"manifest_write": func(op errorfs.Op) bool { return isManifest(op.Path) && op.Kind == errorfs.OpFileWrite },
 		"manifest_sync":  func(op errorfs.Op) bool { return isManifest(op.Path) && isSync(op.Kind) },
 	} {
@@ -144,6 +145,69 @@ func TestFailedPreallocationIsFatalOnlyIfTheDiskIsAtFault(t *testing.T) {
 		assert.ErrorIs(t, fatal, want, "the error that ends the process")
 		require.NoError(t, file.Close())
 	}
+}
+
+// The file is intact, so the error must not be reported as corruption.
+func TestFailedOpenOfATableEndsTheProcess(t *testing.T) {
+	f := &faults{err: syscall.EIO, match: func(op errorfs.Op) bool {
+		return isTable(op.Path) && op.Kind == errorfs.OpOpen
+	}}
+	f.on.Store(true)
+	p := newProcess()
+	diskErr := p.run(t, func() error {
+		e, err := pebble.Open("store", pebble.Options{FS: f.wrap(vfs.NewMem()), Fatal: p.fatal, Unlogged: true})
+		if err != nil {
+			return err
+		}
+		var b engine.Batch
+		b.Put(engine.Default, []byte("a"), []byte("1"))
+		if err := e.Write(&b, engine.Synced); err != nil { // without a log, this writes a table
+			return err
+		}
+		s, err := e.Snapshot()
+		if err != nil {
+			return err
+		}
+		_, err = s.Get(engine.Default, []byte("a"))
+		return err
+	})
+	assert.ErrorIs(t, diskErr, syscall.EIO)
+}
+
+// failingClose is a file system whose new files report an error when they are closed.
+type failingClose struct{ vfs.FS }
+
+func (f failingClose) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	file, err := f.FS.Create(name, c)
+	return failingCloseFile{file}, err
+}
+
+type failingCloseFile struct{ vfs.File }
+
+func (f failingCloseFile) Close() error { return errors.Join(f.File.Close(), syscall.EIO) }
+
+func TestFailedCloseEndsTheProcess(t *testing.T) {
+	var fatal error
+	disk := pebble.FileSystem("store", pebble.Options{
+		FS:    failingClose{vfs.NewMem()},
+		Fatal: func(err error) { fatal = err },
+	})
+	file, err := disk.Create("1.log", vfs.WriteCategoryUnspecified)
+	require.NoError(t, err)
+	require.ErrorIs(t, file.Close(), syscall.EIO)
+	assert.ErrorIs(t, fatal, syscall.EIO)
+}
+
+// If Open returned the error instead, a compaction that it had started could panic.
+func TestFailedRenameDuringAStartEndsTheProcess(t *testing.T) {
+	f := &faults{err: syscall.EIO, match: func(op errorfs.Op) bool { return op.Kind == errorfs.OpRename }}
+	f.on.Store(true)
+	p := newProcess()
+	diskErr := p.run(t, func() error {
+		_, err := pebble.Open("store", pebble.Options{FS: f.wrap(vfs.NewMem()), Fatal: p.fatal})
+		return err
+	})
+	assert.ErrorIs(t, diskErr, syscall.EIO)
 }
 
 // Each Open writes a new manifest. The test takes crash images before each sync during Open. An

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -64,8 +65,14 @@ func (d *disk) syncDir(name string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
+// Open returns only the error for a missing file. A reader would mistake any other error for
+// corruption, and the health report would then advise replacing a store whose files are intact.
 func (d *disk) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	return d.open(name, func() (vfs.File, error) { return d.FS.Open(name, opts...) })
+	f, err := d.open(name, func() (vfs.File, error) { return d.FS.Open(name, opts...) })
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return f, d.check(name, err)
 }
 
 func (d *disk) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
@@ -76,11 +83,15 @@ func (d *disk) OpenDir(name string) (vfs.File, error) {
 	return d.open(name, func() (vfs.File, error) { return d.FS.OpenDir(name) })
 }
 
+func (d *disk) Rename(oldName, newName string) error {
+	return d.check(newName, d.FS.Rename(oldName, newName))
+}
+
 // ReuseForWrite renames a file and opens it. It doesn't call d.FS.ReuseForWrite, because the open
 // may have to be retried until a file descriptor is free, and the rename can't be repeated.
 func (d *disk) ReuseForWrite(oldName, newName string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := d.Rename(oldName, newName); err != nil {
-		return nil, d.check(newName, err)
+		return nil, err
 	}
 	f, err := d.OpenReadWrite(newName, c)
 	return f, d.check(newName, err)
@@ -172,4 +183,19 @@ func (f *file) SyncData() error {
 func (f *file) SyncTo(length int64) (fullSync bool, err error) {
 	fullSync, err = f.File.SyncTo(length)
 	return fullSync, f.disk.check(f.name, err)
+}
+
+func (f *file) Stat() (vfs.FileInfo, error) {
+	info, err := f.File.Stat()
+	return info, f.disk.check(f.name, err)
+}
+
+// Close may report a failed write, for example on NFS. Pebble would panic on that error if the file
+// is a log or a blob file.
+func (f *file) Close() error {
+	err := f.File.Close()
+	if errors.Is(err, fs.ErrClosed) {
+		return err // closing a file twice says nothing about the disk
+	}
+	return f.disk.check(f.name, err)
 }
