@@ -15,6 +15,7 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/transport"
 )
 
 // background runs jobs. The store's state machine limits how many there are.
@@ -98,10 +99,13 @@ func (s *RaftStore) sendSnapshot(e store.Stream) {
 		return s.transport.SendSnapshot(s.background.ctx, e.Header.To.StoreID, source)
 	}
 	err := s.between(beforeStream, send, afterStream)
-	if err != nil {
+	switch {
+	case errors.Is(err, transport.ErrSnapshotBackoff):
+		// Nothing was sent, and the failure that started the backoff has already been logged.
+	case err != nil:
 		s.metrics.snapshots.WithLabelValues("send_failed").Inc()
 		log.Warn("cannot send a snapshot, will send a new one", "err", err)
-	} else {
+	default:
 		s.metrics.snapshots.WithLabelValues("sent").Inc()
 		log.Info("snapshot sent")
 	}

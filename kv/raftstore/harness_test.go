@@ -82,22 +82,29 @@ func runCluster(t *testing.T, options func(*Options), test func(c *cluster)) {
 	virtualtime.Test(t, func(t *testing.T) {
 		c := &cluster{T: t, nodes: map[uint64]*node{}, begun: time.Now(), options: options}
 		for id := uint64(1); id <= 3; id++ {
-			random := func(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(id, stream)) }
-			c.nodes[id] = &node{
-				c:         c,
-				id:        id,
-				log:       mem.NewDisk(random(1), mem.Options{}),
-				data:      mem.NewDisk(random(2), mem.Options{}),
-				snapshots: snapshot.NewMemory(random(3)),
-				failed:    make(chan error, 1),
-			}
-			c.nodes[id].start()
+			c.addNode(id)
 		}
 		test(c)
 		for _, n := range c.nodes {
 			n.stop()
 		}
 	})
+}
+
+// addNode starts a store on empty disks. Only stores 1, 2 and 3 have a peer of the first region.
+func (c *cluster) addNode(id uint64) *node {
+	random := func(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(id, stream)) }
+	n := &node{
+		c:         c,
+		id:        id,
+		log:       mem.NewDisk(random(1), mem.Options{}),
+		data:      mem.NewDisk(random(2), mem.Options{}),
+		snapshots: snapshot.NewMemory(random(3)),
+		failed:    make(chan error, 1),
+	}
+	c.nodes[id] = n
+	n.start()
+	return n
 }
 
 // start opens the store on the node's disks. It also restarts the store after stop or crash.
@@ -111,7 +118,9 @@ func (n *node) start() {
 	}
 	log, err := raftlog.Open(n.engines[logEngine], raftlog.Options{})
 	require.NoError(n.c, err)
-	require.NoError(n.c, store.Bootstrap(log, n.engines[dataEngine], firstRegion(3), n.id))
+	if n.id <= 3 {
+		require.NoError(n.c, store.Bootstrap(log, n.engines[dataEngine], firstRegion(3), n.id))
+	}
 
 	o := Options{
 		ClusterID:    clusterID,

@@ -24,6 +24,10 @@ const snapshotBurstBytes = 1 << 20
 // ErrSnapshotStalled means that no chunk was transferred for Options.SnapshotStallTimeout.
 var ErrSnapshotStalled = errors.New("the snapshot stalled")
 
+// ErrSnapshotBackoff means that a snapshot was not sent, because the last one to that store failed
+// only a short time ago.
+var ErrSnapshotBackoff = errors.New("backing off after a failed snapshot")
+
 // errBusy refuses a snapshot that would exceed Options.SnapshotReceives.
 var errBusy = errors.New("too many snapshots are being received; send it again later")
 
@@ -105,11 +109,11 @@ func (x *transfer) count(to *Transfers, err error) {
 }
 
 // SendSnapshot sends all chunks from source to a store over a dedicated connection, and returns nil
-// once the snapshot is durable there. It waits for a backoff if the last snapshot to that store
-// failed, for a free slot (Options.SnapshotSends), and for the shared rate limit. On error, the
-// store keeps no partial snapshot, but it may have the whole snapshot if only its response was
-// lost. The caller releases any resources that source uses. Errors: ErrCut, ErrClosed,
-// ErrSnapshotStalled, RefusedError, and errors from ctx, source and the network.
+// once the snapshot is durable there. It waits for a free slot (Options.SnapshotSends) and for the
+// shared rate limit. On error, the store keeps no partial snapshot, but it may have the whole
+// snapshot if only its response was lost. The caller releases any resources that source uses.
+// Errors: ErrCut, ErrClosed, ErrSnapshotBackoff, ErrSnapshotStalled, RefusedError, and errors from
+// ctx, source and the network.
 func (t *Transport) SendSnapshot(ctx context.Context, to uint64, source Source) error {
 	if err := t.sendSnapshot(ctx, to, source); err != nil {
 		return fmt.Errorf("send a snapshot to store %d: %w", to, err)
@@ -120,13 +124,15 @@ func (t *Transport) SendSnapshot(ctx context.Context, to uint64, source Source) 
 func (t *Transport) sendSnapshot(ctx context.Context, to uint64, source Source) error {
 	ctx, cancel := t.joinContext(ctx)
 	defer cancel(nil)
-	if err := t.awaitSnapshotBackoff(ctx, to); err != nil {
-		return err
-	}
 	if err := t.sending.acquire(ctx, to); err != nil {
 		return err
 	}
 	defer t.sending.release(to)
+	if t.isBackingOff(to) {
+		// Don't wait for the backoff to end. The caller can keep only a few snapshots open, and it
+		// needs them for the stores that accept snapshots.
+		return ErrSnapshotBackoff
+	}
 	x, err := t.beginTransfer(ctx, cancel, to)
 	if err != nil {
 		return err
@@ -141,28 +147,18 @@ func (t *Transport) sendSnapshot(ctx context.Context, to uint64, source Source) 
 }
 
 // snapshotBackoff delays the next snapshot to a store after a failed transfer, because a snapshot
-// is expensive to read and send, and the region's leader sends another immediately.
+// is expensive to read and send, and the region's leader tries again after each heartbeat.
 type snapshotBackoff struct {
 	backoff backoff
 	until   time.Time
 }
 
-// awaitSnapshotBackoff waits until another snapshot may be sent to a store.
-func (t *Transport) awaitSnapshotBackoff(ctx context.Context, store uint64) error {
+// isBackingOff reports whether it is too early to send another snapshot to a store.
+func (t *Transport) isBackingOff(store uint64) bool {
 	t.mu.Lock()
-	pause := time.Duration(0)
-	if delay := t.snapshotBackoffs[store]; delay != nil {
-		pause = time.Until(delay.until)
-	}
-	t.mu.Unlock()
-	timer := time.NewTimer(max(0, pause))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	defer t.mu.Unlock()
+	delay := t.snapshotBackoffs[store]
+	return delay != nil && time.Now().Before(delay.until)
 }
 
 // updateSnapshotBackoff starts a store's next backoff on error and clears it on success.

@@ -190,23 +190,29 @@ func TestRefusedSnapshotsBackOff(t *testing.T) {
 		o.SnapshotMaxBackoff = 10 * time.Second
 		one, two := cluster.startWith(o), cluster.start(2)
 		attempts := 0
-		two.onSnapshot(func(context.Context, uint64, func() (snapshot.Chunk, error)) error {
+		refuse := func(context.Context, uint64, func() (snapshot.Chunk, error)) error {
 			attempts++
 			return errors.New("no room")
-		})
+		}
+		two.onSnapshot(refuse)
 		for begin := time.Now(); time.Since(begin) < time.Minute; {
 			require.Error(t, one.SendSnapshot(t.Context(), 2, chunksOf("a")), "the snapshot was accepted")
+			time.Sleep(10 * time.Millisecond)
 		}
 		// The backoff starts at 0.1 to 0.2 s and doubles until it reaches 5 to 10 s.
 		assert.GreaterOrEqual(t, attempts, 11)
 		assert.LessOrEqual(t, attempts, 20)
 
-		// A successful snapshot resets the backoff, so the next one doesn't wait.
+		// A successful snapshot resets the backoff, so the next failure causes only a short one.
+		time.Sleep(o.SnapshotMaxBackoff)
 		two.onSnapshot(readAll(new(bytes.Buffer)))
-		assert.NoError(t, one.SendSnapshot(t.Context(), 2, chunksOf("a")))
-		begin := time.Now()
 		require.NoError(t, one.SendSnapshot(t.Context(), 2, chunksOf("a")))
-		assert.LessOrEqual(t, time.Since(begin), time.Duration(0))
+		two.onSnapshot(refuse)
+		require.ErrorContains(t, one.SendSnapshot(t.Context(), 2, chunksOf("a")), "no room")
+		two.onSnapshot(readAll(new(bytes.Buffer)))
+		assert.ErrorIs(t, one.SendSnapshot(t.Context(), 2, chunksOf("a")), ErrSnapshotBackoff)
+		time.Sleep(o.SnapshotMinBackoff)
+		assert.NoError(t, one.SendSnapshot(t.Context(), 2, chunksOf("a")))
 		one.close()
 		two.close()
 	})
