@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -309,6 +310,23 @@ func TestHibernatingLeaderReportsAReplicaThatADiskHasForgotten(t *testing.T) {
 		added.disk = old
 		added.mu.Unlock()
 		s.awaitProblem(cluster.DownPeer, added)
+	})
+}
+
+func TestInstallationOfASnapshotWaitsForAFileDescriptor(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		target := s.awaitStart(s.addStore())
+		var opens atomic.Int64
+		target.setOnDisk(func(_ *process, op errorfs.Op) error {
+			isSnapshot := filepath.Base(filepath.Dir(op.Path)) == "snapshots"
+			if isSnapshot && op.Kind == errorfs.OpOpen && opens.Add(1) <= 3 {
+				return syscall.EMFILE
+			}
+			return nil
+		})
+		s.moveTo(s.other, target)
+		s.awaitStores(time.Minute, s.leader, s.follower, target)
+		assert.Greater(s.t, opens.Load(), int64(3))
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"tinykv/kv/engine"
@@ -135,7 +136,7 @@ const installFlushBytes = 8 << 20
 // writeSnapshot writes the contents of a received snapshot to the data engine and makes them
 // durable.
 func (s *RaftStore) writeSnapshot(e store.Install) (err error) {
-	file, err := s.opts.Snapshots.Open(e.File)
+	file, err := s.openSnapshot(e.File)
 	if err != nil {
 		return err
 	}
@@ -165,6 +166,22 @@ func (s *RaftStore) writeSnapshot(e store.Install) (err error) {
 		}
 	}
 	return s.background.ctx.Err()
+}
+
+// openRetryInterval is how long openSnapshot waits before it tries again.
+const openRetryInterval = 10 * time.Millisecond
+
+// openSnapshot opens a received snapshot. An error would stop the store, so if the process has
+// reached its open file limit, openSnapshot waits, as the engines do.
+func (s *RaftStore) openSnapshot(name string) (io.ReadCloser, error) {
+	for {
+		file, err := s.opts.Snapshots.Open(name)
+		noDescriptor := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+		if !noDescriptor || s.background.ctx.Err() != nil {
+			return file, err
+		}
+		time.Sleep(openRetryInterval)
+	}
 }
 
 // saveSnapshot saves a snapshot's chunks and returns its header and file name. On error, no file is
