@@ -90,11 +90,14 @@ func (s *Store) answerHeartbeats(w *replica.Work) {
 	for _, remote := range s.remotes {
 		if remote.asks {
 			remote.asks = false
+			if s.incarnation == 0 { // a store without hibernation has had no use for one so far
+				s.incarnation = s.cfg.Rand.Uint64() | 1
+			}
 			w.Immediate = append(w.Immediate, replica.Message{
 				Kind:        replica.KindStoreHeartbeatResp,
 				From:        region.Peer{StoreID: s.cfg.StoreID},
 				To:          region.Peer{StoreID: remote.storeID},
-				Incarnation: s.incarnation | 1, // must not be 0, even if this store never hibernates
+				Incarnation: s.incarnation,
 			})
 		}
 	}

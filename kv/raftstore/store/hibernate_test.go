@@ -5,6 +5,7 @@ package store_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -389,4 +390,25 @@ func TestLongLogIsCompactedBeforeRegionHibernates(t *testing.T) {
 	assert.LessOrEqual(t, state.Last.Index-state.Truncated.Index, uint64(10))
 	c.Tick(2 * hibernateTicks)
 	assert.Zero(t, leader.Core.Stats().AwakePeers)
+}
+
+// Store 3 doesn't use hibernation, so its learner sends no wake-up. Only the store's new
+// incarnation tells the leader about the restart.
+func TestRestartOfAStoreWithoutHibernationWakesLeaders(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) {
+		if cfg.StoreID == 3 {
+			cfg.Rand = random // the default source repeats itself after a restart
+		} else {
+			hibernates(cfg)
+		}
+	}})
+	leader, learner := c.Elect(1), c.Store(3)
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 3))) // demotes the voter
+	c.Tick(2 * hibernateTicks)
+	require.Zero(t, leader.Core.Stats().AwakePeers)
+
+	learner.Restart(storetest.KeepAll)
+	c.Tick(20 * hibernateTicks)
+	assert.Equal(t, leader.View().Peer, learner.View().Leader)
 }

@@ -106,7 +106,7 @@ type Store struct {
 	followerChecks   int            // ticks counted by checkFollowerStores
 	heartbeatTicks   int            // ticks between heartbeats to remote stores
 	heartbeatElapsed int            // ticks since the last heartbeats to remote stores
-	incarnation      uint64         // random, so others notice a restart; 0 without hibernation
+	incarnation      uint64         // random, so others notice a restart; 0 until it is needed
 
 	backlog list.List     // the region ids of peers waiting to wake up, oldest first: see pace.go
 	pacedAt time.Duration // the value of nextTick when pace last acted
