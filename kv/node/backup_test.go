@@ -190,6 +190,21 @@ func (c *backupCluster) assertRestoreIsRefused(says string) {
 	assert.Equal(c.t, before, c.writes.Load(), "writes")
 }
 
+// A stale file might not start where the new one ends, and a later run would keep both.
+func TestBackupWritesNoFileInFrontOfOneThatItCannotRemove(t *testing.T) {
+	withBackupCluster(t, 1, func(c *backupCluster) {
+		require.ErrorIs(c.t, c.interrupted(2, c.job.Backup), context.Canceled)
+		first := filepath.Join(c.job.Dir, "txn-000000-000.pairs")
+		second := filepath.Join(c.job.Dir, "txn-000000-001.pairs")
+		require.NoError(c.t, os.RemoveAll(first))
+		require.NoError(c.t, os.MkdirAll(filepath.Join(second, "obstacle"), 0o700))
+
+		_, err := c.job.Backup(c.ctx)
+		assert.ErrorContains(c.t, err, "remove "+second)
+		assert.NoFileExists(c.t, first)
+	})
+}
+
 // A backup is interrupted and resumed, and so is its restore. The result must match the contents at
 // the time the backup began.
 func TestInterruptedBackupAndRestoreContinue(t *testing.T) {

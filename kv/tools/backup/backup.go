@@ -270,7 +270,10 @@ func (j Job) saveRange(
 		f, err := next.read(j.Dir, func(backupfile.Pair) error { return ctx.Err() })
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, backupfile.ErrDamaged) {
 			// Remove the next file too: it might not start where the new file will end.
-			_ = os.Remove(filepath.Join(j.Dir, name(len(files)+1)))
+			err = os.Remove(filepath.Join(j.Dir, name(len(files)+1)))
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return files, err
+			}
 			err = j.retry(ctx, func() (err error) {
 				f, more, err = j.saveFile(ctx, next, m.TS, rest)
 				return err
