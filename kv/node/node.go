@@ -310,7 +310,7 @@ func (n *Node) openDirectory() error {
 	_, err := files.Stat(path)
 	wasMissing := errors.Is(err, fs.ErrNotExist)
 	if wasMissing {
-		if err := atomicfile.MakeDir(files, path, 0o755); err != nil {
+		if err := atomicfile.MakeDir(files, path, 0o700); err != nil {
 			return fmt.Errorf("cannot create the data directory: %w; choose another one", err)
 		}
 	}

@@ -100,7 +100,7 @@ func (d *Dir) create(want Wanted) (*Dir, error) {
 				d.path, identityName, name)
 		}
 	}
-	if err := atomicfile.MakeDir(d.fs, d.path, 0o755); err != nil {
+	if err := atomicfile.MakeDir(d.fs, d.path, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot create the data directory: %w; choose another one", err)
 	}
 	identity := Identity{Replicated: want.Replicated, Engine: want.Engine, LogInEngine: want.LogInEngine}
