@@ -9,9 +9,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -116,6 +118,24 @@ func TestFailedStartKeepsFilesItDidNotCreate(t *testing.T) {
 	assert.Equal(t, []string{"scheduler"}, left)
 }
 
+// To the system, link/.. is the parent of the link's target. To filepath.Join, it is the link's own
+// directory. The store must not find one of them empty and then clean up the other.
+func TestFailedStartKeepsFilesBehindALinkAndDots(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.Symlink(t.TempDir(), filepath.Join(dir, "link")))
+	foreign := filepath.Join(dir, "data", "snapshots")
+	require.NoError(t, os.MkdirAll(foreign, 0o755))
+
+	cfg := config(t)
+	cfg.Schedulers = []string{"127.0.0.1:1"}
+	cfg.DataDir = dir + "/link/../data"
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := Start(ctx, cfg)
+	assert.ErrorContains(t, err, "is not a data directory")
+	assert.DirExists(t, foreign)
+}
+
 // A scheduler that has lost its state may reject a running store when that store registers again.
 func TestCloseKeepsTheDirectoryOfARejectedStore(t *testing.T) {
 	cfg := config(t)
@@ -124,4 +144,40 @@ func TestCloseKeepsTheDirectoryOfARejectedStore(t *testing.T) {
 	n.registration.registered = false
 	require.NoError(t, n.Close(step(t)))
 	assert.DirExists(t, cfg.DataDir)
+}
+
+// Each case makes one operation fail on one of a restarting store's files. The files are intact, so
+// the error must not advise giving them up.
+func TestReadErrorDuringAStartAdvisesARepair(t *testing.T) {
+	cfg := config(t)
+	cfg.Schedulers = []string{startScheduler(t)}
+	n := start(t, cfg)
+	require.NoError(t, n.Close(step(t)))
+	require.NoError(t, os.WriteFile(n.dir.Recovery(), []byte("{}"), 0o600))
+
+	for name, kind := range map[string]errorfs.OpKind{
+		"IDENTITY": errorfs.OpFileRead,
+		"engine":   errorfs.OpList,
+		"raft":     errorfs.OpList,
+		"RECOVERY": errorfs.OpFileRead,
+	} {
+		cfg.system = realSystem
+		cfg.system.fs = errorfs.Wrap(realSystem.fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == kind && filepath.Base(op.Path) == name {
+				return syscall.EIO
+			}
+			return nil
+		}))
+		_, err := Start(step(t), cfg)
+		assert.ErrorIs(t, err, syscall.EIO, name)
+		assert.ErrorContains(t, err, "repair the disk or fix the permissions, then restart", name)
+	}
+}
+
+func TestDirectoryThatCannotBeOpenedAdvisesARepair(t *testing.T) {
+	cfg := config(t)
+	cfg.DataDir = filepath.Join(t.TempDir(), "data")
+	require.NoError(t, os.Symlink(cfg.DataDir, cfg.DataDir)) // even root can't open a link to itself
+	_, err := Start(step(t), cfg)
+	assert.ErrorContains(t, err, "repair the disk or fix the permissions, then restart")
 }

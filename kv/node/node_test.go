@@ -272,6 +272,33 @@ func TestStandaloneStoreWithACorruptSchedulerLogAdvisesARestore(t *testing.T) {
 	assert.NotContains(t, err.Error(), "--recover-cluster")
 }
 
+// A mount point is empty while its disk isn't mounted.
+func TestStandaloneStoreWithoutItsEngineIsRefused(t *testing.T) {
+	cfg := config(t)
+	n := start(t, cfg)
+	require.NoError(t, n.Close(step(t)))
+	disk := filepath.Join(t.TempDir(), "disk")
+	require.NoError(t, os.Rename(n.dir.Engine(), disk))
+	require.NoError(t, os.Mkdir(n.dir.Engine(), 0o755))
+
+	_, err := Start(step(t), cfg)
+	require.ErrorContains(t, err, "mount that disk")
+	assert.ErrorContains(t, err, restoreAdvice)
+
+	require.NoError(t, os.Remove(n.dir.Engine()), "the refused start wrote to the mount point")
+	require.NoError(t, os.Rename(disk, n.dir.Engine()))
+	start(t, cfg)
+}
+
+func TestOtherUsersCannotReadANewDataDirectory(t *testing.T) {
+	cfg := config(t)
+	cfg.DataDir = filepath.Join(t.TempDir(), "new")
+	start(t, cfg)
+	info, err := os.Stat(cfg.DataDir)
+	require.NoError(t, err)
+	assert.Zero(t, info.Mode().Perm()&0o077)
+}
+
 func TestCopyOfARunningStoreIsRefused(t *testing.T) {
 	n := startCluster(t, 1)[0]
 	require.NoError(t, n.Close(step(t)))

@@ -117,22 +117,29 @@ func (n *Node) saveRecovery(state statusapi.RecoveryState) error {
 	return atomicfile.Write(n.cfg.system.fs, n.dir.Recovery(), data)
 }
 
+// readRecovery returns the contents of the RECOVERY file.
+func (n *Node) readRecovery() ([]byte, error) {
+	f, err := n.cfg.system.fs.Open(n.dir.Recovery())
+	if err != nil {
+		return nil, err
+	}
+	data, err := io.ReadAll(f)
+	return data, errors.Join(err, f.Close())
+}
+
 // awaitRecovery acts on the RECOVERY file when the store starts. If there is no such file, it does
 // nothing. If the file has a plan, it executes the plan. Otherwise the store is stopped:
 // awaitRecovery serves requests until it receives a plan and then returns ErrRestart.
 func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p ports) error {
-	f, err := n.cfg.system.fs.Open(n.dir.Recovery())
+	data, err := n.readRecovery()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
-		return err
+		return fmt.Errorf("cannot read %s: %w; %s", n.dir.Recovery(), err, atomicfile.RepairAdvice)
 	}
 	s := &stoppedStore{n: n}
-	data, readErr := io.ReadAll(f)
-	closeErr := f.Close()
-	decodeErr := json.Unmarshal(data, &s.state)
-	if err := errors.Join(readErr, closeErr, decodeErr); err != nil {
+	if err := json.Unmarshal(data, &s.state); err != nil {
 		return fmt.Errorf("%s is corrupt (%w): pass this store to tinykv remove-failed-stores too",
 			n.dir.Recovery(), err)
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -49,7 +50,7 @@ type replicatedStore struct {
 // openReplicated opens the disks, joins the cluster, and starts the replicas. If the store is
 // stopped for recovery, openReplicated waits in awaitRecovery and returns its error.
 func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
-	if err := n.checkDataPresent(); err != nil {
+	if err := n.checkDataPresent(ReplaceAdvice, n.dir.Raft(), n.dir.Engine()); err != nil {
 		return nil, err
 	}
 	tuning, _ := n.cfg.tuning() // Start has called Config.check, which returns this error
@@ -217,18 +218,28 @@ func (n *Node) openLog(disks *diskMetrics) (raftlog.Log, func() error, error) {
 	return log, syncLog, nil
 }
 
-// checkDataPresent returns an error if the store previously joined a cluster and has since lost a
-// directory.
-func (n *Node) checkDataPresent() error {
+// checkDataPresent returns an error if the store previously joined a cluster and has since lost
+// one of the given directories. advice says what to do if the data is really gone.
+func (n *Node) checkDataPresent(advice string, parts ...string) error {
 	if !n.dir.Identity().Joined() {
 		return nil
 	}
-	for _, part := range []string{n.dir.Raft(), n.dir.Engine()} {
-		if files, err := atomicfile.List(n.cfg.system.fs, part); err != nil || len(files) == 0 {
-			return fmt.Errorf("the store has lost its data: %s is empty; %s", part, ReplaceAdvice)
+	for _, part := range parts {
+		files, err := atomicfile.List(n.cfg.system.fs, part)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("cannot read the store's data: %w; %s", err, atomicfile.RepairAdvice)
+		}
+		if len(files) == 0 {
+			return lostData(part, advice)
 		}
 	}
 	return nil
+}
+
+// lostData returns the error for a directory that should hold data but is missing or empty.
+func lostData(dir, advice string) error {
+	return fmt.Errorf("the store has lost its data: %s is empty; if it is on another disk, mount that disk; "+
+		"otherwise, %s", dir, advice)
 }
 
 // adviseReplace appends ReplaceAdvice to an error about a corrupt log or corrupt data. Errors from

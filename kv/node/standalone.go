@@ -5,7 +5,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"net/url"
@@ -25,7 +24,7 @@ import (
 	scheduler "tinykv/scheduler/node"
 )
 
-// restoreAdvice says what to do about a standalone store whose scheduler has lost its data.
+// restoreAdvice says what to do about a standalone store that has lost its data or its scheduler's.
 const restoreAdvice = "start a store with an empty --data-dir, and load a backup with tinykv restore"
 
 // standaloneStore adapts standalone.Storage to the storage interface.
@@ -38,8 +37,11 @@ type standaloneStore struct {
 // openStandalone opens the engine, starts the scheduler on lis, and creates a cluster containing
 // only this store.
 func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, error) {
-	// Check the scheduler's directory before the engine or the scheduler writes anything.
+	// Check both directories before the engine or the scheduler writes anything.
 	if err := n.checkSchedulerData(); err != nil {
+		return nil, err
+	}
+	if err := n.checkDataPresent(restoreAdvice, n.dir.Engine()); err != nil {
 		return nil, err
 	}
 	db, err := n.openEngine(n.dir.Engine(), open.Options{})
@@ -122,7 +124,7 @@ func (n *Node) checkSchedulerData() error {
 		return err
 	}
 	if !hasData && n.dir.Identity().Joined() {
-		return fmt.Errorf("%s is empty, but the store has data: %s", n.dir.Scheduler(), restoreAdvice)
+		return lostData(n.dir.Scheduler(), restoreAdvice)
 	}
 	return nil
 }

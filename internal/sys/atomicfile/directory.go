@@ -1,12 +1,14 @@
-// User-specified directories: which ones are local and which are empty.
+// User-specified directories: which ones are local, which are empty, and what to do about errors.
 
 package atomicfile
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -37,4 +39,17 @@ func CheckLocal(path string) error {
 			"%s is not a directory on this machine: mount that storage, or use a local directory and copy it", path)
 	}
 	return tilde.Check(path)
+}
+
+// RepairAdvice says what to do if a server can't read or write its files. The files may be intact,
+// so it must not suggest giving them up.
+const RepairAdvice = "repair the disk or fix the permissions, then restart"
+
+// Advice says what to do if a server can't use its directory because of err. It recommends another
+// directory only if err shows that the path is not a directory.
+func Advice(err error) string {
+	if errors.Is(err, syscall.ENOTDIR) {
+		return "choose another one"
+	}
+	return RepairAdvice
 }

@@ -26,7 +26,7 @@ const (
 	recoveryName  = "RECOVERY"
 )
 
-// ErrInUse means that another store has locked the directory.
+// ErrInUse means that another process has locked the directory.
 var ErrInUse = errors.New("the directory is in use")
 
 // Dir is an open data directory.
@@ -55,7 +55,7 @@ func Open(files vfs.FS, path string, want Wanted) (*Dir, error) {
 		return d.create(want)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the data directory: %w; choose another one", err)
+		return nil, unreadable(err)
 	}
 	if d.identity, err = decodeIdentity(data); err != nil {
 		return nil, fmt.Errorf("%s %w", d.file(identityName), err)
@@ -64,6 +64,11 @@ func Open(files vfs.FS, path string, want Wanted) (*Dir, error) {
 		return nil, fmt.Errorf("data directory %s %w, or choose another directory", path, err)
 	}
 	return d, nil
+}
+
+// unreadable returns the error for a data directory that can't be read.
+func unreadable(err error) error {
+	return fmt.Errorf("cannot read the data directory: %w; %s", err, atomicfile.Advice(err))
 }
 
 // check compares the identity with what the caller expects. Its errors complete the sentence "the
@@ -86,10 +91,11 @@ func (id Identity) check(want Wanted) error {
 
 // create makes a new data directory where none exists.
 func (d *Dir) create(want Wanted) (*Dir, error) {
-	entries, err := atomicfile.List(d.fs, d.path)
+	// Clean the path as d.file does. Otherwise link/../data would name two different directories.
+	entries, err := atomicfile.List(d.fs, filepath.Clean(d.path))
 	wasMissing := errors.Is(err, fs.ErrNotExist)
 	if err != nil && !wasMissing {
-		return nil, fmt.Errorf("cannot read the data directory: %w; choose another one", err)
+		return nil, unreadable(err)
 	}
 	for _, name := range entries {
 		// A crash during an earlier create may have left the temporary file behind. Nothing else is
@@ -199,7 +205,7 @@ func (d *Dir) save(id Identity) error {
 		return fmt.Errorf("cannot write to the data directory: %w", err)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot write to the data directory: %w; repair the disk, or choose another directory", err)
+		return fmt.Errorf("cannot write to the data directory: %w; %s", err, atomicfile.RepairAdvice)
 	}
 	d.identity = id
 	return nil

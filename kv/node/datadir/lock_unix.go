@@ -17,14 +17,15 @@ import (
 func Lock(path string) (unlock func() error, err error) {
 	dir, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the data directory: %w; choose another one", err)
+		return nil, unreadable(err)
 	}
 	if err := flock(dir); err != nil {
 		_ = dir.Close()
 		if errors.Is(err, ErrInUse) {
 			return nil, fmt.Errorf("open %s: %w: stop the process that has it open", path, err)
 		}
-		return nil, fmt.Errorf("cannot lock the data directory %s: %w; choose another one", path, err)
+		return nil, fmt.Errorf("cannot lock the data directory %s: %w; check that its disk works and supports "+
+			"locks, then restart", path, err)
 	}
 	return func() error {
 		// Closing is not enough, because a child process shares the lock between fork and exec.
