@@ -6,6 +6,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -147,6 +148,9 @@ func etcdError(what string, err error) error {
 	case errors.Is(err, rpctypes.ErrNoSpace):
 		remedy = "delete the keys that are filling it, then run etcdctl compact, etcdctl defrag and etcdctl alarm " +
 			"disarm against this scheduler's address"
+	case errors.Is(err, rpctypes.ErrUserEmpty):
+		remedy = "schedulers don't work with etcd's authentication, so run etcdctl --user root auth disable against " +
+			"this scheduler's address, and use TLS instead"
 	case errors.Is(err, rpctypes.ErrCorrupt):
 		remedy = "replace the member shown by etcdctl alarm list, then run etcdctl alarm disarm against this " +
 			"scheduler's address"
@@ -192,7 +196,8 @@ func (m *member) Members(ctx context.Context) (all []server.MemberInfo, leader *
 	}
 
 	for _, e := range m.etcd.Cluster().Members() {
-		info := server.MemberInfo{ID: uint64(e.ID), Name: e.Name, ClientURLs: e.ClientURLs, PeerURLs: e.PeerURLs}
+		name := cmp.Or(e.Name, hostOf(e.PeerURLs[0])) // a member has no name until it has started
+		info := server.MemberInfo{ID: uint64(e.ID), Name: name, ClientURLs: e.ClientURLs, PeerURLs: e.PeerURLs}
 		all = append(all, info)
 	}
 	for i := range all {
@@ -323,6 +328,11 @@ func (l *leadership) renew() {
 			return
 		}
 		start := l.now()
+		if !l.Valid() {
+			// The machine may have slept. The other members have then let the lease expire, but the
+			// local etcd might not know that yet and would renew it.
+			return
+		}
 		ctx, cancel := context.WithTimeout(context.Background(), l.ttl/3)
 		_, err := l.client.KeepAliveOnce(ctx, l.lease)
 		cancel()

@@ -40,6 +40,18 @@ func newTestMember(t *testing.T) *member {
 // records returns a map with one record, in the form that Save takes and Load returns.
 func records(name, value string) map[string][]byte { return map[string][]byte{name: []byte(value)} }
 
+func TestErrorNamesTheRemedyForEtcdAuthentication(t *testing.T) {
+	m := newTestMember(t)
+	_, err := m.client.UserAdd(step(t), "root", "secret")
+	require.NoError(t, err)
+	_, err = m.client.UserGrantRole(step(t), "root", "root")
+	require.NoError(t, err)
+	_, err = m.client.AuthEnable(step(t))
+	require.NoError(t, err)
+	_, err = m.Campaign(step(t))
+	assert.ErrorContains(t, err, "auth disable")
+}
+
 func TestRecordsAreWrittenAndDeleted(t *testing.T) {
 	m := newTestMember(t)
 	l, err := m.Campaign(step(t))
@@ -145,4 +157,38 @@ func TestLeadershipEndsWhileTheMachineSleeps(t *testing.T) {
 	require.True(t, l.Valid())
 	slept.Store(int64(time.Hour))
 	assert.False(t, l.Valid())
+}
+
+// An etcd member that has slept too may still consider itself the leader and renew the lease,
+// although the other members have let it expire.
+func TestLeadershipDoesNotResumeAfterTheMachineSleeps(t *testing.T) {
+	m := newTestMember(t)
+
+	// The member reads its clock when it asks for the lease, and again before it waits for the
+	// first renewal. The machine sleeps during that wait.
+	var readings atomic.Int64
+	m.now = func() time.Duration {
+		if readings.Add(1) <= 2 {
+			return 0
+		}
+		return time.Hour
+	}
+	l, err := m.Campaign(step(t))
+	require.NoError(t, err)
+	defer l.Resign(step(t))
+	select {
+	case <-l.Done():
+	case <-step(t).Done():
+		t.Error("the lease was renewed")
+	}
+}
+
+func TestMemberThatHasNotStartedIsNamedByItsAddress(t *testing.T) {
+	m := newTestMember(t)
+	_, err := m.client.MemberAddAsLearner(step(t), []string{"http://127.0.0.1:1"})
+	require.NoError(t, err)
+	all, _, err := m.Members(step(t))
+	require.NoError(t, err)
+	require.Len(t, all, 2)
+	assert.ElementsMatch(t, []string{"scheduler", "127.0.0.1:1"}, []string{all[0].Name, all[1].Name})
 }
