@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"go.etcd.io/etcd/server/v3/storage/datadir"
 
 	"tinykv/internal/sys/atomicfile"
 )
@@ -32,14 +33,18 @@ const (
 // directory has no data. CheckDir returns an error if dir belongs to another program or has a
 // different format.
 func CheckDir(dir string) (hasData bool, err error) {
-	entries, err := atomicfile.List(vfs.Default, dir)
+	// Clean the path as filepath.Join does. Otherwise link/../data would name two directories.
+	entries, err := atomicfile.List(vfs.Default, filepath.Clean(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("cannot read the scheduler's directory %s (%w): choose another one", dir, err)
+		return false, unreadable(dir, err)
 	}
 	found, err := os.ReadFile(filepath.Join(dir, formatName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, unreadable(dir, err)
+	}
 	hasFormat := err == nil
 	if hasFormat && string(found) != format {
 		return false, fmt.Errorf(
@@ -62,26 +67,70 @@ func CheckDir(dir string) (hasData bool, err error) {
 	return hasData, nil
 }
 
+// unreadable returns the error for a failed read in the scheduler's directory.
+func unreadable(dir string, err error) error {
+	return fmt.Errorf("cannot read the scheduler's directory %s (%w): %s", dir, err, atomicfile.Advice(err))
+}
+
+// unwritable returns the error for a failed write in the scheduler's directory.
+func unwritable(dir string, err error) error {
+	return fmt.Errorf("cannot write to the scheduler's directory %s (%w): %s", dir, err, atomicfile.RepairAdvice)
+}
+
 // lockDir creates dir if it doesn't exist and locks it until the returned file is closed.
 func lockDir(dir string) (*os.File, error) {
-	if _, err := CheckDir(dir); err != nil {
-		return nil, err
-	}
-	if err := atomicfile.MakeDir(vfs.Default, dir, 0o700); err != nil { // etcd expects only the owner to have access
-		return nil, fmt.Errorf("cannot create the scheduler's directory %s (%w): choose another one", dir, err)
-	}
-	lock, err := lockFile(filepath.Join(dir, lockName))
+	hasData, err := CheckDir(dir)
 	if err != nil {
 		return nil, err
 	}
+	if !hasData {
+		return lockNewDir(dir)
+	}
+	lock, err := lockFile(dir, filepath.Join(dir, lockName))
+	if err != nil {
+		return nil, err
+	}
+	if err := checkDatabaseUnlocked(dir); err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return lock, nil
+}
 
-	// Write the FORMAT file only on the first start. Otherwise, a restart on a full disk would fail
-	// here.
-	if _, err := os.Stat(filepath.Join(dir, formatName)); err == nil {
-		return lock, nil
+// lockNewDir is lockDir for a directory without data. Only the first start writes the FORMAT file,
+// so that a restart on a full disk doesn't fail here.
+func lockNewDir(dir string) (*os.File, error) {
+	if err := atomicfile.MakeDir(vfs.Default, dir, 0o700); err != nil { // etcd expects only the owner to have access
+		return nil, fmt.Errorf("cannot create the scheduler's directory %s (%w): choose another one", dir, err)
+	}
+	lock, err := lockFile(dir, filepath.Join(dir, lockName))
+	if err != nil {
+		return nil, err
 	}
 	if err := atomicfile.Write(vfs.Default, filepath.Join(dir, formatName), []byte(format)); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot write to the scheduler's directory: %w", err), lock.Close())
 	}
 	return lock, nil
+}
+
+// checkDatabaseUnlocked returns an error if another process has etcd's database open. That is
+// possible if someone has deleted the LOCK file, and etcd would wait silently for that process.
+func checkDatabaseUnlocked(dir string) error {
+	exists, err := hasDatabase(dir)
+	if err != nil || !exists {
+		return err
+	}
+	database, err := lockFile(dir, datadir.ToBackendFileName(dir))
+	if err != nil {
+		return err
+	}
+	return database.Close()
+}
+
+// hasDatabase reports whether etcd has created its database in dir.
+func hasDatabase(dir string) (bool, error) {
+	_, err := os.Stat(datadir.ToBackendFileName(dir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, unreadable(dir, err)
+	}
+	return err == nil, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/server/v3/storage/datadir"
 )
 
 // write creates an empty file and its parent directories.
@@ -28,6 +29,21 @@ func TestDirectoryIsLocked(t *testing.T) {
 	lock, err = lockDir(dir)
 	require.NoError(t, err)
 	require.NoError(t, lock.Close())
+}
+
+func TestDirectoryStaysLockedIfItsLockFileIsDeleted(t *testing.T) {
+	dir := t.TempDir()
+	lock, err := lockDir(dir)
+	require.NoError(t, err)
+	defer lock.Close()
+	write(t, datadir.ToBackendFileName(dir))
+	database, err := lockFile(dir, datadir.ToBackendFileName(dir)) // as a running etcd does
+	require.NoError(t, err)
+	defer database.Close()
+
+	require.NoError(t, os.Remove(lock.Name()))
+	_, err = lockDir(dir)
+	assert.ErrorContains(t, err, "in use")
 }
 
 func TestDirectoriesOfOthersAreRefused(t *testing.T) {
@@ -64,6 +80,36 @@ func TestDirectoriesOfOthersAreRefused(t *testing.T) {
 		_, err := lockDir(dir)
 		assert.ErrorContains(t, err, "choose another")
 	}
+}
+
+// makeUnreadable replaces path with a link to itself, which even root can't open.
+func makeUnreadable(t *testing.T, path string) {
+	t.Helper()
+	require.NoError(t, os.RemoveAll(path))
+	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	require.NoError(t, os.Symlink(path, path))
+}
+
+func TestReadErrorDoesNotAdviseAnotherDirectory(t *testing.T) {
+	for _, name := range []string{".", "FORMAT", "LOCK", "member/snap/db"} {
+		dir := filepath.Join(t.TempDir(), "data")
+		write(t, filepath.Join(dir, "member", "snap", "db"))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, formatName), []byte(format), 0o600))
+		makeUnreadable(t, filepath.Join(dir, name))
+		_, err := lockDir(dir)
+		if assert.ErrorContains(t, err, "repair the disk", name) {
+			assert.NotContains(t, err.Error(), "another")
+		}
+	}
+}
+
+// To the system, link/.. is the parent of the link's target. To etcd, it is the link's directory.
+func TestDirectoryOfAnotherEtcdIsRefusedBehindALinkAndDots(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.Symlink(t.TempDir(), filepath.Join(dir, "link")))
+	write(t, filepath.Join(dir, "data", "member", "snap", "db"))
+	_, err := CheckDir(dir + "/link/../data")
+	assert.ErrorContains(t, err, "contains member")
 }
 
 func TestCheckDirTellsDataFromAnInterruptedStart(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"go.etcd.io/etcd/server/v3/embed"
-	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -45,8 +45,8 @@ const (
 		"is running: see doc/operations/recovery.md"
 )
 
-var errStopped = errors.New("etcd has stopped: this scheduler was removed from its group, or its disk has failed; to " +
-	"rejoin the group, start with an empty --data-dir")
+var errStopped = errors.New("etcd has stopped: if its disk has failed, repair the disk and restart; if this " +
+	"scheduler was removed from its group, it can rejoin with an empty --data-dir")
 
 // init reduces the size of etcd's write-ahead log files. With etcd's default, even a new directory
 // takes up 64 MB, although a scheduler writes very little.
@@ -93,7 +93,10 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 // startConfig returns the etcd configuration for this start. The member may resume from its data,
 // recover the cluster, join a group, or found one.
 func startConfig(ctx context.Context, cfg *Config) (*embed.Config, error) {
-	hasData := wal.Exist(datadir.ToWALDir(cfg.DataDir))
+	hasData, err := prepareLog(cfg)
+	if err != nil {
+		return nil, err
+	}
 	c := etcdConfig(cfg)
 	switch {
 	case cfg.Recover != nil && hasData: // recover from this member's data, as a group of one
@@ -102,21 +105,24 @@ func startConfig(ctx context.Context, cfg *Config) (*embed.Config, error) {
 			return nil, err
 		}
 		c.ForceNewCluster = hadOthers
+	case hasData: // resume
 	case cfg.Recover != nil: // recover without data, as a new group of one
 		if err := cfg.checkLost(ctx, cfg.Peers); err != nil {
 			return nil, err
 		}
-	case !hasData && !cfg.alone(): // join the peers' group, or found it
+		c.ClusterState = embed.ClusterStateFlagNew
+	case cfg.alone(): // found a group of one
+		c.ClusterState = embed.ClusterStateFlagNew
+	default: // join the peers' group, or found it
 		members, err := cfg.join(ctx)
 		if err != nil {
 			return nil, err
 		}
 		if members == nil { // there is no group yet
-			c.InitialCluster = initialCluster(cfg, cfg.Peers)
-		} else {
-			c.InitialCluster = initialCluster(cfg, members)
-			c.ClusterState = embed.ClusterStateFlagExisting
+			members = cfg.Peers
+			c.ClusterState = embed.ClusterStateFlagNew
 		}
+		c.InitialCluster = initialCluster(cfg, members)
 	}
 	return c, nil
 }
@@ -148,8 +154,9 @@ func initialCluster(cfg *Config, peers []string) string {
 	return strings.Join(members, ",")
 }
 
-// etcdConfig returns the member's base configuration. With it, a member that has data resumes from
-// that data, and a member without data founds a group of one.
+// etcdConfig returns the member's base configuration. With it, a member resumes from its data and
+// never founds a group. If etcd can't list its log, it assumes that it has none. A founder would
+// then replace the log with an empty one, whereas this member fails to start.
 func etcdConfig(cfg *Config) *embed.Config {
 	c := embed.NewConfig()
 	c.Dir = cfg.DataDir
@@ -170,6 +177,7 @@ func etcdConfig(cfg *Config) *embed.Config {
 		peer.ClientCertAuth = true
 	}
 	c.InitialCluster = c.InitialClusterFromName(c.Name)
+	c.ClusterState = embed.ClusterStateFlagExisting
 	c.ElectionMs = electionMillis
 	if cfg.alone() {
 		c.TickMs = aloneTickMillis
@@ -288,7 +296,7 @@ func (w withoutStartupRace) Write(line []byte) (int, error) {
 }
 
 // OnWrite implements zapcore.CheckWriteHook. It is called when etcd wants to terminate the process
-// because a disk has failed or files are corrupt. It logs what to do and exits.
+// because it can't use its files. It logs what to do and exits.
 func (l *etcdLog) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 	cause := entry.Message
 	for _, f := range fields {
@@ -296,9 +304,17 @@ func (l *etcdLog) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 			cause += fmt.Sprint(": ", f.Interface)
 		}
 	}
-	l.to.Error(
-		"the disk failed, so the scheduler is stopping: repair the disk or free up space, then restart; if files are "+
-			"corrupt, "+l.advice,
-		"dir", l.dir, "err", cause)
+	l.to.Error(l.explain(cause), "dir", l.dir, "err", cause)
 	os.Exit(1)
+}
+
+// explain says why the scheduler is stopping and what to do. It looks at the text of the cause,
+// because etcd doesn't always wrap errors.
+func (l *etcdLog) explain(cause string) string {
+	if strings.Contains(cause, syscall.EMFILE.Error()) { // the text for ENFILE contains this one
+		return "etcd can't wait for a file descriptor, so the scheduler is stopping: raise the limit (ulimit -n), " +
+			"then restart"
+	}
+	return "the disk failed, so the scheduler is stopping: repair the disk or free up space, then restart; if files " +
+		"are corrupt, " + l.advice
 }

@@ -29,3 +29,9 @@ func TestEtcdDoesNotWarnAboutTheVersionOfANewStorage(t *testing.T) {
 	log.zap().Warn("slow fdatasync")
 	assert.Contains(t, out.String(), "slow fdatasync")
 }
+
+func TestRunningOutOfFileDescriptorsIsNotBlamedOnTheDisk(t *testing.T) {
+	log := newEtcdLog(&Config{})
+	assert.Contains(t, log.explain("failed to purge wal file: open wal: too many open files"), "ulimit -n")
+	assert.Contains(t, log.explain("failed to purge wal file: open wal: input/output error"), "the disk failed")
+}

@@ -4,18 +4,13 @@
 
 package node
 
-import (
-	"fmt"
-	"os"
-	"path/filepath"
-)
+import "os"
 
-// lockFile opens or creates the file at path, without locking it.
-func lockFile(path string) (*os.File, error) {
+// lockFile opens or creates the file at path, without locking it. dir is the scheduler's directory.
+func lockFile(dir, path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
-		return nil, fmt.Errorf("cannot write to the scheduler's directory %s (%w): choose another one",
-			filepath.Dir(path), err)
+		return nil, unwritable(dir, err)
 	}
 	return f, nil
 }
