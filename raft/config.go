@@ -51,7 +51,8 @@ type Config struct {
 
 	// MaxUncommittedBytes limits a leader's uncommitted entries. Otherwise its log would grow
 	// without bound while it can't reach a quorum. Further proposals fail with ErrProposalDropped.
-	// A leader with no uncommitted entries accepts a proposal of any size. Default 64 MiB.
+	// An entry counts until a Ready returns it as committed. A leader with no such entries accepts
+	// a proposal of any size. Default 64 MiB.
 	MaxUncommittedBytes uint64
 
 	// MaxApplyBytes limits the committed entries in one Ready; a single entry may exceed it. This

@@ -116,7 +116,8 @@
 //   - ErrBadMessage: an unknown type; a term more than 2^32 ahead; entries that have a gap, are out
 //     of order, or have a higher term than the leader's; an append from a second leader in the same
 //     term; an acknowledgement of entries that this node doesn't have, or a heartbeat that commits
-//     such entries; a snapshot with no voters; bytes that don't encode a configuration change.
+//     such entries; a snapshot with no voters; a proposed configuration change that can't be
+//     decoded.
 //
 // Step silently ignores the following: a snapshot that isn't ahead of the commit index, the entries
 // in an append that starts before the commit index, the part of a commit index that exceeds the

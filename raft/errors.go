@@ -25,13 +25,16 @@ var (
 
 	// ErrNotPromotable means that this node may not campaign because it is not a voter, has
 	// committed configuration changes to apply or a snapshot to install, or must respect a leader's
-	// lease.
+	// lease. After a restart, every stored entry counts as a possible change.
 	ErrNotPromotable = errors.New("raft: this node may not campaign")
 
 	// ErrBadTransfer means that the target of the leadership transfer is not a voter.
 	ErrBadTransfer = errors.New("raft: transfer target is not a voter")
 
-	// ErrBadMessage means that no correct node would send this message. It had no effect.
+	// ErrBadMessage means that the message is malformed or contradicts this node's state. It had no
+	// effect. It doesn't prove that the sender is faulty: a leader that crashed before its own
+	// write may receive acknowledgements of the lost entries, and a pre-vote may be rejected in
+	// term 0.
 	ErrBadMessage = errors.New("raft: invalid message")
 
 	// ErrNotForUs means that the message is addressed to another node. It had no effect.

@@ -104,8 +104,8 @@ func (rn *RawNode) ReportUnreachable(id uint64) { rn.r.reportUnreachable(id) }
 func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) { rn.r.reportSnapshot(id, status) }
 
 // PauseApply pauses or resumes the delivery of committed entries through Ready. It is meant for an
-// application that is busy, for example installing a large snapshot in the background. Elections,
-// replication and reads continue.
+// application that is busy, for example installing a large snapshot in the background. Voting,
+// replication and reads continue, but the node might not campaign: see ErrNotPromotable.
 func (rn *RawNode) PauseApply(pause bool) { rn.r.log.applyPaused = pause }
 
 // BroadcastCommit makes the leader send its commit index to all members in the next Ready. Use it
