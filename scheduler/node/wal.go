@@ -22,15 +22,18 @@ import (
 //
 // An interrupted first start may leave a log that doesn't list any members, and etcd would wait for
 // them forever. Such a member has never voted or acknowledged an entry, so prepareLog removes its
-// log, and the member starts again as a new one.
+// log and its database, and the member starts again as a new one.
 func prepareLog(cfg *Config) (hasLog bool, err error) {
 	logDir := datadir.ToWALDir(cfg.DataDir)
 	files, err := countLogFiles(logDir)
 	if err != nil {
 		return false, unreadable(cfg.DataDir, err)
 	}
-	if files != 1 { // a log that has outgrown its first file is not empty
-		return files > 0, nil
+	if files == 0 {
+		return false, removeFirstStart(cfg)
+	}
+	if files > 1 { // a log that has outgrown its first file is not empty
+		return true, nil
 	}
 	state, err := wal.Verify(zap.NewNop(), logDir, &walpb.Snapshot{})
 	if errors.As(err, new(*fs.PathError)) {
@@ -39,7 +42,7 @@ func prepareLog(cfg *Config) (hasLog bool, err error) {
 	if err != nil || state.GetTerm() > 0 { // etcd repairs or reports a corrupt log
 		return true, nil
 	}
-	return false, removeEmptyLog(cfg)
+	return false, removeFirstStart(cfg)
 }
 
 // countLogFiles returns the number of log files in logDir, which need not exist.
@@ -56,29 +59,36 @@ func countLogFiles(logDir string) (n int, err error) {
 	return n, err
 }
 
-// removeEmptyLog removes a log that holds no Raft state. Corruption can make a log look empty, so
-// it returns an error instead if etcd's database has applied any entries.
-func removeEmptyLog(cfg *Config) error {
-	applied, err := appliedIndex(cfg)
+// bootstrapTerm is the term of the entries that list a new group's members. etcd may apply them
+// before it has written them to its log. Every other entry comes from a leader, in a later term.
+const bootstrapTerm = 1
+
+// removeFirstStart removes what an interrupted first start has left behind, if anything. The log
+// must be missing or hold no Raft state. But a log can also be lost or corrupt, so removeFirstStart
+// returns an error instead if the database has applied an entry from a leader.
+func removeFirstStart(cfg *Config) error {
+	term, err := appliedTerm(cfg)
 	if err != nil {
 		return err
 	}
-	if applied > 0 {
-		return fmt.Errorf("the log in %s is corrupt (it has no entries): %s", cfg.DataDir, cfg.advice())
+	if term > bootstrapTerm {
+		return fmt.Errorf("the log in %s is corrupt or missing (it has no entries): %s", cfg.DataDir, cfg.advice())
 	}
-	if err := os.RemoveAll(datadir.ToWALDir(cfg.DataDir)); err != nil {
-		return unwritable(cfg.DataDir, err)
+	for _, path := range []string{datadir.ToBackendFileName(cfg.DataDir), datadir.ToWALDir(cfg.DataDir)} {
+		if err := os.RemoveAll(path); err != nil {
+			return unwritable(cfg.DataDir, err)
+		}
 	}
 	return nil
 }
 
-// appliedIndex returns the index of the last log entry in etcd's database, or 0 if there is none.
-func appliedIndex(cfg *Config) (uint64, error) {
+// appliedTerm returns the term of the last log entry in etcd's database, or 0 if there is none.
+func appliedTerm(cfg *Config) (uint64, error) {
 	exists, err := hasDatabase(cfg.DataDir)
 	if err != nil || !exists {
 		return 0, err
 	}
 	database := backend.NewDefaultBackend(newEtcdLog(cfg).zap(), datadir.ToBackendFileName(cfg.DataDir))
-	index, _ := schema.ReadConsistentIndex(database.ReadTx()) // the second result is the entry's term
-	return index, database.Close()
+	_, term := schema.ReadConsistentIndex(database.ReadTx()) // the first result is the entry's index
+	return term, database.Close()
 }

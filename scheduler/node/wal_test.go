@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/datadir"
+	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
@@ -72,6 +73,31 @@ func TestEmptyLogIsKeptIfTheDatabaseHasData(t *testing.T) {
 	_, err := Start(step(t), config(t, dir))
 	assert.ErrorContains(t, err, "is corrupt")
 	assert.True(t, wal.Exist(datadir.ToWALDir(dir)))
+}
+
+// etcd applies the entries that list the members before it writes them to its log.
+func TestFirstStartThatHasAppliedItsMembersIsCompleted(t *testing.T) {
+	dir := t.TempDir()
+	interruptFirstStart(t, dir)
+	database := backend.NewDefaultBackend(zap.NewNop(), datadir.ToBackendFileName(dir))
+	schema.CreateMetaBucket(database.BatchTx())
+	tx := database.BatchTx()
+	tx.LockOutsideApply()
+	const index, term = 1, 1
+	schema.UnsafeUpdateConsistentIndex(tx, index, term)
+	tx.Unlock()
+	require.NoError(t, database.Close())
+
+	assert.NotZero(t, start(t, config(t, dir)).ClusterID())
+}
+
+// Otherwise etcd would found a new group on top of the old database and never become ready.
+func TestMissingLogIsAnErrorIfTheDatabaseHasData(t *testing.T) {
+	cfg := config(t, usedDir(t))
+	require.NoError(t, os.RemoveAll(datadir.ToWALDir(cfg.DataDir)))
+	_, err := Start(step(t), cfg)
+	assert.ErrorContains(t, err, "is corrupt or missing")
+	assert.FileExists(t, datadir.ToBackendFileName(cfg.DataDir))
 }
 
 // etcd lists its log again when it starts. If that fails, a founder deletes the log.
