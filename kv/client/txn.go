@@ -48,6 +48,7 @@ type Txn struct {
 	// wait for.
 	rollingBack <-chan struct{}
 
+	inRun       bool // the transaction is an attempt by RunWith
 	pessimistic bool // see RunOptions
 }
 
@@ -85,7 +86,8 @@ type RunOptions struct {
 //
 // After a conflict, Run first locks the keys that the previous call to f wrote or locked, so that
 // the transaction waits its turn instead of losing again. The snapshot is taken once these locks
-// are held. Every call to f reads from a single snapshot, even if that attempt never commits.
+// are held. Every call to f reads from a single snapshot, even if that attempt never commits. Only
+// the keys that f itself locks are exempt: see LockKeys.
 func (c *Client) Run(ctx context.Context, f func(*Txn) error) error {
 	return c.RunWith(ctx, RunOptions{}, f)
 }
@@ -103,6 +105,7 @@ func (c *Client) RunWith(ctx context.Context, opts RunOptions, f func(*Txn) erro
 		if err != nil {
 			return err
 		}
+		t.inRun = true
 		t.pessimistic = opts.Pessimistic
 		err = t.run(ctx, contended, f)
 
@@ -143,7 +146,11 @@ func (t *Txn) run(ctx context.Context, contended [][]byte, f func(*Txn) error) e
 		}
 		t.snapshot = snapshot
 	}
-	if err := f(t); err != nil {
+	err := f(t)
+	if outdated := t.core.Outdated(); outdated != nil {
+		return outdated // even if f has failed, because the outdated value may be the cause
+	}
+	if err != nil {
 		return err
 	}
 	return t.commit(ctx)
@@ -236,8 +243,8 @@ func (t *Txn) Delete(key []byte) error { return t.core.Delete(key) }
 // It doesn't stop others from inserting a key into a scanned range (a phantom). To prevent that,
 // all transactions on the range must lock a single key that represents it.
 //
-// LockAtCommit has no effect on a key that is also passed to LockKeys. LockKeys itself fails if the
-// key may have changed since the transaction read it.
+// LockAtCommit has no effect on a key that is also passed to LockKeys. That key conflicts if it may
+// have changed since the transaction read it.
 func (t *Txn) LockAtCommit(keys ...[]byte) error { return t.core.LockAtCommit(keys...) }
 
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked
@@ -245,11 +252,14 @@ func (t *Txn) LockAtCommit(keys ...[]byte) error { return t.core.LockAtCommit(ke
 // conflict. After an error, roll the transaction back.
 //
 // Lock a key before reading it. If the transaction has already read a key, or scanned a range that
-// contains it, and the key may have changed since the transaction began, LockKeys returns
-// txn.WriteConflictError. Otherwise an update could be lost. The check errs on the safe side. A key
-// counts as changed if another transaction has only locked it, and all keys count as changed once
-// this transaction has waited about a second for a lock. All keys count as read once it has read
-// more than 1,000 keys or ranges without a lock.
+// contains it, and the key may have changed since the transaction began, an update could be lost.
+// LockKeys then returns txn.WriteConflictError, and Commit fails. Within Run, LockKeys succeeds
+// instead, and the attempt fails when its function returns. That way the next attempt can lock all
+// of the function's keys first, not just one more.
+//
+// This check errs on the safe side. A key counts as changed if another transaction has only locked
+// it, and all keys count as changed once this transaction has waited about a second for a lock. All
+// keys count as read once it has read more than 1,000 keys or ranges without a lock.
 //
 // If a client stalls for seconds, its locks expire and others may modify the keys. So only a
 // successful Commit proves that the values of the locked keys existed at the same time.
@@ -260,7 +270,10 @@ func (t *Txn) LockKeys(ctx context.Context, keys ...[]byte) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
 	t.keepLocks() // start the heartbeats now: the first keys may be locked long before the last
-	return t.stores.explain(t.core.LockKeys(ctx, keys...))
+	if err := t.core.LockKeys(ctx, keys...); err != nil || t.inRun {
+		return t.stores.explain(err)
+	}
+	return t.stores.explain(t.core.Outdated())
 }
 
 // Commit makes the writes visible atomically. If it returns an error, nothing was written, unless

@@ -255,7 +255,7 @@ func (p *program) get(key keySet) error {
 	if err != nil {
 		return err
 	}
-	want := p.expect(string(key), p.writes)
+	want := p.expect(string(key), p.view())
 	require.Equal(p, want != nil, found, "whether %s has a value", key)
 	require.Equal(p, want, value, "the value of %s", key)
 	return nil
@@ -267,7 +267,7 @@ func (p *program) getCommitted(key keySet) error {
 	if err != nil {
 		return err
 	}
-	require.Equal(p, p.expect(string(key), nil), value, "the value of %s", key)
+	require.Equal(p, p.expect(string(key), view{locked: p.locked}), value, "the value of %s", key)
 	var wantTS uint64
 	if shown := p.shown[string(key)]; value != nil {
 		wantTS = shown[len(shown)-1]
@@ -284,20 +284,28 @@ func (p *program) batchGet(keys keySet) error {
 	}
 	var want [][]byte
 	for key := range keys.all() {
-		want = append(want, p.expect(key, p.writes))
+		want = append(want, p.expect(key, p.view()))
 	}
 	require.Equal(p, want, values, "the values of %s", keys)
 	return nil
 }
 
-// expect returns the value that a read of key must show, or nil if it must show none. own holds the
-// writes that the read sees. expect also records which version that is.
-func (p *program) expect(key string, own writes) []byte {
-	if value, written := own[key]; written {
+// view is what a read sees on top of the transaction's snapshot.
+type view struct {
+	writes writes
+	locked keySet
+}
+
+func (p *program) view() view { return view{writes: p.writes, locked: p.locked} }
+
+// expect returns the value that a read of key must show, or nil if it must show none. It also
+// records which version that is.
+func (p *program) expect(key string, seen view) []byte {
+	if value, written := seen.writes[key]; written {
 		return value
 	}
 	ts := p.txn.StartTS()
-	if p.locked.has(key) {
+	if seen.locked.has(key) {
 		ts = txn.Latest
 	}
 	v := p.version(key, ts)
@@ -346,27 +354,27 @@ func (p *program) scan(keys keySet) error {
 	if err != nil {
 		return err
 	}
-	require.Equal(p, p.expectScan(keys, opts, limit, p.writes), describePairs(pairs))
+	require.Equal(p, p.expectScan(keys, opts, limit, p.view()), describePairs(pairs))
 	return nil
 }
 
-// all calls All. Later steps may iterate over its result, which doesn't show their writes.
+// all calls All. Later steps may iterate over its result, which ignores their writes and locks.
 func (p *program) all(keys keySet) {
 	opts := p.beginScan(keys)
 	all := p.txn.All(p.ctx, opts)
-	own := maps.Clone(p.writes)
+	then := view{writes: maps.Clone(p.writes), locked: p.locked}
 	p.iterate = func() error {
 		pairs, err := collectPairs(all)
 		if err != nil {
 			return err
 		}
-		require.Equal(p, p.expectScan(keys, opts, math.MaxInt, own), describePairs(pairs))
+		require.Equal(p, p.expectScan(keys, opts, math.MaxInt, then), describePairs(pairs))
 		return nil
 	}
 }
 
 // expectScan is like expect but for a scan. The result has the format of describePairs.
-func (p *program) expectScan(keys keySet, opts client.ScanOptions, limit int, own writes) []string {
+func (p *program) expectScan(keys keySet, opts client.ScanOptions, limit int, seen view) []string {
 	order := slices.Collect(keys.all())
 	if opts.Reverse {
 		slices.Reverse(order)
@@ -376,7 +384,7 @@ func (p *program) expectScan(keys keySet, opts client.ScanOptions, limit int, ow
 		if len(pairs) == limit {
 			break
 		}
-		value := p.expect(key, own)
+		value := p.expect(key, seen)
 		switch {
 		case value == nil:
 		case opts.KeyOnly:
@@ -483,10 +491,9 @@ func (p *program) checkResult(began uint64, result error) {
 	}
 
 	// AllAt shows the transaction's snapshot, without its locks and writes.
-	p.locked = ""
 	pairs, err := collectPairs(p.own.AllAt(p.ctx, p.txn.StartTS(), client.ScanOptions{}))
 	require.NoError(p, err)
-	require.Equal(p, p.expectScan(allKeys, client.ScanOptions{}, math.MaxInt, nil), describePairs(pairs))
+	require.Equal(p, p.expectScan(allKeys, client.ScanOptions{}, math.MaxInt, view{}), describePairs(pairs))
 }
 
 // checkCommitted checks rules 2 and 3 for the version of key that the transaction has committed.

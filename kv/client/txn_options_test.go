@@ -4,6 +4,7 @@
 package client_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -309,6 +310,30 @@ func TestPessimisticRunLosesNoUpdateOfAKeyThatItLocksDuringAll(t *testing.T) {
 			return nil
 		}))
 		assert.Equal(t, "other and mine", get(t, begin(t, c), "z"))
+	})
+}
+
+// If the first outdated key ended the attempt, each retry would lock only one more key in advance.
+func TestRunRetriesOnceHoweverManyReadsAreOutdated(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		keys := bytes.Split([]byte("abcde"), nil)
+		attempts := 0
+		require.NoError(t, c.Run(t.Context(), func(txn *client.Txn) error {
+			attempts++
+			_, err := txn.BatchGet(t.Context(), keys)
+			require.NoError(t, err)
+			for _, key := range keys {
+				rival := begin(t, c)
+				require.NoError(t, rival.Set(key, []byte("other")))
+				_ = rival.Commit(t.Context()) // this fails if the attempt has locked the key first
+				if err := txn.LockKeys(t.Context(), key); err != nil {
+					return err
+				}
+			}
+			return nil
+		}))
+		assert.Equal(t, 2, attempts)
 	})
 }
 

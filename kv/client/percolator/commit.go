@@ -81,10 +81,13 @@ const (
 //   - KeyIsLockedError if another transaction still holds a lock on a key when ctx is done.
 //   - ErrUndetermined if the transaction may or may not have committed.
 //   - ErrEnded if the transaction has already ended.
-//   - The error of a failed LockKeys, or an error from the cluster.
+//   - The error of a failed LockKeys or of Outdated, or an error from the cluster.
 func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, err error) {
 	if t.failed != nil {
 		return 0, t.failed
+	}
+	if t.outdated != nil {
+		return 0, t.outdated
 	}
 	t.failed = ErrEnded
 

@@ -30,8 +30,8 @@
 //     be.
 //  4. If a transaction's outcome is unknown, its keys are left alone: the next client to encounter
 //     its locks decides the outcome.
-//  5. A lock never hides a lost update: LockKeys fails if a key may have changed since a read that
-//     the caller has recorded.
+//  5. A lock never hides a lost update: Commit fails if a locked key may have changed since a read
+//     that the caller has recorded.
 //
 // # Reading order
 //

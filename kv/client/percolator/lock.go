@@ -5,7 +5,6 @@ package percolator
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,8 +39,10 @@ const (
 //
 // After an error, the transaction can only be rolled back. Errors: KeyIsLockedError if ctx is done
 // while waiting; errors from the cluster, such as a deadlock; ErrTooLarge, because the values of
-// locked keys count towards the transaction's size; WriteConflictError if one of the keys may have
-// changed since a recorded read (see reads.go).
+// locked keys count towards the transaction's size.
+//
+// If a key may have changed since a recorded read, LockKeys succeeds, but the transaction can no
+// longer commit: see [Transaction.Outdated].
 func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	if t.failed != nil {
 		return t.failed
@@ -79,10 +80,10 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 			t.failed = fmt.Errorf("transaction %d can't lock its keys: %w", t.TS, err)
 			break
 		}
-		locked := req.Keys[:len(values)]
+		t.recordLocks(req.Keys[:len(values)], values)
+		t.checkReads(req.Keys[:len(values)])
 		req.Keys = req.Keys[len(values):]
-		t.recordLocks(locked, values)
-		t.failed = cmp.Or(t.checkReads(locked), checkSize(t.bytes))
+		t.failed = checkSize(t.bytes)
 	}
 	return t.failed
 }

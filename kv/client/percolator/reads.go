@@ -27,8 +27,8 @@ func (s span) contains(key []byte) bool {
 	return string(key) >= s.lower && belowUpper
 }
 
-// RecordGet records that the caller reads keys. From now on, LockKeys fails with a
-// WriteConflictError if one of them may have changed since the transaction began.
+// RecordGet records that the caller reads keys. If the transaction later locks one of them, and it
+// may have changed since the transaction began, the read is outdated.
 func (t *Transaction) RecordGet(keys [][]byte) {
 	for _, key := range keys {
 		if !t.changes[string(key)].locked { // a locked key can no longer change
@@ -55,16 +55,20 @@ func (t *Transaction) HasRead(key []byte) bool {
 	return slices.ContainsFunc(t.reads, func(s span) bool { return s.contains(key) })
 }
 
-// checkReads returns a WriteConflictError if the transaction may have read an outdated version of
-// one of the keys that it has just locked.
-func (t *Transaction) checkReads(locked []txn.LockKey) error {
+// Outdated returns a WriteConflictError if LockKeys has found that a recorded read may be outdated,
+// and nil otherwise. Commit returns the same error. All other calls still work, so the caller can
+// find out which keys its next attempt should lock first.
+func (t *Transaction) Outdated() error { return t.outdated }
+
+// checkReads sets t.outdated if the transaction may have read an older version of one of the keys
+// that it has just locked.
+func (t *Transaction) checkReads(locked []txn.LockKey) {
 	for _, k := range locked {
 		// A lock at the start timestamp proves that the key has no newer version. A later lock
 		// proves nothing: the key has a newer record, or a long wait has raised forUpdateTS.
 		mayHaveChanged := t.changes[string(k.Key)].lockedAt > t.TS
-		if mayHaveChanged && t.HasRead(k.Key) {
-			return &txn.WriteConflictError{StartTS: t.TS, Key: bytes.Clone(k.Key), Reason: txn.PessimisticRetry}
+		if t.outdated == nil && mayHaveChanged && t.HasRead(k.Key) {
+			t.outdated = &txn.WriteConflictError{StartTS: t.TS, Key: bytes.Clone(k.Key), Reason: txn.PessimisticRetry}
 		}
 	}
-	return nil
 }

@@ -27,7 +27,9 @@ type Transaction struct {
 	changes map[string]Change // by key
 	bytes   int               // the size of their keys and values
 	checked map[string]bool   // keys passed to LockAtCommit
-	reads   []span            // what the transaction has read without a lock
+
+	reads    []span // what the transaction has read without a lock
+	outdated error  // see Outdated
 
 	// primary is the primary key. It is nil until LockKeys or Commit chooses it. It is atomic
 	// because Heartbeat reads it concurrently.
