@@ -260,6 +260,39 @@ func (c smallCluster) restoreOnTwoMachines(p *pause, resumed bool) {
 	assert.Empty(c.t, c.health())
 }
 
+// The first run wakes after a run on another machine has finished, and is killed one request later.
+// Whatever it leaves behind must not let a third run overwrite the data.
+func TestSuspendedRestoreThatIsKilledWhenItWakes(t *testing.T) {
+	atEachRequest(t, func(t *testing.T, p *pause) {
+		withSmallCluster(t, p, func(c smallCluster) {
+			c.mustBackUp()
+			c.restored() // this splits the regions now, so the last request won't fail on its epoch
+			c.deleteAll()
+			second := c.job
+			second.Dir += "-copy"
+			require.NoError(c.t, os.CopyFS(second.Dir, os.DirFS(c.job.Dir)))
+
+			p.diesOnWaking = true
+			var want []client.Pair
+			_ = p.run(c.t, c.command(c.first.Restore), func() {
+				_, err := second.Restore(c.ctx)
+				assertSaysOneOf(c.t, err, "is not empty")
+				c.change()
+				want = c.content()["txn"]
+			})
+			_, err := second.Restore(c.ctx)
+			assert.ErrorContains(c.t, err, "is not empty")
+			assert.Equal(c.t, want, c.content()["txn"])
+			assert.Empty(c.t, c.health())
+
+			later := c.job
+			later.Dir += "-later"
+			_, err = later.Backup(c.ctx)
+			assert.NoError(c.t, err)
+		})
+	})
+}
+
 // A dead client has left locks. While the collection is suspended, another one finishes, and a
 // backup starts. The safe point must neither go back nor pass the backup.
 func TestSuspendedGarbageCollection(t *testing.T) {

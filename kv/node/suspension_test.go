@@ -44,6 +44,8 @@ const (
 type pause struct {
 	request  int  // the number of the request, from 1
 	answered bool // suspend after the response has arrived, rather than before the request is sent
+	// diesOnWaking makes every request after the chosen one fail, as if the command were killed.
+	diesOnWaking bool
 
 	suspended chan struct{} // closed when the command reaches that point
 	woken     chan struct{} // closed when it may continue
@@ -146,6 +148,11 @@ func (p *pause) send(ctx context.Context, method string) (_ context.Context, ans
 	if chosen {
 		p.method = method
 		ctx = context.WithoutCancel(ctx)
+	}
+	if p.diesOnWaking && p.count > p.request {
+		var kill context.CancelFunc
+		ctx, kill = context.WithCancel(ctx)
+		kill()
 	}
 	p.mu.Unlock()
 	p.wait(chosen && !p.answered)

@@ -57,11 +57,11 @@ func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 		return nil, err
 	}
 	// A restore keeps markKey in the cluster until it has finished.
-	_, marked, err := j.raw(RawLock).Get(ctx, markKey)
+	mark, _, err := j.raw(RawLock).Get(ctx, markKey)
 	if err != nil {
 		return nil, err
 	}
-	if marked {
+	if meansUnfinished(mark) {
 		return nil, errors.New("the cluster is being restored: finish tinykv restore first")
 	}
 
@@ -325,7 +325,11 @@ func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOp
 	if err != nil {
 		return f, false, err
 	}
-	defer os.Remove(out.Name())
+	defer func() {
+		if j.checkLock() == nil { // otherwise the name may belong to another backup
+			_ = os.Remove(out.Name()) // the file is gone if it has been renamed
+		}
+	}()
 	defer out.Close()
 
 	w := backupfile.NewWriter(out)
@@ -333,6 +337,9 @@ func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOp
 	for p, err := range j.scan(ctx, f.Kind, ts, opts) {
 		if err != nil {
 			return f, false, err
+		}
+		if isMark(f.Kind, p.Key) { // an interrupted restore may have left a provisional mark
+			continue
 		}
 		pair := backupfile.Pair{Key: p.Key, Value: p.Value}
 		if p.TTL > 0 {

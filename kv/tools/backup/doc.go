@@ -17,7 +17,7 @@
 //     There is no snapshot for raw pairs.
 //  2. A file gets its final name only once it is complete and durable. The manifest, backup.json,
 //     lists the files only once they are all complete and durable.
-//  3. Restore reads all files and inspects the cluster before writing anything.
+//  3. Restore reads all files and inspects the cluster before writing any pair.
 //  4. From its first write until it has read everything back, a restore keeps a mark in the
 //     cluster: a raw pair that identifies the backup. A restore accepts a non-empty cluster only if
 //     the cluster has the mark for the same backup. During that time, the scheduler also lists the

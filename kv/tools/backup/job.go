@@ -100,13 +100,15 @@ func (j Job) retry(ctx context.Context, try func() error) (err error) {
 	return err
 }
 
-// insist is like retry but for a short step that must be attempted once even if ctx is cancelled.
+// insist is like retry but for a short step that gets a last attempt if ctx is cancelled.
 func (j Job) insist(ctx context.Context, try func(context.Context) error) error {
-	return j.retry(ctx, func() error {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), insistTimeout)
-		defer cancel()
-		return try(ctx)
-	})
+	err := j.retry(ctx, func() error { return try(ctx) })
+	if err == nil || ctx.Err() == nil {
+		return err
+	}
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), insistTimeout)
+	defer cancel()
+	return try(last)
 }
 
 // isPermanent reports whether another attempt would fail in the same way.
@@ -114,6 +116,7 @@ func isPermanent(err error) bool {
 	return errors.Is(err, client.ErrRefused) ||
 		errors.Is(err, backupfile.ErrDamaged) ||
 		errors.Is(err, errDiffers) ||
+		errors.Is(err, errNotEmpty) ||
 		errors.Is(err, errFinished) ||
 		errors.Is(err, errTakenOver) ||
 		errors.Is(err, errReplaced) ||

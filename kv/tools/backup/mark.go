@@ -5,7 +5,11 @@
 //
 // A run may be suspended while the user starts another one, which replaces the mark with its own
 // and eventually removes it. From then on clients may write. So a run checks the mark before each
-// of its writes.
+// batch.
+//
+// A run that finds no mark can't simply write one, because a whole restore may have come and gone
+// since it saw the empty cluster. That mark would let the next run overwrite the data. So the run
+// first writes a provisional mark, which entitles no run to anything, and checks the cluster again.
 
 package backup
 
@@ -27,52 +31,77 @@ var (
 	errFinished  = errors.New("another run has finished this restore")
 )
 
+// provisionalPrefix begins a provisional mark. The rest of it is the mark that will replace it.
+const provisionalPrefix = "provisional: "
+
 // markPrefix returns the part of the mark that identifies a backup.
 func markPrefix(m *Manifest) []byte {
 	return fmt.Appendf(nil, "cluster %d at timestamp %d, run ", m.ClusterID, m.TS)
 }
 
-// claim replaces found, the mark that checkCluster returned, with this run's mark. If found is nil,
-// claim also checks that the cluster is still empty.
-func (j Job) claim(ctx context.Context, found []byte) error {
-	swap := client.Swap{Key: markKey, ExpectAbsent: found == nil, Expected: found, Value: j.mark}
-	err := j.retry(ctx, func() error {
-		// A retry may find the mark from an earlier attempt, so checkMark determines the outcome.
-		_, err := j.raw(RawLock).CompareAndSwap(ctx, swap)
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("%w; %s", err, adviseRestore(err))
-	}
+// isMark reports whether a key of the given kind is the mark's key.
+func isMark(kind Kind, key []byte) bool { return kind == RawLock && bytes.Equal(key, markKey) }
 
-	// The swap also succeeds if another run has started and finished since checkCluster.
-	var emptyErr error
-	if found == nil {
-		emptyErr = j.checkEmpty(ctx)
+// meansUnfinished reports whether a mark says that the cluster holds part of a backup. The mark is
+// nil if the cluster has none.
+func meansUnfinished(mark []byte) bool {
+	return mark != nil && !bytes.HasPrefix(mark, []byte(provisionalPrefix))
+}
+
+// claim replaces found, the mark that checkCluster returned, with this run's mark. Unless the run
+// resumes a restore, the cluster must still be empty.
+func (j Job) claim(ctx context.Context, found []byte) error {
+	if meansUnfinished(found) {
+		return j.swapMark(ctx, found, j.mark)
 	}
-	if err := j.insist(ctx, j.checkMark); err != nil {
+	provisional := append([]byte(provisionalPrefix), j.mark...)
+	if err := j.swapMark(ctx, found, provisional); err != nil {
 		return err
 	}
-	if emptyErr != nil {
-		// If the mark stayed, the next run would resume the restore and overwrite the data.
-		return errors.Join(emptyErr, j.insist(ctx, j.removeMark))
+	err := j.retry(ctx, func() error { return j.checkEmpty(ctx) })
+	if errors.Is(err, errNotEmpty) {
+		// The data may come from a run that has replaced the provisional mark with its own.
+		if err := j.expectMark(ctx, provisional); err != nil {
+			return err
+		}
+		return errors.Join(err, j.removeMark(ctx))
 	}
-	return nil
+	if err != nil {
+		return err
+	}
+	return j.swapMark(ctx, provisional, j.mark)
+}
+
+// swapMark replaces the mark old, which is nil if there is none. If the cluster has a different
+// mark, it returns the same errors as checkMark.
+func (j Job) swapMark(ctx context.Context, old, mark []byte) error {
+	swap := client.Swap{Key: markKey, ExpectAbsent: old == nil, Expected: old, Value: mark}
+	return j.retry(ctx, func() error {
+		if _, err := j.raw(RawLock).CompareAndSwap(ctx, swap); err != nil {
+			return err
+		}
+		return j.expectMark(ctx, mark) // a swap also fails if an earlier attempt has succeeded
+	})
 }
 
 // checkMark returns errFinished if the cluster has no mark, and errTakenOver if it has another
 // run's mark.
-func (j Job) checkMark(ctx context.Context) error {
+func (j Job) checkMark(ctx context.Context) error { return j.expectMark(ctx, j.mark) }
+
+// expectMark is like checkMark but for any mark.
+func (j Job) expectMark(ctx context.Context, mark []byte) error {
 	found, marked, err := j.raw(RawLock).Get(ctx, markKey)
 	switch {
 	case err != nil:
 		return err
 	case !marked:
 		return errFinished
-	case !bytes.Equal(found, j.mark):
+	case !bytes.Equal(found, mark):
 		return errTakenOver
 	}
 	return nil
 }
 
-func (j Job) removeMark(ctx context.Context) error { return j.raw(RawLock).Delete(ctx, markKey) }
+func (j Job) removeMark(ctx context.Context) error {
+	return j.retry(ctx, func() error { return j.raw(RawLock).Delete(ctx, markKey) })
+}

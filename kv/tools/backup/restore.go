@@ -43,6 +43,10 @@ const (
 	expirySlack = 2 * time.Second
 )
 
+// errNotEmpty means that the cluster has data that doesn't come from an unfinished restore of this
+// backup.
+var errNotEmpty = errors.New("the cluster is not empty")
+
 // errDiffers means that the pairs in the cluster don't exactly match those in a file.
 var errDiffers = errors.New("the cluster differs from the backup")
 
@@ -66,7 +70,11 @@ func (j Job) Restore(ctx context.Context) (*Manifest, error) {
 		defer unlock()
 	}
 
-	if _, err := j.checkCluster(ctx, m); err != nil {
+	_, err = j.checkCluster(ctx, m)
+	if errors.Is(err, errNotEmpty) {
+		return nil, errors.Join(err, j.endStrayAnnouncement(ctx))
+	}
+	if err != nil {
 		return nil, err
 	}
 	found, now, err := j.prepare(ctx, m)
@@ -74,22 +82,26 @@ func (j Job) Restore(ctx context.Context) (*Manifest, error) {
 		return nil, fmt.Errorf("%w; nothing was written", err)
 	}
 	j.mark = fmt.Appendf(markPrefix(m), "%d", now)
-	if err := j.claim(ctx, found); err != nil {
+	err = j.claim(ctx, found)
+	if isPermanent(err) {
 		return nil, err
 	}
+	if err != nil {
+		return nil, fmt.Errorf("%w; %s", err, adviseRetry(err))
+	}
 
-	resumed := found != nil
+	resumed := meansUnfinished(found)
 	loadErr := j.load(ctx, m, resumed)
 
-	// If another run has replaced this one, loadErr and its advice would be misleading: any
-	// difference from the backup may be a legitimate write by a client.
+	// If another run has replaced this one, any other error would be misleading: a difference from
+	// the backup may be a legitimate write by a client.
 	markErr := j.insist(ctx, j.checkMark)
-	if errors.Is(markErr, errTakenOver) {
-		return nil, markErr
+	both := errors.Join(loadErr, markErr)
+	if errors.Is(both, errFinished) {
+		return nil, errors.Join(errFinished, j.insist(ctx, j.endStrayAnnouncement))
 	}
-	if errors.Is(markErr, errFinished) {
-		// This run may have announced the restore again after the other one finished.
-		return nil, errors.Join(markErr, j.announce(ctx, 0))
+	if errors.Is(both, errTakenOver) {
+		return nil, errTakenOver
 	}
 
 	err = cmp.Or(loadErr, markErr)
@@ -114,7 +126,7 @@ func (j Job) prepare(ctx context.Context, m *Manifest) (found []byte, now uint64
 	if err != nil {
 		return nil, 0, err
 	}
-	if found == nil { // after an interruption, the amount left to write is unknown
+	if !meansUnfinished(found) { // after an interruption, the amount left to write is unknown
 		if err := j.checkRoom(ctx, m, stored); err != nil {
 			return nil, 0, err
 		}
@@ -139,8 +151,8 @@ func adviseRestore(err error) string {
 	return adviseRetry(err)
 }
 
-// checkCluster returns an error unless the cluster can accept the backup. It returns the mark of an
-// unfinished restore of this backup, or nil if the cluster is empty.
+// checkCluster returns an error unless the cluster can accept the backup. It returns the cluster's
+// mark, or nil if there is none.
 func (j Job) checkCluster(ctx context.Context, m *Manifest) (found []byte, err error) {
 	kinds, err := j.kinds(ctx)
 	if err != nil {
@@ -152,20 +164,20 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest) (found []byte, err e
 			"create one with --api txn")
 	}
 
-	found, marked, err := j.raw(RawLock).Get(ctx, markKey)
+	found, _, err = j.raw(RawLock).Get(ctx, markKey)
 	switch {
 	case err != nil:
 		return nil, err
-	case !marked:
-		return nil, j.checkEmpty(ctx)
+	case !meansUnfinished(found):
+		return found, j.checkEmpty(ctx)
 	case !bytes.HasPrefix(found, markPrefix(m)):
-		return nil, fmt.Errorf("the cluster is not empty: it holds part of another backup (%s). Finish that "+
-			"restore, or use a new cluster", found)
+		return nil, fmt.Errorf("%w: it holds part of another backup (%s). Finish that restore, or use a new cluster",
+			errNotEmpty, found)
 	}
 	return found, nil
 }
 
-// checkEmpty returns an error if the cluster has any pair other than the mark.
+// checkEmpty returns errNotEmpty if the cluster has any pair other than the mark.
 func (j Job) checkEmpty(ctx context.Context) error {
 	kinds, err := j.kinds(ctx)
 	if err != nil {
@@ -180,9 +192,8 @@ func (j Job) checkEmpty(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if kind != RawLock || !bytes.Equal(p.Key, markKey) {
-				return fmt.Errorf(
-					"the cluster is not empty: it has the key %.60q (%s). Restore into a new cluster", p.Key, kind)
+			if !isMark(kind, p.Key) {
+				return fmt.Errorf("%w: it has the key %.60q (%s). Restore into a new cluster", errNotEmpty, p.Key, kind)
 			}
 		}
 	}
@@ -216,7 +227,7 @@ func (j Job) finish(ctx context.Context) error {
 	if err := j.announce(ctx, 0); err != nil {
 		return err
 	}
-	return j.retry(ctx, func() error { return j.removeMark(ctx) })
+	return j.removeMark(ctx)
 }
 
 // restoreFile writes a file to the cluster and reads it back. A resumed restore skips the file if
@@ -247,6 +258,16 @@ func (j Job) announce(ctx context.Context, seconds int64) error {
 		_, err = j.Client.Scheduler().HoldSafePoint(ctx, cluster.RestoreService, now, seconds)
 	}
 	return err
+}
+
+// endStrayAnnouncement ends the announcement if no restore is unfinished. A suspended run may have
+// announced its restore after another run had finished.
+func (j Job) endStrayAnnouncement(ctx context.Context) error {
+	found, _, err := j.raw(RawLock).Get(ctx, markKey)
+	if err != nil || meansUnfinished(found) {
+		return err
+	}
+	return j.announce(ctx, 0)
 }
 
 // split starts a region at the first key of each file and spreads the new regions across the
@@ -369,7 +390,7 @@ func (j Job) compare(ctx context.Context, f File) error {
 	more := false       // got is valid
 	advance := func() (err error) {
 		got, err, more = pull()
-		if f.Kind == RawLock && bytes.Equal(got.Key, markKey) { // the mark is not part of the backup
+		if isMark(f.Kind, got.Key) { // the mark is not part of the backup
 			got, err, more = pull()
 		}
 		return err
