@@ -318,7 +318,7 @@ func TestStoreThatHasLostItsDataIsRefused(t *testing.T) {
 	require.NoError(t, n.Close(step(t)))
 	require.NoError(t, os.RemoveAll(filepath.Join(cfg.DataDir, "raft")))
 	_, err := Start(step(t), cfg)
-	assert.ErrorContains(t, err, "has lost its data")
+	assert.ErrorContains(t, err, "data is missing")
 
 	// The address belongs to the lost store, so a new store can't use it. The failed start leaves
 	// the new directory empty.

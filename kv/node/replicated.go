@@ -238,8 +238,8 @@ func (n *Node) checkDataPresent(advice string, parts ...string) error {
 
 // lostData returns the error for a directory that should hold data but is missing or empty.
 func lostData(dir, advice string) error {
-	return fmt.Errorf("the store has lost its data: %s is empty; if it is on another disk, mount that disk; "+
-		"otherwise, %s", dir, advice)
+	return fmt.Errorf("the store's data is missing: %s is empty or doesn't exist; if it is on another disk, "+
+		"mount that disk; otherwise, %s", dir, advice)
 }
 
 // adviseReplace appends ReplaceAdvice to an error about a corrupt log or corrupt data. Errors from

@@ -45,7 +45,7 @@ const (
 		"is running: see doc/operations/recovery.md"
 )
 
-var errStopped = errors.New("etcd has stopped: if its disk has failed, repair the disk and restart; if this " +
+var errStopped = errors.New("etcd has stopped: if the disk has failed, repair the disk and restart; if this " +
 	"scheduler was removed from its group, it can rejoin with an empty --data-dir")
 
 // init reduces the size of etcd's write-ahead log files. With etcd's default, even a new directory
@@ -312,7 +312,7 @@ func (l *etcdLog) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 // because etcd doesn't always wrap errors.
 func (l *etcdLog) explain(cause string) string {
 	if strings.Contains(cause, syscall.EMFILE.Error()) { // the text for ENFILE contains this one
-		return "etcd can't wait for a file descriptor, so the scheduler is stopping: raise the limit (ulimit -n), " +
+		return "the scheduler has run out of file descriptors and is stopping: raise the limit (ulimit -n), " +
 			"then restart"
 	}
 	return "the disk failed, so the scheduler is stopping: repair the disk or free up space, then restart; if files " +

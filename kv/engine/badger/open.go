@@ -25,7 +25,7 @@ const (
 
 	// valueLogFiles is how many log files badger keeps. It may delete older ones before its
 	// manifest lists their tables, so these must hold everything that can be unflushed: four
-	// memtables, and the transactions that reach into them at either end.
+	// memtables, plus the transactions that straddle the first and the last.
 	valueLogFiles = 6
 
 	// logBufferBytes is the size of the write buffer for badger's value log. When the buffer is

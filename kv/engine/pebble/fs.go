@@ -65,7 +65,7 @@ func (d *disk) syncDir(name string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// Open returns only the error for a missing file. A reader would mistake any other error for
+// Open treats every error except a missing file as fatal. A reader would mistake such an error for
 // corruption, and the health report would then advise replacing a store whose files are intact.
 func (d *disk) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := d.open(name, func() (vfs.File, error) { return d.FS.Open(name, opts...) })

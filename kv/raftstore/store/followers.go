@@ -90,7 +90,7 @@ func (s *Store) answerHeartbeats(w *replica.Work) {
 	for _, remote := range s.remotes {
 		if remote.asks {
 			remote.asks = false
-			if s.incarnation == 0 { // a store without hibernation has had no use for one so far
+			if s.incarnation == 0 { // without hibernation, it hasn't been chosen yet
 				s.incarnation = s.cfg.Rand.Uint64() | 1
 			}
 			w.Immediate = append(w.Immediate, replica.Message{
