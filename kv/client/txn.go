@@ -248,18 +248,18 @@ func (t *Txn) Delete(key []byte) error { return t.core.Delete(key) }
 func (t *Txn) LockAtCommit(keys ...[]byte) error { return t.core.LockAtCommit(keys...) }
 
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked
-// any of them. The transaction then sees the latest values of these keys, and they can't cause a
-// conflict. After an error, roll the transaction back.
+// any of them. The transaction then sees the latest values of these keys, and no other transaction
+// can change them. After an error, roll the transaction back.
 //
 // Lock a key before reading it. If the transaction has already read a key, or scanned a range that
-// contains it, and the key may have changed since the transaction began, an update could be lost.
+// contains it, and the key may have changed since the snapshot was taken, an update could be lost.
 // LockKeys then returns txn.WriteConflictError, and Commit fails. Within Run, LockKeys succeeds
 // instead, and the attempt fails when its function returns. That way the next attempt can lock all
 // of the function's keys first, not just one more.
 //
 // This check errs on the safe side. A key counts as changed if another transaction has only locked
-// it, and all keys count as changed once this transaction has waited about a second for a lock. All
-// keys count as read once it has read more than 1,000 keys or ranges without a lock.
+// it, and all keys count as changed once a call has waited about a second for a lock. All keys
+// count as read once the transaction has read more than 1,000 keys or ranges without a lock.
 //
 // If a client stalls for seconds, its locks expire and others may modify the keys. So only a
 // successful Commit proves that the values of the locked keys existed at the same time.

@@ -9,8 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -332,6 +334,29 @@ func TestRunRetriesOnceHoweverManyReadsAreOutdated(t *testing.T) {
 				}
 			}
 			return nil
+		}))
+		assert.Equal(t, 2, attempts)
+	})
+}
+
+// A retry takes its snapshot after it has waited for its first locks, so that wait can't have made
+// its reads outdated. Otherwise slow transactions on a hot key would all fail, one after another.
+func TestWaitBeforeARetryCausesNoConflict(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		holder := begin(t, c)
+		require.NoError(t, holder.LockKeys(t.Context(), []byte("hot")))
+		time.AfterFunc(2500*time.Millisecond, holder.Rollback)
+
+		attempts := 0
+		require.NoError(t, c.Run(t.Context(), func(txn *client.Txn) error {
+			attempts++
+			if attempts > 1 {
+				cold := strconv.Itoa(attempts)
+				get(t, txn, cold)
+				require.NoError(t, txn.LockKeys(t.Context(), []byte(cold)))
+			}
+			return set(txn, "hot", "mine")
 		}))
 		assert.Equal(t, 2, attempts)
 	})

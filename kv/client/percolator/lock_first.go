@@ -35,6 +35,7 @@ func (t *Transaction) LockFirst(ctx context.Context, keys [][]byte) (Snapshot, e
 	if err != nil {
 		return Snapshot{}, err
 	}
+	t.readTS = ts
 	reader := &checkingReader{Cluster: t.Cluster, startTS: t.TS, readTS: ts, keys: keys, locked: maps.Clone(t.changes)}
 
 	// Lock expiry is based on the scheduler's timestamps. If no lock could have expired by ts, the

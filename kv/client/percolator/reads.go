@@ -28,7 +28,7 @@ func (s span) contains(key []byte) bool {
 }
 
 // RecordGet records that the caller reads keys. If the transaction later locks one of them, and it
-// may have changed since the transaction began, the read is outdated.
+// may have changed since the snapshot, the read is outdated.
 func (t *Transaction) RecordGet(keys [][]byte) {
 	for _, key := range keys {
 		if !t.changes[string(key)].locked { // a locked key can no longer change
@@ -64,9 +64,9 @@ func (t *Transaction) Outdated() error { return t.outdated }
 // that it has just locked.
 func (t *Transaction) checkReads(locked []txn.LockKey) {
 	for _, k := range locked {
-		// A lock at the start timestamp proves that the key has no newer version. A later lock
-		// proves nothing: the key has a newer record, or a long wait has raised forUpdateTS.
-		mayHaveChanged := t.changes[string(k.Key)].lockedAt > t.TS
+		// A lock at or below readTS proves that the key has no newer version. A later lock proves
+		// nothing: either the key has a newer record, or a long wait has raised forUpdateTS.
+		mayHaveChanged := t.changes[string(k.Key)].lockedAt > t.readTS
 		if t.outdated == nil && mayHaveChanged && t.HasRead(k.Key) {
 			t.outdated = &txn.WriteConflictError{StartTS: t.TS, Key: bytes.Clone(k.Key), Reason: txn.PessimisticRetry}
 		}

@@ -29,6 +29,7 @@ type Transaction struct {
 	checked map[string]bool   // keys passed to LockAtCommit
 
 	reads    []span // what the transaction has read without a lock
+	readTS   uint64 // the timestamp of those reads: TS, or that of LockFirst's snapshot
 	outdated error  // see Outdated
 
 	// primary is the primary key. It is nil until LockKeys or Commit chooses it. It is atomic
@@ -64,6 +65,7 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 	return &Transaction{
 		Snapshot: Snapshot{Cluster: cluster, TS: startTS},
 		began:    began,
+		readTS:   startTS,
 		changes:  map[string]Change{},
 		checked:  map[string]bool{},
 	}, nil
