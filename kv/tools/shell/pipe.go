@@ -33,6 +33,8 @@ var ErrFailed = errors.New("a command failed")
 // A failure inside a transaction rolls it back, and RunPipe skips ahead to its commit or rollback.
 // Otherwise a typo would commit half a transaction, or its puts would write raw pairs. It is also
 // an error if the input ends inside a transaction, which is then rolled back.
+//
+// A failed cf always ends the script, because its next lines would use the wrong column family.
 func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 	defer s.rollback()
 	lines := readLines(ctx, r)
@@ -75,7 +77,7 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 		if err == nil {
 			continue
 		}
-		if s.opts.StopAtError || isClosedOutput(err) {
+		if s.opts.StopAtError || isClosedOutput(err) || name == "cf" {
 			return fmt.Errorf("stopped at line %d: %w", lineNumber, err)
 		}
 		failed++

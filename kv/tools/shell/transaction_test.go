@@ -208,6 +208,13 @@ func TestScriptMayBeginWithAByteOrderMark(t *testing.T) {
 	assert.Contains(t, out.String(), "(0 pairs)", "the raw pairs")
 }
 
+func TestFailedChangeOfColumnFamilyEndsAPipe(t *testing.T) {
+	var out bytes.Buffer
+	s := newTransactionShells(t, &out, "one")["one"]
+	err := s.RunPipe(t.Context(), strings.NewReader("cf lokc\nput a 1\n"))
+	assert.ErrorContains(t, err, "stopped at line 1")
+}
+
 func TestQuitEndsAPipeThatSkipsATransaction(t *testing.T) {
 	var out bytes.Buffer
 	s := newTransactionShells(t, &out, "one")["one"]
