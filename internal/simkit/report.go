@@ -177,8 +177,9 @@ func (r *reporter) saveRun(out Outcome, canShrink bool) string {
 }
 
 // saveShrunk saves a shrunk run as a trace and as an HTML page. The file names are derived from
-// original, the trace file from before shrinking. saveShrunk returns the report lines that name the
-// files.
+// original, the trace file from before shrinking. That file is never replaced: it may have been
+// edited, or may show another bug than this run does. saveShrunk returns the report lines that name
+// the files.
 func (r *reporter) saveShrunk(shrunk Shrunk, original string) string {
 	summary := fmt.Sprintf("from %d to %d faults and client calls, in a run of %d decisions",
 		shrunk.CausesBefore, len(shrunk.Causes), len(shrunk.Steps))
@@ -192,7 +193,6 @@ func (r *reporter) saveShrunk(shrunk Shrunk, original string) string {
 		Failure:  strings.TrimSpace(fmt.Sprintf("%s\n%v", headline, shrunk.Err)),
 	}
 	name := strings.TrimSuffix(filepath.Base(original), ".trace")
-	name = strings.TrimSuffix(name, "-shrunk") // the original may already have been shrunk
 	path := tracedir.Path(name + "-shrunk")
 	return section("shrunk:", summary) +
 		r.saveTrace(path+".trace", shrunk.Outcome) +

@@ -141,6 +141,23 @@ func TestTraceOfAFailureReplaysAndShrinks(t *testing.T) {
 	assert.Contains(t, string(shrunk), "# seed: 7\n0.000 pick 6\n# failure: luck: pick 6\n")
 }
 
+func TestReplayKeepsAnEditedTrace(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	scenario := Scenario[uint64]{Name: "six", Options: 6}
+	setFlag(t, replayFlag, traceOf(t, runPicking(t, scenario)))
+	shrunk := traceOf(t, runPicking(t, scenario))
+	text, err := os.ReadFile(shrunk)
+	require.NoError(t, err)
+	edited := string(text) + "0.000 pick 9\n"
+	require.NoError(t, os.WriteFile(shrunk, []byte(edited), 0o644))
+
+	setFlag(t, replayFlag, shrunk)
+	assert.ErrorContains(t, runPicking(t, scenario), "from 2 to 1 faults")
+	text, err = os.ReadFile(shrunk)
+	require.NoError(t, err)
+	assert.Equal(t, edited, string(text))
+}
+
 func TestOtherScenarioSkipsATrace(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	report := runPicking(t, Scenario[uint64]{Name: "one", Options: 6})

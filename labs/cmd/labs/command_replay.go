@@ -35,7 +35,7 @@ func replayCommand() *cobra.Command {
 
 A trace is a list of decisions: which node ticks, which message arrives, which node crashes. The
 replay skips decisions that no longer apply, so a trace remains useful after the code changes, and
-you can edit it. A failure found by make soak is replayed from its trace or its seed. The exit
+you can edit a copy. A failure found by make soak is replayed from its trace or its seed. The exit
 status is 0 if nothing fails.
 
 If the run still fails, the command removes the decisions that aren't needed to reproduce the
