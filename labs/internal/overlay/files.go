@@ -125,7 +125,9 @@ func ReadWithModules(root string) (Files, error) { return read(root, true) }
 
 func read(root string, withModules bool) (Files, error) {
 	files := Files{}
-	err := filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
+	// Without the trailing separator, WalkDir would find nothing in a root that is a symbolic link.
+	top := filepath.Clean(root) + string(filepath.Separator)
+	err := filepath.WalkDir(top, func(p string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}

@@ -67,6 +67,18 @@ func TestReadSkipsOtherThanSourceFiles(t *testing.T) {
 	assert.NotZero(t, info.Mode()&0o100) // WriteTo makes a script executable
 }
 
+// After "cd link", the working directory's path ends in the link.
+func TestReadFollowsALinkToTheRoot(t *testing.T) {
+	dir := t.TempDir()
+	tree := Files{"go.mod": []byte("module m\n"), "a/a.go": []byte("package a")}
+	require.NoError(t, tree.WriteTo(dir))
+	link := filepath.Join(t.TempDir(), "link")
+	require.NoError(t, os.Symlink(dir, link))
+	got, err := Read(link)
+	require.NoError(t, err)
+	assert.Equal(t, tree, got)
+}
+
 func TestPathsOutsideTheTreeAreErrors(t *testing.T) {
 	for _, path := range []string{"../a", "/etc/passwd", "a/../../b", ""} {
 		f := Files{path: []byte("x")}
