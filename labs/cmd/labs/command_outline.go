@@ -12,6 +12,7 @@ import (
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/starter"
+	"tinykv/labs/internal/workspace"
 )
 
 func init() { register(outlineCommand()) }
@@ -41,14 +42,14 @@ STAGE or, without a STAGE, the sizes of all stages.`,
 			if len(stages) != 1 {
 				return fmt.Errorf("specify one stage, as in make outline STAGE=%s", stages[0].ID)
 			}
-			return addOutline(cmd.OutOrStdout(), here.Root, reference, stages[0])
+			return addOutline(cmd.OutOrStdout(), here, reference, stages[0])
 		},
 	}
 }
 
-// addOutline adds a stage's helpers to the workspace at root and prints what it added.
-func addOutline(out io.Writer, root string, reference overlay.Files, s course.Stage) error {
-	tree, err := overlay.Read(root)
+// addOutline adds a stage's helpers to a workspace and prints what it added.
+func addOutline(out io.Writer, here *workspace.Tree, reference overlay.Files, s course.Stage) error {
+	tree, err := overlay.Read(here.Root)
 	if err != nil {
 		return err
 	}
@@ -56,8 +57,10 @@ func addOutline(out io.Writer, root string, reference overlay.Files, s course.St
 	if err != nil {
 		return err
 	}
-	if err := outline.Changes.WriteTo(root); err != nil {
-		return fmt.Errorf("write the outline: %w", err)
+	if len(outline.Changes) > 0 {
+		if _, err := here.Rewrite(outline.Changes, s.ID); err != nil {
+			return fmt.Errorf("write the outline: %w", err)
+		}
 	}
 	for _, f := range outline.Added {
 		fmt.Fprintln(out, "added", f)

@@ -91,9 +91,12 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 
 	// outline adds a stage's helpers only once. Project 1 already has its helpers, so use 2ab.
 	withoutHelpers := stages[3]
+	outlined := withoutHelpers.Functions[0].File
+	before := readFile(t, outlined)
 	out, err = typed(t, outlineCommand(), "", withoutHelpers.ID)
 	require.NoError(t, err, out)
 	assert.Contains(t, out, "added ")
+	assert.Equal(t, before, readFile(t, ".labs/backup/"+withoutHelpers.ID+"-1/"+outlined), "the write may fail halfway")
 	out, err = typed(t, outlineCommand(), "", withoutHelpers.ID)
 	require.NoError(t, err, out)
 	assert.Contains(t, out, "Nothing to add")

@@ -170,33 +170,36 @@ func (t *Tree) Solution(stages ...course.Stage) (*Solution, error) {
 	return &Solution{Changes: changes, tree: t, name: strings.Join(ids, "-")}, nil
 }
 
-// Write copies the student's versions of the files to a new directory in .labs/backup, replaces the
-// originals, and returns the directory's path relative to the workspace.
-func (s *Solution) Write() (backup string, err error) {
-	old, err := overlay.ReadFiles(s.tree.Root, s.Changes.Paths())
+// Write replaces the student's files with the solution. See [Tree.Rewrite].
+func (s *Solution) Write() (backup string, err error) { return s.tree.Rewrite(s.Changes, s.name) }
+
+// Rewrite copies the student's versions of the changed files to a new directory in .labs/backup,
+// replaces the originals, and returns the directory's path relative to the workspace.
+func (t *Tree) Rewrite(changes overlay.Files, name string) (backup string, err error) {
+	old, err := overlay.ReadFiles(t.Root, changes.Paths())
 	if err != nil {
 		return "", err
 	}
-	if backup, err = s.newBackup(); err != nil {
+	if backup, err = t.newBackup(name); err != nil {
 		return "", fmt.Errorf("back up your files: %w", err)
 	}
-	if err := old.WriteTo(filepath.Join(s.tree.Root, backup)); err != nil {
+	if err := old.WriteTo(filepath.Join(t.Root, backup)); err != nil {
 		return "", fmt.Errorf("back up your files: %w", err)
 	}
-	if err := s.Changes.WriteTo(s.tree.Root); err != nil {
-		return backup, fmt.Errorf("write the solution: %w", err)
+	if err := changes.WriteTo(t.Root); err != nil {
+		return backup, fmt.Errorf("%w: your versions are in %s", err, backup)
 	}
 	return backup, nil
 }
 
 // newBackup creates the first of .labs/backup/1a-1, 1a-2, ... that doesn't exist yet.
-func (s *Solution) newBackup() (string, error) {
-	if err := os.MkdirAll(filepath.Join(s.tree.Root, backupDir), 0o755); err != nil {
+func (t *Tree) newBackup(name string) (string, error) {
+	if err := os.MkdirAll(filepath.Join(t.Root, backupDir), 0o755); err != nil {
 		return "", err
 	}
 	for n := 1; ; n++ {
-		dir := fmt.Sprintf("%s/%s-%d", backupDir, s.name, n)
-		err := os.Mkdir(filepath.Join(s.tree.Root, dir), 0o755)
+		dir := fmt.Sprintf("%s/%s-%d", backupDir, name, n)
+		err := os.Mkdir(filepath.Join(t.Root, dir), 0o755)
 		if os.IsExist(err) {
 			continue
 		}
