@@ -20,8 +20,14 @@ const (
 
 // repository is a workspace's git repository.
 type repository struct {
-	ctx  context.Context
-	root string
+	ctx      context.Context
+	root     string
+	detached bool // git doesn't receive the terminal's signals
+}
+
+// uninterruptible returns a repository whose commands run to completion, even after ctrl-C.
+func (r repository) uninterruptible() repository {
+	return repository{ctx: context.WithoutCancel(r.ctx), root: r.root, detached: true}
 }
 
 // git runs git and returns its output.
@@ -42,6 +48,9 @@ func (r repository) gitWith(env []string, args ...string) (string, error) {
 
 	cmd := exec.CommandContext(r.ctx, "git", slices.Concat(overrides, args)...)
 	cmd.Dir = r.root
+	if r.detached {
+		detach(cmd)
+	}
 	ownConfig := []string{"HOME=" + home, "XDG_CONFIG_HOME=" + home, "GIT_CONFIG_NOSYSTEM=1", "GIT_ATTR_NOSYSTEM=1"}
 	cmd.Env = slices.Concat(withoutGit(os.Environ()), ownConfig, env)
 	var messages strings.Builder

@@ -219,8 +219,9 @@ func (r repository) fastForward(dir string) error {
 	if _, err := r.git("fetch", "--quiet", "--no-tags", dir, "HEAD"); err != nil {
 		return fmt.Errorf("fetch the merged files: %w", err)
 	}
-	// By default, git silently overwrites the student's ignored files.
-	if _, err := r.git("merge", "--ff-only", "--no-overwrite-ignore", "FETCH_HEAD"); err != nil {
+	// By default, git silently overwrites the student's ignored files. If it is interrupted, it
+	// leaves a mix of both versions.
+	if _, err := r.uninterruptible().git("merge", "--ff-only", "--no-overwrite-ignore", "FETCH_HEAD"); err != nil {
 		return cannotMerge(err)
 	}
 	return nil

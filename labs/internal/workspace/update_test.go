@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -115,6 +116,29 @@ func TestUpdateThatCannotMergeChangesNothing(t *testing.T) {
 	before := git(t, w.Root, "rev-parse", "HEAD")
 	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, t.Logf, refuse), "nothing was changed")
 	assert.Equal(t, before, git(t, w.Root, "rev-parse", "HEAD"))
+	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
+}
+
+// Git writes the new starter's archive first. If it stopped there, and the student committed the
+// changes, later updates would consider the workspace up to date.
+func TestUpdateIsNotInterruptedWhileItWritesTheWorkspace(t *testing.T) {
+	clone := clone(t)
+	w := made(t, clone, "1a")
+	newer := newerClone(t, clone)
+
+	// This git sends the signal when it is about to merge.
+	realGit, err := exec.LookPath("git")
+	require.NoError(t, err)
+	script := "#!/bin/sh\ncase \"$*\" in *--ff-only*) kill -INT $PPID; sleep 1;; esac\nexec '" + realGit + "' \"$@\"\n"
+	bin := t.TempDir()
+	require.NoError(t, overlay.Files{"git": []byte(script)}.WriteTo(bin))
+	t.Setenv("PATH", bin+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt)
+	defer stop()
+
+	require.NoError(t, newer.Update(ctx, w.Root, t.Logf, refuse))
+	assert.Error(t, ctx.Err(), "the signal didn't arrive")
+	assert.Contains(t, string(read(t, w, updatedTest)), "A new test.")
 	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
 }
 
