@@ -4,6 +4,7 @@ package workspace
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"embed"
 	"encoding/json"
@@ -148,14 +149,15 @@ func render(name string, stages []course.Stage) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// Create lays out a workspace in dir. It reports progress to logf, one line at a time. If it fails,
-// it leaves dir as it was.
-func (t *Tree) Create(ctx context.Context, dir string, setup Setup, logf func(format string, args ...any)) (err error) {
-	if dir, err = filepath.Abs(dir); err != nil {
+// Create lays out a workspace in dir. It reports progress to logf, one line at a time. It never
+// deletes anything from dir, because someone may already be working there. Instead, it finishes the
+// steps that are slow or likely to fail before it writes the first file.
+func (t *Tree) Create(ctx context.Context, dir string, setup Setup, logf func(format string, args ...any)) error {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
 		return fmt.Errorf("create a workspace: %w", err)
 	}
-	existed, err := t.checkTarget(dir)
-	if err != nil {
+	if err := t.checkTarget(dir); err != nil {
 		return fmt.Errorf("create a workspace: %w", err)
 	}
 	reference, err := t.Reference()
@@ -166,55 +168,50 @@ func (t *Tree) Create(ctx context.Context, dir string, setup Setup, logf func(fo
 	if err != nil {
 		return fmt.Errorf("create a workspace: %w", err)
 	}
+	if err := download(ctx, files, logf); err != nil {
+		return err
+	}
 
-	defer func() {
-		if err != nil {
-			clean(dir, existed)
-		}
-	}()
+	// The download may have taken minutes, so the directory may be in use by now.
+	if err := cmp.Or(ctx.Err(), t.checkTarget(dir)); err != nil {
+		return fmt.Errorf("create a workspace: %w", err)
+	}
 	logf("writing %d files to %s", len(files), dir)
 	if err := files.WriteTo(dir); err != nil {
-		return fmt.Errorf("create a workspace: %w: choose a writable directory", err)
-	}
-	if err := download(ctx, dir, logf); err != nil {
-		return err
+		return fmt.Errorf("create a workspace: %w: choose a new, writable directory on a disk with free space", err)
 	}
 	return commit(ctx, dir, setup.From, logf)
 }
 
-// checkTarget reports whether the directory exists. It returns an error if the directory can't be
-// used for a workspace.
-func (t *Tree) checkTarget(dir string) (existed bool, err error) {
+// checkTarget returns an error if the directory can't be used for a workspace.
+func (t *Tree) checkTarget(dir string) error {
 	if inside(dir, t.Root) {
-		return false, fmt.Errorf("%s is inside %s: choose a directory next to it, such as ../my-tinykv", dir, t.Root)
+		return fmt.Errorf("%s is inside %s: choose a directory next to it, such as ../my-tinykv", dir, t.Root)
 	}
 	entries, err := os.ReadDir(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return false, nil
+		return nil
 	case err != nil:
-		return false, fmt.Errorf("%w: choose a directory that is empty or does not exist", err)
+		return fmt.Errorf("%w: choose a directory that is empty or does not exist", err)
 	case len(entries) > 0:
-		return true, fmt.Errorf("%s is not empty (it contains %s): choose a directory that is empty or does not exist",
+		return fmt.Errorf("%s is not empty (it contains %s): choose a directory that is empty or does not exist",
 			dir, entries[0].Name())
 	}
-	return true, nil
+	return nil
 }
 
-// clean removes what a failed Create wrote.
-func clean(dir string, existed bool) {
-	if !existed {
-		os.RemoveAll(dir)
-		return
+// download downloads the modules that the files need, unless they are in the module cache.
+func download(ctx context.Context, files overlay.Files, logf func(string, ...any)) error {
+	dir, err := os.MkdirTemp("", "labs-start-")
+	if err != nil {
+		return fmt.Errorf("download the workspace's modules: %w", err)
 	}
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		os.RemoveAll(filepath.Join(dir, e.Name()))
+	defer os.RemoveAll(dir)
+	if err := files.WriteTo(dir); err != nil {
+		return fmt.Errorf("download the workspace's modules: %w", err)
 	}
-}
 
-// download downloads the modules that the workspace needs, unless they are in the module cache.
-func download(ctx context.Context, dir string, logf func(string, ...any)) error {
 	// list lists all dependencies, which makes the go command download any missing modules unless
 	// GOPROXY is off. It returns the command's stderr output.
 	list := func(env ...string) ([]byte, error) {
@@ -245,7 +242,7 @@ func commit(ctx context.Context, dir, from string, logf func(string, ...any)) er
 		logf("git is not installed: the workspace is not a repository, and git diff can't show your work")
 		return nil
 	}
-	repo := repository{ctx: ctx, root: dir}
+	repo := repository{ctx: ctx, root: dir}.uninterruptible()
 	if outer, err := repo.git("rev-parse", "--show-toplevel"); err == nil {
 		logf("warning: the workspace is inside the git repository %s.", outer)
 		logf("Pushing that repository won't include your work, because the workspace is a separate repository.")
@@ -257,7 +254,8 @@ func commit(ctx context.Context, dir, from string, logf func(string, ...any)) er
 		{"commit", "-q", "-m", "The starter of the TinyKV course, from stage " + from},
 	} {
 		if _, err := repo.git(args...); err != nil {
-			return fmt.Errorf("make the workspace a git repository: git %s: %w", args[0], err)
+			return fmt.Errorf("the workspace has its files, but no first commit: create one with git: git %s: %w",
+				args[0], err)
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@
 // Invariants:
 //
 //  1. Create writes only to a directory that is outside the clone and is empty or does not exist.
-//     If it fails, it removes what it wrote.
+//     It never deletes anything there.
 //  2. Nothing in a workspace refers to the machine or the clone, so it can be copied, pushed and
 //     cloned.
 //  3. Searching a workspace doesn't reveal an answer by accident. The solutions, the walkthroughs

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -226,7 +227,7 @@ func TestCreateRejectsBadDirectories(t *testing.T) {
 	assert.Empty(t, tree.Under("w"))
 }
 
-func TestInterruptedCreateRemovesItsFiles(t *testing.T) {
+func TestInterruptedCreateLeavesNoFiles(t *testing.T) {
 	clone := clone(t)
 	empty := filepath.Join(filepath.Dir(clone.Root), "empty")
 	require.NoError(t, os.Mkdir(empty, 0o755))
@@ -240,6 +241,44 @@ func TestInterruptedCreateRemovesItsFiles(t *testing.T) {
 	}
 	_, err := os.Stat(empty)
 	assert.NoError(t, err, "the directory that was there is gone")
+}
+
+// The student starts to work in another terminal while Create is waiting, and then interrupts it.
+func TestInterruptedCreateKeepsTheStudentsWork(t *testing.T) {
+	for _, name := range []string{"notes.txt", "kv/a/a.go"} {
+		clone := clone(t)
+		dir := filepath.Join(filepath.Dir(clone.Root), "workspace")
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		tell := func(format string, _ ...any) {
+			if strings.Contains(format, "modules") {
+				require.NoError(t, overlay.Files{name: []byte("// mine\n")}.WriteTo(dir))
+				cancel()
+			}
+		}
+		require.Error(t, clone.Create(ctx, dir, Setup{From: "1a"}, tell))
+		assert.FileExists(t, filepath.Join(dir, name))
+	}
+}
+
+// A second command starts when the first has found the directory missing but has written no files.
+func TestFailedCreateKeepsAnotherCommandsWorkspace(t *testing.T) {
+	clone := clone(t)
+	dir := filepath.Join(filepath.Dir(clone.Root), "workspace")
+	var secondErr error
+	second := sync.OnceFunc(func() { secondErr = clone.Create(t.Context(), dir, Setup{From: "1a"}, t.Logf) })
+	firstErr := clone.Create(t.Context(), dir, Setup{From: "1a"}, func(string, ...any) { second() })
+	assert.NotEqual(t, firstErr == nil, secondErr == nil, "exactly one must succeed: %v, %v", firstErr, secondErr)
+	assert.FileExists(t, filepath.Join(dir, "kv/a/a.go"))
+}
+
+func TestFailedCreateKeepsALinkToAMissingDisk(t *testing.T) {
+	clone := clone(t)
+	link := filepath.Join(filepath.Dir(clone.Root), "link")
+	require.NoError(t, os.Symlink("unmounted/course", link))
+	require.Error(t, clone.Create(t.Context(), link, Setup{From: "1a"}, t.Logf))
+	_, err := os.Lstat(link)
+	assert.NoError(t, err)
 }
 
 func TestClonedWorkspaceIsAWorkspace(t *testing.T) {
