@@ -242,6 +242,8 @@ func (p *Progress) Summary(r *grade.Report) error {
 	above := p.kept.above
 	if len(r.Stages) > 1 {
 		above = "\n" + p.heading(p.kept.stage) + above
+	} else if functions, _ := unimplemented(r); len(functions) > 0 {
+		above = "\n" + above // otherwise the failure looks like part of the list of stubs
 	}
 	total := "\n" + p.style.total(r) + "\n"
 	below := p.kept.below + reasons(r) + total

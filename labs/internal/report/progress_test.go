@@ -122,6 +122,12 @@ func TestManyTestsThatStopAtStubsAreCounted(t *testing.T) {
 	assert.Contains(t, out, "○ 65 tests not implemented")
 }
 
+func TestFailureIsSeparatedFromTheListOfStubs(t *testing.T) {
+	stub := grade.TestResult{Outcome: grade.NotImplemented, Unimplemented: []string{"Engine.Get"}}
+	out := printed(t, report.ProgressOptions{}, stub, failureOf(2))
+	assert.Contains(t, out, "Not implemented\n  ○ Engine.Get\n\n  ✗ ")
+}
+
 func TestOneFailureIsWholeAndAFewOthersAreNamed(t *testing.T) {
 	const tests, lines = 21, 35
 	failures := slices.Repeat([]grade.TestResult{failureOf(lines)}, tests)
