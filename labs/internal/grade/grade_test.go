@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -277,4 +278,17 @@ func TestEventsAreInOrder(t *testing.T) {
 		}
 	}
 	assert.Equal(t, len(stage9a.Tests)+3, done) // stages 9b, 9c and 9d have one test each
+}
+
+// The goroutine outlives the test, so it is still printing when the guard prints its proof.
+func TestGoroutineThatKeepsPrintingCostsNoPoints(t *testing.T) {
+	const runs = 50
+	opts := busyOptions(t, course.Test{})
+	write(t, opts.Root, map[string]string{"labs/tests/9a/busy_test.go": `package stage9a_test
+import ("log"; "testing"; "time")
+func TestIt(t *testing.T) { go func() { for { log.Print("tick") } }(); time.Sleep(10 * time.Millisecond) }`})
+	opts.Stages[0].Tests = slices.Repeat([]course.Test{{Name: "TestIt", Points: 1}}, runs)
+	report, err := grade.Run(t.Context(), opts)
+	require.NoError(t, err)
+	assert.Equal(t, runs, report.Points())
 }

@@ -88,7 +88,7 @@ func TestMain(m *testing.M) {
 	}
 	code := m.Run()
 	if passed && code == 0 {
-		labsfmt.Printf("\n%%s", pass)
+		labsfmt.Printf("\n%%s\n", pass)
 	}
 	labsfmt.Printf("\n%%s %%d\n", end, code)
 	labsos.Exit(code)
