@@ -5,7 +5,9 @@ package grade_test
 
 import (
 	"path/filepath"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -108,4 +110,35 @@ func TestMachineThatStaysTooBusyGivesNoGrade(t *testing.T) {
 	t.Parallel()
 	_, err := grade.Run(t.Context(), busyOptions(t, course.Test{Name: "TestAlwaysStarved", TimeoutSeconds: 1}))
 	assert.ErrorContains(t, err, "The machine is too busy")
+}
+
+// stallingTests hang during the first startup, as if a virus scanner held up the new binary.
+const stallingTests = `package stage9a_test
+
+import (
+	"os"
+	"testing"
+	"time"
+)
+
+func init() {
+	if os.Mkdir(os.Getenv("HAS_RUN"), 0o755) == nil {
+		time.Sleep(time.Hour)
+	}
+}
+
+func TestIt(t *testing.T) {}
+`
+
+func TestStallAtStartupCostsNoPoints(t *testing.T) {
+	t.Parallel()
+	opts := busyOptions(t, course.Test{})
+	write(t, opts.Root, map[string]string{"labs/tests/9a/busy_test.go": stallingTests})
+	opts.Stages[0].Tests = slices.Repeat([]course.Test{{Name: "TestIt", Points: 10}}, 4)
+	opts.Jobs = 1
+	opts.StartTimeout = 2 * time.Second
+	report, err := grade.Run(t.Context(), opts)
+	require.NoError(t, err)
+	assert.Equal(t, 40, report.Points())
+	assert.Empty(t, report.Stages[0].Hang)
 }

@@ -19,8 +19,8 @@
 //     tests are terminated too.
 //  4. Results are in course order. Only the tests in Stage.Tests earn points.
 //  5. Run does not write to the tree, except for traces of failed runs.
-//  6. If a stage's test binary hangs before its first test begins, the stage's remaining tests are
-//     not run.
+//  6. If a stage's test binary hangs twice before any of its tests has begun, the stage's remaining
+//     tests are not run.
 //  7. A machine fault doesn't produce a grade: if there is no compiler, or disk space or file
 //     descriptors run out, Run returns an error that says what to do. If the code under test may be
 //     the cause, Run grades the test as usual.

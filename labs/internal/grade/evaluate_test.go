@@ -279,9 +279,9 @@ func FuzzTranscript(f *testing.F) {
 // Tests run concurrently, so one may time out at startup before another reports that it began.
 func TestAStageDoesNotHangOnceATestHasBegun(t *testing.T) {
 	r, s := &runner{}, &stageRun{}
-	r.noteBeginning(s, execution{}, evaluation{outcome: NeverBegan, message: "timed out"})
+	r.noteHang(s, TestResult{Outcome: NeverBegan, Message: "timed out"})
 	require.True(t, s.hangs(), "before any test has begun")
 
-	r.noteBeginning(s, execution{transcript: transcript{began: true}}, evaluation{})
+	s.noteBeginning()
 	assert.False(t, s.hangs(), "after a test has begun")
 }

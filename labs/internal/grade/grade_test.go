@@ -222,7 +222,7 @@ func TestFingerprintChangesWithTheSources(t *testing.T) {
 }
 
 // Two stages, with three tests each, use a program that hangs before its first test. The grader
-// must start only the first test in each stage and give the others the same outcome.
+// must start only the first test in each stage, twice, and give the others the same outcome.
 func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
 	prerequisite.Long(t, "make proof STAGE=tools")
 	sharedRun(t)
@@ -245,7 +245,8 @@ func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
 			}
 		}})
 	require.NoError(t, err)
-	assert.Equal(t, []string{"9c TestNeverBegins", "9e TestNeverBegins"}, started)
+	assert.Equal(t, []string{"9c TestNeverBegins", "9c TestNeverBegins", "9e TestNeverBegins", "9e TestNeverBegins"},
+		started)
 	assert.Equal(t, []string{"9c", "9e"}, hung)
 	for s, test := range report.Each {
 		assert.Equal(t, grade.NeverBegan, test.Outcome, s.Stage.ID)

@@ -292,15 +292,17 @@ const harmlessDelay = time.Second
 func isDoubtful(t course.Test, result TestResult) bool {
 	// A delay can't make a seeded test fail, because such a test runs in virtual time.
 	mayBeLate := result.Outcome == Failed && result.Delayed > harmlessDelay && !t.Seeded
-	return mayBeLate || result.Outcome == NotRun
+	// The system may hold up a new binary, for example to scan it for viruses.
+	return mayBeLate || result.Outcome == NotRun || result.Outcome == NeverBegan
 }
 
 // runTest is like runOnce but reruns the test if its result is doubtful.
 func (r *runner) runTest(ctx context.Context, s *stageRun, t course.Test) TestResult {
 	result := r.runOnce(ctx, s, t)
 	if isDoubtful(t, result) && ctx.Err() == nil {
-		return r.runOnce(ctx, s, t)
+		result = r.runOnce(ctx, s, t)
 	}
+	r.noteHang(s, result)
 	return result
 }
 
@@ -338,7 +340,9 @@ func (r *runner) runOnce(ctx context.Context, s *stageRun, t course.Test) TestRe
 			v = evaluation{outcome: NotRun, message: err.Error()}
 		}
 	}
-	r.noteBeginning(s, exec, v)
+	if exec.began {
+		s.noteBeginning()
+	}
 	exec.output = place.withoutIdleGoroutines(exec.output)
 	return r.result(s, t, v, exec)
 }
@@ -360,15 +364,20 @@ func (s *stageRun) hangs() bool {
 	return s.hang != ""
 }
 
-// noteBeginning records whether a stage's program hangs before its first test.
-func (r *runner) noteBeginning(s *stageRun, e execution, v evaluation) {
+// noteBeginning records that a test has begun, so the stage's program doesn't always hang.
+func (s *stageRun) noteBeginning() {
 	s.mu.Lock()
-	if e.began {
-		s.began, s.hang = true, "" // the program doesn't always hang
-	}
-	newHang := v.outcome == NeverBegan && !s.began && s.hang == ""
+	defer s.mu.Unlock()
+	s.began, s.hang = true, ""
+}
+
+// noteHang records whether a test's final result shows that the stage's program hangs before its
+// first test.
+func (r *runner) noteHang(s *stageRun, result TestResult) {
+	s.mu.Lock()
+	newHang := result.Outcome == NeverBegan && !s.began && s.hang == ""
 	if newHang {
-		s.hang = printable(v.message)
+		s.hang = result.Message
 	}
 	s.mu.Unlock()
 	if !newHang {
@@ -378,7 +387,7 @@ func (r *runner) noteBeginning(s *stageRun, e execution, v evaluation) {
 	r.mu.Lock()
 	r.hung = true
 	r.mu.Unlock()
-	r.observe(Event{Stage: s.ID, Hangs: printable(v.message)})
+	r.observe(Event{Stage: s.ID, Hangs: result.Message})
 }
 
 // goTestSeed matches a go test command that replays a seed. It captures the package, the test and
