@@ -5,6 +5,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -177,11 +178,11 @@ func TestLaterStageExcusesNoFailure(t *testing.T) {
 func TestOnlyTheFirstTimeoutIsRepeated(t *testing.T) {
 	const hangs = "hang(); return n"
 	for name, c := range map[string]struct {
-		code   stack
-		points int
+		code          stack
+		points, hangs int
 	}{
-		"in the tested stage": {stack{"return n + 0", referenceStack.b, hangs}, 0},
-		"in an earlier stage": {stack{hangs, referenceStack.b, "return B(n) + B(n)"}, 30},
+		"in the tested stage": {stack{"return n + 0", referenceStack.b, hangs}, 0, 3 + 1},
+		"in an earlier stage": {stack{hangs, referenceStack.b, "return B(n) + B(n)"}, 30, 1 + 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -196,14 +197,98 @@ func hang() { os.CreateTemp(%q, ""); time.Sleep(time.Hour) }`, counter)
 			require.NoError(t, overlay.Files{"n/hang.go": code}.WriteTo(student))
 
 			r, err := grade.Run(t.Context(),
-				grade.Options{Root: student, Stages: table[2:], Table: table, Reference: reference})
+				grade.Options{Root: student, Stages: table[2:], Table: table, Reference: reference, Jobs: 1})
 			require.NoError(t, err)
 			assert.Equal(t, c.points, r.Points())
 			hung, err := os.ReadDir(counter)
 			require.NoError(t, err)
-			assert.Len(t, hung, 3+1)
+			assert.Len(t, hung, c.hangs)
 		})
 	}
+}
+
+// Time runs out when 9a starts its second test. Stage 9c also has a mistake of its own, which only
+// its last test finds.
+func TestInfiniteLoopCostsLaterStagesNothingAtTheTimeLimit(t *testing.T) {
+	root, table := referenceStack.write(t)
+	reference, err := overlay.Read(root)
+	require.NoError(t, err)
+	for i := range table {
+		table[i].Tests = slices.Repeat([]course.Test{{Name: "TestIt", Points: 10, TimeoutSeconds: 1}}, 3)
+	}
+	table[2].Tests[2].Name = "TestThree"
+	student, _ := stack{"for {}", "return A(n) + 0", "return min(2*B(n), 4)"}.write(t)
+	const three = `package n_test; import ("testing"; "example.com/tiny/n")
+func TestThree(t *testing.T) { if n.C(3) != 6 { t.Fatal("wrong") } }`
+	require.NoError(t, overlay.Files{"labs/tests/9c/three_test.go": []byte(three)}.WriteTo(student))
+
+	ctx, timeIsUp := context.WithCancel(t.Context())
+	defer timeIsUp()
+	started := 0
+	r, err := grade.Run(ctx, grade.Options{
+		Root: student, Stages: table, Table: table, Reference: reference, Jobs: 1,
+		Observe: func(e grade.Event) {
+			if e.Stage == "9a" && e.Started != "" {
+				started++
+			}
+			if started == 2 {
+				timeIsUp()
+			}
+		},
+	})
+	require.NoError(t, err)
+	for i, points := range []int{0, 30, 20} {
+		assert.Equal(t, points, r.Stages[i].Points(), table[i].ID)
+	}
+	assert.Equal(t, grade.Blame{Stage: "9a"}, r.Stages[2].Tests[1].Blame)
+}
+
+// Stage 9c has a second function, which is still a stub but which the test doesn't call.
+func TestStubFromAnEarlierOutlineCostsAnUnfinishedStageNothing(t *testing.T) {
+	reference, table := stack{"return n", "return A(n)", "return 2 * B(n) }\n\n// D waits.\nfunc D() {"}.write(t)
+	table[2].Functions = append(table[2].Functions, course.Function{File: "n/9c.go", Name: "D"})
+	const outlined, unwritten = `panic("2aa: helper is not implemented")`, `panic("9c: D is not implemented")`
+	student, _ := stack{outlined, "return A(n)", "return B(n) + B(n) }\nfunc D() { " + unwritten}.write(t)
+	r, err := gradeTree(t.Context(), io.Discard,
+		gradeJob{course: reference, student: student, table: table, stages: table[2:]})
+	require.NoError(t, err)
+	assert.Equal(t, grade.Blame{Stage: "9a"}, r.Stages[0].Tests[0].Blame)
+	assert.Equal(t, 10, r.Points())
+}
+
+// nearDeadline is a context whose deadline is always a millisecond away and never arrives.
+type nearDeadline struct{ context.Context }
+
+func (nearDeadline) Deadline() (time.Time, bool) { return time.Now().Add(time.Millisecond), true }
+
+func TestSearchMayUseAllTheTimeIfNoHiddenTestWaits(t *testing.T) {
+	root, table := referenceStack.write(t)
+	reference, err := overlay.Read(root)
+	require.NoError(t, err)
+	student, _ := stack{"return 1", referenceStack.b, "return B(n) + B(n)"}.write(t)
+	r, err := grade.Run(nearDeadline{t.Context()},
+		grade.Options{Root: student, Stages: table[2:], Table: table, Reference: reference})
+	require.NoError(t, err)
+	assert.Equal(t, 10, r.Points(), r.Notices)
+}
+
+// Stage 9b's helper is in a file of its own and doesn't compile. The compiler reports this only
+// once it no longer sees the syntax error in another file.
+func TestUnfinishedHelperFileCostsOnlyTheStageThatUsesIt(t *testing.T) {
+	reference, table := referenceStack.write(t)
+	student, _ := stack{"return n + 0", "return helper(n)", "return B(n) + B(n)"}.write(t)
+	require.NoError(t, overlay.Files{
+		"n/helper.go": []byte("package n\n\nfunc helper(n int) int {}\n"),
+		"n/draft.go":  []byte("package n\n\nfunc draft(\n"),
+	}.WriteTo(student))
+	r, err := gradeTree(t.Context(), io.Discard,
+		gradeJob{course: reference, student: student, table: table, stages: table})
+	require.NoError(t, err)
+	for i, points := range []int{10, 0, 10} {
+		assert.Equal(t, points, r.Stages[i].Points(), table[i].ID)
+	}
+	assert.Contains(t, r.Stages[1].BuildError, "n/draft.go:")
+	assert.Contains(t, r.Notices, "stage 9a was tested without the files that don't compile: n/draft.go, n/helper.go")
 }
 
 func TestOneMistakeCostsPointsInOneStage(t *testing.T) {

@@ -23,6 +23,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 
 	"tinykv/labs/course"
@@ -50,26 +51,29 @@ type investigation struct {
 	mixes  map[string]*stageRun // the binaries built so far
 	passed map[*stageRun]map[string]bool
 	fault  error // why the machine could not build or run a mix; if set, no finding counts
-
-	timeoutBlame *Blame // the cause of the first timeout, once it is known
 }
 
 // isSuspicious reports whether another stage's code may have caused a result. A test that reaches
-// one of the stage's own stubs needs no explanation.
+// one of the stage's own stubs needs no explanation, and skipKnownHang may have found one already.
 func (s *stageRun) isSuspicious(t TestResult) bool {
 	switch t.Outcome {
 	case "", Passed, NotRun:
 		return false
 	case NotImplemented:
-		return len(s.stubs) == 0
+		isOwn := func(stub string) bool {
+			return slices.Contains(s.stubs, stub) || strings.HasSuffix(stub, fromOutline+s.ID)
+		}
+		return len(s.stubs) == 0 || !slices.ContainsFunc(t.Unimplemented, isOwn)
 	}
-	return true
+	return t.Blame.Stage == ""
 }
 
-// blameAll calls blame for either the hidden stages or the others. It uses at most half of the
-// remaining time, because the hidden tests may not have run yet.
+// blameAll calls blame for either the hidden stages or the others. If hidden tests have yet to run,
+// it leaves them half of the remaining time.
 func (r *runner) blameAll(ctx context.Context, hidden bool) {
-	if deadline, ok := ctx.Deadline(); ok {
+	isHidden := func(s *stageRun) bool { return r.opts.Hidden(s.ID) }
+	testsWait := !hidden && slices.ContainsFunc(r.stages, isHidden)
+	if deadline, ok := ctx.Deadline(); ok && testsWait {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
@@ -114,6 +118,38 @@ func (r *runner) blame(ctx context.Context, s *stageRun) {
 		if earnsPoints {
 			result.Points = result.MaxPoints
 		}
+	}
+}
+
+// skipKnownHang looks for the cause of a stage's first timeout while its remaining tests wait. If
+// an earlier stage is at fault, each test that passes without it earns its points, and isn't run
+// just to hang again. The other tests run as usual, and blame reports any machine fault.
+func (r *runner) skipKnownHang(ctx context.Context, s *stageRun) {
+	first := slices.IndexFunc(s.results, func(t TestResult) bool { return t.Outcome == TimedOut })
+	r.observe(Event{Stage: s.ID, Blaming: true})
+	in := r.newInvestigation(s)
+	blame, _ := in.explain(ctx, s.tests[first])
+	if in.fault != nil {
+		return
+	}
+	s.timeoutBlame = &blame
+	if blame.Stage == "" || blame.Shared {
+		return
+	}
+	why := fmt.Sprintf("not run with your stage %s, because %s timed out:\n%s",
+		blame.Stage, s.tests[first].Name, s.results[first].Message)
+	for i, test := range s.tests {
+		result := &s.results[i]
+		mayHang := result.Outcome == "" || result.Outcome == TimedOut
+		if !mayHang || !in.passes(ctx, in.mix(ctx, in.suspects), test) {
+			continue
+		}
+		if result.Outcome == "" {
+			*result = r.result(s, test, evaluation{outcome: TimedOut, message: why}, execution{})
+			r.observe(Event{Stage: s.ID, Done: result, Open: true})
+		}
+		result.Blame = blame
+		result.Points = result.MaxPoints
 	}
 }
 
@@ -209,16 +245,16 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 // explainTimeout is like explain, but it looks only for the cause of the first timeout, because
 // each rerun of an infinite loop uses up the whole time limit.
 func (in *investigation) explainTimeout(ctx context.Context, test course.Test) (blame Blame, earnsPoints bool) {
-	if in.timeoutBlame == nil {
+	if in.stage.timeoutBlame == nil {
 		blame, earnsPoints = in.explain(ctx, test)
-		in.timeoutBlame = &blame
+		in.stage.timeoutBlame = &blame
 		return blame, earnsPoints
 	}
-	if in.timeoutBlame.Stage == "" {
+	if in.stage.timeoutBlame.Stage == "" {
 		return Blame{}, false
 	}
-	if !in.timeoutBlame.Shared && in.passes(ctx, in.mix(ctx, in.suspects), test) {
-		return *in.timeoutBlame, true
+	if !in.stage.timeoutBlame.Shared && in.passes(ctx, in.mix(ctx, in.suspects), test) {
+		return *in.stage.timeoutBlame, true
 	}
 	return in.explain(ctx, test)
 }

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/starter"
 )
 
@@ -42,8 +43,46 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (b *binar
 	return own.binary, "", nil
 }
 
-// compileReplaced adds the reference's code for s.supplied to s.changes and compiles the result.
+// compileReplaced adds the reference's code for s.supplied to s.changes and compiles the result. If
+// files that the student has added don't compile, it tries again without them, because the tested
+// stage may not need them.
 func (r *runner) compileReplaced(ctx context.Context, s *stageRun, out string) (*binary, string, error) {
+	changes := s.changes // compileAdapted adds to s.changes
+	b, buildErr, err := r.compileAdapted(ctx, s, out)
+	broken := r.addedFilesIn(buildErr, s.student)
+	if len(broken) == 0 {
+		return b, buildErr, err
+	}
+
+	// The compiler doesn't report all errors at once, so this attempt may find more broken files.
+	rest := &stageRun{
+		Stage: s.Stage, changes: broken.Over(changes), student: broken.Over(s.student), supplied: s.supplied,
+	}
+	if b, _, err = r.compileReplaced(ctx, rest, out); b == nil {
+		return nil, buildErr, err
+	}
+	s.changes = rest.changes
+	s.student = rest.student
+	s.isAdapted = rest.isAdapted
+	s.leftOut = append(broken.Paths(), rest.leftOut...)
+	return b, "", nil
+}
+
+// addedFilesIn returns changes that delete each file that the student has added and that the
+// compiler's messages mention.
+func (r *runner) addedFilesIn(messages string, student overlay.Files) overlay.Files {
+	deletions := overlay.Files{}
+	for name := range student {
+		isAdded := student.Has(name) && !r.opts.Reference.Has(name)
+		if isAdded && strings.Contains(messages, name+":") {
+			deletions.Delete(name)
+		}
+	}
+	return deletions
+}
+
+// compileAdapted is like compileReplaced, but keeps all the files that the student has added.
+func (r *runner) compileAdapted(ctx context.Context, s *stageRun, out string) (*binary, string, error) {
 	adapted, err := starter.Replace(s.student, r.opts.Reference, s.supplied)
 	if err != nil {
 		return nil, "", err
@@ -87,6 +126,7 @@ func (r *runner) compileOwnDesign(ctx context.Context, s *stageRun, out string) 
 // adopt makes the second attempt the one that counts. trouble says what went wrong in the first.
 func (s *stageRun) adopt(own *stageRun, trouble string) {
 	s.binary, s.changes = own.binary, own.changes
+	s.leftOut = own.leftOut
 	s.supplied = slices.DeleteFunc(s.supplied, func(other course.Stage) bool {
 		return !other.IsOptimization() && len(starter.Unimplemented(s.student, other)) < len(other.Functions)
 	})

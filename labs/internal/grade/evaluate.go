@@ -129,6 +129,9 @@ var (
 	quitHeader  = "SIGQUIT: quit" // precedes the stack traces triggered by requestStackTraces
 )
 
+// fromOutline separates the function from the stage in the description of an outline's stub.
+const fromOutline = " from the outline of "
+
 // findStubs returns the stubs whose panics are in the output, in order of appearance.
 func findStubs(output string, p place) []string {
 	var stubs []string
@@ -139,7 +142,7 @@ func findStubs(output string, p place) []string {
 		// A stub not listed in Stage.Functions comes from the stage's outline, a hint that adds
 		// stubs for the solution's helper functions to the student's files.
 		if _, known := course.ByID(stage); known && stub == "" {
-			stub = function + " from the outline of " + stage
+			stub = function + fromOutline + stage
 		}
 		if stub != "" && !slices.Contains(stubs, stub) {
 			stubs = append(stubs, stub)

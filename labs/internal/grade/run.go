@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tinykv/labs/course"
@@ -161,10 +162,13 @@ type stageRun struct {
 	supplied  []course.Stage // the stages that the reference completes
 	isAdapted bool           // the reference's files had to be adapted to the student's code
 	note      string         // why a second attempt counts, if it does; see complete.go
+	leftOut   []string       // the student's added files that were left out because they don't compile
 	stubs     []string       // the unimplemented functions
 	results   []TestResult   // parallel to tests; the outcome is empty until the test has run
 	// unexplained is set if the search for the stage at fault did not finish.
-	unexplained bool
+	unexplained  bool
+	timedOut     atomic.Bool // a test has timed out, and another stage may be at fault
+	timeoutBlame *Blame      // the cause of the first timeout, once it is known
 
 	mu    sync.Mutex // guards the fields below, because several runners may share a stage
 	began bool       // a test has begun
@@ -243,14 +247,29 @@ func (r *runner) runTests(ctx context.Context) error {
 		slices.SortStableFunc(jobs, func(a, b job) int { return rank(a) - rank(b) })
 	}
 
+	// runRemaining runs the hidden or the visible tests that have no result yet. An infinite loop
+	// makes every test use up its time limit, so the first pass stops a stage at its first timeout.
+	runRemaining := func(hidden, stopAtTimeout bool) {
+		parallel(r.opts.Jobs, len(jobs), func(i int) {
+			s, index := jobs[i].s, jobs[i].index
+			isDue := r.opts.Hidden(s.ID) == hidden && s.results[index].Outcome == ""
+			isStopped := stopAtTimeout && s.timedOut.Load()
+			if ctx.Err() == nil && isDue && !isStopped {
+				r.runJob(ctx, s, index)
+			}
+		})
+	}
+
 	// A hidden test must not be able to leak anything to a visible test, whose output the student
 	// sees. Hidden tests therefore run after all visible tests have finished.
 	for _, hidden := range []bool{false, true} {
-		parallel(r.opts.Jobs, len(jobs), func(i int) {
-			if ctx.Err() == nil && r.opts.Hidden(jobs[i].s.ID) == hidden {
-				r.runJob(ctx, jobs[i].s, jobs[i].index)
+		runRemaining(hidden, true)
+		for _, s := range r.stages {
+			if s.timedOut.Load() && ctx.Err() == nil && r.opts.Hidden(s.ID) == hidden {
+				r.skipKnownHang(ctx, s)
 			}
-		})
+		}
+		runRemaining(hidden, false)
 		if ctx.Err() == nil {
 			r.blameAll(ctx, hidden)
 		}
@@ -277,8 +296,12 @@ func (r *runner) runJob(ctx context.Context, s *stageRun, index int) {
 	if result.Outcome == NotRun {
 		return
 	}
+	r.noteHang(s, result)
 	s.results[index] = result
 	mayBeBlamed := r.opts.Reference != nil && s.isSuspicious(result)
+	if mayBeBlamed && result.Outcome == TimedOut {
+		s.timedOut.Store(true)
+	}
 	costsBudgets := s.IsOptimization() && !result.Budget && result.Outcome != Passed
 	r.observe(Event{Stage: s.ID, Done: &result, Open: mayBeBlamed || costsBudgets})
 }
@@ -480,6 +503,8 @@ func (r *runner) report() *Report {
 		if s.note != "" {
 			report.Notices = append(report.Notices, s.note)
 		}
+		report.Notices = append(report.Notices,
+			notice("stage "+s.ID+" was tested without the files that don't compile", s.leftOut)...)
 		if s.unexplained {
 			report.Notices = append(report.Notices,
 				fmt.Sprintf("there was no time to check whether an earlier stage caused the failures in %s", s.ID))
