@@ -100,11 +100,17 @@ type gradeJob struct {
 // gradeTree grades a temporary copy of the course with the student's code. It doesn't write to
 // either tree.
 func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report, err error) {
-	defer func() {
-		if r == nil { // an error prevented grading, and the report files must say so
-			err = job.flags.notGraded(err)
+	defer func(signals context.Context) {
+		if r != nil {
+			return
 		}
-	}()
+		// An error prevented grading, and the report files must say so. Ctrl-C also stops the go
+		// command, which looks like a machine fault.
+		if errors.Is(signals.Err(), context.Canceled) {
+			err = errInterrupted
+		}
+		err = job.flags.notGraded(err)
+	}(ctx)
 	if job.limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, job.limit)
@@ -155,6 +161,9 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 		return nil, err
 	}
 	progress.Finish(r)
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return nil, errInterrupted
+	}
 	if r.Interrupted && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		notices = append(notices, fmt.Sprintf("the run reached its time limit of %v, and tests that did not run "+
 			"earned no points: raise --time-limit if the machine was slow", job.limit))

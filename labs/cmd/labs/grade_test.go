@@ -4,6 +4,7 @@
 package main
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
 )
@@ -97,6 +99,35 @@ func TestRunWritesItsResultsAtTheTimeLimit(t *testing.T) {
 	assert.Zero(t, results.Score)
 	assert.Contains(t, results.Output, "time limit")
 	assert.Contains(t, readFile(t, job.flags.junit), "reached its time limit of 1ns")
+}
+
+func TestInterruptedRunGivesNoGrade(t *testing.T) {
+	job := sumJob(t, map[string]string{"sum/sum.go": sumRight})
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	_, err := gradeTree(ctx, io.Discard, job)
+	assert.ErrorContains(t, err, "not graded: ")
+	assert.Empty(t, readFile(t, job.flags.gradescope))
+}
+
+// After ctrl-C, a shell's loop over a class goes on unless the command ended by the signal.
+func TestInterruptedGradeEndsByTheSignal(t *testing.T) {
+	prerequisite.Long(t, "make proof STAGE=tools")
+	labs := filepath.Join(t.TempDir(), "labs")
+	output, err := exec.CommandContext(t.Context(), "go", "build", "-o", labs, ".").CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	scratch := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), labs, "grade", "../../..")
+	cmd.Env = append(os.Environ(), "TMPDIR="+scratch)
+	require.NoError(t, cmd.Start())
+	hasBegun := func() bool {
+		entries, err := os.ReadDir(scratch)
+		return err == nil && len(entries) > 0
+	}
+	require.Eventually(t, hasBegun, time.Minute, 10*time.Millisecond)
+
+	require.NoError(t, cmd.Process.Signal(os.Interrupt))
+	assert.EqualError(t, cmd.Wait(), "signal: interrupt")
 }
 
 // The guide's setup.sh grades the course itself. This must fill the cache that later grading runs

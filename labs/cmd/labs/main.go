@@ -16,6 +16,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -49,6 +50,18 @@ func register(command *cobra.Command) { root.AddCommand(command) }
 // printed its result. Other errors result in status 2.
 var errSilent = errors.New("failed")
 
+// errInterrupted makes the program end by SIGINT after printing the message.
+var errInterrupted = errors.New("the run was interrupted: grade this submission again")
+
+// endBySignal ends the program by SIGINT. After ctrl-C, a shell stops its loop only if the command
+// ended that way. endBySignal returns if the system doesn't deliver the signal.
+func endBySignal() {
+	self, err := os.FindProcess(os.Getpid())
+	if err == nil && self.Signal(os.Interrupt) == nil {
+		time.Sleep(time.Second) // another thread may receive the signal
+	}
+}
+
 // silentIfExited returns errSilent if a child process exited with a status other than 0, since that
 // process has already printed the reason. It returns other errors unchanged.
 func silentIfExited(err error) error {
@@ -78,6 +91,9 @@ func main() {
 		os.Exit(1)
 	case err != nil:
 		fmt.Fprintln(root.ErrOrStderr(), "labs:", err)
+		if errors.Is(err, errInterrupted) {
+			endBySignal()
+		}
 		os.Exit(2)
 	}
 }
