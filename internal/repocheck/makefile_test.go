@@ -103,7 +103,7 @@ func TestTextsNameRulesThatMakeHas(t *testing.T) {
 // labsCommand matches a student command written without make, such as "bin/labs hint" or "go run
 // ./labs/cmd/labs test".
 var labsCommand = regexp.MustCompile(`(bin/|cmd/|\b)labs (test|read|hint|watch|status|soak|replay|hunt|` +
-	`outline|solution|catchup|study|overlay|book|start|update)\b`)
+	`outline|solution|catchup|submit|study|overlay|book|start|update)\b`)
 
 func TestHandoutsUseOnlyMake(t *testing.T) {
 	t.Chdir(treeRoot)

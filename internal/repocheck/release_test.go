@@ -83,11 +83,8 @@ func TestSolutionsOfTheLastReleaseEarnAllPoints(t *testing.T) {
 	outputOf(t, ".", fmt.Sprintf("go build -o %q ./labs/cmd/labs", labs))
 	t.Log(outputOf(t, ".", fmt.Sprintf("%q update --yes --dir %q", labs, workspace)))
 	for _, s := range stages {
-		// Submit each stage separately. Otherwise an earlier stage could be blamed.
 		t.Run(s.ID, func(t *testing.T) {
-			submission := filepath.Join(t.TempDir(), "solution.zip")
-			outputOf(t, workspace, fmt.Sprintf("git archive -o %q HEAD %s", submission, strings.Join(s.Files(), " ")))
-			outputOf(t, ".", fmt.Sprintf("%q grade %q --stages %s", labs, submission, s.ID))
+			outputOf(t, ".", fmt.Sprintf("%q grade %q --stages %s", labs, workspace, s.ID))
 		})
 	}
 }

@@ -31,8 +31,8 @@ func init() {
 		Use:   "grade SUBMISSION",
 		Short: "Grade a student's tree with the course's own tests",
 		Long: `Grade a student's tree with the course's own tests. SUBMISSION is a directory or a zip file containing
-a whole workspace or just the changed files. Only the packages that students work in are taken from
-it, so edited tests and build files have no effect.
+a whole workspace, such as the one that make submit writes. Anything else is not graded. Only the
+packages that students work in are taken from it, so edited tests and build files have no effect.
 
 ` + exitStatus + `
 
@@ -130,10 +130,6 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	}
 	isHidden := func(stage string) bool { return hidden[stage] != nil }
 	notices, err := grade.Pristine(job.course, job.student, root, job.table, job.stages)
-	if errors.Is(err, grade.ErrSubmission) { // the student is at fault and gets a grade of 0
-		r = grade.Refused(stages, isHidden, err)
-		return r, cmp.Or(report.Summary(w, r), job.flags.writeReports(r))
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -24,11 +24,11 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// sumJob returns a job that grades a submission and writes Gradescope and JUnit results. submitted
-// maps the names of the submitted files to their contents.
-func sumJob(t *testing.T, submitted map[string]string) gradeJob {
-	student, out := t.TempDir(), t.TempDir()
-	for name, content := range submitted {
+// sumJob returns a job that grades a workspace and writes Gradescope and JUnit results. written
+// maps the names of the student's files to their contents.
+func sumJob(t *testing.T, written map[string]string) gradeJob {
+	student, out := sumTree(t, sumHole).Root, t.TempDir()
+	for name, content := range written {
 		require.NoError(t, overlay.Files{name: []byte(content)}.WriteTo(student))
 	}
 	stages := []course.Stage{sumStage}
@@ -57,18 +57,14 @@ func gradeForGradescope(t *testing.T, job gradeJob) (results gradescopeResults) 
 	return results
 }
 
-// The submission contains just one changed file, in the directory "alice". That file uses a
-// constant from a file that exists only in the course.
-func TestEditedFileInATopFolderEarnsItsPoints(t *testing.T) {
-	job := sumJob(t, map[string]string{"alice/sum/sum.go": strings.Replace(sumRight, "s += x", "s += one * x", 1)})
-	require.NoError(t, overlay.Files{"sum/given.go": []byte("package sum\n\nconst one = 1\n")}.WriteTo(job.course))
-	assert.EqualValues(t, 6, gradeForGradescope(t, job).Score)
-}
-
-func TestUselessSubmissionIsToldWhatToHandIn(t *testing.T) {
-	results := gradeForGradescope(t, sumJob(t, map[string]string{"report.pdf": "%PDF"}))
-	assert.Zero(t, results.Score)
-	assert.Contains(t, results.Output, "hand in your workspace")
+func TestLooseFileIsNotGradedAndGradescopeSaysWhy(t *testing.T) {
+	job := sumJob(t, map[string]string{"sum/sum.go": sumRight})
+	job.student = filepath.Join(job.student, "sum")
+	job.flags.json = filepath.Join(t.TempDir(), "report.json")
+	_, err := gradeTree(t.Context(), io.Discard, job)
+	assert.ErrorContains(t, err, "not graded: ")
+	assert.Contains(t, readFile(t, job.flags.json), `"points": null`)
+	assert.Regexp(t, "Not graded: .* no go.mod .* make submit", readFile(t, job.flags.gradescope))
 }
 
 // The submission imports os, disguising the name with an escape sequence. The instructor must get a
@@ -146,10 +142,12 @@ func TestGradingTheCourseWarmsTheBuildCache(t *testing.T) {
 
 	job := sumJob(t, map[string]string{"sum/sum.go": sumRight})
 	// The random constant ensures that this package isn't in the build cache yet.
-	require.NoError(t, overlay.Files{
+	given := overlay.Files{
 		"given/given.go": fmt.Appendf(nil, "package given\n\nconst NeverCompiled = %q\n", rand.Text()),
 		"sum/given.go":   []byte("package sum\n\nimport _ \"example.com/tiny/given\"\n"),
-	}.WriteTo(job.course))
+	}
+	require.NoError(t, given.WriteTo(job.course))
+	require.NoError(t, given.WriteTo(job.student))
 
 	// Grading the course compiles the package. Grading a student then takes it from the cache.
 	setup := job

@@ -52,8 +52,11 @@ func (l *student) assertFullPoints(id string) {
 	l.t.Helper()
 	assert.Contains(l.t, l.succeeds("make project"+id), "100 of 100 points")
 	assert.Regexp(l.t, id+` .* 100/100 .* passed +│`, l.succeeds("make status STAGE="+id))
-	r, err := gradeTree(l.t.Context(), io.Discard,
-		gradeJob{course: l.clone, student: l.dir, table: course.Stages(), stages: []course.Stage{l.stage(id)}})
+	l.succeeds("make submit")
+	r, err := gradeTree(l.t.Context(), io.Discard, gradeJob{
+		course: l.clone, student: path.Join(l.dir, "submission.zip"),
+		table: course.Stages(), stages: []course.Stage{l.stage(id)},
+	})
 	require.NoError(l.t, err)
 	assert.Equal(l.t, 100, r.Points(), "labs grade: %s", r.Stages[0].BuildError)
 	assert.NotContains(l.t, strings.Join(r.Notices, "\n"), "ignored")

@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -133,7 +134,8 @@ func (f *runFlags) writeReports(r *grade.Report) error {
 // notGraded explains the error that prevented grading and writes reports with no points.
 func (f *runFlags) notGraded(err error) error {
 	err = grade.Explain(err)
-	if writeErr := f.writeReports(&grade.Report{NotGraded: err.Error()}); writeErr != nil {
+	r := &grade.Report{NotGraded: err.Error(), Refused: errors.Is(err, grade.ErrSubmission)}
+	if writeErr := f.writeReports(r); writeErr != nil {
 		err = fmt.Errorf("%w; %w", err, writeErr)
 	}
 	return fmt.Errorf("not graded: %w", err)

@@ -66,24 +66,8 @@ type Report struct {
 	Interrupted bool     // some results are NotRun because the run was interrupted
 	Notices     []string // for the instructor: student files that were not used, unusual imports
 	Duration    time.Duration
-	Refusal     string // what is wrong with the submission as a whole; see Refused
-	NotGraded   string // Run's error if there is no grade, in which case no other field is set
-}
-
-// Refused returns the report for a submission that can't be graded. No test earns points.
-func Refused(stages []course.Stage, hidden func(stage string) bool, why error) *Report {
-	report := &Report{Refusal: why.Error()}
-	for _, s := range stages {
-		result := StageResult{Stage: s, Hidden: hidden(s.ID)}
-		for _, t := range s.Tests {
-			result.Tests = append(result.Tests, TestResult{
-				Stage: s.ID, Test: t.Name, MaxPoints: t.Points, Outcome: NotBuilt, Message: report.Refusal,
-			})
-		}
-		report.Stages = append(report.Stages, result)
-	}
-	report.Notices = []string{report.Refusal}
-	return report
+	NotGraded   string // why there is no grade, in which case no field above is set
+	Refused     bool   // with NotGraded: the submission is at fault, not the machine
 }
 
 // WithheldBudgets explains TestResult.Withheld.

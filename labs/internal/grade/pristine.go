@@ -1,11 +1,9 @@
 // Pristine: a student's implementation in a clean copy of the course.
 //
-// The files in the copy come from three places:
+// The files in the copy come from two places:
 //
 //   - The student supplies the non-test .go files for two kinds of packages: those in which a stage
 //     has functions to write, and new packages that are not in the course.
-//   - The starter supplies such a file if the student has left it out. The starter is the course
-//     with stubs in place of the solutions.
 //   - The course supplies everything else: go.mod, go.sum, the tools in labs, all tests, the other
 //     packages, and non-Go files.
 
@@ -25,15 +23,15 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
-	"tinykv/labs/internal/starter"
 )
 
 // maxListed is the maximum number of files listed in a notice about ungraded files.
 const maxListed = 8
 
 // Pristine writes a copy of the course with the student's implementation to dst, which must be
-// empty or not exist. The submission is a directory or a zip file. graded lists the stages to
-// grade. table lists all stages, because the student may have implemented more.
+// empty or not exist. The submission is a directory or a zip file with a whole workspace in it.
+// graded lists the stages to grade. table lists all stages, because the student may have
+// implemented more.
 //
 // Pristine returns notices for the instructor. The error is ErrSubmission if the student is at
 // fault.
@@ -54,18 +52,16 @@ func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) 
 		return nil, err
 	}
 	a := newAssembly(ours, table)
-	if a.student, err = locate(submitted, ours, a.studentDirs); err != nil {
+	var outside []string
+	if a.student, outside, err = workspaceIn(submitted, ours, table); err != nil {
 		return nil, err
 	}
-	result, err := a.combine(table)
-	if err != nil {
-		return nil, err
-	}
+	result := a.combine()
 	if err := result.WriteTo(dst); err != nil {
 		return nil, fmt.Errorf("write the tree to grade: %w", err)
 	}
 	copies := copied(a.studentsPart(result), a.studentsPart(ours), ours, graded)
-	return slices.Concat(notices, a.notices(), copies), nil
+	return slices.Concat(notices, notice("ignored (outside the workspace)", outside), a.notices(), copies), nil
 }
 
 // assembly decides, for each file, whether to grade the student's version or the course's.
@@ -133,40 +129,12 @@ func (a assembly) studentsPart(files overlay.Files) overlay.Files {
 	return part
 }
 
-// combine returns the tree to grade. A file that the student left out comes from the starter,
-// unless the student has moved declarations from that file to another.
-func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
-	theirs := a.studentsPart(a.student)
-
-	// Stub out any stage for which the student has not submitted every file. Otherwise the
-	// reference solution would earn that stage's points.
-	isMissing := func(file string) bool { return !theirs.Has(file) }
-	var incomplete []course.Stage
-	for _, s := range table {
-		if slices.ContainsFunc(s.Files(), isMissing) {
-			incomplete = append(incomplete, s)
-		}
-	}
-	stubs, err := starter.Stubs(a.course, incomplete...)
-	if err != nil {
-		return nil, err
-	}
-
-	// Drop a starter file if the student declares one of its names in the same package. The package
-	// would not compile with both declarations.
-	declared := map[string]map[string]bool{} // the student's names, by directory
-	for dir := range a.studentDirs {
-		declared[dir] = namesIn(theirs.Dir(dir))
-	}
-	result := a.studentsPart(stubs).Over(a.course)
-	for p, content := range a.studentsPart(result) {
-		for name := range namesIn(overlay.Files{p: content}) {
-			if declared[path.Dir(p)][name] {
-				delete(result, p)
-			}
-		}
-	}
-	return theirs.Over(result), nil
+// combine returns the tree to grade. None of the course's files remain where the student supplies
+// them, so deleting a file doesn't bring back the reference's solution.
+func (a assembly) combine() overlay.Files {
+	given := maps.Clone(a.course)
+	maps.DeleteFunc(given, func(p string, _ []byte) bool { return a.fromStudent(p) })
+	return a.studentsPart(a.student).Over(given)
 }
 
 // notices lists the student's files that differ but are not used, and any unusual code that isn't

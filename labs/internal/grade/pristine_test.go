@@ -93,7 +93,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 		"box/huge.go":             "package box\n//" + strings.Repeat("x", 2<<20),
 		"box/box_test.go":         "package box\n\nfunc init() { panic(1) }\n",
 		"mine/mine.go":            "package mine\n\nfunc Keep(int) {}\n",
-		"go.mod":                  "module elsewhere\n",
+		"go.mod":                  "module example.com/tiny\n\nreplace example.com/a => ./a\n",
 		"go.work":                 "nonsense\n",
 		"vendor/modules.txt":      "nonsense\n",
 		"labs/tests/9a/z_test.go": "package stage9a_test\n\nimport \"testing\"\n\nfunc TestMain(*testing.M) {}\n",

@@ -13,7 +13,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
+	"golang.org/x/mod/modfile"
+
+	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -25,18 +29,18 @@ const (
 	maxDepth     = 20       // nested directories
 )
 
-// whatToHandIn is appended to every error about a submission.
-const whatToHandIn = "hand in your workspace or the Go files that you changed, in their folders, " +
-	"as a directory or a zip file"
-
-// ErrSubmission means that the grader read a submission and found no Go files, so it earns no
-// points. An unreadable submission is left ungraded instead, because it may be correct.
-var ErrSubmission = errors.New(whatToHandIn)
+// ErrSubmission means that a submission is not a whole workspace that the grader can read. It gets
+// no grade, because the work may be correct.
+var ErrSubmission = errors.New("a whole workspace is needed, so run make submit and hand in submission.zip")
 
 var errTooLarge = fmt.Errorf("it has more than %d files or %d MiB of Go code", maxEntries, maxTreeBytes>>20)
 
+// unreadable blames the submission for err, unless err comes from the operating system.
 func unreadable(err error) error {
-	return fmt.Errorf("the submission can't be read (%w): %s", err, whatToHandIn)
+	if _, isMachines := errors.AsType[syscall.Errno](err); isMachines {
+		return fmt.Errorf("read the submission: %w", err)
+	}
+	return fmt.Errorf("the submission can't be read (%w): %w", err, ErrSubmission)
 }
 
 // readSubmission reads the Go files and build files from a directory or zip file.
@@ -177,101 +181,52 @@ func whyIgnored(d fs.DirEntry) string {
 	return ""
 }
 
-// locate returns the submitted files, keyed by their paths in the course. dirs holds the stages'
-// package directories.
-//
-// The workspace may be in any directory of the submission. If none is laid out like a workspace,
-// each file goes to the package named in its package clause.
-func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.Files, error) {
-	// A submission can have thousands of files, so the course is parsed only once.
-	given := map[string]map[string]bool{}
-	for dir := range dirs {
-		given[dir] = namesIn(course.Dir(dir))
-	}
-
-	located := overlay.Files{}
-	if top, ok := topFolder(submitted, dirs); ok {
-		outside := maps.Clone(submitted)
-		for p, content := range submitted {
-			if inside, ok := strings.CutPrefix(p, top); ok {
-				located[inside] = content
-				delete(outside, p)
-			}
-		}
-		if other, ok := topFolder(outside, dirs); ok {
-			return nil, unreadable(fmt.Errorf("it isn't clear whether ./%s or ./%s is the workspace", top, other))
-		}
-		dropNestedModules(located)
-		return located, checkPlaces(located.Over(outside), course, given)
-	}
-
-	// No directory is laid out like a workspace.
-	packages := map[string]overlay.Files{} // by the name in the package clause
+// workspaceIn returns the files of the workspace in a submission, keyed by their paths in the
+// course, and the paths of the files outside it. The workspace is the outermost directory whose
+// go.mod names the same module as the course's.
+func workspaceIn(submitted, ours overlay.Files, table []course.Stage) (overlay.Files, []string, error) {
+	var roots []string // such as "" or "alice/"
 	for p, content := range submitted {
-		if isSource(p) {
-			name := syntaxOf(content).Name.Name
-			if packages[name] == nil {
-				packages[name] = overlay.Files{}
-			}
-			packages[name][p] = content
+		if path.Base(p) == "go.mod" && modfile.ModulePath(content) == modfile.ModulePath(ours["go.mod"]) {
+			roots = append(roots, strings.TrimSuffix(p, "go.mod"))
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(packages)) {
-		files := packages[name]
-		if name == "main" && len(packages) > 1 {
-			continue // no test can import a program
-		}
-		dir, ok := packageDir(name, files, given)
-		if !ok {
-			return nil, unreadable(fmt.Errorf("it isn't clear which package %s belongs to", files.Paths()[0]))
-		}
-		for _, p := range files.Paths() {
-			located[path.Join(dir, path.Base(p))] = files[p]
+	if len(roots) == 0 {
+		return nil, nil, fmt.Errorf("the submission has no go.mod for module %s: %w",
+			modfile.ModulePath(ours["go.mod"]), ErrSubmission)
+	}
+	slices.Sort(roots) // a directory comes before its subdirectories
+	top, last := roots[0], roots[len(roots)-1]
+	if !strings.HasPrefix(last, top) {
+		return nil, nil, fmt.Errorf("the submission has two workspaces, %s and %s: %w", top, last, ErrSubmission)
+	}
+
+	files := overlay.Files{}
+	var outside []string
+	for _, p := range submitted.Paths() {
+		if inside, ok := strings.CutPrefix(p, top); ok {
+			files[inside] = submitted[p]
+		} else {
+			outside = append(outside, p)
 		}
 	}
-	if len(located) == 0 {
-		return nil, fmt.Errorf("the submission has no Go files: %w", ErrSubmission)
-	}
-	return located, nil
+	dropNestedModules(files)
+	return files, outside, checkWhole(files, table)
 }
 
-// checkPlaces returns an error if a file from a stage's package was submitted only in the wrong
-// directory, because its stage would then be graded with the stubs. See packageDir for given.
-func checkPlaces(files, course overlay.Files, given map[string]map[string]bool) error {
-	for _, p := range files.Paths() {
-		if !isSource(p) || course.Has(p) || given[path.Dir(p)] != nil {
-			continue
-		}
-		dir, ok := packageDir(syntaxOf(files[p]).Name.Name, overlay.Files{p: files[p]}, given)
-		if home := path.Join(dir, path.Base(p)); ok && course.Has(home) && !files.Has(home) {
-			return unreadable(fmt.Errorf("%s seems to belong in %s", p, dir))
+// checkWhole returns an error unless a workspace has every stage's packages and tests. The student
+// may have renamed any file in them.
+func checkWhole(files overlay.Files, table []course.Stage) error {
+	dirs := stageDirs(table)
+	for _, s := range table {
+		dirs[s.TestDir] = true
+	}
+	for _, dir := range slices.Sorted(maps.Keys(dirs)) {
+		if len(files.Dir(dir)) == 0 {
+			return fmt.Errorf("the workspace has no Go files in %s: %w", dir, ErrSubmission)
 		}
 	}
 	return nil
-}
-
-// topFolder returns the workspace directory as a prefix, such as "" or "alice/". For each prefix,
-// it counts the source files whose directory is that prefix plus one of dirs. The highest count
-// wins. Ties go to the first prefix in sorted order, so a directory wins over its subdirectories.
-func topFolder(files overlay.Files, dirs map[string]bool) (top string, ok bool) {
-	counts := map[string]int{}
-	for p := range files {
-		for dir := range dirs {
-			// The added slashes ensure that only whole names match. If p is a file in
-			// "alice/kv/raw" and dir is "kv/raw", then before is "/alice" and prefix is "alice/".
-			before, found := strings.CutSuffix("/"+path.Dir(p), "/"+dir)
-			if found && isSource(p) {
-				prefix := strings.TrimPrefix(before+"/", "/")
-				counts[prefix]++
-			}
-		}
-	}
-	for _, prefix := range slices.Sorted(maps.Keys(counts)) {
-		if counts[prefix] > counts[top] {
-			top = prefix
-		}
-	}
-	return top, len(counts) > 0
 }
 
 // dropNestedModules removes the directories that have their own go.mod.
@@ -284,53 +239,6 @@ func dropNestedModules(files overlay.Files) {
 			}
 		}
 	}
-}
-
-// packageDir returns the directory that the named package's files belong in. given maps the stages'
-// package directories to the names the course declares there. If several directories match the
-// package name, packageDir chooses the one that shares the most names with the files. ok is false
-// if there is no such directory or there is a tie.
-func packageDir(name string, files overlay.Files, given map[string]map[string]bool) (best string, ok bool) {
-	theirs := namesIn(files)
-	most := -1 // the highest number of shared names so far
-	for dir, ours := range given {
-		if path.Base(dir) != name {
-			continue
-		}
-		shared := 0
-		for declared := range theirs {
-			if ours[declared] {
-				shared++
-			}
-		}
-		if shared == most {
-			ok = false // a tie, unless a later directory shares more
-		} else if shared > most {
-			best = dir
-			most = shared
-			ok = true
-		}
-	}
-	return best, ok
-}
-
-// namesIn returns the names declared in a package's files, ignoring test files.
-func namesIn(files overlay.Files) map[string]bool {
-	names := map[string]bool{}
-	for p, content := range files {
-		if !isSource(p) {
-			continue
-		}
-		for _, decl := range syntaxOf(content).Decls {
-			for _, name := range declaredNames(decl) {
-				names[name] = true
-			}
-		}
-	}
-	// A package may declare these two names more than once.
-	delete(names, "_")
-	delete(names, "init")
-	return names
 }
 
 // isSource reports whether p is a non-test Go file.

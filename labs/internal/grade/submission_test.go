@@ -4,8 +4,8 @@ package grade_test
 
 import (
 	"archive/zip"
-	"fmt"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -28,20 +28,42 @@ const (
 	givenFile    = "package box\n\nimport \"os\"\n\nfunc pid() int { return os.Getpid() }\n"
 )
 
-// smallCourse has two packages with the same name, like raft and labs/textbook/raft in the real
-// course. The word "secret" marks solutions that must not reach the graded tree.
+// In smallCourse, the word "secret" marks solutions that must not reach the graded tree.
 var smallCourse = map[string]string{
-	"go.mod":                   "module tiny\n",
-	"kv/box/get.go":            referenceGet,
-	"kv/box/put.go":            "package box\n\n// Put puts.\nfunc Put() { println(\"secret\", 1) }\n",
-	"kv/box/given.go":          givenFile,
-	"labs/textbook/box/get.go": "package box\n\n// New makes.\nfunc New() { println(\"secret\", 2) }\n",
+	"go.mod":                    "module tiny\n",
+	"kv/box/get.go":             referenceGet,
+	"kv/box/put.go":             "package box\n\n// Put puts.\nfunc Put() { println(\"secret\", 1) }\n",
+	"kv/box/given.go":           givenFile,
+	"labs/textbook/box/get.go":  "package box\n\n// New makes.\nfunc New() { println(\"secret\", 2) }\n",
+	"labs/tests/1a/box_test.go": "package box_test\n",
 }
 
 var smallTable = []course.Stage{
-	{ID: "1a", Functions: []course.Function{{File: "kv/box/get.go", Name: "Get"}}},
-	{ID: "1b", Functions: []course.Function{{File: "kv/box/put.go", Name: "Put"}}},
-	{ID: "6a", Functions: []course.Function{{File: "labs/textbook/box/get.go", Name: "New"}}},
+	{ID: "1a", TestDir: "labs/tests/1a", Functions: []course.Function{{File: "kv/box/get.go", Name: "Get"}}},
+	{ID: "1b", TestDir: "labs/tests/1a", Functions: []course.Function{{File: "kv/box/put.go", Name: "Put"}}},
+	{ID: "6a", TestDir: "labs/tests/1a", Functions: []course.Function{{File: "labs/textbook/box/get.go", Name: "New"}}},
+}
+
+// smallWorkspace returns the files of a student who has solved 1a and then made these changes. An
+// empty string deletes a file.
+func smallWorkspace(changes map[string]string) map[string]string {
+	files := maps.Clone(smallCourse)
+	files["kv/box/get.go"] = ownGet
+	files["kv/box/put.go"] = "package box\n\nfunc Put() { panic(\"1b: Put is not implemented\") }\n"
+	files["labs/textbook/box/get.go"] = "package box\n\nfunc New() { panic(\"6a: New is not implemented\") }\n"
+	maps.Copy(files, changes)
+	maps.DeleteFunc(files, func(_, content string) bool { return content == "" })
+	return files
+}
+
+// inFolder returns a smallWorkspace in a folder, next to the other files.
+func inFolder(folder string, others map[string]string) map[string]string {
+	files := map[string]string{}
+	maps.Copy(files, others)
+	for name, content := range smallWorkspace(nil) {
+		files[folder+name] = content
+	}
+	return files
 }
 
 // asDirectory writes the files to a new directory and returns its path.
@@ -82,27 +104,29 @@ func assemble(t *testing.T, submission string) (overlay.Files, string) {
 	return tree, strings.Join(notices, "\n")
 }
 
+// assembleChanged is like assemble for a smallWorkspace.
+func assembleChanged(t *testing.T, changes map[string]string) (overlay.Files, string) {
+	t.Helper()
+	return assemble(t, asDirectory(t, smallWorkspace(changes)))
+}
+
 func TestEveryFormOfASubmissionGivesTheSameTree(t *testing.T) {
-	want, _ := assemble(t, asDirectory(t, map[string]string{"kv/box/get.go": ownGet}))
+	want, _ := assembleChanged(t, nil)
 	require.Equal(t, ownGet, string(want["kv/box/get.go"]))
+	windows := map[string]string{`my\`: "", `my\kv\`: "", `my\.labs\kv\box\get.go`: "old"}
+	for name, content := range inFolder("my/", nil) {
+		windows[strings.ReplaceAll(name, "/", `\`)] = content
+	}
 	for name, files := range map[string]map[string]string{
-		"a workspace":     {"go.mod": "module tiny\n", "kv/box/get.go": ownGet, "kv/box/given.go": givenFile},
-		"a top folder":    {"alice/go.mod": "module tiny\n", "alice/kv/box/get.go": ownGet},
-		"two top folders": {"hw/alice/kv/box/get.go": ownGet, "__MACOSX/hw/alice/kv/box/._get.go": "\x00"},
-		"a nested copy": {
-			"kv/box/get.go":     ownGet,
-			"old/go.mod":        "module tiny\n",
-			"old/kv/box/get.go": "package box\n",
-		},
-		"a report with a name in GBK": {"kv/box/get.go": ownGet, "\xb1\xa8.pdf": "", "\xd7\xf7.pdf": ""},
-		"a folder with a name in GBK": {"\xd5\xc5\xc8\xfd/kv/box/get.go": ownGet},
-		"backslashes": {
-			`my\`: "", `my\kv\`: "", `my\kv\box\get.go`: ownGet, `my\.labs\kv\box\get.go`: "old",
-		},
-		"a compressed table":   {"kv/box/get.go": ownGet, "kv/weights.txt.gz": ""},
-		"a file and a program": {"get.go": ownGet, "plot.go": "package main\n"},
-		"a package":            {"box/get.go": ownGet},
-		"a file":               {"get.go": ownGet},
+		"a workspace":                  inFolder("", nil),
+		"a top folder":                 inFolder("alice/", nil),
+		"a top folder named like ours": inFolder("kv/box/", nil),
+		"two top folders":              inFolder("hw/me/", map[string]string{"__MACOSX/hw/me/kv/box/._get.go": "\x00"}),
+		"a nested copy":                inFolder("a/", inFolder("", map[string]string{"a/mine/x.go": "package x\n"})),
+		"a report with a name in GBK":  inFolder("", map[string]string{"\xb1\xa8.pdf": "", "\xd7\xf7.pdf": ""}),
+		"a folder with a name in GBK":  inFolder("\xd5\xc5\xc8\xfd/", nil),
+		"backslashes":                  windows,
+		"a compressed table":           inFolder("", map[string]string{"kv/weights.txt.gz": ""}),
 	} {
 		submissions := []string{asZip(t, files)}
 		if runtime.GOOS == "linux" || !strings.Contains(name, "GBK") { // macOS only allows UTF-8 names
@@ -116,18 +140,19 @@ func TestEveryFormOfASubmissionGivesTheSameTree(t *testing.T) {
 	}
 }
 
-func TestFilesThatAreLeftOutComeFromTheStarter(t *testing.T) {
-	tree, _ := assemble(t, asDirectory(t, map[string]string{"kv/box/get.go": ownGet}))
-	assert.Equal(t, givenFile, string(tree["kv/box/given.go"]))
-	for _, file := range []string{"kv/box/put.go", "labs/textbook/box/get.go"} {
-		assert.Contains(t, string(tree[file]), "is not implemented", file)
-		assert.NotContains(t, string(tree[file]), "secret", file)
-	}
+func TestFilesOutsideTheWorkspaceAreNoted(t *testing.T) {
+	tree, notices := assemble(t,
+		asZip(t, inFolder("me/", map[string]string{"get.go": referenceGet, "go.mod": "module homework\n"})))
+	assert.Equal(t, ownGet, string(tree["kv/box/get.go"]))
+	assert.Equal(t, "ignored (outside the workspace): get.go, go.mod", notices)
 }
 
-func TestRenamedFileReplacesTheStarters(t *testing.T) {
-	tree, _ := assemble(t, asDirectory(t, map[string]string{"kv/box/mine.go": ownGet}))
-	assert.Equal(t, []string{"given.go", "mine.go", "put.go"}, tree.Dir("kv/box").Paths())
+func TestRenamedOrDeletedFileIsNotRestored(t *testing.T) {
+	tree, _ := assembleChanged(t, map[string]string{"kv/box/get.go": "", "kv/box/mine.go": ownGet, "kv/box/put.go": ""})
+	assert.Equal(t, []string{"given.go", "mine.go"}, tree.Dir("kv/box").Paths())
+	for name, content := range tree {
+		assert.NotContains(t, string(content), "secret", name)
+	}
 }
 
 func TestProject6MayHavePackagesOfItsOwn(t *testing.T) {
@@ -136,19 +161,14 @@ func TestProject6MayHavePackagesOfItsOwn(t *testing.T) {
 		"labs/textbook/box/log/log.go": "package log\n\nfunc New() {}\n",
 		"labs/textbook/codec/codec.go": "package codec\n",
 	}
-	tree, notices := assemble(t, asDirectory(t, files))
+	tree, notices := assembleChanged(t, files)
 	for name, content := range files {
 		assert.Equal(t, content, string(tree[name]))
 	}
 	assert.Empty(t, notices)
 }
 
-func TestSubmissionWithoutCodeIsTheStudentsFault(t *testing.T) {
-	_, err := grade.Pristine(asDirectory(t, smallCourse), t.TempDir(), t.TempDir(), smallTable, nil)
-	assert.ErrorIs(t, err, grade.ErrSubmission)
-}
-
-func TestUnreadableSubmissionIsNotGraded(t *testing.T) {
+func TestOnlyAWholeWorkspaceIsGraded(t *testing.T) {
 	packed := asDirectory(t, map[string]string{"a.rar": "Rar!"})
 	corrupt := asZip(t, map[string]string{"get.go": ownGet})
 	content, err := os.ReadFile(corrupt)
@@ -156,19 +176,30 @@ func TestUnreadableSubmissionIsNotGraded(t *testing.T) {
 	const headerBytes = 30 + len("get.go")
 	content[headerBytes+5]++
 	require.NoError(t, os.WriteFile(corrupt, content, 0o644))
+	changed := map[string]string{
+		"go.mod": "module tiny\n", "kv/box/get.go": ownGet, "labs/textbook/box/get.go": "package box\n",
+	}
+	otherModule := smallWorkspace(map[string]string{"go.mod": "module mine\n"})
+	withoutPackage := smallWorkspace(map[string]string{"labs/textbook/box/get.go": ""})
 
-	for _, submission := range []string{
-		packed, filepath.Join(packed, "a.rar"), corrupt,
-		asZip(t, map[string]string{"main.go": "package main\n"}),
-		asZip(t, map[string]string{"either.go": "package box\n"}),
-		asZip(t, map[string]string{"kv/box/given.go": givenFile, "box/get.go": ownGet}),
-		asZip(t, map[string]string{"me/kv/box/given.go": givenFile, "get.go": ownGet}),
-		asZip(t, map[string]string{"_lab/kv/box/get.go": ownGet}),
-		asZip(t, map[string]string{"old/kv/box/get.go": referenceGet, "new/kv/box/get.go": ownGet}),
+	for submission, want := range map[string]string{
+		t.TempDir(): "no go.mod for module tiny",
+		asZip(t, map[string]string{"get.go": ownGet}):        "no go.mod",
+		asZip(t, map[string]string{"box/get.go": ownGet}):    "no go.mod",
+		asZip(t, map[string]string{"kv/box/get.go": ownGet}): "no go.mod",
+		asZip(t, otherModule):                                "no go.mod for module tiny",
+		asZip(t, changed):                                    "no Go files in labs/tests/1a",
+		asZip(t, withoutPackage):                             "no Go files in labs/textbook/box",
+		asZip(t, inFolder("new/", inFolder("old/", nil))):    "two workspaces, new/ and old/",
+		asZip(t, inFolder("me/", inFolder("me-2/x/", nil))):  "two workspaces, me-2/x/ and me/",
+		asZip(t, inFolder("_lab/", nil)):                     "_lab (a folder that Go skips)",
+		packed:                                               "a.rar (an archive, which is not unpacked)",
+		filepath.Join(packed, "a.rar"):                       "not a valid zip file",
+		corrupt:                                              "can't be read",
 	} {
 		_, err := grade.Pristine(asDirectory(t, smallCourse), submission, t.TempDir(), smallTable, nil)
-		assert.ErrorContains(t, err, "can't be read", submission)
-		assert.NotErrorIs(t, err, grade.ErrSubmission, submission)
+		assert.ErrorContains(t, err, want)
+		assert.ErrorIs(t, err, grade.ErrSubmission, want)
 	}
 }
 
@@ -180,13 +211,23 @@ func TestWorkspaceInsideAnotherRepositoryIsExplained(t *testing.T) {
 	_, err := grade.Pristine(asDirectory(t, smallCourse), clone, t.TempDir(), smallTable, nil)
 	assert.ErrorContains(t, err, "the folder my-tinykv is empty")
 	assert.ErrorContains(t, err, "push the workspace's own repository")
-	assert.NotErrorIs(t, err, grade.ErrSubmission, "the work may be correct, so it gets no grade")
 }
 
 func TestMissingSubmissionIsNotTheStudentsFault(t *testing.T) {
 	_, err := grade.Pristine(asDirectory(t, smallCourse), filepath.Join(t.TempDir(), "no"),
 		t.TempDir(), smallTable, nil)
 	assert.ErrorIs(t, err, os.ErrNotExist)
+	assert.NotErrorIs(t, err, grade.ErrSubmission)
+}
+
+// Opening a socket fails even for root.
+func TestSystemErrorIsNotTheStudentsFault(t *testing.T) {
+	t.Chdir(t.TempDir()) // a socket's path must be short
+	socket, err := net.Listen("unix", "alice.zip")
+	require.NoError(t, err)
+	defer socket.Close()
+	_, err = grade.Pristine(asDirectory(t, smallCourse), "alice.zip", t.TempDir(), smallTable, nil)
+	require.ErrorContains(t, err, "open alice.zip")
 	assert.NotErrorIs(t, err, grade.ErrSubmission)
 }
 
@@ -203,24 +244,23 @@ func TestUnusualCodeIsNotedInEverySpelling(t *testing.T) {
 		"var x = pid()":                            "runs its own code to initialize x",
 		"//go:embed\tget.go\nvar text string":      "has a go:embed directive",
 	} {
-		_, notices := assemble(t, asDirectory(t, map[string]string{"kv/box/more.go": "package box\n" + code}))
+		_, notices := assembleChanged(t, map[string]string{"kv/box/more.go": "package box\n" + code})
 		assert.Contains(t, notices, "kv/box/more.go "+want, code)
 	}
 }
 
 func TestOrdinaryCodeIsNotNoted(t *testing.T) {
-	_, notices := assemble(t, asDirectory(t, map[string]string{
+	_, notices := assembleChanged(t, map[string]string{
 		"kv/box/given.go":   givenFile + "// A comment.\n",
 		"kv/box/my_test.go": "package box\n",
 		"kv/box/more.go": "package box\nimport \"errors\"\nvar err, text = errors.New(`func init() //go:embed`), " +
 			"make([]byte, 1)\n",
-	}))
+	})
 	assert.Empty(t, notices)
 }
 
 func TestNewUseOfAGivenImportIsNoted(t *testing.T) {
-	_, notices := assemble(t,
-		asDirectory(t, map[string]string{"kv/box/given.go": givenFile + "var read = os.ReadFile\n"}))
+	_, notices := assembleChanged(t, map[string]string{"kv/box/given.go": givenFile + "var read = os.ReadFile\n"})
 	assert.Equal(t, "check before you trust the grade: kv/box/given.go uses os.ReadFile", notices)
 }
 
@@ -229,7 +269,7 @@ func TestManyNotesHideNone(t *testing.T) {
 	for _, letter := range "abcdefghijklmnopqrstuvwxyz" {
 		files["kv/box/"+string(letter)+".go"] = "package box\nfunc init() {}\n"
 	}
-	_, notices := assemble(t, asDirectory(t, files))
+	_, notices := assembleChanged(t, files)
 	for name := range files {
 		assert.Contains(t, notices, name)
 	}
@@ -241,35 +281,12 @@ func TestCopyOfTheReferenceIsNoted(t *testing.T) {
 	for name, files := range map[string]map[string]string{
 		"as it is":           {"kv/box/get.go": referenceGet},
 		"with other names":   {"kv/box/get.go": "package box\nfunc Get" + renamed},
-		"in another file":    {"kv/box/mine.go": referenceGet},
+		"in another file":    {"kv/box/get.go": "", "kv/box/mine.go": referenceGet},
 		"as a literal":       {"kv/box/get.go": "package box\nvar Get = func" + renamed},
-		"in another package": {"kv/box/get.go": ownGet, "kv/mine/mine.go": "package mine\nfunc Get" + renamed},
+		"in another package": {"kv/mine/mine.go": "package mine\nfunc Get" + renamed},
 	} {
-		_, notices := assemble(t, asDirectory(t, files))
+		_, notices := assembleChanged(t, files)
 		assert.Equal(t, "stage 1a matches the reference in 1 of its 1 functions, apart from comments and names",
 			notices, name)
-	}
-}
-
-// The test counts allocations instead of measuring time. Each parse of the course's package makes
-// more than 10,000 of them.
-func TestStrayFilesDoNotParseTheCourseAgain(t *testing.T) {
-	large := maps.Clone(smallCourse)
-	large["kv/box/given.go"] += strings.Repeat("var _ = 1 + 2 + 3\n", 2000)
-	courseTree := asDirectory(t, large)
-	for _, folder := range []string{"copies", "kv/box"} {
-		allocations := func(strays int) float64 {
-			files := map[string]string{"kv/box/get.go": ownGet}
-			for i := range strays {
-				files[fmt.Sprintf("%s/stray%d.go", folder, i)] = "package box\n"
-			}
-			submission := asZip(t, files)
-			return testing.AllocsPerRun(1, func() {
-				_, err := grade.Pristine(courseTree, submission, t.TempDir(), smallTable, smallTable)
-				require.NoError(t, err)
-			})
-		}
-		const strays = 50
-		assert.Less(t, (allocations(strays)-allocations(0))/strays, 1000.0, "for each file in %s", folder)
 	}
 }

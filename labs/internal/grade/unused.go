@@ -22,7 +22,10 @@ var studyDirs = []string{"kv/node/tuning", "labs/study"}
 func Unused(root string, reference overlay.Files, table, tested []course.Stage) []string {
 	a := newAssembly(reference, table)
 	var err error
-	if a.student, _, err = readSubmission(root); err != nil {
+	if a.student, _, err = readSubmission(root); err == nil {
+		_, _, err = workspaceIn(a.student, reference, table)
+	}
+	if err != nil {
 		return []string{"a grader would reject this workspace: " + err.Error()}
 	}
 

@@ -26,6 +26,7 @@ func TestStudentIsToldWhatAGraderWillNotUse(t *testing.T) {
 		"changes to: go.mod, go.sum.": {
 			"go.mod": "module example.com/tiny\n\nrequire example.com/btree v1.0.0\n", "go.sum": "sums",
 		},
+		"would reject this workspace":            {"go.mod": "module example.com/mine\n"},
 		"changes to: a/helper.go.":               {"a/helper.go": "package a\n"},
 		"changes to: a/early.go.":                {"a/early.go": "package a\n"},
 		"changes to: labs/mine/mine.go.":         {"labs/mine/mine.go": "package mine\n"},

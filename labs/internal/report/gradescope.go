@@ -38,10 +38,11 @@ type gradescopeTest struct {
 // mentions them. The notices are omitted because any hidden test hides the student's total. The
 // instructor can find them in the grader's standard output, which is also hidden.
 //
-// If r.NotGraded is set, nothing is written. Gradescope treats the empty file as an autograder
-// failure, so the student does not get 0 points for a problem with the machine.
+// If the machine prevented grading, nothing is written. Gradescope treats the empty file as an
+// autograder failure, so the student does not get 0 points for it. A refused submission gets a
+// score of 0, because Gradescope shows no message without a score.
 func Gradescope(w io.Writer, r *grade.Report) error {
-	if r.NotGraded != "" {
+	if r.NotGraded != "" && !r.Refused {
 		return nil
 	}
 	out := gradescopeReport{
@@ -89,8 +90,8 @@ func gradescopeVisibility(s grade.StageResult) string {
 // gradescopeOutput returns the text above the tests. It omits notices, which are for instructors.
 func gradescopeOutput(r *grade.Report) string {
 	var b strings.Builder
-	if r.Refusal != "" {
-		fmt.Fprintf(&b, "No test could run: %s.\n", r.Refusal)
+	if r.Refused {
+		fmt.Fprintf(&b, "Not graded: %s.\n", r.NotGraded)
 	}
 	if r.Interrupted {
 		b.WriteString("The run was interrupted or reached its time limit; tests that did not run earned nothing.\n")

@@ -232,6 +232,14 @@ func TestWithoutAGradeThereAreNoPoints(t *testing.T) {
 	assert.NotContains(t, cases, "points")
 }
 
+func TestGradescopeShowsWhyASubmissionWasRefused(t *testing.T) {
+	doc := text(t, report.Gradescope, &grade.Report{NotGraded: "it is a RAR file", Refused: true})
+	value, err := jsonschema.UnmarshalJSON(strings.NewReader(doc))
+	require.NoError(t, err)
+	assert.NoError(t, schema(t, "gradescope.schema.json").Validate(value))
+	assert.Contains(t, doc, "Not graded: it is a RAR file.")
+}
+
 // score holds the points that a format reports, or a sum of them.
 type score struct{ earned, possible float64 }
 

@@ -3,9 +3,7 @@
 package workspace
 
 import (
-	"archive/zip"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -91,18 +89,6 @@ func workAndRun(t *testing.T, command string) *Tree {
 	require.NotEmpty(t, lines)
 	shell(t, w, "cd kv/a; echo '// mine' >> a.go; echo 'package a' > mine.go; "+string(lines))
 	return w
-}
-
-func TestReadmeHandsInWhatWasTested(t *testing.T) {
-	w := workAndRun(t, "git archive")
-	archive, err := zip.OpenReader(filepath.Join(w.Root, "../mine.zip"))
-	require.NoError(t, err)
-	defer archive.Close()
-	for _, name := range []string{"kv/a/a.go", "kv/a/mine.go"} {
-		packed, err := fs.ReadFile(archive, name)
-		require.NoError(t, err)
-		assert.Equal(t, read(t, w, name), packed, name)
-	}
 }
 
 func TestReadmeCommitsNewFiles(t *testing.T) {

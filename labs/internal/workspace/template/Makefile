@@ -20,7 +20,7 @@ idle = $(if $(badger),,1a) $(if $(standalone),2 3a 3b 5) $(if $(findstring async
 
 .DEFAULT_GOAL := help
 .PHONY: help play sql unit debug test status read book watch study soak replay scenes hunt hint outline solution catchup update \
-	overlay raftkv balance FORCE
+	submit overlay raftkv balance FORCE
 
 help:
 	@awk -v stage={{.First.ID}} -f labs/help.awk Makefile
@@ -88,6 +88,9 @@ catchup: labs ## the same for unfinished earlier stages: make catchup STAGE={{.S
 
 test: labs ## grade all stages in this workspace
 	@$(LABS) test
+
+submit: labs ## write submission.zip, the file to hand in for a class
+	@$(LABS) submit
 
 soak: labs ## run new seeds: make soak STAGE=2aa, or STAGE=all | SEEDS=10000 MINUTES=5 SEED=1 RUN=TestName
 	@$(call need,soak STAGE=2aa) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) \
