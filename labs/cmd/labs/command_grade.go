@@ -30,8 +30,8 @@ func init() {
 	command := &cobra.Command{
 		Use:   "grade SUBMISSION",
 		Short: "Grade a student's tree with the course's own tests",
-		Long: `Grade a student's tree with the course's own tests. SUBMISSION is a directory or a zip file containing
-a whole workspace, such as the one that make submit writes. Anything else is not graded. Only the
+		Long: `Grade a student's tree with the course's own tests. SUBMISSION is the zip file that make submit
+writes, or a whole workspace. Either may be packed or unpacked. Anything else is not graded. Only the
 packages that students work in are taken from it, so edited tests and build files have no effect.
 
 ` + exitStatus + `

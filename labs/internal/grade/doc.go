@@ -44,7 +44,8 @@
 //
 // Run grades a tree as is. For instructors, Pristine copies only a student's implementation into a
 // clone of the course, so that edits to tests and build files have no effect, and LoadPack adds
-// hidden tests. Unused tells a student which changes Pristine would leave out.
+// hidden tests. For students, Submit packs the changes to hand in, and Unused says which of them
+// Pristine would leave out.
 //
 // The code under test runs in the same process as the tests. Malicious code can find the guard's
 // words in memory, change the tests' variables, and use the network. Options.Untrusted isolates

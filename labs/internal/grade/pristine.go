@@ -29,9 +29,9 @@ import (
 const maxListed = 8
 
 // Pristine writes a copy of the course with the student's implementation to dst, which must be
-// empty or not exist. The submission is a directory or a zip file with a whole workspace in it.
-// graded lists the stages to grade. table lists all stages, because the student may have
-// implemented more.
+// empty or not exist. The submission is a directory or a zip file. It must hold a whole workspace
+// or what [Submit] writes. graded lists the stages to grade. table lists all stages, because the
+// student may have implemented more.
 //
 // Pristine returns notices for the instructor. The error is ErrSubmission if the student is at
 // fault.
@@ -40,20 +40,9 @@ func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) 
 	if err != nil {
 		return nil, err
 	}
-	// An instructor may keep hidden packs in the clone. They must stay out of the copy.
-	for p := range ours {
-		if path.Base(p) == PackFile {
-			maps.DeleteFunc(ours, func(q string, _ []byte) bool { return strings.HasPrefix(q, path.Dir(p)+"/") })
-		}
-	}
-
-	submitted, notices, err := readSubmission(submission)
-	if err != nil {
-		return nil, err
-	}
+	ours = withoutPacks(ours)
 	a := newAssembly(ours, table)
-	var outside []string
-	if a.student, outside, err = workspaceIn(submitted, ours, table); err != nil {
+	if a.student, notices, err = studentsCode(courseRoot, submission, ours, table); err != nil {
 		return nil, err
 	}
 	result := a.combine()
@@ -61,7 +50,19 @@ func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) 
 		return nil, fmt.Errorf("write the tree to grade: %w", err)
 	}
 	copies := copied(a.studentsPart(result), a.studentsPart(ours), ours, graded)
-	return slices.Concat(notices, notice("ignored (outside the workspace)", outside), a.notices(), copies), nil
+	return slices.Concat(notices, a.notices(), copies), nil
+}
+
+// withoutPacks returns the course's files without the hidden packs that an instructor may keep in
+// the clone.
+func withoutPacks(files overlay.Files) overlay.Files {
+	rest := maps.Clone(files)
+	for p := range files {
+		if path.Base(p) == PackFile {
+			maps.DeleteFunc(rest, func(q string, _ []byte) bool { return strings.HasPrefix(q, path.Dir(p)+"/") })
+		}
+	}
+	return rest
 }
 
 // assembly decides, for each file, whether to grade the student's version or the course's.

@@ -90,7 +90,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	write(t, student, map[string]string{
 		"box/box.go":              written,
 		"box/door.go":             "package box\n\nimport _ \"os\"\n",
-		"box/huge.go":             "package box\n//" + strings.Repeat("x", 2<<20),
+		"mine/huge.go":            "package mine\n//" + strings.Repeat("x", 2<<20),
 		"box/box_test.go":         "package box\n\nfunc init() { panic(1) }\n",
 		"mine/mine.go":            "package mine\n\nfunc Keep(int) {}\n",
 		"go.mod":                  "module example.com/tiny\n\nreplace example.com/a => ./a\n",
@@ -101,7 +101,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 			"func TestFails(*testing.T) {}\nfunc TestHole(*testing.T) {}\n",
 		"labs/internal/grade/evil.go": "package grade\n",
 	})
-	require.NoError(t, os.Symlink("/etc/passwd", filepath.Join(student, "box/passwd.go")))
+	require.NoError(t, os.Symlink("/etc/passwd", filepath.Join(student, "mine/passwd.go")))
 	for link, target := range map[string]string{
 		"mine/everything": "/", "parcel": "box", "lost": "nowhere", "notes.txt": "go.work",
 	} {
@@ -150,8 +150,8 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 
 	all := strings.Join(notices, "\n")
 	for _, want := range []string{
-		"box/passwd.go (a symbolic link, ", "mine/everything (a symbolic link, ", "parcel (a symbolic link, ",
-		"lost (a symbolic link, ", "box/huge.go (larger than 1024 KiB)", "go.mod", "labs/tests/9a/box_test.go",
+		"mine/passwd.go (a symbolic link, ", "mine/everything (a symbolic link, ", "parcel (a symbolic link, ",
+		"lost (a symbolic link, ", "mine/huge.go (larger than 1024 KiB)", "go.mod", "labs/tests/9a/box_test.go",
 		"labs/internal/grade/evil.go", "box/door.go imports os",
 	} {
 		assert.Contains(t, all, want)

@@ -4,12 +4,14 @@ package grade
 
 import (
 	"archive/zip"
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,37 +31,114 @@ const (
 	maxDepth     = 20       // nested directories
 )
 
-// ErrSubmission means that a submission is not a whole workspace that the grader can read. It gets
-// no grade, because the work may be correct.
-var ErrSubmission = errors.New("a whole workspace is needed, so run make submit and hand in submission.zip")
+// ErrSubmission means that a submission is neither a whole workspace nor what make submit writes.
+// It gets no grade, because the work may be correct.
+var ErrSubmission = errors.New("run make submit in your workspace, and hand in the " + SubmissionFile +
+	" that it writes")
 
 var errTooLarge = fmt.Errorf("it has more than %d files or %d MiB of Go code", maxEntries, maxTreeBytes>>20)
 
-// unreadable blames the submission for err, unless err comes from the operating system.
-func unreadable(err error) error {
+// refusal blames the submission for err, unless err comes from the operating system.
+func refusal(err error) error {
 	if _, isMachines := errors.AsType[syscall.Errno](err); isMachines {
-		return fmt.Errorf("read the submission: %w", err)
+		return err
 	}
-	return fmt.Errorf("the submission can't be read (%w): %w", err, ErrSubmission)
+	return fmt.Errorf("%w: %w", err, ErrSubmission)
 }
 
-// readSubmission reads the Go files and build files from a directory or zip file.
-func readSubmission(name string) (files overlay.Files, notices []string, err error) {
+// submission holds what the grader has read from a directory or a zip file.
+type submission struct {
+	files   overlay.Files     // the Go files, build files and manifests
+	ignored map[string]string // for each path that may hold code but wasn't read, the reason
+	zips    []string          // the zip files, under their original names
+	unread  []string          // describes the folders that are empty or were skipped
+}
+
+// studentsCode returns the Go files and build files of the submitted workspace, keyed by their
+// paths in the course, and notices about the rest of the submission. ours holds the course's files.
+func studentsCode(courseRoot, name string, ours overlay.Files, table []course.Stage) (overlay.Files, []string, error) {
+	s, err := readSubmission(name)
+	if err != nil {
+		return nil, nil, refusal(err)
+	}
+	top, err := s.root(ours)
+	if err != nil {
+		return nil, nil, refusal(err)
+	}
+	files, outside := s.split(top)
+	notices := notice("ignored", s.describeIgnored(top+SubmissionFile))
+
+	if isCourseModule(files["go.mod"], ours) {
+		code, err := s.wholeWorkspace(top, table)
+		if err != nil {
+			return nil, nil, refusal(err)
+		}
+		return code, append(notices, notice(outsideNotice, outside)...), nil
+	}
+	for _, p := range files.Paths() {
+		if p != manifestFile && !strings.HasPrefix(p, changesDir) {
+			outside = append(outside, top+p)
+		}
+	}
+	code, more, err := rebuild(courseRoot, files, table)
+	return code, slices.Concat(more, notices, notice(outsideNotice, outside)), err
+}
+
+const outsideNotice = "ignored (outside the workspace)"
+
+// readWorkspace returns the Go files and build files that a grader would take from the workspace at
+// root.
+func readWorkspace(root string, ours overlay.Files, table []course.Stage) (overlay.Files, error) {
+	s, err := readSubmission(root)
+	if err != nil {
+		return nil, err
+	}
+	if !isCourseModule(s.files["go.mod"], ours) {
+		return nil, fmt.Errorf("go.mod doesn't declare module %s: restore it", modfile.ModulePath(ours["go.mod"]))
+	}
+	return s.wholeWorkspace("", table)
+}
+
+// readSubmission reads a directory or a zip file.
+func readSubmission(name string) (s submission, err error) {
 	info, err := os.Stat(name)
 	if err != nil {
-		return nil, nil, fmt.Errorf("read the submission: %w", err)
+		return s, fmt.Errorf("read the submission: %w", err)
 	}
 	if info.IsDir() {
-		root, err := os.OpenRoot(name)
-		if err != nil {
-			return nil, nil, fmt.Errorf("read the submission: %w", err)
-		}
-		defer root.Close()
-		return readTree(anyNames{root})
+		s, err = readDirectory(name)
+	} else {
+		s, err = readZip(name)
 	}
+	unread := append(s.describeIgnored(""), s.unread...)
+	if err == nil && len(s.files) == 0 && len(unread) > 0 {
+		err = errors.New(unread[0])
+	}
+	if err != nil {
+		return s, fmt.Errorf("the submission can't be read (%w)", err)
+	}
+	return s, nil
+}
+
+// readDirectory reads a directory. A site that doesn't unpack uploads delivers each one in a
+// directory, so if the only code is in a single zip file, readDirectory reads that instead.
+func readDirectory(name string) (submission, error) {
+	root, err := os.OpenRoot(name)
+	if err != nil {
+		return submission{}, err
+	}
+	defer root.Close()
+	s, err := readTree(anyNames{root})
+	if err == nil && len(s.files) == 0 && len(s.zips) == 1 {
+		return readZip(filepath.Join(name, s.zips[0]))
+	}
+	return s, err
+}
+
+func readZip(name string) (submission, error) {
 	archive, err := zip.OpenReader(name)
 	if err != nil {
-		return nil, nil, unreadable(err)
+		return submission{}, err
 	}
 	defer archive.Close()
 	byName := map[string]*zip.File{} // a file added again replaces its earlier version
@@ -69,6 +148,16 @@ func readSubmission(name string) (files overlay.Files, notices []string, err err
 	}
 	archive.File = slices.DeleteFunc(archive.File, func(file *zip.File) bool { return byName[file.Name] != file })
 	return readTree(archive)
+}
+
+// describeIgnored lists the ignored paths with their reasons, except for one path.
+func (s submission) describeIgnored(except string) (list []string) {
+	for _, p := range slices.Sorted(maps.Keys(s.ignored)) {
+		if p != except {
+			list = append(list, p+" ("+s.ignored[p]+")")
+		}
+	}
+	return list
 }
 
 // anyNames exposes a directory as an fs.FS. Unlike os.Root.FS, it accepts non-UTF-8 names.
@@ -90,17 +179,18 @@ var archiveExtensions = []string{".zip", ".rar", ".7z", ".tar", ".gz", ".tgz", "
 const nestedRepository = "; git omits the files in a workspace that is inside another repository, so push the " +
 	"workspace's own repository"
 
-// readTree reads the Go files and build files in a tree. It doesn't follow symbolic links.
-func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
-	files = overlay.Files{}
-	var ignored, empty, skipped []string
+// readTree reads a tree. It doesn't follow symbolic links.
+func readTree(tree fs.FS) (submission, error) {
+	s := submission{files: overlay.Files{}, ignored: map[string]string{}}
+	var empty, skipped []string
 	total, entries := 0, 0
-	err = fs.WalkDir(tree, ".", func(p string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(tree, ".", func(p string, d fs.DirEntry, err error) error {
 		entries++
 		if entries > maxEntries {
 			return errTooLarge
 		}
 
+		name := path.Base(portable(p))
 		switch {
 		case err != nil:
 			return err
@@ -116,21 +206,24 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 			}
 			return nil
 		case d.Type()&fs.ModeSymlink != 0 && mayBeDir(tree, p):
-			ignored = append(ignored, p+" (a symbolic link, which is not followed: put the actual files there)")
+			s.ignored[portable(p)] = "a symbolic link, which is not followed: put the actual files there"
 			return nil
 		case slices.ContainsFunc(strings.Split(portable(p), "/"), skippedByGo):
 			return nil
 		case strings.HasSuffix(p, ".txt.gz"): // a single compressed text file, such as a coprocessor table
 			return nil
 		case slices.Contains(archiveExtensions, strings.ToLower(path.Ext(p))):
-			ignored = append(ignored, portable(p)+" (an archive, which is not unpacked)")
+			s.ignored[portable(p)] = "an archive, which is not unpacked"
+			if d.Type().IsRegular() && strings.EqualFold(path.Ext(p), ".zip") {
+				s.zips = append(s.zips, p)
+			}
 			return nil
-		case !isGoOrBuildFile(path.Base(portable(p))):
+		case !isGoOrBuildFile(name) && name != manifestFile:
 			return nil
 		}
 
 		if problem := whyIgnored(d); problem != "" {
-			ignored = append(ignored, portable(p)+" ("+problem+")")
+			s.ignored[portable(p)] = problem
 			return nil
 		}
 		content, err := fs.ReadFile(tree, p)
@@ -141,17 +234,13 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 		if total > maxTreeBytes {
 			return errTooLarge
 		}
-		files[portable(p)] = append([]byte{}, content...) // never nil, because nil means a deleted file
+		// The compiler ignores these carriage returns, so they don't make a file differ.
+		content = bytes.ReplaceAll(content, []byte("\r\n"), []byte("\n"))
+		s.files[portable(p)] = append([]byte{}, content...) // never nil, because nil means a deleted file
 		return nil
 	})
-	unread := slices.Concat(ignored, empty, skipped)
-	if err == nil && len(files) == 0 && len(unread) > 0 {
-		err = errors.New(unread[0])
-	}
-	if err != nil {
-		return nil, nil, unreadable(err)
-	}
-	return files, notice("ignored", ignored), nil
+	s.unread = slices.Concat(empty, skipped)
+	return s, err
 }
 
 func isGoOrBuildFile(name string) bool {
@@ -181,37 +270,59 @@ func whyIgnored(d fs.DirEntry) string {
 	return ""
 }
 
-// workspaceIn returns the files of the workspace in a submission, keyed by their paths in the
-// course, and the paths of the files outside it. The workspace is the outermost directory whose
-// go.mod names the same module as the course's.
-func workspaceIn(submitted, ours overlay.Files, table []course.Stage) (overlay.Files, []string, error) {
-	var roots []string // such as "" or "alice/"
-	for p, content := range submitted {
-		if path.Base(p) == "go.mod" && modfile.ModulePath(content) == modfile.ModulePath(ours["go.mod"]) {
-			roots = append(roots, strings.TrimSuffix(p, "go.mod"))
+// isCourseModule reports whether a go.mod file names the same module as the course's.
+func isCourseModule(goMod []byte, ours overlay.Files) bool {
+	return modfile.ModulePath(goMod) == modfile.ModulePath(ours["go.mod"])
+}
+
+// root returns the outermost directory that has the course's go.mod or a manifest, as a prefix such
+// as "" or "alice/".
+func (s submission) root(ours overlay.Files) (string, error) {
+	var roots []string
+	for p, content := range s.files {
+		dir, name := path.Split(p)
+		if name == manifestFile || (name == "go.mod" && isCourseModule(content, ours)) {
+			roots = append(roots, dir)
 		}
 	}
 	if len(roots) == 0 {
-		return nil, nil, fmt.Errorf("the submission has no go.mod for module %s: %w",
-			modfile.ModulePath(ours["go.mod"]), ErrSubmission)
+		return "", fmt.Errorf("the submission has no %s and no go.mod for module %s",
+			manifestFile, modfile.ModulePath(ours["go.mod"]))
 	}
 	slices.Sort(roots) // a directory comes before its subdirectories
 	top, last := roots[0], roots[len(roots)-1]
 	if !strings.HasPrefix(last, top) {
-		return nil, nil, fmt.Errorf("the submission has two workspaces, %s and %s: %w", top, last, ErrSubmission)
+		return "", fmt.Errorf("the submission has two workspaces, %s and %s", top, last)
 	}
+	return top, nil
+}
 
-	files := overlay.Files{}
-	var outside []string
-	for _, p := range submitted.Paths() {
-		if inside, ok := strings.CutPrefix(p, top); ok {
-			files[inside] = submitted[p]
+// split returns the files under top, keyed by their paths from there, and the other files' paths.
+func (s submission) split(top string) (inside overlay.Files, outside []string) {
+	inside = overlay.Files{}
+	for _, p := range s.files.Paths() {
+		if rest, ok := strings.CutPrefix(p, top); ok {
+			inside[rest] = s.files[p]
 		} else {
 			outside = append(outside, p)
 		}
 	}
-	dropNestedModules(files)
-	return files, outside, checkWhole(files, table)
+	return inside, outside
+}
+
+// wholeWorkspace returns the code of the workspace under top. It is an error if a source file in a
+// stage's package was ignored, because correct code might not compile without it.
+func (s submission) wholeWorkspace(top string, table []course.Stage) (overlay.Files, error) {
+	dirs := stageDirs(table)
+	for _, p := range slices.Sorted(maps.Keys(s.ignored)) {
+		file, isInside := strings.CutPrefix(p, top)
+		if isInside && dirs[path.Dir(file)] && isSource(file) && !skippedByGo(path.Base(file)) {
+			return nil, fmt.Errorf("%s can't be read (%s)", file, s.ignored[p])
+		}
+	}
+	files, _ := s.split(top)
+	code := codeIn(files)
+	return code, checkWhole(code, table)
 }
 
 // checkWhole returns an error unless a workspace has every stage's packages and tests. The student
@@ -223,7 +334,7 @@ func checkWhole(files overlay.Files, table []course.Stage) error {
 	}
 	for _, dir := range slices.Sorted(maps.Keys(dirs)) {
 		if len(files.Dir(dir)) == 0 {
-			return fmt.Errorf("the workspace has no Go files in %s: %w", dir, ErrSubmission)
+			return fmt.Errorf("the workspace has no Go files in %s", dir)
 		}
 	}
 	return nil

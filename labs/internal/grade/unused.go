@@ -22,10 +22,7 @@ var studyDirs = []string{"kv/node/tuning", "labs/study"}
 func Unused(root string, reference overlay.Files, table, tested []course.Stage) []string {
 	a := newAssembly(reference, table)
 	var err error
-	if a.student, _, err = readSubmission(root); err == nil {
-		_, _, err = workspaceIn(a.student, reference, table)
-	}
-	if err != nil {
+	if a.student, err = readWorkspace(root, reference, table); err != nil {
 		return []string{"a grader would reject this workspace: " + err.Error()}
 	}
 
@@ -54,21 +51,23 @@ func Unused(root string, reference overlay.Files, table, tested []course.Stage) 
 	add("your changes to", modules, "Restore these files, and import only libraries the course already uses.")
 	add("your changes to", given,
 		"Move your code to a package with exercises, or to a new package outside labs and proto.")
-	add("these files", a.unseen(root, tested),
-		"Make each a regular file under 1 MiB, outside any folder named testdata or vendor or starting with _ "+
-			"or a dot.")
+	add("these files", unseen(root, a.student, tested), unseenRemedy)
 	add("the files embedded by", embedding, "Move their contents into Go files.")
 	return notices
 }
 
-// unseen returns the Go files that the stages' tests are built from but that readTree skipped.
-func (a assembly) unseen(root string, stages []course.Stage) (files []string) {
+const unseenRemedy = "Make each a regular file under 1 MiB, outside any folder named testdata or vendor or " +
+	"starting with _ or a dot."
+
+// unseen returns the Go files that the stages' tests are built from but that are missing from code,
+// the result of readWorkspace.
+func unseen(root string, code overlay.Files, stages []course.Stage) (files []string) {
 	for _, s := range stages {
 		_, sources, err := Sources(root, s.TestDir)
 		if err != nil {
 			continue // the build reports the same error
 		}
-		files = append(files, slices.DeleteFunc(sources, a.student.Has)...)
+		files = append(files, slices.DeleteFunc(sources, code.Has)...)
 	}
 	slices.Sort(files)
 	return slices.Compact(files)

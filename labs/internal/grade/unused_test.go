@@ -47,7 +47,7 @@ func TestStudentIsToldThatAGraderFollowsNoLink(t *testing.T) {
 	root := cheatTree(t)
 	write(t, root, map[string]string{"more.txt": "package box\n"})
 	require.NoError(t, os.Symlink("../more.txt", root+"/box/more.go"))
-	assert.Contains(t, unusedIn(t, root), "these files: box/more.go.")
+	assert.Contains(t, unusedIn(t, root), "would reject this workspace: box/more.go can't be read")
 }
 
 func TestChangesThatAGraderUsesGetNoNotice(t *testing.T) {

@@ -5,6 +5,7 @@ package report
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"tinykv/labs/internal/grade"
@@ -87,11 +88,14 @@ func gradescopeVisibility(s grade.StageResult) string {
 	return "visible"
 }
 
-// gradescopeOutput returns the text above the tests. It omits notices, which are for instructors.
+// gradescopeOutput returns the text above the tests. Most notices are only for instructors.
 func gradescopeOutput(r *grade.Report) string {
 	var b strings.Builder
 	if r.Refused {
 		fmt.Fprintf(&b, "Not graded: %s.\n", r.NotGraded)
+	}
+	if slices.Contains(r.Notices, grade.OtherVersion) { // the student may have to act on this one
+		fmt.Fprintf(&b, "Note: %s.\n", grade.OtherVersion)
 	}
 	if r.Interrupted {
 		b.WriteString("The run was interrupted or reached its time limit; tests that did not run earned nothing.\n")

@@ -353,3 +353,9 @@ func TestGradescopeHidesHiddenPacks(t *testing.T) {
 	assert.NotContains(t, scope.Output, "ignored")
 	assert.Contains(t, scope.Output, "kv/raw/get.go:3:1: syntax error <here>")
 }
+
+func TestGradescopeShowsThatTheVersionsDiffer(t *testing.T) {
+	doc := text(t, report.Gradescope, &grade.Report{Notices: []string{"for the instructor", grade.OtherVersion}})
+	assert.Contains(t, doc, "another version of the course")
+	assert.NotContains(t, doc, "for the instructor")
+}

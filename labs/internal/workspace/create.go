@@ -33,10 +33,9 @@ type Setup struct {
 	Guided bool   `json:"guided,omitempty"` // the stubs in every project contain their walkthroughs
 }
 
-// Files returns a workspace's files. Stage setup.From and all later stages have stubs; earlier
-// stages keep the reference's code. The files include recordFile and the archives of the reference
-// and of the starter itself.
-func Files(reference overlay.Files, stages []course.Stage, setup Setup) (overlay.Files, error) {
+// Starter returns the files that a workspace takes from the reference. Stage setup.From and all
+// later stages have stubs; earlier stages keep the reference's code.
+func (setup Setup) Starter(reference overlay.Files, stages []course.Stage) (overlay.Files, error) {
 	rest := course.From(stages, setup.From)
 	if len(rest) == 0 {
 		return nil, fmt.Errorf("there is no stage %q", setup.From)
@@ -53,6 +52,16 @@ func Files(reference overlay.Files, stages []course.Stage, setup Setup) (overlay
 	}
 	if reference.Has(plainTestFile) {
 		addEditorFiles(files, stages)
+	}
+	return files, nil
+}
+
+// Files returns a workspace's files: those from [Setup.Starter], the templates, recordFile, and the
+// archives of the reference and of the starter itself.
+func Files(reference overlay.Files, stages []course.Stage, setup Setup) (overlay.Files, error) {
+	files, err := setup.Starter(reference, stages)
+	if err != nil {
+		return nil, err
 	}
 
 	text, err := json.MarshalIndent(record{Format: format, Setup: setup}, "", "  ")
@@ -72,7 +81,7 @@ func Files(reference overlay.Files, stages []course.Stage, setup Setup) (overlay
 		"goland.xml":  ".run/tests.run.xml",
 	}
 	for template, file := range fileOfTemplate {
-		if files[file], err = render("template/"+template, rest); err != nil {
+		if files[file], err = render("template/"+template, course.From(stages, setup.From)); err != nil {
 			return nil, err
 		}
 	}

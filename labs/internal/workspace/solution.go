@@ -119,7 +119,7 @@ func (t *Tree) Redeclared() ([]course.Function, error) {
 	if err != nil {
 		return nil, err
 	}
-	handedOut, err := t.starter()
+	handedOut, err := t.Starter()
 	if err != nil {
 		return nil, err
 	}

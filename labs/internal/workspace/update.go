@@ -73,7 +73,7 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(string, ...any)
 				"nothing is lost")
 	}
 
-	previous, err := w.starter()
+	previous, err := w.Starter()
 	if err != nil {
 		return err
 	}
@@ -101,8 +101,8 @@ func stagesIn(starter overlay.Files) (ids []string) {
 	return slices.Compact(ids)
 }
 
-// starter returns the files the course most recently handed out to this workspace.
-func (t *Tree) starter() (overlay.Files, error) {
+// Starter returns the files the course most recently handed out to this workspace.
+func (t *Tree) Starter() (overlay.Files, error) {
 	files, err := unpack(t.Root, starterFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w\nWithout that file, your changes can't be distinguished from the course's. If git "+

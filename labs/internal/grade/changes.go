@@ -1,0 +1,178 @@
+// The zip file that make submit writes. Submission sites limit the size and the number of files, so
+// it holds only what differs from the starter:
+//
+//	tinykv-submission.json    the manifest
+//	changes/raft/election.go  each Go file or build file that the student has changed or added
+//
+// The grader generates the same starter from its own copy of the course, and applies the changes.
+
+package grade
+
+import (
+	"archive/zip"
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/workspace"
+)
+
+// SubmissionFile is the name of the zip file, which is at the root of the workspace.
+const SubmissionFile = "submission.zip"
+
+// Names in the zip file. Neither is hidden, because a site that unpacks it may drop hidden files.
+const (
+	manifestFile = "tinykv-submission.json"
+	changesDir   = "changes/"
+)
+
+// OtherVersion is the notice for a submission whose starter differs from the grader's.
+const OtherVersion = "the submission was made with another version of the course than the grader's, so the " +
+	"points may be wrong: grade it with the version that the class uses, or run make update and make submit again"
+
+// manifest holds what the grader needs, besides the changed files, to rebuild a workspace.
+type manifest struct {
+	workspace.Setup
+	Version string   `json:"version"` // see versionOf
+	Changed []string `json:"changed"` // sorted; reveals files that were lost after packing
+	Deleted []string `json:"deleted"`
+}
+
+// codeIn returns the files of a tree that readWorkspace would return.
+func codeIn(tree overlay.Files) overlay.Files {
+	code := maps.Clone(tree)
+	maps.DeleteFunc(code, func(p string, _ []byte) bool {
+		return !isGoOrBuildFile(path.Base(p)) || slices.ContainsFunc(strings.Split(p, "/"), skippedByGo)
+	})
+	dropNestedModules(code)
+	return code
+}
+
+// versionOf returns a hash of a starter's code, which includes the graded tests and the tools.
+func versionOf(code overlay.Files) string {
+	h := sha256.New()
+	for _, p := range code.Paths() {
+		fmt.Fprintf(h, "%s %x\n", p, sha256.Sum256(code[p]))
+	}
+	return fmt.Sprintf("%x", h.Sum(nil))
+}
+
+// Submit writes a workspace's SubmissionFile and returns the paths of the files in it. It reads the
+// workspace as the grader does, so grading either one gives the same result. It doesn't use git.
+func Submit(w *workspace.Tree, table []course.Stage) (changed []string, err error) {
+	if !w.Student {
+		return nil, workspace.ErrNotAWorkspace
+	}
+	handedOut, err := w.Starter()
+	if err != nil {
+		return nil, err
+	}
+	base := codeIn(handedOut)
+	code, err := readWorkspace(w.Root, base, table)
+	if err != nil {
+		return nil, fmt.Errorf("a grader would reject this workspace: %w", err)
+	}
+	if files := unseen(w.Root, code, table); len(files) > 0 {
+		return nil, fmt.Errorf("%s. %s", notice("these files can't be handed in", files)[0], unseenRemedy)
+	}
+
+	m := manifest{Setup: w.Setup, Version: versionOf(base)}
+	files := overlay.Files{}
+	changes := code.Changes(base)
+	for _, p := range changes.Paths() {
+		if changes.Has(p) {
+			m.Changed = append(m.Changed, p)
+			files[changesDir+p] = changes[p]
+		} else {
+			m.Deleted = append(m.Deleted, p)
+		}
+	}
+	if files[manifestFile], err = json.MarshalIndent(m, "", "  "); err != nil {
+		return nil, err
+	}
+	return m.Changed, writeZip(filepath.Join(w.Root, SubmissionFile), files)
+}
+
+func writeZip(name string, files overlay.Files) error {
+	var out bytes.Buffer
+	archive := zip.NewWriter(&out)
+	for _, p := range files.Paths() {
+		w, err := archive.Create(p)
+		if err != nil {
+			return err
+		}
+		if _, err := w.Write(files[p]); err != nil {
+			return err
+		}
+	}
+	if err := archive.Close(); err != nil {
+		return err
+	}
+	return os.WriteFile(name, out.Bytes(), 0o644)
+}
+
+// readChanges returns the manifest and the changes in the files of a SubmissionFile. The manifest
+// may be malicious, so its paths serve only as map keys.
+func readChanges(files overlay.Files, table []course.Stage) (m manifest, changes overlay.Files, err error) {
+	if err := json.Unmarshal(files[manifestFile], &m); err != nil {
+		return m, nil, fmt.Errorf("%s is corrupt (%.100s)", manifestFile, err)
+	}
+	if len(course.From(table, m.From)) == 0 {
+		return m, nil, fmt.Errorf("the workspace begins at stage %.20q, which the course doesn't have", m.From)
+	}
+	changes = overlay.Files{}
+	for p, content := range files {
+		if inside, ok := strings.CutPrefix(p, changesDir); ok {
+			changes[inside] = content
+		}
+	}
+	if !slices.Equal(changes.Paths(), m.Changed) {
+		return m, nil, errors.New("files have been added, moved or removed since make submit packed them")
+	}
+	for _, p := range m.Deleted {
+		changes.Delete(p)
+	}
+	return m, changes, nil
+}
+
+// rebuild returns the code of the workspace from which Submit packed the files, along with any
+// notices.
+func rebuild(courseRoot string, files overlay.Files, table []course.Stage) (overlay.Files, []string, error) {
+	m, changes, err := readChanges(files, table)
+	if err != nil {
+		return nil, nil, refusal(err)
+	}
+	clone, err := workspace.FindFor(courseRoot, table)
+	if err != nil {
+		return nil, nil, err
+	}
+	reference, err := clone.Reference()
+	if err != nil {
+		return nil, nil, err
+	}
+	handedOut, err := m.Starter(withoutPacks(reference), table)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	base := codeIn(handedOut)
+	code := changes.Over(base)
+	maps.DeleteFunc(code, func(p string, _ []byte) bool { return !code.Has(p) })
+	if err := checkWhole(code, table); err != nil {
+		return nil, nil, refusal(err)
+	}
+	if m.Version != versionOf(base) {
+		return code, []string{OtherVersion}, nil
+	}
+	return code, nil, nil
+}

@@ -1,0 +1,219 @@
+// The zip file that make submit writes, and the workspace that the grader rebuilds from it.
+
+package grade_test
+
+import (
+	"archive/zip"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/internal/prerequisite"
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
+	"tinykv/labs/internal/workspace"
+)
+
+const manifestFile = "tinykv-submission.json"
+
+// workIn returns a workspace made from smallCourse, with these changes. An empty string deletes a
+// file.
+func workIn(t *testing.T, from string, changes map[string]string) *workspace.Tree {
+	t.Helper()
+	reference, err := overlay.Read(asDirectory(t, smallCourse))
+	require.NoError(t, err)
+	files, err := workspace.Files(reference, smallTable, workspace.Setup{From: from})
+	require.NoError(t, err)
+	for name, content := range changes {
+		files[name] = []byte(content)
+		if content == "" {
+			files.Delete(name)
+		}
+	}
+	root := t.TempDir()
+	require.NoError(t, files.WriteTo(root))
+	w, err := workspace.FindFor(root, smallTable)
+	require.NoError(t, err)
+	return w
+}
+
+// submitted runs Submit and returns the files in the zip file.
+func submitted(t *testing.T, w *workspace.Tree, table []course.Stage) map[string]string {
+	t.Helper()
+	_, err := grade.Submit(w, table)
+	require.NoError(t, err)
+	archive, err := zip.OpenReader(filepath.Join(w.Root, grade.SubmissionFile))
+	require.NoError(t, err)
+	defer archive.Close()
+	files := map[string]string{}
+	for _, file := range archive.File {
+		content, err := fs.ReadFile(archive, file.Name)
+		require.NoError(t, err)
+		files[file.Name] = string(content)
+	}
+	return files
+}
+
+func TestSubmitPacksOnlyChangedCode(t *testing.T) {
+	files := submitted(t, workIn(t, "1a", map[string]string{
+		"kv/box/get.go": ownGet, "kv/mine/mine.go": "package mine\n",
+		"kv/box/given.go": strings.ReplaceAll(givenFile, "\n", "\r\n"),
+		"data/000001.sst": "data", ".labs/backup/1a-1/kv/box/get.go": referenceGet,
+	}), smallTable)
+	delete(files, manifestFile)
+	assert.Equal(t, map[string]string{"changes/kv/box/get.go": ownGet, "changes/kv/mine/mine.go": "package mine\n"},
+		files)
+}
+
+func TestEveryFormOfTheChangesGivesTheWorkspacesTree(t *testing.T) {
+	for _, from := range []string{"1a", "1b"} {
+		w := workIn(t, from, map[string]string{
+			"kv/box/put.go": "", "kv/box/mine.go": "package box\n\nfunc Put() {}\n", "go.mod": "module tiny // mine\n",
+		})
+		files := submitted(t, w, smallTable)
+		want, wantNotices := assemble(t, w.Root)
+		assert.NotContains(t, wantNotices, grade.SubmissionFile)
+
+		packed, err := os.ReadFile(filepath.Join(w.Root, grade.SubmissionFile))
+		require.NoError(t, err)
+		enclosed := map[string]string{}
+		for name, content := range files {
+			enclosed["hw/alice/"+name] = content
+		}
+		for name, submission := range map[string]string{
+			"packed":              filepath.Join(w.Root, grade.SubmissionFile),
+			"packed in a folder":  asDirectory(t, map[string]string{"a/hw-1.ZIP": string(packed), "report.pdf": ""}),
+			"unpacked":            asDirectory(t, files),
+			"unpacked in folders": asDirectory(t, enclosed),
+			"packed again":        asZip(t, enclosed),
+		} {
+			got, notices := assemble(t, submission)
+			assert.Empty(t, got.Changes(want).Paths(), name)
+			assert.Equal(t, wantNotices, notices, name)
+		}
+	}
+}
+
+func TestOtherVersionOfTheCourseIsNoted(t *testing.T) {
+	submission := asZip(t, submitted(t, workIn(t, "1a", map[string]string{"kv/box/get.go": ownGet}), smallTable))
+	for file, isNoted := range map[string]bool{
+		"kv/box/given.go": true, "labs/tests/1a/box_test.go": true, "labs/handouts/1a.md": false,
+	} {
+		newer := maps.Clone(smallCourse)
+		newer[file] += "// A correction.\n"
+		notices, err := grade.Pristine(asDirectory(t, newer), submission, t.TempDir(), smallTable, nil)
+		require.NoError(t, err)
+		if isNoted {
+			assert.Contains(t, notices, grade.OtherVersion, file)
+		} else {
+			assert.Empty(t, notices, file)
+		}
+	}
+}
+
+func TestHiddenPackIsNotPartOfARebuiltWorkspace(t *testing.T) {
+	submission := asZip(t, submitted(t, workIn(t, "1a", nil), smallTable))
+	clone := asDirectory(t, smallCourse)
+	write(t, clone, map[string]string{"midterm/" + grade.PackFile: packToml, "midterm/model.go": "package midterm\n"})
+	dst := t.TempDir()
+	notices, err := grade.Pristine(clone, submission, dst, smallTable, nil)
+	require.NoError(t, err)
+	assert.Empty(t, notices)
+	assert.NoDirExists(t, filepath.Join(dst, "midterm"))
+}
+
+func TestDamagedChangesAreNotGraded(t *testing.T) {
+	intact := submitted(t, workIn(t, "1a", map[string]string{"kv/box/get.go": ownGet}), smallTable)
+	const changed = `"changed": ["kv/box/get.go"]`
+	for _, c := range []struct{ file, content, want string }{
+		{"changes/kv/box/get.go", "", "added, moved or removed"},
+		{"changes/kv/box/get.go", strings.Repeat(" ", 2<<20), "added, moved or removed"},
+		{"changes/kv/box/more.go", "package box\n", "added, moved or removed"},
+		{manifestFile, "", "has no " + manifestFile},
+		{manifestFile, "{", "is corrupt"},
+		{manifestFile, `{"from": "\u001b[2J"}`, `stage "\x1b[2J"`},
+		{manifestFile, `{"from": "1a", "changed": ["../../get.go"]}`, "added, moved or removed"},
+		{manifestFile, `{"from": "1a", ` + changed + `, "deleted": ["labs/textbook/box/get.go"]}`, "no Go files in"},
+	} {
+		files := maps.Clone(intact)
+		files[c.file] = c.content
+		maps.DeleteFunc(files, func(_, content string) bool { return content == "" })
+		_, err := grade.Pristine(asDirectory(t, smallCourse), asZip(t, files), t.TempDir(), smallTable, nil)
+		assert.ErrorContains(t, err, c.want)
+		assert.ErrorIs(t, err, grade.ErrSubmission, c.want)
+	}
+}
+
+func TestManifestCannotDeleteOrReplaceTheCoursesFiles(t *testing.T) {
+	dir := asDirectory(t, map[string]string{"grades.go": "package grades\n"})
+	const test = "labs/tests/1a/box_test.go"
+	submission := asZip(t, map[string]string{
+		manifestFile:      `{"from": "1a", "changed": ["` + test + `"], "deleted": ["../grades.go", "go.mod"]}`,
+		"changes/" + test: "package empty_test\n",
+	})
+	dst := filepath.Join(dir, "tree")
+	_, err := grade.Pristine(asDirectory(t, smallCourse), submission, dst, smallTable, nil)
+	require.NoError(t, err)
+	assert.FileExists(t, filepath.Join(dir, "grades.go"))
+	tree, err := overlay.Read(dst)
+	require.NoError(t, err)
+	for _, name := range []string{"go.mod", test} {
+		assert.Equal(t, smallCourse[name], string(tree[name]))
+	}
+}
+
+// Without the file behind the link, correct code would get 0 points.
+func TestLinkedSourceFileIsNeitherPackedNorGraded(t *testing.T) {
+	w := workIn(t, "1a", map[string]string{"kv/box/get.go": "", "get.txt": ownGet})
+	require.NoError(t, os.Symlink("../../get.txt", filepath.Join(w.Root, "kv/box/get.go")))
+	_, err := grade.Submit(w, smallTable)
+	assert.ErrorContains(t, err, "kv/box/get.go can't be read")
+	_, err = grade.Pristine(asDirectory(t, smallCourse), w.Root, t.TempDir(), smallTable, nil)
+	assert.ErrorIs(t, err, grade.ErrSubmission)
+}
+
+func TestSubmitRefusesToLeaveOutAnImportedPackage(t *testing.T) {
+	w := workIn(t, "1a", map[string]string{
+		"labs/tests/1a/box_test.go": "package box_test\n\nimport _ \"tiny/kv/box\"\n",
+		"kv/box/more.go":            "package box\n\nimport _ \"tiny/kv/_mine\"\n",
+		"kv/_mine/mine.go":          "package mine\n",
+	})
+	_, err := grade.Submit(w, smallTable)
+	assert.ErrorContains(t, err, "can't be handed in: kv/_mine/mine.go")
+}
+
+// Submission sites limit the number of files and their size, in some cases after unpacking.
+func TestSolutionOfProjectsOneToFourIsSmall(t *testing.T) {
+	prerequisite.Long(t, "make proof STAGE=tools")
+	clone, err := workspace.Find(".")
+	require.NoError(t, err)
+	reference, err := clone.Reference()
+	require.NoError(t, err)
+	files, err := workspace.Files(reference, course.Stages(), workspace.Setup{From: "1a"})
+	require.NoError(t, err)
+	solutions := starter.ReplaceFiles(files, reference, course.Before(course.Stages(), "5a"))
+	root := t.TempDir()
+	require.NoError(t, solutions.Over(files).WriteTo(root))
+	w, err := workspace.Find(root)
+	require.NoError(t, err)
+
+	packed := submitted(t, w, course.Stages())
+	size := 0
+	for _, content := range packed {
+		size += len(content)
+	}
+	t.Logf("%d files, %d bytes", len(packed), size)
+	assert.LessOrEqual(t, len(packed), 100)
+	assert.LessOrEqual(t, size, 500_000)
+	notices, err := grade.Pristine(clone.Root, asZip(t, packed), t.TempDir(), course.Stages(), nil)
+	require.NoError(t, err)
+	assert.NotContains(t, notices, grade.OtherVersion)
+}
