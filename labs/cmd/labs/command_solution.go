@@ -67,25 +67,36 @@ has not run here.`,
 			if err != nil {
 				return err
 			}
-			last, err := report.ReadLast(here.Root)
+			if all {
+				return writeSolution(cmd, here, course.Before(here.Stages(), stages[0].ID), yes)
+			}
+			incomplete, err := incompleteBefore(here, stages[0])
 			if err != nil {
 				return err
 			}
-			earlier := course.Before(course.Stages(), stages[0].ID)
-			written, err := writtenStages(here)
-			if err != nil {
-				return err
-			}
-			keepsOwnCode := func(s course.Stage) bool {
-				isUntested := written[s.ID] && len(last.Tests[s.ID]) == 0 // as in a clone of the workspace
-				return !all && (last.Passed(s) || isUntested)
-			}
-			return writeSolution(cmd, here, slices.DeleteFunc(earlier, keepsOwnCode), yes)
+			return writeSolution(cmd, here, incomplete, yes)
 		},
 	}
 	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	command.Flags().BoolVar(&all, "all", false, "also replace completed stages")
 	return command
+}
+
+// incompleteBefore returns the stages before target that catchup replaces.
+func incompleteBefore(here *workspace.Tree, target course.Stage) ([]course.Stage, error) {
+	last, err := report.ReadLast(here.Root)
+	if err != nil {
+		return nil, err
+	}
+	written, err := writtenStages(here)
+	if err != nil {
+		return nil, err
+	}
+	keepsOwnCode := func(s course.Stage) bool {
+		isUntested := written[s.ID] && len(last.Tests[s.ID]) == 0 // as in a clone of the workspace
+		return last.Passed(s) || isUntested
+	}
+	return slices.DeleteFunc(course.Before(here.Stages(), target.ID), keepsOwnCode), nil
 }
 
 // showSolution prints the reference's code for the stages, or only the named function if function

@@ -138,7 +138,7 @@ func givenStages(here *workspace.Tree) map[string]bool {
 // writtenStages returns the ids of the stages that have no stubs in a workspace.
 func writtenStages(here *workspace.Tree) (map[string]bool, error) {
 	written := map[string]bool{}
-	for _, s := range course.Stages() {
+	for _, s := range here.Stages() {
 		stubs, err := here.Unimplemented(s)
 		if err != nil {
 			return nil, err

@@ -26,7 +26,7 @@ have committed them. The grader rebuilds your workspace from it. Nothing is uplo
 			if err != nil {
 				return err
 			}
-			changed, err := grade.Submit(here, course.Stages())
+			changed, err := grade.Submit(here)
 			if err != nil {
 				return fmt.Errorf("write %s: %w", grade.SubmissionFile, err)
 			}

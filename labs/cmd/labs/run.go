@@ -236,7 +236,7 @@ func redeclaredNotices(here *workspace.Tree) []string {
 
 // staleNotices warns a student who has edited the code of a passed stage that comes before s.
 func staleNotices(here *workspace.Tree, last *report.Last, s course.Stage) []string {
-	passed := slices.DeleteFunc(course.Before(course.Stages(), s.ID), func(s course.Stage) bool {
+	passed := slices.DeleteFunc(course.Before(here.Stages(), s.ID), func(s course.Stage) bool {
 		return !last.Passed(s)
 	})
 	var targets []string
@@ -254,7 +254,7 @@ func staleNotices(here *workspace.Tree, last *report.Last, s course.Stage) []str
 // fingerprint returns a hash of a stage's files and tests.
 func fingerprint(here *workspace.Tree, s course.Stage) string {
 	reference, _ := here.Reference() // running the tests reports the error
-	return grade.Fingerprint(here.Root, reference, course.Stages(), s)
+	return grade.Fingerprint(here.Root, reference, here.Stages(), s)
 }
 
 // withReference returns opts with the tree and its reference set. Each stage's tests then run
@@ -262,7 +262,7 @@ func fingerprint(here *workspace.Tree, s course.Stage) string {
 func withReference(here *workspace.Tree, opts grade.Options) (_ grade.Options, err error) {
 	opts.Root = here.Root
 	if here.Student {
-		opts.Table = course.Stages()
+		opts.Table = here.Stages()
 		opts.Reference, err = here.Reference()
 	}
 	return opts, err

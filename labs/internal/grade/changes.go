@@ -69,7 +69,7 @@ func versionOf(code overlay.Files) string {
 
 // Submit writes a workspace's SubmissionFile and returns the paths of the files in it. It reads the
 // workspace as the grader does, so grading either one gives the same result. It doesn't use git.
-func Submit(w *workspace.Tree, table []course.Stage) (changed []string, err error) {
+func Submit(w *workspace.Tree) (changed []string, err error) {
 	if !w.Student {
 		return nil, workspace.ErrNotAWorkspace
 	}
@@ -78,11 +78,11 @@ func Submit(w *workspace.Tree, table []course.Stage) (changed []string, err erro
 		return nil, err
 	}
 	base := codeIn(handedOut)
-	code, err := readWorkspace(w.Root, base, table)
+	code, err := readWorkspace(w.Root, base, w.Stages())
 	if err != nil {
 		return nil, fmt.Errorf("a grader would reject this workspace: %w", err)
 	}
-	if files := unseen(w.Root, code, table); len(files) > 0 {
+	if files := unseen(w.Root, code, w.Stages()); len(files) > 0 {
 		return nil, fmt.Errorf("%s. %s", notice("these files can't be handed in", files)[0], unseenRemedy)
 	}
 

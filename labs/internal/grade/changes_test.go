@@ -46,9 +46,9 @@ func workIn(t *testing.T, from string, changes map[string]string) *workspace.Tre
 }
 
 // submitted runs Submit and returns the files in the zip file.
-func submitted(t *testing.T, w *workspace.Tree, table []course.Stage) map[string]string {
+func submitted(t *testing.T, w *workspace.Tree) map[string]string {
 	t.Helper()
-	_, err := grade.Submit(w, table)
+	_, err := grade.Submit(w)
 	require.NoError(t, err)
 	archive, err := zip.OpenReader(filepath.Join(w.Root, grade.SubmissionFile))
 	require.NoError(t, err)
@@ -67,7 +67,7 @@ func TestSubmitPacksOnlyChangedCode(t *testing.T) {
 		"kv/box/get.go": ownGet, "kv/mine/mine.go": "package mine\n",
 		"kv/box/given.go": strings.ReplaceAll(givenFile, "\n", "\r\n"),
 		"data/000001.sst": "data", ".labs/backup/1a-1/kv/box/get.go": referenceGet,
-	}), smallTable)
+	}))
 	delete(files, manifestFile)
 	assert.Equal(t, map[string]string{"changes/kv/box/get.go": ownGet, "changes/kv/mine/mine.go": "package mine\n"},
 		files)
@@ -78,7 +78,7 @@ func TestEveryFormOfTheChangesGivesTheWorkspacesTree(t *testing.T) {
 		w := workIn(t, from, map[string]string{
 			"kv/box/put.go": "", "kv/box/mine.go": "package box\n\nfunc Put() {}\n", "go.mod": "module tiny // mine\n",
 		})
-		files := submitted(t, w, smallTable)
+		files := submitted(t, w)
 		want, wantNotices := assemble(t, w.Root)
 		assert.NotContains(t, wantNotices, grade.SubmissionFile)
 
@@ -103,7 +103,7 @@ func TestEveryFormOfTheChangesGivesTheWorkspacesTree(t *testing.T) {
 }
 
 func TestOtherVersionOfTheCourseIsNoted(t *testing.T) {
-	submission := asZip(t, submitted(t, workIn(t, "1a", map[string]string{"kv/box/get.go": ownGet}), smallTable))
+	submission := asZip(t, submitted(t, workIn(t, "1a", map[string]string{"kv/box/get.go": ownGet})))
 	for file, isNoted := range map[string]bool{
 		"kv/box/given.go": true, "labs/tests/1a/box_test.go": true, "labs/handouts/1a.md": false,
 	} {
@@ -120,7 +120,7 @@ func TestOtherVersionOfTheCourseIsNoted(t *testing.T) {
 }
 
 func TestHiddenPackIsNotPartOfARebuiltWorkspace(t *testing.T) {
-	submission := asZip(t, submitted(t, workIn(t, "1a", nil), smallTable))
+	submission := asZip(t, submitted(t, workIn(t, "1a", nil)))
 	clone := asDirectory(t, smallCourse)
 	write(t, clone, map[string]string{"midterm/" + grade.PackFile: packToml, "midterm/model.go": "package midterm\n"})
 	dst := t.TempDir()
@@ -131,7 +131,7 @@ func TestHiddenPackIsNotPartOfARebuiltWorkspace(t *testing.T) {
 }
 
 func TestDamagedChangesAreNotGraded(t *testing.T) {
-	intact := submitted(t, workIn(t, "1a", map[string]string{"kv/box/get.go": ownGet}), smallTable)
+	intact := submitted(t, workIn(t, "1a", map[string]string{"kv/box/get.go": ownGet}))
 	const changed = `"changed": ["kv/box/get.go"]`
 	for _, c := range []struct{ file, content, want string }{
 		{"changes/kv/box/get.go", "", "added, moved or removed"},
@@ -174,7 +174,7 @@ func TestManifestCannotDeleteOrReplaceTheCoursesFiles(t *testing.T) {
 func TestLinkedSourceFileIsNeitherPackedNorGraded(t *testing.T) {
 	w := workIn(t, "1a", map[string]string{"kv/box/get.go": "", "get.txt": ownGet})
 	require.NoError(t, os.Symlink("../../get.txt", filepath.Join(w.Root, "kv/box/get.go")))
-	_, err := grade.Submit(w, smallTable)
+	_, err := grade.Submit(w)
 	assert.ErrorContains(t, err, "kv/box/get.go can't be read")
 	_, err = grade.Pristine(asDirectory(t, smallCourse), w.Root, t.TempDir(), smallTable, nil)
 	assert.ErrorIs(t, err, grade.ErrSubmission)
@@ -186,7 +186,7 @@ func TestSubmitRefusesToLeaveOutAnImportedPackage(t *testing.T) {
 		"kv/box/more.go":            "package box\n\nimport _ \"tiny/kv/_mine\"\n",
 		"kv/_mine/mine.go":          "package mine\n",
 	})
-	_, err := grade.Submit(w, smallTable)
+	_, err := grade.Submit(w)
 	assert.ErrorContains(t, err, "can't be handed in: kv/_mine/mine.go")
 }
 
@@ -205,7 +205,7 @@ func TestSolutionOfProjectsOneToFourIsSmall(t *testing.T) {
 	w, err := workspace.Find(root)
 	require.NoError(t, err)
 
-	packed := submitted(t, w, course.Stages())
+	packed := submitted(t, w)
 	size := 0
 	for _, content := range packed {
 		size += len(content)

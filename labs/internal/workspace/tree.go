@@ -109,6 +109,9 @@ func hasEditorFile(root string, stages []course.Stage) bool {
 	return false
 }
 
+// Stages returns the table of the tree's course. Callers must not modify it.
+func (t *Tree) Stages() []course.Stage { return t.stages }
+
 // Reference returns the reference files. Callers must not modify them.
 func (t *Tree) Reference() (overlay.Files, error) {
 	if t.reference != nil {
