@@ -4,8 +4,10 @@ include labs/go.mk
 
 export DIR FROM
 
-# The course tools. Their tests build and run many programs, so they are part of make proof, not make test.
-TOOLS = ./labs/cmd/labs ./labs/internal/...
+# The course tools. Their tests build and run many programs, so they are part of make proof. make test runs only the
+# short tests of the command, which include a few generated cases for the grader.
+TOOL_LIBRARIES = ./labs/internal/...
+TOOLS = ./labs/cmd/labs $(TOOL_LIBRARIES)
 
 guided = $(if $(filter-out 0,$(GUIDED)),--guided)
 
@@ -51,7 +53,7 @@ test: modules ## run the database's short tests and the graded tests
 	@echo "This takes about four minutes on two cores, and up to ten the first time,"
 	@echo "when the dependencies are compiled."
 	@$(go_test) -short -vet=off -timeout 40m -p 4 \
-		./kv/cmd/tinykv ./scheduler/... ./raft/... $$(go list -e ./... | grep -vxF "$$(go list -e $(TOOLS))")
+		./kv/cmd/tinykv ./scheduler/... ./raft/... $$(go list -e ./... | grep -vxF "$$(go list -e $(TOOL_LIBRARIES))")
 
 ## Applications
 
