@@ -21,6 +21,7 @@ import (
 	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
 )
 
 // sharedRun returns the report from the shared run. The first call writes the tree to shared.root
@@ -219,6 +220,30 @@ func TestFingerprintChangesWithTheSources(t *testing.T) {
 	change("box/box.go", "package box; func syntax error")
 	assert.NotEqual(t, before, grade.Fingerprint(root, nil, nil, s),
 		"the fingerprint did not change with box/box.go")
+}
+
+func TestFingerprintChangesWithTheStudentsOwnPackages(t *testing.T) {
+	root := t.TempDir()
+	write(t, root, map[string]string{
+		"go.mod":                    "module tiny\n",
+		"labs/tests/9a/box_test.go": "package box_test",
+		"box/box.go":                `package box; import ("tiny/mine"; "tiny/provided")`,
+		"mine/mine.go":              `package mine; import "tiny/mine/inner"`,
+		"mine/inner/inner.go":       "package inner",
+		"provided/provided.go":      "package provided",
+	})
+	s := course.Stage{Project: 1, TestDir: "labs/tests/9a", Functions: []course.Function{{File: "box/box.go"}}}
+	reference := overlay.Files{"box/box.go": {}, "provided/provided.go": {}}
+	for file, matters := range map[string]bool{
+		"mine/more.go":         true,
+		"mine/inner/inner.go":  true,
+		"provided/provided.go": false,
+		"unused/unused.go":     false,
+	} {
+		before := grade.Fingerprint(root, reference, nil, s)
+		write(t, root, map[string]string{file: "package edited"})
+		assert.Equal(t, matters, before != grade.Fingerprint(root, reference, nil, s), file)
+	}
 }
 
 // Two stages, with three tests each, use a program that hangs before its first test. The grader

@@ -68,9 +68,10 @@ func sharesPackage(table []course.Stage, dir string) bool {
 }
 
 // Reached returns the source of the functions, constants and variables outside the files of s that
-// its tests may use. These are the exported ones in files that belong to no stage, plus everything
-// that they or the files of s refer to, directly or indirectly. In another stage's files, only
-// names the student added count.
+// its tests may use. These are the stage's own functions, wherever the student has moved them, the
+// init functions and exported names in files that belong to no stage, and everything that they or
+// the files of s refer to, directly or indirectly. In another stage's files, only names the student
+// added count. In a file that the student added, types count too.
 func Reached(student, reference overlay.Files, table []course.Stage, s course.Stage) (text []byte) {
 	names := slices.DeleteFunc(student.Paths(), isTest)
 	given := map[string]bool{}
@@ -87,10 +88,14 @@ func Reached(student, reference overlay.Files, table []course.Stage, s course.St
 		}
 		inNoStage := stageOf(table, name) == ""
 		for _, other := range file.symbols {
-			if (other.isFunction() || other.isValue()) && (inNoStage || !given[other.name]) {
+			isMoved := slices.ContainsFunc(s.Functions, func(f course.Function) bool {
+				return f.Name == other.String() && path.Dir(f.File) == other.dir
+			})
+			mayMatter := other.isFunction() || other.isValue() || !reference.Has(name)
+			if isMoved || mayMatter && (inNoStage || !given[other.name]) {
 				rest = append(rest, other)
 			}
-			if inNoStage && other.id.IsExported() {
+			if isMoved || inNoStage && (other.id.IsExported() || other.name == "init") {
 				used[other.name] = true
 			}
 		}

@@ -201,6 +201,19 @@ func TestStageReachesOnlyTheHelpersThatItNames(t *testing.T) {
 	assert.NotContains(t, reached, "later")
 }
 
+func TestStageReachesWhatTheStudentMovedOrAdded(t *testing.T) {
+	stage := course.Stage{ID: "1a", Functions: []course.Function{{File: "a/one.go", Name: "one"}}}
+	student := packageA(map[string]string{
+		"renamed": "func one() int { return int(count(limit)) }",
+		"mine":    "type count int8\nvar limit int\nfunc init() { limit = 7 }",
+	})
+	student.Delete("a/one.go")
+	reached := string(Reached(student, twoStages, []course.Stage{stage, stage2}, stage))
+	for _, code := range []string{"func one", "int8", "limit = 7"} {
+		assert.Contains(t, reached, code)
+	}
+}
+
 func TestReadSkipsWhatIsNotBuilt(t *testing.T) {
 	root := t.TempDir()
 	backups := overlay.Files{"a/old.go": []byte("//go:build ignore\n\npackage a\n"), "a/_one.go": twoStages["a/one.go"]}
