@@ -49,11 +49,16 @@ STAGE or, without a STAGE, the sizes of all stages.`,
 
 // addOutline adds a stage's helpers to a workspace and prints what it added.
 func addOutline(out io.Writer, here *workspace.Tree, reference overlay.Files, s course.Stage) error {
-	tree, err := overlay.Read(here.Root)
+	built, err := starter.Read(here.Root, s)
 	if err != nil {
 		return err
 	}
-	outline, err := starter.Outline(tree, reference, s)
+	// Outline would replace a file that it doesn't see, such as one with a build constraint.
+	own, err := overlay.ReadFiles(here.Root, s.Files())
+	if err != nil {
+		return err
+	}
+	outline, err := starter.Outline(own.Over(built), reference, s)
 	if err != nil {
 		return err
 	}

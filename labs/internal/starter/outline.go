@@ -33,7 +33,8 @@ type Outlined struct {
 // Outline adds a stage's helpers to a student's tree. A function is added as a stub, and only if it
 // has a doc comment. Types, constants and variables are added unchanged. A struct that is still
 // empty gets the reference's fields. Outline never changes what the student has written, and a
-// second call adds nothing. It returns an error if a file in the stage's packages can't be parsed.
+// second call adds nothing. If one of the stage's files is missing, its helpers go in a new file
+// with that name. Outline returns an error if a file in the stage's packages can't be parsed.
 func Outline(tree, reference overlay.Files, s course.Stage) (Outlined, error) {
 	result := Outlined{Changes: overlay.Files{}}
 	packages, err := load(reference, s)
@@ -46,7 +47,11 @@ func Outline(tree, reference overlay.Files, s course.Stage) (Outlined, error) {
 			return result, fmt.Errorf("%w: fix this first", err)
 		}
 		for _, file := range p.own {
-			if err := p.outline(file, string(tree[file]), taken, &result); err != nil {
+			text := string(tree[file])
+			if !tree.Has(file) { // the student has renamed or split the file
+				text = "package " + p.files[file].Name.Name + "\n"
+			}
+			if err := p.outline(file, text, taken, &result); err != nil {
 				return result, fmt.Errorf("add the outline to %s: %w", file, err)
 			}
 		}

@@ -229,6 +229,15 @@ func TestOutlineKeepsTheStudentsFields(t *testing.T) {
 	assert.NotContains(t, string(mine["a/one.go"]), "marks")
 }
 
+func TestOutlineOfARenamedFileGoesInANewFile(t *testing.T) {
+	stubs, err := Stubs(outlined, stage1)
+	require.NoError(t, err)
+	outline, err := Outline(overlay.Files{"a/renamed.go": stubs["a/one.go"]}, outlined, stage1)
+	require.NoError(t, err)
+	assert.Equal(t, []string{"a/one.go"}, outline.Changes.Paths())
+	assert.Regexp(t, `(?s)^package a\n\nimport "io"\n.*func first`, string(outline.Changes["a/one.go"]))
+}
+
 func TestOutlineNeedsCodeThatParses(t *testing.T) {
 	_, err := Outline(overlay.Files{"a/one.go": []byte("package a\nfunc {")}, outlined, stage1)
 	assert.ErrorContains(t, err, "a/one.go:2")
