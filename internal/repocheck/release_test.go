@@ -82,9 +82,12 @@ func TestSolutionsOfTheLastReleaseEarnAllPoints(t *testing.T) {
 	labs := filepath.Join(t.TempDir(), "labs")
 	outputOf(t, ".", fmt.Sprintf("go build -o %q ./labs/cmd/labs", labs))
 	t.Log(outputOf(t, ".", fmt.Sprintf("%q update --yes --dir %q", labs, workspace)))
+	outputOf(t, workspace, "make submit")
+	submission := filepath.Join(workspace, "submission.zip")
 	for _, s := range stages {
 		t.Run(s.ID, func(t *testing.T) {
-			outputOf(t, ".", fmt.Sprintf("%q grade %q --stages %s", labs, workspace, s.ID))
+			output := outputOf(t, ".", fmt.Sprintf("%q grade %q --stages %s", labs, submission, s.ID))
+			assert.NotContains(t, output, "another version")
 		})
 	}
 }

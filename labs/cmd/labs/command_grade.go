@@ -47,7 +47,7 @@ A hidden pack is a directory of tests that students do not see, plus a pack.toml
 
 A grade shows that code works, not who wrote it: every workspace contains the reference.
 doc/reference/grading.md explains what the grader prevents and when you need a container.`,
-		Example: "  bin/labs grade ../alice --json alice.json\n" +
+		Example: "  bin/labs grade ../submission.zip --json alice.json\n" +
 			"  bin/labs grade ../alice --stages 1 --hidden ../midterm --junit alice.xml",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
