@@ -161,7 +161,7 @@ stress/reads: ## memory use of many concurrent 6 MiB gets | READS=1000
 stress/snapshot: ## memory use during a large snapshot | MIB=256
 	go test -count=1 -timeout 60m -v -run '^TestSnapshotMemory' ./kv/cmd/tinykv -mib $(or $(MIB),256)
 
-stress/student: ## projects 1 to 4 in one workspace, with variants and bugs; generated cases for the grader | RUNS=100 SEED=1
+stress/student: ## whole workspaces, with variants, bugs and random habits | RUNS=100 SEED=1
 	$(unstaged) go test -count=1 -vet=off -timeout 2h -v -run '^TestStudent' ./labs/cmd/labs -student -runs $(or $(RUNS),100) $(seed)
 
 stress/scenes: ## random moves in all scenes; the challenges in a browser | RUNS=1000 SEED=1 AXE=axe.min.js

@@ -212,7 +212,7 @@ func (c *generatedCase) promisedPoints() map[string]int {
 	return points
 }
 
-// pointsIn returns each stage's points. If the case fails, it logs the output of a run with failures.
+// pointsIn returns each stage's points. If the run and the case both fail, it logs the output.
 func (c *generatedCase) pointsIn(r *grade.Report, output *bytes.Buffer) map[string]int {
 	points := map[string]int{}
 	for _, s := range r.Stages {

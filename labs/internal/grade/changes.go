@@ -2,7 +2,7 @@
 // it holds only what differs from the starter:
 //
 //	tinykv-submission.json    the manifest
-//	changes/raft/election.go  each Go file or build file that the student has changed or added
+//	changes/                  the Go files and build files that the student has changed or added
 //
 // The grader generates the same starter from its own copy of the course, and applies the changes.
 
