@@ -119,6 +119,23 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 	}
 }
 
+// Stage 9a doesn't compile, and 9c has a mistake that only its second test finds.
+func TestCompileErrorInAnEarlierStageHidesNoLostPoints(t *testing.T) {
+	reference, table := referenceStack.write(t)
+	table[2].Tests = append(table[2].Tests, course.Test{Name: "TestThree", Points: 9})
+	const three = `package n_test; import ("testing"; "example.com/tiny/n")
+func TestThree(t *testing.T) { if n.C(3) != 6 { t.Fatal("C(3) is wrong") } }`
+	require.NoError(t, overlay.Files{"labs/tests/9c/three_test.go": []byte(three)}.WriteTo(reference))
+	student, _ := stack{"return x", referenceStack.b, "return min(2*B(n), 4)"}.write(t)
+	var out bytes.Buffer
+	r, err := gradeTree(t.Context(), &out,
+		gradeJob{course: reference, student: student, table: table, stages: table[2:]})
+	require.NoError(t, err)
+	assert.Equal(t, 10, r.Points())
+	assert.NotContains(t, out.String(), "Your 9c passes")
+	assert.Regexp(t, `TestThree:\n  Another mistake costs your 9c 9 points.\n.*C\(3\) is wrong`, out.String())
+}
+
 func TestHangAtStartupExplainsNoBugOfTheTestedStage(t *testing.T) {
 	root, table := referenceStack.write(t)
 	reference, err := overlay.Read(root)

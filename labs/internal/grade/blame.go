@@ -48,9 +48,10 @@ type investigation struct {
 	suspects []course.Stage // the student's other stages in the test binary, in order
 	likely   []string       // IDs of the suspects to try first
 
-	mixes  map[string]*stageRun // the binaries built so far
-	passed map[*stageRun]map[string]bool
-	fault  error // why the machine could not build or run a mix; if set, no finding counts
+	mixes   map[string]*stageRun                // the binaries built so far
+	results map[*stageRun]map[string]TestResult // by mix and test name
+
+	fault error // why the machine could not build or run a mix; if set, no finding counts
 }
 
 // isSuspicious reports whether another stage's code may have caused a result. A test that reaches
@@ -117,8 +118,28 @@ func (r *runner) blame(ctx context.Context, s *stageRun) {
 		result.Blame = blame
 		if earnsPoints {
 			result.Points = result.MaxPoints
+		} else if message, found := in.hiddenFailure(ctx, test); found {
+			result.Message = message
 		}
 	}
+}
+
+// FailsAlone begins the message of a test that couldn't run on the student's earlier stages and
+// that fails on the reference's.
+const FailsAlone = "It also fails with the reference's earlier stages: "
+
+// hiddenFailure returns a message about a test that never ran with the student's earlier stages,
+// but ran and failed without them. The stage's build error or hang doesn't explain such a failure.
+func (in *investigation) hiddenFailure(ctx context.Context, test course.Test) (message string, found bool) {
+	if !in.stage.neverRan() || len(in.suspects) == 0 {
+		return "", false
+	}
+	alone := in.mix(ctx, in.suspects)
+	result, known := in.results[alone][test.Name]
+	if !known || alone.neverRan() || result.Outcome == Passed {
+		return "", false
+	}
+	return FailsAlone + result.Message, true
 }
 
 // skipKnownHang looks for the cause of a stage's first timeout while its remaining tests wait. If
@@ -158,7 +179,7 @@ func (r *runner) newInvestigation(s *stageRun) *investigation {
 	quiet.Observe, quiet.TraceDir = nil, ""
 	in := &investigation{
 		runner: &runner{opts: quiet, scratch: r.scratch}, stage: s,
-		mixes: map[string]*stageRun{}, passed: map[*stageRun]map[string]bool{},
+		mixes: map[string]*stageRun{}, results: map[*stageRun]map[string]TestResult{},
 	}
 	imports := r.importedBy(s)
 	for _, other := range r.opts.Table {
@@ -222,8 +243,7 @@ func (in *investigation) explain(ctx context.Context, test course.Test) (blame B
 		earnsPoints = passesAlone || in.passes(ctx, in.mix(ctx, in.suspects[i:i+1]), test)
 		// A stage that doesn't compile or that hangs at startup makes every test fail. That
 		// explains this test's failure only if the test passes without that stage.
-		neverRan := in.stage.buildErr != "" || in.stage.hangs()
-		if neverRan && !earnsPoints {
+		if in.stage.neverRan() && !earnsPoints {
 			return Blame{}, false
 		}
 		id := in.suspects[i].ID
@@ -276,8 +296,8 @@ func (in *investigation) mixWithOnly(ctx context.Context, id string) *stageRun {
 func (in *investigation) isRepeatable(ctx context.Context, mix *stageRun, test course.Test) bool {
 	const repeats = 3
 	for range repeats {
-		delete(in.passed[mix], test.Name)
-		delete(in.passed[in.stage], test.Name)
+		delete(in.results[mix], test.Name)
+		delete(in.results[in.stage], test.Name)
 		if !in.passes(ctx, mix, test) || in.passes(ctx, in.stage, test) {
 			return false
 		}
@@ -314,20 +334,26 @@ func (in *investigation) mix(ctx context.Context, replaced []course.Stage) *stag
 
 // passes reports whether a test passes on a mix. It runs the test only once.
 func (in *investigation) passes(ctx context.Context, mix *stageRun, test course.Test) bool {
-	if in.passed[mix] == nil {
-		in.passed[mix] = map[string]bool{}
+	if in.results[mix] == nil {
+		in.results[mix] = map[string]TestResult{}
 	}
-	passed, known := in.passed[mix][test.Name]
+	result, known := in.results[mix][test.Name]
 	if !known {
-		result := in.runner.runTest(ctx, mix, test)
+		result = in.runner.runTest(ctx, mix, test)
 		if result.Outcome == NotRun {
 			in.fault = cmp.Or(in.fault, errors.New(result.Message))
 		}
-		passed = result.Outcome == Passed && mix.binary.unchanged()
-		in.passed[mix][test.Name] = passed
+		if result.Outcome == Passed && !mix.binary.unchanged() {
+			result.Outcome = Failed
+			result.Message = binaryChanged
+		}
+		in.results[mix][test.Name] = result
 	}
-	return passed
+	return result.Outcome == Passed
 }
+
+// neverRan reports whether the stage's tests don't compile or hang before the first test.
+func (s *stageRun) neverRan() bool { return s.buildErr != "" || s.hangs() }
 
 // fails reports whether a test fails on a mix. A mix that doesn't compile proves nothing, unless
 // the failure being explained is that the student's code doesn't compile.

@@ -459,6 +459,8 @@ func (r *runner) result(s *stageRun, t course.Test, v evaluation, exec execution
 	return result
 }
 
+const binaryChanged = "the test binary was changed while it was being graded"
+
 // checkBinaries invalidates the results of any stage whose test binary has changed, because the
 // code under test may have replaced it.
 func (r *runner) checkBinaries() {
@@ -470,7 +472,7 @@ func (r *runner) checkBinaries() {
 			if s.results[i].Outcome != "" {
 				s.results[i].Outcome = Failed
 				s.results[i].Points = 0
-				s.results[i].Message = "the test binary was changed while it was being graded"
+				s.results[i].Message = binaryChanged
 			}
 		}
 	}

@@ -23,7 +23,7 @@ func BlameText(t grade.TestResult) string {
 		text += ", or in an earlier one that fails only together with it"
 	}
 	if t.Points > 0 {
-		text += fmt.Sprintf(". Your %s passes without it and keeps these points", t.Stage)
+		text += fmt.Sprintf(". Your %s keeps these points", t.Stage)
 	}
 	return text + "."
 }
@@ -49,16 +49,47 @@ func Blames(s grade.StageResult) string {
 		first := MostTelling(rest)
 		before := len(rest)
 		rest = slices.DeleteFunc(rest, func(t grade.TestResult) bool { return BlameText(t) == BlameText(first) })
-		tests := first.Test
-		if others := before - len(rest) - 1; others > 0 {
-			tests += " and " + plural(others, "more test")
-		}
+		tests := andOthers(first, before-len(rest)-1)
 		fmt.Fprintf(&b, "\n%s, %s:\n  %s\n", s.Stage.ID, tests, BlameText(first))
 		fmt.Fprintf(&b, "  look for it there   make project%s    (its own tests may miss it)\n",
 			first.Blame.Stage)
 		fmt.Fprintf(&b, "  or skip that stage  make solution STAGE=%s\n", first.Blame.Stage)
 	}
-	return b.String()
+	return b.String() + ownFailures(s)
+}
+
+// ownFailures returns a paragraph about the points that a stage loses by itself, if it also keeps
+// points that an earlier stage would have cost it. Otherwise the reader would take the earlier
+// stage for the only cause.
+func ownFailures(s grade.StageResult) string {
+	var own []grade.TestResult
+	lost := 0
+	for _, t := range s.Tests {
+		if hasFailed(t) && !isBlamed(t) {
+			own = append(own, t)
+			lost += t.MaxPoints
+		}
+	}
+	keepsPoints := func(t grade.TestResult) bool { return isBlamed(t) && !t.Blame.Shared && t.Points > 0 }
+	if len(own) == 0 || !slices.ContainsFunc(s.Tests, keepsPoints) {
+		return ""
+	}
+	first := MostTelling(own)
+	text := fmt.Sprintf("\n%s, %s:\n  Another mistake costs your %[1]s %[3]s.\n",
+		s.Stage.ID, andOthers(first, len(own)-1), plural(lost, "point"))
+	if strings.HasPrefix(first.Message, grade.FailsAlone) { // nothing else shows this failure
+		headline, _, _ := strings.Cut(first.Message, "\n")
+		text += "  " + Cut(headline, maxColumns) + "\n"
+	}
+	return text
+}
+
+// andOthers returns a test's name, followed by the number of other tests, if there are any.
+func andOthers(t grade.TestResult, others int) string {
+	if others == 0 {
+		return t.Test
+	}
+	return t.Test + " and " + plural(others, "more test")
 }
 
 // blamedState returns the state of a stage whose failures all come from earlier stages, or "".
