@@ -56,6 +56,14 @@ func TestLateOnce(t *testing.T) {
 	}
 }
 
+func TestAlwaysKilled(t *testing.T) { syscall.Kill(os.Getpid(), syscall.SIGKILL) }
+
+func TestKilledOnce(t *testing.T) {
+	if isFirstRun() {
+		TestAlwaysKilled(t)
+	}
+}
+
 func TestFailsOnce(t *testing.T) {
 	if isFirstRun() {
 		t.Fatal("a race")
@@ -86,6 +94,8 @@ func TestOnlyADoubtfulFailureGetsASecondRun(t *testing.T) {
 		{course.Test{Name: "TestStarvedOnce", TimeoutSeconds: 1}, grade.Passed},
 		{course.Test{Name: "TestLateOnce"}, grade.Passed},
 		{course.Test{Name: "TestAlwaysLate"}, grade.Failed},
+		{course.Test{Name: "TestKilledOnce"}, grade.Passed},
+		{course.Test{Name: "TestAlwaysKilled"}, grade.Crashed},
 		{course.Test{Name: "TestFailsOnce"}, grade.Failed},
 	} {
 		t.Run(tt.test.Name+" in a grade", func(t *testing.T) {

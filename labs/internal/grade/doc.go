@@ -29,7 +29,7 @@
 //     Linux, the numbers come from /proc. Other systems run ps (ps.go); if they can't, all time
 //     counts. A test that fails on the real clock after a long wait is retried once. So is a
 //     starved test, one that has waited for many times its limit. If it is starved again, invariant
-//     7 applies.
+//     7 applies. A test that is killed by a signal the grader didn't send is also retried once.
 //  9. One mistake costs points in one stage. A test that fails only because of a mistake in an
 //     earlier stage earns its points, and its result names that stage (blame.go). If there are no
 //     failures, nothing is built or run twice.

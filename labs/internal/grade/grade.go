@@ -47,6 +47,7 @@ type TestResult struct {
 	Traces            []string      // trace files from failed runs, relative to the tree
 	TestReplays       []string      // commands the test itself printed after "replay:", for example with its seed
 	Figures           []Figure      // the costs it measured
+	Killed            bool          // a signal that the grader didn't send ended its process
 }
 
 // StageResult is the result of a stage. If BuildError is set, every test's outcome is NotBuilt; if
