@@ -15,10 +15,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -35,8 +37,8 @@ const starterRef = "refs/course/starter"
 // clone is missing stages that the workspace has.
 //
 // It returns an error and leaves the workspace unchanged if proceed returns false, if there are
-// uncommitted changes, or if git can't merge, for example because the student has removed a file
-// that the course has changed.
+// uncommitted changes, or if git can't merge, for example because the student has removed a
+// provided Go file that the course has changed.
 func (t *Tree) Update(ctx context.Context, dir string, logf func(string, ...any), proceed func() bool) error {
 	w, err := FindFor(dir, t.stages)
 	switch {
@@ -126,7 +128,7 @@ func (t *Tree) merge(r repository, previous, next overlay.Files, logf func(strin
 	if err := r.copyTo(dir); err != nil {
 		return fmt.Errorf("copy the workspace: %w", err)
 	}
-	edited, err := repository{ctx: r.ctx, root: dir}.applyChanges(previous, next)
+	edited, err := repository{ctx: r.ctx, root: dir}.applyChanges(previous, next, t.mayKeepOwn)
 	if err != nil {
 		return err
 	}
@@ -159,10 +161,17 @@ func (t *Tree) merge(r repository, previous, next overlay.Files, logf func(strin
 	return nil
 }
 
+// mayKeepOwn reports whether a file can stay as the student left it if one side has removed it and
+// the other has changed it. A provided Go file can't, because the new version may depend on it.
+func (t *Tree) mayKeepOwn(file string) bool {
+	hasFile := func(s course.Stage) bool { return slices.Contains(s.Files(), file) }
+	return path.Ext(file) != ".go" || slices.ContainsFunc(t.stages, hasFile)
+}
+
 // applyChanges commits the changes between two starters on top of HEAD. Where the student has
-// changed the same lines, the student's version is kept. It returns the files in which the
-// student's work differs from the previous starter.
-func (r repository) applyChanges(previous, next overlay.Files) (edited []string, err error) {
+// changed the same lines, the student's version is kept. For other conflicts, see keepOwn. It
+// returns the files in which the student's work differs from the previous starter.
+func (r repository) applyChanges(previous, next overlay.Files, mayKeep func(string) bool) (edited []string, err error) {
 	base, err := r.commitFiles(previous, "-m", "The starter of the TinyKV course")
 	if err != nil {
 		return nil, fmt.Errorf("commit the previous starter: %w", err)
@@ -179,9 +188,35 @@ func (r repository) applyChanges(previous, next overlay.Files) (edited []string,
 		return nil, err
 	}
 	if _, err := r.git("cherry-pick", "--strategy-option=ours", starter); err != nil {
-		return nil, cannotMerge(err)
+		if err := r.keepOwn(err, starter, mayKeep); err != nil {
+			return nil, cannotMerge(err)
+		}
 	}
 	return splitNames(names), nil
+}
+
+// keepOwn completes a cherry-pick of starter that failed with pickErr. Each conflicting file stays
+// as the student left it, which may mean removed. keepOwn returns pickErr if there are no conflicts
+// or if mayKeep rejects one of the files.
+func (r repository) keepOwn(pickErr error, starter string, mayKeep func(string) bool) error {
+	names, err := r.git("diff", "--name-only", "--diff-filter=U", "-z")
+	if err != nil {
+		return err
+	}
+	conflicts := splitNames(names)
+	mustMerge := func(file string) bool { return !mayKeep(file) }
+	if len(conflicts) == 0 || slices.ContainsFunc(conflicts, mustMerge) {
+		return pickErr
+	}
+	if _, err := r.git(append([]string{"reset", "--quiet", "HEAD", "--"}, conflicts...)...); err != nil {
+		return err
+	}
+	if _, err := r.git("commit", "--quiet", "--reuse-message", starter); err != nil {
+		return err
+	}
+	// Git has left the course's version of each removed file behind, and the trial must not see it.
+	_, err = r.git(append([]string{"clean", "--force", "--quiet", "--"}, conflicts...)...)
+	return err
 }
 
 // commitFiles commits the files and returns the new commit, without moving any branch. The flags

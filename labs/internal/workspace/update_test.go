@@ -119,6 +119,25 @@ func TestUpdateThatCannotMergeChangesNothing(t *testing.T) {
 	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
 }
 
+// In each case, one side removes a file that the other side changes.
+func TestUpdateKeepsWhatTheStudentDidToARemovedFile(t *testing.T) {
+	clone := clone(t)
+	pages := overlay.Files{"doc/deleted.md": []byte("One.\n"), "doc/edited.md": []byte("Two.\n")}
+	require.NoError(t, pages.WriteTo(clone.Root))
+	w := made(t, clone, "1a")
+	shell(t, w, "git rm doc/deleted.md kv/b/b.go")
+	write(t, w, "kv/b/rewritten.go", "package b\ntype T struct{}\nfunc (*T) B() string { return `mine` }\n")
+	write(t, w, "doc/edited.md", "My notes.\n")
+	require.NoError(t, overlay.Files{"doc/deleted.md": []byte("New.\n"), "doc/edited.md": nil}.WriteTo(clone.Root))
+
+	update(t, newerClone(t, clone), w)
+	assert.NoFileExists(t, filepath.Join(w.Root, "doc/deleted.md"))
+	assert.NoFileExists(t, filepath.Join(w.Root, "kv/b/b.go"))
+	assert.Equal(t, "My notes.\n", string(read(t, w, "doc/edited.md")))
+	assert.Contains(t, string(read(t, w, updatedTest)), "A new test.")
+	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
+}
+
 // Git writes the new starter's archive first. If it stopped there, and the student committed the
 // changes, later updates would consider the workspace up to date.
 func TestUpdateIsNotInterruptedWhileItWritesTheWorkspace(t *testing.T) {
