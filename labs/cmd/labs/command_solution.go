@@ -155,10 +155,21 @@ func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Sta
 	return nil
 }
 
-// confirmed asks a question and reports whether the answer is yes.
+// confirmed asks a question and reports whether the answer is yes. Ctrl-C means no.
 func confirmed(cmd *cobra.Command, question string) bool {
 	fmt.Fprint(cmd.OutOrStdout(), question+" [y/N] ")
-	var answer string
-	_, _ = fmt.Fscanln(cmd.InOrStdin(), &answer)
-	return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer))
+	// A read can't be cancelled, so it runs in a goroutine.
+	isYes := make(chan bool, 1)
+	go func() {
+		var answer string
+		_, _ = fmt.Fscanln(cmd.InOrStdin(), &answer) // an empty line or the end of the input means no
+		isYes <- slices.Contains([]string{"y", "yes"}, strings.ToLower(answer))
+	}()
+	select {
+	case yes := <-isYes:
+		return yes && cmd.Context().Err() == nil
+	case <-cmd.Context().Done():
+		fmt.Fprintln(cmd.OutOrStdout())
+		return false
+	}
 }
