@@ -26,7 +26,8 @@ func init() {
 		Short: "Read the guide and the handouts in a browser",
 		Long: `Serve the guide and all handouts as a website on this machine until you press ctrl-C.
 
-With --export, write it as static files instead: they need no server and no network.`,
+With --export, write it as static files instead: they need no server and no network. The command
+overwrites files only in a directory that holds an earlier export.`,
 		Example: "  bin/labs book\n  bin/labs book --export site",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -44,6 +45,9 @@ With --export, write it as static files instead: they need no server and no netw
 				return fmt.Errorf("build the book: %w", err)
 			}
 			if export != "" {
+				if err := pages.CheckExport(export); err != nil {
+					return fmt.Errorf("write the book: %w", err)
+				}
 				fmt.Fprintln(cmd.ErrOrStderr(), compilingModule)
 				if pages[book.Module], err = bookModule(cmd.Context(), here); err != nil {
 					return err

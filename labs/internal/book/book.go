@@ -59,6 +59,32 @@ func (f Files) WriteTo(dir string) error {
 	return nil
 }
 
+// indexMark occurs in the book's index.html and identifies an earlier export.
+const indexMark = `data-module="` + Module + `"`
+
+// CheckExport returns an error if writing the files and Module to dir would overwrite a file,
+// unless dir holds an earlier export.
+func (f Files) CheckExport(dir string) error {
+	index, err := os.ReadFile(filepath.Join(dir, "index.html"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if bytes.Contains(index, []byte(indexMark)) {
+		return nil
+	}
+	for _, name := range append(slices.Sorted(maps.Keys(f)), Module) {
+		target := filepath.Join(dir, filepath.FromSlash(name))
+		_, err := os.Lstat(target)
+		if err == nil {
+			return fmt.Errorf("%s exists and is not from an earlier export: choose another directory", target)
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
 // chapter is a page listed in the menu.
 type chapter struct {
 	Source string // path of the Markdown file, with no language suffix

@@ -51,6 +51,21 @@ func TestWholeTreeHasNoDeadLinks(t *testing.T) {
 	assert.Contains(t, pages, "index.html")
 }
 
+func TestExportOverwritesOnlyAnEarlierExport(t *testing.T) {
+	site := build(t, nil)
+	for _, name := range []string{"index.html", "style.css", Module} {
+		dir := t.TempDir()
+		require.NoError(t, Files{name: []byte("mine")}.WriteTo(dir))
+		assert.ErrorContains(t, site.CheckExport(dir), name+" exists")
+	}
+
+	dir := t.TempDir()
+	require.NoError(t, Files{"CNAME": []byte("mine")}.WriteTo(dir))
+	assert.NoError(t, site.CheckExport(dir), "the first export")
+	require.NoError(t, site.WriteTo(dir))
+	assert.NoError(t, site.CheckExport(dir), "the second export")
+}
+
 // link matches a link on a page and captures its target, without the anchor.
 var link = regexp.MustCompile(`<a [^>]*href="([^"#:]+)["#]`)
 
