@@ -23,7 +23,9 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-func init() {
+func init() { register(gradeCommand()) }
+
+func gradeCommand() *cobra.Command {
 	var f runFlags
 	var words, packs []string
 	var limit time.Duration
@@ -59,6 +61,9 @@ doc/reference/grading.md explains what the grader prevents and when you need a c
 				return errors.New("this is a workspace, whose tests may have been edited: " +
 					"run labs grade in a clone of TinyKV")
 			}
+			if cmd.Flags().Changed("hidden") && len(packs) == 0 { // probably an unset variable in a script
+				return errors.New("--hidden has an empty value: name a pack's directory, or leave the flag out")
+			}
 			stages, err := course.Select(words...)
 			if err != nil {
 				return err
@@ -81,7 +86,7 @@ doc/reference/grading.md explains what the grader prevents and when you need a c
 	command.Flags().StringSliceVar(&packs, "hidden", nil, "directory of a hidden `pack`")
 	command.Flags().DurationVar(&limit, "time-limit", defaultTimeout,
 		"stop after this `time` and write the results so far; 0 means no limit")
-	register(command)
+	return command
 }
 
 // defaultTimeout is long enough to compile and grade the whole course on a slow machine.
