@@ -135,16 +135,22 @@ func TestReadmeHasTheSizeOfTheTree(t *testing.T) {
 	assert.InEpsilon(t, counted, claimed, 0.15, "put the number of lines into README.md")
 }
 
-// The README quotes the row without batched RPCs because etcd's client doesn't support them.
+// The README quotes the row without batched RPCs because etcd's client doesn't support them. Its
+// range runs from the ratio of the two median throughputs to the median of the rounds' ratios.
 func TestReadmeHasTheRatiosOfTheBenchmarks(t *testing.T) {
 	t.Chdir(treeRoot)
 	benchmarks := readFile(t, "doc/reference/benchmarks.md")
-	row := findAll(t, `\| put \| 100 \| unary \| \d+ \| ([\d.]+) \|`, benchmarks)[0]
-	puts, err := strconv.ParseFloat(row[1], 64)
-	require.NoError(t, err)
+	number := func(pattern string) float64 {
+		n, err := strconv.ParseFloat(findAll(t, pattern, benchmarks)[0][1], 64)
+		require.NoError(t, err)
+		return n
+	}
+	ratioOfMedians := number(`\| put \| 100 \| unary \| (\d+) \|`) / number(`\| put \| 100 \| etcd \| (\d+) \|`)
+	medianRatio := number(`\| put \| 100 \| unary \| \d+ \| ([\d.]+) \|`)
 	transfers := findAll(t, `optimistic transfers reach ([\d.]+) times`, benchmarks)[0][1]
 
 	readme := strings.Join(strings.Fields(readFile(t, "README.md")), " ")
-	assert.Contains(t, readme, fmt.Sprintf("%.1f times [etcd's write throughput]", puts))
+	puts := fmt.Sprintf("%.1f to %.1f times [etcd's write throughput]", ratioOfMedians, medianRatio)
+	assert.Contains(t, readme, puts)
 	assert.Contains(t, readme, "at best "+transfers+" times etcd's throughput")
 }
