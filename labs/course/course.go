@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Stage is an exercise that takes two to four hours and has at most three new ideas.
+// Stage is an exercise that should take two to four hours and teach only a few new ideas.
 type Stage struct {
 	ID      string // "1a": unique; the first character is the project
 	Project int    // 1 for 1a and 1b

@@ -3,7 +3,7 @@
 //
 // Hints appear under the "## Hints" heading, in this format:
 //
-//	### Hint 1a.1: a question that students have
+//	### Hint 1a.1: a question that a student may have
 //
 //	<details><summary>Nudge</summary>
 //	A question in return, or where to look.

@@ -5,7 +5,7 @@
 //	labs/mutants/1a.toml    edits of the reference --> overlay --> tests of 1a --> killed or survived
 //	labs/variants/1a.toml   edits of the reference --> overlay --> tests of 1a --> accepted or rejected
 //
-// A mutant is a mistake that students make. A test kills a mutant by failing on it. A surviving
+// A mutant is a mistake a student may make. A test kills a mutant by failing on it. A surviving
 // mutant shows that a test is missing. A rejected variant shows that a test demands more than the
 // contract does. The TOML files are called the corpus, and each mutant or variant is an entry:
 //

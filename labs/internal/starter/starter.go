@@ -166,7 +166,7 @@ var anyComment = regexp.MustCompile(`//.*|(?s:/\*.*?\*/)`)
 func hasStub(text string, s course.Stage, function string) bool {
 	body := stubBody(s, function)
 	if !s.IsOptimization() {
-		// Some students comment out the panic. The first condition is only there to save time.
+		// A student may comment out the panic. The first condition is only there to save time.
 		hasPanic := strings.Contains(text, body) && strings.Contains(anyComment.ReplaceAllString(text, ""), body)
 		return hasPanic && mayReach(text, body)
 	}
@@ -176,7 +176,7 @@ func hasStub(text string, s course.Stage, function string) bool {
 	return found && bodyBegins.MatchString(before) && strings.HasPrefix(withoutSpaces(after), withoutSpaces(code+"}"))
 }
 
-// mayReach reports whether a function in a file's text can reach a statement. Some students write
+// mayReach reports whether a function in a file's text can reach a statement. A student may write
 // their code above the stub's panic and leave the panic in place. If the file has a syntax error,
 // mayReach returns true.
 func mayReach(text, statement string) bool {
