@@ -43,6 +43,7 @@
 //   - A heartbeat is its own message type, not an empty AppendEntries request.
 //   - A snapshot is one message. Splitting it into chunks is up to the caller.
 //   - The commit index is stored with the term and the vote.
+//   - Election messages carry the sender's commit index and the term of that entry.
 //   - A configuration takes effect when its entry is applied, not when it is appended.
 //
 // # The loop
