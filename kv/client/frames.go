@@ -132,7 +132,7 @@ func (f *frames) write() {
 		if previousCount > 1 {
 			// Several callers are active, and the first has just woken the writer. Yield so that
 			// the others can queue their requests for the same frame. With 100 clients on two
-			// cores, this raises get throughput by 20 %.
+			// cores, this raises get throughput by 20%.
 			runtime.Gosched()
 		}
 		f.addQueued(&frame, size)

@@ -245,7 +245,7 @@ func (b *batchSession) send() (err error) {
 	for first := range b.responses {
 		if len(b.inFlight) > 1 {
 			// Let other workers finish first, so that their responses share this frame. With 100
-			// clients on two cores, this raises get throughput by 25 %.
+			// clients on two cores, this raises get throughput by 25%.
 			runtime.Gosched()
 		}
 		frame, held := b.gather(first)

@@ -40,8 +40,8 @@ func (c *Cluster) drawLimits() replica.Limits {
 	return l
 }
 
-// maxDrift returns how fast or slow a clock may run, in parts per million: 20_000 is 2 %. With
-// leases the limit is 5 %. A lease of 8 ticks then lasts 8.4 ticks on a slow clock. An election
+// maxDrift returns how fast or slow a clock may run, in parts per million: 20_000 is 2%. With
+// leases the limit is 5%. A lease of 8 ticks then lasts 8.4 ticks on a slow clock. An election
 // timeout of 10 ticks is counted in whole ticks, so it may be as short as 9, or 8.6 on a fast
 // clock. The lease therefore still expires first.
 func (c *Cluster) maxDrift() int64 {

@@ -126,8 +126,8 @@ const (
 	OwnKeys Distribution = iota
 	// Uniform makes all keys equally likely.
 	Uniform
-	// Skewed approximates Zipf's law for a million keys: the hottest key gets 5 % of the
-	// operations, the next two together 5 %, the next four 5 %, and so on. Hot keys fall in random
+	// Skewed approximates Zipf's law for a million keys: the hottest key gets 5% of the
+	// operations, the next two together 5%, the next four 5%, and so on. Hot keys fall in random
 	// regions.
 	Skewed
 	// Ascending models ever-increasing keys, such as timestamps: they all fall in the last region.

@@ -282,7 +282,7 @@ func (t *Timestamps) CommitWait(req *PrewriteRequest, result Prewritten, age tim
 }
 
 // timeToPass returns the maximum time the scheduler needs to get past a millisecond that is millis
-// ahead of its current one. Its clock may run 10 % slower than the store's. It also occasionally
+// ahead of its current one. Its clock may run 10% slower than the store's. It also occasionally
 // pauses for a millisecond while it is ahead of its wall clock.
 func timeToPass(millis uint64) time.Duration {
 	toItsEnd := time.Duration(millis+1) * time.Millisecond

@@ -217,7 +217,7 @@ func numbers(values []uint64) string {
 	return b.String()
 }
 
-// period draws a node's tick interval, which is up to 2 % shorter or longer than tickMicros. A node
+// period draws a node's tick interval, which is up to 2% shorter or longer than tickMicros. A node
 // draws a new period each time it restarts.
 func (c *Cluster) period() int64 { return tickMicros - 200 + c.rnd.Int64N(401) }
 

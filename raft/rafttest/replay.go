@@ -64,7 +64,7 @@ func (c *Cluster) replayOne(d Decision) bool {
 // missesTick reports whether any running node's next tick is overdue by more than clock drift can
 // explain.
 func (c *Cluster) missesTick() bool {
-	const longestPeriod = tickMicros * 11 / 10 // 10 % slow; simulated clocks drift by at most 2 %
+	const longestPeriod = tickMicros * 11 / 10 // 10% slow; simulated clocks drift by at most 2%
 	return slices.ContainsFunc(c.nodes, func(n *node) bool {
 		return n.running() && c.now-n.tickedAt > longestPeriod
 	})

@@ -20,11 +20,11 @@ func TestClockFollowsAWallClockThatJumpsAhead(t *testing.T) {
 func TestClockAdvancesWhileTheWallClockIsBehind(t *testing.T) {
 	var c tso.Clock
 	c.Now(90_000, 0)
-	// One second later, the wall clock has jumped back. The Clock advances by 99 % of that second.
+	// One second later, the wall clock has jumped back. The Clock advances by 99% of that second.
 	assert.EqualValues(t, 90_990, c.Now(6000, 1000))
 }
 
-// The Clock is set 3 seconds ahead and runs 1 % slower, so the wall clock catches up at 300
+// The Clock is set 3 seconds ahead and runs 1% slower, so the wall clock catches up at 300
 // seconds.
 func TestWallClockCatchesUpWithAClockThatWasSetAhead(t *testing.T) {
 	var c tso.Clock

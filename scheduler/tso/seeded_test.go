@@ -101,7 +101,7 @@ func (r *testRun) restart() {
 // step performs a random event and checks its effects.
 func (r *testRun) step() error {
 	r.steps++
-	// The mix is 55 % requests, 20 % disk responses, 19 % clock changes, 4 % crashes and 2 % stops.
+	// The mix is 55% requests, 20% disk responses, 19% clock changes, 4% crashes and 2% stops.
 	switch p := r.rng.IntN(100); {
 	case p < 55:
 		r.nextID++

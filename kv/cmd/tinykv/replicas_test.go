@@ -242,7 +242,7 @@ func (l *load) report(t *testing.T, what string) (p99 time.Duration) {
 	defer l.mu.Unlock()
 	slices.Sort(l.took)
 	n := len(l.took)
-	t.Logf("%s: %d writes and reads, median %v, 99 %% %v, slowest %v; %d of unknown outcome",
+	t.Logf("%s: %d writes and reads, median %v, p99 %v, slowest %v; %d of unknown outcome",
 		what, n, l.took[n/2], l.took[n*99/100], l.took[n-1], l.unknown)
 	p99 = l.took[n*99/100]
 	l.took = nil

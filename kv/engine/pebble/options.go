@@ -74,7 +74,7 @@ const (
 	logCacheBytes    = 16 << 20
 	tableBlockBytes  = 16 << 10 // larger blocks speed up scans and compactions but slow down gets that miss the cache
 	minSeparateBytes = 256      // a smaller value is not worth the extra read from a blob file
-	bloomBitsPerKey  = 10       // 1 % false positives
+	bloomBitsPerKey  = 10       // 1% false positives
 )
 
 // shape controls when memtables are flushed and when tables are compacted. Larger values reduce the

@@ -55,7 +55,7 @@ func BenchmarkScaleOut(b *testing.B) {
 				p := load.watch(b, pidsOf(cluster), *phaseSeconds)
 				now, err := c.Scheduler().ScanRegions(ctx, region.Range{}, math.MaxInt32)
 				require.NoError(b, err)
-				addRow("| from %d | %d | %d | %.0f %% | %.2f | %d s | %d | %.0f | %.0f |",
+				addRow("| from %d | %d | %d | %.0f%% | %.2f | %d s | %d | %.0f | %.0f |",
 					regions, size, len(now), 100*p.lastShare(), p.lastShare()*float64(size), p.secondsUntilSettled(),
 					p.failures(), p.rate(0), p.rate(p.lastWindow()))
 			}
@@ -65,7 +65,7 @@ func BenchmarkScaleOut(b *testing.B) {
 		b.Run(fmt.Sprint("etcd=", size), func(b *testing.B) {
 			s := startEtcdOf(b, size)
 			p := startPuts(b, s).watch(b, s.pids, windowSeconds)
-			addRow("| etcd | %d | | %.0f %% | %.2f | | %d | | %.0f |",
+			addRow("| etcd | %d | | %.0f%% | %.2f | | %d | | %.0f |",
 				size, 100*p.lastShare(), p.lastShare()*float64(size), p.failures(), p.rate(0))
 		})
 	}

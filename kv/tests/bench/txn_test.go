@@ -196,7 +196,7 @@ func (t *table) printTransactions() {
 					commits := r.medianOf(func(p pace) float64 { return p.rate * (1 - p.aborted) })
 					millis := r.medianOf(func(p pace) float64 { return micros(p.p50) / 1000 })
 					percentAborted := r.medianOf(func(p pace) float64 { return 100 * p.aborted })
-					fmt.Printf(" %.0f/s, %.2f ms, %.0f %%", commits, millis, percentAborted)
+					fmt.Printf(" %.0f/s, %.2f ms, %.0f%%", commits, millis, percentAborted)
 				}
 				fmt.Print(" |")
 			}

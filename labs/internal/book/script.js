@@ -14,7 +14,7 @@ if (matchMedia("(max-width: 60rem)").matches) menu.open = false;
 const nav = menu.querySelector("nav"), current = nav.querySelector("[aria-current]");
 if (current) nav.scrollTop = current.offsetTop - nav.clientHeight / 2;
 
-// A drawing shrinks to no less than 70 % of its size, so that its text stays readable. Beyond that,
+// A drawing shrinks to no less than 70% of its size, so that its text stays readable. Beyond that,
 // it scrolls.
 addEventListener("load", () => {
   for (const image of document.querySelectorAll("main img[src$='.svg']")) image.style.minWidth = `${image.naturalWidth * .7}px`;
