@@ -258,7 +258,7 @@ func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 	var steps strings.Builder
 	fmt.Fprintf(&steps, "\nThe bug is in %s in a scratch copy, which has the reference code, not yours.\n",
 		strings.Join(h.stage.Files(), " or "))
-	fmt.Fprintf(&steps, "It may be in any function there, including the given ones.\n")
+	fmt.Fprintf(&steps, "It may be in any function there, including the provided ones.\n")
 	fmt.Fprintf(&steps, "  go there first     cd %s\n", h.scratch.Root)
 	fmt.Fprintf(&steps, "  replay the run     %s\n", replay)
 	fmt.Fprintf(&steps, "  check your fix     make hunt\n")

@@ -139,7 +139,7 @@ func countCodeLines(text string) int {
 
 func printNamesByRole(out io.Writer, names map[starter.Role][]string) {
 	titles := []string{
-		starter.Given:    "given",
+		starter.Given:    "provided",
 		starter.Entry:    "entry points",
 		starter.Uncalled: "stubs called only by the stage",
 		starter.Helper:   "helpers",

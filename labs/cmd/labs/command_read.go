@@ -29,7 +29,7 @@ func init() {
 		Use:   "read STAGE[.code] | CHAPTER",
 		Short: "Read a handout in the terminal, without answers or hints",
 		Long: `Read a handout in the terminal. Answers and hints stay hidden until you ask for them. With .code,
-read the given declarations that the stage needs. The chapters put, split and transaction prepare
+read the provided declarations that the stage needs. The chapters put, split and transaction prepare
 you for stages 2ba, 3bb and 4b.
 
 The handout is shown in your locale's language (LC_ALL, LC_MESSAGES, LANG) if it has been

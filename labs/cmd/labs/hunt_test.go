@@ -48,7 +48,7 @@ func TestHuntSaysThatGivenFunctionsAreSuspects(t *testing.T) {
 	h := &hunt{Stage: stage.ID, stage: stage, scratch: &workspace.Tree{Root: workspace.ScratchDir}}
 	var out strings.Builder
 	h.printRun(&out, &grade.TestResult{Test: "TestPutCostsOneSync", Outcome: grade.Failed})
-	assert.Contains(t, out.String(), "including the given ones")
+	assert.Contains(t, out.String(), "including the provided ones")
 }
 
 // A complete hunt in a new workspace. The hunt is refused until the stage is finished. Once it

@@ -192,7 +192,7 @@ func explainBuild(messages string, s *stageRun) string {
 			}
 			if s.changes.Has(file) && strings.Contains(messages, file+":") {
 				return fmt.Sprintf("%s comes from the reference while stage %s is being tested, except for the parts "+
-					"your other code uses: keep the given declarations unchanged\n%s", file, s.ID, messages)
+					"your other code uses: keep the provided declarations unchanged\n%s", file, s.ID, messages)
 			}
 		}
 	}
