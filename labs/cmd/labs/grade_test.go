@@ -67,13 +67,13 @@ func TestLooseFileIsNotGradedAndGradescopeSaysWhy(t *testing.T) {
 	assert.Regexp(t, "Not graded: .* no go.mod .* make submit", readFile(t, job.flags.gradescope))
 }
 
-// The submission imports os, disguising the name with an escape sequence. The instructor must get a
-// note about the import, and the student must not see it.
 func TestEmptyHiddenFlagIsRejected(t *testing.T) {
 	_, err := typed(t, gradeCommand(), "", t.TempDir(), "--hidden", "")
 	assert.ErrorContains(t, err, "--hidden has an empty value")
 }
 
+// The submission imports os, disguising the name with an escape sequence. The instructor must get a
+// note about the import, and the student must not see it.
 func TestNotesReachOnlyTheInstructor(t *testing.T) {
 	job := sumJob(t, map[string]string{"sum/sum.go": sumRight, "sum/more.go": "package sum\n\nimport _ \"o\\x73\"\n"})
 	const note = "sum/more.go imports os"
