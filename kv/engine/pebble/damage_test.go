@@ -83,6 +83,20 @@ func TestDamagedManifestIsRefused(t *testing.T) {
 	assert.NotContains(t, err.Error(), "\n")
 }
 
+// The marker is an empty file, which a careless copy may leave out.
+func TestStoreWithoutItsManifestMarkerIsRefused(t *testing.T) {
+	dir, marker := damagedStore(t, "marker.manifest.*", func(content []byte) []byte { return content })
+	require.NoError(t, os.Remove(marker))
+	_, err := pebble.Open(dir, pebble.Options{})
+	require.ErrorIs(t, err, engine.ErrCorrupt)
+
+	require.NoError(t, os.WriteFile(marker, nil, 0o644))
+	e, err := pebble.Open(dir, pebble.Options{})
+	require.NoError(t, err)
+	wantWritten(t, e, 60)
+	require.NoError(t, e.Close())
+}
+
 // The test appends an incomplete record to the manifest, as a crash during a write would.
 func TestTornManifestIsAccepted(t *testing.T) {
 	dir, _ := damagedStore(t, "MANIFEST-*", func(content []byte) []byte { return append(content, content[:50]...) })

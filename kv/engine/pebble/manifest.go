@@ -23,6 +23,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"path/filepath"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -41,15 +43,15 @@ const (
 	lastPart
 )
 
-// checkManifest returns an error if the manifest in dir is corrupt. A directory without a manifest
-// doesn't hold a store yet.
+// checkManifest returns an error if the manifest in dir is corrupt, or if dir has data but no
+// current manifest.
 func checkManifest(fs vfs.FS, dir string) error {
 	desc, err := pebble.Peek(dir, fs)
 	if err != nil {
 		return err
 	}
 	if !desc.Exists {
-		return nil
+		return checkNoData(fs, dir)
 	}
 	f, err := fs.Open(desc.ManifestFilename)
 	if err != nil {
@@ -77,6 +79,22 @@ func checkManifest(fs vfs.FS, dir string) error {
 		startsRecord := kind == wholeRecord || kind == firstPart
 		if end > 0 && startsRecord {
 			return fmt.Errorf("%w: %s has a bad record at byte %d", pebble.ErrCorruption, desc.ManifestFilename, bad)
+		}
+	}
+	return nil
+}
+
+// checkNoData returns an error if dir has a table or a log. Pebble finds its manifest through an
+// empty marker file. Without that file, it would create a new store and delete the old tables.
+func checkNoData(fs vfs.FS, dir string) error {
+	names, err := fs.List(dir)
+	if err != nil {
+		return err
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		if extension := filepath.Ext(name); extension == ".sst" || extension == ".log" {
+			return fmt.Errorf("%w: %s exists, but marker.manifest.* is missing", pebble.ErrCorruption, name)
 		}
 	}
 	return nil
