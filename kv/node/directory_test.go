@@ -174,6 +174,12 @@ func TestReadErrorDuringAStartAdvisesARepair(t *testing.T) {
 	}
 }
 
+func TestSurvivorIsNotGivenUpForAnUnreadableFile(t *testing.T) {
+	failed := func(cause error) error { return &os.PathError{Op: "open", Path: "snapshots/1", Err: cause} }
+	assert.Contains(t, adviseSurvivor(failed(syscall.EIO)), "repair the disk")
+	assert.Contains(t, adviseSurvivor(failed(syscall.ENOENT)), "remove-failed-stores")
+}
+
 func TestDirectoryThatCannotBeOpenedAdvisesARepair(t *testing.T) {
 	cfg := config(t)
 	cfg.DataDir = filepath.Join(t.TempDir(), "data")

@@ -149,9 +149,18 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 
 	p.store.Close() // so that clients are refused immediately and try other stores
 	if s.state.Replicas, err = raftstore.Inspect(disks); err != nil {
-		return fmt.Errorf("cannot read the replicas: %w; pass this store to tinykv remove-failed-stores too", err)
+		return fmt.Errorf("cannot read the replicas: %w; %s", err, adviseSurvivor(err))
 	}
 	return n.serveStopped(ctx, s, p)
+}
+
+// adviseSurvivor says what to do if a stopped store can't read its replicas. The store may hold the
+// only copy of a region, so a file that is merely unreadable is no reason to give it up.
+func adviseSurvivor(err error) string {
+	if errors.As(err, new(*fs.PathError)) && !errors.Is(err, fs.ErrNotExist) {
+		return atomicfile.RepairAdvice
+	}
+	return "pass this store to tinykv remove-failed-stores too"
 }
 
 // serveStopped serves recovery requests until the store must restart or ctx is done.

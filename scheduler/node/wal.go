@@ -72,7 +72,8 @@ func removeFirstStart(cfg *Config) error {
 		return err
 	}
 	if term > bootstrapTerm {
-		return fmt.Errorf("the log in %s is corrupt or missing (it has no entries): %s", cfg.DataDir, cfg.advice())
+		return fmt.Errorf("the log in %s is corrupt or missing (it has no entries): if it is on another disk, mount "+
+			"that disk; otherwise, %s", cfg.DataDir, cfg.advice())
 	}
 	for _, path := range []string{datadir.ToBackendFileName(cfg.DataDir), datadir.ToWALDir(cfg.DataDir)} {
 		if err := os.RemoveAll(path); err != nil {

@@ -97,6 +97,7 @@ func TestMissingLogIsAnErrorIfTheDatabaseHasData(t *testing.T) {
 	require.NoError(t, os.RemoveAll(datadir.ToWALDir(cfg.DataDir)))
 	_, err := Start(step(t), cfg)
 	assert.ErrorContains(t, err, "is corrupt or missing")
+	assert.ErrorContains(t, err, "mount that disk")
 	assert.FileExists(t, datadir.ToBackendFileName(cfg.DataDir))
 }
 
