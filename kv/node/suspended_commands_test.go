@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -92,6 +93,22 @@ func (c smallCluster) restored() map[string][]client.Pair {
 	_, err := c.job.Restore(c.ctx)
 	require.NoError(c.t, err)
 	return c.content()
+}
+
+// interruptRestore runs a restore until it is about to send a request with the given method.
+func (c smallCluster) interruptRestore(job backup.Job, method string) {
+	ctx, interrupt := context.WithCancel(c.ctx)
+	defer interrupt()
+	job.Client, _ = c.connect("10.0.2.2", client.Options{
+		Interceptor: func(ctx context.Context, rpc client.RPC) (client.Response, error) {
+			if rpc.Method == method {
+				interrupt()
+			}
+			return rpc.Send(ctx)
+		},
+	})
+	_, err := job.Restore(ctx)
+	require.ErrorIs(c.t, err, context.Canceled)
 }
 
 // command turns a job's Backup or Restore method into a command for pause.run.
@@ -176,6 +193,26 @@ func TestSuspendedBackupThatLosesItsHold(t *testing.T) {
 	})
 }
 
+// A restore into the empty cluster begins and is interrupted. The backup must either fail or save
+// none of the restore's pairs.
+func TestSuspendedBackupDuringARestore(t *testing.T) {
+	atEachRequest(t, func(t *testing.T, p *pause) {
+		withSmallCluster(t, p, func(c smallCluster) {
+			c.mustBackUp()
+			c.deleteAll()
+			c.first.Dir += "-during"
+			err := p.run(c.t, c.command(c.first.Backup), func() { c.interruptRestore(c.job, "RawBatchPut") })
+			assertSaysOneOf(c.t, err, "is being restored", "a restore has begun")
+			if err == nil {
+				c.job.Dir = c.first.Dir
+				m, err := c.job.Verify(c.ctx)
+				require.NoError(c.t, err)
+				assert.Empty(c.t, m.Files)
+			}
+		})
+	})
+}
+
 // The user runs the restore again on the same machine. That run must be refused.
 func TestSuspendedRestore(t *testing.T) {
 	atEachRequest(t, func(t *testing.T, p *pause) {
@@ -219,19 +256,7 @@ func (c smallCluster) restoreOnTwoMachines(p *pause, resumed bool) {
 	c.mustBackUp()
 	c.deleteAll()
 	if resumed {
-		ctx, interrupt := context.WithCancel(c.ctx)
-		defer interrupt()
-		earlier := c.job
-		earlier.Client, _ = c.connect("10.0.2.2", client.Options{
-			Interceptor: func(ctx context.Context, rpc client.RPC) (client.Response, error) {
-				if rpc.Method == "KvPrewrite" {
-					interrupt()
-				}
-				return rpc.Send(ctx)
-			},
-		})
-		_, err := earlier.Restore(ctx)
-		require.ErrorIs(c.t, err, context.Canceled)
+		c.interruptRestore(c.job, "KvPrewrite")
 	}
 	second := c.job
 	second.Dir += "-copy"
@@ -258,6 +283,37 @@ func (c smallCluster) restoreOnTwoMachines(p *pause, resumed bool) {
 	}
 	assert.Equal(c.t, want, got)
 	assert.Empty(c.t, c.health())
+}
+
+// This test shows an open risk in the fault model. The first run is suspended just before it removes
+// its mark. A run on another machine finishes, and later the cluster is emptied and restored again.
+func TestSuspendedRestoreCanRemoveALaterRestoresMark(t *testing.T) {
+	withSmallCluster(t, &pause{}, func(c smallCluster) {
+		c.mustBackUp()
+		c.deleteAll()
+		second := c.job
+		second.Dir += "-copy"
+		require.NoError(c.t, os.CopyFS(second.Dir, os.DirFS(c.job.Dir)))
+
+		meanwhile := sync.OnceFunc(func() {
+			_, err := second.Restore(c.ctx)
+			require.NoError(c.t, err)
+			c.deleteAll()
+			c.interruptRestore(second, "RawBatchPut")
+		})
+		c.first.Client, _ = c.connect("10.0.2.3", client.Options{
+			Interceptor: func(ctx context.Context, rpc client.RPC) (client.Response, error) {
+				if rpc.Method == "RawDelete" {
+					meanwhile()
+				}
+				return rpc.Send(context.WithoutCancel(ctx))
+			},
+		})
+		_, err := c.first.Restore(c.ctx)
+		require.NoError(c.t, err)
+		_, err = second.Restore(c.ctx)
+		assert.ErrorContains(c.t, err, "is not empty", "the interrupted restore can't be resumed")
+	})
 }
 
 // The first run wakes after a run on another machine has finished, and is killed one request later.

@@ -49,6 +49,9 @@ var errCollected = errors.New("may already have been deleted")
 // errReplaced means that the directory is no longer the one that a backup has locked.
 var errReplaced = errors.New("has been removed or replaced, so this backup has stopped")
 
+// errRestoring means that a restore has begun since the backup checked for one.
+var errRestoring = errors.New("a restore has begun during this backup")
+
 // Backup saves the cluster to the directory, which must be missing, be empty, or hold an
 // interrupted backup of this cluster.
 func (j Job) Backup(ctx context.Context) (*Manifest, error) {
@@ -171,6 +174,9 @@ func (j Job) adviseBackup(ctx context.Context, m *Manifest, err error) error {
 	}
 	if holdErr := j.hold(ctx, m, holdTime); errors.Is(holdErr, errCollected) {
 		return holdErr
+	}
+	if errors.Is(err, errRestoring) { // the backup's timestamp may be in the middle of the restore
+		return fmt.Errorf("%w: finish tinykv restore, remove %s, and start again", errRestoring, j.Dir)
 	}
 	advice := adviseRetry(err)
 	if errors.As(err, new(*fs.PathError)) {
@@ -338,8 +344,11 @@ func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOp
 		if err != nil {
 			return f, false, err
 		}
-		if isMark(f.Kind, p.Key) { // an interrupted restore may have left a provisional mark
-			continue
+		if isMark(f.Kind, p.Key) {
+			if meansUnfinished(p.Value) {
+				return f, false, errRestoring
+			}
+			continue // an interrupted restore has left a provisional mark
 		}
 		pair := backupfile.Pair{Key: p.Key, Value: p.Value}
 		if p.TTL > 0 {

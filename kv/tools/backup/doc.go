@@ -25,6 +25,6 @@
 //  5. A restored pair has a new commit timestamp, higher than the backup's, so no old delete in the
 //     cluster can hide it.
 //  6. A run that wakes up from a suspension stops if its directory or its mark now belongs to
-//     another run. The exception is a raw batch that a restore was about to send, which can still
-//     take effect.
+//     another run. The exception is a raw write that a restore was about to send, which can still
+//     take effect: either a batch of pairs or the removal of the mark.
 package backup

@@ -120,6 +120,7 @@ func isPermanent(err error) bool {
 		errors.Is(err, errFinished) ||
 		errors.Is(err, errTakenOver) ||
 		errors.Is(err, errReplaced) ||
+		errors.Is(err, errRestoring) ||
 		errors.As(err, new(*fs.PathError))
 }
 
