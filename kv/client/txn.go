@@ -286,7 +286,8 @@ func (t *Txn) LockKeys(ctx context.Context, keys ...[]byte) error {
 func (t *Txn) Commit(ctx context.Context) error {
 	err := t.commit(ctx)
 	conflict, isConflict := errors.AsType[*txn.WriteConflictError](err)
-	if isConflict && conflict.Reason != txn.SelfRolledBack {
+	isOutdatedRead := t.core.Outdated() != nil // the caller has used LockKeys, but too late
+	if isConflict && conflict.Reason != txn.SelfRolledBack && !isOutdatedRead {
 		return fmt.Errorf("%w; for a hot key, use Run or LockKeys", err)
 	}
 	return err
@@ -297,7 +298,8 @@ func (t *Txn) commit(ctx context.Context) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
 	if t.pessimistic {
-		// A scanned key that has changed conflicts with or without a lock, so it gets none.
+		// A lock can't save a scanned key that has changed since the snapshot, so scanned keys
+		// get none. After a conflict, the next attempt locks them first.
 		unread := slices.DeleteFunc(t.core.Keys(), t.core.HasRead)
 		if err := t.LockKeys(ctx, unread...); err != nil {
 			t.rollBack(ctx)

@@ -8,7 +8,8 @@ import (
 )
 
 // slots is a semaphore in which each slot is acquired for a specific store. No store gets more than
-// half the slots, rounded up, so that a slow store leaves some for the others.
+// half the slots, rounded up, so that a slow store leaves some for the others. But a sender's
+// snapshots that are waiting for a slot still count towards its own limit on open snapshots.
 type slots struct {
 	limit, storeLimit int
 
