@@ -102,6 +102,14 @@ func TestEveryFormOfTheChangesGivesTheWorkspacesTree(t *testing.T) {
 	}
 }
 
+// The zip file may be newer than the files that were once unpacked from it.
+func TestZipFileBesideUnpackedChangesIsNoted(t *testing.T) {
+	files := submitted(t, workIn(t, "1a", map[string]string{"kv/box/get.go": ownGet}))
+	files[grade.SubmissionFile] = "a later submission"
+	_, notices := assemble(t, asDirectory(t, files))
+	assert.Contains(t, notices, "ignored: submission.zip")
+}
+
 func TestOtherVersionOfTheCourseIsNoted(t *testing.T) {
 	submission := asZip(t, submitted(t, workIn(t, "1a", map[string]string{"kv/box/get.go": ownGet})))
 	for file, isNoted := range map[string]bool{

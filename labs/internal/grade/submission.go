@@ -5,6 +5,7 @@ package grade
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -66,14 +67,14 @@ func studentsCode(courseRoot, name string, ours overlay.Files, table []course.St
 		return nil, nil, refusal(err)
 	}
 	files, outside := s.split(top)
-	notices := notice("ignored", s.describeIgnored(top+SubmissionFile))
 
 	if isCourseModule(files["go.mod"], ours) {
 		code, err := s.wholeWorkspace(top, table)
 		if err != nil {
 			return nil, nil, refusal(err)
 		}
-		return code, append(notices, notice(outsideNotice, outside)...), nil
+		delete(s.ignored, top+SubmissionFile) // make submit leaves it in the workspace
+		return code, s.notices(outside), nil
 	}
 	for _, p := range files.Paths() {
 		if p != manifestFile && !strings.HasPrefix(p, changesDir) {
@@ -81,10 +82,13 @@ func studentsCode(courseRoot, name string, ours overlay.Files, table []course.St
 		}
 	}
 	code, more, err := rebuild(courseRoot, files, table)
-	return code, slices.Concat(more, notices, notice(outsideNotice, outside)), err
+	return code, append(more, s.notices(outside)...), err
 }
 
-const outsideNotice = "ignored (outside the workspace)"
+// notices lists the ignored paths, and the given files outside the workspace.
+func (s submission) notices(outside []string) []string {
+	return append(notice("ignored", s.describeIgnored()), notice("ignored (outside the workspace)", outside)...)
+}
 
 // readWorkspace returns the Go files and build files that a grader would take from the workspace at
 // root.
@@ -110,7 +114,7 @@ func readSubmission(name string) (s submission, err error) {
 	} else {
 		s, err = readZip(name)
 	}
-	unread := append(s.describeIgnored(""), s.unread...)
+	unread := append(s.describeIgnored(), s.unread...)
 	if err == nil && len(s.files) == 0 && len(unread) > 0 {
 		err = errors.New(unread[0])
 	}
@@ -150,12 +154,10 @@ func readZip(name string) (submission, error) {
 	return readTree(archive)
 }
 
-// describeIgnored lists the ignored paths with their reasons, except for one path.
-func (s submission) describeIgnored(except string) (list []string) {
+// describeIgnored lists the ignored paths with their reasons.
+func (s submission) describeIgnored() (list []string) {
 	for _, p := range slices.Sorted(maps.Keys(s.ignored)) {
-		if p != except {
-			list = append(list, p+" ("+s.ignored[p]+")")
-		}
+		list = append(list, p+" ("+s.ignored[p]+")")
 	}
 	return list
 }
@@ -275,13 +277,16 @@ func isCourseModule(goMod []byte, ours overlay.Files) bool {
 	return modfile.ModulePath(goMod) == modfile.ModulePath(ours["go.mod"])
 }
 
-// root returns the outermost directory that has the course's go.mod or a manifest, as a prefix such
-// as "" or "alice/".
+// root returns the directory that has the course's go.mod or a manifest, as a prefix such as "" or
+// "alice/". It is an error if there are several, even if one is inside the other.
 func (s submission) root(ours overlay.Files) (string, error) {
 	var roots []string
 	for p, content := range s.files {
 		dir, name := path.Split(p)
-		if name == manifestFile || (name == "go.mod" && isCourseModule(content, ours)) {
+		isModule := name == "go.mod" && isCourseModule(content, ours)
+		parent, inChanges := strings.CutSuffix(dir, changesDir)
+		isChange := inChanges && s.files.Has(parent+manifestFile) // the student has edited go.mod
+		if name == manifestFile || (isModule && !isChange) {
 			roots = append(roots, dir)
 		}
 	}
@@ -289,12 +294,11 @@ func (s submission) root(ours overlay.Files) (string, error) {
 		return "", fmt.Errorf("the submission has no %s and no go.mod for module %s",
 			manifestFile, modfile.ModulePath(ours["go.mod"]))
 	}
-	slices.Sort(roots) // a directory comes before its subdirectories
-	top, last := roots[0], roots[len(roots)-1]
-	if !strings.HasPrefix(last, top) {
-		return "", fmt.Errorf("the submission has two workspaces, %s and %s", top, last)
+	first, last := slices.Min(roots), slices.Max(roots)
+	if first != last {
+		return "", fmt.Errorf("the submission has two workspaces, %s and %s", cmp.Or(first, "./"), last)
 	}
-	return top, nil
+	return first, nil
 }
 
 // split returns the files under top, keyed by their paths from there, and the other files' paths.
