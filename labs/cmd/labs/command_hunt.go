@@ -56,7 +56,7 @@ func huntCommand() *cobra.Command {
 		Use:   "hunt [STAGE]",
 		Short: "Find and fix a bug in the reference, given a failing run",
 		Long: `Plant a bug in the reference code for a stage you have finished, and show one failing
-run. The code is in a scratch copy, ` + workspace.ScratchDir + `, where all commands work; yours is not touched.
+run. The code is in a scratch copy, ` + workspace.ScratchDir + `, where you can run the tests; yours is not touched.
 A new hunt replaces that copy, but asks first if you have changed it. A project (2) selects one of
 its finished stages.
 

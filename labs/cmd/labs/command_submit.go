@@ -3,12 +3,14 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
-	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
@@ -26,23 +28,36 @@ have committed them. The grader rebuilds your workspace from it. Nothing is uplo
 			if err != nil {
 				return err
 			}
-			changed, err := grade.Submit(here)
-			if err != nil {
-				return fmt.Errorf("write %s: %w", grade.SubmissionFile, err)
-			}
-			reference, err := here.Reference()
-			if err != nil {
-				return err
-			}
-			out := cmd.OutOrStdout()
-			for _, notice := range grade.Unused(here.Root, reference, course.Stages(), nil) {
-				if err := report.Note(out, notice); err != nil {
-					return err
-				}
-			}
-			fmt.Fprintf(out, "Go files that you have changed or added: %d. No other files were packed.\n", len(changed))
-			fmt.Fprintf(out, "Hand in this file as it is:\n  %s\n", filepath.Join(here.Root, grade.SubmissionFile))
-			return nil
+			return writeSubmission(cmd.OutOrStdout(), here)
 		},
 	})
+}
+
+// writeSubmission packs a workspace and says what to hand in.
+func writeSubmission(out io.Writer, here *workspace.Tree) error {
+	if _, err := os.Stat(filepath.Join(here.Root, huntFile)); err == nil {
+		return errors.New("this is the scratch copy of make hunt, which doesn't have your code: " +
+			"run make submit in your workspace")
+	}
+	file := filepath.Join(here.Root, grade.SubmissionFile)
+	changed, err := grade.Submit(here)
+	if err != nil {
+		if _, statErr := os.Stat(file); statErr == nil {
+			err = fmt.Errorf("%w\nDon't hand in the existing %s: it may lack your latest work", err, grade.SubmissionFile)
+		}
+		return fmt.Errorf("write %s: %w", grade.SubmissionFile, err)
+	}
+	reference, err := here.Reference()
+	if err != nil {
+		return err
+	}
+	for _, notice := range grade.Unused(here.Root, reference, here.Stages(), nil) {
+		if err := report.Note(out, notice); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintf(out, "Go files that you have changed or added: %d. No other files were packed.\n", len(changed))
+	fmt.Fprintln(out, "No tests were run. To see the points that this code earns: make test")
+	fmt.Fprintf(out, "Hand in this file as it is:\n  %s\n", file)
+	return nil
 }

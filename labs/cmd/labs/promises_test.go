@@ -63,15 +63,20 @@ func tinyTable() []course.Stage {
 	}
 }
 
+// tinyReference returns the files of the tiny course.
+func tinyReference(t *testing.T) overlay.Files {
+	archive, err := txtar.ParseFile("testdata/tiny_course.txtar")
+	require.NoError(t, err)
+	reference := overlay.Files{}
+	for _, file := range archive.Files {
+		reference[file.Name] = file.Data
+	}
+	return reference
+}
+
 func TestStudentKeepsPointsInGeneratedCases(t *testing.T) {
 	t.Run("tiny", func(t *testing.T) {
-		archive, err := txtar.ParseFile("testdata/tiny_course.txtar")
-		require.NoError(t, err)
-		reference := overlay.Files{}
-		for _, file := range archive.Files {
-			reference[file.Name] = file.Data
-		}
-		runCases(t, "tiny", reference, tinyTable(), *caseCount)
+		runCases(t, "tiny", tinyReference(t), tinyTable(), *caseCount)
 	})
 	t.Run("real", func(t *testing.T) {
 		if !*asStudent {

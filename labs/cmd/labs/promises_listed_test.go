@@ -1,0 +1,55 @@
+// Hand-written cases with the tiny course, for situations that promises_test.go doesn't generate.
+
+package main
+
+import (
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/internal/prerequisite"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
+)
+
+// tinyWorkspace returns a new workspace for the tiny course, with the student's own solutions to
+// the first stages.
+func tinyWorkspace(t *testing.T, finished int) *generatedCase {
+	prerequisite.Long(t, "make proof STAGE=tools")
+	c := &generatedCase{
+		t: t, random: rand.New(rand.NewPCG(1, 0)), reference: tinyReference(t), table: tinyTable(),
+		stages: tinyTable(), finished: map[string]bool{},
+	}
+	c.start()
+	c.stages = c.table[:finished]
+	for _, s := range c.stages {
+		file := s.Files()[0]
+		c.save(file, string(c.reference[file])+"// My solution.\n")
+		c.finished[s.ID] = true
+	}
+	return c
+}
+
+// save writes a file exactly as given.
+func (c *generatedCase) save(file, text string) {
+	require.NoError(c.t, overlay.Files{file: []byte(text)}.WriteTo(c.dir))
+}
+
+func TestScratchCopyOfAHuntIsNotSubmitted(t *testing.T) {
+	c := tinyWorkspace(t, 1)
+	c.save(huntFile, "{}")
+	assert.ErrorContains(t, writeSubmission(io.Discard, c.open(c.dir)), "run make submit in your workspace")
+	assert.NoFileExists(t, filepath.Join(c.dir, grade.SubmissionFile))
+}
+
+func TestFailedSubmitWarnsAboutTheOldFile(t *testing.T) {
+	c := tinyWorkspace(t, 1)
+	require.NoError(t, writeSubmission(io.Discard, c.open(c.dir)))
+	require.NoError(t, os.RemoveAll(filepath.Join(c.dir, "kv/shop")))
+	assert.ErrorContains(t, writeSubmission(io.Discard, c.open(c.dir)), "Don't hand in the existing submission.zip")
+}
