@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -53,25 +54,14 @@ doc/reference/grading.md explains what the grader prevents and when you need a c
 			"  bin/labs grade ../alice --stages 1 --hidden ../midterm --junit alice.xml",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			here, err := workspace.Find(".")
+			job, err := newGradeJob(words, packs)
 			if err != nil {
-				return err
+				return f.notGraded(err) // or an earlier run's report would remain
 			}
-			if here.Student {
-				return errors.New("this is a workspace, whose tests may have been edited: " +
-					"run labs grade in a clone of TinyKV")
-			}
-			if cmd.Flags().Changed("hidden") && len(packs) == 0 { // probably an unset variable in a script
-				return errors.New("--hidden has an empty value: name a pack's directory, or leave the flag out")
-			}
-			stages, err := course.Select(words...)
-			if err != nil {
-				return err
-			}
-			r, err := gradeTree(cmd.Context(), cmd.OutOrStdout(), gradeJob{
-				course: here.Root, student: args[0], table: course.Stages(), stages: stages, packs: packs, flags: f,
-				limit: limit,
-			})
+			job.student = args[0]
+			job.flags = f
+			job.limit = limit
+			r, err := gradeTree(cmd.Context(), cmd.OutOrStdout(), job)
 			if err != nil {
 				return err
 			}
@@ -82,8 +72,8 @@ doc/reference/grading.md explains what the grader prevents and when you need a c
 		},
 	}
 	f.add(command)
-	command.Flags().StringSliceVar(&words, "stages", nil, "stages or projects to grade (default all)")
-	command.Flags().StringSliceVar(&packs, "hidden", nil, "directory of a hidden `pack`")
+	command.Flags().StringArrayVar(&words, "stages", nil, "stages or projects to grade (default all)")
+	command.Flags().StringArrayVar(&packs, "hidden", nil, "directory of a hidden `pack`")
 	command.Flags().DurationVar(&limit, "time-limit", defaultTimeout,
 		"stop after this `time` and write the results so far; 0 means no limit")
 	return command
@@ -100,6 +90,42 @@ type gradeJob struct {
 	packs           []string       // directories of hidden packs
 	limit           time.Duration  // for the whole run; 0 means no limit
 	flags           runFlags
+}
+
+// newGradeJob returns a job for the clone that contains the working directory, given the values of
+// --stages and --hidden.
+func newGradeJob(stagesValues, hiddenValues []string) (job gradeJob, err error) {
+	here, err := workspace.Find(".")
+	if err != nil {
+		return job, err
+	}
+	if here.Student {
+		return job, errors.New("this is a workspace, whose tests may have been edited: " +
+			"run labs grade in a clone of TinyKV")
+	}
+	job.course = here.Root
+	job.table = course.Stages()
+	if job.packs, err = splitLists("--hidden", hiddenValues); err != nil {
+		return job, err
+	}
+	words, err := splitLists("--stages", stagesValues)
+	if err != nil {
+		return job, err
+	}
+	job.stages, err = course.Select(words...)
+	return job, err
+}
+
+// splitLists returns the items in a flag's comma-separated values. An empty item is an error,
+// because it probably comes from an unset variable in a script.
+func splitLists(flag string, values []string) (items []string, err error) {
+	for _, value := range values {
+		items = append(items, strings.Split(value, ",")...)
+	}
+	if slices.Contains(items, "") {
+		return nil, fmt.Errorf("%s has an empty value: give it a value, or leave the flag out", flag)
+	}
+	return items, nil
 }
 
 // gradeTree grades a temporary copy of the course with the student's code. It doesn't write to

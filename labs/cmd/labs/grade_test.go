@@ -67,9 +67,21 @@ func TestLooseFileIsNotGradedAndGradescopeSaysWhy(t *testing.T) {
 	assert.Regexp(t, "Not graded: .* no go.mod .* make submit", readFile(t, job.flags.gradescope))
 }
 
-func TestEmptyHiddenFlagIsRejected(t *testing.T) {
-	_, err := typed(t, gradeCommand(), "", t.TempDir(), "--hidden", "")
-	assert.ErrorContains(t, err, "--hidden has an empty value")
+func TestEmptyListOfStagesOrPacksIsRejected(t *testing.T) {
+	for _, flag := range []string{"--hidden", "--stages"} {
+		_, err := typed(t, gradeCommand(), "", t.TempDir(), flag, "")
+		assert.ErrorContains(t, err, flag+" has an empty value")
+		_, err = typed(t, gradeCommand(), "", t.TempDir(), flag, "1a", flag, "")
+		assert.ErrorContains(t, err, flag+" has an empty value", "after another value")
+	}
+}
+
+func TestUnknownStageLeavesNoEarlierReport(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "report.json")
+	require.NoError(t, os.WriteFile(file, []byte(`{"points": 100}`), 0o644))
+	_, err := typed(t, gradeCommand(), "", t.TempDir(), "--stages", "1a,9z", "--json", file)
+	assert.ErrorContains(t, err, `there is no stage "9z"`)
+	assert.Contains(t, readFile(t, file), `"points": null`)
 }
 
 // The submission imports os, disguising the name with an escape sequence. The instructor must get a
