@@ -127,12 +127,20 @@ func (c *generatedCase) writePackage(s course.Stage, body string) {
 	c.write(dir+"/check.go", fmt.Sprintf("package %s\n\nfunc Check() { %s }\n", path.Base(dir), body))
 }
 
-// addDraft adds a helper file that doesn't compile yet.
+// drafts are the formats of files that the grader can't build, given a package name and a number.
+var drafts = []string{
+	"package %s\n\nfunc draft%d() int {}\n",
+	"//go:build ignore\n\npackage %s\n\nfunc draft%d( {\n",
+	"package %s\n\nimport \"runtime/debug\"\n\nfunc draft%d() { debug.PrintStack() }\n",
+}
+
+// addDraft adds a helper file that no stage needs.
 func (c *generatedCase) addDraft() {
 	dir := packageOf(pick(c, c.stages))
 	file := c.newFile(dir)
-	c.t.Logf("leave an unfinished helper in %s", file)
-	c.write(file, fmt.Sprintf("package %s\n\nfunc draft%d() int {}\n", path.Base(dir), c.files))
+	text := fmt.Sprintf(pick(c, drafts), path.Base(dir), c.files)
+	c.t.Logf("leave an unfinished helper in %s: %q", file, text)
+	c.save(file, text)
 }
 
 func (c *generatedCase) outline() {
@@ -276,6 +284,9 @@ type place struct {
 func (c *generatedCase) find(f course.Function) place {
 	for _, file := range c.sources(path.Dir(f.File)) {
 		text := c.read(file)
+		if strings.HasPrefix(text, "//go:build ignore") {
+			continue
+		}
 		syntax := c.parse(text)
 		offset := func(p token.Pos) int { return int(p - syntax.FileStart) }
 		for _, decl := range syntax.Decls {

@@ -53,3 +53,31 @@ func TestFailedSubmitWarnsAboutTheOldFile(t *testing.T) {
 	require.NoError(t, os.RemoveAll(filepath.Join(c.dir, "kv/shop")))
 	assert.ErrorContains(t, writeSubmission(io.Discard, c.open(c.dir)), "Don't hand in the existing submission.zip")
 }
+
+// In each case, 2aa is finished, and the student's other code doesn't compile.
+func TestFinishedStageKeepsItsPointsBesideADraft(t *testing.T) {
+	const (
+		laterStage = "kv/calc/multiply.go"
+		functions  = "package calc\nfunc Multiply(a, b int) int { return times(a, b) }\n"
+		broken     = "func times(a, b int) int { unused := 1; return a * b }\n"
+		square     = "func Square(n int) int { return times(n, n) }\n"
+	)
+	for name, files := range map[string]map[string]string{
+		"a later stage in two files": {laterStage: functions + broken, "kv/calc/square.go": "package calc\n" + square},
+		"a helper that only the student's test calls": {
+			"kv/calc/add.go": "package calc\nfunc Add(a, b int) int { return plus(a, b) }\n" +
+				"func Negate(n int) int { return -n }\n",
+			laterStage:           functions + broken + square + "func plus(a, b int) int { return a + b }\n",
+			"kv/calc/my_test.go": "package calc\nvar _ = times\n",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := tinyWorkspace(t, 1)
+			for file, text := range files {
+				c.save(file, text)
+			}
+			assert.Equal(t, c.promisedPoints(), c.project(), "make project")
+			assert.Equal(t, c.promisedPoints(), c.grade(c.submit()), "labs grade")
+		})
+	}
+}

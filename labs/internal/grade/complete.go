@@ -11,6 +11,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -28,6 +31,8 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (b *binar
 	if s.student, err = starter.Read(r.opts.Root, r.opts.Table...); err != nil {
 		return nil, "", err
 	}
+	// The student's own tests aren't built, so no declaration must be kept for their sake.
+	maps.DeleteFunc(s.student, func(name string, _ []byte) bool { return isTestFile(name) })
 	s.supplied = starter.Supplied(s.student, r.opts.Table, AboutStage(s.ID))
 	b, buildErr, err = r.compileReplaced(ctx, s, out)
 	if err != nil || buildErr == "" {
@@ -48,10 +53,14 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (b *binar
 // stage may not need them.
 func (r *runner) compileReplaced(ctx context.Context, s *stageRun, out string) (*binary, string, error) {
 	changes := s.changes // compileAdapted adds to s.changes
-	b, buildErr, err := r.compileAdapted(ctx, s, out)
-	broken := r.addedFilesIn(buildErr, s.student)
+	b, failures, err := r.compileAdapted(ctx, s, out)
+	if len(failures) == 0 {
+		return b, "", err
+	}
+	buildErr := failures[0]
+	broken, err := r.firstBroken(failures, s.student)
 	if len(broken) == 0 {
-		return b, buildErr, err
+		return nil, buildErr, err
 	}
 
 	// The compiler doesn't report all errors at once, so this attempt may find more broken files.
@@ -68,41 +77,67 @@ func (r *runner) compileReplaced(ctx context.Context, s *stageRun, out string) (
 	return b, "", nil
 }
 
-// addedFilesIn returns changes that delete each file that the student has added and that the
-// compiler's messages mention.
-func (r *runner) addedFilesIn(messages string, student overlay.Files) overlay.Files {
+// firstBroken looks at the messages of failed builds, in order, until some mention files that the
+// student has added to a package with exercises. It returns changes that delete these files.
+func (r *runner) firstBroken(failures []string, student overlay.Files) (overlay.Files, error) {
+	// The map student lacks the files with a build constraint, but checkCode reads them too.
+	var added []string
+	for dir := range stageDirs(r.opts.Table) {
+		names, err := fs.Glob(os.DirFS(r.opts.Root), dir+"/*.go")
+		if err != nil {
+			return nil, err
+		}
+		added = append(added, slices.DeleteFunc(names, r.opts.Reference.Has)...)
+	}
+
 	deletions := overlay.Files{}
-	for name := range student {
-		isAdded := student.Has(name) && !r.opts.Reference.Has(name)
-		if isAdded && strings.Contains(messages, name+":") {
-			deletions.Delete(name)
+	for _, messages := range failures {
+		for _, name := range added {
+			content, isListed := student[name]
+			isDeleted := isListed && content == nil
+			isMentioned := strings.Contains(messages, name+":") || strings.HasPrefix(messages, name+" ")
+			if isMentioned && !isDeleted {
+				deletions.Delete(name)
+			}
+		}
+		if len(deletions) > 0 {
+			break
 		}
 	}
-	return deletions
+	return deletions, nil
 }
 
-// compileAdapted is like compileReplaced, but keeps all the files that the student has added.
-func (r *runner) compileAdapted(ctx context.Context, s *stageRun, out string) (*binary, string, error) {
+// compileAdapted is like compileReplaced, but keeps all the files that the student has added. If
+// the code doesn't compile, it returns the compiler's messages for each build that it has tried.
+func (r *runner) compileAdapted(ctx context.Context, s *stageRun, out string) (*binary, []string, error) {
 	adapted, err := starter.Replace(s.student, r.opts.Reference, s.supplied)
 	if err != nil {
-		return nil, "", err
+		return nil, nil, err
 	}
 	files := starter.ReplaceFiles(s.student, r.opts.Reference, s.supplied)
 	plain := &stageRun{Stage: s.Stage, changes: files.Over(s.changes)}
 	s.changes = adapted.Over(s.changes)
 	s.isAdapted = len(adapted.Changes(files)) > 0
 	b, buildErr, err := compile(ctx, r.opts, s, out)
-	if err != nil || buildErr == "" || !s.isAdapted {
-		return b, buildErr, err
+	if err != nil || buildErr == "" {
+		return b, nil, err
+	}
+	if !s.isAdapted {
+		return nil, []string{buildErr}, nil
 	}
 
-	// The error may be in a declaration that Replace kept unnecessarily.
-	if b, _, err = compile(ctx, r.opts, plain, out); b == nil {
-		return nil, buildErr, err
+	// The error may be in a declaration that Replace kept unnecessarily, or kept only for an added
+	// file. In the second case, this build fails in that file.
+	b, plainErr, err := compile(ctx, r.opts, plain, out)
+	if err != nil {
+		return nil, nil, err
+	}
+	if plainErr != "" {
+		return nil, []string{buildErr, plainErr}, nil
 	}
 	s.changes = plain.changes
 	s.isAdapted = false
-	return b, "", nil
+	return b, nil, nil
 }
 
 // compileOwnDesign compiles the second attempt. The result has no binary if the code doesn't

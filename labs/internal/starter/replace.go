@@ -8,7 +8,8 @@
 //	shares a name with a reference helper        the helper is renamed
 //	has a declaration from a replaced file       the student's copy is renamed to _
 //
-// Uses are recognized by spelling alone. This may keep too much, but that doesn't affect behaviour.
+// Uses are recognized by spelling alone. This may keep too much, which matters only if a kept
+// declaration doesn't compile.
 
 package starter
 
@@ -45,8 +46,9 @@ func ReplaceFiles(student, reference overlay.Files, stages []course.Stage) overl
 
 // Replace returns the changes that replace the student's code for the stages with the reference's.
 // Both trees must contain whole packages, as returned by [Read]. If the student's tree compiles and
-// keeps the given names and signatures, it also compiles with the changes. An error indicates a
-// mistake in the course table or the reference.
+// keeps the given names and signatures, it also compiles with the changes, unless it declares a
+// name under which the reference's files import a package. An error indicates a mistake in the
+// course table or the reference.
 func Replace(student, reference overlay.Files, stages []course.Stage) (overlay.Files, error) {
 	return replace(student, reference, stages, nil)
 }
