@@ -260,6 +260,33 @@ func TestThree(t *testing.T) { if n.C(3) != 6 { t.Fatal("wrong") } }`
 	assert.Equal(t, grade.Blame{Stage: "9a"}, r.Stages[2].Tests[1].Blame)
 }
 
+// Stage 9a has an ordinary mistake. Stage 9c hangs, and time runs out during its second test.
+func TestHangInALaterStageLeavesTimeToExplainOtherFailures(t *testing.T) {
+	root, table := referenceStack.write(t)
+	reference, err := overlay.Read(root)
+	require.NoError(t, err)
+	table[2].Tests = slices.Repeat([]course.Test{{Name: "TestIt", Points: 10, TimeoutSeconds: 1}}, 2)
+	student, _ := stack{"return 0", "return A(n) + 0", "for {}"}.write(t)
+
+	ctx, timeIsUp := context.WithCancel(t.Context())
+	defer timeIsUp()
+	started := 0
+	r, err := grade.Run(ctx, grade.Options{
+		Root: student, Stages: table, Table: table, Reference: reference, Jobs: 1,
+		Observe: func(e grade.Event) {
+			if e.Stage == "9c" && e.Started != "" {
+				started++
+			}
+			if started == 2 {
+				timeIsUp()
+			}
+		},
+	})
+	require.NoError(t, err)
+	assert.Equal(t, 10, r.Stages[1].Points())
+	assert.Equal(t, []string{"there was no time to check whether another stage caused the failures in 9c"}, r.Notices)
+}
+
 // Stage 9c has a second function, which is still a stub but which the test doesn't call.
 func TestStubFromAnEarlierOutlineCostsAnUnfinishedStageNothing(t *testing.T) {
 	reference, table := stack{"return n", "return A(n)", "return 2 * B(n) }\n\n// D waits.\nfunc D() {"}.write(t)

@@ -3,11 +3,13 @@
 package main
 
 import (
+	"context"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -15,6 +17,7 @@ import (
 	"tinykv/internal/prerequisite"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/report"
 )
 
 // tinyWorkspace returns a new workspace for the tiny course, with the student's own solutions to
@@ -80,4 +83,26 @@ func TestFinishedStageKeepsItsPointsBesideADraft(t *testing.T) {
 			assert.Equal(t, c.promisedPoints(), c.grade(c.submit()), "labs grade")
 		})
 	}
+}
+
+// The student presses ctrl-C while the grader checks whether 2aa has made 2ab fail.
+func TestInterruptedSearchKeepsTheRecordedPoints(t *testing.T) {
+	c := tinyWorkspace(t, 2)
+	c.project()
+	c.prepend(c.table[0].Functions[0], "a++")
+
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	opts, err := withReference(c.open(c.dir), grade.Options{Stages: c.table[1:2]})
+	require.NoError(t, err)
+	opts.Observe = func(e grade.Event) {
+		if e.Blaming {
+			interrupt()
+		}
+	}
+	r, err := grade.Run(ctx, opts)
+	require.NoError(t, err)
+	assert.True(t, r.Interrupted)
+	require.NoError(t, report.Record(c.dir, r, nil, time.Now()))
+	assert.Equal(t, 100, c.status()["2ab"].Points)
 }

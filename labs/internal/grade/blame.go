@@ -69,9 +69,19 @@ func (s *stageRun) isSuspicious(t TestResult) bool {
 	return t.Blame.Stage == ""
 }
 
-// blameAll calls blame for either the hidden stages or the others. If hidden tests have yet to run,
-// it leaves them half of the remaining time.
-func (r *runner) blameAll(ctx context.Context, hidden bool) {
+// isUnexplained reports whether a failure might still have earned its points if the run had gone on.
+func (r *runner) isUnexplained(s *stageRun, index int) bool {
+	result := s.results[index]
+	if index < s.explained || r.opts.Reference == nil || !s.isSuspicious(result) {
+		return false
+	}
+	return hasCrashed(result) || len(r.newInvestigation(s).suspects) > 0
+}
+
+// blameAll calls blame for either the hidden stages or the others, and among these for either the
+// stages with a timeout or the others. If hidden tests have yet to run, it leaves them half of the
+// remaining time.
+func (r *runner) blameAll(ctx context.Context, hidden, timedOut bool) {
 	isHidden := func(s *stageRun) bool { return r.opts.Hidden(s.ID) }
 	testsWait := !hidden && slices.ContainsFunc(r.stages, isHidden)
 	if deadline, ok := ctx.Deadline(); ok && testsWait {
@@ -80,7 +90,7 @@ func (r *runner) blameAll(ctx context.Context, hidden bool) {
 		defer cancel()
 	}
 	for _, s := range r.stages {
-		if r.opts.Hidden(s.ID) == hidden {
+		if ctx.Err() == nil && r.opts.Hidden(s.ID) == hidden && s.timedOut.Load() == timedOut {
 			r.blame(ctx, s)
 		}
 	}
@@ -107,7 +117,6 @@ func (r *runner) blame(ctx context.Context, s *stageRun) {
 		}
 		blame, earnsPoints := explain(ctx, test)
 		if ctx.Err() != nil {
-			s.unexplained = true
 			return // an interrupted test proves nothing
 		}
 		if in.fault != nil {
@@ -115,6 +124,7 @@ func (r *runner) blame(ctx context.Context, s *stageRun) {
 			r.stop()
 			return
 		}
+		s.explained = i + 1
 		result.Blame = blame
 		if earnsPoints {
 			result.Points = result.MaxPoints

@@ -37,6 +37,7 @@ type TestResult struct {
 	Output            string        // the test's output, truncated
 	Printed           string        // the part of Output printed by the code under test
 	Blame             Blame         // the earlier stage that causes the failure, if any
+	Unexplained       bool          // the run ended before the search for that stage did
 	Duration          time.Duration // the running time of the test's process
 	Delayed           time.Duration // the part of Duration spent waiting for a CPU or the disk
 	RealTime, Budget  bool          // see course.Test
@@ -64,7 +65,7 @@ type StageResult struct {
 // Report is the result of a run. Stages and tests are in course order.
 type Report struct {
 	Stages      []StageResult
-	Interrupted bool     // some results are NotRun because the run was interrupted
+	Interrupted bool     // some results are NotRun or Unexplained because the run was stopped
 	Notices     []string // for the instructor: student files that were not used, unusual imports
 	Duration    time.Duration
 	NotGraded   string // why there is no grade, in which case no field above is set

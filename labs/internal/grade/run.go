@@ -165,8 +165,9 @@ type stageRun struct {
 	leftOut   []string       // the student's added files that were left out because they don't compile
 	stubs     []string       // the unimplemented functions
 	results   []TestResult   // parallel to tests; the outcome is empty until the test has run
-	// unexplained is set if the search for the stage at fault did not finish.
-	unexplained  bool
+	// explained is the number of leading results for which the search for the stage at fault has
+	// finished.
+	explained    int
 	timedOut     atomic.Bool // a test has timed out, and another stage may be at fault
 	timeoutBlame *Blame      // the cause of the first timeout, once it is known
 
@@ -264,15 +265,15 @@ func (r *runner) runTests(ctx context.Context) error {
 	// sees. Hidden tests therefore run after all visible tests have finished.
 	for _, hidden := range []bool{false, true} {
 		runRemaining(hidden, true)
+		// Timeouts may use up the rest of the run's time, so the other failures are explained first.
+		r.blameAll(ctx, hidden, false)
 		for _, s := range r.stages {
 			if s.timedOut.Load() && ctx.Err() == nil && r.opts.Hidden(s.ID) == hidden {
 				r.skipKnownHang(ctx, s)
 			}
 		}
 		runRemaining(hidden, false)
-		if ctx.Err() == nil {
-			r.blameAll(ctx, hidden)
-		}
+		r.blameAll(ctx, hidden, true)
 	}
 	return r.fault
 }
@@ -501,8 +502,9 @@ func (r *runner) report() *Report {
 			if result.Outcome == "" {
 				v := evaluation{outcome: NotRun, message: "the run was interrupted before this test's result was known"}
 				result = r.result(s, t, v, execution{})
-				report.Interrupted = true
 			}
+			result.Unexplained = r.isUnexplained(s, i)
+			report.Interrupted = report.Interrupted || result.Unexplained || s.results[i].Outcome == ""
 			sr.Tests = append(sr.Tests, result)
 		}
 		sr.WithholdBudgets()
@@ -511,9 +513,9 @@ func (r *runner) report() *Report {
 		}
 		report.Notices = append(report.Notices,
 			notice("stage "+s.ID+" was tested without the files that don't compile", s.leftOut)...)
-		if s.unexplained {
+		if slices.ContainsFunc(sr.Tests, func(t TestResult) bool { return t.Unexplained }) {
 			report.Notices = append(report.Notices,
-				fmt.Sprintf("there was no time to check whether an earlier stage caused the failures in %s", s.ID))
+				fmt.Sprintf("there was no time to check whether another stage caused the failures in %s", s.ID))
 		}
 		report.Stages = append(report.Stages, sr)
 	}

@@ -99,6 +99,7 @@ func gradescopeOutput(r *grade.Report) string {
 	}
 	if r.Interrupted {
 		b.WriteString("The run was interrupted or reached its time limit; tests that did not run earned nothing.\n")
+		b.WriteString("A mistake in one stage may also have cost points in another.\n")
 	}
 	for _, s := range r.Stages {
 		if s.BuildError != "" && !s.Hidden {

@@ -81,11 +81,11 @@ func Record(root string, r *grade.Report, sources map[string]string, began time.
 }
 
 // Add records the results of a run. sources holds each stage's grade.Fingerprint as of the start of
-// the run. A test keeps its old result if it was not run, or if that result comes from a run that
-// began later and therefore tested newer code.
+// the run. A test keeps its old result if it was not run or its points aren't settled, or if that
+// result comes from a run that began later and therefore tested newer code.
 func (l *Last) Add(r *grade.Report, sources map[string]string, began time.Time) {
 	for s, t := range r.Each {
-		if t.Outcome == grade.NotRun || s.Hidden {
+		if t.Outcome == grade.NotRun || t.Unexplained || s.Hidden {
 			continue
 		}
 		// A result from the future just means that the clock was set back.
