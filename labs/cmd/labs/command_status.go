@@ -27,10 +27,12 @@ func statusCommand() *cobra.Command {
 A project whose stages are all in the same state gets one row, unless you are working on it. If you
 name projects or stages, each of their stages gets a row, and the functions to write are listed.
 
-"edited since" means that the stage, its tests, a function that it calls or a package that you added
-for it has changed since the last run. "from the reference" means that the workspace starts at a
-later stage. Results are not committed, so in a clone of your workspace a stage without stubs is
-"written, not run here".
+"edited since" means that the stage, its tests, a helper in its packages or a package that you added
+for it has changed since the last run. Other changes, such as an update, can affect its points
+without this mark, so run make test before you hand in your work.
+
+"from the reference" means that the workspace starts at a later stage. Results are not committed, so
+in a clone of your workspace a stage without stubs is "written, not run here".
 
 "2ac passed since" means that a bug in 2ac made tests fail, and that 2ac has passed its own tests
 since then. Run the stage again to see whether that bug is gone.`,

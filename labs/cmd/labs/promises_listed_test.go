@@ -106,3 +106,22 @@ func TestInterruptedSearchKeepsTheRecordedPoints(t *testing.T) {
 	require.NoError(t, report.Record(c.dir, r, nil, time.Now()))
 	assert.Equal(t, 100, c.status()["2ab"].Points)
 }
+
+// The reference's Square has a local variable with the same name as the student's helper.
+func TestEditToAHelperInAnotherStagesFileMarksTheStage(t *testing.T) {
+	c := tinyWorkspace(t, 1)
+	c.prepend(c.table[0].Functions[0], "size()")
+	stubs := c.read("kv/calc/multiply.go")
+	c.save("kv/calc/multiply.go", stubs+"func size() {}\n")
+	c.project()
+	c.save("kv/calc/multiply.go", stubs+"func size() { panic(0) }\n")
+	assert.Equal(t, report.EditedSince, c.status()["2aa"].Note)
+}
+
+func TestRunWithTheRaceDetectorIsNotRecorded(t *testing.T) {
+	c := tinyWorkspace(t, 1)
+	c.save("kv/calc/add.go", "package calc\nfunc Add(") // the build ends before it needs a C compiler
+	_, err := runStages(t.Context(), io.Discard, c.open(c.dir), runFlags{race: true}, grade.Options{Stages: c.stages})
+	require.NoError(t, err)
+	assert.NoFileExists(t, filepath.Join(c.dir, report.LastFile))
+}

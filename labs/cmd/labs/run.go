@@ -212,9 +212,9 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	}
 	progress.Finish(r)
 
-	// opts.Args holds the -seed and -seeds flags. A run that overrides the tests' own seeds is not
-	// recorded.
-	if len(opts.Args) > 0 {
+	// A run with other seeds (opts.Args) or with the race detector is not recorded, because a grader
+	// might give other points.
+	if len(opts.Args) > 0 || opts.Race {
 		return r, cmp.Or(progress.Summary(r), f.writeReports(r))
 	}
 	removeOutputs(root, r)

@@ -76,7 +76,9 @@ func Reached(student, reference overlay.Files, table []course.Stage, s course.St
 	names := slices.DeleteFunc(student.Paths(), isTest)
 	given := map[string]bool{}
 	for _, name := range names {
-		maps.Copy(given, identifiers(parseSource(name, reference[name]).syntax))
+		for _, declared := range parseSource(name, reference[name]).symbols {
+			given[declared.name] = true
+		}
 	}
 	used := map[string]bool{}
 	var rest []symbol
