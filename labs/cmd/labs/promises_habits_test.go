@@ -174,6 +174,11 @@ func (c *generatedCase) takeSolutions(stages ...course.Stage) {
 	cmd.SetOut(io.Discard)
 	cmd.SetContext(c.t.Context())
 	require.NoError(c.t, writeSolution(cmd, c.open(c.dir), stages, true))
+	for _, s := range stages {
+		stubs, err := c.open(c.dir).Unimplemented(s)
+		require.NoError(c.t, err)
+		require.Empty(c.t, stubs, "the solution of %s has stubs", s.ID)
+	}
 }
 
 // update adds a test file to the course and merges it into the workspace.

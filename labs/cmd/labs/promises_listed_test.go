@@ -125,3 +125,12 @@ func TestRunWithTheRaceDetectorIsNotRecorded(t *testing.T) {
 	require.NoError(t, err)
 	assert.NoFileExists(t, filepath.Join(c.dir, report.LastFile))
 }
+
+func TestSolutionLeavesNoStubsInARenamedFile(t *testing.T) {
+	c := tinyWorkspace(t, 0)
+	for _, s := range c.table {
+		file := filepath.Join(c.dir, s.Files()[0])
+		require.NoError(t, os.Rename(file, filepath.Join(filepath.Dir(file), "my"+s.ID+".go")))
+		c.takeSolutions(s)
+	}
+}

@@ -163,7 +163,12 @@ func isStub(tree overlay.Files, s course.Stage, f course.Function) bool {
 // anyComment matches a comment of either form.
 var anyComment = regexp.MustCompile(`//.*|(?s:/\*.*?\*/)`)
 
+// blankFunction matches a formatted function named _ whose body has lines of its own. [Replace]
+// gives that name to a stub that the student has moved to another file.
+var blankFunction = regexp.MustCompile(`(?ms)^func (\([^)]*\) )?_\([^{]*\{\r?$.*?^\}`)
+
 func hasStub(text string, s course.Stage, function string) bool {
+	text = blankFunction.ReplaceAllString(text, "")
 	body := stubBody(s, function)
 	if !s.IsOptimization() {
 		// A student may comment out the panic. The first condition is only there to save time.
