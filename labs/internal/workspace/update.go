@@ -163,7 +163,11 @@ func (t *Tree) merge(r repository, previous, next overlay.Files, logf func(strin
 
 // mayKeepOwn reports whether a file can stay as the student left it if one side has removed it and
 // the other has changed it. A provided Go file can't, because the new version may depend on it.
+// Nor can the files in Dir, which say what version the workspace has.
 func (t *Tree) mayKeepOwn(file string) bool {
+	if path.Dir(file) == Dir {
+		return false
+	}
 	hasFile := func(s course.Stage) bool { return slices.Contains(s.Files(), file) }
 	return path.Ext(file) != ".go" || slices.ContainsFunc(t.stages, hasFile)
 }

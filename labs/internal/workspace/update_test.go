@@ -138,6 +138,18 @@ func TestUpdateKeepsWhatTheStudentDidToARemovedFile(t *testing.T) {
 	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
 }
 
+// An update that kept the old archive would leave new tests beside an old reference.
+func TestUpdateNeedsTheArchivesInGit(t *testing.T) {
+	clone := clone(t)
+	w := made(t, clone, "1a")
+	shell(t, w, "git rm --cached "+starterFile+"; echo '*.gz' >>.gitignore")
+	write(t, w, "notes.txt", "The archives are too large.\n")
+
+	err := newerClone(t, clone).Update(t.Context(), w.Root, t.Logf, refuse)
+	assert.ErrorContains(t, err, "nothing was changed")
+	assert.ErrorContains(t, err, starterFile)
+}
+
 // Git writes the new starter's archive first. If it stopped there, and the student committed the
 // changes, later updates would consider the workspace up to date.
 func TestUpdateIsNotInterruptedWhileItWritesTheWorkspace(t *testing.T) {
