@@ -50,7 +50,7 @@ func Unused(root string, reference overlay.Files, table, tested []course.Stage) 
 	}
 	add("your changes to", modules, "Restore these files, and import only libraries the course already uses.")
 	add("your changes to", given,
-		"Move your code to a package with exercises, or to a new package outside labs and proto.")
+		"Move your code to a package with exercises, or to a new package under kv.")
 	add("these files", unseen(root, a.student, tested), unseenRemedy)
 	add("the files embedded by", embedding, "Move their contents into Go files.")
 	return notices
