@@ -85,6 +85,20 @@ func TestFinishedStageKeepsItsPointsBesideADraft(t *testing.T) {
 	}
 }
 
+// The student has changed Square's signature, so setup.go compiles only with their own 2ab. Their
+// 2aa would compile without that file, but wouldn't work.
+func TestFileWithAnInitFunctionIsNeverLeftOut(t *testing.T) {
+	c := tinyWorkspace(t, 1)
+	c.table = c.table[:2] // 5a calls Square
+	c.save("kv/calc/power.go", "package calc\n")
+	c.save("kv/calc/add.go", "package calc\nvar one int\n"+
+		"func Add(a, b int) int { return (a + b) * one }\nfunc Negate(n int) int { return -n * one }\n")
+	c.save("kv/calc/setup.go", "package calc\nfunc init() { one = unit() }\n")
+	c.save("kv/calc/multiply.go", "package calc\nfunc unit() int { return Square(1, true) }\n"+
+		"func Multiply(a, b int) int { return a * b }\nfunc Square(n int, _ bool) int { return n * n }\n")
+	assert.Equal(t, c.promisedPoints(), c.project())
+}
+
 // The student presses ctrl-C while the grader checks whether 2aa has made 2ab fail.
 func TestInterruptedSearchKeepsTheRecordedPoints(t *testing.T) {
 	c := tinyWorkspace(t, 2)

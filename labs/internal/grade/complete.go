@@ -8,6 +8,7 @@
 package grade
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -96,7 +97,8 @@ func (r *runner) firstBroken(failures []string, student overlay.Files) (overlay.
 			content, isListed := student[name]
 			isDeleted := isListed && content == nil
 			isMentioned := strings.Contains(messages, name+":") || strings.HasPrefix(messages, name+" ")
-			if isMentioned && !isDeleted {
+			isNeeded := bytes.Contains(content, []byte("\nfunc init()")) // every stage in the package runs it
+			if isMentioned && !isDeleted && !isNeeded {
 				deletions.Delete(name)
 			}
 		}
