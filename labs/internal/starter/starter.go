@@ -168,7 +168,9 @@ var anyComment = regexp.MustCompile(`//.*|(?s:/\*.*?\*/)`)
 var blankFunction = regexp.MustCompile(`(?ms)^func (\([^)]*\) )?_\([^{]*\{\r?$.*?^\}`)
 
 func hasStub(text string, s course.Stage, function string) bool {
-	text = blankFunction.ReplaceAllString(text, "")
+	if strings.Contains(text, " _(") { // the regular expression is slow
+		text = blankFunction.ReplaceAllString(text, "")
+	}
 	body := stubBody(s, function)
 	if !s.IsOptimization() {
 		// A student may comment out the panic. The first condition is only there to save time.
