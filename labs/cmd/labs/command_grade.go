@@ -191,7 +191,7 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil, errInterrupted
 	}
-	if r.Interrupted && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if r.Interrupted { // by the limit, or by the part of it that precedes the hidden tests
 		notices = append(notices, fmt.Sprintf("the run reached its time limit of %v, and tests that did not run "+
 			"earned no points: raise --time-limit if the machine was slow", job.limit))
 	}

@@ -23,6 +23,7 @@ func statusCommand() *cobra.Command {
 		Use:   "status [STAGE...]",
 		Short: "Show the points for all stages, from each test's last run",
 		Long: `Show the points for all stages, based on the last run of each test. Nothing is built or run.
+Runs with SEED or RACE=1 don't count.
 
 A project whose stages are all in the same state gets one row, unless you are working on it. If you
 name projects or stages, each of their stages gets a row, and the functions to write are listed.

@@ -79,8 +79,8 @@ func (r *runner) isUnexplained(s *stageRun, index int) bool {
 }
 
 // blameAll calls blame for either the hidden stages or the others, and among these for either the
-// stages with a timeout or the others. If hidden tests have yet to run, it leaves them half of the
-// remaining time.
+// stages with a timeout or the others. If hidden tests have yet to run, each call uses at most half
+// of the remaining time.
 func (r *runner) blameAll(ctx context.Context, hidden, timedOut bool) {
 	isHidden := func(s *stageRun) bool { return r.opts.Hidden(s.ID) }
 	testsWait := !hidden && slices.ContainsFunc(r.stages, isHidden)

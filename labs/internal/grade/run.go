@@ -473,6 +473,7 @@ func (r *runner) checkBinaries() {
 		if s.binary == nil || s.binary.unchanged() {
 			continue
 		}
+		s.explained = len(s.results) // no other stage can excuse this
 		for i := range s.results {
 			if s.results[i].Outcome != "" {
 				s.results[i].Outcome = Failed
