@@ -285,8 +285,9 @@ func (c smallCluster) restoreOnTwoMachines(p *pause, resumed bool) {
 	assert.Empty(c.t, c.health())
 }
 
-// This test shows an open risk in the fault model. The first run is suspended just before it removes
-// its mark. A run on another machine finishes, and later the cluster is emptied and restored again.
+// This test shows an open risk in the fault model. The first run is suspended just before it
+// removes its mark. A run on another machine finishes, and later the cluster is emptied and
+// restored again.
 func TestSuspendedRestoreCanRemoveALaterRestoresMark(t *testing.T) {
 	withSmallCluster(t, &pause{}, func(c smallCluster) {
 		c.mustBackUp()

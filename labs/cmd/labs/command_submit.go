@@ -43,7 +43,8 @@ func writeSubmission(out io.Writer, here *workspace.Tree) error {
 	changed, err := grade.Submit(here)
 	if err != nil {
 		if _, statErr := os.Stat(file); statErr == nil {
-			err = fmt.Errorf("%w\nDon't hand in the existing %s: it may lack your latest work", err, grade.SubmissionFile)
+			err = fmt.Errorf("%w\nDon't hand in the existing %s: it may lack your latest work",
+				err, grade.SubmissionFile)
 		}
 		return fmt.Errorf("write %s: %w", grade.SubmissionFile, err)
 	}

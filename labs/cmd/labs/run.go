@@ -212,8 +212,8 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	}
 	progress.Finish(r)
 
-	// A run with other seeds (opts.Args) or with the race detector is not recorded, because a grader
-	// might give other points.
+	// A run with other seeds (opts.Args) or with the race detector is not recorded, because a
+	// grader might give different points.
 	if len(opts.Args) > 0 || opts.Race {
 		return r, cmp.Or(progress.Summary(r), f.writeReports(r))
 	}

@@ -69,7 +69,7 @@ func (s *stageRun) isSuspicious(t TestResult) bool {
 	return t.Blame.Stage == ""
 }
 
-// isUnexplained reports whether a failure might still have earned its points if the run had gone on.
+// isUnexplained reports whether a failure might have earned its points if the run had gone on.
 func (r *runner) isUnexplained(s *stageRun, index int) bool {
 	result := s.results[index]
 	if index < s.explained || r.opts.Reference == nil || !s.isSuspicious(result) {

@@ -265,7 +265,7 @@ func (r *runner) runTests(ctx context.Context) error {
 	// sees. Hidden tests therefore run after all visible tests have finished.
 	for _, hidden := range []bool{false, true} {
 		runRemaining(hidden, true)
-		// Timeouts may use up the rest of the run's time, so the other failures are explained first.
+		// Timeouts may use up the remaining time, so the other failures are explained first.
 		r.blameAll(ctx, hidden, false)
 		for _, s := range r.stages {
 			if s.timedOut.Load() && ctx.Err() == nil && r.opts.Hidden(s.ID) == hidden {
