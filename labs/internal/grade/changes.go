@@ -55,6 +55,11 @@ func codeIn(tree overlay.Files) overlay.Files {
 		return !isGoOrBuildFile(path.Base(p)) || slices.ContainsFunc(strings.Split(p, "/"), skippedByGo)
 	})
 	dropNestedModules(code)
+	for p := range tree {
+		if dir, name := path.Split(p); name == manifestFile { // the student has unpacked a submission
+			maps.DeleteFunc(code, func(q string, _ []byte) bool { return strings.HasPrefix(q, dir+changesDir) })
+		}
+	}
 	return code
 }
 

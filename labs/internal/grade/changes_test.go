@@ -102,6 +102,15 @@ func TestEveryFormOfTheChangesGivesTheWorkspacesTree(t *testing.T) {
 	}
 }
 
+func TestSubmitLeavesOutAnUnpackedSubmission(t *testing.T) {
+	w := workIn(t, "1a", map[string]string{"kv/box/get.go": ownGet})
+	first := submitted(t, w)
+	for _, dir := range []string{".", "submission"} {
+		write(t, filepath.Join(w.Root, dir), first)
+		assert.Equal(t, first, submitted(t, w), dir)
+	}
+}
+
 // The zip file may be newer than the files that were once unpacked from it.
 func TestZipFileBesideUnpackedChangesIsNoted(t *testing.T) {
 	files := submitted(t, workIn(t, "1a", map[string]string{"kv/box/get.go": ownGet}))
