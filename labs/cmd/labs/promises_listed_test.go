@@ -93,7 +93,7 @@ func TestFileWithAnInitFunctionIsNeverLeftOut(t *testing.T) {
 	c.save("kv/calc/power.go", "package calc\n")
 	c.save("kv/calc/add.go", "package calc\nvar one int\n"+
 		"func Add(a, b int) int { return (a + b) * one }\nfunc Negate(n int) int { return -n * one }\n")
-	c.save("kv/calc/setup.go", "package calc\nfunc init() { one = unit() }\n")
+	c.save("kv/calc/setup.go", "package calc\nfunc init () { one = unit() }\n")
 	c.save("kv/calc/multiply.go", "package calc\nfunc unit() int { return Square(1, true) }\n"+
 		"func Multiply(a, b int) int { return a * b }\nfunc Square(n int, _ bool) int { return n * n }\n")
 	assert.Equal(t, c.promisedPoints(), c.project())

@@ -8,7 +8,6 @@
 package grade
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -97,8 +96,11 @@ func (r *runner) firstBroken(failures []string, student overlay.Files) (overlay.
 			content, isListed := student[name]
 			isDeleted := isListed && content == nil
 			isMentioned := strings.Contains(messages, name+":") || strings.HasPrefix(messages, name+" ")
-			isNeeded := bytes.Contains(content, []byte("\nfunc init()")) // every stage in the package runs it
-			if isMentioned && !isDeleted && !isNeeded {
+			if !isMentioned || isDeleted {
+				continue
+			}
+			// Every stage in the package needs an init function, even though no code calls it.
+			if !slices.ContainsFunc(syntaxOf(content).Decls, isInit) {
 				deletions.Delete(name)
 			}
 		}

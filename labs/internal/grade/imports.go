@@ -157,7 +157,7 @@ func unusualCode(file *ast.File, usual func(imported string) bool) (found []stri
 	for _, decl := range file.Decls {
 		switch decl := decl.(type) {
 		case *ast.FuncDecl:
-			if decl.Recv == nil && decl.Name.Name == "init" {
+			if isInit(decl) {
 				found = append(found, "has an init function")
 			}
 		case *ast.GenDecl:
@@ -211,6 +211,12 @@ func callsOwnCode(decl *ast.GenDecl) (calls bool) {
 func syntaxOf(content []byte) *ast.File {
 	file, _ := parse("", content, parser.ParseComments)
 	return file
+}
+
+// isInit reports whether a declaration is an init function.
+func isInit(decl ast.Decl) bool {
+	f, isFunction := decl.(*ast.FuncDecl)
+	return isFunction && f.Recv == nil && f.Name.Name == "init"
 }
 
 // importPath returns the path of an import as the compiler reads it.
