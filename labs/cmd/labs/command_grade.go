@@ -192,7 +192,7 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 		return nil, errInterrupted
 	}
 	if r.Interrupted { // by the limit, or by the part of it that precedes the hidden tests
-		notices = append(notices, fmt.Sprintf("the run reached its time limit of %v, and tests that did not run "+
+		notices = append(notices, fmt.Sprintf("the time limit of %v cut the run short, and tests that did not run "+
 			"earned no points: raise --time-limit if the machine was slow", job.limit))
 	}
 	r.Notices = append(r.Notices, notices...)

@@ -111,7 +111,7 @@ func TestRunWritesItsResultsAtTheTimeLimit(t *testing.T) {
 	results := gradeForGradescope(t, job)
 	assert.Zero(t, results.Score)
 	assert.Contains(t, results.Output, "time limit")
-	assert.Contains(t, readFile(t, job.flags.junit), "reached its time limit of 1ns")
+	assert.Contains(t, readFile(t, job.flags.junit), "the time limit of 1ns cut the run short")
 }
 
 func TestInterruptedRunGivesNoGrade(t *testing.T) {
