@@ -73,7 +73,7 @@ func versionOf(code overlay.Files) string {
 }
 
 // Submit writes a workspace's SubmissionFile and returns the paths of the files in it. It reads the
-// workspace as the grader does, so grading either one gives the same result. It doesn't use git.
+// workspace as the grader does, so the zip file earns the same points. It doesn't use git.
 func Submit(w *workspace.Tree) (changed []string, err error) {
 	if !w.Student {
 		return nil, workspace.ErrNotAWorkspace

@@ -206,8 +206,7 @@ func callsOwnCode(decl *ast.GenDecl) (calls bool) {
 }
 
 // syntaxOf returns as much of a file's syntax as can be parsed. It is used to classify files and
-// write notices. No points depend on the unparsed part, because checkCode rejects files with
-// errors.
+// write notices. The unparsed part never runs, because checkCode rejects files with errors.
 func syntaxOf(content []byte) *ast.File {
 	file, _ := parse("", content, parser.ParseComments)
 	return file
