@@ -85,8 +85,8 @@ func TestFinishedStageKeepsItsPointsBesideADraft(t *testing.T) {
 	}
 }
 
-// The student has changed Square's signature, so setup.go compiles only with their own 2ab. Their
-// 2aa would compile without that file, but wouldn't work.
+// The student has changed Square's signature, so an added file compiles only with their own 2ab.
+// Their 2aa would compile without that file, but wouldn't work.
 func TestFileWithAnInitFunctionIsNeverLeftOut(t *testing.T) {
 	c := tinyWorkspace(t, 1)
 	c.table = c.table[:2] // 5a calls Square
