@@ -98,7 +98,8 @@ func gradescopeOutput(r *grade.Report) string {
 		fmt.Fprintf(&b, "Note: %s.\n", grade.OtherVersion)
 	}
 	if r.Interrupted {
-		b.WriteString("The run was interrupted or ran short of time; tests that did not run earned nothing.\n")
+		b.WriteString("The run was interrupted or cut short by its time limit.\n")
+		b.WriteString("Tests that did not run earned nothing.\n")
 		b.WriteString("A mistake in one stage may also have cost points in another.\n")
 	}
 	for _, s := range r.Stages {
