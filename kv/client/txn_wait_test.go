@@ -335,11 +335,16 @@ func TestRunLocksOnlyTheKeysOfItsLastAttempt(t *testing.T) {
 	})
 }
 
-// The requests that release locks are lost, so more and more transactions are unfinished.
+// The requests that release locks hang, so more and more transactions are unfinished. If they
+// failed at once, the client would turn to the followers, and a prewrite could miss its deadline.
 func TestCallsEndInTimeWhileManyTransactionsAreUnfinished(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{arrives: func(req any) bool {
-			return !isA[*kvrpcpb.CommitRequest](req) && !isA[*kvrpcpb.BatchRollbackRequest](req)
+			if isA[*kvrpcpb.CommitRequest](req) || isA[*kvrpcpb.BatchRollbackRequest](req) {
+				time.Sleep(client.DefaultTimeout)
+				return false
+			}
+			return true
 		}})
 		const timeout = 100 * time.Millisecond
 		for i := range 70 {
