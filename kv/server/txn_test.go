@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"tinykv/internal/sys/virtualtime"
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
 	"tinykv/kv/txn/mvcc"
@@ -344,21 +345,25 @@ func asyncCommit(startTS uint64, key string) *kvrpcpb.PrewriteRequest {
 // timestamp from the scheduler. Later it commits above the reads it has served. A read at
 // math.MaxUint64 means "the latest version" and doesn't count.
 func TestFastCommitsAreAboveAllReads(t *testing.T) {
-	storage, _ := newEngineStorage(t)
-	srv, allocated := fastServer(t, storage)
-	first, err := srv.kv.KvPrewrite(srv.ctx(), onePhase(10, "a"))
-	require.NoError(t, err)
-	assert.Equal(t, uint64(1002), first.GetOnePcCommitTs(), "reads of earlier leaders")
+	// In real time, a slow request may outlast its commit wait, and then needs no timestamp for it.
+	virtualtime.Test(t, func(t *testing.T) {
+		storage, _ := newEngineStorage(t)
+		srv, allocated := fastServer(t, storage)
+		first, err := srv.kv.KvPrewrite(srv.ctx(), onePhase(10, "a"))
+		require.NoError(t, err)
+		assert.Equal(t, uint64(1002), first.GetOnePcCommitTs(), "reads of earlier leaders")
 
-	_, err = srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Version: 2000, Limit: 1})
-	require.NoError(t, err)
-	_, err = srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Version: math.MaxUint64, Key: []byte("b")})
-	require.NoError(t, err)
-	async := asyncCommit(20, "b")
-	second, err := srv.kv.KvPrewrite(srv.ctx(), async)
-	require.NoError(t, err)
-	assert.Equal(t, uint64(2001), second.GetMinCommitTs())
-	assert.Equal(t, uint64(1002), allocated.Load(), "one timestamp for the leadership, one for the commit wait of b")
+		_, err = srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Version: 2000, Limit: 1})
+		require.NoError(t, err)
+		_, err = srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Version: math.MaxUint64, Key: []byte("b")})
+		require.NoError(t, err)
+		async := asyncCommit(20, "b")
+		second, err := srv.kv.KvPrewrite(srv.ctx(), async)
+		require.NoError(t, err)
+		assert.Equal(t, uint64(2001), second.GetMinCommitTs())
+		assert.Equal(t, uint64(1002), allocated.Load(),
+			"one timestamp for the leadership, one for the commit wait of b")
+	})
 }
 
 // A client retries a fast commit on a new leader that can't reach the scheduler. It must get the
