@@ -29,8 +29,8 @@ A project whose stages are all in the same state gets one row, unless you are wo
 name projects or stages, each of their stages gets a row, and the functions to write are listed.
 
 "edited since" means that the stage, its tests, a helper in its packages or a package that you added
-for it has changed since the last run. Other changes, such as an update, can affect its points
-without this mark, so run make test before you hand in your work.
+for it has changed since the last run. The mark can miss a change, such as an update or an edit to a
+helper in another stage's file, so run make test before you hand in your work.
 
 "from the reference" means that the workspace starts at a later stage. Results are not committed, so
 in a clone of your workspace a stage without stubs is "written, not run here".

@@ -121,14 +121,13 @@ func TestInterruptedSearchKeepsTheRecordedPoints(t *testing.T) {
 	assert.Equal(t, 100, c.status()["2ab"].Points)
 }
 
-// The reference's Square has a local variable with the same name as the student's helper.
 func TestEditToAHelperInAnotherStagesFileMarksTheStage(t *testing.T) {
 	c := tinyWorkspace(t, 1)
-	c.prepend(c.table[0].Functions[0], "size()")
+	c.prepend(c.table[0].Functions[0], "myHelper()")
 	stubs := c.read("kv/calc/multiply.go")
-	c.save("kv/calc/multiply.go", stubs+"func size() {}\n")
+	c.save("kv/calc/multiply.go", stubs+"func myHelper() {}\n")
 	c.project()
-	c.save("kv/calc/multiply.go", stubs+"func size() { panic(0) }\n")
+	c.save("kv/calc/multiply.go", stubs+"func myHelper() { panic(0) }\n")
 	assert.Equal(t, report.EditedSince, c.status()["2aa"].Note)
 }
 

@@ -74,11 +74,11 @@ func sharesPackage(table []course.Stage, dir string) bool {
 // added count. In a file that the student added, types count too.
 func Reached(student, reference overlay.Files, table []course.Stage, s course.Stage) (text []byte) {
 	names := slices.DeleteFunc(student.Paths(), isTest)
+	// Names are matched without their scope, so given includes the reference's locals and fields.
+	// Otherwise a later stage's helper with such a name would count as reached.
 	given := map[string]bool{}
 	for _, name := range names {
-		for _, declared := range parseSource(name, reference[name]).symbols {
-			given[declared.name] = true
-		}
+		maps.Copy(given, identifiers(parseSource(name, reference[name]).syntax))
 	}
 	used := map[string]bool{}
 	var rest []symbol
