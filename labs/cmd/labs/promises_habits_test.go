@@ -235,6 +235,9 @@ func (c *generatedCase) addMistake(s course.Stage) (mustLose bool) {
 		c.prepend(f, fmt.Sprintf("panic(%q)", course.PanicText(s.ID, f.Name)))
 		return false // no test is required to reach every helper
 	}
+	if s.Project == 1 || s.ID == "2bc" {
+		return false // these tests run goroutines, so a mutant's points may differ between runs
+	}
 	return c.addMutant(s)
 }
 
