@@ -131,6 +131,15 @@ func TestEditToAHelperInAnotherStagesFileMarksTheStage(t *testing.T) {
 	assert.Equal(t, report.EditedSince, c.status()["2aa"].Note)
 }
 
+// The reference's Square also has a local variable named size.
+func TestLaterHelperNamedLikeALocalVariableMarksNoStage(t *testing.T) {
+	c := tinyWorkspace(t, 1)
+	c.prepend(c.table[0].Functions[0], "size := 0\n_ = size")
+	c.project()
+	c.save("kv/calc/multiply.go", c.read("kv/calc/multiply.go")+"func size() {}\n")
+	assert.NotEqual(t, report.EditedSince, c.status()["2aa"].Note)
+}
+
 func TestRunWithTheRaceDetectorIsNotRecorded(t *testing.T) {
 	c := tinyWorkspace(t, 1)
 	c.save("kv/calc/add.go", "package calc\nfunc Add(") // the build ends before it needs a C compiler

@@ -70,8 +70,8 @@ func sharesPackage(table []course.Stage, dir string) bool {
 // Reached returns the source of the functions, constants and variables outside the files of s that
 // its tests may use. These are the stage's own functions, wherever the student has moved them, the
 // init functions and exported names in files that belong to no stage, and everything that they or
-// the files of s refer to, directly or indirectly. In another stage's files, only names the student
-// added count. In a file that the student added, types count too.
+// the files of s refer to, directly or indirectly. In another stage's files, only names that the
+// reference's packages don't use count. In a file that the student added, types count too.
 func Reached(student, reference overlay.Files, table []course.Stage, s course.Stage) (text []byte) {
 	names := slices.DeleteFunc(student.Paths(), isTest)
 	// Names are matched without their scope, so given includes the reference's locals and fields.
