@@ -121,22 +121,23 @@ func TestInterruptedSearchKeepsTheRecordedPoints(t *testing.T) {
 	assert.Equal(t, 100, c.status()["2ab"].Points)
 }
 
+// The reference's Square has a local variable with the same name as the student's helper.
 func TestEditToAHelperInAnotherStagesFileMarksTheStage(t *testing.T) {
 	c := tinyWorkspace(t, 1)
-	c.prepend(c.table[0].Functions[0], "myHelper()")
+	c.prepend(c.table[0].Functions[0], "size()")
 	stubs := c.read("kv/calc/multiply.go")
-	c.save("kv/calc/multiply.go", stubs+"func myHelper() {}\n")
+	c.save("kv/calc/multiply.go", stubs+"func size() {}\n")
 	c.project()
-	c.save("kv/calc/multiply.go", stubs+"func myHelper() { panic(0) }\n")
+	c.save("kv/calc/multiply.go", stubs+"func size() { panic(0) }\n")
 	assert.Equal(t, report.EditedSince, c.status()["2aa"].Note)
 }
 
-// The reference's Square also has a local variable named size.
+// The reference's Square also has a local variable named size. Only the student has one named mine.
 func TestLaterHelperNamedLikeALocalVariableMarksNoStage(t *testing.T) {
 	c := tinyWorkspace(t, 1)
-	c.prepend(c.table[0].Functions[0], "size := 0\n_ = size")
+	c.prepend(c.table[0].Functions[0], "size, mine := 0, 0\n_, _ = size, mine")
 	c.project()
-	c.save("kv/calc/multiply.go", c.read("kv/calc/multiply.go")+"func size() {}\n")
+	c.save("kv/calc/multiply.go", c.read("kv/calc/multiply.go")+"func size() {}\nfunc mine() {}\n")
 	assert.NotEqual(t, report.EditedSince, c.status()["2aa"].Note)
 }
 

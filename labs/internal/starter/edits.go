@@ -70,22 +70,24 @@ func sharesPackage(table []course.Stage, dir string) bool {
 // Reached returns the source of the functions, constants and variables outside the files of s that
 // its tests may use. These are the stage's own functions, wherever the student has moved them, the
 // init functions and exported names in files that belong to no stage, and everything that they or
-// the files of s refer to, directly or indirectly. In another stage's files, only names that the
-// reference's packages don't use count. In a file that the student added, types count too.
+// the files of s refer to, directly or indirectly. In another stage's files, a name counts only if
+// the reference's packages use it for nothing but local variables. In a file that the student
+// added, types count too.
 func Reached(student, reference overlay.Files, table []course.Stage, s course.Stage) (text []byte) {
 	names := slices.DeleteFunc(student.Paths(), isTest)
-	// Names are matched without their scope, so given includes the reference's locals and fields.
-	// Otherwise a later stage's helper with such a name would count as reached.
+	// Names are matched without types, so given includes the fields and imported names that the
+	// reference uses. Otherwise a later stage's helper with such a name would count as reached.
 	given := map[string]bool{}
 	for _, name := range names {
-		maps.Copy(given, identifiers(parseSource(name, reference[name]).syntax))
+		file := parseSource(name, reference[name])
+		maps.Copy(given, file.nonLocalNames(file.syntax))
 	}
 	used := map[string]bool{}
 	var rest []symbol
 	for _, name := range names {
 		file := parseSource(name, student[name])
 		if slices.Contains(s.Files(), name) {
-			maps.Copy(used, identifiers(file.syntax))
+			maps.Copy(used, file.nonLocalNames(file.syntax))
 			continue
 		}
 		inNoStage := stageOf(table, name) == ""
@@ -108,7 +110,7 @@ func Reached(student, reference overlay.Files, table []course.Stage, s course.St
 			return text
 		}
 		text = append(text, rest[i].file.textOf(rest[i].node)...)
-		maps.Copy(used, identifiers(rest[i].node))
+		maps.Copy(used, rest[i].file.nonLocalNames(rest[i].node))
 		rest = slices.Delete(rest, i, i+1)
 	}
 }

@@ -175,3 +175,16 @@ func identifiers(root ast.Node) map[string]bool {
 	}
 	return names
 }
+
+// nonLocalNames returns the names that occur in one of the file's nodes, except where they stand
+// for something that a function or a type declares, such as a local variable or a parameter.
+func (s *source) nonLocalNames(root ast.Node) map[string]bool {
+	names := map[string]bool{}
+	for n := range ast.Preorder(root) {
+		// The parser resolves a name only if this file declares it, and never after a dot.
+		if id, ok := n.(*ast.Ident); ok && (id.Obj == nil || id.Obj == s.syntax.Scope.Lookup(id.Name)) {
+			names[id.Name] = true
+		}
+	}
+	return names
+}
