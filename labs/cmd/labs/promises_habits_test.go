@@ -217,7 +217,7 @@ func (c *generatedCase) useLinks() {
 	}
 }
 
-// addMistake adds at most one mistake to a stage, and reports whether its tests must notice it.
+// addMistake adds one mistake to a stage, and reports whether the stage's tests must notice it.
 func (c *generatedCase) addMistake(s course.Stage) (mustLose bool) {
 	if len(c.sources(ownPackage(s))) > 0 && c.oneIn(2) {
 		c.t.Logf("the mistake: %s panics", ownPackage(s))
@@ -234,9 +234,6 @@ func (c *generatedCase) addMistake(s course.Stage) (mustLose bool) {
 		c.t.Logf("the mistake: %s is still a stub from the outline of %s", f.Name, s.ID)
 		c.prepend(f, fmt.Sprintf("panic(%q)", course.PanicText(s.ID, f.Name)))
 		return false // no test is required to reach every helper
-	}
-	if s.Project == 1 || s.ID == "2bc" {
-		return false // these tests run goroutines, so a mutant's points may differ between runs
 	}
 	return c.addMutant(s)
 }

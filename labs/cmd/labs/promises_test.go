@@ -3,7 +3,8 @@
 //
 //  1. A finished stage has full points, and an untouched optimization has the starter's points.
 //  2. A mistake costs points in its own stage and in no other.
-//  3. make project, and labs grade of the workspace and of its zip file, give the same points.
+//  3. make project, and labs grade of the workspace and of its zip file, give the same points. If the
+//     tests of the stage with the mistake run goroutines, each run may take a different number off.
 //  4. make status shows these points too, unless it says that the stage was edited since its run.
 //
 // The test calls the functions behind these commands, so it works with any course. A case takes
@@ -16,6 +17,7 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -157,8 +159,24 @@ func (c *generatedCase) run() {
 	}
 	c.assertStatus(c.status(), got)
 
-	assert.Equal(c.t, got, c.grade(c.enclosing), "labs grade of the workspace")
-	assert.Equal(c.t, got, c.grade(c.submit()), "labs grade of the zip file")
+	c.assertSamePoints(got, c.grade(c.enclosing), "labs grade of the workspace")
+	c.assertSamePoints(got, c.grade(c.submit()), "labs grade of the zip file")
+}
+
+// assertSamePoints checks that a later run gives the points of an earlier one. The order of
+// goroutines isn't seeded, so a stage whose tests run them and that lost points only has to lose
+// points again.
+func (c *generatedCase) assertSamePoints(earlier, later map[string]int, run string) {
+	want := maps.Clone(earlier)
+	promised := c.promisedPoints()
+	for _, s := range c.graded() {
+		runsGoroutines := s.Project == 1 || s.ID == "2bc"
+		if runsGoroutines && earlier[s.ID] < promised[s.ID] {
+			assert.Less(c.t, later[s.ID], promised[s.ID], "%s: the mistake in %s costs nothing", run, s.ID)
+			want[s.ID] = later[s.ID]
+		}
+	}
+	assert.Equal(c.t, want, later, run)
 }
 
 // chooseStages chooses three stages. They usually share a package, because only such stages can
