@@ -3,8 +3,8 @@
 //
 //  1. A finished stage has full points, and an untouched optimization has the starter's points.
 //  2. A mistake costs points in its own stage and in no other.
-//  3. make project, and labs grade of the workspace and of its zip file, give the same points. If the
-//     tests of the stage with the mistake run goroutines, its loss may differ between runs.
+//  3. make project, and labs grade of the workspace and of its zip file, give the same points.
+//     If the faulty stage's tests run goroutines, the points that it loses may differ between runs.
 //  4. make status shows these points too, unless it says that the stage was edited since its run.
 //
 // The test calls the functions behind these commands, so it works with any course. A case takes
