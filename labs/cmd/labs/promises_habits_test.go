@@ -217,7 +217,7 @@ func (c *generatedCase) useLinks() {
 	}
 }
 
-// addMistake adds at most one mistake to a stage, and reports whether its tests must notice it.
+// addMistake adds at most one mistake to s, and reports whether the stage's tests must notice it.
 func (c *generatedCase) addMistake(s course.Stage) (mustLose bool) {
 	if len(c.sources(ownPackage(s))) > 0 && c.oneIn(2) {
 		c.t.Logf("the mistake: %s panics", ownPackage(s))

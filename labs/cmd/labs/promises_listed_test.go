@@ -141,6 +141,14 @@ func TestLaterHelperNamedLikeALocalVariableMarksNoStage(t *testing.T) {
 	assert.NotEqual(t, report.EditedSince, c.status()["2aa"].Note)
 }
 
+func TestLaterVariableNamedLikeALocalVariableCostsNoPoints(t *testing.T) {
+	c := tinyWorkspace(t, 1)
+	c.prepend(c.table[0].Functions[0], "mine := 0\n_ = mine")
+	c.save("kv/calc/multiply.go", c.read("kv/calc/multiply.go")+"var mine = func() int { panic(0) }()\n")
+	assert.Equal(t, 100, c.project()["2aa"], "make project")
+	assert.Equal(t, 100, c.grade(c.submit())["2aa"], "labs grade")
+}
+
 func TestRunWithTheRaceDetectorIsNotRecorded(t *testing.T) {
 	c := tinyWorkspace(t, 1)
 	c.save("kv/calc/add.go", "package calc\nfunc Add(") // the build ends before it needs a C compiler

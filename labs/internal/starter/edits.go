@@ -71,8 +71,8 @@ func sharesPackage(table []course.Stage, dir string) bool {
 // its tests may use. These are the stage's own functions, wherever the student has moved them, the
 // init functions and exported names in files that belong to no stage, and everything that they or
 // the files of s refer to, directly or indirectly. In another stage's files, a name counts only if
-// the reference's packages don't use it, or use it only locally. In a file that the student added,
-// types count too.
+// the reference's packages don't use it, or use it only for local names such as parameters. In a
+// file that the student added, types count too.
 func Reached(student, reference overlay.Files, table []course.Stage, s course.Stage) (text []byte) {
 	names := slices.DeleteFunc(student.Paths(), isTest)
 	// Names are matched without types, so given includes the fields and imported names that the

@@ -101,9 +101,28 @@ type replacement struct {
 	err       error               // why a stage's helpers are unknown
 
 	// These fields describe the student's remaining code.
-	kept     map[fullName]bool           // its symbols
-	uses     map[*source]map[string]bool // the names that occur in it
-	expected map[fullName]bool           // the reference's symbols in the same files
+	kept     map[fullName]bool // its symbols
+	uses     map[*source]usage // the names that occur in it
+	expected map[fullName]bool // the reference's symbols in the same files
+}
+
+// usage holds the names that some code may refer to. A local variable hides a top-level name. It
+// doesn't hide a field, although the parser takes the key in T{size: size} for the variable.
+type usage struct {
+	topLevel map[string]bool
+	members  map[string]bool // fields and methods
+}
+
+func (u usage) add(file *source, node ast.Node) {
+	maps.Copy(u.topLevel, file.nonLocalNames(node))
+	maps.Copy(u.members, identifiers(node))
+}
+
+func (u usage) includes(k fullName) bool {
+	if k.owner == "" {
+		return u.topLevel[k.name]
+	}
+	return u.members[k.name]
 }
 
 // target is a file from the reference that replaces the student's.
@@ -118,7 +137,7 @@ func replace(student, reference overlay.Files, stages []course.Stage,
 	written []course.Function) (overlay.Files, error) {
 	r := &replacement{
 		reference: reference, written: written, targets: map[string]*target{}, ours: map[fullName]symbol{},
-		kept: map[fullName]bool{}, uses: map[*source]map[string]bool{}, expected: map[fullName]bool{},
+		kept: map[fullName]bool{}, uses: map[*source]usage{}, expected: map[fullName]bool{},
 	}
 	for i, s := range stages {
 		if len(ReplaceFiles(student, reference, stages[i:i+1])) > 0 {
@@ -173,11 +192,11 @@ func (r *replacement) parseEdited(student overlay.Files) (files []*source) {
 			continue // an external test is a separate package
 		}
 		files = append(files, file)
-		r.uses[file] = map[string]bool{}
+		r.uses[file] = usage{topLevel: map[string]bool{}, members: map[string]bool{}}
 		if isReplaced {
 			continue
 		}
-		r.uses[file] = identifiers(file.syntax)
+		r.uses[file].add(file, file.syntax)
 		for _, s := range parseSource(name, r.reference[name]).symbols {
 			r.expected[s.fullName] = true
 		}
@@ -197,13 +216,13 @@ func (r *replacement) isNeeded(s symbol) bool {
 		return false
 	case s.owner == "" && s.name == "init":
 		isKept := func(name string) bool { return r.kept[fullName{dir: path.Dir(s.file.path), name: name}] }
-		return slices.ContainsFunc(slices.Collect(maps.Keys(identifiers(s.node))), isKept)
+		return slices.ContainsFunc(slices.Collect(maps.Keys(s.file.nonLocalNames(s.node))), isKept)
 	}
 	// An exported method may be called through an interface, and an embedded field adds its own
 	// names.
 	isUsed := r.expected[s.fullName] || s.owner != "" && (s.id.IsExported() || isEmbedded(s.node))
 	for file, names := range r.uses {
-		isUsed = isUsed || names[s.name] && file.sees(s.fullName)
+		isUsed = isUsed || names.includes(s.fullName) && file.sees(s.fullName)
 	}
 	return isUsed && !r.isGiven(s.fullName) && (s.owner == "" || r.typeRemains(s.ownerName()))
 }
@@ -220,7 +239,7 @@ func (r *replacement) typeRemains(k fullName) bool {
 
 // keep includes a symbol's declaration in the result.
 func (r *replacement) keep(s symbol) {
-	maps.Copy(r.uses[s.file], identifiers(s.node))
+	r.uses[s.file].add(s.file, s.node)
 	if _, isField := s.node.(*ast.Field); isField {
 		r.kept[s.fullName] = true
 		if r.isGiven(s.ownerName()) && !r.isGiven(s.fullName) {
