@@ -8,8 +8,8 @@
 //	shares a name with a reference helper        the helper is renamed
 //	has a declaration from a replaced file       the student's copy is renamed to _
 //
-// Uses are recognized by spelling alone. This may keep too much, which matters only if a kept
-// declaration doesn't compile.
+// Uses are recognized by spelling and scope, without types. This may keep too much, which matters
+// if a kept declaration doesn't compile, or if it panics when the package is initialized.
 
 package starter
 

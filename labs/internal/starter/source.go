@@ -176,15 +176,29 @@ func identifiers(root ast.Node) map[string]bool {
 	return names
 }
 
-// nonLocalNames returns the names that occur in one of the file's nodes, except where they stand
-// for something that a function or a type declares, such as a local variable or a parameter.
+// nonLocalNames returns the names that occur in one of the file's nodes, except where they are
+// certain to stand for a local name, such as a variable or a parameter.
 func (s *source) nonLocalNames(root ast.Node) map[string]bool {
 	names := map[string]bool{}
 	for n := range ast.Preorder(root) {
-		// The parser resolves a name only if this file declares it, and never after a dot.
-		if id, ok := n.(*ast.Ident); ok && (id.Obj == nil || id.Obj == s.syntax.Scope.Lookup(id.Name)) {
+		if id, ok := n.(*ast.Ident); ok && !s.isLocal(id) {
 			names[id.Name] = true
 		}
 	}
 	return names
+}
+
+// isLocal reports whether an identifier is certain to stand for a local name. The parser resolves a
+// name only if this file declares it, and never after a dot. It gives too wide a scope to a type
+// parameter and to the variable of a type switch, so those don't count.
+func (s *source) isLocal(id *ast.Ident) bool {
+	if id.Obj == nil || id.Obj.Kind == ast.Typ || id.Obj == s.syntax.Scope.Lookup(id.Name) {
+		return false
+	}
+	if assignment, ok := id.Obj.Decl.(*ast.AssignStmt); ok && len(assignment.Rhs) == 1 {
+		assertion, ok := assignment.Rhs[0].(*ast.TypeAssertExpr)
+		isTypeSwitch := ok && assertion.Type == nil
+		return !isTypeSwitch
+	}
+	return true
 }
