@@ -9,7 +9,9 @@
 //	has a declaration from a replaced file       the student's copy is renamed to _
 //
 // Uses are recognized by spelling and scope, without types. This may keep too much, which matters
-// if a kept declaration doesn't compile, or if it panics when the package is initialized.
+// if a kept declaration doesn't compile, or if it panics when the package is initialized. An init
+// function is kept if it reaches a kept name. An unused variable is dropped, along with any side
+// effects of its initializer.
 
 package starter
 
@@ -216,7 +218,7 @@ func (r *replacement) isNeeded(s symbol) bool {
 		return false
 	case s.owner == "" && s.name == "init":
 		isKept := func(name string) bool { return r.kept[fullName{dir: path.Dir(s.file.path), name: name}] }
-		return slices.ContainsFunc(slices.Collect(maps.Keys(s.file.nonLocalNames(s.node))), isKept)
+		return slices.ContainsFunc(slices.Collect(maps.Keys(r.namesReachedBy(s))), isKept)
 	}
 	// An exported method may be called through an interface, and an embedded field adds its own
 	// names.
@@ -225,6 +227,28 @@ func (r *replacement) isNeeded(s symbol) bool {
 		isUsed = isUsed || names.includes(s.fullName) && file.sees(s.fullName)
 	}
 	return isUsed && !r.isGiven(s.fullName) && (s.owner == "" || r.typeRemains(s.ownerName()))
+}
+
+// namesReachedBy returns the names that a function uses, directly or through the student's helpers
+// in its package.
+func (r *replacement) namesReachedBy(function symbol) map[string]bool {
+	var helpers []symbol
+	for file := range r.uses {
+		for _, s := range file.symbols {
+			if s.isFunction() && s.dir == path.Dir(function.file.path) && !r.isGiven(s.fullName) {
+				helpers = append(helpers, s)
+			}
+		}
+	}
+	names := function.file.nonLocalNames(function.node)
+	for {
+		i := slices.IndexFunc(helpers, func(s symbol) bool { return names[s.name] })
+		if i < 0 {
+			return names
+		}
+		maps.Copy(names, helpers[i].file.nonLocalNames(helpers[i].node))
+		helpers = slices.Delete(helpers, i, i+1)
+	}
 }
 
 // typeRemains reports whether a type in the student's tree still exists after the replacement.

@@ -135,6 +135,21 @@ func TestKeptVariableKeepsItsLineAndItsInit(t *testing.T) {
 	assert.Contains(t, two, "func init() { mine = 1 }")
 }
 
+func TestKeptVariableKeepsAnInitThatSetsItThroughHelpers(t *testing.T) {
+	const setup = "func init() { setUp() }\nfunc setUp() { fill(3) }\n" +
+		"func fill(n int) { if n > 0 { mine++; fill(n - 1) } }"
+	two := replacedTwo(t, window+"var mine int\n"+setup)
+	for function := range strings.SplitSeq(setup, "\n") {
+		assert.Contains(t, two, function)
+	}
+}
+
+func TestInitThatReachesNoKeptNameIsLeftOut(t *testing.T) {
+	two := replacedTwo(t, window+"var mine int\nfunc Two() int { return mine }\n"+
+		"func init() { setUp() }\nfunc setUp() { mine := Two(); panic(mine) }")
+	assert.NotContains(t, two, "setUp")
+}
+
 func TestReplaceAcceptsEachPrefixOfAFile(t *testing.T) {
 	const needed = "var mine int\n\n"
 	rest := "type window struct{ *a.b[c]; size, mine int }\nfunc (w *window) mine(x int) {}\n" + ownTwo
