@@ -36,6 +36,7 @@ var generatedHabits = []func(*generatedCase){
 	(*generatedCase).moveFunction,
 	(*generatedCase).splitFile,
 	(*generatedCase).addPackage,
+	(*generatedCase).addInit,
 	(*generatedCase).addDraft,
 	(*generatedCase).outline,
 	(*generatedCase).solution,
@@ -127,6 +128,45 @@ func (c *generatedCase) writePackage(s course.Stage, body string) {
 	c.write(dir+"/check.go", fmt.Sprintf("package %s\n\nfunc Check() { %s }\n", path.Base(dir), body))
 }
 
+// addInit makes a finished function depend on an init function in any stage's file.
+func (c *generatedCase) addInit() {
+	if len(c.own) == 0 {
+		return
+	}
+	f := pick(c, pick(c, c.own).Functions)
+	target := c.find(pick(c, pick(c, c.stages).Functions)).file
+	if path.Dir(target) != path.Dir(f.File) {
+		return
+	}
+	ready, setUp := c.newName("ready"), c.newName("setUp")
+	c.t.Logf("make %s need %s, which an init function in %s sets through a helper", f.Name, ready, target)
+	c.write(target, c.read(target)+"\nvar "+ready+" bool\n"+
+		"\nfunc init() { "+setUp+"() }\n"+
+		"\nfunc "+setUp+"() { "+ready+" = true }\n")
+	c.prepend(f, "if !"+ready+" { panic(`init hasn't run`) }")
+}
+
+// reuseLocalName gives a finished function a local variable. An unfinished stage then declares a
+// variable of the same name, whose initializer panics. This is harmless only in that stage's own
+// file, so no step may rename files afterwards.
+func (c *generatedCase) reuseLocalName() {
+	if len(c.own) == 0 {
+		return
+	}
+	f := pick(c, pick(c, c.own).Functions)
+	for _, s := range c.stages {
+		target := s.Functions[0].File
+		isUnfinished := !c.finished[s.ID] && !s.IsOptimization()
+		if !isUnfinished || !slices.Contains(c.sources(path.Dir(f.File)), target) {
+			continue
+		}
+		name := c.newName("local")
+		c.t.Logf("declare %s in %s, and with an initializer that panics in %s", name, f.Name, target)
+		c.prepend(f, name+" := 0\n_ = "+name)
+		c.write(target, c.read(target)+"\nvar "+name+" = func() int { panic(`unfinished`) }()\n")
+	}
+}
+
 // drafts are the formats of files that the grader can't build, given a package name and a number.
 var drafts = []string{
 	"package %s\n\nfunc draft%d() int {}\n",
@@ -138,7 +178,7 @@ var drafts = []string{
 func (c *generatedCase) addDraft() {
 	dir := packageOf(pick(c, c.stages))
 	file := c.newFile(dir)
-	text := fmt.Sprintf(pick(c, drafts), path.Base(dir), c.files)
+	text := fmt.Sprintf(pick(c, drafts), path.Base(dir), c.names)
 	c.t.Logf("leave an unfinished helper in %s: %q", file, text)
 	c.save(file, text)
 }
@@ -263,8 +303,13 @@ func (c *generatedCase) addMutant(s course.Stage) bool {
 
 // newFile returns the path of a Go file that doesn't exist yet.
 func (c *generatedCase) newFile(dir string) string {
-	c.files++
-	return fmt.Sprintf("%s/file%d.go", dir, c.files)
+	return path.Join(dir, c.newName("file")+".go")
+}
+
+// newName returns a name that the workspace doesn't use yet.
+func (c *generatedCase) newName(prefix string) string {
+	c.names++
+	return fmt.Sprint(prefix, c.names)
 }
 
 // sources returns the paths of a package's files in the workspace, except for its tests.

@@ -123,7 +123,7 @@ type generatedCase struct {
 	stages     []course.Stage  // the stages that the student works on, in course order
 	finished   map[string]bool // by stage ID
 	own        []course.Stage  // the finished stages that the student wrote, and no command has replaced
-	files      int             // the number of file names that newFile has returned
+	names      int             // the number of names that newName has returned
 }
 
 // pick returns a random element of a list.
@@ -137,6 +137,9 @@ func (c *generatedCase) run() {
 	c.writeStages()
 	for range 3 + c.random.IntN(5) {
 		pick(c, generatedHabits)(c)
+	}
+	if c.oneIn(2) {
+		c.reuseLocalName()
 	}
 
 	want := c.promisedPoints()
