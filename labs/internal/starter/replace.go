@@ -10,8 +10,8 @@
 //
 // Uses are recognized by spelling and scope, without types. This may keep too much, which matters
 // if a kept declaration doesn't compile, or if it panics when the package is initialized. An init
-// function is kept if it reaches a kept name. An unused variable is dropped, along with any side
-// effects of its initializer.
+// function is kept if it reaches a kept top-level name. An unused declaration is dropped, along
+// with any side effects of its initializer.
 
 package starter
 
@@ -235,7 +235,8 @@ func (r *replacement) namesReachedBy(function symbol) map[string]bool {
 	var helpers []symbol
 	for file := range r.uses {
 		for _, s := range file.symbols {
-			if s.isFunction() && s.dir == path.Dir(function.file.path) && !r.isGiven(s.fullName) {
+			mayHoldCode := s.isFunction() || s.isValue()
+			if mayHoldCode && s.dir == path.Dir(function.file.path) && !r.isGiven(s.fullName) {
 				helpers = append(helpers, s)
 			}
 		}

@@ -137,11 +137,18 @@ func TestKeptVariableKeepsItsLineAndItsInit(t *testing.T) {
 
 func TestKeptVariableKeepsAnInitThatSetsItThroughHelpers(t *testing.T) {
 	const setup = "func init() { setUp() }\nfunc setUp() { fill(3) }\n" +
-		"func fill(n int) { if n > 0 { mine++; fill(n - 1) } }"
+		"func fill(n int) { if n > 0 { add(); fill(n - 1) } }\nvar add = func() { mine++ }"
 	two := replacedTwo(t, window+"var mine int\n"+setup)
 	for function := range strings.SplitSeq(setup, "\n") {
 		assert.Contains(t, two, function)
 	}
+}
+
+func TestEachInitOfAFileIsKeptOrLeftOutSeparately(t *testing.T) {
+	two := replacedTwo(t, window+"var mine int\nfunc init() { mine++ }\nfunc init() { wrong }\nfunc init() { mine-- }")
+	assert.Contains(t, two, "mine++")
+	assert.NotContains(t, two, "wrong")
+	assert.Contains(t, two, "mine--")
 }
 
 func TestInitThatReachesNoKeptNameIsLeftOut(t *testing.T) {

@@ -4,6 +4,7 @@ package starter
 
 import (
 	"errors"
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/scanner"
@@ -20,6 +21,7 @@ type source struct {
 	text     []byte // a copy, which may be modified
 	syntax   *ast.File
 	symbols  []symbol
+	inits    int  // the number of init functions among the symbols
 	isBroken bool // it has a syntax error
 }
 
@@ -98,8 +100,9 @@ func (s *source) addFields(spec *ast.TypeSpec) {
 func (s *source) add(owner string, node ast.Node, typ ast.Expr, names ...*ast.Ident) {
 	for _, id := range names {
 		k := fullName{dir: path.Dir(s.path), owner: owner, name: id.Name}
-		if k.String() == "init" { // each file may have its own
-			k.dir = s.path
+		if k.String() == "init" { // each file may have several of its own
+			s.inits++
+			k.dir = fmt.Sprintf("%s#%d", s.path, s.inits)
 		}
 		s.symbols = append(s.symbols, symbol{fullName: k, file: s, id: id, node: node, typ: typ})
 	}
