@@ -9,7 +9,7 @@
 //	has a declaration from a replaced file       the student's copy is renamed to _
 //
 // Uses are recognized by spelling and scope, without types. This may keep too much, which matters
-// if a kept declaration doesn't compile, or if it panics when the package is initialized. An init
+// if a kept declaration doesn't compile, or does harm when the package is initialized. An init
 // function is kept if it reaches a kept top-level name. An unused declaration is dropped, along
 // with any side effects of its initializer.
 
@@ -130,9 +130,10 @@ func (u usage) includes(k fullName) bool {
 // target is a file from the reference that replaces the student's.
 type target struct {
 	*source
-	stage   course.Stage
-	pkg     *pkg           // nil until needed, because it is slow to load
-	inserts map[int]string // the text to insert at each offset
+	stage    course.Stage
+	pkg      *pkg           // nil until needed, because it is slow to load
+	inserts  map[int]string // the text to insert at each offset
+	appended []symbol       // one for each of the student's declarations that the file keeps
 }
 
 func replace(student, reference overlay.Files, stages []course.Stage,
@@ -285,9 +286,7 @@ func (r *replacement) keep(s symbol) {
 		}
 	}
 	if t := r.targets[s.file.path]; t != nil {
-		// This directive makes errors and panics report the line in the student's file.
-		line := 1 + bytes.Count(s.file.text[:s.file.offset(s.node.Pos())], []byte("\n"))
-		t.inserts[len(t.text)] += fmt.Sprintf("\n//line :%d:1\n%s\n", line, s.file.textOf(s.node))
+		t.appended = append(t.appended, s)
 		t.addImports(s)
 	}
 }
@@ -396,11 +395,18 @@ func (t *target) addImports(s symbol) {
 	}
 }
 
-// edited returns the text with the inserts applied.
+// edited returns the text with the inserts applied, followed by the student's declarations. These
+// stay in their original order, because Go runs init functions in that order.
 func (t *target) edited() []byte {
 	text := t.text
 	for _, offset := range slices.Backward(slices.Sorted(maps.Keys(t.inserts))) {
 		text = slices.Concat(text[:offset], []byte(t.inserts[offset]), text[offset:])
+	}
+	slices.SortFunc(t.appended, func(a, b symbol) int { return cmp.Compare(a.node.Pos(), b.node.Pos()) })
+	for _, s := range t.appended {
+		// This directive makes errors and panics report the line in the student's file.
+		line := 1 + bytes.Count(s.file.text[:s.file.offset(s.node.Pos())], []byte("\n"))
+		text = fmt.Appendf(text, "\n//line :%d:1\n%s\n", line, s.file.textOf(s.node))
 	}
 	return text
 }

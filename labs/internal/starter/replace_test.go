@@ -151,6 +151,12 @@ func TestEachInitOfAFileIsKeptOrLeftOutSeparately(t *testing.T) {
 	assert.Contains(t, two, "mine--")
 }
 
+// The last init function is known to be needed before the first.
+func TestKeptInitsStayInTheirOrder(t *testing.T) {
+	two := replacedTwo(t, window+"var mine int\nvar base int\nfunc init() { base = 1 }\nfunc init() { mine = base }")
+	assert.Regexp(t, `(?s)base = 1.*mine = base`, two)
+}
+
 func TestInitThatReachesNoKeptNameIsLeftOut(t *testing.T) {
 	two := replacedTwo(t, window+"var mine int\nfunc Two() int { return mine }\n"+
 		"func init() { setUp() }\nfunc setUp() { mine := Two(); panic(mine) }")
