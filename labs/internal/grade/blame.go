@@ -77,11 +77,10 @@ func (r *runner) isUnexplained(s *stageRun, index int) bool {
 	return hasCrashed(result) || len(r.newInvestigation(s).suspects) > 0
 }
 
-// blame looks for the earlier stage behind each failure in s. A test earns its points if it passes
+// blame looks for the earlier stage behind each failure. A test earns its points if it passes
 // without that stage, because a student who had left the stage unwritten would get them too.
-func (r *runner) blame(ctx context.Context, s *stageRun) error {
-	in := r.newInvestigation(s)
-	defer in.close()
+func (in *investigation) blame(ctx context.Context) error {
+	s := in.stage
 	for i, test := range s.tests {
 		result := &s.results[i]
 		if !s.isSuspicious(*result) {

@@ -5,7 +5,7 @@
 //	compile   build the tests, without later code that is broken   runner.compile
 //	run       run each test in its own process                     runner.runTests
 //	retry     after a failure, try two other combinations          runner.retry
-//	blame     look for an earlier stage that is at fault           runner.blame
+//	blame     look for an earlier stage that is at fault           investigation.blame
 //
 // Run takes every step. Build (for make soak, make hunt and the mutants) and make update's trial
 // stop after compile. Overlay gives the other commands the combination that Run finds to be best.
@@ -175,9 +175,9 @@ func (r *runner) compile(ctx context.Context, s course.Stage, plan combine.Plan)
 	return second, nil
 }
 
-// explainAll calls retry and blame for either the hidden stages or the others, and among these for
-// either the stages with a timeout or the others. If hidden tests have yet to run, each call uses
-// at most half of the remaining time.
+// explainAll calls explain for either the hidden stages or the others, and among these for either
+// the stages with a timeout or the others. If hidden tests have yet to run, each call uses at most
+// half of the remaining time.
 func (r *runner) explainAll(ctx context.Context, hidden, timedOut bool) {
 	isHidden := func(s *stageRun) bool { return r.opts.Hidden(s.ID) }
 	testsWait := !hidden && slices.ContainsFunc(r.stages, isHidden)
@@ -192,20 +192,32 @@ func (r *runner) explainAll(ctx context.Context, hidden, timedOut bool) {
 			continue
 		}
 		r.observe(Event{Stage: s.ID, Blaming: true})
-		tried, err := r.retry(ctx, s)
-		if err == nil {
-			err = r.blame(ctx, s)
-		}
-		for _, other := range tried {
-			if err == nil {
-				err = r.adoptIfBetterAfterBlame(ctx, s, other)
-			}
-		}
-		if err != nil && ctx.Err() == nil { // an interrupted test proves nothing
+		if err := r.explain(ctx, s); err != nil && ctx.Err() == nil { // an interrupted test proves nothing
 			r.fault = err
 			r.stop()
 		}
 	}
+}
+
+// explain looks for causes of a stage's failures that lie outside the stage: in later code, in an
+// earlier stage, or in both.
+func (r *runner) explain(ctx context.Context, s *stageRun) error {
+	for _, f := range fallbacks {
+		if err := r.retry(ctx, s, f); err != nil {
+			return err
+		}
+	}
+	in := r.newInvestigation(s)
+	defer in.close()
+	if err := in.blame(ctx); err != nil {
+		return err
+	}
+	for _, f := range fallbacks {
+		if err := r.retryAlone(ctx, in, f); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // notices says in what way a stage was not tested with all of the student's code.

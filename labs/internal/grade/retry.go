@@ -3,7 +3,6 @@
 package grade
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -41,50 +40,50 @@ type candidate struct {
 	mayCure func(TestResult) bool
 }
 
-// retry runs a stage with failures on the fallbacks, and adopts one if it scores higher. It returns
-// the fallbacks that it has tried.
-func (r *runner) retry(ctx context.Context, s *stageRun) (tried []candidate, _ error) {
-	if s.binary == nil {
-		return nil, nil // compileStage has tried them
+// candidateFor builds a fallback for a run with failures, with the reference's code for the stages
+// in reset. It returns nil if the fallback can't help.
+func (r *runner) candidateFor(ctx context.Context, s *stageRun, f Fallback, reset []course.Stage) (*candidate, error) {
+	c := &candidate{mayCure: s.isSuspicious}
+	// Code that compiles only with the student's own design is as good a reason as a crash.
+	needsCrash := f == OwnDesign && s.binary != nil
+	mayHelp := func(t TestResult) bool {
+		return c.mayCure(t) && (!needsCrash || hasCrashed(t) || len(s.program.LeftOut()) > 0)
 	}
-	for _, f := range fallbacks {
-		mayCure, trouble := s.isSuspicious, "fails"
-		if f == OwnDesign && len(s.program.LeftOut()) == 0 {
-			mayCure, trouble = hasCrashed, "crashes"
-		}
-		if !slices.ContainsFunc(s.results, mayCure) {
-			continue
-		}
-		plan := f.of(planFor(r.code, s.ID))
-		differs, err := s.program.DiffersFrom(plan, s.binary.dirs)
-		if err != nil {
-			return nil, err
-		}
-		if !differs {
-			continue
-		}
-		other, err := r.compile(ctx, s.Stage, plan)
-		if err != nil {
-			return nil, err
-		}
-		if other.binary == nil {
-			continue
-		}
-		// Code that compiles only with the student's own design is as good a reason as a crash.
-		if f == OwnDesign && len(other.program.LeftOut()) >= len(s.program.LeftOut()) {
-			mayCure, trouble = hasCrashed, "crashes"
-		}
-		other.fallback, other.trouble = f, trouble
-		tried = append(tried, candidate{other, mayCure})
-		if err := r.adoptIfBetter(ctx, s, candidate{other, mayCure}); err != nil {
-			return nil, err
-		}
+	if !slices.ContainsFunc(s.results, mayHelp) {
+		return nil, nil
 	}
-	return tried, nil
+	plan := f.of(planFor(r.code, s.ID)).Reset(reset...)
+	dirs := r.code.StageDirs()
+	if s.binary != nil {
+		dirs = s.binary.dirs
+	}
+	differs, err := s.program.DiffersFrom(plan, dirs)
+	if err != nil || !differs {
+		return nil, err
+	}
+	if c.build, err = r.compile(ctx, s.Stage, plan); err != nil || c.binary == nil {
+		return nil, err
+	}
+
+	c.fallback, c.trouble = f, "fails"
+	switch {
+	case s.binary == nil:
+		c.trouble = "does not compile"
+	case needsCrash && len(c.program.LeftOut()) >= len(s.program.LeftOut()):
+		c.mayCure, c.trouble = hasCrashed, "crashes"
+	}
+	return c, nil
 }
 
-// adoptIfBetter makes another build the one that counts, if it earns more points.
-func (r *runner) adoptIfBetter(ctx context.Context, s *stageRun, c candidate) error {
+// retry runs a stage with failures on a fallback, and adopts it if it earns more points.
+func (r *runner) retry(ctx context.Context, s *stageRun, f Fallback) error {
+	if s.binary == nil {
+		return nil // compileStage has tried it
+	}
+	c, err := r.candidateFor(ctx, s, f, nil)
+	if c == nil {
+		return err
+	}
 	in := r.newInvestigation(s)
 	other := &stageRun{Stage: s.Stage, build: c.build}
 	// Usually the tested stage is wrong, and one test is enough to show that.
@@ -102,39 +101,72 @@ func (r *runner) adoptIfBetter(ctx context.Context, s *stageRun, c candidate) er
 	return in.fault
 }
 
-// adoptIfBetterAfterBlame is like adoptIfBetter, for a build whose gain is hidden by a mistake in
-// an earlier stage: its tests fail too, but earn their points.
-func (r *runner) adoptIfBetterAfterBlame(ctx context.Context, s *stageRun, c candidate) error {
-	isLost := func(t TestResult) bool { return t.Points < t.MaxPoints && c.mayCure(t) }
-	first := slices.IndexFunc(s.results, isLost)
-	if first < 0 || c.build == s.build {
-		return nil
+// retryAlone is like retry, for a fallback whose gain is hidden by a mistake in an earlier stage.
+// It compares the builds without the earlier stages, where they differ only in the fallback.
+func (r *runner) retryAlone(ctx context.Context, in *investigation, f Fallback) error {
+	s := in.stage
+	alone := in.lostAlone(ctx)
+	if alone == nil {
+		return in.fault
 	}
-	other := &stageRun{Stage: s.Stage, tests: s.tests, build: c.build}
-	before, after := r.newInvestigation(s), r.newInvestigation(other)
-	defer before.close()
-	defer after.close()
-	// Without the earlier stages, the two builds differ only in the fallback.
-	earlier := before.suspects
-	isCured := len(earlier) > 0 &&
-		after.isRepeatable(ctx, after.mix(ctx, earlier), before.mix(ctx, earlier), s.tests[first])
-	if err := cmp.Or(before.fault, after.fault); err != nil || !isCured {
+	c, err := r.candidateFor(ctx, alone, f, in.suspects)
+	if c == nil {
 		return err
 	}
+	first := slices.IndexFunc(alone.results, c.mayCure)
+	if first < 0 || !in.isRepeatable(ctx, &stageRun{Stage: s.Stage, build: c.build}, alone, s.tests[first]) {
+		return in.fault
+	}
 
-	// A hang that an earlier stage has caused would only use up its time limit again.
-	needsRun := func(t TestResult) bool { return t.Points > 0 && t.Outcome != TimedOut || c.mayCure(t) }
+	// With the earlier stages, the cured tests still fail or don't compile, but earn their points.
+	whole, err := r.compile(ctx, s.Stage, f.of(planFor(r.code, s.ID)))
+	if err != nil {
+		return err
+	}
+	whole.fallback, whole.trouble = c.fallback, c.trouble
+	other := &stageRun{Stage: s.Stage, tests: s.tests, build: whole}
+	needsRun := func(t TestResult) bool {
+		isCurable := func(lost TestResult) bool { return lost.Test == t.Test && c.mayCure(lost) }
+		// A hang that an earlier stage has caused would only use up its time limit again.
+		return t.Points > 0 && t.Outcome != TimedOut || slices.ContainsFunc(alone.results, isCurable)
+	}
+	after := r.newInvestigation(other)
+	defer after.close()
 	if err := after.runner.rerun(ctx, s, other, needsRun); err != nil {
 		return err
 	}
-	if err := r.blame(ctx, other); err != nil {
+	if err := after.blame(ctx); err != nil {
 		return err
 	}
 	if gain, _ := other.gainOver(s); gain > 0 {
-		s.build, s.results = c.build, other.results
+		s.build, s.results = whole, other.results
 		s.explained = other.explained
 	}
 	return nil
+}
+
+// lostAlone returns the mix without the student's earlier stages. It has a result for each test
+// that has lost its points: the one that blame has seen there, or else the stage's own. lostAlone
+// returns nil if there is no such test or no such earlier stage.
+func (in *investigation) lostAlone(ctx context.Context) *stageRun {
+	s := in.stage
+	isLost := func(t TestResult) bool { return t.Outcome != "" && t.Points < t.MaxPoints }
+	if len(in.suspects) == 0 || !slices.ContainsFunc(s.results, isLost) {
+		return nil
+	}
+	mix := in.mix(ctx, in.suspects)
+	if in.fault != nil {
+		return nil
+	}
+	alone := &stageRun{Stage: s.Stage, build: mix.build, stubs: s.stubs, results: make([]TestResult, len(s.tests))}
+	for i, own := range s.results {
+		if seen, known := in.results[mix][own.Test]; known && isLost(own) {
+			alone.results[i] = seen
+		} else if isLost(own) {
+			alone.results[i] = own
+		}
+	}
+	return alone
 }
 
 // rerun gives another build its results. It runs the tests that passed or that are selected, and
