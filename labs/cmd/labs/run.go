@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -180,15 +181,16 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		return nil, err
 	}
 	began := time.Now()
-	// The student may save a file during the run, so the fingerprints are taken now.
-	fingerprint := fingerprints(here)
-	sources, ownDesign := map[string]string{}, map[string]string{}
-	for _, s := range opts.Stages {
-		sources[s.ID], ownDesign[s.ID] = fingerprint(s, ""), fingerprint(s, grade.OwnDesign)
-	}
 	if opts, err = withReference(here, opts); err != nil {
 		return nil, err
 	}
+	// The student may save a file during the run, so the code for the fingerprints is read now. The
+	// rest of the inspection overlaps with the build.
+	fingerprint := fingerprints(here)
+	stages := opts.Stages
+	inspected := sync.OnceValue(func() inspection { return inspect(here, stages, last, fingerprint) })
+	go inspected()
+	defer inspected() // waits for the goroutine
 
 	var selected func(string) bool
 	if only != nil {
@@ -208,11 +210,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		progress.Finish(&grade.Report{})
 		return nil, f.notGraded(err)
 	}
-	if here.Student {
-		r.Notices = append(r.Notices, grade.Unused(root, opts.Reference, opts.Table, opts.Stages)...)
-		r.Notices = append(r.Notices, redeclaredNotices(here)...)
-		r.Notices = append(r.Notices, staleNotices(here, last, opts.Stages[0])...)
-	}
+	r.Notices = append(r.Notices, inspected().notices...)
 	progress.Finish(r)
 
 	// A run with other seeds (opts.Args) or with the race detector is not recorded, because a
@@ -221,53 +219,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		return r, cmp.Or(progress.Summary(r), f.writeReports(r))
 	}
 	removeOutputs(root, r)
-	for _, s := range r.Stages {
-		if s.Fallback == grade.OwnDesign {
-			sources[s.Stage.ID] = ownDesign[s.Stage.ID]
-		}
-	}
-	return r, cmp.Or(progress.Summary(r), report.Record(root, r, sources, began), f.writeReports(r))
-}
-
-// redeclaredNotices warns a student who has changed a name or signature in the provided code.
-func redeclaredNotices(here *workspace.Tree) []string {
-	redeclared, err := here.Redeclared()
-	if err != nil {
-		return []string{err.Error()}
-	}
-	if len(redeclared) == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("you changed the meaning of a name in the provided code: %s. The reference relies on "+
-		"it, so finished stages may lose their points. Undo the change.", redeclared[0])}
-}
-
-// staleNotices warns a student who has edited the code of a passed stage that comes before s.
-func staleNotices(here *workspace.Tree, last *report.Last, s course.Stage) []string {
-	passed := slices.DeleteFunc(course.Before(here.Stages(), s.ID), func(s course.Stage) bool {
-		return !last.Passed(s)
-	})
-	var targets []string
-	for _, l := range last.Lines(passed, fingerprints(here)) {
-		if l.Note == report.EditedSince {
-			targets = append(targets, "project"+l.Stage)
-		}
-	}
-	if len(targets) == 0 {
-		return nil
-	}
-	return []string{"an earlier stage's code has changed. To check its points: make " + strings.Join(targets, " ")}
-}
-
-// fingerprints returns a function that calls grade.Fingerprint for the tree's current code.
-func fingerprints(here *workspace.Tree) func(course.Stage, grade.Fallback) string {
-	code, err := here.Collect()
-	return func(s course.Stage, counted grade.Fallback) string {
-		if err != nil {
-			return "" // running the tests reports the error
-		}
-		return grade.Fingerprint(here.Root, code, s, counted)
-	}
+	return r, cmp.Or(progress.Summary(r), report.Record(root, r, inspected().tested(r), began), f.writeReports(r))
 }
 
 // withReference returns opts with the tree and its reference set. Each stage's tests then run

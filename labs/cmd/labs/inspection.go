@@ -1,0 +1,99 @@
+// What a run learns about the student's code without testing it.
+
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/report"
+	"tinykv/labs/internal/workspace"
+)
+
+// inspection describes the code that a run tests.
+type inspection struct {
+	// These fields hold the stages' fingerprints by ID. Only the run can tell which of them counts.
+	usual, ownDesign map[string]string
+	notices          []string // for the student
+}
+
+// inspect inspects a tree for a run of some stages. last holds the results of the earlier runs.
+func inspect(here *workspace.Tree, stages []course.Stage, last *report.Last, fingerprint fingerprinter) inspection {
+	in := inspection{usual: map[string]string{}, ownDesign: map[string]string{}}
+	for _, s := range stages {
+		in.usual[s.ID], in.ownDesign[s.ID] = fingerprint(s, ""), fingerprint(s, grade.OwnDesign)
+	}
+	if here.Student {
+		in.notices = slices.Concat(unusedNotices(here, stages), redeclaredNotices(here),
+			staleNotices(here, last, stages[0], fingerprint))
+	}
+	return in
+}
+
+// tested returns the fingerprints of what a run has tested, by stage ID.
+func (in inspection) tested(r *grade.Report) map[string]string {
+	tested := map[string]string{}
+	for _, s := range r.Stages {
+		tested[s.Stage.ID] = in.usual[s.Stage.ID]
+		if s.Fallback == grade.OwnDesign {
+			tested[s.Stage.ID] = in.ownDesign[s.Stage.ID]
+		}
+	}
+	return tested
+}
+
+// unusedNotices warns a student about changes that a grader would leave out.
+func unusedNotices(here *workspace.Tree, tested []course.Stage) []string {
+	reference, err := here.Reference()
+	if err != nil {
+		return []string{err.Error()}
+	}
+	return grade.Unused(here.Root, reference, here.Stages(), tested)
+}
+
+// redeclaredNotices warns a student who has changed a name or signature in the provided code.
+func redeclaredNotices(here *workspace.Tree) []string {
+	redeclared, err := here.Redeclared()
+	if err != nil {
+		return []string{err.Error()}
+	}
+	if len(redeclared) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("you changed the meaning of a name in the provided code: %s. The reference relies on "+
+		"it, so finished stages may lose their points. Undo the change.", redeclared[0])}
+}
+
+// staleNotices warns a student who has edited the code of a passed stage that comes before s.
+func staleNotices(here *workspace.Tree, last *report.Last, s course.Stage, fingerprint fingerprinter) []string {
+	passed := slices.DeleteFunc(course.Before(here.Stages(), s.ID), func(s course.Stage) bool {
+		return !last.Passed(s)
+	})
+	var targets []string
+	for _, l := range last.Lines(passed, fingerprint) {
+		if l.Note == report.EditedSince {
+			targets = append(targets, "project"+l.Stage)
+		}
+	}
+	if len(targets) == 0 {
+		return nil
+	}
+	return []string{"an earlier stage's code has changed. To check its points: make " + strings.Join(targets, " ")}
+}
+
+// fingerprinter calls grade.Fingerprint for one version of the student's code.
+type fingerprinter = func(course.Stage, grade.Fallback) string
+
+// fingerprints returns the fingerprinter for the tree's current code.
+func fingerprints(here *workspace.Tree) fingerprinter {
+	code, err := here.Collect()
+	return func(s course.Stage, counted grade.Fallback) string {
+		if err != nil {
+			return "" // running the tests reports the error
+		}
+		return grade.Fingerprint(here.Root, code, s, counted)
+	}
+}
