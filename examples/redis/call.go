@@ -52,9 +52,12 @@ func (c *call) run(req request) reply {
 	return answer
 }
 
-// save writes the meta pairs of the keys the command has changed.
+// save writes the rank trees and meta pairs of the keys the command has changed.
 func (c *call) save() {
 	for _, o := range c.objects {
+		if len(o.indexChanges) > 0 {
+			c.updateTree(o)
+		}
 		if o.changed {
 			c.t.store(o)
 		}

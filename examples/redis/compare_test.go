@@ -311,11 +311,13 @@ func TestGeneratedCommandsGetTheRepliesOfRedis(t *testing.T) {
 	}
 	cluster := testcluster.Start(t, 1)
 	addr := startFront(t, cluster)
+	// The generated sorted sets are small, so only the second front gives them rank trees.
+	addrs := []string{addr, testcluster.Serve(t, withShape(newServer(cluster.Client), tinyShape))}
 	var streams sync.WaitGroup
 	for db := range databases { // each database has its own sequence of commands
 		streams.Go(func() {
 			t.Run(fmt.Sprint("db", db), func(t *testing.T) {
-				compareStream(t, comparison{ours: dial(t, addr), theirs: dial(t, original)}, db)
+				compareStream(t, comparison{ours: dial(t, addrs[db%2]), theirs: dial(t, original)}, db)
 			})
 		})
 	}

@@ -60,6 +60,7 @@ type redisJob = growth.Job[redisServer]
 func repeating(name string, size int, load, item string, times int, command string) redisJob {
 	return redisJob{Name: name, Size: size, Prepare: func(s redisServer, in growth.Input) func() {
 		keys := s.load(in, load, item)
+		s.sweep() // the first pass in a new cluster also counts the keys
 		return func() {
 			for range times {
 				s.must("%s", strings.ReplaceAll(command, "#", keys[in.IntN(in.N)]))
@@ -72,6 +73,9 @@ func repeating(name string, size int, load, item string, times int, command stri
 var redisJobs = []redisJob{
 	{Name: "`MSET` n keys", Size: 10000, Prepare: func(s redisServer, in growth.Input) func() {
 		return func() { s.load(in, "MSET", "# $") }
+	}},
+	{Name: "`ZADD` n members", Size: 5000, Prepare: func(s redisServer, in growth.Input) func() {
+		return func() { s.load(in, "ZADD z", "$ #") }
 	}},
 	{Name: "n keys expire", Size: 2000, Prepare: func(s redisServer, in growth.Input) func() {
 		for chunk := range slices.Chunk(in.Keys(), 500) {
@@ -110,8 +114,10 @@ var redisJobs = []redisJob{
 	repeating("500 `LPOP` among n", 5000, "RPUSH l", "#", 500, "LPOP l"),
 	repeating("500 `SPOP` among n", 5000, "SADD s", "#", 500, "SPOP s"),
 	repeating("500 `ZREVRANGE` of 10 among n", 5000, "ZADD z", "$ #", 500, "ZREVRANGE z 0 9"),
-	repeating("50 `ZRANK` among n", 5000, "ZADD z", "$ #", 50, "ZRANK z #"),
-	repeating("20 `DBSIZE` of n keys", 5000, "MSET", "# $", 20, "DBSIZE"),
+	repeating("500 `ZRANK` among n", 5000, "ZADD z", "$ #", 500, "ZRANK z #"),
+	repeating("500 `ZCOUNT` of half of n", 5000, "ZADD z", "$ #", 500, "ZCOUNT z 250000000 750000000"),
+	repeating("500 `ZINCRBY` among n", 5000, "ZADD z", "$ #", 500, "ZINCRBY z 1000000 #"),
+	repeating("200 `DBSIZE` of n keys", 5000, "MSET", "# $", 200, "DBSIZE"),
 }
 
 func TestGrowthTable(t *testing.T) {

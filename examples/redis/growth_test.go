@@ -140,6 +140,18 @@ func TestRequestForAFewMembersScansAFewPairs(t *testing.T) {
 	assert.Less(t, s.pairs.Load(), int64(5*100), "a block of 100 pops")
 }
 
+func TestMemoryUsageIsEstimatedFromASample(t *testing.T) {
+	s := startScanCounter(t)
+	s.do(withMany("rpush l", "%04d", 10*memorySamples))
+	size := 0
+	for _, pair := range dataPairs(t, s.kv) {
+		size += len(pair.Key) + len(pair.Value)
+	}
+	s.pairs.Store(0)
+	assert.Equal(t, integer(size), s.do("memory usage l"))
+	assert.EqualValues(t, memorySamples, s.pairs.Load())
+}
+
 func TestHugeReplyIsRefused(t *testing.T) {
 	c := dial(t, startFront(t, testcluster.Start(t, 1)))
 	value := strings.Repeat("v", 5_000_000)

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -131,6 +132,13 @@ func storedPairs(t *testing.T, c *client.Client, prefix string) (pairs []client.
 		pairs = t.scan(withPrefix(prefix), ascending, 1<<30)
 	}))
 	return pairs
+}
+
+// dataPairs returns all of the front's pairs except for the key counts.
+func dataPairs(t *testing.T, c *client.Client) []client.Pair {
+	return slices.DeleteFunc(storedPairs(t, c, "redis/"), func(pair client.Pair) bool {
+		return string(pair.Key) == baseKey || strings.HasPrefix(string(pair.Key), gapPrefix)
+	})
 }
 
 // sweepAll runs the sweeper until it has freed all deleted and expired keys.

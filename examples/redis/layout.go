@@ -9,9 +9,11 @@
 //	e id f hash field      → the value of a hash's field; nothing for a set's member; the score of a sorted set's member
 //	e id p position        → an element of a list
 //	e id s score member    → nothing: the order of a sorted set
+//	e id t node            → a node in a large sorted set's rank tree: see rank_tree.go
 //	g id                   → nothing: the elements of this collection are garbage
 //	x time meta-key        → nothing: the key expires then
-//	k number               is only ever locked: see gapCount
+//	k number               → a gap, with a key count for each database: see gapCount
+//	c                      → the base for those counts: see key_count.go
 //
 // Elements belong to an id rather than a name, so DEL and RENAME take constant time: they change
 // only meta pairs.
@@ -33,12 +35,17 @@ const (
 	garbagePrefix = "redis/g"
 	expiryPrefix  = "redis/x"
 	gapPrefix     = "redis/k"
+	baseKey       = "redis/c"
 )
 
-// gapCount is the number of gap keys. A gap key has no value, and stands for a subset of the keys
-// that don't exist yet. A transaction that creates a key locks that key's gap. One that lists keys
-// and writes locks all gaps, so it can't miss a new key. With fewer gaps, unrelated new keys would
-// conflict more often. The number is odd because all hashes are.
+func errForeignPair(prefix string) error {
+	return fmt.Errorf("another program has written a pair under prefix %q", prefix)
+}
+
+// gapCount is the number of gap keys. A gap key stands for a subset of all possible keys. A
+// transaction that creates or deletes a key writes that key's gap. One that lists keys and writes
+// locks all gaps, so it can't miss a new key. With fewer gaps, unrelated new keys would conflict
+// more often, and with more, DBSIZE would read more. The number is odd because all hashes are.
 const gapCount = 1021
 
 // gapKey returns the gap key for a hash.
@@ -88,15 +95,19 @@ type meta struct {
 	value  string // the string, or the collection's id
 
 	first, last string // the outermost entries in a sorted set's index, or "" if they are unknown
+	hasTree     bool   // whether a sorted set has a rank tree
 }
 
 // metaHeaderBytes is the size of an encoded meta without its value: one byte for the kind, and 8
 // each for expiry, count and head.
 const metaHeaderBytes = 1 + 3*8
 
-// hasEnds is a bit in the kind of an encoded meta. It means that the id is followed by the length
-// of meta.first, by meta.first, and by meta.last.
-const hasEnds = 0x80
+// Flags in the kind of an encoded meta.
+const (
+	endsFlag = 0x80 // the id is followed by the length of meta.first, by meta.first, and by meta.last
+	treeFlag = 0x40 // meta.hasTree
+	kindMask = 0x3f
+)
 
 // idBytes is the size of a collection's id.
 const idBytes = 8 + 4
@@ -105,8 +116,11 @@ func (m meta) exists() bool { return m.kind == kindString || m.count > 0 }
 
 func (m meta) encode() string {
 	first, ends := byte(m.kind), ""
+	if m.hasTree {
+		first |= treeFlag
+	}
 	if m.first != "" {
-		first |= hasEnds
+		first |= endsFlag
 		ends = encodeInt(int64(len(m.first))) + m.first + m.last
 	}
 	return string([]byte{first}) + encodeInt(m.expiry) + encodeInt(m.count) + encodeInt(m.head) + m.value + ends
@@ -114,17 +128,19 @@ func (m meta) encode() string {
 
 // decodeMeta is the inverse of meta.encode. It reports whether b is valid.
 func decodeMeta(b []byte) (m meta, valid bool) {
-	if len(b) < metaHeaderBytes || kind(b[0]&^hasEnds) > kindSortedSet {
+	if len(b) < metaHeaderBytes || kind(b[0]&kindMask) > kindSortedSet {
 		return meta{}, b == nil
 	}
 	m = meta{
-		kind:   kind(b[0] &^ hasEnds),
+		kind:   kind(b[0] & kindMask),
 		expiry: decodeInt(b[1:]),
 		count:  decodeInt(b[9:]),
 		head:   decodeInt(b[17:]),
 		value:  string(b[metaHeaderBytes:]),
+
+		hasTree: b[0]&treeFlag != 0,
 	}
-	if b[0]&hasEnds == 0 {
+	if b[0]&endsFlag == 0 {
 		return m, true
 	}
 	if len(m.value) < idBytes+8 {
@@ -162,6 +178,14 @@ type table string
 // keysOf returns the table of a database's meta pairs.
 func keysOf(db byte) table { return table(metaPrefix + string([]byte{db})) }
 
+// databaseOf returns the database in a meta key. The result is out of range if there is none.
+func databaseOf(metaKey string) byte {
+	if len(metaKey) <= len(metaPrefix) {
+		return databases
+	}
+	return metaKey[len(metaPrefix)]
+}
+
 // key returns the key of the pair for name: the prefix, the 8-byte hash, and the name.
 func (t table) key(name string) string { return string(t) + encodeInt(hashOf(name)) + name }
 
@@ -182,11 +206,20 @@ func (m meta) position(i int64) string { return elementPrefix + m.value + "p" + 
 // scorePrefix returns the prefix of the pairs that order a sorted set by score.
 func (m meta) scorePrefix() string { return elementPrefix + m.value + "s" }
 
+// nodeKey returns the key of a node in a sorted set's rank tree.
+func (m meta) nodeKey(id string) string { return elementPrefix + m.value + "t" + id }
+
 // expiryKey returns the key that tells the sweeper (sweep.go) when a Redis key expires.
 func expiryKey(at int64, metaKey string) string { return expiryPrefix + encodeInt(at) + metaKey }
 
-// newID returns a unique collection id. It consists of the transaction's start timestamp, which
-// never repeats, and a per-transaction counter.
+// expiringKey returns the meta key in a key from expiryKey.
+func expiringKey(key []byte) string { return string(key[len(expiryKey(0, "")):]) }
+
+// expiredBy returns the span of the expiry index for the keys that have expired by a given time.
+func expiredBy(now int64) span { return span{expiryPrefix, expiryKey(now, "")} }
+
+// newID returns a unique id for a collection or a node. It consists of the transaction's start
+// timestamp, which never repeats, and a per-transaction counter.
 func (t *transaction) newID() string {
 	t.ids++
 	id := binary.BigEndian.AppendUint64(nil, t.txn.StartTS())
@@ -204,6 +237,9 @@ type object struct {
 	// changed means that the meta pair must be written. Changing an element also sets it, so that
 	// any two transactions that change the key conflict (invariant 2 in main.go).
 	changed bool
+	counted bool // whether the key counts include this key
+
+	indexChanges []indexChange // the command's changes to a sorted set's index
 }
 
 // load returns the object for a meta key. If the key has expired, load deletes it, even for a
@@ -213,22 +249,29 @@ func (t *transaction) load(metaKey string) *object {
 	t.readMetas(metaKey)
 	stored, valid := decodeMeta(t.metas[metaKey])
 	if !valid {
-		t.abort(fmt.Errorf("another program has written a pair under prefix %q", metaPrefix))
+		t.abort(errForeignPair(metaPrefix))
 	}
-	o := &object{metaKey: metaKey, stored: stored}
+	o := &object{metaKey: metaKey, stored: stored, counted: stored.exists()}
 	if !t.isPast(o.stored.expiry) {
 		o.meta = o.stored
 		return o
 	}
-	wrote := t.wrote
-	t.store(o)
-	t.wrote = wrote // the deletion doesn't depend on other keys, so it is no reason to lock them
+	t.asUpkeep(func() { t.store(o) })
 	return o
 }
 
-// store writes an object's meta pair and replaces its entry in the expiry index. For a missing key
-// or an empty collection, it deletes the meta pair.
+// store writes an object's meta pair, replaces its entry in the expiry index, and updates the key
+// counts. For a missing key or an empty collection, it deletes the meta pair.
 func (t *transaction) store(o *object) {
+	switch {
+	case o.exists() && !o.counted:
+		t.countKey(o.metaKey, 1)
+	case !o.exists() && o.counted:
+		t.countKey(o.metaKey, -1)
+	case o.exists() && t.isPast(o.expiry): // in effect a deletion, so it must conflict like one
+		t.countKey(o.metaKey, 0)
+	}
+	o.counted = o.exists()
 	if t.isPast(o.stored.expiry) {
 		t.discard(o.stored)
 	}
@@ -242,9 +285,6 @@ func (t *transaction) store(o *object) {
 	}
 	if o.expiry != 0 {
 		t.set(expiryKey(o.expiry, o.metaKey), "")
-	}
-	if o.stored.kind == kindNone { // the pair is new
-		t.read = append(t.read, gapKey(hashOf(o.metaKey)))
 	}
 	value := o.encode()
 	t.metas[o.metaKey] = []byte(value)

@@ -10,7 +10,7 @@
 //	sweep.go         frees the space of deleted and expired keys
 //
 // The commands themselves are in keys.go, strings.go, hashes.go, sets.go, lists.go, sorted_sets.go
-// with score_index.go, scan.go and server.go.
+// with score_index.go and rank_tree.go, scan.go, key_count.go and server.go.
 //
 // # Invariants
 //

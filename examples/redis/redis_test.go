@@ -113,7 +113,7 @@ func TestDeleteLeavesTheElementsToTheSweeper(t *testing.T) {
 	assert.Equal(t, ":1", c.doAll("del large; sadd large new; scard large"))
 	assert.Len(t, storedPairs(t, cluster.Client, elementPrefix), size+1, "before the sweep")
 	sweepAll(t, cluster.Client)
-	assert.Len(t, storedPairs(t, cluster.Client, "redis/"), 2, "after the sweep: the new set and its member")
+	assert.Len(t, dataPairs(t, cluster.Client), 2, "after the sweep: the new set and its member")
 }
 
 // A string and a renamed sorted set expire after a millisecond. A third key has its expiry removed.
@@ -122,7 +122,7 @@ func TestSweeperFreesExpiredKeys(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	c := dial(t, startFront(t, cluster))
 	c.doAll("multi; set s 1 px 1; zadd z 1 a; pexpire z 1; rename z renamed; set kept 1 px 1; persist kept; exec")
-	assert.Eventually(t, func() bool { return len(storedPairs(t, cluster.Client, "redis/")) == 1 },
+	assert.Eventually(t, func() bool { return len(dataPairs(t, cluster.Client)) == 1 },
 		testcluster.Timeout, 50*time.Millisecond)
 	assert.Equal(t, []any{"$kept"}, c.do("keys", "*"))
 }
@@ -159,7 +159,7 @@ func TestOversizedCommandIsRefusedAndWritesNothing(t *testing.T) {
 	c.doAll("multi; set a 1")
 	c.do("set", "b", huge)
 	assert.Regexp(t, "^-EXECABORT ", c.do("exec"))
-	assert.Empty(t, storedPairs(t, cluster.Client, "redis/"))
+	assert.Empty(t, dataPairs(t, cluster.Client))
 	assert.Equal(t, "+OK", c.do("set", "largest", huge[1:]))
 }
 

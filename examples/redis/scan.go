@@ -1,4 +1,4 @@
-// Commands that iterate over many keys or fields: the SCAN family, KEYS, DBSIZE and FLUSHDB.
+// Commands that iterate over many keys or fields: the SCAN family, KEYS and FLUSHDB.
 
 package main
 
@@ -31,8 +31,6 @@ func (c *call) existing(pairs []client.Pair) (objects []*object) {
 func (c *call) everyKey(prefix table) []*object {
 	return c.existing(c.t.scan(withPrefix(string(prefix)), ascending, math.MaxInt))
 }
-
-func dbSize(c *call) reply { return integer(len(c.everyKey(keysOf(c.db)))) }
 
 func keys(c *call) reply {
 	var names []string

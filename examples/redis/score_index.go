@@ -1,6 +1,5 @@
 // How a sorted set is stored. Each member is two pairs: a field holding its score, and an entry in
-// an index ordered by score and member. The index doesn't store ranks, so finding a member's rank
-// means reading all the members before it.
+// an index ordered by score and member. The index doesn't store ranks: see rank_tree.go.
 //
 // The meta pair records the first and the last entry. A set that is used as a queue leaves a trail
 // of deleted entries beyond them, and each ZPOPMIN would otherwise have to pass over that trail.
@@ -54,6 +53,7 @@ func (c *call) members(o *object, s span, d direction, limit int64) (members []m
 // addEntry adds a member to the index. The member must already have its field.
 func (c *call) addEntry(o *object, m member) {
 	c.put(o, o.indexKey(m), "")
+	o.indexChanges = append(o.indexChanges, indexChange{o.indexKey(m), 1})
 	switch {
 	case o.count == 1:
 		o.first, o.last = m.entry(), m.entry()
@@ -62,10 +62,16 @@ func (c *call) addEntry(o *object, m member) {
 	}
 }
 
+// removeEntry removes a member from the index. The caller must then call findEnds.
+func (c *call) removeEntry(o *object, m member) {
+	c.remove(o, o.indexKey(m))
+	o.indexChanges = append(o.indexChanges, indexChange{o.indexKey(m), -1})
+}
+
 func (c *call) removeMembers(o *object, members []member) {
 	for _, m := range members {
 		c.removeField(o, m.name)
-		c.remove(o, o.indexKey(m))
+		c.removeEntry(o, m)
 	}
 	c.findEnds(o, members)
 }

@@ -6,7 +6,6 @@ package main
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -88,7 +87,11 @@ func info(c *call) reply {
 		"# Persistence\r\nloading:0\r\n\r\n# Replication\r\nrole:master\r\n")
 }
 
-// memory implements MEMORY USAGE. It returns the total size of a key's pairs, in bytes.
+// memorySamples is how many of a collection's elements MEMORY USAGE reads.
+const memorySamples = 64
+
+// memory implements MEMORY USAGE. It returns the total size of a key's pairs, in bytes. Like Redis,
+// it estimates the size of a large collection from a sample.
 func memory(c *call) reply {
 	if !strings.EqualFold(c.args[0], "usage") || len(c.args) != 2 {
 		return c.refuseSubcommand()
@@ -98,10 +101,19 @@ func memory(c *call) reply {
 		return c.null()
 	}
 	size := len(o.metaKey) + len(o.encode())
-	if o.count > 0 {
-		for _, pair := range c.t.scan(withPrefix(elementPrefix+o.value), ascending, math.MaxInt) {
-			size += len(pair.Key) + len(pair.Value)
+	if o.kind == kindString {
+		return integer(size)
+	}
+	elements := withPrefix(elementPrefix + o.value)
+	if sample := c.t.scan(elements, ascending, min(o.count, memorySamples)); len(sample) > 0 {
+		sampled := 0
+		for _, pair := range sample {
+			sampled += len(pair.Key) + len(pair.Value)
 		}
+		if o.kind == kindSortedSet {
+			sampled *= 2 // a member's index entry is about as large as its field
+		}
+		size += sampled * int(o.count) / len(sample)
 	}
 	return integer(size)
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"strings"
 	"time"
@@ -202,8 +201,14 @@ func (s *session) watch(ctx context.Context, keys []string) reply {
 			return failure(err)
 		}
 	}
-	maps.Copy(found, s.watched) // a key's first WATCH takes precedence
-	s.watched = found
+	if s.watched == nil {
+		s.watched = map[string]watch{}
+	}
+	for key, w := range found {
+		if _, earlier := s.watched[key]; !earlier { // a key's first WATCH takes precedence
+			s.watched[key] = w
+		}
+	}
 	return ok
 }
 

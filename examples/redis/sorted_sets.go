@@ -91,7 +91,7 @@ func zadd(c *call) reply {
 		// Write the field and move the member's index entry.
 		if found {
 			moved = append(moved, member{oldEncoded, name})
-			c.remove(o, o.indexKey(member{oldEncoded, name}))
+			c.removeEntry(o, member{oldEncoded, name})
 		}
 		c.setField(o, known, name, encodeScore(score))
 		c.addEntry(o, member{encodeScore(score), name})
@@ -143,10 +143,10 @@ func zrank(d direction) handler {
 		}
 		key := o.indexKey(member{score, name})
 		if d == ascending {
-			return integer(len(c.members(o, span{o.scorePrefix(), key}, d, o.count)))
+			return integer(c.countMembers(o, o.root(), span{o.scorePrefix(), key}))
 		}
-		itself := 1
-		return integer(len(c.members(o, withPrefix(o.scorePrefix()).from(key), d, o.count)) - itself)
+		const itself = 1
+		return integer(c.countMembers(o, o.root(), o.root().from(key)) - itself)
 	}
 }
 
@@ -226,63 +226,60 @@ func (c *call) lexBound(text string, upper bool) bound {
 	return bound{prefix: text[1:]}
 }
 
+// bounds parses the scores or names in the second and third arguments.
+func (c *call) bounds(s selection) (low, high bound) {
+	from, to := c.args[1], c.args[2]
+	if s.direction == descending {
+		from, to = to, from // these commands take the upper bound first
+	}
+	if s.by == byScore {
+		return c.scoreBound(from, lowerBound), c.scoreBound(to, upperBound)
+	}
+	return c.lexBound(from, lowerBound), c.lexBound(to, upperBound)
+}
+
+// between returns the span of the index between two bounds, and reports whether there is one. The
+// index is ordered by name only if all members have the same score.
+func (c *call) between(o *object, by rangeKind, low, high bound) (s span, ordered bool) {
+	base := o.scorePrefix()
+	if by == byLex {
+		first := c.members(o, withPrefix(base), ascending, 1)
+		last := c.members(o, withPrefix(base), descending, 1)
+		if len(first) == 0 || len(last) == 0 { // the set is empty, or the transaction has failed
+			return span{}, true
+		}
+		if first[0].score != last[0].score {
+			return span{}, false
+		}
+		base += first[0].score
+	}
+	return span{low.key(base), high.key(base)}, true
+}
+
 // selectMembers returns the sorted set named by the first argument, and its members between the
 // bounds in the second and third arguments. s says how to interpret the bounds.
 func (c *call) selectMembers(s selection) (*object, []member) {
-	// Parse the bounds: ranks into start and stop, scores or names into low and high.
-	from, to := c.args[1], c.args[2]
-	if s.direction == descending && s.by != byRank {
-		from, to = to, from // these commands take the upper bound first
-	}
-	var start, stop int64
-	low, high := bound{}, bound{after: true} // the whole index
-	switch s.by {
-	case byRank:
-		start, stop = c.int(from), c.int(to)
-	case byScore:
-		low = c.scoreBound(from, lowerBound)
-		high = c.scoreBound(to, upperBound)
-	case byLex:
-		low = c.lexBound(from, lowerBound)
-		high = c.lexBound(to, upperBound)
+	if s.by == byRank {
+		start, stop := c.int(c.args[1]), c.int(c.args[2])
+		o := c.collection(c.args[0], kindSortedSet)
+		offset, limit := indexRange(start, stop, o.count)
+		return o, c.membersByRank(o, s.direction, offset, limit)
 	}
 
-	// Convert a rank range to an offset and a limit. Clamp both to the size of the set.
+	low, high := c.bounds(s)
 	o := c.collection(c.args[0], kindSortedSet)
-	base := o.scorePrefix()
-	if s.by == byRank {
-		s.offset, s.limit = indexRange(start, stop, o.count)
-	}
 	if s.limit < 0 || s.limit > o.count {
 		s.limit = o.count
 	}
 	if s.offset < 0 || s.offset >= o.count {
 		return o, nil
 	}
-
-	// Read a range of ranks from the nearer end.
-	if fromOtherEnd := o.count - s.offset; s.by == byRank && fromOtherEnd < s.offset+s.limit {
-		members := c.members(o, withPrefix(base), !s.direction, fromOtherEnd)
-		slices.Reverse(members)
-		return o, members[:min(int(s.limit), len(members))]
+	selected, ordered := c.between(o, s.by, low, high)
+	if !ordered {
+		all := c.members(o, withPrefix(o.scorePrefix()), s.direction, o.count)
+		return o, walkByLex(all, low, high, s)
 	}
-
-	// The index is ordered by name only if all members have the same score. In that case the score
-	// is part of the common prefix.
-	if s.by == byLex {
-		first := c.members(o, withPrefix(base), ascending, 1)
-		last := c.members(o, withPrefix(base), descending, 1)
-		if len(first) == 0 || len(last) == 0 { // the transaction has failed
-			return o, nil
-		}
-		if first[0].score != last[0].score {
-			all := c.members(o, withPrefix(base), s.direction, o.count)
-			return o, walkByLex(all, low, high, s)
-		}
-		base += first[0].score
-	}
-
-	members := c.members(o, span{low.key(base), high.key(base)}, s.direction, s.offset+s.limit)
+	members := c.members(o, selected, s.direction, s.offset+s.limit)
 	return o, members[min(int(s.offset), len(members)):]
 }
 
@@ -352,7 +349,13 @@ func zrange(by rangeKind, d direction) handler {
 
 func zcount(by rangeKind) handler {
 	return func(c *call) reply {
-		_, members := c.selectMembers(selection{by: by, limit: -1})
+		s := selection{by: by, limit: -1}
+		low, high := c.bounds(s)
+		o := c.collection(c.args[0], kindSortedSet)
+		if selected, ordered := c.between(o, by, low, high); ordered {
+			return integer(c.countMembers(o, o.root(), selected))
+		}
+		_, members := c.selectMembers(s)
 		return integer(len(members))
 	}
 }

@@ -36,6 +36,10 @@ func (s *server) Sweep(ctx context.Context) (more bool, err error) {
 		s.swept = next
 	default:
 		s.swept = sweepPosition{}
+		if !s.hasBase {
+			err = s.ensureBase(ctx)
+			s.hasBase = err == nil
+		}
 	}
 	return more, err
 }
@@ -43,18 +47,19 @@ func (s *server) Sweep(ctx context.Context) (more bool, err error) {
 // deleteExpired deletes some expired keys, advances at, and reports whether there may be more.
 func (t *transaction) deleteExpired(at *sweepPosition) (more bool) {
 	var metaKeys []string
-	// A key in the expiry index consists of a prefix, a time, and the meta key.
-	metaKeyOffset := len(expiryKey(0, ""))
-	beforeNow := span{expiryPrefix, expiryKey(t.now, "")}
-	for _, pair := range t.scan(beforeNow.from(at.expiry), ascending, sweptKeys) {
+	for _, pair := range t.scan(expiredBy(t.now).from(at.expiry), ascending, sweptKeys) {
 		at.expiry = string(pair.Key)
-		metaKeys = append(metaKeys, at.expiry[metaKeyOffset:])
+		metaKeys = append(metaKeys, expiringKey(pair.Key))
 	}
+	t.deleteIfExpired(metaKeys)
+	return len(metaKeys) == sweptKeys
+}
+
+func (t *transaction) deleteIfExpired(metaKeys []string) {
 	t.readMetas(metaKeys...)
 	for _, key := range metaKeys {
 		t.load(key) // deletes an expired key
 	}
-	return len(metaKeys) == sweptKeys
 }
 
 // deleteGarbage deletes some elements of deleted collections, advances at, and reports whether

@@ -35,10 +35,12 @@ type server struct {
 	latches [latchCount]chan struct{} // indexed by key hash; a latch is held while its channel is full
 	config  sync.Map                  // settings changed by CONFIG SET
 	swept   sweepPosition             // used only by Sweep
+	hasBase bool                      // used only by Sweep: the base pair is known to exist
+	shape   treeShape
 }
 
 func newServer(c *client.Client) *server {
-	s := &server{client: c}
+	s := &server{client: c, shape: defaultShape}
 	for i := range s.latches {
 		s.latches[i] = make(chan struct{}, 1)
 	}
@@ -116,14 +118,10 @@ func (s *server) transact(ctx context.Context, keys []string, f func(*transactio
 	var listedAt int64 // the time at which an earlier attempt listed the keys, or 0
 	return s.client.Run(ctx, func(txn *client.Txn) error {
 		attempts++
-		t := &transaction{
-			server: s,
-			ctx:    ctx,
-			txn:    txn,
-			now:    cmp.Or(listedAt, int64(txn.StartTS()>>logicalBits)),
-			metas:  map[string][]byte{},
-		}
+		t := s.newTransaction(ctx, txn)
+		t.now = cmp.Or(listedAt, t.now)
 		f(t)
+		t.saveCounts()
 		if t.err != nil {
 			return t.err
 		}
@@ -183,12 +181,32 @@ type transaction struct {
 	metas   map[string][]byte // the meta pairs it has read or written; nil means the pair is missing
 	read    [][]byte          // keys to lock if it writes
 	written [][]byte          // keys it has set or deleted
-	listed  bool              // it has scanned the keys, so it depends on the absence of all others
+	listed  bool              // it has listed or counted the keys, so it depends on all gaps
 	wrote   bool
 	ids     uint32 // how many ids newID has returned
 	err     error
 
-	replyBytes int // the size of the replies so far
+	unsavedCounts map[string]keyCounts // by gap key: the changes that saveCounts has yet to write
+	replyBytes    int                  // the size of the replies so far
+}
+
+func (s *server) newTransaction(ctx context.Context, txn *client.Txn) *transaction {
+	return &transaction{
+		server:        s,
+		ctx:           ctx,
+		txn:           txn,
+		now:           int64(txn.StartTS() >> logicalBits),
+		metas:         map[string][]byte{},
+		unsavedCounts: map[string]keyCounts{},
+	}
+}
+
+// asUpkeep runs f, whose writes must not depend on the other keys that the transaction has read.
+// Such writes are no reason to lock those keys.
+func (t *transaction) asUpkeep(f func()) {
+	wrote := t.wrote
+	f()
+	t.wrote = wrote
 }
 
 // abort records err, unless there was an earlier error. A nil err has no effect.
