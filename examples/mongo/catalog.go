@@ -91,15 +91,25 @@ func (r *request) writeIndexes(c collection, indexes []index) error {
 	return r.txn.Set(c.indexesKey(), value)
 }
 
-// beginWrite returns the indexes that a write to a collection must maintain.
-func (r *request) beginWrite(c collection) (indexes []index, err error) {
+// currentIndexes is like readIndexes, but reads only once for a command that doesn't change them.
+func (r *request) currentIndexes(c collection) ([]index, error) {
 	if r.indexes == nil {
-		if indexes, err = r.readIndexes(c); err != nil {
+		indexes, err := r.readIndexes(c)
+		if err != nil {
 			return nil, err
 		}
 		r.indexes = &indexes
 	}
-	return *r.indexes, r.txn.LockAtCommit(r.guardKey(r.guard))
+	return *r.indexes, nil
+}
+
+// beginWrite returns the indexes that a write to a collection must maintain.
+func (r *request) beginWrite(c collection) ([]index, error) {
+	indexes, err := r.currentIndexes(c)
+	if err != nil {
+		return nil, err
+	}
+	return indexes, r.txn.LockAtCommit(r.guardKey(r.guard))
 }
 
 // beginPut is like beginWrite, for a write that could create a duplicate. It fails if the
@@ -115,7 +125,7 @@ func (r *request) beginPut(c collection) ([]index, error) {
 	return indexes, err
 }
 
-// createIndexes runs the "createIndexes" command.
+// createIndexes runs the "createIndexes" command. followUp then builds the ordered entries.
 //
 // Libraries such as mongoose ignore this command's errors. So if a unique index is not supported,
 // the command fails but still records the index. Inserts and updates then fail too, instead of
@@ -141,7 +151,7 @@ func createIndexes(r *request) (bson.D, error) {
 	indexes := slices.Clone(old)
 	var refusal error
 	for _, spec := range specs {
-		x := compileIndex(withField(spec, "background", missing{}))
+		x := compileIndex(withField(withField(spec, "background", missing{}), hasOrderedEntries, missing{}))
 		refusal = cmp.Or(refusal, x.unsupported)
 		i := slices.IndexFunc(indexes, func(other index) bool { return other.name == x.name })
 		switch {
@@ -194,13 +204,13 @@ func (s *server) recordFailedBuild(ctx context.Context, command bson.D, err erro
 	return translate(err).code.errorf("the build failed, so a unique index blocks writes until you drop it: %v", err)
 }
 
-// fillIndexes writes the entries of a collection's documents in new indexes.
+// fillIndexes writes the unique entries of a collection's documents in new indexes.
 func (r *request) fillIndexes(c collection, indexes []index) error {
 	if !slices.ContainsFunc(indexes, func(x index) bool { return x.unique && x.unsupported == nil }) {
 		return nil
 	}
 	owned := owners{}
-	for found, err := range r.matching(c, filter{matches: allOf[bson.D](nil), end: afterAll}, ascending) {
+	for found, err := range r.allDocuments(c) {
 		if err != nil {
 			return err
 		}
@@ -227,13 +237,13 @@ func listIndexes(r *request) (bson.D, error) {
 	indexes, err := r.readIndexes(c)
 	specs := bson.A{idIndex.spec}
 	for _, x := range indexes {
-		specs = append(specs, x.spec)
+		specs = append(specs, withField(x.spec, hasOrderedEntries, missing{}))
 	}
 	return cursorReply(0, c.namespace(), "firstBatch", specs), err
 }
 
 // dropIndexes runs the "dropIndexes" command. Its "index" field is a name, a key, or "*" for all
-// indexes.
+// indexes. followUp then removes the ordered entries.
 func dropIndexes(r *request) (bson.D, error) {
 	c := r.collection(r.name)
 	which := r.take("index")
@@ -251,7 +261,7 @@ func dropIndexes(r *request) (bson.D, error) {
 	for _, x := range old {
 		if which != "*" && which != x.name && sortKey(which) != sortKey(x.key) {
 			kept = append(kept, x)
-		} else if err := r.deletePrefix(c.entryPrefix(x.name)); err != nil {
+		} else if err := r.deleteAll(c.entryKeys(x.name)); err != nil {
 			return nil, err
 		}
 	}
@@ -268,28 +278,43 @@ func create(r *request) (bson.D, error) {
 }
 
 // drop runs the "drop" (one collection) and "dropDatabase" commands. It deletes the documents and
-// indexes in a single transaction.
+// indexes in a single transaction. followUp then removes the ordered entries.
 func drop(r *request) (bson.D, error) {
-	prefix := keyPrefix + r.db + "\x00"
-	if r.name == "drop" {
-		prefix = string(r.collection(r.name))
-	}
-	r.ignore(r.name)
-	if err := r.check(); err != nil {
+	collections, err := r.targets()
+	if err := cmp.Or(r.check(), err); err != nil {
 		return nil, err
 	}
 	if err := r.excludeWriters(); err != nil {
 		return nil, err
 	}
-	return nil, r.deletePrefix(prefix)
+	for _, c := range collections {
+		if err := r.deleteAll(span{string(c), c.allOrderedPrefix()}); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
 }
 
-// deletePrefix deletes the keys that begin with prefix, which must end with a zero byte. It
-// locks them, because a key written between the start of this attempt and its snapshot would
-// otherwise be a conflict, and a busy collection always has such a key.
-func (r *request) deletePrefix(prefix string) error {
-	end := prefix[:len(prefix)-1] + "\x01"
-	keys := client.ScanOptions{Start: []byte(prefix), End: []byte(end), KeyOnly: true}
+// targets returns the collection that a command names or, for dropDatabase, all collections.
+func (r *request) targets() (collections []collection, _ error) {
+	if r.name != "dropDatabase" {
+		return []collection{r.collection(r.name)}, nil
+	}
+	r.ignore(r.name)
+	prefix := keyPrefix + r.db + "\x00"
+	names, err := r.names(prefix)
+	for _, name := range names {
+		collections = append(collections, collection(prefix+name+"\x00"))
+	}
+	return collections, err
+}
+
+// deleteAll deletes the keys in a span. It locks them, because a key written between the start of
+// this attempt and its snapshot would otherwise be a conflict, and a busy collection always has
+// such a key.
+func (r *request) deleteAll(s span) error {
+	keys := s.options(ascending)
+	keys.KeyOnly = true
 	var deleted [][]byte
 	for pair, err := range r.txn.All(r.ctx, keys) {
 		if err == nil {

@@ -76,10 +76,11 @@ func valuesAt(value any, path []string) (values []any) {
 // filter is a compiled filter.
 type filter struct {
 	matches    func(bson.D) bool
-	start, end string // every matching document has start <= sortKey(_id) < end
+	span              // holds the sort key of every matching document's id
 	equalities bson.D // paths and their required values; an upsert adds them to its document
 
 	choices map[string]bson.A // by path; a matching document has one of these values there
+	bounds  map[string][]span // by path; a matching document has a value there within each span
 
 	// If hasCandidates is set, only documents whose ids have these sort keys can match. They are
 	// sorted. See findCandidates.
@@ -90,7 +91,7 @@ type filter struct {
 // compileFilter compiles a filter such as {a: 1, $or: [...]}. A document matches if it passes every
 // entry's test.
 func compileFilter(spec bson.D) (filter, error) {
-	f := filter{end: afterAll, choices: map[string]bson.A{}}
+	f := filter{span: allValues, choices: map[string]bson.A{}, bounds: map[string][]span{}}
 	var tests []func(bson.D) bool
 	for _, e := range spec {
 		add := f.addField
@@ -132,7 +133,7 @@ func anyOf[T any](tests []func(T) bool) func(T) bool {
 func not[T any](test func(T) bool) func(T) bool { return func(v T) bool { return !test(v) } }
 
 // addLogical compiles an $and, $or or $nor entry and returns its test. A clause that every matching
-// document must satisfy also narrows f's id range and adds to its equalities and choices.
+// document must satisfy also narrows f's id range and adds to its equalities, choices and bounds.
 func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 	clauses, _ := operand.(bson.A)
 	if op != "$and" && op != "$or" && op != "$nor" {
@@ -153,10 +154,12 @@ func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 		}
 		mustHold := op == "$and" || (op == "$or" && len(clauses) == 1)
 		if mustHold {
-			f.start = max(f.start, inner.start)
-			f.end = min(f.end, inner.end)
+			f.span = f.intersect(inner.span)
 			f.equalities = append(f.equalities, inner.equalities...)
 			maps.Copy(f.choices, inner.choices)
+			for path, bounds := range inner.bounds {
+				f.bounds[path] = append(f.bounds[path], bounds...)
+			}
 		}
 		tests = append(tests, inner.matches)
 	}
@@ -170,7 +173,7 @@ func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 }
 
 // addField compiles an entry such as {"a.b": {$gt: 1}} and returns its test. It may also narrow f's
-// id range and add to its equalities and choices.
+// id range and add to its equalities, choices and bounds.
 func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 	operators := operatorsOf(operand)
 	test, err := compileOperators(operators)
@@ -192,6 +195,10 @@ func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 		if op.Key == "$in" && !slices.ContainsFunc(list, is[bson.Regex]) {
 			f.choices[path] = list
 		}
+		// An array can't bound the entries of an index, which hold only its elements.
+		if path != "_id" && isRange(op.Key) && !is[bson.A](op.Value) {
+			f.bounds[path] = append(f.bounds[path], comparedTo(op.Key, op.Value))
+		}
 		if path == "_id" && slices.Contains([]string{"$eq", "$gt", "$gte"}, op.Key) {
 			f.start = max(f.start, sortKey(op.Value))
 		}
@@ -208,6 +215,8 @@ func is[T any](value any) bool {
 	_, has := value.(T)
 	return has
 }
+
+func isRange(op string) bool { return op == "$gt" || op == "$gte" || op == "$lt" || op == "$lte" }
 
 // isOperators reports whether a value is a document of operators.
 func isOperators(value any) bool {
@@ -246,9 +255,8 @@ func compileOperators(operators bson.D) (condition, error) {
 // because $regex takes its flags from its sibling $options.
 func compileOperator(op string, operand any, siblings bson.D) (condition, error) {
 	_, isRegex := operand.(bson.Regex)
-	isRange := op == "$gt" || op == "$gte" || op == "$lt" || op == "$lte"
 	switch {
-	case op == "$eq", isRange && !isRegex:
+	case op == "$eq", isRange(op) && !isRegex:
 		return comparison(op, operand), nil
 	case op == "$ne" && !isRegex:
 		return not(comparison("$eq", operand)), nil

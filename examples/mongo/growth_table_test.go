@@ -68,6 +68,8 @@ func findEach(path string, count int) func(mongoServer, []string) {
 	}
 }
 
+var byAge = document("age", 1)
+
 var mongoJobs = []mongoJob{
 	{Name: "insert n documents", Size: 5000, Prepare: func(s mongoServer, in growth.Input) func() {
 		return func() { s.load(in) }
@@ -84,9 +86,17 @@ var mongoJobs = []mongoJob{
 	onDocuments("index n", nil, func(s mongoServer, _ []string) { s.run(uniqueIndex(byEmail)) }),
 	onDocuments("500 finds by id among n", nil, findEach("_id", 500)),
 	onDocuments("500 finds by a unique index among n", uniqueIndex(byEmail), findEach("email", 500)),
-	onDocuments("10 finds by another index among n",
-		document("createIndexes", "c", "indexes", bson.A{document("name", "x", "key", byEmail)}),
-		findEach("email", 10)),
+	onDocuments("500 finds by another index among n", plainIndex("x", byEmail), findEach("email", 500)),
+	onDocuments("300 short ranges of an index among n", uniqueIndex(byEmail), func(s mongoServer, ids []string) {
+		for _, id := range ids[:300] {
+			s.find("filter", document("email", document("$gte", id, "$lt", id+"z")))
+		}
+	}),
+	onDocuments("200 first tens in an index's order among n", plainIndex("x", byAge), func(s mongoServer, _ []string) {
+		for range 200 {
+			s.find("sort", document("age", -1), "limit", 10)
+		}
+	}),
 }
 
 func TestGrowthTable(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"tinykv/examples/internal/testcluster"
@@ -45,8 +46,17 @@ func TestUpdateMayNotPadManyArrays(t *testing.T) {
 	assert.ErrorContains(t, err, "adds more than 1500000 nulls")
 }
 
-func TestQueryForAFewDocumentsDoesNotReadTheCollection(t *testing.T) {
-	const size = 3000
+// counted is a collection in a front that counts the pairs that it reads from the cluster.
+type counted struct {
+	*mongo.Collection
+	pairs *atomic.Int64
+}
+
+// countedSize is the number of documents in a counted collection.
+const countedSize = 6000
+
+// newCounted returns a collection with a unique index on email and several other indexes.
+func newCounted(t *testing.T) counted {
 	var pairs atomic.Int64
 	count := func(ctx context.Context, rpc client.RPC) (client.Response, error) {
 		res, err := rpc.Send(ctx)
@@ -61,29 +71,82 @@ func TestQueryForAFewDocumentsDoesNotReadTheCollection(t *testing.T) {
 	t.Cleanup(func() { counting.Close() })
 	cluster.Client = counting
 	c := connect(t, startFront(t, cluster)).Database("db").Collection("c")
-	require.NoError(t, c.Database().RunCommand(t.Context(), uniqueIndex(byEmail)).Err())
+	for _, command := range []bson.D{
+		uniqueIndex(byEmail),
+		plainIndex("half", document("half", 1)),
+		plainIndex("tags", document("tags", 1)),
+		plainIndex("score", document("score", -1)),
+		plainIndex("team", document("team", 1, "score", 1)),
+	} {
+		require.NoError(t, c.Database().RunCommand(t.Context(), command).Err())
+	}
 	var docs []bson.D
-	for i := range size {
-		docs = append(docs, document("_id", i, "email", fmt.Sprint("user", i)))
+	for i := range countedSize {
+		docs = append(docs, document("_id", i, "email", fmt.Sprint("user", i), "half", 2*i/countedSize,
+			"tags", bson.A{i, -i}, "score", i, "team", i/10))
 	}
 	_, err = c.InsertMany(t.Context(), docs)
 	require.NoError(t, err)
-	// A read that meets the insert's locks is repeated, so resolve them before counting.
-	_, err = c.CountDocuments(t.Context(), document("email", document("$exists", true)))
-	require.NoError(t, err)
+	return counted{c, &pairs}
+}
 
-	newest := options.FindOne().SetSort(document("_id", -1))
-	for want, filter := range map[int32]bson.D{
-		size - 1: {},
-		size - 2: document("_id", document("$in", bson.A{0, size - 2, size})),
-		7:        document("email", "user7"),
-		9:        document("email", document("$in", bson.A{"user8", "user9", "nobody"})),
+// find returns the number of documents that a find command with the given fields returns, and the
+// number of pairs that it reads.
+func (c counted) find(t *testing.T, fields ...any) (docs, pairs int) {
+	// A read that meets the insert's locks is repeated, so only the second run counts.
+	for range 2 {
+		c.pairs.Store(0)
+		cursor, err := c.Database().RunCommandCursor(t.Context(), document(append([]any{"find", "c"}, fields...)...))
+		require.NoError(t, err)
+		var found []bson.Raw
+		require.NoError(t, cursor.All(t.Context(), &found))
+		docs = len(found)
+	}
+	return docs, int(c.pairs.Load())
+}
+
+func TestQueryReadsPairsInProportionToItsResult(t *testing.T) {
+	c := newCounted(t)
+	in := func(values ...any) bson.D { return document("$in", bson.A(values)) }
+	where := func(pairs ...any) []any { return []any{"filter", document(pairs...)} }
+	first := func(limit int, order bson.D, pairs ...any) []any {
+		return append(where(pairs...), "sort", order, "limit", limit)
+	}
+	const few, oneTry = 100, firstEntries + 100
+	for name, query := range map[string]struct {
+		fields         []any
+		docs, maxPairs int
+	}{
+		"last id":             {first(1, document("_id", -1)), 1, 1024},
+		"ids":                 {where("_id", in(0, 5000, -1)), 2, few},
+		"unique values":       {where("email", in("user8", "user9", "nobody")), 2, few},
+		"unique range":        {where("email", document("$gt", "user998")), 1, few},
+		"value":               {where("score", 5000), 1, few},
+		"values":              {where("score", in(1, 5000, "none")), 2, few},
+		"null":                {where("score", nil), 0, few},
+		"element":             {where("tags", -5000), 1, few},
+		"range":               {where("score", document("$gte", 3000, "$lt", 3010)), 10, few},
+		"range of other type": {where("score", document("$lt", "a")), 0, few},
+		"prefix":              {where("team", 500), 10, few},
+		"prefix and range":    {where("team", in(500, 501), "score", document("$lt", 5015)), 15, oneTry},
+		"better index":        {where("half", 1, "score", 5000), 1, oneTry},
+		"shared value":        {first(1, bson.D{}, "half", 1), 1, oneTry},
+		"shared value, last":  {first(1, document("_id", -1), "half", 0), 1, oneTry},
+		"lowest":              {first(10, document("score", 1)), 10, few},
+		"highest":             {first(10, document("score", -1)), 10, few},
+		"next page":           {first(10, document("score", 1), "score", document("$gt", 3000)), 10, oneTry},
+		"lowest of many ties": {first(10, document("half", 1)), 10, 2 * few},
+		"highest of ties":     {first(10, document("half", -1)), 10, 2 * few},
+		"many values":         {where("score", document("$gte", countedSize-300)), 300, countedSize / 2},
+		"all values":          {where("score", document("$gte", 0)), countedSize, 2 * countedSize},
+		"first of all values": {first(1, bson.D{}, "score", document("$gte", 0)), 1, 1024 + oneTry},
 	} {
-		pairs.Store(0)
-		var found bson.D
-		require.NoError(t, c.FindOne(t.Context(), filter, newest).Decode(&found))
-		assert.Equal(t, want, idOf(found))
-		assert.Less(t, pairs.Load(), int64(size/2), "%v", filter)
+		t.Run(name, func(t *testing.T) {
+			docs, pairs := c.find(t, query.fields...)
+			t.Logf("%d pairs", pairs)
+			assert.Equal(t, query.docs, docs)
+			assert.LessOrEqual(t, pairs, query.maxPairs)
+		})
 	}
 }
 

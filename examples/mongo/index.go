@@ -1,6 +1,7 @@
-// Indexes. Only a unique index has entries: one key for each value in it, which holds the id of the
-// value's document. An entry works like the key of a document. Two transactions that add the same
-// value write the same key, so one of them gets a conflict.
+// Index specifications, and how a unique index is enforced. It has a unique entry for each value in
+// it: a key that holds the id of the value's document. Such an entry works like the key of a
+// document. Two transactions that add the same value write the same key, so one of them gets a
+// conflict.
 
 package main
 
@@ -15,10 +16,11 @@ import (
 
 // index is a compiled index specification.
 type index struct {
-	spec           bson.D // as listIndexes returns it
+	spec           bson.D // as it is stored
 	name           string
 	key            bson.D // the paths, each with its direction
 	unique, sparse bool
+	ordered        bool   // every document has its ordered entries, so queries may use them
 	partial        filter // selects the documents that the index covers
 	unsupported    error  // why the front can't provide this index, or nil
 }
@@ -27,6 +29,10 @@ type index struct {
 // build has failed. In a createIndexes command, it asks for the new unique indexes to be recorded
 // so.
 const buildFailed = "buildFailed"
+
+// hasOrderedEntries is a field in the stored specification of an index whose ordered entries have
+// been built. Clients neither see nor set it.
+const hasOrderedEntries = "hasOrderedEntries"
 
 func compileIndex(spec bson.D) index {
 	args := newArguments(spec)
@@ -41,6 +47,7 @@ func compileIndex(spec bson.D) index {
 		key:     required[bson.D](args, "key"),
 		unique:  isSet("unique"),
 		sparse:  isSet("sparse"),
+		ordered: isSet(hasOrderedEntries),
 		partial: args.filter(optional(args, "partialFilterExpression", bson.D{})),
 	}
 	for _, e := range x.key {
@@ -185,8 +192,8 @@ func (owned owners) claim(c collection, entries []entry) error {
 	return nil
 }
 
-// reindex replaces the entries of the documents in old with those of the documents in changed. It
-// writes nothing if that would create a duplicate.
+// reindex replaces the unique entries of the documents in old with those of the documents in
+// changed. It writes nothing if that would create a duplicate.
 func (r *request) reindex(c collection, indexes []index, old, changed []bson.D) error {
 	perDocument := make([][]entry, len(changed))
 	for i, doc := range changed {

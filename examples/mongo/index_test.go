@@ -26,6 +26,12 @@ func uniqueIndex(key bson.D, options ...any) bson.D {
 	return document("createIndexes", "c", "indexes", bson.A{spec})
 }
 
+// plainIndex returns the command that creates an index on collection c.
+func plainIndex(name string, key bson.D, options ...any) bson.D {
+	spec := document(append([]any{"name", name, "key", key}, options...)...)
+	return document("createIndexes", "c", "indexes", bson.A{spec})
+}
+
 var byEmail = document("email", int32(1))
 
 // withUniqueEmail returns a collection with a unique index. Its documents 0 and 1 have the emails a

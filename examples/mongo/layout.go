@@ -1,10 +1,11 @@
 // How documents are stored. A collection is a key range and exists as long as it has documents or
 // indexes.
 //
-//	mongo/ database 0 collection 0 sortKey(_id)         →   the document in BSON
-//	mongo/ database 0 collection 0 0xff i               →   the index specifications in BSON
-//	mongo/ database 0 collection 0 0xff e name 0 hash   →   sortKey(_id): an entry in a unique index
-//	mongo/ database 0 0xff number                       is only ever locked: see catalog.go
+//	mongo/ database 0 collection 0 sortKey(_id)           →   the document in BSON
+//	mongo/ database 0 collection 0 0xff i                 →   the index specifications in BSON
+//	mongo/ database 0 collection 0 0xff e name 0 hash     →   sortKey(_id): a unique entry; see index.go
+//	mongo/ database 0 collection 0 0xff o name 0 row id   →   sortKey(_id): an ordered entry; see entries.go
+//	mongo/ database 0 0xff number                         is only ever locked: see catalog.go
 //
 // Each 0 is a zero byte, and the spaces are not part of the key.
 
@@ -14,6 +15,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -44,6 +46,9 @@ const (
 	rankTimestamp
 	rankRegex
 )
+
+// emptyArrayKey stands for an empty array in a sort, where MongoDB puts it before null.
+const emptyArrayKey = string(rune(rankNull - 1))
 
 // sortKey returns bytes that sort the way MongoDB sorts values. 1 and 1.0 have the same key. All
 // comparisons use sortKey.
@@ -94,9 +99,18 @@ func sortKey(value any) string {
 	case bson.Timestamp:
 		return key(rankTimestamp, orderedInt(int64(v.T)), orderedInt(int64(v.I)))
 	case bson.Regex:
-		return key(rankRegex, terminated(v.Pattern), terminated(v.Options))
+		options := slices.Sorted(slices.Values([]rune(v.Options))) // as they are stored
+		return key(rankRegex, terminated(v.Pattern), terminated(string(options)))
 	}
 	panic(fmt.Sprintf("checkDocument let a %T through", value))
+}
+
+func sortKeys(values bson.A) []string {
+	keys := make([]string, len(values))
+	for i, value := range values {
+		keys[i] = sortKey(value)
+	}
+	return keys
 }
 
 // orderedInt returns 8 bytes that sort in numeric order. It flips the sign bit so that negative
@@ -127,10 +141,24 @@ func (c collection) key(id any) []byte { return []byte(string(c) + sortKey(id)) 
 
 func (c collection) indexesKey() []byte { return []byte(string(c) + afterAll + "i") }
 
-// entryPrefix returns the key prefix of the entries in the named index.
+// entryPrefix returns the key prefix of the unique entries in the named index.
 func (c collection) entryPrefix(name string) string {
 	return string(c) + afterAll + "e" + name + "\x00"
 }
+
+// entryKeys returns the span of the unique entries in the named index. A hash may begin with any
+// byte, so the span ends after the name instead.
+func (c collection) entryKeys(name string) span {
+	prefix := c.entryPrefix(name)
+	return span{prefix, prefix[:len(prefix)-1] + "\x01"}
+}
+
+// allOrderedPrefix returns the key prefix of the ordered entries in all indexes. They are a
+// collection's last keys.
+func (c collection) allOrderedPrefix() string { return string(c) + afterAll + "o" }
+
+// orderedPrefix returns the key prefix of the ordered entries in the named index.
+func (c collection) orderedPrefix(name string) string { return c.allOrderedPrefix() + name + "\x00" }
 
 // namespace returns "database.collection".
 func (c collection) namespace() string {
@@ -159,7 +187,7 @@ func (c collection) encode(doc bson.D) (client.Pair, error) {
 	return client.Pair{Key: key, Value: value}, checkDocument(value, maxDepth)
 }
 
-// names returns the names that follow prefix in the keys: either all databases or the collections
+// names returns the names that follow prefix in the keys, such as all databases or the collections
 // in one database. It reads only the first key for each name.
 func (r *request) names(prefix string) (names []string, _ error) {
 	keys := client.ScanOptions{Start: []byte(prefix), End: []byte(prefix + afterAll), KeyOnly: true}

@@ -8,8 +8,14 @@
 //	read.go       find, cursors, counts
 //	write.go      insert, update, delete
 //	catalog.go    create and drop collections and indexes
-//	index.go      the entries of unique indexes
+//	index.go      index specifications, and the entries that keep an index unique
+//	entries.go    the entries that order documents by value
+//	build.go      how those entries are built and removed
 //	query.go      which documents a filter has to read
+//	plan.go       which ordered entries a filter has to read
+//	sort.go       sorts in memory
+//	first.go      the first documents of a sort, from an index
+//	span.go       ranges of ids, values and keys
 //	filter.go     which documents match
 //	regex.go      MongoDB's regular expressions
 //	update.go     how a document changes
@@ -22,11 +28,12 @@
 //  3. An error is labelled TransientTransactionError only if the transaction definitely had no
 //     effect.
 //  4. No two documents have the same value in a unique index.
+//  5. An index never changes which documents a query selects, or their order.
 //
 // # What it leaves out
 //
-// Queries that use a non-unique index, aggregation beyond counting, Decimal128, collations,
-// change streams, snapshot sessions, and authentication.
+// Aggregation beyond counting, Decimal128, collations, change streams, snapshot sessions, and
+// authentication.
 package main
 
 import (

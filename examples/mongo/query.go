@@ -1,10 +1,16 @@
 // How a filter finds its documents. If it names their ids, or their values in a unique index, it
-// reads just those documents. Otherwise it scans its range of ids.
+// reads just those documents. The same holds if an index has few ordered entries for it.
+//
+// Otherwise a scan is the better plan if the filter selects much of the collection, and an index if
+// it doesn't. The front keeps no statistics that could tell, so it starts to scan, and tries the
+// indexes again with a higher limit whenever the scan has doubled in length. The total cost is
+// within a constant factor of the better plan's.
 
 package main
 
 import (
 	"iter"
+	"maps"
 	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -18,36 +24,31 @@ const (
 	smallLookupBytes         = 1 << 20
 )
 
+const (
+	// firstEntries is the number of entries that a query reads from an index before it scans.
+	firstEntries = 256
+	// scannedPerEntry is the number of documents that a query must have scanned for each entry that
+	// a later try may read. It keeps the indexes from slowing down a query that they can't help.
+	scannedPerEntry = 2
+)
+
 // stored is a document and its BSON size.
 type stored struct {
 	doc   bson.D
 	bytes int
 }
 
-// direction is an order of ids.
-type direction bool
+// allDocuments yields a collection's documents in the order of their ids.
+func (r *request) allDocuments(c collection) iter.Seq2[stored, error] {
+	return r.matching(c, &filter{matches: allOf[bson.D](nil), span: allValues}, ascending)
+}
 
-const (
-	ascending  direction = false
-	descending direction = true
-)
-
-// matching yields the documents that match a filter, in the order of their ids.
-func (r *request) matching(c collection, f filter, d direction) iter.Seq2[stored, error] {
+// matching yields the documents that match a filter, in the order of their ids. It stores any
+// candidates that it finds in f, so that a cursor's next batch doesn't search for them again.
+func (r *request) matching(c collection, f *filter, d direction) iter.Seq2[stored, error] {
 	return func(yield func(stored, error) bool) {
-		if f.start >= f.end {
-			return
-		}
-		if err := r.findCandidates(c, &f); err != nil {
-			yield(stored{}, err)
-			return
-		}
-		read := r.scan
-		if f.hasCandidates {
-			read = r.lookUp
-		}
 		wanted := func(doc bson.D) bool { return f.hasInRange(sortKey(idOf(doc))) && f.matches(doc) }
-		for pair, err := range read(c, f, d) {
+		for pair, err := range r.read(c, f, d) {
 			// Pass every error to the caller, whether it comes from the read or from decoding.
 			var doc bson.D
 			if err == nil {
@@ -63,61 +64,131 @@ func (r *request) matching(c collection, f filter, d direction) iter.Seq2[stored
 	}
 }
 
+// read yields a superset of the documents that match a filter, in the order of their ids.
+func (r *request) read(c collection, f *filter, d direction) iter.Seq2[client.Pair, error] {
+	return func(yield func(client.Pair, error) bool) {
+		rest := f.span // the ids that are still to be read
+
+		// tryIndexes yields the documents that it can find without a scan. It reports whether the
+		// scan must go on.
+		tryIndexes := func(limit int) bool {
+			first, err := r.findCandidates(c, f, d, limit)
+			switch {
+			case err != nil:
+				yield(client.Pair{}, err)
+				return false
+			case f.hasCandidates:
+				r.lookUp(c, f.candidates, rest, d, yield)
+				return false
+			case first.last != nil && limit == firstEntries:
+				// A query with a small limit may need no more than these documents.
+				var head span
+				head, rest = rest.cutAfter(string(first.last.Value), d)
+				return r.lookUp(c, first.ids, head, d, yield)
+			}
+			return true
+		}
+		if rest.isEmpty() || !tryIndexes(firstEntries) || rest.isEmpty() {
+			return
+		}
+		scanned, limit := 0, 2*firstEntries
+		for pair, err := range r.txn.All(r.ctx, rest.idKeys(string(c)).options(d)) {
+			if !yield(pair, err) || err != nil {
+				return
+			}
+			if scanned++; scanned == scannedPerEntry*limit {
+				_, rest = rest.cutAfter(string(pair.Key[len(c):]), d)
+				if !tryIndexes(limit) {
+					return
+				}
+				limit *= 2
+			}
+		}
+	}
+}
+
+// idKeys returns the keys that consist of prefix and an id in the span. It may hold a few more if a
+// bound is too long to be a key in the cluster.
+func (s span) idKeys(prefix string) span {
+	return s.widen(maxIDBytes + 1).under(prefix) // the key after the longest id is one byte longer
+}
+
 // hasInRange reports whether a stored document could have this sort key as its id, and lies in the
 // filter's range.
 func (f filter) hasInRange(id string) bool {
-	return len(id) <= maxIDBytes && f.start <= id && id < f.end
+	return len(id) <= maxIDBytes && f.contains(id)
 }
 
-// findCandidates turns a filter's choices into candidates, unless only a scan can find them. A
-// second call does nothing.
-func (r *request) findCandidates(c collection, f *filter) (err error) {
-	if len(f.choices) == 0 {
-		return nil
-	}
-	f.candidates, f.hasCandidates, err = r.candidates(c, *f)
-	f.choices = nil
-	f.candidates = slices.DeleteFunc(f.candidates, not(f.hasInRange))
-	slices.Sort(f.candidates)
-	f.candidates = slices.Compact(f.candidates)
-	return err
+// setCandidates records that only documents whose ids have these sort keys can match.
+func (f *filter) setCandidates(ids []string) {
+	ids = slices.DeleteFunc(ids, not(f.hasInRange))
+	slices.Sort(ids)
+	f.candidates, f.hasCandidates = slices.Compact(ids), true
 }
 
-// candidates returns the sort keys of the ids of all documents that may match a filter. known is
-// false if only a scan can find them.
-func (r *request) candidates(c collection, f filter) (ids []string, known bool, _ error) {
-	if values, named := f.choices["_id"]; named {
-		for _, id := range values {
-			ids = append(ids, sortKey(id))
-		}
-		return ids, true, nil
+// findCandidates sets a filter's candidates, unless that takes more than limit ordered entries from
+// every index. In that case, if first.last is not nil, first has all candidates up to that entry's
+// id in direction d.
+func (r *request) findCandidates(c collection, f *filter, d direction, limit int) (first hits, _ error) {
+	if f.hasCandidates || len(f.choices)+len(f.bounds) == 0 {
+		return hits{}, nil
 	}
-	indexes, err := r.readIndexes(c)
+	if ids, named := f.choices["_id"]; named {
+		f.setCandidates(sortKeys(ids))
+		return hits{}, nil
+	}
+	indexes, err := r.currentIndexes(c)
 	if err != nil {
-		return nil, false, err
+		return hits{}, err
 	}
 	for _, x := range indexes {
-		values, covers := x.valuesFor(f)
-		if !covers {
+		if values, covers := x.valuesFor(*f); covers {
+			return hits{}, r.findOwners(c, f, x, values)
+		}
+	}
+	for _, x := range indexes {
+		if !x.ordered {
 			continue
 		}
-		entries := make([]entry, len(values))
-		for i, value := range values {
-			entries[i].key = c.entryKey(x, value)
+		p, err := r.planFor(c, x, *f, limit/entriesPerSpan)
+		if err != nil {
+			return hits{}, err
 		}
-		owned, err := r.readOwners(entries)
-		for _, owner := range owned {
-			if owner != "" {
-				ids = append(ids, owner)
-			}
+		if p == nil {
+			continue
 		}
-		return ids, true, err
+		h, err := r.readPlan(*p, d, limit)
+		switch {
+		case err != nil:
+			return hits{}, err
+		case h.complete:
+			f.setCandidates(h.ids)
+			return hits{}, nil
+		case p.byID:
+			first = h
+		}
 	}
-	return nil, false, nil
+	return first, nil
 }
 
-// valuesFor returns values in an index. If covers is true, every document that matches the filter
-// has an entry for one of them.
+// findOwners makes the documents that own values in a unique index a filter's candidates. It needs
+// one batch for any number of values, whereas ordered entries need a scan for each.
+func (r *request) findOwners(c collection, f *filter, x index, values []bson.D) error {
+	entries := make([]entry, len(values))
+	for i, value := range values {
+		entries[i].key = c.entryKey(x, value)
+	}
+	owned, err := r.readOwners(entries)
+	if err != nil {
+		return err
+	}
+	isFree := func(owner string) bool { return owner == "" }
+	f.setCandidates(slices.DeleteFunc(slices.Collect(maps.Values(owned)), isFree))
+	return nil
+}
+
+// valuesFor returns values in a unique index. If covers is true, every document that matches the
+// filter owns one of them.
 func (x index) valuesFor(f filter) (values []bson.D, covers bool) {
 	if !x.unique || x.unsupported != nil || field(x.spec, "partialFilterExpression") != (missing{}) {
 		return nil, false
@@ -135,52 +206,39 @@ func (x index) valuesFor(f filter) (values []bson.D, covers bool) {
 	return values, true
 }
 
-// lookUp yields a filter's candidates that exist and lie in its range of ids.
-func (r *request) lookUp(c collection, f filter, d direction) iter.Seq2[client.Pair, error] {
-	start, _ := slices.BinarySearch(f.candidates, f.start)
-	end, _ := slices.BinarySearch(f.candidates, f.end)
-	return func(yield func(client.Pair, error) bool) {
-		for size := firstLookups; start < end; {
-			var keys [][]byte
-			for len(keys) < size && start < end {
-				if d == ascending {
-					keys = append(keys, []byte(string(c)+f.candidates[start]))
-					start++
-				} else {
-					end--
-					keys = append(keys, []byte(string(c)+f.candidates[end]))
-				}
-			}
-			values, err := r.txn.BatchGet(r.ctx, keys)
-			if err != nil {
-				yield(client.Pair{}, err)
-				return
-			}
-			bytes := 0
-			for i, value := range values {
-				bytes += len(value)
-				if value != nil && !yield(client.Pair{Key: keys[i], Value: value}, nil) {
-					return
-				}
-			}
-			if bytes < smallLookupBytes {
-				size = min(2*size, maxLookups)
+// lookUp yields the documents whose ids are among the sorted candidates and lie within a span. It
+// returns false if it has yielded an error or yield has returned false.
+func (r *request) lookUp(
+	c collection, candidates []string, within span, d direction, yield func(client.Pair, error) bool,
+) bool {
+	start, _ := slices.BinarySearch(candidates, within.start)
+	end, _ := slices.BinarySearch(candidates, within.end)
+	for size := firstLookups; start < end; {
+		var keys [][]byte
+		for len(keys) < size && start < end {
+			if d == ascending {
+				keys = append(keys, []byte(string(c)+candidates[start]))
+				start++
+			} else {
+				end--
+				keys = append(keys, []byte(string(c)+candidates[end]))
 			}
 		}
+		values, err := r.txn.BatchGet(r.ctx, keys)
+		if err != nil {
+			yield(client.Pair{}, err)
+			return false
+		}
+		bytes := 0
+		for i, value := range values {
+			bytes += len(value)
+			if value != nil && !yield(client.Pair{Key: keys[i], Value: value}, nil) {
+				return false
+			}
+		}
+		if bytes < smallLookupBytes {
+			size = min(2*size, maxLookups)
+		}
 	}
-}
-
-// scan yields the documents in a filter's range of ids. It may yield a few more, because it widens
-// the range if a bound is too long to be a key in the cluster.
-func (r *request) scan(c collection, f filter, d direction) iter.Seq2[client.Pair, error] {
-	start := f.start[:min(len(f.start), maxIDBytes)]
-	end := f.end
-	if len(end) > maxIDBytes+1 { // the key after the longest id is one byte longer
-		end = afterAll
-	}
-	keys := client.ScanOptions{Start: []byte(string(c) + start), End: []byte(string(c) + end)}
-	if d == descending {
-		keys = client.ScanOptions{Start: keys.End, End: keys.Start, Reverse: true}
-	}
-	return r.txn.All(r.ctx, keys)
+	return true
 }

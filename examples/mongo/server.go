@@ -40,7 +40,7 @@ type request struct {
 	db     string
 
 	guard   uint32   // the guard that a write locks: see catalog.go
-	indexes *[]index // the indexes of the command's collection, once beginWrite has read them
+	indexes *[]index // the indexes of the command's collection, once currentIndexes has read them
 }
 
 // handler runs a command and returns the fields of its reply, except "ok".
@@ -126,13 +126,13 @@ func checkGeneralFields(command bson.D) error {
 }
 
 // handle returns the reply to a command.
-func (s *server) handle(ctx context.Context, command bson.D) bson.D {
+func (s *server) handle(parent context.Context, command bson.D) bson.D {
 	timeout := client.DefaultTimeout
 	millis, _ := wholeNumber(field(command, "maxTimeMS"))
 	if millis > 0 && millis < timeout.Milliseconds() {
 		timeout = time.Duration(millis) * time.Millisecond
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(parent, timeout)
 	defer cancel()
 
 	// run executes the command in txn. It may be called again after a conflict; reply holds the
@@ -153,7 +153,9 @@ func (s *server) handle(ctx context.Context, command bson.D) bson.D {
 			_, err := run(txn, 0)
 			return err
 		})
-		if err != nil && command[0].Key == "createIndexes" {
+		if err == nil {
+			reply = append(reply, s.followUp(parent, command)...)
+		} else if command[0].Key == "createIndexes" {
 			err = s.recordFailedBuild(ctx, command, err)
 		}
 	default: // a local or unknown command needs no transaction
@@ -168,11 +170,16 @@ func (s *server) handle(ctx context.Context, command bson.D) bson.D {
 	return append(reply, document("ok", 1.0)...)
 }
 
+func (s *server) newRequest(ctx context.Context, txn *client.Txn, guard uint32, command bson.D) *request {
+	r := &request{arguments: newArguments(command), server: s, ctx: ctx, txn: txn, guard: guard, name: command[0].Key}
+	r.db = optional(r.arguments, "$db", "")
+	return r
+}
+
 // run checks a command's general fields and calls its handler. txn may be nil if the command is not
 // in dataCommands.
 func (s *server) run(ctx context.Context, txn *client.Txn, guard uint32, command bson.D) (bson.D, error) {
-	r := &request{arguments: newArguments(command), server: s, ctx: ctx, txn: txn, guard: guard, name: command[0].Key}
-	r.db = optional(r.arguments, "$db", "")
+	r := s.newRequest(ctx, txn, guard, command)
 	if err := checkGeneralFields(command); err != nil {
 		return nil, err
 	}
@@ -210,7 +217,7 @@ func hello(*request) (bson.D, error) {
 		"maxWireVersion", 21, // MongoDB 7.0's protocol version
 		"maxBsonObjectSize", maxDocumentBytes,
 		"maxMessageSizeBytes", maxMessageBytes,
-		"maxWriteBatchSize", 100_000,
+		"maxWriteBatchSize", 1000, // so that a batch and its index entries fit in a transaction
 		"logicalSessionTimeoutMinutes", int(sessionTTL.Minutes()),
 		"localTime", time.Now(),
 	), nil

@@ -106,7 +106,8 @@ func (r *request) prepareInserts(c collection, docs ...bson.D) (put func(i int) 
 		if err := owned.claim(c, entries[i]); err != nil {
 			return err
 		}
-		return cmp.Or(r.txn.Set(pairs[i].Key, pairs[i].Value), r.setEntries(entries[i][1:]))
+		return cmp.Or(r.txn.Set(pairs[i].Key, pairs[i].Value), r.setEntries(entries[i][1:]),
+			r.reorder(c, indexes, nil, docs[i]))
 	}, err
 }
 
@@ -189,6 +190,11 @@ func (r *request) update(c collection, docs []stored, f filter, u update, upsert
 		}
 		if err := r.reindex(c, indexes, oldDocs, newDocs); err != nil {
 			return updated{}, err
+		}
+		for i, old := range oldDocs {
+			if err := r.reorder(c, indexes, old, newDocs[i]); err != nil {
+				return updated{}, err
+			}
 		}
 	}
 	for _, pair := range changed {
@@ -289,7 +295,7 @@ func (r *request) delete(c collection, docs []stored) error {
 		if err := r.reindex(c, indexes, []bson.D{found.doc}, nil); err != nil {
 			return err
 		}
-		if err := r.txn.Delete(c.key(idOf(found.doc))); err != nil {
+		if err := cmp.Or(r.reorder(c, indexes, found.doc, nil), r.txn.Delete(c.key(idOf(found.doc)))); err != nil {
 			return err
 		}
 	}

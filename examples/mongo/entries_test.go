@@ -1,0 +1,296 @@
+// Tests for ordered entries: they never change a result, and an index works without them.
+
+package main
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+
+	"tinykv/examples/internal/testcluster"
+	"tinykv/kv/client"
+)
+
+// indexedValue returns a value for a field that has an index. Many documents share each value, and
+// some values differ only after a row has been truncated.
+func (g generator) indexedValue() any {
+	switch g.IntN(8) {
+	case 0:
+		return strings.Repeat("a", maxRowBytes-pick(g, 0, 3, 4, 20)) + pick(g, "", "a", "b")
+	case 1:
+		return g.value(2)
+	case 2:
+		return int32(g.IntN(100))
+	}
+	return int32(g.IntN(2))
+}
+
+// indexedDocument returns a document whose fields may be arrays, except for c.
+func (g generator) indexedDocument(id int) bson.D {
+	doc := document("_id", id, "c", g.IntN(1+g.IntN(50)))
+	for _, name := range []string{"a", "b"} {
+		var large bson.A // two such arrays give a compound index more than maxRows
+		for i := range 40 {
+			large = append(large, i)
+		}
+		switch kind := g.IntN(20); {
+		case id%100 == 7:
+			doc = withField(doc, name, large)
+		case kind < 3:
+			doc = withField(doc, name, g.list(0, g.indexedValue))
+		case kind < 19:
+			doc = withField(doc, name, g.indexedValue())
+		}
+	}
+	return doc
+}
+
+// indexedCommand returns a command that an index is likely to serve.
+func (g generator) indexedCommand(size int) bson.D {
+	path := func() string { return pick(g, "a", "a", "b", "c", "c", "a.b") }
+	bound := func() string { return pick(g, "$gt", "$gte", "$lt", "$lte") }
+	var clauses bson.A
+	for range pick(g, 0, 1, 1, 1, 2, 2) {
+		clauses = append(clauses, pick(g,
+			document(path(), g.indexedValue()),
+			document(path(), g.indexedValue()),
+			document(path(), document("$in", g.list(0, g.indexedValue))),
+			document(path(), document(bound(), g.indexedValue())),
+			document(path(), document("$gte", g.indexedValue(), "$lt", g.indexedValue())),
+			document("_id", document(bound(), g.IntN(size))),
+			g.filter(1)))
+	}
+	filter := bson.D{}
+	if len(clauses) > 0 {
+		filter = document("$and", clauses)
+	}
+	byPath := document(path(), pick(g, 1, -1))
+	order := pick(g, bson.D{}, document("_id", -1), byPath, byPath,
+		slices.Concat(byPath, document(pick(g, "_id", "c"), pick(g, 1, -1))))
+	change := pick(g, g.update(), document("$set", document(pick(g, "a", "b"), g.indexedValue())))
+	// An index may spare a sort the document that would make it fail for having two arrays.
+	if strings.Contains(asJSON(change), `"c`) {
+		change = document("$inc", document("c", 1))
+	}
+	switch g.IntN(16) {
+	case 0:
+		return document("insert", "c", "documents", bson.A{g.indexedDocument(g.IntN(2 * size))})
+	case 1:
+		few := document("$and", bson.A{filter, document("c", 2+g.IntN(40))})
+		return document("update", "c", "updates", bson.A{document("q", few, "u", change, "multi", true)})
+	case 2:
+		return document("delete", "c", "deletes", bson.A{document("q", filter, "limit", 1)})
+	case 3:
+		return document("findAndModify", "c", "query", filter, "sort", order, "update", change)
+	case 4:
+		return document("count", "c", "query", filter)
+	}
+	return document("find", "c", "filter", filter, "sort", order, "projection", document("_id", 1),
+		"skip", pick(g, 0, 0, 5), "limit", pick(g, 0, 1, 3, 30, 300), "batchSize", pick(g, 280, 10_000))
+}
+
+// run passes a command to the front, and returns the reply. It reads a cursor to its end.
+func run(t *testing.T, s *server, db string, command bson.D) bson.D {
+	raw, err := bson.Marshal(withField(command, "$db", db))
+	require.NoError(t, err)
+	command, _, err = cutDocument(raw)
+	require.NoError(t, err)
+	reply := s.handle(t.Context(), command)
+	cursor, hasCursor := field(reply, "cursor").(bson.D)
+	if !hasCursor {
+		return reply
+	}
+	docs := cursor[0].Value.(bson.A)
+	if id := field(cursor, "id"); id != int64(0) {
+		more := run(t, s, db, document("getMore", id, "collection", "c"))
+		docs = append(docs, field(more, "docs").(bson.A)...)
+	}
+	return document("docs", docs, "ok", 1.0)
+}
+
+// mustRun is like run, on the database "test", for a command that must succeed completely.
+func mustRun(t *testing.T, s *server, command bson.D) bson.D {
+	reply := run(t, s, "test", command)
+	require.Equal(t, 1.0, field(reply, "ok"), "%v", reply)
+	require.Equal(t, missing{}, field(reply, "writeErrors"))
+	return reply
+}
+
+// The large collection has more entries for many queries than their first tries read.
+func TestGeneratedCommandsGetTheSameResultsWithIndexes(t *testing.T) {
+	for size, commands := range map[int]int{30: *commandCount / 2, 1500: *commandCount / 4} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			s := newServer(testcluster.Start(t, 1).Client)
+			g := generator{rand.New(rand.NewPCG(*seed, uint64(size)))}
+			compare := func(command bson.D) {
+				want := strings.ReplaceAll(asJSON(run(t, s, "plain", command)), "plain.c", "test.c")
+				require.Equal(t, want, asJSON(run(t, s, "test", command)),
+					"%s\nreplay: go test ./mongo -run '%s$' -commands %d -seed %d",
+					asJSON(command), t.Name(), *commandCount, *seed)
+			}
+			var docs bson.A
+			for id := range size {
+				docs = append(docs, g.indexedDocument(id))
+			}
+			mustRun(t, s, plainIndex("ab", document("a", 1, "b", -1)))
+			mustRun(t, s, plainIndex("c", document("c", 1, "_id", 1)))
+			compare(document("insert", "c", "documents", docs))
+			mustRun(t, s, plainIndex("a", document("a", -1), "sparse", true))
+			mustRun(t, s, plainIndex("bc", document("b", 1, "c", 1), "partialFilterExpression", document("c", 1)))
+			mustRun(t, s, plainIndex("a.b", document("a.b", 1, "a.0", 1)))
+			for range commands {
+				compare(g.indexedCommand(size))
+			}
+			compare(document("find", "c"))
+			compare(document("delete", "c", "deletes", bson.A{document("q", bson.D{}, "limit", 0)}))
+			assert.Zero(t, countKeys(t, s, testCollection.allOrderedPrefix()), "entries without a document")
+		})
+	}
+}
+
+const testCollection = collection("mongo/test\x00c\x00")
+
+func countKeys(t *testing.T, s *server, prefix string) (n int) {
+	txn, err := s.client.Begin(t.Context())
+	require.NoError(t, err)
+	defer txn.Rollback()
+	for _, err := range txn.All(t.Context(), startingWith(prefix).options(ascending)) {
+		require.NoError(t, err)
+		n++
+	}
+	return n
+}
+
+func insertOne(fields ...any) bson.D {
+	return document("insert", "c", "documents", bson.A{document(fields...)})
+}
+
+func countWhere(t *testing.T, s *server, fields ...any) any {
+	return field(mustRun(t, s, document("count", "c", "query", document(fields...))), "n")
+}
+
+// withEarlierData returns a front whose collection was stored by a version without ordered entries.
+// It holds {_id: "1", email: "a", team: "red"}, with a unique index x on email and an index on team.
+func withEarlierData(t *testing.T) *server {
+	marshal := func(fields ...any) string {
+		raw, err := bson.Marshal(document(fields...))
+		require.NoError(t, err)
+		return string(raw)
+	}
+	hash := sha256.Sum256([]byte("dcemail\x00\x00a\x00\x00\x00"))
+	s := newServer(testcluster.Start(t, 1).Client)
+	for key, value := range map[string]string{
+		"c1\x00\x00":                   marshal("_id", "1", "email", "a", "team", "red"),
+		"\xffex\x00" + string(hash[:]): "c1\x00\x00",
+		"\xffi": marshal("name", "x", "key", byEmail, "unique", true) +
+			marshal("name", "team", "key", document("team", 1)),
+	} {
+		set := func(txn *client.Txn) error { return txn.Set([]byte(string(testCollection)+key), []byte(value)) }
+		require.NoError(t, s.client.Run(t.Context(), set))
+	}
+	return s
+}
+
+func TestEarlierDataWorksBeforeAndAfterCreateIndexes(t *testing.T) {
+	s := withEarlierData(t)
+	check := func(red int) {
+		assert.Equal(t, red, countWhere(t, s, "team", "red"))
+		assert.Equal(t, 1, countWhere(t, s, "email", "a"))
+		assert.Equal(t, red, countWhere(t, s, "email", document("$gte", "a")))
+		assert.Contains(t, asJSON(run(t, s, "test", insertOne("email", "a"))), "E11000")
+	}
+	check(1)
+	mustRun(t, s, insertOne("email", "b", "team", "red"))
+	check(2)
+	mustRun(t, s, uniqueIndex(byEmail))
+	mustRun(t, s, plainIndex("team", document("team", 1)))
+	check(2)
+	assert.Equal(t, 4, countKeys(t, s, testCollection.allOrderedPrefix()))
+}
+
+func TestClientNeitherSetsNorSeesWhetherAnIndexHasEntries(t *testing.T) {
+	s := withEarlierData(t)
+	mustRun(t, s, plainIndex("other", document("team", -1), hasOrderedEntries, true))
+	assert.Equal(t, 1, countWhere(t, s, "team", "red"))
+	assert.NotContains(t, asJSON(mustRun(t, s, document("listIndexes", "c"))), hasOrderedEntries)
+}
+
+// Each entry holds the id twice, so those of eight documents exceed the size of a transaction.
+func TestIndexThatIsTooLargeToBuildBlocksNothing(t *testing.T) {
+	s := newServer(testcluster.Start(t, 1).Client)
+	var tags bson.A
+	for i := range maxRows {
+		tags = append(tags, i)
+	}
+	for i := range 8 {
+		mustRun(t, s, insertOne("_id", fmt.Sprintf("%7000d", i), "tags", tags))
+	}
+	assert.Contains(t, field(mustRun(t, s, plainIndex("x", document("tags", 1))), "note"), "have to scan")
+	mustRun(t, s, insertOne("tags", 5))
+	assert.Equal(t, 9, countWhere(t, s, "tags", 5))
+}
+
+func TestEntryWithTheLongestNamesIDAndValueFitsInAKey(t *testing.T) {
+	name, value := strings.Repeat("n", 255), strings.Repeat("v", 10_000)
+	c := connect(t, startFront(t, testcluster.Start(t, 1))).Database(name).Collection(name)
+	create := withField(plainIndex(name, document("a", 1)), "createIndexes", name)
+	require.NoError(t, c.Database().RunCommand(t.Context(), create).Err())
+	id := strings.Repeat("i", maxIDBytes-len(sortKey("")))
+	_, err := c.InsertOne(t.Context(), document("_id", id, "a", value))
+	require.NoError(t, err)
+	assert.NoError(t, c.FindOne(t.Context(), document("a", value, "_id", document("$lt", id+value))).Err())
+	assert.ErrorIs(t, c.FindOne(t.Context(), document("a", value+"v")).Err(), mongo.ErrNoDocuments)
+}
+
+func TestDropRemovesMoreEntriesThanOneBatch(t *testing.T) {
+	s := newServer(testcluster.Start(t, 1).Client)
+	var tags bson.A
+	for i := range maxRows {
+		tags = append(tags, i)
+	}
+	for _, command := range []bson.D{
+		document("dropIndexes", "c", "index", "x"), document("drop", "c"), document("dropDatabase", 1),
+	} {
+		mustRun(t, s, plainIndex("x", document("tags", 1)))
+		for countKeys(t, s, testCollection.allOrderedPrefix()) <= removalBatch {
+			mustRun(t, s, insertOne("tags", tags))
+		}
+		mustRun(t, s, command)
+		assert.Zero(t, countKeys(t, s, testCollection.allOrderedPrefix()), "%v", command)
+	}
+}
+
+func TestBuildReplacesTheEntriesThatADroppedIndexHasLeft(t *testing.T) {
+	s := withEarlierData(t)
+	leave := func(txn *client.Txn) error {
+		return txn.Set([]byte(testCollection.orderedPrefix("team")+sortKey("blue")+sortKey("2")), []byte(sortKey("2")))
+	}
+	require.NoError(t, s.client.Run(t.Context(), leave))
+	mustRun(t, s, plainIndex("team", document("team", 1)))
+	assert.Equal(t, 1, countKeys(t, s, testCollection.allOrderedPrefix()))
+}
+
+// The transaction's snapshot is older than the entries, so its insert has none.
+func TestInsertConflictsWithTheBuildOfOrderedEntries(t *testing.T) {
+	s := withEarlierData(t)
+	require.Equal(t, 1.0, field(s.handle(t.Context(), startWithInsert("a", "id")), "ok"))
+	mustRun(t, s, plainIndex("team", document("team", 1)))
+	assertError(t, s.handle(t.Context(), commit("a")), writeConflict, labelTransient)
+}
+
+func TestDropOfOneIndexKeepsTheEntriesOfAnother(t *testing.T) {
+	s := withEarlierData(t)
+	mustRun(t, s, uniqueIndex(byEmail))
+	mustRun(t, s, plainIndex("team", document("team", 1)))
+	mustRun(t, s, document("dropIndexes", "c", "index", "x"))
+	assert.Equal(t, 1, countKeys(t, s, testCollection.allOrderedPrefix()))
+	assert.Equal(t, 1, countWhere(t, s, "team", "red"))
+}
