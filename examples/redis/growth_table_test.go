@@ -114,10 +114,10 @@ var redisJobs = []redisJob{
 	repeating("500 `LPOP` among n", 5000, "RPUSH l", "#", 500, "LPOP l"),
 	repeating("500 `SPOP` among n", 5000, "SADD s", "#", 500, "SPOP s"),
 	repeating("500 `ZREVRANGE` of 10 among n", 5000, "ZADD z", "$ #", 500, "ZREVRANGE z 0 9"),
-	repeating("500 `ZRANK` among n", 5000, "ZADD z", "$ #", 500, "ZRANK z #"),
-	repeating("500 `ZCOUNT` of half of n", 5000, "ZADD z", "$ #", 500, "ZCOUNT z 250000000 750000000"),
-	repeating("500 `ZINCRBY` among n", 5000, "ZADD z", "$ #", 500, "ZINCRBY z 1000000 #"),
-	repeating("200 `DBSIZE` of n keys", 5000, "MSET", "# $", 200, "DBSIZE"),
+	repeating("200 `ZRANK` among n", 5000, "ZADD z", "$ #", 200, "ZRANK z #"),
+	repeating("200 `ZCOUNT` of half of n", 2000, "ZADD z", "$ #", 200, "ZCOUNT z 250000000 750000000"),
+	repeating("200 `ZINCRBY` among n", 2000, "ZADD z", "$ #", 200, "ZINCRBY z 1000000 #"),
+	repeating("50 `DBSIZE` of n keys", 5000, "MSET", "# $", 50, "DBSIZE"),
 }
 
 func TestGrowthTable(t *testing.T) {

@@ -127,8 +127,10 @@ func TestRequestForAFewMembersScansAFewPairs(t *testing.T) {
 	s.do(withMany("zadd z", "%[1]d %[1]d", size))
 	s.do(withMany("sadd large", "%d", size))
 	s.do("sadd small 7 other")
+	s.do(withMany("rpush l", "%d", size))
 	for _, request := range []string{
 		"zrange z -3 -1", "zrevrange z -3 -1", "zrevrank z 498", "sinter large small", "sdiff small large",
+		"linsert l after 2 new", "lrem l 1 3", "lrem l -1 497",
 	} {
 		s.pairs.Store(0)
 		s.do(request)
@@ -138,6 +140,22 @@ func TestRequestForAFewMembersScansAFewPairs(t *testing.T) {
 	s.pairs.Store(0)
 	s.during(func() {}, slices.Repeat([]string{"zpopmin z"}, 100)...)
 	assert.Less(t, s.pairs.Load(), int64(5*100), "a block of 100 pops")
+}
+
+func TestListSearchContinuesOverSeveralPages(t *testing.T) {
+	const size = 10 * firstSearchPage
+	f := startFronts(t)
+	want := repeated("%d", size)
+	f.do(withMany("rpush l", "%d", size))
+	for i := 0; i < size; i += firstSearchPage - 1 {
+		f.do(fmt.Sprint("linsert l before ", i, " new"))
+		want = slices.Insert(want, slices.Index(want, fmt.Sprint(i)), "new")
+	}
+	require.Equal(t, bulks(want), f.do("lrange l 0 -1"))
+	inserted := len(want) - size
+	assert.Equal(t, integer(inserted-2), f.do(fmt.Sprint("lrem l ", 2-inserted, " new")))
+	assert.Equal(t, integer(2), f.do("lrem l 0 new"))
+	assert.Equal(t, bulks(repeated("%d", size)), f.do("lrange l 0 -1"))
 }
 
 func TestMemoryUsageIsEstimatedFromASample(t *testing.T) {

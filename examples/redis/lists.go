@@ -1,6 +1,6 @@
 // Lists. The element at index i is stored at position meta.head + i, and a push on the left
-// decrements meta.head. Accessing either end or any index therefore takes constant time, and only
-// LINSERT and LREM rewrite the list.
+// decrements meta.head. Accessing either end or any index therefore takes constant time. LINSERT
+// and LREM rewrite the elements between one end and the farthest one that they change.
 
 package main
 
@@ -57,23 +57,45 @@ func (c *call) cut(o *object, s side, count int64) {
 	}
 }
 
-// pop removes up to count elements from one end and returns them, outermost first.
-func (c *call) pop(o *object, s side, count int64) (values []string) {
-	count = min(count, o.count)
+// peek skips some elements at one end and returns up to count of the next ones, outermost first.
+func (c *call) peek(o *object, s side, skip, count int64) []string {
+	count = min(count, o.count-skip)
 	if s == left {
-		values = c.elements(o, 0, count)
-	} else {
-		values = c.elements(o, o.count-count, count)
-		slices.Reverse(values)
+		return c.elements(o, skip, count)
 	}
-	c.cut(o, s, count)
+	values := c.elements(o, o.count-skip-count, count)
+	slices.Reverse(values)
 	return values
 }
 
-// rewrite replaces a list's elements but keeps its expiry.
-func (c *call) rewrite(o *object, values []string) {
-	c.replace(o, meta{kind: kindList, value: c.t.newID(), expiry: o.expiry})
-	c.push(o, right, values...)
+// pop removes up to count elements from one end and returns them, outermost first.
+func (c *call) pop(o *object, s side, count int64) []string {
+	values := c.peek(o, s, 0, count)
+	c.cut(o, s, int64(len(values)))
+	return values
+}
+
+// firstSearchPage is how many elements a search reads first. Each further page is twice as large.
+const firstSearchPage = 8
+
+// cutThrough searches from one end for up to n elements equal to value, or for all of them if n is
+// not positive. It removes the elements from that end through the last match, and returns them
+// innermost first, which is the order in which push restores them.
+func (c *call) cutThrough(o *object, s side, value string, n int64) (values []string) {
+	var found, through int64 // the number of matches, and of elements through the last one
+	done := func() bool { return n > 0 && found == n }
+	for skip, page := int64(0), int64(firstSearchPage); skip < o.count && !done(); skip, page = skip+page, 2*page {
+		for _, element := range c.peek(o, s, skip, page) {
+			values = append(values, element)
+			if element == value && !done() {
+				found++
+				through = int64(len(values))
+			}
+		}
+	}
+	c.cut(o, s, through)
+	slices.Reverse(values[:through])
+	return values[:through]
 }
 
 // push returns the handler for LPUSH and LPUSHX, or for RPUSH and RPUSHX. The commands ending in X
@@ -176,15 +198,15 @@ func linsert(c *call) reply {
 	if !o.exists() {
 		return integer(0)
 	}
-	values := c.elements(o, 0, o.count)
-	i := slices.Index(values, c.args[2])
-	if i < 0 {
+	values := c.cutThrough(o, left, c.args[2], 1) // the pivot comes first
+	if len(values) == 0 {
 		return integer(-1) // Redis's reply if the pivot element isn't in the list
 	}
+	i := 1
 	if after {
-		i++
+		i = 0
 	}
-	c.rewrite(o, slices.Insert(values, i, c.args[3]))
+	c.push(o, left, slices.Insert(values, i, c.args[3])...)
 	return integer(o.count)
 }
 
@@ -193,25 +215,12 @@ func linsert(c *call) reply {
 func lrem(c *call) reply {
 	n := c.int(c.args[1])
 	o := c.collection(c.args[0], kindList)
-	values := c.elements(o, 0, o.count)
-	removed := int64(0)
+	from := left
 	if n < 0 {
-		slices.Reverse(values)
+		from, n = right, -n
 	}
-	var kept []string
-	for _, value := range values {
-		reachedLimit := n != 0 && (removed == n || removed == -n)
-		if value == c.args[2] && !reachedLimit {
-			removed++
-		} else {
-			kept = append(kept, value)
-		}
-	}
-	if n < 0 {
-		slices.Reverse(kept)
-	}
-	if removed > 0 {
-		c.rewrite(o, kept)
-	}
-	return integer(removed)
+	before := o.count
+	values := c.cutThrough(o, from, c.args[2], n)
+	c.push(o, from, slices.DeleteFunc(values, func(value string) bool { return value == c.args[2] })...)
+	return integer(before - o.count)
 }
