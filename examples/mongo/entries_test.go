@@ -178,7 +178,7 @@ func countWhere(t *testing.T, s *server, fields ...any) any {
 }
 
 // withEarlierData returns a front whose collection was stored by a version without ordered entries.
-// It holds {_id: "1", email: "a", team: "red"}, with a unique index x on email and an index on team.
+// It holds one document, a unique index x on email, and an index on team.
 func withEarlierData(t *testing.T) *server {
 	marshal := func(fields ...any) string {
 		raw, err := bson.Marshal(document(fields...))
@@ -293,4 +293,31 @@ func TestDropOfOneIndexKeepsTheEntriesOfAnother(t *testing.T) {
 	mustRun(t, s, document("dropIndexes", "c", "index", "x"))
 	assert.Equal(t, 1, countKeys(t, s, testCollection.allOrderedPrefix()))
 	assert.Equal(t, 1, countWhere(t, s, "team", "red"))
+}
+
+// Documents at an end of the index match, but document 50 comes before them in the sort.
+func TestSortLooksBeyondTheEntriesAtEitherEnd(t *testing.T) {
+	long := strings.Repeat("a", maxRowBytes)
+	for name, sort := range map[string]struct {
+		usual, winner string
+		direction     int
+		filter        bson.D
+	}{
+		"truncated values": {long + "b", long + "a", 1, bson.D{}},
+		"ties":             {"a", "a", -1, document("n", document("$gte", 50))},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newServer(testcluster.Start(t, 1).Client)
+			mustRun(t, s, plainIndex("x", document("a", 1)))
+			var docs bson.A
+			for id := range 100 {
+				docs = append(docs, document("_id", id, "n", id, "a", sort.usual))
+			}
+			docs[50] = document("_id", 50, "n", 50, "a", sort.winner)
+			mustRun(t, s, document("insert", "c", "documents", docs))
+			reply := mustRun(t, s, document("find", "c", "filter", sort.filter, "sort", document("a", sort.direction),
+				"limit", 1, "projection", document("_id", 1)))
+			assert.Equal(t, bson.A{document("_id", int32(50))}, field(reply, "docs"))
+		})
+	}
 }
