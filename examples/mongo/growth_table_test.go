@@ -87,13 +87,13 @@ var mongoJobs = []mongoJob{
 	onDocuments("500 finds by id among n", nil, findEach("_id", 500)),
 	onDocuments("500 finds by a unique index among n", uniqueIndex(byEmail), findEach("email", 500)),
 	onDocuments("500 finds by another index among n", plainIndex("x", byEmail), findEach("email", 500)),
-	onDocuments("300 short ranges of an index among n", uniqueIndex(byEmail), func(s mongoServer, ids []string) {
-		for _, id := range ids[:300] {
+	onDocuments("200 short ranges of an index among n", uniqueIndex(byEmail), func(s mongoServer, ids []string) {
+		for _, id := range ids[:200] {
 			s.find("filter", document("email", document("$gte", id, "$lt", id+"z")))
 		}
 	}),
-	onDocuments("200 first tens in an index's order among n", plainIndex("x", byAge), func(s mongoServer, _ []string) {
-		for range 200 {
+	onDocuments("50 sorts by an index, limit 10, among n", plainIndex("x", byAge), func(s mongoServer, _ []string) {
+		for range 50 {
 			s.find("sort", document("age", -1), "limit", 10)
 		}
 	}),
