@@ -142,7 +142,7 @@ func (s *RaftStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engin
 	write := store.Write{ID: id, RequestContext: contextOf(rc), Term: rc.GetTerm(), Batch: batch}
 	err := s.propose(ctx, write, batch.Size())
 	if err == nil {
-		s.views.meter(rc.GetRegionId()).wrote(batch)
+		s.views.meter(rc.GetRegionId()).wrote(batch, countsEachOp(ctx))
 	}
 	return err
 }

@@ -6,6 +6,7 @@ package raftstore
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -94,8 +95,8 @@ func (r *reservoir) offer(a Access) {
 	}
 }
 
-// offerWrite offers each key in a write.
-func (r *reservoir) offerWrite(b *engine.Batch) {
+// offerWrite offers each key in a write. If eachOp is set, each key is a write of its own.
+func (r *reservoir) offerWrite(b *engine.Batch, eachOp bool) {
 	var accesses []Access
 	for op := range b.Ops() {
 		if !op.RaisesSafePoint() {
@@ -109,6 +110,9 @@ func (r *reservoir) offerWrite(b *engine.Batch) {
 	lowest, highest := slices.MinFunc(accesses, byKey).Key, slices.MaxFunc(accesses, byKey).Key
 	for _, a := range accesses {
 		a.Lowest, a.Highest = lowest, highest
+		if eachOp {
+			a.Lowest, a.Highest = a.Key, a.Key
+		}
 		r.offer(a)
 	}
 }
@@ -128,14 +132,30 @@ func (v *views) meter(regionID uint64) *meter {
 	return &meter{}
 }
 
-// wrote counts a write request. The byte count includes only keys and values, not the batch's
-// per-operation overhead.
-func (m *meter) wrote(b *engine.Batch) {
-	m.requests.Add(1)
+// eachOpKey is the context key that CountingEachOp sets.
+type eachOpKey struct{}
+
+// CountingEachOp returns a context under which Write counts each operation in its batch as a
+// separate request. Such operations share a log entry only to save work, so they are no reason to
+// keep their keys in one region.
+func (*RaftStore) CountingEachOp(ctx context.Context) context.Context {
+	return context.WithValue(ctx, eachOpKey{}, true)
+}
+
+func countsEachOp(ctx context.Context) bool { return ctx.Value(eachOpKey{}) != nil }
+
+// wrote counts a write request, or one for each operation. The byte count includes only keys and
+// values, not the batch's per-operation overhead.
+func (m *meter) wrote(b *engine.Batch, eachOp bool) {
+	if eachOp {
+		m.requests.Add(uint64(b.Len()))
+	} else {
+		m.requests.Add(1)
+	}
 	m.writtenBytes.Add(uint64(b.Size() - b.Len()*engine.OpOverhead))
 	m.writtenKeys.Add(uint64(b.Len()))
 	if r := m.sample.Load(); r != nil {
-		r.offerWrite(b)
+		r.offerWrite(b, eachOp)
 	}
 }
 

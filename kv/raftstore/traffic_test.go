@@ -80,3 +80,21 @@ func TestSnapshotIsNotSharedWithAnOutdatedRequest(t *testing.T) {
 		assert.Nil(c, snap)
 	})
 }
+
+func TestPutsThatShareAWriteCountAsSeparateRequests(t *testing.T) {
+	runCluster(t, nil, func(c *cluster) {
+		n := c.leader(1, 2, 3)
+		before := n.store.Traffic(regionID).Requests
+		stop := n.store.SampleKeys(regionID)
+		batch := put("a", "1")
+		batch.Put(engine.Default, []byte("z"), nil)
+		require.NoError(c, n.store.Write(n.store.CountingEachOp(c.Context()), n.rc(), batch))
+
+		assert.Equal(c, before+2, n.store.Traffic(regionID).Requests)
+		var spans []string
+		for _, a := range stop() {
+			spans = append(spans, fmt.Sprintf("%s-%s", a.Lowest, a.Highest))
+		}
+		assert.Equal(c, []string{"a-a", "z-z"}, spans, "a split between the keys would divide no write")
+	})
+}

@@ -6,7 +6,7 @@
 //	                       └── takes no frame while that many run           └── all that are ready go into one frame
 //
 // The frames, receive and send methods implement the receiver, the loop and the sender,
-// respectively. Point gets may share a worker: see batch_gets.go.
+// respectively. Gets and puts may share a worker: see batch_gets.go and batch_puts.go.
 //
 // The client needs no limit of its own, because a full stream slows it down. While streamRequests
 // requests are in flight, the loop accepts no more frames. The receiver then stops receiving, and
@@ -22,6 +22,7 @@ import (
 	"errors"
 	"io"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -150,7 +151,7 @@ func (b *batchSession) frames() (<-chan *batchFrame, <-chan error) {
 }
 
 // start runs each request in the frame on its own worker, so that a slow request doesn't delay the
-// others. Only point gets may share a worker (batch_gets.go).
+// others. Only point gets and small puts may share a worker.
 func (b *batchSession) start(frame *batchFrame) error {
 	if len(frame.GetRequests()) != len(frame.GetRequestIds()) {
 		return status.Errorf(codes.InvalidArgument, "a frame of %d requests has %d ids",
@@ -163,12 +164,16 @@ func (b *batchSession) start(frame *batchFrame) error {
 	// those requests have started.
 	var limit *sharedLimit
 	defer func() { limit.release() }()
-	var gets []pendingRequest
-	defer func() { b.startGets(gets) }()
+	var gets, puts []pendingRequest
+	startBatches := func() {
+		b.startByRegion(puts, b.runPuts)
+		b.startByRegion(gets, b.runGets)
+		gets, puts = nil, nil
+	}
+	defer startBatches()
 	for i, req := range frame.GetRequests() {
-		if len(b.inFlight) == cap(b.inFlight) { // these gets must not wait for room that they occupy
-			b.startGets(gets)
-			gets = nil
+		if len(b.inFlight) == cap(b.inFlight) { // these requests must not wait for room that they occupy
+			startBatches()
 		}
 		select {
 		case b.inFlight <- struct{}{}:
@@ -183,13 +188,37 @@ func (b *batchSession) start(frame *batchFrame) error {
 			limit = newSharedLimit(ctx, millis)
 		}
 		p := pendingRequest{frame.GetRequestIds()[i], c, rc, limit.share(), limit.ctx}
-		if b.server.readyForSnapshot(req) {
+		switch {
+		case b.server.readyForSnapshot(req):
 			gets = append(gets, p)
-		} else {
+		case b.server.readyForSharedWrite(req):
+			puts = append(puts, p)
+		default:
 			b.assign(func() { b.run(p) })
 		}
 	}
 	return nil
+}
+
+// startByRegion starts one job for each region's requests, and passes them to runBatch if there are
+// several. A job has at most as many requests as a client puts in a frame.
+func (b *batchSession) startByRegion(requests []pendingRequest, runBatch func([]pendingRequest)) {
+	slices.SortStableFunc(requests, func(p, q pendingRequest) int {
+		return cmp.Compare(p.rc.GetRegionId(), q.rc.GetRegionId())
+	})
+	for len(requests) > 0 {
+		end := 1
+		for end < min(len(requests), frameResponses) && requests[end].rc.GetRegionId() == requests[0].rc.GetRegionId() {
+			end++
+		}
+		batch := requests[:end]
+		requests = requests[end:]
+		if len(batch) == 1 {
+			b.assign(func() { b.run(batch[0]) })
+		} else {
+			b.assign(func() { runBatch(batch) })
+		}
+	}
 }
 
 // assign hands a job to an idle worker or starts a new one. The loop or another job may call it.
@@ -215,10 +244,15 @@ func (b *batchSession) assign(job func()) {
 	}()
 }
 
-// run executes one request and queues its response. It doesn't wait for room in the queue, because
-// its caller may hold a snapshot, and the client may never read.
+// run executes one request and queues its response.
 func (b *batchSession) run(p pendingRequest) {
 	resp, held := b.server.dispatch(p.ctx, p.command)
+	b.respond(p, resp, held)
+}
+
+// respond ends a request. It doesn't wait for room in the queue of responses, because its caller
+// may hold a snapshot, and the client may never read.
+func (b *batchSession) respond(p pendingRequest, resp *batchResponse, held *reservation) {
 	p.limit.release()
 	if resp == nil {
 		<-b.inFlight

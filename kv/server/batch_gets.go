@@ -7,10 +7,8 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -30,7 +28,7 @@ var errWouldWait = errors.New("the request would have to wait")
 // now on. For a transactional get, it records the timestamp and looks for fast commits, as
 // [Server.query] does before its snapshot. It never waits.
 func (s *Server) readyForSnapshot(req *batchRequest) bool {
-	if s.local == nil {
+	if s.batching == nil {
 		return false
 	}
 	var get interface {
@@ -49,26 +47,6 @@ func (s *Server) readyForSnapshot(req *batchRequest) bool {
 	dontAsk := func() (uint64, error) { return 0, errWouldWait }
 	err := s.timestamps.Admit(txn.Reading(get.GetVersion()), s.scheduler.estimate(), dontAsk)
 	return err == nil && !s.fastCommits.MustWait(get.GetContext().GetRegionId(), read)
-}
-
-// startGets starts gets that are ready for a snapshot, with one job for each region.
-func (b *batchSession) startGets(gets []pendingRequest) {
-	slices.SortStableFunc(gets, func(p, q pendingRequest) int {
-		return cmp.Compare(p.rc.GetRegionId(), q.rc.GetRegionId())
-	})
-	for len(gets) > 0 {
-		end := 1
-		for end < len(gets) && gets[end].rc.GetRegionId() == gets[0].rc.GetRegionId() {
-			end++
-		}
-		batch := gets[:end]
-		gets = gets[end:]
-		if len(batch) == 1 {
-			b.assign(func() { b.run(batch[0]) })
-		} else {
-			b.assign(func() { b.runGets(batch) })
-		}
-	}
 }
 
 // runGets runs gets one after another, on one snapshot. If the store has no lease, or once
@@ -114,7 +92,7 @@ func (s *Server) share(gets []pendingRequest) *sharedSnapshot {
 		contexts[i] = p.rc
 	}
 	now := s.now()
-	snap, countRequest := s.local.LocalSnapshot(contexts)
+	snap, countRequest := s.batching.LocalSnapshot(contexts)
 	if snap == nil {
 		return nil
 	}
@@ -124,7 +102,7 @@ func (s *Server) share(gets []pendingRequest) *sharedSnapshot {
 // sharedSnapshot is the snapshot of one job. Only that job's goroutine uses it.
 type sharedSnapshot struct {
 	engine.Snapshot
-	countRequest func() // see localReader
+	countRequest func() // see batchingStorage
 	now          uint64 // Server.now, from just before the snapshot was taken
 	offered      bool   // the current get hasn't taken it yet
 }

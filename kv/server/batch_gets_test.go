@@ -1,4 +1,4 @@
-// Tests of request batching.
+// Tests of request batching for gets.
 
 package server
 
@@ -19,13 +19,16 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// leasedStorage has a lease, and counts its snapshots.
+// leasedStorage has a lease, and counts its snapshots and writes.
 type leasedStorage struct {
 	engineStorage
 	own, shared atomic.Int64
 	closed      atomic.Int64 // counts shared snapshots
 	lost        bool         // the lease has expired after all
 	taken       func()       // if not nil, it is called after a shared snapshot has been taken
+
+	writes      atomic.Int64
+	beforeWrite func(context.Context, *engine.Batch) error // if not nil, it may delay or fail a write
 }
 
 func (s *leasedStorage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
@@ -43,6 +46,18 @@ func (s *leasedStorage) LocalSnapshot([]*kvrpcpb.Context) (engine.Snapshot, func
 		s.taken()
 	}
 	return slowSnapshot{snap, s}, func() {}
+}
+
+func (*leasedStorage) CountingEachOp(ctx context.Context) context.Context { return ctx }
+
+func (s *leasedStorage) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
+	s.writes.Add(1)
+	if s.beforeWrite != nil {
+		if err := s.beforeWrite(ctx, batch); err != nil {
+			return err
+		}
+	}
+	return s.engineStorage.Write(ctx, rc, batch)
 }
 
 // slowSnapshot takes a second to read the raw key "slow".

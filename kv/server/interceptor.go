@@ -35,14 +35,10 @@ func (s *Server) serve(
 ) (resp proto.Message, held *reservation, err error) {
 	start := time.Now()
 	defer func() { s.metrics.observe(method, time.Since(start), err, req) }()
-	select {
-	case s.inFlight <- struct{}{}:
-		defer func() { <-s.inFlight }()
-	default:
+	if !s.enter() {
 		return nil, nil, errTooManyRequests
 	}
-	s.metrics.running.Inc()
-	defer s.metrics.running.Dec()
+	defer s.leave()
 	defer s.logPanic(method)
 	if err := checkUnknownFields(req); err != nil {
 		return nil, nil, err
@@ -71,6 +67,23 @@ func (s *Server) serve(
 		held = nil
 	}
 	return answer.(proto.Message), held, nil
+}
+
+// enter reports whether there is room for another request in progress. If so, the caller must call
+// leave when the request ends.
+func (s *Server) enter() bool {
+	select {
+	case s.inFlight <- struct{}{}:
+		s.metrics.running.Inc()
+		return true
+	default:
+		return false
+	}
+}
+
+func (s *Server) leave() {
+	s.metrics.running.Dec()
+	<-s.inFlight
 }
 
 // failed returns the error to report for a failed request. It logs disk errors, as well as errors

@@ -35,7 +35,8 @@ type Options struct {
 	// doc/optimizations/brief-lock-waits.md.
 	NoBriefWaits bool
 
-	// NoRequestBatching gives each get its own goroutine and snapshot: see batch_gets.go.
+	// NoRequestBatching gives each get its own snapshot, and each put its own write: see
+	// batch_gets.go and batch_puts.go.
 	NoRequestBatching bool
 
 	// CheckSpace returns an error if ImportDir's disk has no room for more temporary files. If it
@@ -76,9 +77,9 @@ const defaultMaxRequests = 4096
 type Server struct {
 	tikvpb.UnimplementedTikvServer // for calls without a handler
 
-	storage     Storage     // for snapshots and writes; it wraps store
-	store       Storage     // may implement the optional interfaces in storage.go
-	local       localReader // store, or nil if requests are not batched
+	storage     Storage         // for snapshots and writes; it wraps store
+	store       Storage         // may implement the optional interfaces in storage.go
+	batching    batchingStorage // store, or nil if requests are not batched
 	latches     *latch.Table
 	lockWaits   *lockWaits
 	fastCommits *fastcommit.Table
@@ -133,7 +134,7 @@ func New(storage Storage, options Options) *Server {
 	}
 	s.storage = sharingStorage{Storage: storage, now: s.now}
 	if !options.NoRequestBatching {
-		s.local, _ = storage.(localReader)
+		s.batching, _ = storage.(batchingStorage)
 	}
 	if options.NoBriefWaits {
 		s.lockWaits.brief = 0

@@ -41,8 +41,12 @@ type termSnapshot interface {
 	Term() uint64
 }
 
-// localReader is a Storage that can often take a snapshot without asking other stores.
-type localReader interface {
+// batchingStorage is a Storage on which several requests can share a snapshot or a write.
+type batchingStorage interface {
+	// CountingEachOp returns a context under which Write treats each operation in its batch as a
+	// separate request in the region's load statistics.
+	CountingEachOp(ctx context.Context) context.Context
+
 	// LocalSnapshot returns a snapshot that Snapshot could return to each of the requests, which
 	// are for the same region. It returns nil if any of them would fail or need another store. The
 	// caller must call countRequest for each request that uses the snapshot.

@@ -21,7 +21,7 @@ type Options struct {
 	LogInEngine       bool // a second engine holds the raft log
 	ValuesInTables    bool // the engine stores large values next to their keys
 	NoBriefLockWaits  bool // a request that encounters a lock returns immediately
-	NoRequestBatching bool // each get takes its own snapshot
+	NoRequestBatching bool // each get takes its own snapshot, and each put has its own log entry
 	AsyncApply        bool
 	AsyncLogWrites    bool
 }

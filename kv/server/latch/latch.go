@@ -71,6 +71,13 @@ func (t *Table) Exclusive(ctx context.Context, keys ...[]byte) (release func(), 
 	return t.acquire(ctx, &request{exclusive: true, keys: keys})
 }
 
+// SharedMustWait reports whether Shared would have to wait for key if it were called now.
+func (t *Table) SharedMustWait(key []byte) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.ContainsFunc(t.keys[string(key)], func(r *request) bool { return r.exclusive })
+}
+
 // acquire adds a request to the table and waits until all earlier conflicting requests have
 // released their latches. The request is woken once, no matter how many it waits for.
 func (t *Table) acquire(ctx context.Context, r *request) (release func(), err error) {

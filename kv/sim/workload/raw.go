@@ -30,21 +30,21 @@ type operation struct {
 func (c *Client) Call(ctx context.Context) error {
 	kv := c.KV.Raw()
 	key := c.Random.IntN(Keys)
-	put := operation{key: key, writes: true, written: fmt.Sprint(c.next())}
 	var err error
 	called := c.next()
-	// On average, 20 calls consist of 7 puts, 1 delete, 3 swaps, 2 scans, 3 groups of gets and
-	// 4 gets.
+	// On average, 20 calls consist of 5 puts, 2 groups of puts, 1 delete, 3 swaps, 2 scans,
+	// 3 groups of gets and 4 gets.
 	n := c.Random.IntN(20)
 	switch {
+	case n < 5:
+		err = c.put(ctx, key)
 	case n < 7:
-		err = kv.Put(ctx, rawKey(key), []byte(put.written))
-		err = c.record(called, err, put)
+		err = c.putTogether(ctx, key)
 	case n < 8:
 		err = kv.Delete(ctx, rawKey(key))
 		err = c.record(called, err, operation{key: key, writes: true})
 	case n < 11:
-		err = c.swap(ctx, put)
+		err = c.swap(ctx, c.newPut(key))
 	case n < 13:
 		length := 1 + c.Random.IntN(Keys-key)
 		err = c.scan(ctx, key, key+length)
@@ -67,6 +67,27 @@ func together(key int, read func(key int) error) error {
 		reads.Go(func() error { return read(key) })
 	}
 	return reads.Wait()
+}
+
+// newPut returns a put of a value that no other put has.
+func (c *Client) newPut(key int) operation {
+	return operation{key: key, writes: true, written: fmt.Sprint(c.next())}
+}
+
+func (c *Client) put(ctx context.Context, key int) error {
+	put := c.newPut(key)
+	called := c.next()
+	return c.record(called, c.KV.Raw().Put(ctx, rawKey(key), []byte(put.written)), put)
+}
+
+// putTogether puts a key and the next two concurrently, so that a store may batch them. The keys
+// differ, because concurrent writes to one key make a history slow to check.
+func (c *Client) putTogether(ctx context.Context, key int) error {
+	var puts errgroup.Group
+	for i := range 3 {
+		puts.Go(func() error { return c.put(ctx, (key+i)%Keys) })
+	}
+	return puts.Wait()
 }
 
 // record adds the operations of a call that has just returned err, and returns err. called is the

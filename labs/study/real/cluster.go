@@ -79,6 +79,10 @@ func storeFlags(v *study.Variant) []string {
 	flags := append(study.ServeFlags(&v.Workload),
 		"--sync-delay="+v.Sync.String(),
 		"--region-split-qps=0") // the workload sets the number of regions
+	// Puts that share a log entry would hide what Raft's own batching saves.
+	if v.Experiment != requestBatching.Name {
+		flags = append(flags, "--without="+requestBatching.Name)
+	}
 	if slices.Contains(study.RealOnly, v.Experiment) && !v.On {
 		flags = append(flags, "--without="+v.Experiment)
 	}
