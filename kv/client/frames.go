@@ -129,10 +129,9 @@ func (f *frames) write() {
 		}
 		var frame tikvpb.BatchCommandsRequest
 		size := f.add(&frame, first)
-		if previousCount > 1 {
-			// Several callers are active, and the first has just woken the writer. Yield so that
-			// the others can queue their requests for the same frame. With 100 clients on two
-			// cores, this raises get throughput by 20%.
+		if previousCount > 1 || f.countInFlight() > 1 {
+			// Several callers are active, and the first has just woken the writer. Go runs a woken
+			// goroutine next, so unless the writer yields, most frames carry only one request.
 			runtime.Gosched()
 		}
 		f.addQueued(&frame, size)
@@ -142,6 +141,12 @@ func (f *frames) write() {
 		}
 		_ = s.Send(&frame) // if this fails, the reader receives the error and returns it to the callers
 	}
+}
+
+func (f *frames) countInFlight() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.inFlight)
 }
 
 // addQueued adds queued requests to a frame of size bytes, until the frame is full or the queue is

@@ -4,6 +4,7 @@ package client_test
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"tinykv/internal/sys/virtualtime"
 	"tinykv/kv/client"
 	"tinykv/kv/region"
 )
@@ -279,6 +281,35 @@ func TestConcurrentCallersShareFrames(t *testing.T) {
 	wg.Wait()
 	const requests = callers * each * 2 // one put and one get per iteration
 	assert.Less(t, cluster.count("frame"), requests)
+}
+
+// On one core, the writer runs as soon as a caller wakes it, so it has to let the others go first.
+func TestCallersShareFramesAfterASingleCaller(t *testing.T) {
+	const callers, calls = 100, 10
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	virtualtime.Test(t, func(t *testing.T) {
+		cluster := newTestCluster(t)
+		kv := cluster.client(t, client.Options{}).Raw()
+		get := func() {
+			_, _, err := kv.Get(t.Context(), []byte("a"))
+			assert.NoError(t, err)
+		}
+		for range 4 * 128 { // a single caller opens all connections, and leaves them with frames of one
+			get()
+		}
+		before := cluster.count("frame")
+
+		var all sync.WaitGroup
+		for range callers {
+			all.Go(func() {
+				for range calls {
+					get()
+				}
+			})
+		}
+		all.Wait()
+		assert.Less(t, cluster.count("frame")-before, callers*calls/8)
+	})
 }
 
 func TestCallsFailAfterClose(t *testing.T) {
