@@ -17,6 +17,8 @@ const (
 	clockTick = 10 * time.Millisecond
 	// sampleInterval is how often memory is read, because a process may exit before the work ends.
 	sampleInterval = 200 * time.Millisecond
+	// settleTimeout is long enough for the compactions after the largest preparation.
+	settleTimeout = 10 * time.Second
 )
 
 // cost is what some work has used.
@@ -32,6 +34,18 @@ func (c cost) String() string {
 		return ""
 	}
 	return fmt.Sprintf("%.2f", c.cpu.Seconds())
+}
+
+// settle waits until the processes are nearly idle, or for settleTimeout. Otherwise the compactions
+// that follow a job's preparation would count as its work.
+func settle() {
+	for end := time.Now().Add(settleTimeout); time.Now().Before(end); {
+		before := familyCPU()
+		time.Sleep(sampleInterval)
+		if familyCPU()-before <= sampleInterval/10 {
+			return
+		}
+	}
 }
 
 func measure(work func()) cost {

@@ -89,6 +89,7 @@ func Measure[T tester[T], S any](t T, through Interface[T, S]) {
 			t.Run(job.Name+"/"+name, func(t T) {
 				work := job.Prepare(start(t), Input{n, rand.New(rand.NewPCG(seed, 0))})
 				debug.FreeOSMemory() // earlier garbage must not count as time or memory
+				settle()
 				c = measure(work)
 			})
 			return c
