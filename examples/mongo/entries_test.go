@@ -169,7 +169,7 @@ func countKeys(t *testing.T, s *server, prefix string) (n int) {
 	return n
 }
 
-func insertOne(fields ...any) bson.D {
+func insertOf(fields ...any) bson.D {
 	return document("insert", "c", "documents", bson.A{document(fields...)})
 }
 
@@ -205,10 +205,10 @@ func TestEarlierDataWorksBeforeAndAfterCreateIndexes(t *testing.T) {
 		assert.Equal(t, red, countWhere(t, s, "team", "red"))
 		assert.Equal(t, 1, countWhere(t, s, "email", "a"))
 		assert.Equal(t, red, countWhere(t, s, "email", document("$gte", "a")))
-		assert.Contains(t, asJSON(run(t, s, "test", insertOne("email", "a"))), "E11000")
+		assert.Contains(t, asJSON(run(t, s, "test", insertOf("email", "a"))), "E11000")
 	}
 	check(1)
-	mustRun(t, s, insertOne("email", "b", "team", "red"))
+	mustRun(t, s, insertOf("email", "b", "team", "red"))
 	check(2)
 	mustRun(t, s, uniqueIndex(byEmail))
 	mustRun(t, s, plainIndex("team", document("team", 1)))
@@ -231,10 +231,10 @@ func TestIndexThatIsTooLargeToBuildBlocksNothing(t *testing.T) {
 		tags = append(tags, i)
 	}
 	for i := range 8 {
-		mustRun(t, s, insertOne("_id", fmt.Sprintf("%7000d", i), "tags", tags))
+		mustRun(t, s, insertOf("_id", fmt.Sprintf("%7000d", i), "tags", tags))
 	}
 	assert.Contains(t, field(mustRun(t, s, plainIndex("x", document("tags", 1))), "note"), "have to scan")
-	mustRun(t, s, insertOne("tags", 5))
+	mustRun(t, s, insertOf("tags", 5))
 	assert.Equal(t, 9, countWhere(t, s, "tags", 5))
 }
 
@@ -261,7 +261,7 @@ func TestDropRemovesMoreEntriesThanOneBatch(t *testing.T) {
 	} {
 		mustRun(t, s, plainIndex("x", document("tags", 1)))
 		for countKeys(t, s, testCollection.allOrderedPrefix()) <= removalBatch {
-			mustRun(t, s, insertOne("tags", tags))
+			mustRun(t, s, insertOf("tags", tags))
 		}
 		mustRun(t, s, command)
 		assert.Zero(t, countKeys(t, s, testCollection.allOrderedPrefix()), "%v", command)
