@@ -158,6 +158,29 @@ func TestListSearchContinuesOverSeveralPages(t *testing.T) {
 	assert.Equal(t, bulks(repeated("%d", size)), f.do("lrange l 0 -1"))
 }
 
+func TestLRemOfMostOfAListWritesOnlyWhatItKeeps(t *testing.T) {
+	const matches = 200
+	f := startFronts(t)
+	half := strings.Repeat(" x", matches/2)
+	for _, n := range []int{0, matches, -matches} {
+		f.do("rpush l a b" + half + " c" + half + " d e")
+		f.do("expire l 1000")
+		req, err := parseRequest([]string{"lrem", "l", fmt.Sprint(n), "x"})
+		require.NoError(t, err)
+		require.NoError(t, newServer(f.kv).transact(t.Context(), nil, func(tx *transaction) {
+			assert.Equal(t, integer(matches), tx.newCall(&options{}).run(req))
+			assert.Less(t, len(tx.written), 10)
+		}))
+		assert.Equal(t, integer(1), f.do("persist l"))
+		assert.Equal(t, bulks([]string{"a", "b", "c", "d", "e"}), f.do("lpop l 10"))
+	}
+	f.do("rpush l" + half)
+	assert.Equal(t, integer(matches/2), f.do("lrem l 0 x"))
+	assert.Equal(t, integer(0), f.do("dbsize"))
+	sweepAll(t, f.kv)
+	assert.Empty(t, dataPairs(t, f.kv))
+}
+
 func TestMemoryUsageIsEstimatedFromASample(t *testing.T) {
 	s := startScanCounter(t)
 	s.do(withMany("rpush l", "%04d", 10*memorySamples))

@@ -1,6 +1,6 @@
 // Lists. The element at index i is stored at position meta.head + i, and a push on the left
 // decrements meta.head. Accessing either end or any index therefore takes constant time. LINSERT
-// and LREM rewrite the elements between one end and the farthest one that they change.
+// and LREM rewrite the elements from one end through their last match: see cutThrough.
 
 package main
 
@@ -93,7 +93,16 @@ func (c *call) cutThrough(o *object, s side, value string, n int64) (values []st
 			}
 		}
 	}
-	c.cut(o, s, through)
+	// Cutting writes a pair for each match, which could exceed the transaction size limit. If it
+	// takes fewer writes, discard the list and copy the remaining elements to a new id.
+	if rest := o.count - through; rest+1 < found {
+		kept := c.peek(o, s, through, rest)
+		slices.Reverse(kept)
+		c.replace(o, meta{kind: kindList, value: c.t.newID(), expiry: o.expiry})
+		c.push(o, s, kept...)
+	} else {
+		c.cut(o, s, through)
+	}
 	slices.Reverse(values[:through])
 	return values[:through]
 }

@@ -13,7 +13,7 @@
 //
 // A branch that grows too large is split, and an empty one is removed. Branches are never merged.
 // The size of a leaf affects only speed, so a large set that was stored without a tree is valid: it
-// is one oversized leaf, which writes split a part at a time.
+// is one oversized leaf, and each write to that leaf splits off a part of it.
 
 package main
 
@@ -109,7 +109,7 @@ func decodeNode(value []byte, scorePrefix string) (branches []branch, valid bool
 }
 
 // countMembers returns the number of b's members in s. It descends only into the branches that s
-// covers in part, and there are at most two of those on each level.
+// partly covers, and there are at most two of those on each level.
 func (c *call) countMembers(o *object, b branch, s span) (count int64) {
 	shared := span{max(b.start, s.start), min(b.end, s.end)}
 	switch {

@@ -202,7 +202,7 @@ func (s *server) newTransaction(ctx context.Context, txn *client.Txn) *transacti
 }
 
 // asUpkeep runs f, whose writes must not depend on the other keys that the transaction has read.
-// Such writes are no reason to lock those keys.
+// Such writes don't make the transaction lock those keys.
 func (t *transaction) asUpkeep(f func()) {
 	wrote := t.wrote
 	f()
