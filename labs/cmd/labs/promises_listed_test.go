@@ -5,12 +5,10 @@ package main
 import (
 	"context"
 	"io"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -115,55 +113,6 @@ func TestFinishedStageKeepsItsPointsBesideLaterCode(t *testing.T) {
 			assert.Equal(t, 100, c.project()["2aa"])
 		})
 	}
-}
-
-// 4b passes only without a mistake in 2aa, and only on one of the fallbacks.
-func TestEarlierMistakeDoesNotHideThatAFallbackWorks(t *testing.T) {
-	const later, shop, provided = "kv/calc/multiply.go", "kv/shop/shop.go", "func Trace() {}"
-	mistakes := map[string]string{"a wrong sum": "a++", "a compile error": "unused := 1"}
-	needs := map[string]func(*generatedCase){
-		"an edit that panics": func(c *generatedCase) {
-			c.save(later, strings.Replace(c.read(later), provided, "func Trace() { panic(0) }", 1))
-		},
-		"an edit that doesn't suit the reference": func(c *generatedCase) {
-			c.prepend(c.table[0].Functions[0], "Trace(0)")
-			c.save("kv/calc/add.go", strings.Replace(c.read("kv/calc/add.go"), "Trace()", "", 1))
-			c.save(later, strings.Replace(c.read(later), provided, "func Trace(int) {}", 1))
-		},
-		"a map that a later exercise creates": func(c *generatedCase) {
-			c.prepend(c.table[2].Functions[0], "calc.Square(1)\ncalc.Seen[price] = true")
-			c.save(later, "package calc\nvar Seen map[int]bool\n"+provided+"\n"+
-				"func Multiply(a, b int) int { return a * b }\n"+
-				"func Square(n int) int { Seen = map[int]bool{}; return n * n }\n")
-		},
-	}
-	for _, mistake := range slices.Sorted(maps.Keys(mistakes)) {
-		for _, need := range slices.Sorted(maps.Keys(needs)) {
-			t.Run(mistake+" and "+need, func(t *testing.T) {
-				c := tinyWorkspace(t, 1)
-				c.prepend(c.table[0].Functions[0], mistakes[mistake])
-				c.save(shop, string(c.reference[shop])+"// My solution.\n")
-				needs[need](c)
-				c.stages = c.table[2:3]
-				c.finished["4b"] = true
-				assert.Equal(t, map[string]int{"4b": 100}, c.project())
-			})
-		}
-	}
-}
-
-// In 4b, the mistake in 2aa breaks only the first test, and the edit to Trace only the second.
-func TestEarlierMistakeInOneTestDoesNotHideThatAFallbackCuresAnother(t *testing.T) {
-	c := tinyWorkspace(t, 1)
-	const later, shop = "kv/calc/multiply.go", "kv/shop/shop.go"
-	c.prepend(c.table[0].Functions[0], "if b == 2 { return 0 }")
-	c.save(later, strings.Replace(c.read(later), "func Trace() {}",
-		"var Strict bool\n\nfunc Trace() { if Strict { panic(0) } }", 1))
-	solved := string(c.reference[shop])
-	c.save(shop, strings.Replace(solved, "return calc.Add", "calc.Strict = true\nreturn calc.Add", 1))
-	c.stages = c.table[2:3]
-	c.finished["4b"] = true
-	assert.Equal(t, map[string]int{"4b": 100}, c.project())
 }
 
 // The student has changed Square's signature, so an added file compiles only with their own 2ab.

@@ -184,7 +184,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	if opts, err = withReference(here, opts); err != nil {
 		return nil, err
 	}
-	// The student may save a file during the run, so the code for the fingerprints is read now. The
+	// The student may save a file during the run, so the packages with exercises are read now. The
 	// rest of the inspection overlaps with the build.
 	fingerprint := fingerprints(here)
 	stages := opts.Stages

@@ -22,6 +22,7 @@
 package grade
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -213,7 +214,8 @@ func (r *runner) explain(ctx context.Context, s *stageRun) error {
 		return err
 	}
 	for _, f := range fallbacks {
-		if err := r.retryAlone(ctx, in, f); err != nil {
+		if err := cmp.Or(r.retryAlone(ctx, in, f), ctx.Err()); err != nil {
+			s.explained = 0 // the remaining failures might have earned their points
 			return err
 		}
 	}

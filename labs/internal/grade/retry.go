@@ -44,7 +44,8 @@ type candidate struct {
 // in reset. It returns nil if the fallback can't help.
 func (r *runner) candidateFor(ctx context.Context, s *stageRun, f Fallback, reset []course.Stage) (*candidate, error) {
 	c := &candidate{mayCure: s.isSuspicious}
-	// Code that compiles only with the student's own design is as good a reason as a crash.
+	// The student's own design is tried only after a crash or a compile error, which includes one
+	// in later code that was left out.
 	needsCrash := f == OwnDesign && s.binary != nil
 	mayHelp := func(t TestResult) bool {
 		return c.mayCure(t) && (!needsCrash || hasCrashed(t) || len(s.program.LeftOut()) > 0)
@@ -113,8 +114,7 @@ func (r *runner) retryAlone(ctx context.Context, in *investigation, f Fallback) 
 	if c == nil {
 		return err
 	}
-	first := slices.IndexFunc(alone.results, c.mayCure)
-	if first < 0 || !in.isRepeatable(ctx, &stageRun{Stage: s.Stage, build: c.build}, alone, s.tests[first]) {
+	if !in.curesAny(ctx, c, alone) {
 		return in.fault
 	}
 
@@ -124,6 +124,9 @@ func (r *runner) retryAlone(ctx context.Context, in *investigation, f Fallback) 
 		return err
 	}
 	whole.fallback, whole.trouble = c.fallback, c.trouble
+	if whole.binary == nil {
+		whole.buildErr = explainBuild(whole, s.Stage)
+	}
 	other := &stageRun{Stage: s.Stage, tests: s.tests, build: whole}
 	needsRun := func(t TestResult) bool {
 		isCurable := func(lost TestResult) bool { return lost.Test == t.Test && c.mayCure(lost) }
@@ -138,16 +141,44 @@ func (r *runner) retryAlone(ctx context.Context, in *investigation, f Fallback) 
 	if err := after.blame(ctx); err != nil {
 		return err
 	}
+	for i, lost := range alone.results {
+		// A failure that the fallback may not cure stands. A timeout may be the earlier stage's.
+		if alone.isSuspicious(lost) && !c.mayCure(lost) && lost.Outcome != TimedOut {
+			other.results[i] = s.results[i]
+		}
+	}
 	if gain, _ := other.gainOver(s); gain > 0 {
 		s.build, s.results = whole, other.results
-		s.explained = other.explained
+		s.explained = len(s.results)
+		// The next fallback must beat this one. The deferred close removes the old mixes.
+		in.mixes, after.mixes = after.mixes, in.mixes
+		in.results = after.results
 	}
 	return nil
 }
 
+// curesAny reports whether a candidate repeatably passes a test that has failed on a mix.
+func (in *investigation) curesAny(ctx context.Context, c *candidate, mix *stageRun) bool {
+	other := &stageRun{Stage: mix.Stage, build: c.build}
+	for i, before := range mix.results {
+		if !c.mayCure(before) {
+			continue
+		}
+		test := in.stage.tests[i]
+		if in.passes(ctx, other, test) {
+			return in.isRepeatable(ctx, other, mix, test)
+		}
+		// Usually the tested stage is wrong, and one test is enough to show that.
+		if outcome := in.results[other][test.Name].Outcome; outcome == before.Outcome || outcome == TimedOut {
+			return false
+		}
+	}
+	return false
+}
+
 // lostAlone returns the mix without the student's earlier stages. It has a result for each test
-// that has lost its points: the one that blame has seen there, or else the stage's own. lostAlone
-// returns nil if there is no such test or no such earlier stage.
+// that has lost its points: the result that blame saw on that mix, or else the stage's own.
+// lostAlone returns nil if there is no such test or no such earlier stage.
 func (in *investigation) lostAlone(ctx context.Context) *stageRun {
 	s := in.stage
 	isLost := func(t TestResult) bool { return t.Outcome != "" && t.Points < t.MaxPoints }
