@@ -149,9 +149,10 @@ func createIndexes(r *request) (bson.D, error) {
 		return field(x.spec, buildFailed) == true && slices.ContainsFunc(specs, hasName)
 	})
 	indexes := slices.Clone(old)
+	isIgnored := func(e bson.E) bool { return e.Key == "background" || e.Key == hasOrderedEntries }
 	var refusal error
 	for _, spec := range specs {
-		x := compileIndex(withField(withField(spec, "background", missing{}), hasOrderedEntries, missing{}))
+		x := compileIndex(slices.DeleteFunc(slices.Clone(spec), isIgnored))
 		refusal = cmp.Or(refusal, x.unsupported)
 		i := slices.IndexFunc(indexes, func(other index) bool { return other.name == x.name })
 		switch {

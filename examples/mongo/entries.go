@@ -87,17 +87,16 @@ func combine(rows, keys []string) (longer []string) {
 
 func truncate(s string, bytes int) string { return s[:min(len(s), bytes)] }
 
-// orderedKeys returns the keys of a document's ordered entries. A nil document has none.
-func (c collection) orderedKeys(indexes []index, doc bson.D) map[string]bool {
+// orderedKeys returns the keys of a document's ordered entries in an index. A nil document has
+// none.
+func (c collection) orderedKeys(x index, doc bson.D) map[string]bool {
+	if doc == nil || !x.ordered {
+		return nil
+	}
 	keys := map[string]bool{}
-	for _, x := range indexes {
-		if doc == nil || !x.ordered {
-			continue
-		}
-		prefix, id := c.orderedPrefix(x.name), sortKey(idOf(doc))
-		for _, row := range x.rows(doc) {
-			keys[prefix+row+id] = true
-		}
+	prefix, id := c.orderedPrefix(x.name), sortKey(idOf(doc))
+	for _, row := range x.rows(doc) {
+		keys[prefix+row+id] = true
 	}
 	return keys
 }
@@ -105,17 +104,19 @@ func (c collection) orderedKeys(indexes []index, doc bson.D) map[string]bool {
 // reorder writes the ordered entries that differ between two versions of a document. old is nil
 // for an insert, and changed is nil for a delete.
 func (r *request) reorder(c collection, indexes []index, old, changed bson.D) error {
-	before, after := c.orderedKeys(indexes, old), c.orderedKeys(indexes, changed)
-	for key := range before {
-		if after[key] {
-			delete(after, key)
-		} else if err := r.txn.Delete([]byte(key)); err != nil {
-			return err
+	for _, x := range indexes { // one at a time, because all the keys may far exceed a transaction
+		before, after := c.orderedKeys(x, old), c.orderedKeys(x, changed)
+		for key := range before {
+			if after[key] {
+				delete(after, key)
+			} else if err := r.txn.Delete([]byte(key)); err != nil {
+				return err
+			}
 		}
-	}
-	for key := range after {
-		if err := r.txn.Set([]byte(key), []byte(sortKey(idOf(changed)))); err != nil {
-			return err
+		for key := range after {
+			if err := r.txn.Set([]byte(key), []byte(sortKey(idOf(changed)))); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

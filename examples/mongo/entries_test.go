@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -218,7 +219,8 @@ func TestEarlierDataWorksBeforeAndAfterCreateIndexes(t *testing.T) {
 
 func TestClientNeitherSetsNorSeesWhetherAnIndexHasEntries(t *testing.T) {
 	s := withEarlierData(t)
-	mustRun(t, s, plainIndex("other", document("team", -1), hasOrderedEntries, true))
+	// BSON allows a field to be repeated.
+	mustRun(t, s, plainIndex("other", document("team", -1), hasOrderedEntries, true, hasOrderedEntries, true))
 	assert.Equal(t, 1, countWhere(t, s, "team", "red"))
 	assert.NotContains(t, asJSON(mustRun(t, s, document("listIndexes", "c"))), hasOrderedEntries)
 }
@@ -236,6 +238,29 @@ func TestIndexThatIsTooLargeToBuildBlocksNothing(t *testing.T) {
 	assert.Contains(t, field(mustRun(t, s, plainIndex("x", document("tags", 1))), "note"), "have to scan")
 	mustRun(t, s, insertOf("tags", 5))
 	assert.Equal(t, 9, countWhere(t, s, "tags", 5))
+}
+
+// The document is small, but the keys of all its entries would take over 400 MB.
+func TestWriteStopsComputingEntriesWhenItsTransactionIsFull(t *testing.T) {
+	txn, err := testcluster.Start(t, 1).Client.Begin(t.Context())
+	require.NoError(t, err)
+	defer txn.Rollback()
+	var tags bson.A
+	for i := range int32(maxRows) {
+		tags = append(tags, i)
+	}
+	var indexes []index
+	for i := range maxIndexes {
+		indexes = append(indexes, index{name: fmt.Sprint(i), key: document("tags", 1), ordered: true})
+	}
+	doc := document("_id", strings.Repeat("i", 7000), "tags", tags)
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	err = (&request{txn: txn}).reorder(testCollection, indexes, nil, doc)
+	runtime.ReadMemStats(&after)
+	require.ErrorIs(t, err, client.ErrTxnTooLarge)
+	assert.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(600<<20))
 }
 
 func TestEntryWithTheLongestNamesIDAndValueFitsInAKey(t *testing.T) {

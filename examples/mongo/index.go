@@ -1,5 +1,5 @@
-// Index specifications, and how a unique index is enforced. It has a unique entry for each value in
-// it: a key that holds the id of the value's document. Such an entry works like the key of a
+// Index specifications, and how a unique index is enforced. Each value in such an index has a
+// unique entry: a key that holds the id of the value's document. The entry works like the key of a
 // document. Two transactions that add the same value write the same key, so one of them gets a
 // conflict.
 

@@ -217,7 +217,7 @@ func hello(*request) (bson.D, error) {
 		"maxWireVersion", 21, // MongoDB 7.0's protocol version
 		"maxBsonObjectSize", maxDocumentBytes,
 		"maxMessageSizeBytes", maxMessageBytes,
-		"maxWriteBatchSize", 1000, // so that a batch and its index entries fit in a transaction
+		"maxWriteBatchSize", 1000, // so that a batch and its index entries usually fit in a transaction
 		"logicalSessionTimeoutMinutes", int(sessionTTL.Minutes()),
 		"localTime", time.Now(),
 	), nil
