@@ -212,7 +212,7 @@ growth = '^(TestGrowthTable|BenchmarkGrowthTableOfTheClient|BenchmarkGrowthTable
 bench/growth: export GROWTH_TABLE = $(CURDIR)/bin/growth.md
 bench/growth: export GROWTH_SEED = $(or $(SEED),1)
 bench/growth: $(if $(TIDB),,bin/tidb-server) ## each feature at two sizes, vs. its peer | SEED=1 JOB=scan TIDB=path
-	@mkdir -p bin && printf '%s\n' '| through | job | n | CPU s | at 10 n | ratio | peak MiB | peer at 10 n |' \
+	@mkdir -p bin && printf '%s\n' '| through | job | n | CPU s at n | at 10 n | ratio | peak MiB | peer at 10 n |' \
 		'|---|---|--:|--:|--:|--:|--:|--:|' >"$$GROWTH_TABLE"
 	go test -C kv/tests/bench -timeout 1h -run '^$$' -bench $(growth) -benchtime 1x
 	go test -C kv/tests/interop -timeout 1h -run $(growth)

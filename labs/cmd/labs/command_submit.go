@@ -62,7 +62,7 @@ func writeSubmission(out io.Writer, here *workspace.Tree) error {
 	if err := printLastPoints(out, here); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "No tests were run. To see the points that this code earns: make test")
+	fmt.Fprintln(out, "make submit runs no tests. To see the points that this code earns: make test")
 	fmt.Fprintf(out, "Hand in this file as it is:\n  %s\n", file)
 	return nil
 }

@@ -57,8 +57,12 @@ func (c *Course) Read(names ...string) (*Submission, error) {
 		if !s.hasCode && len(s.unread) > 0 {
 			return nil, refusal(fmt.Errorf("the submission can't be read (%s)", s.unread[0]))
 		}
-		return nil, refusal(fmt.Errorf("the submission has no %s and no go.mod for module %s",
-			ManifestFile, modfile.ModulePath(c.files["go.mod"])))
+		loose := ""
+		if s.hasCode {
+			loose = "only loose Go files, with "
+		}
+		return nil, refusal(fmt.Errorf("the submission has %sno %s and no go.mod for module %s",
+			loose, ManifestFile, modfile.ModulePath(c.files["go.mod"])))
 	}
 	first := s.attempts[0]
 	differs := func(a attempt) bool {

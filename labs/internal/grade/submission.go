@@ -73,6 +73,9 @@ func (c *Course) unpacked(s submission, top string) (*Submission, error) {
 			return nil, refusal(err)
 		}
 		delete(s.ignored, top+SubmissionFile) // make submit leaves it in the workspace
+		for _, release := range releases {    // these are part of the course
+			delete(s.ignored, top+release)
+		}
 		return &Submission{code: code, notices: s.notices(outside)}, nil
 	}
 	for _, p := range files.Paths() {

@@ -184,7 +184,7 @@ func TestOnlyAWholeWorkspaceIsGraded(t *testing.T) {
 
 	for submission, want := range map[string]string{
 		t.TempDir(): "no go.mod for module tiny",
-		asZip(t, map[string]string{"get.go": ownGet}):        "no go.mod",
+		asZip(t, map[string]string{"get.go": ownGet}):        "only loose Go files",
 		asZip(t, map[string]string{"box/get.go": ownGet}):    "no go.mod",
 		asZip(t, map[string]string{"kv/box/get.go": ownGet}): "no go.mod",
 		asZip(t, otherModule):                                "no go.mod for module tiny",

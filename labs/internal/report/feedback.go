@@ -8,11 +8,17 @@ import (
 	"slices"
 	"strings"
 
+	"tinykv/internal/screen"
 	"tinykv/labs/internal/grade"
 )
 
-// feedbackLines limits each failure's message. The replay command shows the rest.
-const feedbackLines = 40
+const (
+	// feedbackLines limits each failure's message. The replay command shows the rest.
+	feedbackLines = 40
+	// feedbackColumns is the width for prose. Replay commands stay whole, so that they can be
+	// copied.
+	feedbackColumns = 80
+)
 
 // Feedback writes the results of the visible tests as plain text. It says nothing about hidden
 // tests, not even through a total, and it omits the notices that are meant for the instructor.
@@ -20,7 +26,7 @@ func Feedback(w io.Writer, r *grade.Report) error {
 	var b strings.Builder
 	switch {
 	case r.Refused:
-		fmt.Fprintf(&b, "Your submission was not graded: %s.\n", r.NotGraded)
+		b.WriteString(screen.Fit("Your submission was not graded: "+r.NotGraded+".\n", feedbackColumns))
 	case r.NotGraded != "": // the reason may describe the instructor's machine or a hidden pack
 		b.WriteString("Your submission has not been graded yet, because the grader could not finish.\n")
 	default:
@@ -33,7 +39,7 @@ func Feedback(w io.Writer, r *grade.Report) error {
 			fmt.Fprintf(&b, "  %-4s %3d/%d  %s\n", s.Stage.ID, s.Points(), s.MaxPoints(), s.Stage.Title)
 		}
 		if slices.Contains(r.Notices, grade.OtherVersion) { // the student may have to act on this one
-			fmt.Fprintf(&b, "\nNote: %s.\n", grade.OtherVersion)
+			b.WriteString(screen.Fit("\nNote: "+grade.OtherVersion+".\n", feedbackColumns))
 		}
 		for _, s := range visible.Stages {
 			stageFeedback(&b, s)
@@ -52,8 +58,9 @@ func stageFeedback(b *strings.Builder, s grade.StageResult) {
 	section := func(heading, text string) {
 		fmt.Fprintf(b, "\n  %s\n%s%s\n", heading, margin, strings.ReplaceAll(text, "\n", "\n"+margin))
 	}
+	fit := func(text string) string { return screen.Fit(text, feedbackColumns-len(margin)) }
 	for _, notice := range s.Notices {
-		section("Note:", notice)
+		section("Note:", fit(notice))
 	}
 	if hasStubs(s) {
 		section("These functions are not implemented:", strings.Join(s.Unimplemented, "\n"))
@@ -67,7 +74,7 @@ func stageFeedback(b *strings.Builder, s grade.StageResult) {
 		if isExplained || t.Outcome == grade.Passed && !t.Withheld {
 			continue
 		}
-		text := Shorten(explained(t), feedbackLines)
+		text := fit(Shorten(explained(t), feedbackLines))
 		t.PlainReplay = "" // it would work only in the grader's tree
 		printReplays(t, func(label, command string) { text += "\n" + label + " " + command })
 		section(fmt.Sprintf("%s: %s, %d of %d points", t.Test, t.Outcome, t.Points, t.MaxPoints), text)

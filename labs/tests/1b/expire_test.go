@@ -164,7 +164,7 @@ func checkSwapsOfExpiredPairs(h *harness, snap engine.Snapshot) {
 		hasBatch := batch != nil
 		if err != nil || r.Succeeded != c.succeed || hasBatch != c.succeed {
 			h.step("raw.CompareAndSwap(%s, expect absent %v) at second %d", c.swap.Key, c.swap.ExpectAbsent, c.second)
-			h.fail(fmt.Sprintf("succeed %v", c.succeed),
+			h.fail(fmt.Sprintf("succeed %v, has batch %[1]v, no error", c.succeed),
 				fmt.Sprintf("succeed %v, has batch %v, error %v", r.Succeeded, hasBatch, err))
 		}
 		existed := c.second < 10 // a expires at second 10, and d is only tried after it has expired
